@@ -135,7 +135,10 @@ function begin(options: ReplicaOptions, append: Append, done: (result: Result<Ra
   )
 }
 
-/** All servers that are given the same members make the same bytes, so that their logs are equal from the start. */
+/**
+ * Builds a group's first log entry. It is byte-identical on all founding servers, so that their logs match from the
+ * start.
+ */
 function firstEntry({ space, bootstrap = [] }: ReplicaOptions): Entry {
   const members = inOrder(bootstrap)
   const voters = members.map(({ id }) => id)
@@ -153,7 +156,7 @@ function firstEntry({ space, bootstrap = [] }: ReplicaOptions): Entry {
   }
 }
 
-/** If `default` has authentication when a space is created, the space has it from its beginning. */
+/** Bootstrap entry that enables authentication, for a space created while the `default` space has it enabled. */
 function rootEntries({ space, bootstrap = [], rootPasswordHash }: ReplicaOptions): readonly Entry[] {
   if (rootPasswordHash === undefined) return []
   const body = encodeAuthChange({ type: 'begin', passwordHash: rootPasswordHash })
@@ -161,7 +164,7 @@ function rootEntries({ space, bootstrap = [], rootPasswordHash }: ReplicaOptions
   return [{ index: logIndex(2), term: FIRST_TERM, type: 'normal', data }]
 }
 
-/** A space that is created for a restore is never open to clients before it. */
+/** Bootstrap entry that reserves a space for a restore from backup, so that it rejects clients from the start. */
 function reserveEntries({ space, bootstrap = [], rootPasswordHash, isReserved }: ReplicaOptions): readonly Entry[] {
   if (isReserved !== true) return []
   const place = rootPasswordHash === undefined ? 1 : 2
@@ -190,7 +193,7 @@ function inOrder(founders: Founders): Founders {
 function originOf(founders: Founders, sequence: number): Omit<Command, 'kind' | 'space' | 'body'> {
   const [first] = inOrder(founders)
   invariant(first !== undefined, 'group-begins-with-somebody')
-  // Incarnations start at 1, so 0 cannot collide with a real proposal.
+  // Bootstrap commands use incarnation 0. Real incarnations start at 1, so deduplication cannot confuse the two.
   return { server: first.id, incarnation: 0n, sequence, completedBelow: 0, session: undefined }
 }
 

@@ -44,7 +44,9 @@ import { replicaInterface } from './facade.ts'
 /** Timeout for the leader's own lease and timestamp proposals, after which it proposes them again. */
 const LEASE_PROPOSAL_MS = 10_000
 
-/** Election timeouts for which requests wait for a leader before they are rejected; enough for a viable election. */
+/**
+ * How many election timeouts requests wait for a leader before they are rejected; enough for an election to succeed.
+ */
 const LEADER_GRACE = 3
 
 /** Opens the group's replica by recovery, or bootstraps it from `options.bootstrap`. */
@@ -86,7 +88,7 @@ function raftOptionsOf(
   return { ...raft, id: self, spares, random: () => random.fraction() }
 }
 
-/** Creates the components in dependency order. Their callbacks run in later turns, once `state` exists. */
+/** Creates the replica's components in dependency order. Their callbacks run in later turns, once `state` exists. */
 function createState(
   world: World,
   options: ReplicaOptions,
@@ -114,8 +116,8 @@ function createState(
     applier,
     ...waiting,
     waiting: Object.values(waiting).map(withSharedShape),
-    // Routing runs inside a turn that processes the Ready afterwards, so it steps the core directly without scheduling
-    // another turn.
+    // Proposal routing runs inside a turn that processes the Ready afterwards, so it steps the Raft core without
+    // scheduling another.
     routing: createProposalRouting({
       options,
       transport: environment.transport,
@@ -171,7 +173,7 @@ function openApplier(replica: () => ReplicaState, start: RaftStart, parts: Appli
   const applier = createApplier(world, options, environment, start, {
     tail: (from, through) => raft.tail(from, through),
     onApplied(index) {
-      // `applied` never produces a Ready, so no turn is scheduled.
+      // The Raft core's `applied` input never produces a Ready, so no turn is scheduled.
       if (!replica().isClosed) raft.step({ type: 'applied', index }, world.clock.monotonicMs())
       reads.applied(index)
       environment.observer?.applied(index, environment.engine, applier.store)

@@ -70,8 +70,8 @@ function checkWritable(replica: ReplicaState, nowMs: number): Failure | undefine
 }
 
 /**
- * Server-built commands that nothing has decoded yet. They are validated before proposing, because an undecodable entry
- * would crash every replica.
+ * Command kinds that the server builds itself, so nothing has decoded them yet. They are validated before proposing,
+ * because an undecodable entry would crash every replica.
  */
 const CHECKED: ReadonlySet<CommandKind> = new Set(['space', 'auth'])
 
@@ -80,14 +80,14 @@ export function propose(replica: ReplicaState, request: ProposalRequest, done: (
   const rejection = checkWritable(replica, world.clock.monotonicMs()) ?? proposals.admit(request.bytes.length)
   if (rejection !== undefined) return done(err(rejection))
   const level = COMMAND_LEVELS[request.kind] ?? 0
-  // Callers must call `Levels.need` first, or an older member could no longer read its log. Only the home group's
-  // configuration has a feature level, so other groups are not checked.
+  // Callers must first require the command's feature level (`Levels.need`), or an older member could no longer read its
+  // log. Only the home group's configuration has a feature level, so other groups are not checked.
   const isKnown = environment.levels === undefined || level <= replica.applier.members.membership.level
   invariant(isKnown, 'command-has-level', () => `${request.kind}: ${level}`)
   const unsound = CHECKED.has(request.kind) ? operationOf({ kind: request.kind, body: request.bytes }) : undefined
   if (unsound?.ok === false) return done(unsound)
-  // Read this before allocating the sequence number: allocated but not yet added, it would count as completed, and
-  // replicas would skip the write as a duplicate.
+  // Read the deduplication watermark before allocating the sequence number: a proposal that is numbered but not yet
+  // queued would count as completed, and replicas would skip it as a duplicate.
   const completedBelow = proposals.completedBelow()
   const sequence = proposals.nextSequence()
   const command = encodeCommand({
@@ -123,8 +123,8 @@ export function confirmRead(
 }
 
 /**
- * Like `confirmRead`, but waits even without a leader. For requests forwarded by another member, which are rejected at
- * the deadline.
+ * ReadIndex barrier like `confirmRead`, but it waits until the deadline even without a leader. For requests forwarded
+ * by another member.
  */
 export function confirmLeadership(
   replica: ReplicaState,

@@ -36,7 +36,10 @@ export type ReplicaState = {
   readonly leases: LeaseManager
   readonly transfers: Transfers
   readonly memberChanges: MemberChanges
-  /** The five request queues above. Leases come first: closing them still issues reads, which must be open. */
+  /**
+   * All queues of pending requests. Leases come first: closing them still issues reads, so the read queue must close
+   * later.
+   */
   readonly waiting: readonly PendingRequests[]
 
   readonly routing: ProposalRouting
@@ -58,7 +61,9 @@ export type ReplicaState = {
   leaderlessSinceMs: number
   readonly leaderGraceMs: number
 
-  /** The feature level last passed to `GroupLevels.inForce`; undefined before the first call. */
+  /**
+   * The cluster feature level last reported to the server (`GroupLevels.inForce`); undefined before the first report.
+   */
   level: number | undefined
   isLogFull: boolean
   /** Since when the storage engine has accepted no writes. Undefined while it accepts them. */
@@ -70,7 +75,7 @@ export type ReplicaState = {
   timer: { readonly atMs: number; readonly handle: Timer } | undefined
   /** Fires when delayed appends to a follower are due (lazy replication). */
   delayedAppendTimer: ReplicaState['timer']
-  /** When paused requests are retried. */
+  /** When requests that were rejected or could not be sent are retried. */
   resumeAtMs: number | undefined
   deadlinesCheckedMs: number
   /** Called when users or roles may have changed. */
@@ -82,11 +87,11 @@ export type ReplicaState = {
   isClosed: boolean
 }
 
-/** Steps the Raft core. The resulting messages and writes are processed at the end of the turn. */
+/** Feeds an input to the Raft core. The resulting messages and WAL writes are processed at the end of the turn. */
 export function step(replica: ReplicaState, input: RaftInput): Result<Proposed | undefined> {
   if (replica.isClosed) return ok(undefined)
   const result = replica.raft.step(input, replica.world.clock.monotonicMs())
-  // `persisted` usually needs no turn: a follower learns of the commit only with the next append.
+  // A completed WAL write usually needs no turn of the loop: a follower learns of the commit only with the next append.
   if (input.type !== 'persisted' || replica.isLogFull || replica.raft.hasWork()) replica.schedule()
   return result
 }

@@ -16,12 +16,14 @@ import { step } from './state.ts'
 const CHECK_INTERVAL_MS = 20
 
 /**
- * The number of reads that are answered in one turn. One takes about 5 microseconds, so a turn stays below 10
- * milliseconds.
+ * Maximum linearizable reads answered per turn. One takes about 5 microseconds, so a turn stays below 10 milliseconds.
  */
 const READS_PER_TURN = 1_000
 
-/** Fail such a read at once: the disk may stay full for hours, while other servers can answer now. */
+/**
+ * Error for a linearizable read that this server cannot catch up with because its disk is full. That may last hours,
+ * while other servers can answer now.
+ */
 const LACKS_LAST_WRITES = failure(
   'timed-out',
   'this server has no space left on its disk and lacks the last writes: ask another server',
@@ -92,7 +94,10 @@ function leaveLeadershipIfBlocked(replica: ReplicaState): void {
   step(replica, successor === undefined ? { type: 'stepDown' } : { type: 'transferLeadership', to: successor.id })
 }
 
-/** When deadlines must next be checked. Each queue returns a lower bound, so the cost is independent of its length. */
+/**
+ * When request deadlines must next be checked. Each request queue returns a lower bound, so the cost is independent of
+ * its length.
+ */
 function nextCheck(replica: ReplicaState): number {
   let next = replica.resumeAtMs ?? Number.POSITIVE_INFINITY
   let needLeader = 0
@@ -126,7 +131,7 @@ function startTimer(replica: ReplicaState): void {
   const dueMs = Math.min(replica.raft.nextDeadline(), nextCheck(replica))
   const { timerGridMs } = replica.options
   const atMs = timerGridMs === undefined ? dueMs : Math.ceil(dueMs / timerGridMs) * timerGridMs
-  // A timer that fires too early costs less than replacing it in every turn.
+  // Keep an existing earlier timer: waking too early costs less than replacing the timer in every turn.
   if (replica.timer !== undefined && replica.timer.atMs <= atMs) return
   replica.timer?.handle.cancel()
   replica.timer = undefined

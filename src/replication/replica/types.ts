@@ -73,11 +73,14 @@ export type ReplicaOptions = {
   readonly bounds?: ShardBounds | undefined
   /** Whether this is a child shard, which rejects clients until it has received its keys from its parent. */
   readonly isHeir?: boolean | undefined
-  /** The space was created for a restore, and rejects clients until that is finished. The same on all replicas. */
+  /**
+   * Whether the space was created for a restore from backup, and rejects clients until it finishes. Equal on all
+   * replicas.
+   */
   readonly isReserved?: boolean | undefined
   /** How many entries the log keeps below the engine's durable index, for followers that are a little behind. */
   readonly keepEntries: number
-  /** Above this size in bytes the log keeps no entries for followers any more. */
+  /** Above this size in bytes, the log no longer retains entries for lagging followers. */
   readonly maxHeldLogBytes: number
   /** Maximum pending proposals on this server, up to 32768. More are rejected with `too-many-requests`. */
   readonly maxPendingProposals: number
@@ -99,7 +102,10 @@ export type ReplicaOptions = {
    * for the election timeout.
    */
   readonly leaderLostStepMs?: number
-  /** Step budget per time slice for large writes (mvcc's `Slice`). The default, 5,000, takes a few milliseconds. */
+  /**
+   * Work that a large write may do per time slice, in steps of mvcc's `Slice`. The default, 5,000, takes a few
+   * milliseconds.
+   */
   readonly stepsPerSlice?: number
 }
 
@@ -107,7 +113,7 @@ export type ReplicaEnvironment = {
   readonly log: WriteAheadLog
   readonly engine: Engine
   readonly transport: Transport
-  /** What the log has recovered of this group, or undefined if it does not contain the group. */
+  /** This group's state recovered from the WAL, or undefined if the WAL does not contain the group. */
   readonly recovered: RecoveredGroup | undefined
   /** Background task scheduler. Without it the periodic hash check never runs. */
   readonly tasks?: Tasks
@@ -122,10 +128,12 @@ export type ReplicaEnvironment = {
   readonly onWrites?: (told: WriteAvailabilityEvent) => void
   /** Called on the leader with the counts of completed and failed queue jobs. */
   readonly onJobEnds?: (ends: readonly JobOutcomes[]) => void
-  /** Omitted for groups whose configuration has no feature level. */
+  /** Tracks members' feature levels. Omitted for groups whose Raft configuration has no feature level. */
   readonly levels?: GroupLevels | undefined
   readonly observer?: ReplicaObserver | undefined
-  /** The members' clocks, for cluster time. Without it the replica cannot timestamp `do` commands. */
+  /**
+   * The members' wall clocks, whose median is the cluster time. Without them the replica cannot timestamp transactions.
+   */
   readonly clocks?: () => Clocks
   /** Whether all members support the `clock` command, so that the leader may timestamp revisions. Default: no. */
   readonly mayNoteTime?: () => boolean
@@ -140,7 +148,7 @@ export type ReplicaEnvironment = {
   readonly beforeStart?: (start: () => void) => void
 }
 
-/** Links a group's feature level (base/feature-levels.ts) to the server's peer connections. */
+/** Links a group's feature level (platform/base/feature-levels.ts) to the server's peer connections. */
 export type GroupLevels = {
   /** The highest feature level that the member supports. Undefined if it has not been heard from. */
   of(member: MemberId): number | undefined
@@ -161,7 +169,7 @@ export type ReplicaObserver = {
   ready(ready: Ready, standing: RaftBasicStatus): void
   /** Called once this Ready and all earlier ones are durable, before the dependent messages are sent. */
   persisted(ready: number): void
-  /** Called when a slice of entries, or a received snapshot, was applied. */
+  /** Called after a batch of log entries, or a received snapshot, has been applied. */
   applied(index: LogIndex, engine: EngineReader, store: MvccStore): void
 }
 
@@ -182,7 +190,7 @@ export type ReplicaStatus = {
   readonly leader: MemberId | undefined
   readonly term: Term
   readonly lastIndex: LogIndex
-  /** The last index that this server has on disk. */
+  /** The last log index that is durable on this server. */
   readonly durableIndex: LogIndex
   readonly commitIndex: LogIndex
   readonly appliedIndex: LogIndex
@@ -205,7 +213,7 @@ export type ReplicaStats = {
   readonly transactions: number
   /** Number of keys; undefined if the store was created by a version that did not count them. */
   readonly keys: number | undefined
-  /** Current number of leases. The next two count grants and revocations (expiry included) applied here. */
+  /** Current number of leases, and the grants and revocations (expiry included) applied on this replica. */
   readonly leases: number
   readonly leasesGranted: number
   readonly leasesRevoked: number
@@ -218,16 +226,16 @@ export type ReplicaStats = {
   readonly queues: () => {
     readonly nowMs: number
     readonly figures: readonly QueueMetrics[]
-    /** Counts the clients whose workers have waited for a job of this queue lately. */
+    /** Counts the clients whose workers recently waited for a job from this queue. */
     readonly workersOf: (queue: string) => number
   }
 }
 
 export interface Replica {
   readonly group: GroupId
-  /** The state as applied so far. A received snapshot replaces it as a whole, so never keep it for a later turn. */
+  /** The applied MVCC store. A snapshot install replaces this object, so do not keep it across turns. */
   readonly store: MvccStore
-  /** The group's key range, if it is a shard. */
+  /** The Raft group's key range, if it is a shard. */
   readonly bounds: ShardBounds | undefined
   /** The shard's split state. Immutable: each change creates a new object. */
   readonly cuts: ShardSplits
@@ -237,17 +245,17 @@ export interface Replica {
   refusalOfClients(): Failure | undefined
   /** Progress of mirroring an etcd. Undefined if the cluster was not created for that. */
   following(): FollowRecord | undefined
-  /** The alarms that are raised, as applied here so far. */
+  /** The raised etcd alarms (NOSPACE, CORRUPT), as applied on this replica. */
   alarms(): readonly AlarmMember[]
   /** The catalogue of spaces as applied here so far, in the order of creation. Each change makes a new list. */
   spaces(): readonly SpaceRecord[]
-  /** Drained servers, which must hold no replicas. A change here counts as a catalogue change. */
+  /** Drained servers, which must hold no replicas. Draining a server counts as a catalogue change. */
   drained(): ReadonlySet<MemberId>
   /** The initial password hash of a space's root user. Undefined if the space starts without authentication. */
   rootOf(space: GroupId): string | undefined
-  /** Whether the space was created for a restore. */
+  /** Whether the space was created for a restore from backup. */
   isReserved(space: GroupId): boolean
-  /** The users of `default` who may use an available space, besides root. */
+  /** Permissions of the `default` space's users on an available (CRDT) space. Root needs none. */
   rightsIn(space: GroupId): UserPermissions
   /** Numeric ids of the users of `default`. A snapshot install replaces this object, so do not keep it across turns. */
   readonly userNumbers: UserNumbers
@@ -262,7 +270,7 @@ export interface Replica {
   onJobs(listener: () => void): () => void
   /** The cluster's time as this server knows it, or 0 if there is none yet. */
   timeMs(): number
-  /** Sends watchers every applied change, also those that a received snapshot skipped. */
+  /** Delivers every applied change to watchers, including changes that arrived in a snapshot. */
   readonly watches: WatchHub
   /**
    * Proposes a command. `done` is called exactly once: applied, definitely rejected, or outcome unknown (`timed-out`,
@@ -283,7 +291,7 @@ export interface Replica {
     deadlineMs: number,
     done: (result: Result<LeaseTimes | undefined>) => void,
   ): void
-  /** Calls back once no write is in progress, which can take seconds. Never calls back after `close`. */
+  /** Calls back once no large write is partly applied, which can take seconds. Never calls back after `close`. */
   whenWhole(callback: () => void): void
   /**
    * Calls back once the versions compacted at `revision` are removed and, unless the disk fails, that is durable. Also
@@ -291,7 +299,7 @@ export interface Replica {
    */
   whenOldVersionsRemoved(revision: number, callback: () => void): void
   /**
-   * Hashes the keys here at a revision, or at the newest one if it is 0. Failures: compacted, future-revision,
+   * Hashes this replica's keys at a revision, or at the newest one if it is 0. Failures: compacted, future-revision,
    * too-many-requests, stopping.
    */
   hashKeys(kind: HashKind, revision: number, done: (result: Result<KeysHash>) => void): void
@@ -305,7 +313,7 @@ export interface Replica {
   onFrame(from: MemberId, frame: PeerFrame): void
   onBulkDrain(peer: MemberId): void
   onPeerUp(peer: MemberId, lane: 'control' | 'bulk'): void
-  /** Handles the end of a connection. Frames that were sent on it may be lost. */
+  /** Handles a lost peer connection. Frames that were sent on it may not have arrived. */
   onPeerDown(peer: MemberId, lane: 'control' | 'bulk'): void
   /** Compacts the log if possible. Call when the engine's durable index advances. */
   onEngineDurable(): void

@@ -8,7 +8,10 @@
  */
 import { equalBytes } from '../../platform/base/index.ts'
 
-/** The dialler's claims: its incarnation, its dial number, and its last session on this lane. */
+/**
+ * What the dialling peer reports in the handshake: its incarnation, its dial counter, and its last session on this
+ * lane.
+ */
 export type Offer = { readonly process: Uint8Array; readonly attempt: number; readonly last: Uint8Array }
 
 /** The currently open session: the peer's incarnation, which side dialled, and that dial's number. */
@@ -19,7 +22,10 @@ export type CurrentSession = {
   readonly attempt: number
 }
 
-/** `committedTo` is the peer incarnation to which our own dial has sent its last handshake message. */
+/**
+ * Accepts or rejects an incoming peer connection. `committedTo` is the peer incarnation to which our own dial has sent
+ * its last handshake message.
+ */
 export function resolveCollision(
   offer: Offer,
   current: CurrentSession | undefined,
@@ -30,7 +36,8 @@ export function resolveCollision(
     return isLower && committedTo !== undefined && equalBytes(committedTo, offer.process) ? 'busy' : 'accept'
   }
   if (!equalBytes(current.process, offer.process)) return 'accept'
-  // A process makes one dial at a time. So a later dial means that it has lost the session of the earlier one.
+  // A peer makes one dial at a time, so a higher dial number means that it has lost the connection from its earlier
+  // dial.
   if (current.dialledBy === 'them') return offer.attempt > current.attempt ? 'accept' : 'busy'
   return equalBytes(offer.last, current.id) ? 'accept' : 'busy'
 }

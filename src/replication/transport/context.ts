@@ -12,19 +12,24 @@ export type Context = {
   readonly handlers: LinksHandlers
   readonly party: LocalMember
   readonly refusals: RejectionReporter
-  /** Returns the number of the next dial of this process. */
+  /** Returns this process's next dial number, by which peers tell a new dial from a delayed one. */
   nextAttempt(): number
-  /** Schedules one flush of the session's queue at the end of the turn. */
+  /** Schedules one flush of a connection's send queue at the end of the turn. */
   flushSoon(session: LinkSession): void
 }
 
-/** Checks a peer's instance id against the pinned one. */
+/** Checks a peer's instance id against the one stored on first contact, to detect a server that lost its disk. */
 export interface Admission {
-  /** Calls `answer` with the verdict, possibly synchronously. Returns a function that cancels the request. */
+  /**
+   * Calls `answer` with whether the peer's instance id is accepted, possibly synchronously. Returns a cancel function.
+   */
   ask(instance: Uint8Array, answer: (admitted: boolean) => void): () => void
 }
 
-/** The peer of a link. `address` rotates through its addresses on failure, and returns undefined if none is known. */
+/**
+ * The remote end of a peer connection. `address` rotates through its addresses on failure, and returns undefined if
+ * none is known.
+ */
 export type Remote = {
   readonly id: MemberId
   readonly address: (failures: number) => string | undefined

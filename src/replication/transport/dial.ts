@@ -6,12 +6,15 @@ import type { Result } from '../../platform/base/index.ts'
 import type { Connection, ConnectionHandlers, Timer } from '../../platform/world/index.ts'
 import type { Context } from './context.ts'
 
-/** `addressAt` returns the address for the nth dial of an attempt. */
+/**
+ * Addresses and timeout of one connection attempt, which may dial several times. `addressAt` gives the nth dial's
+ * address.
+ */
 export type DialPlan = { readonly addressAt: (dials: number) => string; readonly timeoutMs: number }
 
 /**
- * Calls `opened` once, with the first connection or the last failure; it returns the connection's handlers. Returns a
- * function that cancels the attempt.
+ * Connects to a peer. Calls `opened` once, with the first connection or the last failure; `opened` returns the
+ * connection's handlers. Returns a cancel function.
  */
 export function connect(
   { world, options }: Pick<Context, 'world' | 'options'>,
@@ -34,7 +37,7 @@ export function connect(
     unanswered++
     world.network.dial(address, { timeoutMs: leftMs, ...(options.tls && { tls: options.tls }) }, (dialled) => {
       unanswered--
-      // An earlier dial may still be answered by a distant peer.
+      // Ignore a failed dial while others are pending: a distant peer may still answer an earlier one.
       if (isOver || (!dialled.ok && unanswered > 0)) return undefined
       stop()
       return opened(dialled, address)

@@ -25,7 +25,7 @@ export function lengthOf(parts: Parts): number {
 }
 
 export interface RecordWriter {
-  /** Returns the records of these frames in one array, so that they leave in one write. */
+  /** Encodes frames as authenticated records in one buffer, so that they are sent in one socket write. */
   frames(frames: readonly Parts[]): Uint8Array
   heartbeat(): Uint8Array
 }
@@ -87,17 +87,16 @@ export function createRecordWriter(tag: Tagger): RecordWriter {
   }
 }
 
-/** For so few bytes a loop is faster than making a view of them. */
+/** Copies a few header bytes. For so few, a loop is faster than allocating a subarray. */
 function copyFew(from: Uint8Array, fromAt: number, to: Uint8Array, toAt: number, count: number): void {
   for (let i = 0; i < count; i++) to[toAt + i] = from[fromAt + i] as number
 }
 
 export interface FrameReader {
-  /** Adds received bytes. */
   push(bytes: Uint8Array): void
-  /** Returns the next whole frame. Undefined means that more bytes are needed, or that the stream is broken. */
+  /** Returns the next complete frame; undefined if more bytes are needed or the stream is corrupt. */
   next(): Uint8Array | undefined
-  /** Set once the stream is broken. */
+  /** Set once a record fails verification or a frame is too large. */
   readonly failure: Failure | undefined
 }
 
@@ -111,7 +110,7 @@ export function createFrameReader(tag: Tagger, maxFrameBytes: number): FrameRead
   let headBytes = 0
   let partial: Uint8Array | undefined
   let partialBytes = 0
-  // Authenticated bytes that were not read yet.
+  // Payload of the last verified record, still to be parsed into frames.
   let body: Uint8Array = EMPTY
   let bodyAt = 0
   // Reassembly state of a frame that spans records.
@@ -130,7 +129,10 @@ export function createFrameReader(tag: Tagger, maxFrameBytes: number): FrameRead
     bodyAt = 0
   }
 
-  /** Verifies the next record and makes it `body`. Returns false if it is incomplete or the stream is broken. */
+  /**
+   * Verifies the next record's MAC and stores its payload in `body`. Returns false if it is incomplete or the stream is
+   * corrupt.
+   */
   const takeRecord = (): boolean => {
     if (reader.failure !== undefined) return false
     const wanted = Math.min(RECORD_HEAD_BYTES - headBytes, input.length - at)
@@ -169,7 +171,7 @@ export function createFrameReader(tag: Tagger, maxFrameBytes: number): FrameRead
     return true
   }
 
-  /** Returns the next frame if it ends within `body`; otherwise buffers the partial frame. */
+  /** Returns the next frame if it ends within the current record; otherwise buffers the partial frame. */
   const takeFrame = (): Uint8Array | undefined => {
     if (frame === undefined) {
       const wanted = Math.min(LENGTH_BYTES - prefixBytes, body.length - bodyAt)

@@ -34,7 +34,7 @@ export type Hello = Introduction & {
   readonly lane: Lane
   readonly cluster: bigint
   readonly to: bigint
-  /** Grows with every dial of a process, so that a late dial can be told from a new one. */
+  /** The dialling process's dial counter, so that the acceptor can tell a delayed dial from a new one. */
   readonly attempt: number
 }
 export type Challenge = Introduction & {
@@ -42,15 +42,18 @@ export type Challenge = Introduction & {
   readonly protocol: number
   readonly proof: Uint8Array
 }
-/** `last` is the last session that the dialler had on this lane, or zeros if there was none. */
+/** The dialler's final handshake message. `last` is the id of its previous session on this lane, or zeros. */
 export type Finish = { readonly type: 'finish'; readonly last: Uint8Array; readonly proof: Uint8Array }
 export type Ready = { readonly type: 'ready'; readonly proof: Uint8Array }
-/** Sent instead of `ready` if the dialler was removed from the cluster. */
+/** Handshake message sent instead of `ready` if the dialler was removed from the cluster. */
 export type Removed = { readonly type: 'removed'; readonly proof: Uint8Array }
-/** Sent instead of `finish` or `ready` if the peer's instance id differs from the pinned one. */
+/** Handshake message sent instead of `finish` or `ready` if the peer's instance id differs from the stored one. */
 export type Changed = { readonly type: 'changed'; readonly proof: Uint8Array }
 
-/** `unknown-member`: the acceptor has not heard of the dialler yet. `busy`: the two already have a connection. */
+/**
+ * Why a handshake is rejected. `unknown-member`: the acceptor has not heard of the dialler yet. `busy`: the two already
+ * have a connection.
+ */
 export type RefusalReason =
   | 'wrong-cluster'
   | 'wrong-member'
@@ -59,7 +62,7 @@ export type RefusalReason =
   | 'proof'
   | 'instance'
   | 'busy'
-/** Rejection reasons that are reported. `busy` is routine. */
+/** Handshake rejection reasons that are reported to the operator. `busy` (already connected) is routine. */
 export type ReportedReason = Exclude<RefusalReason, 'busy'>
 export type Refusal = {
   readonly type: 'refusal'
@@ -71,7 +74,7 @@ export type Refusal = {
 }
 export type HandshakeMessage = Hello | Challenge | Finish | Ready | Refusal | Removed | Changed
 
-/** A reason's index is its wire code, so only append. */
+/** Handshake rejection reasons. The array index is the wire code, so only append. */
 const REASONS: readonly RefusalReason[] = [
   'wrong-cluster',
   'wrong-member',
@@ -177,7 +180,7 @@ export function encodeMessage(message: HandshakeMessage): Uint8Array {
 export type Decoded =
   | { readonly type: 'need-more' }
   | { readonly type: 'malformed' }
-  /** The hello has an unknown handshake version. */
+  /** The peer's hello message has an unknown handshake version. */
   | { readonly type: 'other-version' }
   | { readonly type: 'message'; readonly message: HandshakeMessage; readonly raw: Uint8Array }
 
@@ -203,7 +206,7 @@ export function decodeMessage(bytes: Uint8Array, first: boolean): Decoded {
   return message === undefined ? { type: 'malformed' } : { type: 'message', message, raw: bytes.slice(0, end) }
 }
 
-/** The caller has checked that the whole body is there. */
+/** Decodes a handshake message's fields. The caller has checked that the whole body was received. */
 function decodeBody(
   type: HandshakeMessage['type'],
   source: Uint8Array,

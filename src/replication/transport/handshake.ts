@@ -48,9 +48,9 @@ export type AuthenticatedPeer = {
   readonly process: Uint8Array
   readonly lane: Lane
   readonly protocol: number
-  /** The number of the dial, as the dialler counts. */
+  /** The dialling process's dial counter. */
   readonly attempt: number
-  /** The last session that the dialler had on this lane, or zeros if there was none. */
+  /** Id of the dialler's previous session on this lane (control or bulk), or zeros if there was none. */
   readonly last: Uint8Array
 }
 
@@ -59,7 +59,7 @@ export type SessionKeys = {
   readonly id: Uint8Array
   readonly sendKey: Uint8Array
   readonly receiveKey: Uint8Array
-  /** Bytes that came after the handshake. */
+  /** Received bytes that follow the last handshake message and belong to the session. */
   readonly rest: Uint8Array
 }
 
@@ -68,7 +68,10 @@ export type Step =
   | { readonly type: 'send'; readonly bytes: Uint8Array }
   | { readonly type: 'proved'; readonly who: AuthenticatedPeer }
   | { readonly type: 'open'; readonly agreement: SessionKeys }
-  /** `claimed` is the peer's unauthenticated identity. `bytes` is the rejection message to send. */
+  /**
+   * This side rejects the handshake. `claimed` is the peer's unauthenticated identity, `bytes` the rejection message to
+   * send.
+   */
   | { readonly type: 'refuse'; readonly reason: ReportedReason; readonly claimed: Claimed; readonly bytes: Uint8Array }
   | { readonly type: 'refused'; readonly refusal: Refusal }
   /** An authenticated member reports that this server was removed from the cluster. */
@@ -98,7 +101,7 @@ const LABEL = {
 const WAIT: Step = { type: 'wait' }
 const NO_PROOF: Uint8Array = new Uint8Array(PROOF_BYTES)
 export const NO_SESSION: Uint8Array = new Uint8Array(SESSION_BYTES)
-/** A peer that sends more than this without an answer does not speak this protocol. */
+/** Limit on buffered handshake bytes. A peer that sends more without waiting for a reply speaks another protocol. */
 const MAX_WAITING_BYTES = 2 * (MAGIC.length + MAX_MESSAGE_BYTES)
 
 export function encodeRefusal(party: LocalMember, reason: RefusalReason): Uint8Array {
@@ -111,7 +114,7 @@ function introduce(party: LocalMember, nonce: Uint8Array): Introduction {
   return { member, instance, process, lowest, highest, nonce }
 }
 
-/** Returns the highest version that both sides speak, or undefined if there is none. */
+/** Returns the highest protocol version that both peers support, or undefined if there is none. */
 function negotiateProtocol(
   a: { lowest: number; highest: number },
   b: { lowest: number; highest: number },
@@ -120,7 +123,7 @@ function negotiateProtocol(
   return protocol >= Math.max(a.lowest, b.lowest) ? protocol : undefined
 }
 
-/** Fills in a message's last field with the proof over the transcript up to that field. */
+/** Fills a handshake message's last field with an HMAC over the transcript up to that field. */
 function withProof(key: Uint8Array, label: string, transcript: readonly Uint8Array[], message: Uint8Array): Uint8Array {
   const proof = prove(key, label, [...transcript, message.subarray(0, -PROOF_BYTES)])
   message.set(proof, message.length - PROOF_BYTES)
@@ -148,10 +151,10 @@ function deriveSessionKeys(
   }
 }
 
-/** Collects bytes until a message is complete. */
+/** Buffers received bytes until a handshake message is complete. */
 function createInbox(): {
   take(bytes: Uint8Array, first: boolean): Decoded
-  /** Removes and returns the unconsumed bytes. */
+  /** Removes and returns the buffered bytes that follow the last decoded handshake message. */
   rest(): Uint8Array
 } {
   let waiting: Uint8Array = EMPTY
@@ -177,10 +180,13 @@ function encodeInstanceChanged(key: Uint8Array, transcript: readonly Uint8Array[
 }
 
 export interface DiallerHandshake {
-  /** The first bytes to send. */
+  /** The encoded hello message, which the dialler sends first. */
   readonly hello: Uint8Array
   receive(bytes: Uint8Array): Step
-  /** Call this or `rejectInstance` after `proved`. It returns the bytes to send. */
+  /**
+   * Returns the dialler's final handshake message. Call this or `rejectInstance` once the peer is authenticated
+   * (`proved`).
+   */
   finish(last: Uint8Array): Uint8Array
   /** Returns the authenticated `changed` message: the acceptor's instance id differs from the pinned one. */
   rejectInstance(): Uint8Array
@@ -202,7 +208,7 @@ export function createDiallerHandshake(
   return {
     hello,
     receive(bytes) {
-      // While our decision is pending, the peer may only abort the handshake.
+      // While this side is still checking the peer's instance id, the peer may only abort the handshake.
       const decoded = inbox.take(bytes, false)
       if (decoded.type === 'need-more') return WAIT
       if (decoded.type !== 'message') return malformed('what answers is no member')
@@ -252,7 +258,8 @@ export function createDiallerHandshake(
 export interface AcceptorHandshake {
   receive(bytes: Uint8Array): Step
   /**
-   * Call this, `rejectRemoved` or `rejectInstance` after `proved`. It returns the bytes to send, and the session that is open now.
+   * Accepts an authenticated dialler: returns the `ready` message and the session keys. After `proved`, call this,
+   * `rejectRemoved` or `rejectInstance`.
    */
   accept(): { readonly bytes: Uint8Array; readonly agreement: SessionKeys }
   /** Returns the authenticated `removed` message: the dialler is no longer a member. */

@@ -19,7 +19,8 @@ export interface Incoming {
 }
 
 /**
- * `find` returns the link for a member and lane, or undefined for a non-member. `wasRemoved` identifies former members.
+ * Accepts peer connections. `find` returns the link for a member and lane, or undefined for a non-member. `wasRemoved`
+ * identifies former members.
  */
 export function createIncoming(
   context: Context,
@@ -38,7 +39,10 @@ export function createIncoming(
     let session: ConnectionHandlers | undefined
     let withdraw = (): void => {}
 
-    /** Marks the handshake as decided. A rejected connection counts against the limit until it closes. */
+    /**
+     * Marks the handshake as accepted or rejected. A rejected connection counts against `MAX_UNAUTHENTICATED` until it
+     * closes.
+     */
     const decide = (): boolean => {
       if (over) return false
       over = true
@@ -77,11 +81,11 @@ export function createIncoming(
       unauthenticated.delete(drop)
       withdraw = remote.admission.ask(who.instance, (admitted) => {
         if (over) return
-        // The peers may have changed while the instance id was stored.
+        // Look the peer up again: the membership may have changed while its instance id was being persisted.
         const link = find(who)
         if (link === undefined) return refuseProven('unknown-member', who, undefined)
         if (!admitted) return refuseProven('instance', who, remote)
-        // Our minimum protocol version may have risen since the hello.
+        // Our minimum protocol version may have risen since the handshake began.
         if (who.protocol < party.lowest) return refuseProven('version', who, remote)
         if (considerDialler(link, who) === 'busy') return refuse(encodeRefusal(party, 'busy'))
         if (!decide()) return
@@ -101,7 +105,7 @@ export function createIncoming(
           return
         case 'send':
           connection.write(step.bytes)
-          // Restart the timeout (this happens once): a distant peer may need nearly all of it for each reply.
+          // Restart the handshake timeout (this happens once): a distant peer may need nearly all of it for each reply.
           timer.cancel()
           timer = world.clock.setTimer(options.longestHandshakeMs, drop)
           challengeSentMs = world.clock.monotonicMs()
@@ -136,7 +140,8 @@ export function createIncoming(
       drop()
     } else if (problem !== undefined) {
       drop()
-      // The handshake has no rejection code for certificates, and older members would not understand a new one.
+      // Report a bad TLS certificate only locally: the handshake has no rejection code for it, and older members would
+      // not understand a new one.
       refusals.report(undefined, certificateRejection(address, problem))
     } else {
       const [oldest] = unauthenticated

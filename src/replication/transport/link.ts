@@ -20,21 +20,22 @@ export type Link = {
   readonly lane: Lane
   /** Called for each new connection, before `LinksHandlers.onUp`. */
   readonly onUp: () => void
-  /** The side with the lower id dials first, which makes collisions rare. */
+  /**
+   * Whether this member's id is lower than the peer's. The lower id dials first, which makes connection collisions
+   * rare.
+   */
   readonly isLower: boolean
-  /** The current connection. */
   open: Open | undefined
-  /** The dial in progress. */
   outgoing: Outgoing | undefined
   /**
-   * Our dial that last made us answer the peer with `busy`. If the peer dials again, it never got that dial's last
-   * message, so the dial loses its priority.
+   * Our outgoing dial in whose favour we last rejected the peer's with `busy`. If the peer dials again, it never got
+   * that dial's last message, so our dial loses its priority.
    */
   awaited: Outgoing | undefined
   redial: Timer | undefined
   /** How many dials have failed since the last connection. */
   failures: number
-  /** How many of the failed dials timed out. */
+  /** Number of dials that timed out since the last connection. */
   slow: number
   /** Round-trip time of the last handshake. Undefined before the first connection. */
   roundTripMs: number | undefined
@@ -43,7 +44,7 @@ export type Link = {
   heardMs: number
   lastSession: Uint8Array
   dials: number
-  /** Byte counts of earlier connections. */
+  /** Bytes sent and received on this link's earlier connections, for metrics. */
   sentBefore: number
   receivedBefore: number
 }
@@ -93,7 +94,7 @@ export function sendFrame({ open, context, remote, lane }: Link, frame: Parts): 
   return sendOn(open.session, frame)
 }
 
-/** Decides whether an authenticated incoming connection may take over the lane. */
+/** Decides whether an authenticated incoming connection wins over this link's open connection or outgoing dial. */
 export function considerDialler(link: Link, who: AuthenticatedPeer): 'accept' | 'busy' {
   const committedTo = link.outgoing === link.awaited ? undefined : link.outgoing?.committedTo
   const answer = resolveCollision(who, link.open, committedTo, link.isLower)
@@ -129,7 +130,7 @@ export function openLink(
       dialAfter(link, link.isLower ? backoffMs(link) / 2 : options.redialMinMs + backoffMs(link))
     },
   })
-  // The peer's first heartbeat takes a round trip to arrive.
+  // Extend the connection's first liveness deadline: the peer's first heartbeat takes a round trip to arrive.
   session.heardMs += link.roundTripMs ?? 0
   link.open = { session, id: agreement.id, process, dialledBy, attempt, protocol }
   link.lastSession = agreement.id
@@ -151,7 +152,7 @@ export function closeIfTooOld(link: Link): void {
   dialAfter(link, context.options.redialMaxMs)
 }
 
-/** Stops the link permanently. `onDown` follows if it was up, unless `isSilent`. */
+/** Closes a peer link and stops redialling. `onDown` follows if it was connected, unless `isSilent`. */
 export function stopLink(link: Link, isSilent: boolean): void {
   const { open, context, remote, lane } = link
   link.isStopped = true
@@ -202,7 +203,7 @@ function dial(link: Link): void {
   link.redial = undefined
   if (link.isStopped || link.open !== undefined || link.outgoing !== undefined) return
   const address = remote.address(failures)
-  // The peer has no known address, so it must dial itself.
+  // The peer has no known address, so wait for it to dial us.
   if (address === undefined) return
   link.dials++
   const timeoutMs = dialTimeoutMs(link)
@@ -238,7 +239,7 @@ function stopDialling(link: Link): void {
   link.outgoing = undefined
 }
 
-/** Retires the open session but keeps its counters. `how` closes it first. */
+/** Detaches the link's current connection but keeps its byte counters. `how` closes or resets it first. */
 function retire(link: Link, { session }: Open, how?: 'close' | 'reset'): void {
   link.heardMs = session.heardMs
   if (how !== undefined) endSession(session, how)

@@ -17,7 +17,7 @@ export const SPACE_BYTES = 3
 
 export type BackupSection = Interval & { readonly isLater: boolean }
 
-/** The key intervals that a backup contains, in their required order. */
+/** The engine key ranges that a backup contains, in the order in which they must be written. */
 export function backupSections(space: SpaceId): readonly BackupSection[] {
   return [
     { ...kindInterval(space, 'meta', 'replica'), isLater: false },
@@ -30,7 +30,10 @@ export function laterKey(space: SpaceId, key: Uint8Array): Uint8Array {
   return recordKey(space, 'later', key.subarray(SPACE_BYTES))
 }
 
-/** Reverses `laterKey`. Undefined if the record was not wrapped by it. */
+/**
+ * Recovers the real key of a record that a backup disguised for older versions (`laterKey`). Undefined for other
+ * records.
+ */
 export function laterRecord(space: SpaceId, { key, value }: BackupPair): BackupPair | undefined {
   const start = recordKey(space, 'later', EMPTY)
   if (key.length <= start.length || start.some((byte, at) => key[at] !== byte)) return undefined

@@ -14,17 +14,17 @@ import type { ReplicaOptions } from '../types.ts'
 import { backupSections, laterKey } from './backup-compat.ts'
 
 const BLOCK_BYTES = 64 * 1024
-/** Maximum key-value pairs per block: many small pairs cost more than a few large ones. */
+/** Maximum key-value pairs per backup block: many small pairs cost more CPU time than a few large ones. */
 const BLOCK_PAIRS = 512
 
 export interface Backup {
   /** Returns the backup's next chunk, or undefined after the last. */
   next(): { readonly bytes: Uint8Array; readonly isLast: boolean } | undefined
-  /** Releases the snapshot. This must be called, even after the last part. */
+  /** Releases the engine snapshot. Must be called, even after the backup's last chunk. */
   close(): void
 }
 
-/** The failure is `too-many-requests` if too many snapshots are open. */
+/** Opens a backup stream of a space. Fails with `too-many-requests` if too many engine snapshots are open. */
 export function openBackup(
   world: World,
   engine: Engine,
@@ -63,7 +63,8 @@ export function openBackup(
   const nextPair = (): BackupPair | undefined => {
     for (; at < sections.length; at++) {
       const { cursor, isLater } = sections[at] as (typeof sections)[number]
-      // Its key sorts right before the later records.
+      // Emit the space's settings record here to keep key order: it sorts right before the records wrapped by
+      // `laterKey`.
       if (isLater && settingsRecord !== undefined) {
         const record = settingsRecord
         settingsRecord = undefined

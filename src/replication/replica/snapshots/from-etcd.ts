@@ -34,18 +34,18 @@ import {
 } from '../../../protocol/wire/index.ts'
 import { encodePosition, positionKey, recordKey } from '../metadata-records.ts'
 
-/** The space `default` and its group in every cluster. */
+/** Group and space ids of the `default` space, the same in every cluster. */
 const HOME = { group: 1, space: 1 } as const
 const SPACE = spaceId(HOME.space)
 const BLOCK_BYTES = 64 * 1024
 const BLOCK_PAIRS = 512
-/** The backup decoder rejects larger blocks. */
+/** Size limit of an imported value, because the backup decoder rejects larger blocks. */
 const MAX_PAIR_BYTES = 15 * 1024 * 1024
-/** The generator returns to its caller after this many pairs, so that a program can stop in between. */
+/** The conversion yields after this many key-value pairs, so that the caller can cancel it. */
 const PAIRS_PER_STEP = 2_000
 
 export type EtcdSummary = {
-  /** The first version of etcd that writes such a file, such as `3.5`. */
+  /** The oldest etcd version that writes snapshots of this format, such as `3.5`. */
   readonly version: string
   readonly revision: number
   readonly compactedRevision: number
@@ -55,7 +55,7 @@ export type EtcdSummary = {
   readonly users: number
 }
 
-/** The version of etcd that has written the file, as far as the file says it. */
+/** Infers from a snapshot's `meta` bucket which etcd version wrote it. */
 export function etcdVersionOf(db: BoltFile): string {
   const meta = pairsOf(db, 'meta')
   const stored = meta.get('storageVersion')
@@ -154,7 +154,10 @@ function rejectUnknownBuckets(db: BoltFile): void {
 
 type EtcdChange = Parameters<ReturnType<typeof createImport>['add']>[0]
 
-/** `onRevision` also sees revisions without a change, which `etcdutl snapshot restore --bump-revision` leaves. */
+/**
+ * Yields the key changes in an etcd snapshot. `onRevision` also sees the empty revisions that `etcdutl snapshot restore
+ * --bump-revision` leaves.
+ */
 function* changesOf(db: BoltFile, onRevision?: (main: number) => void): Generator<EtcdChange> {
   for (const { key, value } of db.pairs('key')) {
     const at = decodeRevision(key)

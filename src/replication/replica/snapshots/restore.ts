@@ -16,11 +16,11 @@ export type RestoredAs = {
   readonly space: SpaceId
   readonly term: Term
   readonly config: Config
-  /** The members in `config`. */
+  /** Ids and names of the new cluster's members. */
   readonly members: readonly { readonly id: MemberId; readonly name: string }[]
   /**
-   * Compacts the store at this revision. It is higher than any revision in the backup, so that no revision number
-   * stands for two different states. If it is undefined, the revisions stay as they are.
+   * Revision at which the restored store is compacted. It exceeds every revision in the backup, so that no revision
+   * number stands for two different states. If undefined, revisions stay as they are.
    */
   readonly compactedAt: number | undefined
   /** Whether the new cluster will mirror the etcd that this snapshot came from. */
@@ -33,19 +33,22 @@ export function restoredInterval(space: SpaceId): { readonly start: Uint8Array; 
 }
 
 /**
- * The source cluster's feature level, if `pair` is the position record. The backup's header holds only the minimum
- * level that its content needs.
+ * The feature level of the backed-up cluster, if `pair` is the record with its Raft configuration. The backup's header
+ * holds only the minimum level that its content needs.
  */
 export function clusterLevelIn(space: SpaceId, { key, value }: BackupPair): number | undefined {
   return equalBytes(key, positionKey(space)) ? Math.min(MAX_SUPPORTED_LEVEL, levelInPosition(value)) : undefined
 }
 
 export interface Restored {
-  /** Accepts the records of the backup in the order of their keys, and passes on those of the new server. */
+  /** Takes the backup's next record, in key order, and emits the records that the new cluster needs. */
   take(pair: BackupPair): void
-  /** Must be called after the last record. */
+  /** Emits the new cluster's metadata if still missing. Must be called after the backup's last record. */
   finish(): void
-  /** Whether a second pass is needed: after `finish`, feed all records to `takeLater`, in order. */
+  /**
+   * Whether the backup has records disguised for older versions. If so, after `finish`, feed all records again to
+   * `takeLater`, in order.
+   */
   readonly hasLater: boolean
   takeLater(pair: BackupPair): void
 }

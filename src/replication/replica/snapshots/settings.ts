@@ -1,4 +1,7 @@
-/** The catalogue's settings for a space in backups: in the space's own, and in the catalogue that `default` holds. */
+/**
+ * A space's settings (shard start, replication factor, leader zone) in backups: in its own, and in the catalogue that
+ * `default` holds.
+ */
 import type { Result } from '../../../platform/base/index.ts'
 import { EMPTY } from '../../../platform/base/index.ts'
 import type { BackupPair, SpaceRecord, SpaceSettings } from '../../../protocol/wire/index.ts'
@@ -9,12 +12,12 @@ export function settingsOf({ part, wanted, leadZone = '' }: SpaceRecord): SpaceS
   return { start: part?.start ?? EMPTY, copies: wanted, leadZone }
 }
 
-/** Undefined for every other record. */
+/** Decodes a backup's space settings record; undefined for any other record. */
 export function settingsIn({ key, value }: BackupPair): Result<readonly SpaceSettings[]> | undefined {
   return kindOfRecord(key) === 'settings' ? decodeSpaceSettings(value) : undefined
 }
 
-/** Undefined for every other record. */
+/** Decodes a space's catalogue record in a backup; undefined for any other record. */
 export function catalogueRecordIn({ key, value }: BackupPair): Result<SpaceRecord> | undefined {
   return kindOfRecord(key) === 'space' ? decodeSpaceRecord(value) : undefined
 }

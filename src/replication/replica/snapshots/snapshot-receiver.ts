@@ -27,7 +27,6 @@ type Incoming = {
   readonly meta: SnapshotMeta
   readonly restore: EngineRestore
   nextSequence: number
-  /** Number of chunks acknowledged to the sender. */
   ackedChunks: number
   pairs: number
   lastKey: Uint8Array | undefined
@@ -38,14 +37,14 @@ export type SnapshotReceiver = {
   readonly world: World
   readonly options: ReplicaOptions
   readonly environment: ReplicaEnvironment
-  /** Offers a complete snapshot to the core. */
+  /** Offers a completely received snapshot to the Raft core. */
   readonly offer: (message: RaftMessage) => void
   incoming: Incoming | undefined
-  /** Complete snapshots that were offered to the core in this turn. */
+  /** Completely received snapshots that were offered to the Raft core in this turn. */
   staged: readonly Incoming[]
   /** Whether an accepted snapshot is being installed. */
   isSwapping: boolean
-  /** How many snapshots were completed and dropped since the start. */
+  /** Numbers of snapshots installed and of failed snapshot transfers since startup, for metrics. */
   done: number
   failed: number
 }
@@ -82,7 +81,10 @@ export function receiveSnapshot(receiver: SnapshotReceiver, from: MemberId, fram
   }
 }
 
-/** Returns a staged snapshot that the core has accepted, for installation. No new stream starts until `onInstalled`. */
+/**
+ * Returns a received snapshot that the Raft core has accepted, for installation. No new transfer starts until
+ * `onInstalled`.
+ */
 export function takeSnapshot(receiver: SnapshotReceiver, index: LogIndex): EngineRestore {
   const taken = receiver.staged.find(({ meta }) => meta.index === index)
   invariant(taken !== undefined, 'snapshot-staged', `index ${index}`)
@@ -106,7 +108,9 @@ export function senderDown(receiver: SnapshotReceiver, peer: MemberId): void {
   if (receiver.incoming?.from === peer) drop(receiver)
 }
 
-/** Resends the last progress report after the control connection reconnects; if it was lost, the sender would stall. */
+/**
+ * Resends the snapshot progress ack after the control connection reconnects; if it was lost, the sender would stall.
+ */
 export function senderUp(receiver: SnapshotReceiver, peer: MemberId): void {
   if (receiver.incoming?.from === peer) sendProgress(receiver, receiver.incoming)
 }
@@ -245,7 +249,7 @@ function end(receiver: SnapshotReceiver, from: MemberId, frame: End): void {
   const { start, meta } = whole
   receiver.offer({ type: 'snapshot', from: start.from, to: start.to, term: start.term, meta })
   answer(receiver, from, frame.stream)
-  // The core accepts the snapshot by the end of this turn. If the log has overtaken it, the core never does, and it is
+  // The Raft core accepts the snapshot by the end of this turn, unless its log has overtaken it; then the snapshot is
   // dropped.
   receiver.world.endOfTurn(() => dropStaged(receiver))
 }

@@ -34,12 +34,11 @@ type Stream = {
   readonly snapshot: EngineSnapshot
   readonly cursor: EngineCursor
   nextSequence: number
-  /** How many chunks the follower has confirmed. */
+  /** Number of snapshot chunks that the follower has acknowledged. */
   received: number
   pairs: number
   /** A frame that did not fit in the connection's buffer; sent first once it drains. */
   held: PeerFrame | undefined
-  /** Whether the final frame has been sent. */
   isSent: boolean
   isPumping: boolean
   timer: Timer
@@ -55,7 +54,7 @@ export type SnapshotSender = {
   readonly environment: ReplicaEnvironment
   readonly handlers: {
     readonly onDone: (to: MemberId, index: LogIndex, ok: boolean) => void
-    /** Whether no write is in progress. A follower could not complete such a write from a snapshot. */
+    /** Whether no large write is partly applied. A follower could not complete such a write from a snapshot. */
     readonly isWhole: () => boolean
   }
   readonly streams: Map<MemberId, Stream>
@@ -87,7 +86,8 @@ export function createSnapshotSender(
 export function sendSnapshot(sender: SnapshotSender, message: SnapshotMessage): void {
   const { streams, handlers, environment } = sender
   if (sender.isClosed) return
-  // The core asks for another snapshot only if the outcome of the earlier one no longer matters.
+  // Abort any earlier transfer to this follower: the Raft core requests a new snapshot only if the old one no longer
+  // matters.
   const earlier = streams.get(message.to)
   if (earlier !== undefined) end(sender, earlier, 'replaced by a newer one')
   const opened = handlers.isWhole() ? environment.engine.openSnapshot() : undefined
@@ -122,7 +122,8 @@ export function resumeSending(sender: SnapshotSender, peer: MemberId): void {
 
 export function receiverDown(sender: SnapshotSender, peer: MemberId, lane: 'control' | 'bulk'): void {
   const stream = sender.streams.get(peer)
-  // The ack arrives on the control connection, so losing that after the last frame may lose the ack.
+  // The follower's final snapshot ack arrives on the control connection, so losing that after the last frame may lose
+  // the ack.
   if (stream !== undefined && (lane === 'bulk' || stream.isSent)) finish(sender, stream, `lost the ${lane} connection`)
 }
 
@@ -179,7 +180,9 @@ function streamOf(sender: SnapshotSender, message: SnapshotMessage, snapshot: En
   return stream
 }
 
-/** Releases everything that the stream holds. Returns false if it had ended before. */
+/**
+ * Ends a snapshot transfer and releases its timer, cursor and engine snapshot. Returns false if it had already ended.
+ */
 function end(sender: SnapshotSender, stream: Stream, why: string): boolean {
   if (sender.streams.get(stream.to) !== stream) return false
   sender.streams.delete(stream.to)
@@ -195,7 +198,7 @@ function end(sender: SnapshotSender, stream: Stream, why: string): boolean {
   return true
 }
 
-/** `why` says why the stream failed, and is empty if it succeeded. */
+/** Ends a snapshot transfer and reports the outcome to the Raft core. `why` is the failure reason, empty on success. */
 function finish(sender: SnapshotSender, stream: Stream, why: string): void {
   if (end(sender, stream, why) && !sender.isClosed) sender.handlers.onDone(stream.to, stream.index, why === '')
 }
@@ -226,9 +229,7 @@ function pump(sender: SnapshotSender, stream: Stream): void {
   })
 }
 
-/**
- * Sends one frame. Returns true if nothing more can be sent now, because the stream waits for an event or has ended.
- */
+/** Sends a snapshot transfer's next frame. Returns true if it can send no more now: it is blocked or has ended. */
 function sendOne(sender: SnapshotSender, stream: Stream): boolean {
   if (stream.held === undefined && stream.nextSequence - stream.received >= WINDOW_CHUNKS) return true
   const frame = stream.held ?? nextFrame(sender.options, stream)

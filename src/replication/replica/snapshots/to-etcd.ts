@@ -21,7 +21,10 @@ import type { World } from '../../../platform/world/index.ts'
 import { recordEnd, recordKey, type RecordKind } from '../metadata-records.ts'
 import type { Backup } from './backup.ts'
 
-/** The failure is `too-many-requests` if too many snapshots are open. */
+/**
+ * Opens a space's export in etcd's snapshot format. Fails with `too-many-requests` if too many engine snapshots are
+ * open.
+ */
 export function openEtcdSnapshot(world: World, engine: Engine, space: SpaceId): Result<Backup> {
   const opened = engine.openSnapshot()
   if (!opened.ok) return err(opened.error)
@@ -92,7 +95,7 @@ function userOf(record: Uint8Array): Uint8Array {
   return encodeEtcdUser({ name, password, roles, ...(password === '' && { options: { noPassword: true } }) })
 }
 
-/** All records of one kind, keyed by name. */
+/** Reads all user or all role records, keyed by name. */
 function named(
   reader: EngineReader,
   space: SpaceId,

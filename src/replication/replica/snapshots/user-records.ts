@@ -1,4 +1,4 @@
-/** Reads users and roles from the records of a backup, for a space of another cluster. */
+/** Reads users and roles from a backup's records, to restore them into a space of another cluster. */
 import type { Result } from '../../../platform/base/index.ts'
 import { SkeinError, text } from '../../../platform/base/index.ts'
 import type { AuthRecord, BackupPair, RoleRecord, UserRecord } from '../../../protocol/wire/index.ts'
@@ -19,7 +19,9 @@ export function numberedUserIn({
   return { name: text(recordKeySuffix(key)), number: Number(readU64(value, 0)) }
 }
 
-/** Returns undefined for every other record. Throws SkeinError if the record cannot be read. */
+/**
+ * Decodes a backup's user, role or auth state record; undefined for any other. Throws SkeinError if it is malformed.
+ */
 export function userOrRoleOf(key: Uint8Array, value: Uint8Array): UserOrRole | undefined {
   const kind = kindOfRecord(key)
   if (kind === 'auth') return { type: 'auth', auth: read(decodeAuthRecord(value)) }

@@ -34,12 +34,15 @@ export function applySplitChange(
   if (found === undefined) return err(failure('space-unknown', `there is no shard with the number ${change.number}`))
   const rejection = checkSplit(spaces, found, change, last + 1)
   if (rejection !== undefined) return err(rejection)
-  // Bump the parent's version, so that a duplicate of this change is rejected.
+  // Bump the parent shard's record version, so that a duplicate split request is rejected.
   records.replace(found, { ...found, version: found.version + 1 }, writer)
   return ok(records.add(childRecordOf(spaces, found, change, groupId(last + 1)), writer))
 }
 
-/** Records a split's outcome. Idempotent, because the change is retried if its response is lost. */
+/**
+ * Records in the catalogue whether a shard split completed or was aborted. Idempotent, because it is retried if its
+ * response is lost.
+ */
 function settle(records: Records, child: SpaceRecord | undefined, isOpen: boolean, writer: EngineWriter): Uint8Array {
   const { part } = child ?? {}
   if (child === undefined || part?.cutFrom === undefined || part.cutFrom.isOpen) return EMPTY

@@ -20,7 +20,7 @@ import { openSpacePermissions } from './space-permissions.ts'
 import type { UserNumbers } from './user-numbers.ts'
 import { openUserNumbers } from './user-numbers.ts'
 
-/** Group 1 is the home group. */
+/** The first group number assigned to a new space. Group 1 is the home group, which holds the catalogue. */
 const FIRST_NUMBER = 2
 const PRESENT = new Uint8Array([1])
 
@@ -35,15 +35,18 @@ export interface Catalogue {
    * space-exists, space-unknown, space-kind, too-many-spaces, config-change-refused, invalid-request.
    */
   apply(change: SpaceChange, writer: EngineWriter, users: HomeUsers): Result<Uint8Array>
-  /** The users who may use an available space, besides root. */
+  /** Per-user permissions on an available (CRDT) space. Root needs none. */
   rightsIn(space: GroupId): UserPermissions
-  /** Numeric ids of the users of `default` that have one. */
+  /** Numeric ids that have been assigned to users of the `default` space. */
   readonly userNumbers: UserNumbers
   /** Removes a deleted user's permissions and numeric id. Call inside the engine's `applyBatch`. */
   forgetUser(user: string, writer: EngineWriter): void
   /** The initial password hash of the space's root user. Undefined if the space starts without authentication. */
   rootOf(space: GroupId): string | undefined
-  /** Whether the space was created for a restore. Its own log says whether that is finished. */
+  /**
+   * Whether the space was created for a restore from backup. Only its own Raft log says whether the restore has
+   * finished.
+   */
   isReserved(space: GroupId): boolean
 }
 
@@ -83,7 +86,10 @@ export function openCatalogue(engine: EngineReader, space: SpaceId): Catalogue {
     return bytes
   }
 
-  /** Shards get consecutive numbers. They use the users of `default`, so none gets its own root user. */
+  /**
+   * Creates a sharded space. Its shards get consecutive group numbers and share the users of `default`, so none has its
+   * own root user.
+   */
   const createWide = ({ name, parts }: ChangeOf<'createWide'>, writer: EngineWriter): Result<Uint8Array> => {
     const first = groupId(last + 1)
     const rejection = checkNewSpace(spaces, name, last + parts.length) ?? checkShardLimit(spaces, parts.length)
@@ -128,7 +134,7 @@ export function openCatalogue(engine: EngineReader, space: SpaceId): Catalogue {
     if (!found.ok) return found
     const set = rights.set(change.number, change.user, change.right, writer)
     if (!set.ok) return set
-    // Observers detect catalogue changes by the list's identity.
+    // Copy the array of spaces: observers detect catalogue changes by its identity.
     spaces = [...spaces]
     return ok(encodeSpaceRecord(found.value))
   }
@@ -148,7 +154,7 @@ export function openCatalogue(engine: EngineReader, space: SpaceId): Catalogue {
     if (isDrained) writer.put(key, PRESENT)
     else writer.remove(key)
     drained = new Set(isDrained ? [...others, server] : others)
-    // Observers detect catalogue changes by the list's identity.
+    // Copy the array of spaces: observers detect catalogue changes by its identity.
     spaces = [...spaces]
   }
 
@@ -205,7 +211,7 @@ export function openCatalogue(engine: EngineReader, space: SpaceId): Catalogue {
 const kindOf = (change: ChangeOf<'create' | 'reserve'>): Pick<SpaceRecord, 'kind'> =>
   change.type === 'create' && change.kind !== undefined ? { kind: change.kind } : {}
 
-/** Removes the records that say how a space began. */
+/** Removes a deleted space's creation settings: its initial root password hash and its reservation for a restore. */
 function removeCreationRecords(engine: EngineReader, space: SpaceId, number: GroupId, writer: EngineWriter): void {
   for (const kind of ['spaceRoot', 'spaceReserved'] as const) {
     const key = numberKey(space, kind, number)

@@ -14,7 +14,7 @@ export function checkPlacement(
   { spaces, drained }: Pick<Catalogue, 'spaces' | 'drained'>,
   { records }: Pick<Members, 'records'>,
 ): Failure | undefined {
-  // No other change places a replica.
+  // Only catalogue changes that list replicas or shards can place a replica.
   if (!('copies' in change || 'parts' in change)) return undefined
   const before = change.type === 'place' ? spaces.find(({ number }) => number === change.number)?.copies : undefined
   const isNew = ({ id }: SpaceReplica): boolean => before === undefined || before.every((copy) => copy.id !== id)

@@ -55,12 +55,15 @@ const RESERVED: RestoreRecord = {
   authRevision: 0,
 }
 
-/** A record and its index entries, in the steps of a `Slice`. */
+/** Work budget (`Slice` steps) charged for restoring one record with its index entries. */
 const STEPS_PER_RECORD = 5
-/** Leaves room for further writes below 2^53. */
+/** Highest revision that a backup may have. It leaves room for further writes below 2^53. */
 const MAX_REVISION = 2 ** 52
 
-/** A reserved space rejects clients even before this replica has applied its first entries. */
+/**
+ * Loads the restore progress. A space created for a restore rejects clients even before it has applied its first
+ * entries.
+ */
 export function loadRestore(
   engine: EngineReader,
   { space, isReserved = false }: Pick<ReplicaOptions, 'space' | 'isReserved'>,
@@ -85,7 +88,10 @@ export function refusalWhileRestoring(record: RestoreRecord | undefined, operati
   return operation.type === 'auth' && operation.request.type === 'begin' ? undefined : RESTORING
 }
 
-/** Converts a record of a backup for a `records` entry. Undefined if a restore does not need it. */
+/**
+ * Converts a backup record to the form that is replicated through the Raft log. Undefined if a restore does not need
+ * it.
+ */
 export function recordToRestore(space: SpaceId, pair: BackupPair): BackupPair | undefined {
   const { key } = laterRecord(space, pair) ?? pair
   if (!isLoadedRecord(key) && !isOfAuth(key)) return undefined
@@ -104,7 +110,7 @@ export type RestoreState = {
   readonly store: MvccStore
   auth: Auth
   restore: RestoreRecord | undefined
-  /** Replaces `store` by one that reads its state from the engine. */
+  /** Reopens the MVCC store, so that it loads the restored state from the engine. */
   readonly reopenStore: () => void
 }
 
@@ -151,7 +157,8 @@ function begin(
   if (restore?.phase === 'restoring') return 'restoring'
   if (restore?.phase === 'restored')
     return equalBytes(restore.backup, backup) && restore.revision === store.revision ? 'restored' : 'in-use'
-  // Only the home group has a level. It holds the catalogue and the members too, so it must never be closed.
+  // Never restore into the home group (the only one with a feature level): it holds the catalogue and the members, so
+  // it must stay available.
   const isHome = state.environment.levels !== undefined
   if (isHome || state.bounds !== undefined || !store.loading.isUnused()) return 'in-use'
   store.loading.begin(writer)
@@ -183,19 +190,20 @@ function add(
       next.hasAuth = auth.ok && auth.value.isEnabled
       next.authRevision = auth.ok ? auth.value.revision : 0
     } else if (!state.auth.isEnabled || environment.engine.get(record.key) === undefined) {
-      // Users that can log in already stay as they are, or the restore would lock out the client that runs it.
+      // With auth enabled, existing users and roles are not overwritten, or the restore would lock out the client that
+      // runs it.
       writer.put(record.key, record.value.slice())
       hasUsers = true
     }
   }
-  // A replica that restarts would load these users, so all replicas must.
+  // Reload users and roles now: a restarting replica would load the restored ones, and all replicas must agree.
   if (hasUsers) state.auth = openAuth(environment.engine, options.space)
   slice.left -= fresh.length * STEPS_PER_RECORD
   save(state, next, writer)
   return ok('restoring')
 }
 
-/** Returns the records with the keys that they have in this space. A malformed one would crash every replica later. */
+/** Validates backup records and maps their keys into this space. A malformed one would crash every replica later. */
 function validated(
   { options: { space }, store }: RestoreState,
   { last, revision }: RestoreRecord,

@@ -22,7 +22,7 @@ import { recordKey } from '../metadata-records.ts'
 /** A shard's current key range and its split history. */
 export type ShardKeys = { readonly bounds: ShardBounds; readonly cuts: ShardSplits }
 
-/** Returns undefined if the group is not a shard. */
+/** Loads a shard's key range from the engine; undefined if the Raft group is not a shard. */
 export function loadBounds(engine: EngineReader, space: SpaceId): ShardBounds | undefined {
   const stored = engine.get(recordKey(space, 'bounds', EMPTY))
   if (stored === undefined) return undefined
@@ -42,7 +42,7 @@ export function checkWriteInShard(part: ShardKeys, operation: Operation): Failur
   if (rejection !== undefined) return rejection
   if (type === 'put') return checkKeysInShard(part, [{ key: operation.request.key, rangeEnd: EMPTY }])
   if (type === 'deleteRange') return checkKeysInShard(part, [operation.request])
-  // No other operation changes keys that a client has named.
+  // Besides puts and deletes, only transactions name keys that could lie outside the shard.
   return type === 'txn' || type === 'do' ? checkKeysInShard(part, keysOfTransaction(operation.request)) : undefined
 }
 
@@ -56,7 +56,7 @@ export function isMisplacedWrite(
   return operation.ok && checkWriteInShard({ bounds, cuts }, operation.value) !== undefined
 }
 
-/** Client operations, which a child shard rejects until it has all its keys and opens. */
+/** Client operations, which a new child shard rejects until it has received all its keys from its parent. */
 const CLIENT_OPERATIONS: ReadonlySet<Operation['type']> = new Set([
   'put',
   'deleteRange',

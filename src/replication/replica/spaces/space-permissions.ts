@@ -19,7 +19,7 @@ export type UserPermissions = ReadonlyMap<string, SpacePermission>
 export interface SpacePermissions {
   of(number: GroupId): UserPermissions
   /**
-   * Sets a user's permission, or revokes it if `right` is undefined. Like all mutators here, call inside `applyBatch`.
+   * Sets a user's permission on a space, or revokes it if `right` is undefined. Call all mutators inside `applyBatch`.
    */
   set(number: GroupId, user: string, right: SpacePermission | undefined, writer: EngineWriter): Result<void>
   forgetSpace(number: GroupId, writer: EngineWriter): void

@@ -6,11 +6,11 @@ import { compareBytes, EMPTY, failure, groupId } from '../../../platform/base/in
 import type { NewShard, ShardBounds, SpaceRecord } from '../../../protocol/wire/index.ts'
 import { shardNameOf, shardedSpaceNameOf } from '../../../protocol/wire/index.ts'
 
-/** Each space is a Raft group, whose heartbeats cost CPU time on every replica even when idle. */
+/** Maximum spaces per cluster. Each is a Raft group, whose heartbeats cost CPU time on every replica even when idle. */
 const MAX_SPACES = 500
 /** Maximum shards across all sharded spaces. Each sharded space also counts once towards `MAX_SPACES`. */
 const MAX_SHARDS = 500
-/** Keys on disk have two bytes for the number of their space. */
+/** Highest space or shard number: engine keys have two bytes for it. */
 const LAST_NUMBER = 65_535
 
 /** The user-visible space name; for a shard's record, that of its sharded space. */
@@ -41,12 +41,15 @@ export function checkShardLimit(spaces: readonly SpaceRecord[], more: number): F
   )
 }
 
-/** A space's records: one, or one per shard. `number` is the first's, which distinguishes generations of a name. */
+/**
+ * A space's catalogue records: one, or one per shard. `number`, that of the first, distinguishes it from a deleted
+ * space of the same name.
+ */
 export function recordsOf(spaces: readonly SpaceRecord[], name: string, number: GroupId): readonly SpaceRecord[] {
   return spaces.filter((one) => spaceNameOf(one) === name && (one.part?.first ?? one.number) === number)
 }
 
-/** Builds the records of new shards, with consecutive numbers. */
+/** Builds the catalogue records of a new sharded space's shards, with consecutive group numbers. */
 export function newShardRecords(name: string, first: GroupId, parts: readonly NewShard[]): readonly SpaceRecord[] {
   return parts.map(({ start, end, wanted, copies }, at) => {
     const number = groupId(first + at)
@@ -63,12 +66,12 @@ export function newShardRecords(name: string, first: GroupId, parts: readonly Ne
   })
 }
 
-/** Whether clients are routed to this shard. A child shard is not open until its split completes. */
+/** Whether clients are routed to this shard. A child shard gets no traffic until its split completes. */
 export const isOpenShard = ({ part }: Pick<SpaceRecord, 'part'>): boolean =>
   part !== undefined && part.cutFrom?.isOpen !== false
 
 /**
- * A shard's current key range according to the catalogue. Splits take only the tail, so it ends where the next open
+ * A shard's current key range according to the catalogue. Splits take only the tail, so it ends where the next serving
  * shard starts.
  */
 export function keysOfShard(spaces: readonly SpaceRecord[], part: NonNullable<SpaceRecord['part']>): ShardBounds {

@@ -13,20 +13,28 @@ export type SplitChoice =
 
 /** A split is useful only if each side gets at least this fraction of the bytes. */
 const MIN_SIDE_FRACTION = 1 / 10
-/** A workload counts as appending if the median new key lies beyond this fraction of the bytes. */
+/**
+ * A workload counts as appending if the median new key lies beyond this fraction of the shard's bytes, in key order.
+ */
 const TAIL_FRACTION = 9 / 10
-/** The most recently written fraction of the bytes, in which new keys are looked for. */
+/**
+ * The most recently written fraction of a shard's bytes, which is searched for new keys to detect an appending
+ * workload.
+ */
 const RECENT_FRACTION = 1 / 10
 /** Minimum sampled new keys needed to detect an appending workload. */
 const MIN_NEW_KEYS = 3
 
 export const bytesOf = (keys: readonly SampledKey[]): number => keys.reduce((sum, { bytes }) => sum + bytes, 0)
 
-/** `isGrowing`: keys were added since the shard was last checked. Otherwise a split at the end is pointless. */
+/**
+ * Chooses where to split a large shard. Splitting off just the tail is pointless unless keys were added since the last
+ * check (`isGrowing`).
+ */
 export function chooseSplitPoint(keys: readonly SampledKey[], isGrowing: boolean = true): SplitChoice {
   const whole = bytesOf(keys)
   const sorted = [...keys].sort((a, b) => compareBytes(a.key, b.key))
-  /** Each sampled partition key, with the fraction of the bytes before it. */
+  /** Each sampled partition key, with the fraction of the shard's bytes that sort before it. */
   const partitionKeys: { readonly at: Uint8Array; readonly share: number }[] = []
   let before = 0
   for (const { key, bytes } of sorted) {

@@ -8,7 +8,7 @@ import type { SplitEntry, SplitPosition, ShardBounds, ShardSplits } from '../../
 
 export type SplitStep =
   | { readonly to: 'giver' | 'heir'; readonly entry: SplitEntry }
-  /** The split is over; record in the catalogue whether the child shard opened or was abandoned. */
+  /** The split is over; record in the catalogue whether the child shard now serves clients or was abandoned. */
   | { readonly to: 'catalogue'; readonly isOpen: boolean }
 
 type SplitTake = Extract<SplitEntry, { type: 'take' }>
@@ -21,11 +21,14 @@ export type SplitShards = {
   readonly wanted: { readonly heir: GroupId; readonly at: Uint8Array }
   /** Whether the child shard has stalled for so long that the split is aborted. */
   readonly isStuck: boolean
-  /** Whether the parent should cut over without waiting for the child to catch up, because writes keep coming. */
+  /**
+   * Whether the parent shard should cut over without waiting for the child shard to catch up, because writes keep
+   * coming.
+   */
   readonly isSlow: boolean
 }
 
-/** Maximum entries proposed to the child shard at once. */
+/** Maximum log entries proposed to the child shard at once during a split. */
 const MAX_PIPELINED_ENTRIES = 16
 
 /**
@@ -64,7 +67,7 @@ function nextSplitStep({ giver, heir, wanted, isStuck, isSlow }: SplitShards): S
     }
   }
   const isRunning = cuts.running?.heir === number
-  // The parent has seen this child's number but has no split with it, so the split was aborted.
+  // The parent shard has seen this child shard's number but has no split in progress with it, so the split was aborted.
   if (!isRunning && cuts.highest >= number) return { to: 'catalogue', isOpen: false }
   const drop = { to: 'giver', entry: { type: 'drop', heir: number } } as const
   if (isStuck || heir === undefined) return isStuck ? drop : undefined
@@ -72,7 +75,7 @@ function nextSplitStep({ giver, heir, wanted, isStuck, isSlow }: SplitShards): S
   const { receiving } = heir
   if (receiving === undefined) return drop
   const take = nextTake(giver, receiving, { start: wanted.at, end: giver.bounds?.end ?? wanted.at })
-  // Cut over when one entry can bring the child up to date, so that clients barely wait.
+  // Cut over when one log entry can bring the child shard up to date, so that clients barely wait.
   const isNear = receiving.type === 'change' && take.to.type === 'change' && take.to.main > store.revision
   if (isNear || (isSlow && receiving.type === 'change')) return { to: 'giver', entry: { type: 'give', heir: number } }
   return { to: 'heir', entry: take }
@@ -84,7 +87,8 @@ function nextTake({ cuts, store }: SplitShards['giver'], from: SplitPosition, ke
     return { type: 'take', from, to: { type: 'change', ...next }, pairs }
   }
   const { pairs, next } = store.handover.page({ start: from.key, end: keys.end })
-  // After the last page, replay all changes since the split began, even for keys already copied.
+  // After the last page of keys is copied to the child shard, replay all changes since the split began, even for keys
+  // already copied.
   const first = (cuts.running?.since ?? 0) + 1
   return {
     type: 'take',

@@ -31,23 +31,23 @@ export function resumeDiscards({ gifts }: ShardSplits, { handover }: MvccStore):
   for (const handoff of gifts) if (handoff.phase === 'discarded') handover.resumeDiscard(handoff)
 }
 
-/** Whether a split in progress needs old versions kept; otherwise the child could miss a deletion. */
+/** Whether a split in progress needs old key versions kept; otherwise the child shard could miss a deletion. */
 export function holdsOldVersions({ running, gifts }: ShardSplits): boolean {
   return running !== undefined || gifts.some(({ phase }) => phase === 'closed')
 }
 
 /** The keys and revisions that a shard's replicas can compare by hash; undefined for all. */
 export function hashScope({ bounds, cuts }: Pick<SplitState, 'bounds' | 'cuts'>): HashScope | undefined {
-  // A child shard's revisions are incomplete until it opens.
+  // Hash nothing while a child shard is still receiving its keys: its revisions are incomplete.
   if (cuts.receiving !== undefined) return { after: Number.POSITIVE_INFINITY, end: EMPTY }
   const last = cuts.gifts.at(-1)
   return last && { after: last.revision, end: bounds?.end ?? EMPTY }
 }
 
-/** The replicated state that a split entry changes. */
+/** The part of a shard's replicated state that a split changes. */
 export type SplitState = { bounds: ShardBounds | undefined; cuts: ShardSplits; readonly store: MvccStore }
 
-/** Applies a split entry. Call inside the engine's `applyBatch`. */
+/** Applies one log entry of a shard split. Call inside the engine's `applyBatch`. */
 export function applySplit(state: SplitState, space: SpaceId, entry: SplitEntry, writer: EngineWriter): Result<Answer> {
   const { bounds, cuts, store } = state
   if (bounds === undefined) return err(failure('space-kind', 'only shards of sharded spaces can be split'))
@@ -85,7 +85,8 @@ function nextSplits(
       return isNew && isInside ? { highest: heir, running: { heir, at, since: store.revision }, gifts } : undefined
     }
     case 'drop': {
-      // No effect after `give` (cutover): the child must open, because clients may already know of it.
+      // A split cannot be aborted after cutover: the child shard must start serving, because clients may already know
+      // of it.
       if (running?.heir === entry.heir) return { highest, gifts }
       return entry.heir > highest ? { ...cuts, highest: entry.heir } : undefined
     }

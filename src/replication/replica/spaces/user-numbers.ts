@@ -15,7 +15,7 @@ export interface UserNumbers {
 }
 
 export interface WritableUserNumbers extends UserNumbers {
-  /** Assigns the user a number if needed. Call this and `forget` inside the engine's `applyBatch`. */
+  /** Assigns the user a numeric id unless it has one. Call `add` and `forget` inside the engine's `applyBatch`. */
   add(user: string, writer: EngineWriter): void
   forget(user: string, writer: EngineWriter): void
 }
