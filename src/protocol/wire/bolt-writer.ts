@@ -9,21 +9,21 @@ import { BUCKET_FLAG, BUCKET_HEAD, ELEMENT, encodeMeta, PAGE_HEAD, PAGE_KIND, vi
 import { beginSha256, type HashFunctions } from './sha256.ts'
 
 const PAGE_BYTES = 4096
-/** Pages 0 and 1 are meta pages. */
+/** The page id of bbolt's freelist. Pages 0 and 1 are meta pages. */
 const FREE_LIST = 2
 const FIRST_PAGE = 3
 const TRANSACTION = 1
-/** The writer yields after this many pairs or bytes. */
+/** The bbolt writer yields control after this many key-value pairs or bytes. */
 const PAIRS_PER_STEP = 100
 const BYTES_PER_STEP = 64 * 1024
 
 export type BoltBucket = {
   readonly name: string
-  /** Called twice, and must return the same pairs in key order both times. */
+  /** Lists the bucket's key-value pairs in key order. Called twice, and must return the same pairs both times. */
   readonly pairs: () => Iterable<BackupPair>
 }
 
-/** Yields the file in chunks; an empty chunk only gives up control. `buckets` must be sorted by name. */
+/** Yields a bbolt file in chunks; an empty chunk only lets other work run. `buckets` must be sorted by name. */
 export function* writeBolt(
   sums: Pick<HashFunctions, 'hasher'>,
   buckets: readonly BoltBucket[],
@@ -58,7 +58,10 @@ export function* writeBolt(
 
 type Trees = { readonly root: number; readonly pages: number }
 
-/** Writes each bucket's tree, then the root tree of bucket names. Without `ready`, only counts pages. */
+/**
+ * Appends the pages of each bucket's B+tree, then of the root bucket, to `ready`. If that is undefined, only counts
+ * them.
+ */
 function* writeTrees(buckets: readonly BoltBucket[], ready: Uint8Array[] | undefined): Generator<Uint8Array, Trees> {
   const at = { next: FIRST_PAGE, ready }
   const names = createTree(at, BUCKET_FLAG)
@@ -98,7 +101,7 @@ function createTree(
     at.next += pages
     level.written++
     at.ready?.push(encodePage({ id, pages, kind: depth === 0 ? PAGE_KIND.leaf : PAGE_KIND.branch, leafFlags }, level))
-    // Copy the key: it outlives its page, and may be a view of a large buffer.
+    // Copy the page's first key for its parent branch: it outlives the page, and may be a view of a large buffer.
     add(depth + 1, { key: level.elements[0]?.key.slice() ?? EMPTY, value: EMPTY, page: id })
   }
   const add = (depth: number, element: PageElement): void => {

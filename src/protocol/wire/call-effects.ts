@@ -17,7 +17,7 @@ import { AWAIT_JOB_PATH, DO_PATH, FINISH_UPGRADE_PATH } from './store-service.ts
 import { SPACE_PATHS } from './space-service.ts'
 
 /**
- * - `read`: no effect.
+ * How a gRPC method behaves when it is sent twice. `read`: it has no effect.
  * - `session`: the servers deduplicate it by the client's session, and answer a duplicate like the original.
  * - `sequenced`: the request carries a sequence number of its own, by which the servers deduplicate it.
  * - `at-most-once`: nothing deduplicates it. That it is idempotent is not enough: a duplicate gets another answer, and
@@ -38,7 +38,7 @@ const METHODS: Readonly<Record<CallEffect, readonly string[]>> = {
     ...etcd('Auth', 'AuthStatus UserGet UserList RoleGet RoleList'),
     '/v3electionpb.Election/Leader',
     '/v3electionpb.Election/Observe',
-    // Tokens are signed, not stored.
+    // Issuing an auth or device token counts as a read, because tokens are signed, not stored.
     AUTHENTICATE_PATH,
     DEVICE_PATHS.token,
     DEVICE_PATHS.pull,
@@ -85,10 +85,11 @@ const METHODS: Readonly<Record<CallEffect, readonly string[]>> = {
     SPACE_PATHS.lead,
     SPACE_PATHS.allow,
   ],
-  // A push carries the offline client's batch number; an etcd replication entry, its revision or `turn`.
+  // An offline client's push is deduplicated by its batch number; an etcd migration entry, by its revision or
+  // transition id.
   sequenced: [RESTORE_PATH, DEVICE_PATHS.push, FOLLOW_PATH],
   'at-most-once': [
-    // A stream that is opened again sends new renewals, not the old ones.
+    // A reopened LeaseKeepAlive stream sends new renewals, and does not resend the old ones.
     ...etcd('Lease', 'LeaseKeepAlive'),
     ...etcd('Maintenance', 'Defragment Downgrade MoveLeader'),
     '/v3lockpb.Lock/Lock',
@@ -119,7 +120,7 @@ export const CALL_EFFECTS: ReadonlyMap<string, CallEffect> = new Map(
   Object.entries(METHODS).flatMap(([effect, paths]) => paths.map((path) => [path, effect as CallEffect] as const)),
 )
 
-/** Some requests of these methods only read, such as a dry run. */
+/** gRPC methods that write, but for which some requests only read, such as a read-only Txn or a dry run. */
 const SOMETIMES_READS: ReadonlySet<string> = new Set([
   ...etcd('KV', 'Txn'),
   DO_PATH,

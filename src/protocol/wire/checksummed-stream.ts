@@ -13,17 +13,20 @@ import { lengthWord, MAX_RECORD_BYTES, recordLength } from './record-length.ts'
 
 export type Checksum = World['checksum']
 
-/** NUL, "sums", CR, LF, SUB. No other protocol on the port starts like this. */
+/** Opens a checksummed stream: NUL, "sums", CR, LF, SUB. No other protocol on the port starts like this. */
 export const CHECKSUM_PREAMBLE: Uint8Array = Uint8Array.of(0, 0x73, 0x75, 0x6d, 0x73, 13, 10, 26)
 const HEAD_BYTES = 8
 
-/** Returns 'need-more' only while `bytes` is a proper prefix of the preamble. */
+/**
+ * Whether a connection's first bytes open a checksummed stream. 'need-more' if they are a proper prefix of its
+ * preamble.
+ */
 export function detectChecksumPreamble(bytes: Uint8Array): 'yes' | 'no' | 'need-more' {
   if (startsWith(bytes, CHECKSUM_PREAMBLE)) return 'yes'
   return startsWith(CHECKSUM_PREAMBLE, bytes) ? 'need-more' : 'no'
 }
 
-/** A longer record is sent separately from its header, because copying costs more than a second buffer. */
+/** A longer checksummed record is not concatenated with its header, because copying costs more than a second buffer. */
 const MAX_COPIED_BYTES = 4_096
 
 /**

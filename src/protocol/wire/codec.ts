@@ -39,7 +39,7 @@ import {
 export type Codec<T> = {
   readonly put: (writer: Writer, value: T) => void
   readonly get: (reader: Reader) => T
-  /** The minimum encoded size, used to reject impossible list lengths before allocating. */
+  /** The minimum encoded size of a value, used to reject impossible list lengths before allocating. */
   readonly leastBytes: number
   /** Omit the property from the decoded record if its value is undefined. */
   readonly isLeftOut?: true
@@ -123,7 +123,7 @@ export function leftOut<T>(codec: Codec<T>): Codec<T | undefined> {
   return { ...optional(codec), isLeftOut: true }
 }
 
-/** A property that takes no bytes here, because the caller encodes it ahead of the record. */
+/** The codec of a property that takes no bytes in its record, because the caller encodes it ahead of the record. */
 export function elsewhere<T>(): Codec<T | undefined> {
   return { put: () => undefined, get: () => undefined, leastBytes: 0, isLeftOut: true }
 }
@@ -153,7 +153,7 @@ export function record<T extends object>(fields: Fields<T>): Codec<T> {
   return recordOf(fields, undefined)
 }
 
-/** If `type` is given, it is set on every decoded record. */
+/** Builds a record codec from a field table. If `type` is given, it is set on every decoded record. */
 function recordOf<T extends object>(fields: Fields<T>, type: string | undefined): Codec<T> {
   const codecs = Object.entries(fields) as [keyof T, Codec<T[keyof T]>][]
   return {
@@ -195,7 +195,7 @@ export function oneOf<T extends { readonly type: string }>(what: string, kinds: 
       const kind = byTag.get(getU8(reader))
       if (kind !== undefined) return kind[2].get(reader) as T
       fault(reader, `unknown ${what}`)
-      // The result is discarded after a decoding fault.
+      // A placeholder for an unknown tag: the top-level decoder discards the result after any decoding error.
       return {} as T
     },
     leastBytes: 1 + Math.min(...all.map(([, , { leastBytes }]) => leastBytes)),
@@ -204,7 +204,7 @@ export function oneOf<T extends { readonly type: string }>(what: string, kinds: 
 
 export type Format<T> = {
   readonly encode: (value: T) => Uint8Array
-  /** The failure is protocol-error. */
+  /** Decodes a value, or fails with `protocol-error`. */
   readonly decode: (bytes: Uint8Array) => Result<T>
 }
 

@@ -38,7 +38,9 @@ const WITH_TIME = 4
 const HEADER_BYTES = 37
 const TIME_BYTES = 8
 
-/** Tags are never reused. Only the leader proposes 7, 8 and 10: see lease-command.ts and clock-command.ts. */
+/**
+ * On-disk tags of log commands, never reused. Only the leader proposes lease expiries, lease checkpoints and `clock`.
+ */
 const KIND = {
   put: 1,
   deleteRange: 2,
@@ -93,7 +95,9 @@ export type Command = {
   readonly server: MemberId
   readonly incarnation: bigint
   readonly sequence: number
-  /** The proposer has the results of all lower sequence numbers. At most `sequence`. */
+  /**
+   * The proposing server has received the results of all its commands with lower sequence numbers. At most `sequence`.
+   */
   readonly completedBelow: number
   readonly session: ClientSession | undefined
   readonly user?: CommandUser | undefined
@@ -109,7 +113,7 @@ export type Command = {
   readonly body: Uint8Array
 }
 
-/** Returns one contiguous array, ready to propose. */
+/** Encodes a command as the payload of a Raft log entry, in one contiguous array. */
 export function encodeCommand(command: Command): Uint8Array {
   const { session, user, body } = command
   invariant(command.completedBelow <= command.sequence, 'command-open')
@@ -171,7 +175,7 @@ export function withCommandTime(bytes: Uint8Array, timeMs: number): Uint8Array {
   return timed
 }
 
-/** Fails with protocol-error. The session's id and the body are views of `bytes`. */
+/** Decodes a log command, or fails with protocol-error. Its session id and body are views of `bytes`. */
 export function decodeCommand(bytes: Uint8Array): Result<Command> {
   const reader = startReader(bytes)
   const version = getU8(reader)

@@ -32,9 +32,12 @@ import { bytes, count, flag, format, list, oneOf, optional, record } from './cod
 const VERSION = 1
 /** The format version of CRDT entries in which each value has an optional expiry. */
 const VERSION_WITH_EXPIRY = 2
-/** `begin` is an increment that starts a counter generation, named by its own dot. `ending…` adds an expiry. */
+/**
+ * Tags of CRDT operations. `begin` is a counter's first increment, whose dot names its generation. `ending…` has an
+ * expiry.
+ */
 const EFFECT = { put: 1, add: 2, remove: 3, endingPut: 4, endingAdd: 5, begin: 6, endingBegin: 7 } as const
-/** The minimum encoded size of a change. */
+/** The minimum encoded size of a CRDT change. */
 const MIN_CHANGE_BYTES = 10
 
 // Hand-written codecs: every CRDT read and write uses them, and table-driven decoding is half as fast.
@@ -91,7 +94,7 @@ const dottedValue: Codec<DottedValue> = {
   leastBytes: 32,
 }
 const end = optional(count)
-/** A value with an optional expiry. */
+/** The codec of a CRDT value with an optional expiry time. */
 const expiringValue: Codec<DottedValue> = {
   put(writer, value) {
     dottedValue.put(writer, value)
@@ -145,7 +148,7 @@ const ENTRY = format('a cell', VERSION, list(dottedValue))
 const EXPIRING_ENTRY = format('a cell', VERSION_WITH_EXPIRY, list(expiringValue))
 const VECTOR = format('a version vector', VERSION, vector)
 
-/** Encodes the changes of one log entry. */
+/** Encodes the CRDT changes of one log entry. */
 export const encodeChanges = (made: readonly Change[]): Uint8Array => CHANGES.encode(made)
 export const decodeChanges = (encoded: Uint8Array): Result<readonly Change[]> => CHANGES.decode(encoded)
 /** Encodes the values of one CRDT entry, which are sorted by dot. */

@@ -17,9 +17,12 @@ export type DottedValue = {
   /** Write time by the accepting server's wall clock. Only orders concurrent values for display. */
   readonly timeMs: number
   readonly bytes: Uint8Array
-  /** For a counter, the per-actor sums. Empty for other types. */
+  /** For a counter, the sum of each actor's increments. Empty for other CRDT types. */
   readonly shares: readonly CounterShare[]
-  /** Expiry time by the storing replica's clock; between replicas, the remaining TTL. Undefined: no expiry. */
+  /**
+   * The value's expiry time by the storing replica's clock; in messages between replicas, its remaining TTL. Undefined:
+   * none.
+   */
   readonly endsMs?: number
 }
 
@@ -30,9 +33,12 @@ export type Change = {
   /** The values that this write supersedes: those the accepting replica had observed in the entry. */
   readonly replaces: readonly Dot[]
   readonly effect:
-    /** `endsMs` has the same meaning as in `DottedValue`. */
+    /** Stores a value. `endsMs` is its optional expiry, as in `DottedValue`. */
     | { readonly type: 'put'; readonly timeMs: number; readonly bytes: Uint8Array; readonly endsMs?: number }
-    /** Increments the counter generation that the write `life` started. Only that first write may set `endsMs`. */
+    /**
+     * Increments a counter. `life` is the dot of the write that created the counter; only that write may set an expiry
+     * (`endsMs`).
+     */
     | { readonly type: 'add'; readonly life: Dot; readonly amount: bigint; readonly endsMs?: number }
     | { readonly type: 'remove' }
 }
@@ -40,11 +46,11 @@ export type Change = {
 /** A CRDT entry as a replica stores it. */
 export type CrdtEntry = { readonly key: Uint8Array; readonly held: readonly DottedValue[] }
 
-/** Anti-entropy messages between replicas. The bulk connection delivers them in order. */
+/** Anti-entropy messages between CRDT replicas, delivered in order over the peer link's bulk connection. */
 export type CrdtMessage =
   /** Requests the writes that the sender's version vector does not cover. Supersedes its earlier request. */
   | { readonly type: 'ask'; readonly vector: VersionVector }
-  /** The requested changes, in causal order. */
+  /** The reply to `ask`: the changes that the requester lacks, in causal order. */
   | { readonly type: 'changes'; readonly changes: readonly Change[] }
   /**
    * Full state transfer, for when the log no longer has all requested changes: every CRDT entry as of `vector`, sorted
@@ -60,7 +66,7 @@ export type CrdtMessage =
     }
   /** Requests the other replica's current version vector. */
   | { readonly type: 'what'; readonly number: number }
-  /** The reply to the `what` request with this number. */
+  /** The replica's version vector, in reply to the `what` request with the same `number`. */
   | { readonly type: 'have'; readonly number: number; readonly vector: VersionVector }
-  /** Flow control: the receiver has consumed this many messages of the stream and can accept more. */
+  /** Flow control of a full state transfer: the receiver has consumed `taken` messages and can accept more. */
   | { readonly type: 'more'; readonly stream: number; readonly taken: number }

@@ -4,16 +4,16 @@ import { bigUint64Field, bytesField, message, repeatedField, stringField, uint64
 
 /** The outcome of one operation. Incrementing a deleted counter or removing nothing gets no write number. */
 export type DeviceResult = {
-  /** The write's counter under the record's actor id. 0 if nothing was written. */
+  /** The counter of the write's dot, whose actor id is the batch's `run`. 0 if nothing was written. */
   readonly number: number
-  /** The reason for rejection. Empty if accepted. */
+  /** Why the offline client's write was rejected. Empty if it was accepted. */
   readonly refusal: string
 }
 
 export type DeviceRecord = {
   /** The end user who owns the device id. No other user may use it. */
   readonly person: string
-  /** The batch number: gapless, starting at 1. */
+  /** The number of the offline client's last accepted write batch. Batch numbers are gapless and start at 1. */
   readonly number: number
   /** A hash of the batch, which distinguishes a retry from a cloned device's batch with the same number. */
   readonly digest: Uint8Array

@@ -26,11 +26,10 @@ export const DEVICE_PATHS = {
   token: '/skein.v1.Devices/Token',
 } as const
 
-/** The values of `outcome` in `DevicePushResponse`. */
 export const PUSH_OUTCOME = { taken: 0, behind: 1, copied: 2, otherLife: 3 } as const
 
 export type DeviceWrite = ValueAddress & {
-  /** One of WRITE_ACTION. */
+  /** Put or remove (`WRITE_ACTION`). */
   readonly action: number
   /** The new value of a register, or the element of a set. */
   readonly value: Uint8Array
@@ -40,22 +39,25 @@ export type DeviceWrite = ValueAddress & {
   readonly timeMs: number
   /** Causal context: the writes to this value that the device had observed. Only these are replaced or removed. */
   readonly seen: readonly Dot[]
-  /** Indexes of earlier writes to this value in the same batch that the device had observed. */
+  /** Causal context within the batch: the indexes of earlier writes to the same value that the device had observed. */
   readonly own: readonly number[]
 }
 
 export type DevicePushRequest = {
-  /** The space generation, server and endpoint instance (`door`) from `DevicePullResponse`, and the attempt number. */
+  /**
+   * The space generation, server id and sync endpoint instance from the last pull response, and the push's attempt
+   * number.
+   */
   readonly life: bigint
   readonly server: bigint
   readonly door: bigint
   readonly attempt: number
   /** The device id: 16 random bytes, generated once. */
   readonly device: Uint8Array
-  /** The batch number, starting at 1. */
+  /** The sequence number of this write batch among the device's batches, starting at 1. */
   readonly number: number
   readonly writes: readonly DeviceWrite[]
-  /** The end user who made the writes. Another user's token is rejected. */
+  /** The end user who made the writes. A push with another user's device token is rejected. */
   readonly person: string
 }
 
@@ -63,20 +65,20 @@ export type DevicePushResult = {
   /** The write's dot (actor id and counter). Both are 0 if nothing was written. */
   readonly run: bigint
   readonly number: number
-  /** The reason for rejection. Empty if accepted. */
+  /** Why the device's write was rejected. Empty if it was accepted. */
   readonly refusal: string
 }
 
 export type DevicePushResponse = {
-  /** One of PUSH_OUTCOME. */
+  /** Whether the device's write batch was accepted, or why not (`PUSH_OUTCOME`). */
   readonly outcome: number
   /** One result per write, if the batch was accepted. */
   readonly results: readonly DevicePushResult[]
-  /** If this replica cannot accept the batch: the device's last known batch number. */
+  /** If this replica cannot accept the write batch: the number of the last batch that it knows from this device. */
   readonly known: number
-  /** No other replica knows a later batch. */
+  /** No other replica knows a later write batch from this device than `known`. */
   readonly whole: boolean
-  /** Writes that the device had observed but this replica lacks. With `whole`, no replica has them any more. */
+  /** Writes that the device had observed but this replica lacks. If `whole` is set, no replica has them any more. */
   readonly lacking: readonly Dot[]
   /** The batch was accepted but is not known to be on a second replica. The device keeps its writes until it is. */
   readonly alone: boolean
@@ -87,20 +89,20 @@ export type DevicePullRequest = {
   readonly prefixes: readonly Uint8Array[]
   /** The version vector to resume from. If empty, all existing values are sent first. */
   readonly seen: readonly Dot[]
-  /** The end user of the device. Another user's token is rejected. */
+  /** The end user of the device. A pull with another user's device token is rejected. */
   readonly person: string
 }
 
 export type DeviceValue = Dot & {
   readonly value: Uint8Array
   readonly timeMs: number
-  /** For a counter, the sum of this generation. */
+  /** For a counter, the sum of the increments in the counter generation that this value's dot identifies. */
   readonly sum: bigint
 }
 
 /** A CRDT entry after a change. Empty `values` means that it was removed. */
 export type DeviceEntry = ValueAddress & {
-  /** For a set, the element. */
+  /** For a set, the element that was added or removed. */
   readonly element: Uint8Array
   readonly values: readonly DeviceValue[]
 }
@@ -112,7 +114,9 @@ export type DevicePullResponse = {
   readonly cells: readonly DeviceEntry[]
   /** The device's version vector, if it has changed since the last response. */
   readonly seen: readonly Dot[]
-  /** The entries so far add up to the state at `seen`. If false, more responses follow to complete it. */
+  /**
+   * The CRDT entries sent so far are the complete state at the version vector `seen`. If false, more responses follow.
+   */
   readonly whole: boolean
   /** The device must discard everything it has received; the full state follows. */
   readonly reset: boolean
@@ -224,14 +228,14 @@ const TOKEN: MessageCodec<DeviceTokenRequest> = message<DeviceTokenRequest>(
 
 /** The signed claims of a device token. */
 export type DeviceToken = {
-  /** The generation of the space. */
+  /** The generation of the space for which the device token is valid. A recreated space has a new one. */
   readonly life: bigint
   readonly person: string
   readonly read: readonly Uint8Array[]
   readonly write: readonly Uint8Array[]
-  /** Expiry time by the servers' wall clocks. */
+  /** The device token's expiry time, by the servers' wall clocks. */
   readonly endsMs: number
-  /** The user who requested the token, and their password revision. Empty if no authentication was required. */
+  /** The user who requested the device token, and their password revision. Empty if no authentication was required. */
   readonly user: string
   readonly passwordRevision: number
 }

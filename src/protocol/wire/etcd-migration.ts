@@ -9,7 +9,7 @@ import type { Result } from '../../platform/base/index.ts'
 import type { Codec } from './codec.ts'
 import { bytes, count, format, i64, list, oneOf, optional, record, u64, word } from './codec.ts'
 
-/** Applies a `FollowEntry` and returns the resulting `FollowState`. */
+/** The RPC that applies an etcd migration entry (`FollowEntry`) and returns the migration's state (`FollowState`). */
 export const FOLLOW_PATH = '/skein.v1.Server/Follow'
 
 /**
@@ -43,13 +43,17 @@ export type FollowEntry =
       readonly granted: readonly FollowedLease[]
       readonly gone: readonly bigint[]
     }
-  /** The source etcd has compacted up to this revision, which affects its hash. */
+  /**
+   * The source etcd has compacted up to this revision. Compaction must be mirrored, because it affects the key-value
+   * hash.
+   */
   | { readonly type: 'compact'; readonly revision: number }
   | FollowStep
 
 /**
- * A phase transition, valid only at `revision`. It is a compare-and-swap: `turn` is a fresh random id, and `after` must
- * match the current one. Otherwise a stalled process could open the cluster after etcd had been made writable again.
+ * A migration phase transition, valid only at `revision`. It is a compare-and-swap: `turn` is its random id, and
+ * `after` must be the previous one's. Otherwise a stalled process could admit clients after etcd had been made writable
+ * again.
  */
 export type FollowStep = {
   readonly type: 'phase'
@@ -61,7 +65,7 @@ export type FollowStep = {
   readonly turn: bigint
 }
 
-/** The persistent state of a migration from etcd. Times are cluster time, or 0 before there is one. */
+/** The persistent state of a migration from etcd. Times are in cluster time, or 0 while that is not known. */
 export type FollowRecord = {
   readonly phase: FollowPhase
   /** The source etcd's cluster id, or 0n before the migration starts. */
@@ -69,9 +73,9 @@ export type FollowRecord = {
   readonly turn: bigint
   /** The member id under which the migration may have raised an alarm on etcd to block writes. 0n if none. */
   readonly alarm: bigint
-  /** When this phase began. */
+  /** When the migration's current phase began. */
   readonly sinceMs: number
-  /** When the migrating process last reported, and the newest etcd revision that it had seen. */
+  /** When the `skein follow` process last reported, and the newest etcd revision that it had seen. */
   readonly heardMs: number
   readonly seen: number
 }
@@ -81,7 +85,7 @@ export type FollowState = FollowRecord & {
   readonly compactedRevision: number
   /** The cluster time at which this state was read. */
   readonly nowMs: number
-  /** Filled only in the response to `look`. */
+  /** The cluster's leases. Filled only in the response to a read of the migration state (`look`). */
   readonly leases: readonly FollowedLease[]
 }
 
@@ -115,7 +119,9 @@ const ENTRY = format(
   }),
 )
 const FOLLOWING = format('the record of following', VERSION, record<FollowRecord>(RECORD))
-/** The compacted revision is -1 before the first compaction. */
+/**
+ * The format of the migration state. Its compacted revision is stored plus one: it is -1 before the first compaction.
+ */
 const STATE = format(
   'the state of following',
   VERSION,
@@ -131,7 +137,7 @@ function fromMinusOne(): Codec<number> {
 }
 
 export const encodeFollowEntry = (entry: FollowEntry): Uint8Array => ENTRY.encode(entry)
-/** The failure is protocol-error. Keys and values are views. */
+/** Decodes an etcd migration entry, or fails with protocol-error. Keys and values are views of the input. */
 export const decodeFollowEntry = (encoded: Uint8Array): Result<FollowEntry> => ENTRY.decode(encoded)
 export const encodeFollowRecord = (following: FollowRecord): Uint8Array => FOLLOWING.encode(following)
 export const decodeFollowRecord = (encoded: Uint8Array): Result<FollowRecord> => FOLLOWING.decode(encoded)

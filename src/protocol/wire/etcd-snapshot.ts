@@ -25,7 +25,7 @@ import {
   uint64Field,
 } from '../etcd/index.ts'
 
-/** Sorted by name, as in the bbolt file. */
+/** The names of etcd's bbolt buckets, sorted as in the file. */
 export const ETCD_BUCKETS = [
   'alarm',
   'auth',
@@ -46,7 +46,7 @@ const REVISION_BYTES = 17
 const UNDERSCORE = 0x5f
 const DELETION = 0x74
 
-/** Undefined if the key is not a revision, or the revision exceeds 2^53. */
+/** Parses a key of etcd's `key` bucket. Undefined if it is not a revision, or the revision exceeds 2^53. */
 export function decodeRevision(key: Uint8Array): EtcdRevision | undefined {
   const isDeletion = key.length === REVISION_BYTES + 1 && key[REVISION_BYTES] === DELETION
   if ((key.length !== REVISION_BYTES && !isDeletion) || key[8] !== UNDERSCORE) return undefined
@@ -64,7 +64,7 @@ export function encodeRevision({ main, sub, isDeletion }: EtcdRevision): Uint8Ar
   return key
 }
 
-/** `remaining` is the checkpointed TTL. 0 means that a new leader restarts the full TTL. */
+/** A lease as etcd stores it. `remaining` is the checkpointed TTL; 0 means that a new leader restarts the full TTL. */
 export type EtcdLease = { readonly id: bigint; readonly ttl: number; readonly remaining: number }
 const LEASE: MessageCodec<EtcdLease> = message<EtcdLease>('Lease', () => ({ id: 0n, ttl: 0, remaining: 0 }), {
   id: bigInt64Field(1),
@@ -76,7 +76,7 @@ type UserOptions = { readonly noPassword: boolean }
 const USER_OPTIONS: MessageCodec<UserOptions> = message<UserOptions>('UserAddOptions', () => ({ noPassword: false }), {
   noPassword: boolField(1),
 })
-/** `password` is a bcrypt hash. */
+/** A user as etcd stores it. `password` is a bcrypt hash. */
 export type EtcdUser = {
   readonly name: string
   readonly password: string

@@ -9,12 +9,12 @@ export type HistorySpace = {
   readonly servers: readonly string[]
 }
 
-/** Metric time series at a fixed step. */
+/** Metric time series, with one sample per interval of `stepMs`. */
 export type MetricSeries = {
   readonly stepMs: number
-  /** The number of the first step, which begins at `from * stepMs`. */
+  /** The index of the first sampling interval, which begins at `from * stepMs`. */
   readonly from: number
-  /** One value per step for each metric. Null where none was recorded. */
+  /** For each metric, one value per sampling interval. Null where none was recorded. */
   readonly columns: Readonly<Partial<Record<HistoryMetric, readonly (number | null)[]>>>
 }
 
@@ -25,15 +25,15 @@ export type DaysOfSpace = { readonly since: number; readonly downMs: Readonly<Re
 export type QueueHistory = {
   readonly space: string
   readonly queue: string
-  /** The first hour, in hours since 1970. */
+  /** The first hour of the queue's hourly counts, in hours since 1970. */
   readonly from: number
   /** Completed jobs per hour. Null where not counted. */
   readonly done: readonly (number | null)[]
   /** Jobs that exhausted their retries, per hour. */
   readonly failed: readonly (number | null)[]
-  /** Whether this server currently leads the space. Only the leader reports the fields below. */
+  /** Whether this server currently leads the queue's space. Only the leader reports `workers` and `waitsMs`. */
   readonly leads: boolean
-  /** The number of clients with idle workers. */
+  /** The number of clients with idle workers for this queue. */
   readonly workers?: number
   /** How long the next job has waited. Omitted if the queue has none. */
   readonly waitsMs?: number
@@ -43,7 +43,7 @@ export type QueueHistory = {
 export type HistoryShard = {
   readonly space: string
   readonly part: string
-  /** Omitted until measured. */
+  /** The shard's size. Omitted until it has been measured. */
   readonly sizeBytes?: number
   readonly writesPerMinute?: number
   /** The split that created the shard. Its time and reason are dropped after a while. */
@@ -62,7 +62,7 @@ export type EventHistoryResponse = {
   /** The current spaces, keyed by space number. */
   readonly spaces: Readonly<Record<string, HistorySpace>>
   readonly events: readonly HistoryEvent[]
-  /** Keyed by space number. */
+  /** Daily write downtime of each space, keyed by space number. */
   readonly days?: Readonly<Record<string, DaysOfSpace>>
   readonly queues?: readonly QueueHistory[]
   readonly parts?: readonly HistoryShard[]
@@ -72,7 +72,7 @@ export const EVENT_HISTORY_PATH = '/history'
 
 /** The query of `GET /history`. */
 export type EventHistoryQuery = {
-  /** The `mark` of an earlier response: only newer events are returned. */
+  /** The cursor (`mark`) of an earlier response: only newer events are returned. */
   readonly after?: string | undefined
   readonly figures?:
     | { readonly stepMs: number; readonly fromMs: number; readonly names: readonly HistoryMetric[] }

@@ -16,7 +16,7 @@ export const BREAK_SLOW_MS = 300
 /** Demo spaces with a replica on every server. The supervisor creates them; the page's own client writes to them. */
 export const BREAK_SPACES = { strong: 'break-strong', available: 'break-available' } as const
 
-/** The names of a link's two servers, in server order. */
+/** A network link between two servers, given by their names in the order of the server list. */
 export type BreakLink = readonly [string, string]
 
 export type BreakCommand =
@@ -41,13 +41,13 @@ export type BreakServer = {
 
 export type BreakState = {
   readonly servers: readonly BreakServer[]
-  /** Every pair of servers. */
+  /** The state of the network link between each pair of servers. */
   readonly links: readonly { readonly between: BreakLink; readonly state: 'whole' | 'slow' | 'cut' }[]
-  /** False until both spaces exist. */
+  /** False until both demo spaces, the strong and the available one, exist. */
   readonly isReady: boolean
 }
 
 export type BreakResponse =
   | { readonly ok: true; readonly state: BreakState }
-  /** `message` is human-readable. */
+  /** The command failed; `message` is a human-readable reason. */
   | { readonly ok: false; readonly message: string }

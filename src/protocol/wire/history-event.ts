@@ -45,7 +45,7 @@ export type HistoryEvent = {
   readonly by: string
   /** Uniquely identifies one incarnation of one server. */
   readonly run: string
-  /** The sequence number within the incarnation, starting at 1. */
+  /** The event's sequence number within its server's incarnation, starting at 1. */
   readonly number: number
   readonly atMs: number
 } & HistoryEventBody
@@ -56,7 +56,7 @@ const SPLIT_CAUSES: readonly SplitCause[] = ['size', 'end', 'load', 'asked']
 
 const MAX_EVENT_CHARS = 65_536
 const MAX_NAME_CHARS = 1_024
-/** More spaces than any server has. Bounds the expansion of a corrupt range. */
+/** Bounds the expansion of a corrupt range of space numbers. No server has this many spaces. */
 const MAX_SPACES = 100_000
 
 type Check = (value: unknown) => boolean
@@ -92,7 +92,7 @@ export function encodeHistoryEvent(event: HistoryEvent): string {
   return JSON.stringify(event)
 }
 
-/** Returns undefined if the text is corrupt, or is an event that only newer versions know. */
+/** Parses a history event from JSON. Returns undefined if it is corrupt, or of a type that only newer versions know. */
 export function decodeHistoryEvent(text: string): HistoryEvent | undefined {
   if (text.length > MAX_EVENT_CHARS) return undefined
   try {

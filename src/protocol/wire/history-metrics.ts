@@ -1,6 +1,6 @@
 /**
- * The metrics that servers record per time step. Each is a sum, maximum or minimum, so it can be downsampled and
- * aggregated across servers exactly. Percentages and percentiles cannot, so there are none.
+ * The metrics that servers record per sampling interval. Each is a sum, maximum or minimum, so it can be downsampled
+ * and aggregated across servers exactly. Percentages and percentiles cannot, so there are none.
  */
 
 /** How values of a metric are aggregated. */
@@ -31,9 +31,11 @@ export type HistoryMetric =
   | 'queueWaitMs'
   | 'behindMs'
 
-/** Append new metrics at the end: rows on disk store them in this order. */
+/**
+ * The recorded metrics and how each is aggregated. Append new ones at the end: rows on disk store them in this order.
+ */
 export const HISTORY_METRICS: Readonly<Record<HistoryMetric, Aggregation>> = {
-  /** The server's uptime within the step. */
+  /** The server's uptime within the sampling interval. */
   ranMs: 'sum',
   writes: 'sum',
   writeMs: 'sum',
@@ -64,14 +66,14 @@ export const HISTORY_METRICS: Readonly<Record<HistoryMetric, Aggregation>> = {
 
 export const HISTORY_METRIC_NAMES: readonly HistoryMetric[] = Object.keys(HISTORY_METRICS) as HistoryMetric[]
 
-/** Step lengths and retention: two hours, two days and 90 days. */
+/** Sampling intervals of recorded metrics, and the samples kept of each: two hours, two days and 90 days. */
 export const HISTORY_STEPS = [
   { stepMs: 5_000, rows: 1_440 },
   { stepMs: 60_000, rows: 2_880 },
   { stepMs: 3_600_000, rows: 2_160 },
 ] as const
 
-/** Aggregates two values. NaN means unknown and is ignored. */
+/** Aggregates two samples of a metric. NaN means unknown and is ignored. */
 export function aggregateMetric(fold: Aggregation, one: number, other: number): number {
   if (Number.isNaN(one)) return other
   if (Number.isNaN(other)) return one

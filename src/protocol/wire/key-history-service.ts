@@ -20,7 +20,9 @@ export const HISTORY_PATH = '/skein.v1.Store/History'
 export type HistoryRequest = {
   readonly key: Uint8Array
   readonly rangeEnd: Uint8Array
-  /** The revision at which the previous page ended. If 0, `afterMs` and `withinMs` set the start. */
+  /**
+   * Pagination: the revision at which the previous page of changes ended. If 0, `afterMs` and `withinMs` set the start.
+   */
   readonly revision: number
   readonly sub: number
   /** Only changes after this time, in Unix milliseconds. 0 means no limit. */
@@ -30,12 +32,12 @@ export type HistoryRequest = {
 }
 
 export type HistoryChange = {
-  /** A deletion has only the key and, as `modRevision`, the revision that deleted it. */
+  /** The key after the change. For a deletion, only the key and, as `modRevision`, the revision that deleted it. */
   readonly kv: KeyValue
   readonly isDeletion: boolean
-  /** Unix milliseconds. 0 if the change predates the recording of times. */
+  /** The time of the change, in Unix milliseconds. 0 if it was made before the cluster timestamped revisions. */
   readonly timeMs: number
-  /** Empty if the change was anonymous or its user is unknown. */
+  /** The user who made the change. Empty if anonymous or unknown. */
   readonly user: string
 }
 
@@ -61,7 +63,7 @@ const REQUEST: MessageCodec<HistoryRequest> = message<HistoryRequest>(
   },
 )
 
-/** A new object each time, because the decoder fills it. */
+/** Returns a fresh empty KeyValue each time, because the protobuf decoder fills it in place. */
 const keyValue = (): KeyValue => ({
   key: EMPTY,
   value: EMPTY,

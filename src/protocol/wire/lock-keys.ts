@@ -7,7 +7,7 @@ import { concatBytes, EMPTY, equalBytes, utf8 } from '../../platform/base/index.
 import { COMPARE_RESULT, COMPARE_TARGET, RANGE_DEFAULTS } from '../etcd/index.ts'
 import type { Compare, KeyValue, RangeRequest } from '../etcd/index.ts'
 
-/** Keys per range request. */
+/** Keys per range request when paging through a lock's wait queue. */
 const PAGE = 500
 const SLASH = 0x2f
 
@@ -35,7 +35,10 @@ export function firstPage(prefix: Uint8Array): RangeRequest {
   return { ...RANGE_DEFAULTS, ...waitQueueRange(prefix), limit: PAGE, keysOnly: true }
 }
 
-/** The request for the next page, or undefined after the last. Skips nested prefixes, which hold unrelated keys. */
+/**
+ * The request for a wait queue's next page, or undefined after the last. Skips nested prefixes, which hold unrelated
+ * keys.
+ */
 export function nextPage(
   prefix: Uint8Array,
   page: RangeRequest,
@@ -44,7 +47,7 @@ export function nextPage(
   const last = previous.at(-1)?.key
   if (last === undefined || previous.length < page.limit) return undefined
   const slash = last.indexOf(SLASH, prefix.length)
-  // The character after the slash is `0`.
+  // Skip a nested prefix by replacing its slash with `0`, the next character in ASCII.
   const key = slash < 0 ? concatBytes([last, new Uint8Array(1)]) : concatBytes([last.subarray(0, slash), utf8('0')])
   return { ...page, key }
 }

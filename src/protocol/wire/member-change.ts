@@ -19,12 +19,12 @@ const INSTANCE_BYTES = 16
 
 /** Everything about a member but its role, which is in the Raft configuration. */
 export type MemberRecord = {
-  /** Empty until the member's server has started. */
+  /** The member's name. Empty until its server has started. */
   readonly name: string
   /** The addresses that peers connect to, as `http://HOST:PORT`. */
   readonly peerUrls: readonly string[]
   readonly clientUrls: readonly string[]
-  /** 16 random bytes generated at the server's first start. Undefined until then. */
+  /** The instance id: 16 random bytes generated at the server's first start. Undefined until then. */
   readonly instance: Uint8Array | undefined
   /** The leader promotes this learner to voter once it has caught up. */
   readonly joining: boolean
@@ -32,7 +32,7 @@ export type MemberRecord = {
   readonly replaces: MemberId | undefined
   /**
    * The member was replaced as a voter, and is removed once it has no replicas or blobs. Written only if all members
-   * support the feature level of the same name (platform/base/feature-levels.ts).
+   * support the feature level `leaves` (platform/base/feature-levels.ts).
    */
   readonly leaves: boolean
 }
@@ -65,7 +65,7 @@ export type MemberChange =
 
 const name = text(MAX_MEMBER_NAME_BYTES)
 const urls = list(text(MAX_MEMBER_URL_BYTES), 0, MAX_MEMBER_URLS)
-/** Decodes to a copy, because the member record outlives the log entry. */
+/** The codec of a member's instance id. It decodes to a copy, because the member record outlives the log entry. */
 const instance: Codec<Uint8Array> = {
   put: putRaw,
   get: (reader) => getRaw(reader, INSTANCE_BYTES).slice(),
@@ -96,7 +96,7 @@ const RECORD = format(
   'the record of a member',
   undefined,
   record<MemberRecord>({
-    // Doubles as the format version: 1, or 2 for a leaving member.
+    // The `leaves` flag doubles as the member record's format version: 1, or 2 for a leaving member.
     leaves: word('version', [false, true], 1),
     name,
     peerUrls: urls,
@@ -110,5 +110,5 @@ const RECORD = format(
 export const encodeMemberChange = (change: MemberChange): Uint8Array => CHANGE.encode(change)
 export const decodeMemberChange = (bytes: Uint8Array): Result<MemberChange> => CHANGE.decode(bytes)
 export const encodeMemberRecord = (written: MemberRecord): Uint8Array => RECORD.encode(written)
-/** Fails with protocol-error. The record shares no memory with `bytes`. */
+/** Decodes a member record, or fails with protocol-error. The record shares no memory with `bytes`. */
 export const decodeMemberRecord = (bytes: Uint8Array): Result<MemberRecord> => RECORD.decode(bytes)

@@ -6,22 +6,22 @@ import type { MessageCodec } from '../etcd/index.ts'
 import { boolField, bytesField, message, repeatedField, STRING, stringField, uint64Field } from '../etcd/index.ts'
 
 export const OBJECT_BACKUP_PATHS = {
-  /** `PinRequest` → `PinResponse`. */
+  /** Creates, renews or releases a backup pin, which keeps deleted objects' blobs: `PinRequest` → `PinResponse`. */
   hold: '/skein.v1.Files/Hold',
   /** Streams a backup of the object metadata space, as `Maintenance/Snapshot` does for other spaces. */
   snapshot: '/skein.v1.Files/Snapshot',
   /** Returns the first bytes of a `BlobRange`, prefixed with their CRC-32. */
   readBlob: '/skein.v1.Files/ReadBlob',
   /**
-   * Streams a `ObjectBlob`, then the content in pieces. The server acknowledges each piece with an empty message, and the
-   * whole blob with a one-element blob list.
+   * Uploads a blob: an `ObjectBlob`, then the content in pieces. The server acknowledges each piece with an empty
+   * message, and the whole blob with a one-element blob list.
    */
   writeBlob: '/skein.v1.Files/WriteBlob',
-  /** `RestoreObjectRequest` → `RestoreResponse`. */
+  /** Restores one object from a backup: `RestoreObjectRequest` → `RestoreResponse`. */
   restoreFile: '/skein.v1.Files/RestoreFile',
-  /** `RestoreBucketRequest` → `RestoreResponse`. */
+  /** Restores a bucket from a backup: `RestoreBucketRequest` → `RestoreResponse`. */
   restoreBucket: '/skein.v1.Files/RestoreBucket',
-  /** `RestoreKeyRequest` → `RestoreResponse`. */
+  /** Restores an S3 access key from a backup: `RestoreKeyRequest` → `RestoreResponse`. */
   restoreKey: '/skein.v1.Files/RestoreKey',
   /** Records that a full backup has just completed. Request and response are empty. */
   noteBackup: '/skein.v1.Files/NoteBackup',
@@ -29,14 +29,14 @@ export const OBJECT_BACKUP_PATHS = {
 
 /** A backup pin: while it lasts, the cluster keeps the blobs of objects deleted after it was taken. */
 export type PinRequest = {
-  /** The pin's id, chosen at random by the caller: 32 hex digits. */
+  /** The backup pin's id, chosen at random by the caller: 32 hex digits. */
   readonly id: string
-  /** Creates, renews or releases the pin. */
+  /** Whether to create, renew or release the backup pin. */
   readonly act: PinAction
 }
 export type PinAction = 'begin' | 'renew' | 'end'
 
-/** The metadata revision at which the pin was taken. 0 if there is no such pin, or no objects at all. */
+/** The object metadata revision at which the backup pin was taken. 0 if there is no such pin, or no objects at all. */
 export type PinResponse = { readonly revision: number }
 
 type WirePinRequest = { readonly id: string; readonly act: string }
@@ -53,10 +53,10 @@ export const encodePinRequest = (request: PinRequest): Uint8Array => PIN_REQUEST
 export const decodePinResponse: MessageCodec<PinResponse>['decode'] = PIN_RESPONSE.decode
 export const encodePinResponse: MessageCodec<PinResponse>['encode'] = PIN_RESPONSE.encode
 
-/** A blob uploaded for an object being restored. The pin keeps it alive until the object is written. */
+/** A blob uploaded for an object being restored. The backup pin `hold` protects it until the object is written. */
 export type ObjectBlob = {
   readonly hold: string
-  /** Identifies the object among those restored under the pin: 32 hex digits. */
+  /** Identifies the object among those restored under the same backup pin: 32 hex digits. */
   readonly file: string
 }
 const OBJECT_BLOB: MessageCodec<ObjectBlob> = message<ObjectBlob>('FileBlob', () => ({ hold: '', file: '' }), {
@@ -75,11 +75,11 @@ export type RestoreObjectRequest = ObjectBlob & {
   readonly content: Uint8Array
   /** The list of blobs uploaded for the object. Empty for a small object. */
   readonly blobs: Uint8Array
-  /** Overwrites an existing object. */
+  /** Whether the restore overwrites an existing object with the same key. */
   readonly replaces: boolean
-  /** Whether this is a noncurrent version. */
+  /** Whether the restored object is a noncurrent version. */
   readonly isOld: boolean
-  /** Dry run before uploading the content: only checks whether the object would be written. */
+  /** A dry run before the upload: only reports whether the restore would write this object. */
   readonly asks: boolean
 }
 const RESTORE_OBJECT: MessageCodec<RestoreObjectRequest> = message<RestoreObjectRequest>(
@@ -146,7 +146,7 @@ export type RestoreKeyRequest = {
   readonly id: string
   /** The access key's record from the backup. */
   readonly record: Uint8Array
-  /** The key's owner. Empty for root's keys, and for keys created before the cluster had users. */
+  /** The access key's owner. Empty for root's keys, and for keys created before the cluster had users. */
   readonly user: string
 }
 const RESTORE_KEY: MessageCodec<RestoreKeyRequest> = message<RestoreKeyRequest>(
@@ -158,19 +158,19 @@ export const decodeRestoreKeyRequest: MessageCodec<RestoreKeyRequest>['decode'] 
 export const encodeRestoreKeyRequest: MessageCodec<RestoreKeyRequest>['encode'] = RESTORE_KEY.encode
 
 export type RestoreResponse = {
-  /** False if the item already existed and was not written. */
+  /** False if the object, bucket or access key already existed and was not restored. */
   readonly isNew: boolean
-  /** The users that do not exist in this cluster. */
+  /** Users that the restored bucket or access key refers to, but that do not exist in this cluster. */
   readonly missingUsers: readonly string[]
-  /** The bucket cannot hold this noncurrent version, so it was skipped. This is not an error. */
+  /** The target bucket cannot hold this noncurrent object version, so the restore skipped it. This is not an error. */
   readonly isLeftOut?: boolean
-  /** The bucket was closed already, because an earlier restore was interrupted. */
+  /** The bucket was already closed to clients, because an earlier restore was interrupted. */
   readonly wasClosed?: boolean
   /** The bucket now has exactly the lifecycle rules of the request. */
   readonly hasSameRules?: boolean
   /** When a lifecycle rule will expire the restored version, or 0 if none will. */
   readonly expiresMs?: number
-  /** The id of that rule. */
+  /** The id of the lifecycle rule that will expire the restored version. */
   readonly ruleId?: string
 }
 type WholeResponse = Required<RestoreResponse>

@@ -9,7 +9,7 @@ export type ListFilesRequest = {
   readonly bucket: string
   /** Lists only objects and folders with this prefix. */
   readonly prefix: Uint8Array
-  /** `next` from the previous page, or empty. */
+  /** The pagination token (`next`) of the previous page, or empty for the first page. */
   readonly after: Uint8Array
   /** The page size. 0 lets the server choose. */
   readonly most: number
@@ -18,10 +18,10 @@ export type ListFilesRequest = {
 export type ListedEntry = {
   readonly name: Uint8Array
   readonly sizeBytes: number
-  /** 0 for a folder. */
+  /** The object's last-modified time. 0 for a folder. */
   readonly modifiedMs: number
 }
-/** `next` is the pagination token, empty on the last page. */
+/** One page of a bucket listing. `next` is the pagination token, empty on the last page. */
 export type ListFilesResponse = { readonly entries: readonly ListedEntry[]; readonly next: Uint8Array }
 
 const LIST_REQUEST: MessageCodec<ListFilesRequest> = message<ListFilesRequest>(
@@ -49,10 +49,12 @@ export type MeasureRequest = {
   readonly bucket: string
   /** Counts only objects with this prefix. */
   readonly prefix: Uint8Array
-  /** `next` from the previous page, or empty. */
+  /** The pagination token (`next`) of the previous page, or empty for the first page. */
   readonly after: Uint8Array
 }
-/** Totals for one time-limited page. `next` is non-empty if there are more objects. */
+/**
+ * Object count and total size for one time-limited page of a bucket. The pagination token `next` is empty on the last.
+ */
 export type MeasureResponse = { readonly files: number; readonly sizeBytes: number; readonly next: Uint8Array }
 
 const MEASURE_REQUEST: MessageCodec<MeasureRequest> = message<MeasureRequest>(
@@ -74,7 +76,7 @@ export const encodeMeasureResponse: MessageCodec<MeasureResponse>['encode'] = ME
 export type PresignRequest = {
   readonly bucket: string
   readonly key: Uint8Array
-  /** The host and port of the download. The presigned URL is valid only there. */
+  /** The host and port from which the object will be downloaded. The presigned URL is valid only there. */
   readonly host: string
 }
 /** Path and query of a presigned URL, which grants read access to the object for one minute. */

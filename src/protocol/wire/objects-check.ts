@@ -17,7 +17,7 @@ import {
 export type CheckFilesRequest = {
   /** What-if: ids of members to treat as lost, including their disks. */
   readonly without: readonly bigint[]
-  /** `next` from the previous page, or empty. */
+  /** The pagination token (`next`) of the previous page, or empty for the first page. */
   readonly after: Uint8Array
   /** Lists only objects in this bucket. Empty for all buckets. */
   readonly bucket: string
@@ -28,7 +28,9 @@ export type LostObject = {
   readonly bucket: string
   readonly key: Uint8Array
   readonly sizeBytes: number
-  /** Bytes that no server has. 0 if the object would be lost only without the members in `without`. */
+  /**
+   * Bytes of the object that no server has. 0 if it would be lost only if the members in the request's `without` were.
+   */
   readonly lostBytes: number
   /** The unreadable version's id. Empty if the bucket was unversioned when the object was written. */
   readonly version: string
@@ -54,7 +56,10 @@ export type CheckFilesResponse = {
   /** Pagination token. Empty on the last page. */
   readonly next: Uint8Array
   readonly servers: readonly ServerBlobStats[]
-  /** Replicas of the object metadata (which includes small objects), and how many would remain. */
+  /**
+   * Replicas of the object metadata (which includes small objects), and how many would survive the what-if loss of
+   * members.
+   */
   readonly nameCopies: number
   readonly nameCopiesLeft: number
   /** Replicas that no server is creating yet, although there are enough members. */
@@ -119,7 +124,7 @@ export type PlacementGroupStats = {
 export type BlobStatsResponse = {
   /** The placement groups that the server has reconciled with the metadata since it started. */
   readonly shards: readonly PlacementGroupStats[]
-  /** Free bytes for blobs, plus one. 0 means unknown. */
+  /** Free disk bytes for blobs, plus one, so that protobuf's default 0 means unknown. */
   readonly roomAndOne: number
 }
 

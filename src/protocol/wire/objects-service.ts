@@ -5,7 +5,10 @@
 import type { MessageCodec } from '../etcd/index.ts'
 import { message, repeatedField, stringField, uint64Field } from '../etcd/index.ts'
 
-/** `FilesRequest` → `FilesResponse`, except for `check` (`objects-check.ts`) and where noted. */
+/**
+ * RPCs for buckets and access keys: `FilesRequest` → `FilesResponse`, except `check` (`objects-check.ts`) and where
+ * noted.
+ */
 export const FILES_PATHS = {
   createBucket: '/skein.v1.Files/CreateBucket',
   deleteBucket: '/skein.v1.Files/DeleteBucket',
@@ -16,15 +19,18 @@ export const FILES_PATHS = {
   allow: '/skein.v1.Files/Allow',
   listUsers: '/skein.v1.Files/ListUsers',
   check: '/skein.v1.Files/Check',
-  /** `KeepRequest` → `KeepResponse` (`objects-versioning.ts`). */
+  /** Reads or sets a bucket's versioning: `VersioningRequest` → `VersioningResponse` (`objects-versioning.ts`). */
   keep: '/skein.v1.Files/KeepVersions',
-  /** `UndeleteRequest` → `UndeleteResponse`. Requires write permission on the bucket. */
+  /** Undeletes objects: `UndeleteRequest` → `UndeleteResponse`. Requires write permission on the bucket. */
   undelete: '/skein.v1.Files/Undelete',
-  /** `ListFilesRequest` → `ListFilesResponse` (`objects-browse.ts`). */
+  /** Lists a bucket's objects: `ListFilesRequest` → `ListFilesResponse` (`objects-browse.ts`). */
   list: '/skein.v1.Files/List',
-  /** `MeasureRequest` → `MeasureResponse`. */
+  /** Counts the objects and bytes under a prefix: `MeasureRequest` → `MeasureResponse`. */
   measure: '/skein.v1.Files/Measure',
-  /** `AddressRequest` → `AddressResponse`. Like `list` and `measure`, requires read permission on the bucket. */
+  /**
+   * Presigns a download: `PresignRequest` → `PresignResponse`. Like `list` and `measure`, needs read permission on the
+   * bucket.
+   */
   address: '/skein.v1.Files/Address',
 } as const
 
@@ -37,7 +43,7 @@ export type FilesRequest = {
   readonly right: number
 }
 
-/** A bucket's usage at the last count. `countedMs` is 0 if it was never counted. */
+/** A bucket's object and byte counts, as of `countedMs`. That is 0 if the bucket was never counted. */
 export type BucketCounts = {
   readonly countedMs: number
   readonly objects: number
@@ -54,7 +60,7 @@ export type FilesEntry = BucketCounts & {
   readonly secret: string
   /** The access key's owner. Empty if it is root, or if the cluster had no users. */
   readonly user: string
-  /** The bucket permission of the user called `name`, as a number. */
+  /** The bucket permission of the user called `name`, as a number from `space-permission.ts`. */
   readonly right: number
 }
 

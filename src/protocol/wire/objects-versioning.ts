@@ -14,12 +14,13 @@ export type VersioningRequest = {
 }
 
 export type VersioningResponse = {
-  /** `never`, `on` or `off`. */
+  /** The bucket's versioning state: `never` enabled, `on`, or `off` (suspended). */
   readonly state: string
   /** Days until the earliest bucket-wide lifecycle rule expires noncurrent versions. 0 if there is no such rule. */
   readonly days: number
   /**
-   * Enabled lifecycle rules that expire objects or versions. Omits this call's own rule if `days` fully describes it.
+   * Enabled lifecycle rules that expire objects or versions. Omits the retention rule set by this RPC if `days` fully
+   * describes it.
    */
   readonly rules: readonly RuleSummary[]
   readonly flaws: readonly RuleFlaw[]
@@ -38,7 +39,7 @@ export type RuleSummary = {
   readonly newerNoncurrentVersions: number
 }
 
-/** A lifecycle rule that an older version has stored and that does not do what it says. */
+/** A lifecycle rule, stored by an older Skein release, that does not behave as it is written. `flaw` says how. */
 export type RuleFlaw = { readonly id: string; readonly flaw: string }
 
 const RULE_SUMMARY: MessageCodec<RuleSummary> = message<RuleSummary>(
@@ -96,24 +97,26 @@ export type UndeleteRequest = {
   readonly isDryRun: boolean
   /** Also restores objects that a lifecycle rule has expired. */
   readonly withExpired: boolean
-  /** `next` from the previous page, or empty. */
+  /** The pagination token (`next`) of the previous page, or empty for the first page. */
   readonly after: Uint8Array
 }
-/** `next` is the pagination token, empty on the last page. */
+/** One page of undeleted object keys. `next` is the pagination token, empty on the last page. */
 export type UndeleteResponse = {
   readonly keys: readonly Uint8Array[]
   readonly next: Uint8Array
-  /** For each of `keys` that a lifecycle rule covers. */
+  /** The upcoming expiration of each undeleted object that a lifecycle rule covers. */
   readonly expirations: readonly Expiration[]
 }
 
 /** When a lifecycle rule will expire an undeleted object. */
 export type Expiration = {
   readonly key: string
-  /** The id of the rule. */
+  /** The id of the lifecycle rule that will expire the object. */
   readonly rule: string
   readonly atMs: number
-  /** The object is already old enough, so the next daily pass expires it, at `atMs` or before. */
+  /**
+   * The object is already old enough for its lifecycle rule, so the next daily pass expires it, at `atMs` or before.
+   */
   readonly isDue: boolean
 }
 

@@ -49,7 +49,7 @@ const raftMessage: Codec<RaftMessages[number]> = {
   get: getRaftMessage,
   leastBytes: MIN_RAFT_MESSAGE_BYTES,
 }
-/** A UTF-16 code unit takes at most three bytes in UTF-8. */
+/** The codec of a failure message. Its limit is tripled because a UTF-16 code unit takes up to three bytes in UTF-8. */
 const message = text(MAX_TEXT_CHARS * 3)
 const FAILURE: Fields<{ readonly code: FailureCode; readonly message: string }> = {
   // An unknown failure code is a decoding error, so new codes need a new protocol number.
@@ -57,7 +57,7 @@ const FAILURE: Fields<{ readonly code: FailureCode; readonly message: string }> 
   message: { ...message, put: (writer, why) => message.put(writer, why.slice(0, MAX_TEXT_CHARS)) },
 }
 const failure = leftOut(record(FAILURE))
-/** Encoded plus one, because it may be -1 and peer frames carry only unsigned numbers. */
+/** A compacted revision is encoded plus one, because it may be -1 and peer frames carry only unsigned numbers. */
 const compactedRevision: Codec<number> = {
   put: (writer, revision) => count.put(writer, revision + 1),
   get: (reader) => count.get(reader) - 1,
@@ -135,7 +135,7 @@ function encodeWith(writer: Writer, frame: PeerFrame): readonly Uint8Array[] {
   return finishWriter(writer)
 }
 
-/** Fails with protocol-error. Byte strings in the frame are views of `bytes`. */
+/** Decodes a peer frame, or fails with protocol-error. Byte strings in the frame are views of the input. */
 export function decodePeerFrame(encoded: Uint8Array): Result<PeerFrame> {
   const reader = startReader(encoded)
   const found = getU8(reader)

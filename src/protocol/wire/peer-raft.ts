@@ -54,7 +54,7 @@ const TYPES: ReadonlyMap<number, RaftMessage['type']> = new Map<number, RaftMess
   ]),
 )
 
-/** The size of tag, group, from, to and term. No message is shorter. */
+/** The size of a Raft message's header: tag, group, from, to and term. No message is shorter. */
 export const MIN_RAFT_MESSAGE_BYTES = 29
 const MIN_ENTRY_BYTES = 13
 const MAX_INDEX = Number.MAX_SAFE_INTEGER
@@ -210,8 +210,8 @@ const AUTO_LEAVE = 1
 const WITH_LEVEL = 2
 
 /**
- * Writes flags u8 (1: autoLeave, 2: a feature level u16 follows), then four lists, each a count u32 and ids u64. Only
- * members that support the level receive it: the others have been disconnected by then.
+ * Writes a Raft configuration: flags u8 (1: autoLeave, 2: a feature level u16 follows), then four member lists, each a
+ * count u32 and ids u64. Members that do not support the feature level never receive it: they are disconnected by then.
  */
 function putConfig(writer: Writer, config: Config): void {
   const { autoLeave, level } = config

@@ -13,7 +13,10 @@ const stats = optional(record<SpaceStats>({ sizeBytes: count, writesPerMinute: c
 const failureDomainName = checked(text(), isFailureDomainName, 'a malformed zone or machine')
 const groups = list(group)
 
-/** Omitted if empty, for releases without sharded spaces. In a cluster with such servers it is always empty. */
+/**
+ * The list of unsplittable shards is omitted if empty, for releases without sharded spaces. With such servers it always
+ * is.
+ */
 const unsplittableShards: Codec<readonly GroupId[]> = {
   put: (writer, full) => (full.length > 0 ? groups.put(writer, full) : undefined),
   get: (reader) => (reader.fault !== undefined || reader.at === reader.bytes.length ? [] : groups.get(reader)),

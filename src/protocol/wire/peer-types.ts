@@ -73,7 +73,7 @@ export type PeerFrame =
     }
   /** The sender's wall clock, from which the cluster time is derived. */
   | { readonly type: 'clock'; readonly wallMs: number }
-  /** This attempt at the proposal will not take effect. `message` is truncated to MAX_TEXT_CHARS. */
+  /** Rejects a forwarded proposal: this attempt will not take effect. `message` is truncated to MAX_TEXT_CHARS. */
   | {
       readonly type: 'proposalRefused'
       readonly group: GroupId
@@ -82,7 +82,10 @@ export type PeerFrame =
       readonly code: FailureCode
       readonly message: string
     }
-  /** Sent on the bulk connection. `config` is encoded by the Raft core; `index` and `indexTerm` locate the snapshot. */
+  /**
+   * Starts a Raft snapshot transfer on the bulk connection, with its last included index and term, and encoded
+   * configuration.
+   */
   | {
       readonly type: 'snapshotStart'
       readonly group: GroupId
@@ -94,7 +97,7 @@ export type PeerFrame =
       readonly indexTerm: Term
       readonly config: Uint8Array
     }
-  /** Sent on the bulk connection. The `links` module guarantees its integrity. */
+  /** A chunk of a Raft snapshot, sent on the bulk connection. The `links` module guarantees its integrity. */
   | {
       readonly type: 'snapshotChunk'
       readonly group: GroupId
@@ -102,14 +105,17 @@ export type PeerFrame =
       readonly sequence: number
       readonly pairs: readonly SnapshotPair[]
     }
-  /** Sent on the bulk connection. `pairs` is the total over all chunks. */
+  /** Completes a Raft snapshot transfer on the bulk connection. `pairs` counts the key-value pairs of all chunks. */
   | {
       readonly type: 'snapshotEnd'
       readonly group: GroupId
       readonly stream: number
       readonly pairs: number
     }
-  /** Flow control: the number of chunks accepted in order. The sender limits the chunks in flight. */
+  /**
+   * Flow control of a snapshot transfer: the number of chunks accepted in order. The sender limits the chunks in
+   * flight.
+   */
   | {
       readonly type: 'snapshotProgress'
       readonly group: GroupId
@@ -140,7 +146,10 @@ export type PeerFrame =
     }
   /** Requests the hash of the keys at a revision. */
   | { readonly type: 'hashRequest'; readonly group: GroupId; readonly id: number; readonly revision: number }
-  /** The hash, or the failure. `compactedRevision` is -1 before the first compaction. */
+  /**
+   * The reply to `hashRequest`: the key-value hash, or the failure. `compactedRevision` is -1 before the first
+   * compaction.
+   */
   | {
       readonly type: 'hashReply'
       readonly group: GroupId

@@ -8,10 +8,10 @@
 import type { LogIndex, MemberId, Result, Term } from '../../platform/base/index.ts'
 import { EMPTY, err, failure, invariant, ok } from '../../platform/base/index.ts'
 
-/** Byte strings of at least this size are referenced instead of copied. */
+/** The writer references byte strings of at least this size instead of copying them. */
 const MIN_ZERO_COPY_BYTES = 1024
 const FIRST_CHUNK_BYTES = 256
-/** Small frames share a chunk. A retained frame keeps the whole chunk alive, hence this limit. */
+/** Maximum size of the writer's buffer, which small frames share: one retained frame keeps the whole buffer alive. */
 const MAX_CHUNK_BYTES = 16_384
 const TWO_32 = 2 ** 32
 
@@ -22,7 +22,7 @@ export function startWriter(sizeHint: number = FIRST_CHUNK_BYTES): Writer {
   return { chunk, view: new DataView(chunk.buffer), start: 0, at: 0, parts: [] }
 }
 
-/** Returns the frame's buffers in order. The next frame reuses the rest of the current chunk. */
+/** Returns the encoded frame's buffers in order. The writer's next frame reuses the rest of its current buffer. */
 export function finishWriter(writer: Writer): readonly Uint8Array[] {
   flushChunk(writer)
   const { parts } = writer
@@ -171,7 +171,7 @@ export function getI64(reader: Reader): bigint {
   return BigInt.asIntN(64, getU64(reader))
 }
 
-// The two casts below are safe: getCount and the check against zero enforce the rules of these types.
+// The casts to Term, LogIndex and MemberId are safe: `getCount` and the check against zero enforce their ranges.
 export function getTerm(reader: Reader): Term {
   return getCount(reader) as Term
 }
@@ -186,7 +186,7 @@ export function getMember(reader: Reader): MemberId {
   return value as MemberId
 }
 
-/** Returns a view of the input, not a copy. */
+/** Reads a length-prefixed byte string as a view of the input, not a copy. */
 export function getBytes(reader: Reader): Uint8Array {
   return getRaw(reader, getU32(reader))
 }

@@ -7,7 +7,9 @@
 export const MAX_RECORD_BYTES = 65_536
 const LENGTH_BITS = 17
 
-/** Extracts the length. The word is valid only if `lengthWord` reproduces it from that length. */
+/**
+ * Extracts a record's length from its length word, which is valid only if `lengthWord` reproduces it from that length.
+ */
 export function recordLength(word: number): number {
   return word & ((1 << LENGTH_BITS) - 1)
 }

@@ -6,18 +6,18 @@ import type { Result } from '../../platform/base/index.ts'
 import type { BackupPair } from './backup-file.ts'
 import { bytes, count, flag, format, list, oneOf, optional, ownBytes, record, text, u8, word } from './codec.ts'
 
-/** Takes a RestoreEntry, and answers with the RestoreProgress after it. */
+/** The RPC that applies one `RestoreEntry` and returns the resulting `RestoreProgress`. */
 export const RESTORE_PATH = '/skein.v1.Server/Restore'
 
-/** Bounds the time that one entry takes to apply. */
+/** Maximum backup records per restore log entry, which bounds the time that one entry takes to apply. */
 export const MAX_RESTORE_RECORDS = 1_000
 
 /**
- * `backup` is the SHA-256 of the file. Record keys lack the prefix of their space, and ascend as in the file. `after` is
- * the key of the last record before this entry, which makes entries idempotent and reveals a gap.
+ * A log entry of a restore. `backup` is the file's SHA-256. Record keys lack their space's prefix, and ascend as in the
+ * file. `after` is the key of the last record before this entry, which makes entries idempotent and reveals a gap.
  */
 export type RestoreEntry =
-  /** One of the first entries of a space that was created for a restore. Clients cannot send it. */
+  /** Reserves a new space for a restore, as one of its first log entries. Clients cannot send it. */
   | { readonly type: 'reserve' }
   /** Starts the restore, or asks where to resume it. */
   | { readonly type: 'begin'; readonly backup: Uint8Array; readonly revision: number }
@@ -27,7 +27,10 @@ export type RestoreEntry =
       readonly after: Uint8Array
       readonly records: readonly BackupPair[]
     }
-  /** Opens the space. A `compactedRevision` above the revision of the backup bumps the revision. */
+  /**
+   * Completes the restore and admits clients. A `compactedRevision` above the backup's revision bumps the space's
+   * revision.
+   */
   | {
       readonly type: 'finish'
       readonly backup: Uint8Array
@@ -36,9 +39,12 @@ export type RestoreEntry =
     }
 
 export type RestoreProgress = {
-  /** `in-use`: the space has a history of its own, so it cannot get that of a backup. */
+  /**
+   * The restore's phase. `in-use`: the space already has revisions of its own, so a backup's cannot be restored into
+   * it.
+   */
   readonly phase: 'restoring' | 'restored' | 'in-use'
-  /** The key of the last record that the space has. */
+  /** The key of the last backup record restored so far, after which an interrupted restore resumes. */
   readonly last: Uint8Array
   readonly revision: number
 }
@@ -46,12 +52,12 @@ export type RestoreProgress = {
 export type RestoreRecord = {
   readonly phase: 'reserved' | 'restoring' | 'restored'
   readonly backup: Uint8Array
-  /** That of the backup, and once restored that with which the space was opened. */
+  /** The backup's revision; once the restore is complete, the revision at which the space began serving clients. */
   readonly revision: number
   readonly last: Uint8Array
   readonly keys: number
   readonly leases: number
-  /** The backup's authentication state, which takes effect with `finish`. */
+  /** The backup's authentication state, which takes effect when the restore completes. */
   readonly hasAuth: boolean
   readonly authRevision: number
 }
@@ -102,7 +108,7 @@ const SETTINGS = format(
 )
 
 export const encodeRestoreEntry = (entry: RestoreEntry): Uint8Array => ENTRY.encode(entry)
-/** Records are views of `encoded`. */
+/** Decodes a restore log entry. Its backup records are views of `encoded`. */
 export const decodeRestoreEntry = (encoded: Uint8Array): Result<RestoreEntry> => ENTRY.decode(encoded)
 export const encodeRestoreProgress = (progress: RestoreProgress): Uint8Array => PROGRESS.encode(progress)
 export const decodeRestoreProgress = (encoded: Uint8Array): Result<RestoreProgress> => PROGRESS.decode(encoded)

@@ -45,8 +45,8 @@ export const decodeDescribeResponse: MessageCodec<DescribeResponse>['decode'] = 
 export const encodeDescribeResponse: MessageCodec<DescribeResponse>['encode'] = DESCRIBE_RESPONSE.encode
 
 /**
- * Builds the `skein-session` id `after-<position>-<life>-<random>`. `generation` is the space's generation: the cluster id in
- * its responses, which changes if it is recreated. `random` has at most 12 bytes.
+ * Builds the `skein-session` id `after-<position>-<generation>-<random>`. `position` is a log index. `generation` is
+ * the cluster id in the space's responses, which changes if it is recreated. `random` has at most 12 bytes.
  */
 export function sessionIdAfter(position: number, generation: bigint, random: Uint8Array): string {
   const hex = Array.from(random, (byte) => byte.toString(16).padStart(2, '0')).join('')

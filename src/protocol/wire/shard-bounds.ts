@@ -12,9 +12,11 @@ export type ShardBounds = { readonly start: Uint8Array; readonly end: Uint8Array
 
 /** The shard that a Raft group holds, and the sharded space that it belongs to. */
 export type SpaceShard = ShardBounds & {
-  /** The number of the space's first shard. Distinguishes the space from a deleted one with the same name. */
+  /**
+   * The Raft group number of the space's first shard. Distinguishes the space from a deleted one with the same name.
+   */
   readonly first: GroupId
-  /** Set only on a shard created by a split. */
+  /** The parent shard and the state of the split. Set only on a shard created by a split. */
   readonly cutFrom?: {
     readonly giver: GroupId
     /** Whether the child shard serves clients. Until then the parent may still own the keys, and neither is moved. */

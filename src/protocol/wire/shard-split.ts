@@ -26,7 +26,7 @@ export type SplitPair = { readonly key: Uint8Array; readonly stored: Uint8Array 
 export type SplitEntry =
   /** Starts a split at the key `at`. The parent retains all changes from now on, so that the child can catch up. */
   | { readonly type: 'begin'; readonly heir: GroupId; readonly at: Uint8Array }
-  /** Aborts the split. */
+  /** Aborts the split, in the parent shard's log. */
   | { readonly type: 'drop'; readonly heir: GroupId }
   /** The parent shard rejects requests for the moved keys from now on. */
   | { readonly type: 'give'; readonly heir: GroupId }
@@ -36,7 +36,9 @@ export type SplitEntry =
   | { readonly type: 'discard'; readonly heir: GroupId }
   /** Initialises the child shard, which rejects clients until it is open. */
   | { readonly type: 'receive' }
-  /** Copies pairs into the child shard. A no-op unless the child is at position `from`. */
+  /**
+   * Copies key-value pairs from the parent into the child shard. A no-op unless the child's progress is exactly `from`.
+   */
   | {
       readonly type: 'take'
       readonly from: SplitPosition
@@ -49,9 +51,9 @@ export type SplitEntry =
   | { readonly type: 'open'; readonly revision: number }
 
 /**
- * - `closed`: the parent rejects the keys, and the child shard may not be open yet.
- * - `lenientOptional`: the child is open. The parent keeps the pairs for watches.
- * - `discarded`: the parent deletes the pairs.
+ * - `closed`: the parent shard rejects the moved keys, and the child shard may not be open to clients yet.
+ * - `given`: the child is open. The parent keeps the moved keys for watches.
+ * - `discarded`: the parent deletes the moved keys.
  */
 export type HandoffPhase = 'closed' | 'given' | 'discarded'
 
@@ -70,7 +72,7 @@ export type ShardSplits = {
   /** The split in progress. `since` is the parent's revision when it started. */
   readonly running?: { readonly heir: GroupId; readonly at: Uint8Array; readonly since: number }
   readonly gifts: readonly Handoff[]
-  /** Set only on a child shard that is not open yet. */
+  /** How much a child shard has copied from its parent. Set only until the child is open to clients. */
   readonly receiving?: SplitPosition
 }
 

@@ -54,7 +54,7 @@ export type SplitReason = 'size' | 'end' | 'load'
 
 /** One server's replica of a space. */
 export type SpaceReplica = {
-  /** Chosen at random when the replica is added, and never reused. */
+  /** The replica's id: chosen at random when the replica is added, and never reused. */
   readonly id: MemberId
   readonly server: MemberId
   readonly state: ReplicaPhase
@@ -65,13 +65,18 @@ export type SpaceRecord = {
   /** The Raft group number. It identifies the space's generation: a recreated space gets a new one. */
   readonly number: GroupId
   readonly name: string
-  /** Omitted for a strong space. */
+  /** Marks an available (eventually consistent) space. Omitted for a strong one. */
   readonly kind?: 'available'
-  /** For a shard, its initial bounds, which are never updated here. Its own log has the current bounds. */
+  /**
+   * For a shard, its initial key range, which the catalogue never updates. The shard's own log has the current range.
+   */
   readonly part?: SpaceShard
   /** The replication factor. */
   readonly wanted: number
-  /** Increases when `wanted` or `copies` changes. A change carries the version that it was computed from. */
+  /**
+   * Increases when the replication factor or the replicas change. A change carries the version that it was computed
+   * from.
+   */
   readonly version: number
   readonly copies: readonly SpaceReplica[]
   /**
@@ -84,7 +89,7 @@ export type SpaceRecord = {
 }
 
 export type SpaceChange =
-  /** All listed replicas become founders (initial replicas). */
+  /** Creates a space. All listed replicas become its founders (initial replicas). */
   | ({ readonly type: 'create' } & Pick<SpaceRecord, 'name' | 'kind' | 'wanted' | 'copies'>)
   /** Creates a strong space that rejects clients until a backup has been restored into it. */
   | ({ readonly type: 'reserve' } & Pick<SpaceRecord, 'name' | 'wanted' | 'copies'>)
@@ -93,7 +98,7 @@ export type SpaceChange =
    * with the same name.
    */
   | { readonly type: 'delete'; readonly name: string; readonly number: GroupId }
-  /** Adds replicas and changes the states of others. A no-op unless `version` matches the record. */
+  /** Adds replicas to a space and changes the states of others. A no-op unless `version` matches the space's record. */
   | ({ readonly type: 'place' } & Pick<SpaceRecord, 'number' | 'version' | 'wanted' | 'copies'>)
   /** Moves all replicas off the server, and places no new ones there until the drain is undone. */
   | { readonly type: 'drain'; readonly server: MemberId; readonly isDrained: boolean }
@@ -157,7 +162,10 @@ const REPLICAS: Fields<Replicas> = {
 }
 export const spaceName: Codec<string> = checked(text(), isStoredSpaceName, 'a name that no space has')
 const user = text()
-/** All releases decode invalid UTF-8 as an empty zone. Keep that: every server must accept the same entries. */
+/**
+ * Every release decodes a zone name with invalid UTF-8 as empty. Keep that: all servers must accept the same log
+ * entries.
+ */
 const zone = checked(
   { ...text(), get: (reader) => strictText(getBytes(reader)) ?? '' },
   isFailureDomainName,

@@ -3,7 +3,7 @@ export type SpacePermission = 'read' | 'write' | 'readwrite'
 
 export const PERMISSIONS: readonly [undefined, ...SpacePermission[]] = [undefined, 'read', 'write', 'readwrite']
 
-/** Returns 0 for no permission. */
+/** Encodes a space permission as its persisted number. 0 means no permission. */
 export function permissionToNumber(permission: SpacePermission | undefined): number {
   return PERMISSIONS.indexOf(permission)
 }

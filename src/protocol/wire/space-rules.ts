@@ -3,10 +3,10 @@ import type { GroupId } from '../../platform/base/index.ts'
 
 /** The largest sensible number of Raft voters. */
 export const MAX_REPLICATION_FACTOR = 7
-/** During a move, a space may have more replicas than its replication factor. */
+/** Maximum replicas in a space's record: during a move, it may have more than its replication factor. */
 export const MAX_LISTED_REPLICAS: number = 2 * MAX_REPLICATION_FACTOR
 
-/** Names are DNS labels, so that they can be part of host names, file names and names in Kubernetes. */
+/** Space names are DNS labels, so that they can be part of host names, file names and names in Kubernetes. */
 const MAX_SPACE_NAME_BYTES = 63
 const SHARD_NAME = /^([a-z0-9-]{1,63})\.[1-9][0-9]{0,4}$/
 

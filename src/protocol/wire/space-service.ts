@@ -17,22 +17,21 @@ import {
 
 export const SPACE_PATHS = {
   create: '/skein.v1.Spaces/Create',
-  /**
-   * Takes a `CreateSpaceRequest`. A separate method, so that older servers reject it instead of creating a strong
-   * space.
-   */
+  /** Creates an available space. A separate RPC, so that older servers reject it instead of creating a strong space. */
   createAvailable: '/skein.v1.Spaces/CreateAvailable',
-  /** Takes a `CreateSpaceRequest`. The strong space rejects clients until a backup has been restored into it. */
+  /**
+   * Creates a strong space that rejects clients until a backup has been restored into it. Takes a `CreateSpaceRequest`.
+   */
   reserve: '/skein.v1.Spaces/Reserve',
-  /** Takes a `CreateShardedRequest` and returns the new space's shards. */
+  /** Creates a sharded space from a `CreateShardedRequest`, and returns its shards. */
   createWide: '/skein.v1.Spaces/CreateWide',
   /** Takes a `ShardsRequest` and returns the space's shards in key order. */
   parts: '/skein.v1.Spaces/Parts',
-  /** Takes a `SplitSpaceRequest` and returns the child shard, which receives its keys afterwards. */
+  /** Splits a shard (`SplitSpaceRequest`) and returns the child shard, which receives its keys afterwards. */
   cut: '/skein.v1.Spaces/Cut',
   delete: '/skein.v1.Spaces/Delete',
   list: '/skein.v1.Spaces/List',
-  /** Takes a `CreateSpaceRequest` with the new replication factor. */
+  /** Changes a space's replication factor. Takes a `CreateSpaceRequest`. */
   resize: '/skein.v1.Spaces/Resize',
   move: '/skein.v1.Spaces/Move',
   drain: '/skein.v1.Spaces/Drain',
@@ -43,11 +42,14 @@ export const SPACE_PATHS = {
 
 /** The gRPC metadata key that selects a call's space. */
 export const SPACE_METADATA = 'skein-space'
-/** Marks a forwarded call. The receiver must serve it or report that it has no replica, never forward it again. */
+/**
+ * gRPC metadata that marks a forwarded call. The receiver must serve it or report that it has no replica, never forward
+ * it.
+ */
 export const FORWARDED_METADATA = 'skein-passed-on'
-/** Marks a write to the object metadata space that frees storage, and so may use the reserved rest of the quota. */
+/** gRPC metadata that marks an object metadata write that frees storage, and so may use the quota's reserve. */
 export const FREES_METADATA = 'skein-frees'
-/** Requests a lease read. Older servers ignore it and serve an ordinary read. */
+/** gRPC metadata that requests a lease read. Older servers ignore it and serve an ordinary read. */
 export const TRUST_CLOCKS_METADATA = 'skein-trust-clocks'
 
 export type SpaceReplicaView = {
@@ -81,7 +83,7 @@ export type SpaceView = {
   readonly isAvailable: boolean
   /** The space's total size, including its history. 0 if unknown. */
   readonly sizeBytes: number
-  /** Writes in the last minute, plus one. 0 if unknown. */
+  /** The space's writes in the last minute, plus one, so that protobuf's default 0 means unknown. */
   readonly writesAndOne: number
   /** The preferred leader zone. Empty if there is none. */
   readonly leadZone: string
@@ -100,12 +102,12 @@ export type SpaceView = {
 }
 
 export type CreateSpaceRequest = { readonly name: string; readonly copies: number }
-/** `cuts` are the split keys: each is the first key of a shard. */
+/** Creates a sharded space. `cuts` are the split keys: each is the first key of a shard. */
 export type CreateShardedRequest = CreateSpaceRequest & { readonly cuts: readonly Uint8Array[] }
-/** `at` is the first key of the child shard. */
+/** Splits a shard. `at` is the first key of the child shard. */
 export type SplitSpaceRequest = { readonly name: string; readonly at: Uint8Array }
 export type DeleteSpaceRequest = { readonly name: string }
-/** `from` and `to` are member ids. */
+/** Moves a space's replica between servers. `from` and `to` are member ids. */
 export type MoveSpaceRequest = { readonly name: string; readonly from: bigint; readonly to: bigint }
 /** An empty zone clears the leader zone preference. */
 export type LeadSpaceRequest = { readonly name: string; readonly zone: string }
@@ -116,7 +118,7 @@ export type LeadSpaceRequest = { readonly name: string; readonly zone: string }
 export type DrainRequest = { readonly member: bigint; readonly undo: boolean; readonly diskLost: boolean }
 /** Sets the permission of a user of `default` on an available space. `right` is a number from space-permission.ts. */
 export type AllowRequest = { readonly name: string; readonly user: string; readonly right: number }
-/** `serializable` means the same as in `ListSpacesRequest`. */
+/** Lists a space's users. With `serializable`, the server reads its local, possibly stale state. */
 export type SpaceUsersRequest = { readonly name: string; readonly serializable: boolean }
 /** The response to `Allow` and `Users`: the users other than root who may access the space. */
 export type SpaceUsersResponse = { readonly users: readonly SpaceUserView[] }
@@ -136,7 +138,7 @@ export type ShardsRequest = {
   /** The client's shard map is stale, so the server must get a newer one from a leader. */
   readonly fresh: boolean
 }
-/** The response to every call: the created, changed or deleted space, or all spaces. */
+/** The response of the Spaces RPCs: the created, changed or deleted space, or all spaces. */
 export type SpacesResponse = {
   readonly spaces: readonly SpaceView[]
   /** The drained members. Set only by `List` and `Drain`. */
