@@ -12,7 +12,7 @@ import type { World } from '../../platform/world/index.ts'
 import type { CallResult, ServerConnection } from '../rpc/connection.ts'
 
 export interface ClusterTime {
-  /** Unix time in milliseconds. */
+  /** The cluster's current time, in Unix milliseconds. */
   wallMs(): number
   /** Resolves once a majority of servers has reported its time, or after a second at most. */
   heard(): Promise<void>
@@ -24,7 +24,6 @@ const TIMEOUT_MS = 1_000
 /** Server clocks agree if they differ by less than this. */
 const MAX_SKEW_MS = 2_000
 
-/** The resolution of the servers' reported time. */
 const RESOLUTION_MS = 1
 
 export function createClusterTime(
@@ -54,7 +53,7 @@ export function createClusterTime(
         if (!isSame) offsets[place] = offset
         resolve()
       }
-      // Skip etcd, which does not implement this call.
+      // Do not ask an etcd server for its time: it does not implement Skein's Describe RPC.
       const metadata = (server: unknown) => (server === undefined ? undefined : new Map<string, string>())
       const deadlineMs = beganMs + TIMEOUT_MS
       connection.call({ path: DESCRIBE_PATH, message: EMPTY, metadata, deadlineMs }, hear)

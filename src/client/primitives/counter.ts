@@ -20,7 +20,7 @@ export type AddOptions = CallOptions & {
 }
 
 export interface Counter {
-  /** The value, or 0 if the counter does not exist. */
+  /** Resolves with the counter's value, or 0 if it does not exist. */
   get(options?: CallOptions): Promise<number>
   /**
    * Adds an integer (default 1) and resolves with the new value. Concurrent additions are batched. Rejects with
@@ -74,7 +74,8 @@ export function createCounter(client: StoreCalls, cells: CasUpdater, name: Bytes
       checkTypes(options)
       const { ttlSeconds, signal, timeoutMs } = options
       if (ttlSeconds === undefined && (signal !== undefined || timeoutMs !== undefined)) {
-        // Do not batch a call with its own timeout or signal: others could delay it, or be cancelled with it.
+        // Do not batch an `add` that has its own timeout or signal: other calls could delay it, or be cancelled with
+        // it.
         const more = (count = 0): number => count + by
         const { value = 0 } = await unwrapCollision(view.update(name, more, { ...options, attempts: ATTEMPTS }))
         return value

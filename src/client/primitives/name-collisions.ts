@@ -8,19 +8,24 @@
 import { failure, SkeinError } from '../../platform/base/index.ts'
 
 export interface Names {
-  /** Registers a queue's name. Throws on a collision. */
+  /** Registers a queue's name. Throws if the queue's keys would overlap another primitive's. */
   useQueue(name: string): void
-  /** Registers a key or prefix. Throws on a collision; `what` describes it there, as in "the counter a". */
+  /**
+   * Registers a key or prefix; throws if it lies inside a queue. `what` names it in the error, as in "the counter a".
+   */
   useKey(what: string, key: string): void
 }
 
-/** The limit on tracked queues and on tracked keys. Only keys that could fall inside a queue are tracked. */
+/**
+ * How many queue names, and how many keys, the collision check remembers. It tracks only keys that could lie in a
+ * queue.
+ */
 const MAX_TRACKED = 1_000
 
-/** Creates an empty registry. `sections` are a queue's key sections, such as `jobs`. */
+/** Creates an empty name registry. `sections` are the sub-prefixes of a queue's keys, such as `jobs`. */
 export function createNames(sections: readonly string[]): Names {
   const inQueue = new RegExp(`/(${sections.join('|')})/`)
-  /** Whether the key falls inside one of the queue's sections. */
+  /** Whether a key lies under one of the queue's sub-prefixes, such as `QUEUE/jobs/`. */
   const isWithin = (queue: string, key: string): boolean =>
     key.startsWith(`${queue}/`) && sections.some((section) => key.startsWith(`${queue}/${section}/`))
   const queues = new Set<string>()

@@ -1,8 +1,7 @@
 /**
  * Rate limiting algorithms (fixed window, sliding window, token bucket) as pure functions of stored usage and time.
  *
- * Older clients share the stored values, but know neither `times` nor `counts`, and do not discard usage from the
- * future.
+ * Older Skein clients share the stored usage, but ignore its per-call timestamps and do not discard future-dated usage.
  */
 import type { Step } from './cas-updates.ts'
 
@@ -43,14 +42,14 @@ export type Usage = {
   readonly before?: number
   /** Call timestamps, oldest first (sliding window only). */
   readonly times?: readonly number[]
-  /** The number of calls grouped under each of `times`, which is then the latest one's time. Default: 1 each. */
+  /** The number of calls grouped under each timestamp in `times` (that of the group's latest call). Default: 1 each. */
   readonly counts?: readonly number[]
 }
 export type Rule = (use: Usage | undefined, nowMs: number, cost: number) => Step<Usage, Allowance>
 
-/** Up to this limit, the sliding window stores each call's timestamp. */
+/** For rate limits up to this many calls, the sliding window stores each call's timestamp. */
 const MAX_EXACT_LIMIT = 16
-/** For larger limits, calls are grouped into this many sub-windows, to keep the value small. */
+/** Sliding windows with a large limit group calls into this many sub-windows, to keep the stored value small. */
 const SUB_WINDOWS = 32
 /** The maximum clock skew expected between application instances. */
 const SKEW_MS = 60_000
@@ -95,7 +94,7 @@ function fixed({ limit, windowMs }: RateLimit): Rule {
   }
 }
 
-/** `count` calls, recorded under one timestamp. */
+/** A group of calls in the sliding window log, recorded under one timestamp. */
 type Note = { readonly ms: number; readonly count: number }
 
 /** Sliding window log: counts the calls of the last `windowMs`. */
@@ -118,7 +117,7 @@ function sliding({ limit, windowMs }: RateLimit): Rule {
     const times = notes.map(({ ms }) => ms)
     const before = sum(notes) - used
     if (limit <= MAX_EXACT_LIMIT) return allow({ atMs, used, before, times }, left - cost)
-    // Scale `before` up, because older clients weight it by the remaining fraction of the window.
+    // Scale up the previous window's count, because older clients weight it by the remaining fraction of the window.
     const all = Math.ceil((before * windowMs) / (atMs + windowMs - nowMs))
     return allow({ atMs, used, before: all, times, counts: notes.map(({ count }) => count) }, left - cost)
   }
@@ -126,7 +125,7 @@ function sliding({ limit, windowMs }: RateLimit): Rule {
 
 const sum = (notes: readonly Note[]): number => notes.reduce((all, { count }) => all + count, 0)
 
-/** Records calls in their sub-window of length `partMs`, or individually if it is 0. */
+/** Adds calls to the sliding window log, grouped by sub-window of length `partMs`, or individually if that is 0. */
 function withCalls(notes: readonly Note[], ms: number, cost: number, partMs: number): readonly Note[] {
   const partOf = (note: Note): number => Math.floor(note.ms / partMs)
   const same = partMs === 0 ? undefined : notes.find((note) => partOf(note) === Math.floor(ms / partMs))
@@ -137,7 +136,7 @@ function withCalls(notes: readonly Note[], ms: number, cost: number, partMs: num
   return [...notes.filter((note) => note !== same), ...added].toSorted((a, b) => a.ms - b.ms)
 }
 
-/** The recorded calls. Older clients store only counts, so their calls are assumed to be evenly spread. */
+/** Reads the sliding window log. Older clients store only counts, so their calls are assumed to be evenly spread. */
 function notesOf(use: Usage | undefined, nowMs: number, windowMs: number): readonly Note[] {
   if (use === undefined) return []
   const { atMs, used, before = 0, times, counts } = use

@@ -6,7 +6,7 @@ import { Displaced } from './cas-updates.ts'
 import { collisionError } from './name-collisions.ts'
 import type { Usage } from './rate-limit-algorithms.ts'
 
-/** The limit's name or, under a fallback key, its name and the subject. */
+/** Which rate limit owns a stored value: the limit's name or, under a fallback key, its name and the subject. */
 export type Owner = string | readonly [name: string, subject: string]
 type Owned = Usage & { readonly of?: Owner }
 
@@ -22,20 +22,20 @@ export function readUsage(raw: Uint8Array): Owned | undefined {
   }
 }
 
-/** Whether the state belongs to `owner`. State without an owner is under an unambiguous key. */
+/** Whether stored rate limit state belongs to `owner`. State that records no owner is under an unambiguous key. */
 export function isOwnedBy(use: Owned | undefined, owner: Owner | undefined): boolean {
   if (use === undefined) return false
   if (typeof owner !== 'object') return use.of === undefined || owner === undefined || use.of === owner
   return JSON.stringify(use.of) === JSON.stringify(owner)
 }
 
-/** The codec for one subject's state. Decoding throws `Displaced` if another limit owns the value. */
+/** The codec for one subject's rate limit state. Decoding throws `Displaced` if another limit owns the value. */
 export function usageCodec(
   { name, subject }: { readonly name: string; readonly subject: string },
   owner: Owner | undefined,
 ): Codec<Usage> {
   return {
-    // A distinct codec name per limit, because cached values are keyed by it and limits can share a key.
+    // Each rate limit has its own codec name: cached values are keyed by it, and two limits can map to the same key.
     name: `rate limit ${JSON.stringify(owner ?? name)}`,
     encode: (use) => JSON_USE.encode(owner === undefined ? use : { ...use, of: owner }),
     decode(raw) {

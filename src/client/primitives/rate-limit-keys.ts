@@ -19,19 +19,19 @@ import type { Usage } from './rate-limit-algorithms.ts'
 export type LimitKey = {
   readonly key: Uint8Array
   readonly codec: Codec<Usage>
-  /** Compares that must hold to create the key. */
+  /** Transaction compares that must hold for the rate limit's key to be created. */
   readonly onlyIf: readonly Comparison[]
 }
 
 /**
- * Precedes the subject in a fallback key. Subjects containing it always use their fallback key, so that a crafted
- * subject cannot occupy another limit's.
+ * A marker before the subject in a rate limit's fallback key. Subjects that contain it always use their fallback key,
+ * so that a crafted subject cannot occupy another limit's.
  */
 const OWN = '\u0001'
 
 type Subject = { readonly name: string; readonly nameBytes: Uint8Array; readonly subject: string }
 
-/** The primary key, `LIMIT/SUBJECT`. */
+/** A rate limit's primary key for a subject: `LIMIT/SUBJECT`. */
 function sharedKey({ nameBytes, subject }: Subject): Uint8Array {
   return concatBytes([nameBytes, utf8(`/${subject}`)])
 }
@@ -40,7 +40,7 @@ function ownKey({ nameBytes, subject }: Subject): Uint8Array {
   return concatBytes([nameBytes, utf8(`/${OWN}${subject}`)])
 }
 
-/** Returns whether another limit may have the same key. */
+/** Whether `LIMIT/SUBJECT` could also be the key of a different rate limit and subject. */
 function isAmbiguous({ name, subject }: Subject): boolean {
   return name.includes('/') || subject.includes('/') || subject.includes(OWN)
 }
@@ -49,7 +49,7 @@ function ownPlaceOf(subject: Subject): Omit<LimitKey, 'onlyIf'> {
   return { key: ownKey(subject), codec: usageCodec(subject, [subject.name, subject.subject]) }
 }
 
-/** The key to try first. It must not be created while the subject's fallback key exists. */
+/** The key to try first for a subject's usage. It must not be created while the subject's fallback key exists. */
 export function primaryKey(subject: Subject): LimitKey {
   if (subject.subject.includes(OWN)) return { ...ownPlaceOf(subject), onlyIf: [] }
   const key = sharedKey(subject)
@@ -58,7 +58,7 @@ export function primaryKey(subject: Subject): LimitKey {
   return { key, codec: usageCodec(subject, owner), onlyIf }
 }
 
-/** Picks the key to use after a collision, by reading both candidates. Rejects if both are taken. */
+/** After a key collision, reads a subject's primary and fallback keys and picks one. Rejects if both are taken. */
 export async function resolveKey(client: StoreCalls, subject: Subject): Promise<LimitKey> {
   const [shared, own] = [sharedKey(subject), ownKey(subject)]
   const owner: Owner = [subject.name, subject.subject]
@@ -76,7 +76,7 @@ export async function resolveKey(client: StoreCalls, subject: Subject): Promise<
   throw collisionError(`the rate limit ${subject.name} for ${subject.subject}`, `${first} and ${second}`)
 }
 
-/** Deletes a subject's state, leaving colliding limits' keys alone. */
+/** Deletes a subject's rate limit state, but no colliding key that another limit owns. */
 export async function deleteUsage(client: StoreCalls, subject: Subject, options?: CallOptions): Promise<void> {
   if (!isAmbiguous(subject)) return void (await client.delete(sharedKey(subject), options))
   const view = client.with({ codec: codecs.bytes })

@@ -57,7 +57,6 @@ export type LimiterDependencies = {
 }
 
 const KINDS = ['fixed', 'sliding', 'bucket'] as const
-/** The size of the cache of subjects that had a key collision. */
 const MAX_MOVED = 1_000
 const ATTEMPTS = 16
 
@@ -108,7 +107,7 @@ export function createRateLimiter(
     names.useKey(`the rate limit ${label} for ${callerOf(subject)}`, `${label}/${callerOf(subject)}`)
     await time.heard()
     const change: Change<Usage, Allowance> = {
-      // Keep the state for two windows, because the previous one counts too.
+      // Keep the rate limit state for two windows, because calls in the previous window still count.
       ttlSeconds: Math.ceil((2 * windowMs) / 1_000),
       isRenewed: true,
       operations,
@@ -132,7 +131,7 @@ export function createRateLimiter(
     },
     async reset(subject, options) {
       await deleteUsage(client, asked(subject), options)
-      // Invalidate the cache, or this client too would keep rejecting for a second.
+      // Invalidate the cached usage, or this client would keep rejecting the subject for a second after the reset.
       for (const place of [primaryKey(asked(subject)), moved.get(subject)])
         if (place !== undefined) cells.forget(place.key, place.codec)
     },

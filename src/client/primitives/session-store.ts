@@ -68,7 +68,7 @@ export function sessionStore<Store extends object>(
    * cannot undo a logout.
    */
   const stored = new WeakSet<object>()
-  /** The entry that each session was read from, which saves `touch` a read. */
+  /** The key-value entry that each session was read from, so that `touch` need not read the key again. */
   const entries = new WeakMap<object, Entry<SessionData>>()
 
   const save = async (id: string, data: SessionData): Promise<void> => {
@@ -88,7 +88,7 @@ export function sessionStore<Store extends object>(
     const ttl = ttlOf(data, ttlSeconds)
     if (ttl === 'over') return destroy(id)
     const known = entries.get(data)
-    // The cached entry is stale once `touch` may have changed the lease.
+    // Forget the session's cached entry: `touch` may attach the key to another lease.
     entries.delete(data)
     await sessions.touch(id, ttl, known && { known })
   }

@@ -11,7 +11,7 @@ const OPEN_TIMEOUT_MS = 2_000
 /** Resolves when there may be a job or the signal aborts. Rejects if the servers reject it or the client closes. */
 export type AwaitJob = (queue: Uint8Array, signal: AbortSignal) => Promise<void>
 
-/** `closed` aborts when the client closes, which stops the stream from failing over for ever. */
+/** Creates the long poll for jobs. `closed` aborts when the client closes, which stops the reconnect attempts. */
 export function createJobWaits(servers: StreamServers, signals: Signals, closed: AbortSignal): AwaitJob {
   return async (queue, signal) =>
     new Promise((resolve, reject) => {

@@ -7,7 +7,9 @@ import type { ClaimedJob, Session } from './session.ts'
 import { attemptOf, requeue } from './claimed-job.ts'
 
 export type BatchHandlers = {
-  /** Runs a job's handler. Resolves with undefined if the job is already settled. */
+  /**
+   * Runs a job's handler. Resolves with undefined if the job needs no completion, as when it failed or was requeued.
+   */
   readonly work: (hold: ClaimedJob) => Promise<FinishedJob | undefined>
   /** Completes one job. Must not reject. */
   readonly end: (done: FinishedJob) => Promise<void>
@@ -16,7 +18,7 @@ export type BatchHandlers = {
 /** Once a batch has run this long, the worker requeues its unstarted jobs. */
 const BATCH_TIME_LIMIT_MS = 100
 
-/** Runs the jobs, and resolves with those that succeeded and still need completing. */
+/** Runs a batch of jobs in turn, and resolves with those that succeeded and are not yet marked complete. */
 export async function runBatch(
   session: Session,
   holds: readonly ClaimedJob[],
@@ -44,7 +46,7 @@ export async function runBatch(
     // Skip a job whose claim was lost before it started.
     const one = hold.isOver() ? undefined : await work(hold)
     if (one !== undefined) done.push(one)
-    // Check the deadline here too: CPU-bound handlers keep the timer from firing.
+    // Check the batch's time limit after each job too: CPU-bound handlers keep the timer from firing.
     if (stopping.aborted || clock.monotonicMs() > untilMs) giveBackLeft()
   }
   if (timer !== false) timer.cancel()

@@ -7,7 +7,7 @@ import { dueKey } from './key-layout.ts'
 
 const ATTEMPTS = 16
 
-/** Resolves with false if the job is claimed, or is neither waiting nor delayed. */
+/** Cancels a job. Resolves with false if a worker has claimed it, or it is neither waiting nor delayed. */
 export async function cancelJob(
   client: StoreCalls,
   { jobs, claims, later, due, about }: Records,
@@ -16,7 +16,7 @@ export async function cancelJob(
 ): Promise<boolean> {
   let known = await about.get(id, options)
   for (let attempt = 1; attempt <= ATTEMPTS; attempt++) {
-    // A delayed job's metadata has the time in its `due/` key.
+    // A delayed job's due time, from its metadata, is needed to delete its key in the `due/` index.
     const atMs = known?.value.atMs
     const outcome = await client
       .txn()

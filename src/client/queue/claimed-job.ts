@@ -22,7 +22,7 @@ const MAX_ERROR_LENGTH = 1_000
 export function claimedJobOf(session: Session, { job, about }: Taken, revision: number, lease: Lease): ClaimedJob {
   const { world, records, inHand, endings } = session
   const place = { key: keyIn(records.claims, job.key), token: revision }
-  /** Created lazily, because most handlers never read the signal. */
+  /** The job's AbortController is created lazily, because most handlers never read `job.signal`. */
   let controller: AbortController | undefined
   let ended: unknown
   const end = (reason: unknown): void => {
@@ -64,7 +64,7 @@ export function claimedJobOf(session: Session, { job, about }: Taken, revision: 
   return hold
 }
 
-/** The number of this attempt, starting at 1. */
+/** The number of the job's current attempt, starting at 1. */
 export function attemptOf({ about }: ClaimedJob): number {
   return about === undefined ? 1 : attemptsOf(about)
 }
@@ -91,7 +91,8 @@ export async function complete(
       .commit()
   try {
     const { succeeded, results, revision } = await removeWith(session, holds, commit)
-    // If a batch fails, the response does not say which claim was lost, so keep them all open.
+    // If completing several jobs fails, the response does not say which claim was lost, so treat them all as still
+    // held.
     if (succeeded || all.length === 1) for (const { hold } of all) hold.end('the job is done')
     if (!succeeded) throw lost(all.map(({ hold }) => hold.job.key).join(', '))
     if (next === undefined) return []
@@ -111,8 +112,8 @@ function endOf({ claims, about }: Records, { hold, operations }: FinishedJob): r
 }
 
 /**
- * Operations that release a claim without counting an attempt. Claiming and this write each bump the metadata's
- * version, hence `writes + 2`.
+ * Operations that release a job's claim without counting an attempt. Attempts are counted by the metadata key's
+ * version, which the claim and this write each bump, hence `writes + 2`.
  */
 export function releaseClaim(
   { claims, about }: Records,
@@ -130,7 +131,7 @@ export type RequeueOptions = { readonly delayMs?: number | undefined; readonly i
 export async function requeue(session: Session, hold: ClaimedJob, how: RequeueOptions = {}): Promise<void> {
   const { client, leaving, records, world } = session
   const { delayMs, interruptions } = how
-  // Without metadata the claim bumped no version, so start `writes` at -1 to offset the 2 added below.
+  // If the job has no metadata key, claiming it bumped no version: start `writes` at -1, as requeuing adds 2.
   const known =
     interruptions === undefined
       ? hold.about?.value
@@ -145,28 +146,31 @@ export async function requeue(session: Session, hold: ClaimedJob, how: RequeueOp
       .if(hold.held)
       .do(...writes)
       .commit()
-  // Invalidate the free-job list: the requeued job is not on it, and may precede all that are.
+  // Clear the cached list of free jobs: the requeued job is not on it, and may precede all that are.
   session.list.free.clear()
   hold.end('the job was given back')
   await leaving.leave(hold.place.key, hold.lease, async () => {
     try {
       await end(operations)
     } catch (error) {
-      // A full store accepts only deletions. Just delete the claim: the attempt counts and the delay is lost.
+      // A store over its quota accepts only deletions. Just delete the job's claim: the attempt counts and any delay is
+      // lost.
       if (!(error instanceof SkeinError) || error.code !== 'quota-exceeded') throw error
       await end([records.claims.op.delete(hold.job.key)])
     }
   })
 }
 
-/** Operations that delay a job without counting an attempt. Its key is recreated, so it goes to the back. */
+/**
+ * Operations that delay a job without counting an attempt. Its key is recreated, so it goes to the back of the queue.
+ */
 function requeueWithDelay(
   records: Records,
   { key: id, bytes }: Entry<Uint8Array>,
   known: JobMetadata | undefined,
   atMs: number,
 ): readonly Operation<unknown>[] {
-  // Without metadata the claim bumped no version, so only this first write is discounted.
+  // If the job had no metadata key, only this first write of it must be excluded from the attempt count.
   const about =
     known === undefined ? { ...DEFAULT_METADATA, writes: 1, atMs } : { ...known, writes: known.writes + 2, atMs }
   const removal = [records.jobs.op.delete(id), records.claims.op.delete(id)]
@@ -185,7 +189,7 @@ export async function fail(session: Session, hold: ClaimedJob, error: unknown): 
   const failedMs = world.clock.wallMs()
   const withError = { ...known, error: messageOf(error).slice(0, MAX_ERROR_LENGTH), failedMs }
   const atMs = failedMs + Math.min(MAX_BACKOFF_MS, known.backoffMs * known.backoffFactor ** (tries - 1))
-  // This write bumps the metadata's version, but is not an attempt.
+  // Attempts are counted by the metadata key's version, so exclude this write of the retry time from the count.
   const again = { ...withError, atMs, writes: hold.about === undefined ? 0 : known.writes + 1 }
   const next = isDead
     ? [about.op.delete(id), dead.op.put(id, bytes), why.op.put(id, { ...withError, tries })]
@@ -200,7 +204,7 @@ export async function fail(session: Session, hold: ClaimedJob, error: unknown): 
   return isDead
 }
 
-/** Re-delays a job that a client with a fast clock promoted too early. Does not count as an attempt. */
+/** Delays a job again that a client with a fast clock made ready too early. Does not count as an attempt. */
 export async function postpone(session: Session, hold: ClaimedJob, about: JobMetadata, atMs: number): Promise<void> {
   const { client, records } = session
   const { key: id, bytes } = hold.job

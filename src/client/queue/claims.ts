@@ -18,12 +18,11 @@ const DEFAULT_METADATA_BYTES = codecs.json<JobMetadata>().encode(DEFAULT_METADAT
 /** A claimed job, as read by the claiming transaction. */
 export type Taken = {
   readonly job: Entry<Uint8Array>
-  /** The job's metadata, if it has any. */
   readonly about: Entry<JobMetadata> | undefined
 }
 
 export type Claimant = {
-  /** Distinguishes this worker's claims from others on the same lease. */
+  /** A unique marker that distinguishes this worker's job claims from others on the same lease. */
   readonly mark: string
   readonly lease: Lease
   readonly nowMs: number
@@ -35,12 +34,12 @@ export type Claimant = {
 export type ClaimAttempt = {
   readonly lease: Lease
   readonly operations: readonly Operation<unknown>[]
-  /** Returns the claimed jobs, given the operations' results. */
+  /** Extracts the claimed jobs from the results of the claiming transaction. */
   settle(results: readonly unknown[]): readonly Taken[]
   giveUp(): void
 }
 
-/** Claims the first of these jobs that still exists and is free. The list must not be empty. */
+/** Builds an operation that claims the first of the given jobs (at least one) that still exists and is unclaimed. */
 export function claimFirst(
   records: Records,
   claimant: Claimant,
@@ -119,13 +118,14 @@ function versionOf(key: Uint8Array, result: number): Compare {
   }
 }
 
-/** Servers reject claim markers longer than 256 characters. */
+/** How much of a worker's name goes into its claim marker. Servers reject markers longer than 256 characters. */
 const MAX_NAME_LENGTH = 64
 
 /** Builds a worker's unique claim marker. It includes the worker's name and has no spaces. */
 export function markOf(name: string | undefined, random: string): string {
   if (name === undefined) return random
-  // `slice` can split a surrogate pair, which UTF-8 turns into U+FFFD. Round-trip so the marker reads back equal.
+  // Truncating the name can split a surrogate pair, which UTF-8 turns into U+FFFD. Convert now, so the marker reads
+  // back equal.
   const short = text(utf8(name.slice(0, MAX_NAME_LENGTH)))
   return `${short.replaceAll('%', '%25').replaceAll(' ', '%20')}/${random}`
 }
@@ -146,14 +146,16 @@ function unchanged({ all }: Records, setAt: number): Compare {
   }
 }
 
-/** Formats a claim's value: marker, claim time by the worker's clock, and optional progress JSON. */
+/**
+ * Formats the value of a job's claim key: the worker's marker, the claim time by its clock, and optional progress JSON.
+ */
 export function claimText(mark: string, sinceMs: number, progressJson?: string): string {
   const said = [mark, String(Math.round(sinceMs))]
   if (progressJson !== undefined) said.push(progressJson)
   return said.join(' ')
 }
 
-/** Parses a claim's value. Claims from 0.1.0 clients have only the marker. */
+/** Parses the value of a job's claim key. Clients of version 0.1.0 write only the worker's marker. */
 export function readClaim(claim: string): {
   readonly mark: string
   readonly worker: string | undefined

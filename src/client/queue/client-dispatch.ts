@@ -1,6 +1,6 @@
 /**
- * Client-side job dispatch: picks which free jobs to claim. Competing clients partition the list among themselves, so
- * they rarely collide and jobs still start roughly in order.
+ * Client-side job dispatch: picks which unclaimed (free) jobs to claim. Competing clients partition the free jobs among
+ * themselves, so they rarely collide and jobs still start roughly in order.
  */
 import { text } from '../../platform/base/index.ts'
 import type { ClaimAttempt, Taken } from './claims.ts'
@@ -23,7 +23,7 @@ const JOBS_PER_COMPETITOR = 16
 const MAX_JOBS = 1_024
 /** Refresh the free-job list when it is shorter than this. */
 const REFILL_THRESHOLD = 4
-/** Candidate jobs per claim in one transaction. */
+/** How many candidate jobs a transaction tries for each job that it wants to claim. */
 const TRIES = 2
 const TRIES_WITH_COMPETITORS = 3
 
@@ -31,13 +31,14 @@ export function isListStale({ list, world }: Session): boolean {
   return list.free.size === 0 || world.clock.monotonicMs() - list.readMs > STALE_MS
 }
 
-/** Whether the list has a job to try. Refreshes a stale or short list in the background. */
+/** Whether the cached list of free jobs has one to claim. Refreshes a stale or short list in the background. */
 export function hasFreeJobs(session: Session): boolean {
   const { list } = session
   const { free, asked } = list
   if (list.reading === undefined && (isListStale(session) || free.size - asked.size < REFILL_THRESHOLD)) {
     list.reading = readFreeJobs(session)
-      // Ignore errors: a worker that finds the list empty reads it itself and sees them then.
+      // Ignore errors of the background refresh: a worker that finds no cached free job reads the queue itself and sees
+      // them.
       .catch(() => undefined)
       .finally(() => (list.reading = undefined))
   }
@@ -68,8 +69,8 @@ export async function readFreeJobs(session: Session): Promise<void> {
 }
 
 /**
- * Reads from the first job seen last time, to skip the tombstones of completed jobs. A full read runs periodically and
- * before concluding that nothing is free, since higher-priority or retried jobs may sort earlier.
+ * Reads the queue from the first job seen last time, to skip the tombstones of completed jobs. A full read runs
+ * periodically and before concluding that no job is free, since higher-priority or retried jobs may sort earlier.
  */
 async function readFromCursor(session: Session, want: number): Promise<QueueSnapshot> {
   const { client, records, world, list } = session
@@ -94,13 +95,13 @@ async function readWholeQueue(session: Session, want: number): Promise<QueueSnap
 function shareOf({ ground, list, world }: Session, { free: all, claims }: QueueSnapshot): Set<string> {
   const own = ground?.lease.id ?? 0n
   const others = new Set<bigint>()
-  // A client with no new claim since the last read is busy. Give it no share, or those jobs would wait.
+  // A client that has claimed no job since the last read is busy. Assign it no free jobs, or they would wait for it.
   for (const { lease, createRevision } of claims) if (createRevision > list.revision && lease !== own) others.add(lease)
   list.competitors = others.size
   const free = all.filter((id) => !list.recent.has(id))
   const part = free.filter(isAssignedTo(own, [...others]))
   if (part.length > 0) return new Set(part)
-  // Start at a random job, or all clients without a share would contend for the first.
+  // Start at a random job, or all clients that were assigned no jobs would contend for the first one.
   const first = Math.floor(world.random.fraction() * free.length)
   return new Set([...free.slice(first), ...free.slice(0, first)])
 }
@@ -120,7 +121,7 @@ async function releaseOrphanedClaims(session: Session, claims: readonly SeenClai
   }
 }
 
-/** Builds the operations that claim up to `count` jobs from the list, which must not be empty. */
+/** Builds the operations that claim up to `count` jobs from the cached list of free jobs, which must not be empty. */
 export async function attempt(session: Session, count: number): Promise<ClaimAttempt> {
   const { records, list, mark, world } = session
   const { asked } = list
@@ -149,11 +150,11 @@ export async function attempt(session: Session, count: number): Promise<ClaimAtt
           break
         }
       const all = results.filter((taken) => taken !== undefined)
-      // Unknown competitors took jobs from this client's share, so the list must be re-read and re-partitioned.
+      // Other clients took jobs assigned to this one, so the free jobs must be re-read and partitioned again.
       if (all.length < groups.length) list.free.clear()
       return all
     },
-    // If the claims were applied despite the error, the next read of the queue releases them.
+    // If the claiming transaction failed but was applied anyway, the next read of the queue releases its claims.
     giveUp() {
       for (const id of ids) asked.delete(id)
     },

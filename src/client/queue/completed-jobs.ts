@@ -15,17 +15,19 @@ import { secondsOf } from './settings.ts'
 
 export type DoneJob<T> = {
   readonly id: string
-  /** Undefined for values over 256 KiB, which are not retained. Throws `codec-failed` if decoding fails. */
+  /** The job's value. Undefined if over 256 KiB, which is not retained. Throws `codec-failed` if decoding fails. */
   readonly value: T | undefined
   /** The completion time by the worker's clock, and the number of attempts. */
   readonly doneMs: number
   readonly attempts: number
 }
 
-/** The retained value shares a size-limited request with the application's own writes. */
+/**
+ * Larger values of completed jobs are not retained: they share a size-limited request with the application's writes.
+ */
 const MAX_RETAINED_BYTES = 262_144
 const LINE_END = 0x0a
-/** On these errors, complete the job without retaining it. Completing jobs frees space in a full store. */
+/** Error codes on which a job is completed without a `done/` record. Completing jobs frees space in a full store. */
 const CANNOT_KEEP: readonly string[] = ['quota-exceeded', 'request-too-large', 'lease-not-found', 'permission-denied']
 
 /** Completes jobs through `commit`, which gets one operation per job that removes (and maybe retains) it. */
@@ -43,7 +45,8 @@ export async function removeWith<T>(
   try {
     return await ttlLeases.withLease(seconds, async (lease) => {
       isSent = true
-      // Nest removal and retention in one operation, to leave the rest of the per-transaction limit to the application.
+      // Nest a job's deletion and its `done/` record in one operation, to leave the transaction's limit to the
+      // application.
       const keepOne = (hold: ClaimedJob, removal: Operation<unknown>): Operation<unknown> =>
         client
           .txn()

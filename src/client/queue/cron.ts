@@ -44,7 +44,7 @@ const DAY_MS = 86_400_000
 /** Bounds the search for the next tick: 29 February on a given weekday recurs within 40 years. */
 const MAX_SEARCH_MS = 41 * 366 * DAY_MS
 
-/** Throws `invalid-request` if the expression is malformed. */
+/** Parses a cron expression. Throws `invalid-request` if it is malformed. */
 export function parseCron(expression: string): Cron {
   const bad = (why: string): never => {
     const form = 'an expression has five fields, for instance "0 9 * * mon-fri", or six with seconds first'
@@ -82,7 +82,7 @@ function numbersOf(field: string, { first, last, names }: (typeof BOUNDS)[number
   return numbers
 }
 
-/** Returns the first matching time after `afterMs`, in Unix milliseconds. */
+/** Returns the first time after `afterMs` that matches the cron expression, in Unix milliseconds. */
 export function nextTick({ fields, isEitherDay }: Cron, afterMs: number): number | undefined {
   const [seconds, minutes, hours, days, months, weekdays] = fields
   let atMs = Math.floor(afterMs / SECOND_MS) * SECOND_MS + SECOND_MS

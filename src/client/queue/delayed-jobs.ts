@@ -11,7 +11,7 @@ const MAX_MOVE_BYTES = 524_288
 /** Retry delay for promoting a delayed job whose id is in use by another job. */
 const ID_CONFLICT_RETRY_MS = 1_000
 
-/** Promotes the jobs that are due. Safe to run from several clients at once. */
+/** Moves delayed jobs that are due into the ready queue. Safe to run from several clients at once. */
 export async function promoteDueJobs(
   client: StoreCalls,
   records: Records,
@@ -46,7 +46,7 @@ function moveOne(
 ): Operation<unknown> {
   const key = dueKey(atMs, id)
   if (value === undefined) return client.txn().if(later.when(id).missing()).do(due.op.delete(key)).nested()
-  // A 0.1.0 client cannot see delayed jobs, and may have pushed another job with the same id.
+  // Retry later if the job's id is taken: a 0.1.0 client cannot see delayed jobs, and may have pushed one with that id.
   const again = client
     .txn()
     .if(due.when(key).exists())

@@ -9,13 +9,13 @@ export type ServerDispatchState = {
   isOn: boolean
   /** Use client-side dispatch until this monotonic time. */
   notBeforeMs: number
-  /** Whether the last response said that no job was free. */
+  /** Whether the servers' last response to a job claim said that no job was free. */
   isEmpty: boolean
-  /** How many more jobs were free at the last response, capped at 20. */
+  /** How many more unclaimed jobs the servers' last response reported, capped at 20. */
   waiting: number
   /** Complete jobs one per transaction until this time, because a batched completion failed. */
   aloneUntilMs: number
-  /** Request counter, which makes each request's claim marker unique. */
+  /** Counts the requests for jobs, to make each request's claim marker unique. */
   asked: number
   /** Claim markers of requests with an unknown outcome, each with the time until which its claims may appear. */
   readonly lost: Map<string, number>
@@ -31,18 +31,18 @@ export type FreeList = {
   free: Set<string>
   /** Jobs that an in-flight transaction may claim. */
   readonly asked: Set<string>
-  /** Jobs that this client has claimed since the last read of the list began. */
+  /** Jobs that this client has claimed since the last read of the free jobs began. */
   readonly recent: Set<string>
-  /** The background refresh of the list, if one is running. */
+  /** The background refresh of the list of free jobs, if one is running. */
   reading: Promise<void> | undefined
-  /** The monotonic time and the revision at which the list was read. */
+  /** The monotonic time and the revision at which the free jobs were last read. */
   readMs: number
   revision: number
-  /** The mod revision of the queue's settings at that read. */
+  /** The mod revision of the queue's settings key when the free jobs were last read. */
   setAt: number
-  /** When the next full read is due, and the id from which partial reads start until then. */
+  /** When the next full read of the queue is due, and the job id from which partial reads start until then. */
   readonly whole: { againMs: number; first: string }
-  /** The number of claims, and of other active clients, seen at the last read. */
+  /** The number of claimed jobs, and of other clients claiming jobs, seen at the last read of the queue. */
   claims: number
   competitors: number
   /** Wall-clock time at which the next delayed job is due. */

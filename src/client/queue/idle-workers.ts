@@ -13,29 +13,28 @@ import { scheduleLeaseRelease, acquireSessionLease } from './session-lease.ts'
 const ID_DIGITS = 16
 
 export type IdleWorker = {
-  /** The name of the worker's client, if it has one. */
   readonly worker: string | undefined
   readonly lease: bigint
 }
 
-/** Writes the `workers/` key once, in the background, on a best-effort basis. */
+/** Registers this client's idle workers under the queue's `workers/` prefix: once, in the background, best effort. */
 export function registerIdleWorker(session: Session): void {
   const { records, world, options } = session
   if (session.isIdleShown || options.lease !== undefined) return
   session.isIdleShown = true
   const note = async (): Promise<void> => {
-    // The workers may have stopped while this was being retried.
+    // Skip the idle-worker registration if the workers stopped waiting while it was being retried.
     if (session.waiters.size === 0) return void (session.isIdleShown = false)
     const { lease } = await acquireSessionLease(session)
     world.signals.on(lease.signal, () => {
       session.isIdleShown = false
-      // The lease expired during an outage, but workers are still waiting: register again.
+      // If the lease expires (in an outage, say) while workers still wait for jobs, register them as idle again.
       if (session.waiters.size > 0) registerIdleWorker(session)
     })
     await records.workers.put(lease.id.toString(16).padStart(ID_DIGITS, '0'), world.name ?? '', { lease })
   }
   const scope = createScope(world, `showing that workers wait for jobs of ${records.name}`, {})
-  // Permanent errors, such as a missing permission, are ignored and not retried.
+  // Retry the idle-worker registration, but ignore permanent errors such as a missing permission.
   void scope
     .retry(note)
     .catch(() => undefined)

@@ -40,7 +40,7 @@ export type DelayedJob = { readonly id: string; readonly atMs: number }
 
 export type DeadJob<T> = {
   readonly id: string
-  /** Throws `codec-failed` if decoding fails. */
+  /** The job's value. Throws `codec-failed` if decoding fails. */
   readonly value: T
   /** The last attempt's error, and its time by the worker's clock. */
   readonly error: string
@@ -48,7 +48,7 @@ export type DeadJob<T> = {
   readonly attempts: number
 }
 
-/** Counts the keys of each state, without reading values. */
+/** Counts a queue's jobs by state, without reading their values. */
 export async function countJobs(client: StoreCalls, records: Records, options?: CallOptions): Promise<JobCounts> {
   const { jobs, claims, later, dead } = records
   const reads = [countOf(jobs), countOf(claims), countOf(later), countOf(dead)] as const
@@ -126,9 +126,11 @@ export async function oldestWaiting({ jobs, claims }: Records, options: CallOpti
 
 export type RepeatedJob = {
   readonly name: string
-  /** The time of the last pushed tick, or 0 before the first. */
+  /** The scheduled time of the repeated job's last push, or 0 before the first. */
   readonly lastMs: number
-  /** The time of the next tick. Undefined if there is none, or a client before 0.3.0 pushed the last one. */
+  /**
+   * The repeated job's next scheduled time. Undefined if there is none, or a client before 0.3.0 pushed the last job.
+   */
   readonly nextMs: number | undefined
 }
 

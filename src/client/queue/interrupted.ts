@@ -10,10 +10,10 @@ import { requeue } from './claimed-job.ts'
 import { DEFAULT_METADATA } from './key-layout.ts'
 import type { ClaimedJob, Session } from './session.ts'
 
-/** Returned by `orLate` when the signal aborted before the work settled. */
+/** The result of racing a job's handler against the worker's stop deadline, if the deadline came first. */
 export const LATE: unique symbol = Symbol('late')
 
-/** Settles like `work`, or resolves with `LATE` if the signal aborts first. */
+/** Awaits a job's handler, or resolves with `LATE` if the worker's stop deadline (`late`) aborts first. */
 export async function orLate<T>(work: Promise<T>, signals: Signals, late: AbortSignal): Promise<T | typeof LATE> {
   if (late.aborted) {
     work.catch(() => undefined)

@@ -65,7 +65,6 @@ export type QueueDependencies = {
   readonly warnSparingly: Warn
   readonly names: Names
   readonly time: ClusterTime
-  /** Aborted when the client is closed. */
   readonly closed: AbortSignal
   /** Returns the latest revision that this client has seen in a response, and when. */
   readonly heard: () => ObservedRevision
@@ -76,14 +75,17 @@ export type QueueDependencies = {
 type KnownQueue = {
   readonly records: Records
   readonly pusher: Pusher
-  /** Sessions, keyed by lease id or TTL. */
+  /** The queue's consumer sessions (workers that share a lease), keyed by lease id or TTL. */
   readonly sessions: Map<string, Session>
 }
 
-/** Beyond this many cached queues, those without a session are evicted. */
+/** Beyond this many cached queues, those without workers or claimed jobs are evicted. */
 const MAX_CACHED_QUEUES = 1_000
 const MARK_BYTES = 8
-/** Default catch-up window for a missed tick: longer than a deployment, but a morning job will not run at night. */
+/**
+ * How late a missed run of a repeated job is still pushed by default: outlasts a deployment, yet no morning job runs at
+ * night.
+ */
 const CATCH_UP_MS = 3_600_000
 
 const GIVE_BACK: OptionNames<NonNullable<Parameters<Job<unknown>['giveBack']>[0]>> = { delayMs: true }

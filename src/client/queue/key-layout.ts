@@ -28,14 +28,12 @@ import type { View } from '../watches/view-types.ts'
 
 /** A job's metadata, stored under `about/ID`. */
 export type JobMetadata = {
-  /** The maximum number of attempts. */
   readonly attempts: number
-  /** The backoff after the first failure, and its multiplier. */
+  /** The retry backoff after the job's first failure, and its multiplier for each further one. */
   readonly backoffMs: number
   readonly backoffFactor: number
-  /** How many versions of this key were not attempts. See `attemptsOf`. */
+  /** How many writes of the job's metadata key were not attempts. The attempt count is the key's version minus this. */
   readonly writes: number
-  /** The time limit per attempt, if any. */
   readonly timeLimitMs?: number
   /** The job's earliest start time, if any. */
   readonly atMs?: number
@@ -75,14 +73,16 @@ export type Records = {
   readonly workers: View<string>
 }
 
-/** The key sections under a queue's prefix. */
+/** The sub-prefixes under a queue's key prefix, as in `QUEUE/jobs/`. */
 export const SECTIONS: readonly string[] = ['jobs', 'claims', 'later', 'due', 'about', 'dead', 'why', 'ticks']
 
 export const SETTINGS = 'settings'
 
 const REVISION_DIGITS = 16
 const TIME_DIGITS = 15
-/** Suffix that marks a `ticks/` value as a start time. It changes neither its numeric value nor its order. */
+/**
+ * Marks a repeated job's stored time as its start time, not a tick. The suffix changes neither number nor sort order.
+ */
 const NO_TICK = '.0'
 const ID_BYTES = 8
 /** Matches generated job ids: a priority (unless 0), a revision and a random part. */
@@ -124,7 +124,7 @@ export function keyIn<T>(view: View<T>, key: string): Uint8Array {
 export function makeId({ random, clock }: ClientEnvironment, revision: number, priority: number): string {
   const first = priority === 0 ? '' : priority > 0 ? `!${MAX_PRIORITY - priority}` : `~${-priority}`
   const id = `${first}${orderOf(revision)}-${toHex(random.bytes(ID_BYTES))}`
-  // No timestamp with a priority: older clients parse the priority only from ids without one.
+  // A job id with a priority gets no timestamp: older clients parse the priority only from ids without one.
   return priority === 0 ? `${id}-${Math.round(clock.wallMs()).toString(36)}` : id
 }
 

@@ -1,6 +1,6 @@
 /**
- * Lists the queues in a store by recognising their keys, which also works on etcd. Skips each queue section in one
- * step, and reads all other keys without their values.
+ * Lists the queues in a store by recognising their keys, which also works on etcd. Skips each of a queue's sub-prefixes
+ * (`jobs/`, say) after its first key, and reads all other keys without their values.
  */
 import { EMPTY, latin1, text } from '../../platform/base/index.ts'
 import type { Bytes } from '../bytes.ts'
@@ -15,7 +15,9 @@ export type QueuesOptions = CallOptions & {
 
 const FIRST_PAGE = 16
 const MAX_PAGE = 8_192
-/** Matches queue keys and captures the queue's name. Any queue with keys in other sections has one of these too. */
+/**
+ * Matches a queue's key and captures the queue's name. Every non-empty queue has a key under one of these sub-prefixes.
+ */
 const QUEUE_KEY = /^(?:(.*?)\/(?:jobs|why|ticks|done)\/|(.*?)\/(?:due\/(?=\d{15}-)|workers\/(?=[0-9a-f]{16}$)))./s
 
 /** Resolves with the queue names, in key order. */
@@ -35,7 +37,7 @@ export async function listQueues(client: StoreCalls, options: QueuesOptions = {}
       if (found === null) continue
       const [section, plain, delayed] = found
       const { length } = plain ?? delayed ?? ''
-      // Skip a queue whose name is shorter than the prefix: only its keys match.
+      // Skip a queue whose name is shorter than the requested prefix: its keys match the prefix, but its name does not.
       if (length >= begin.length) names.add(text(kv.key.subarray(0, length)))
       next = prefixEnd(kv.key.subarray(0, section.length - 1))
       limit = FIRST_PAGE

@@ -19,11 +19,11 @@ export type PushOptions = {
   readonly delayMs?: number
   /** Delays the job until this date. */
   readonly at?: Date
-  /** From -9 to 9; higher runs first. Default: 0. */
+  /** The job's priority, from -9 to 9; higher runs first. Default: 0. */
   readonly priority?: number
   /** The maximum number of attempts before the job is dead-lettered. Default: 10. */
   readonly attempts?: number
-  /** The backoff after the first failure. Default: 1,000. */
+  /** The retry backoff after the job's first failure, in milliseconds. Default: 1,000. */
   readonly backoffMs?: number
   /** The backoff multiplier for each further failure; 1 keeps it constant. Default: 2. */
   readonly backoffFactor?: number
@@ -41,7 +41,7 @@ export type PushOutcome = {
   readonly isNew: boolean
 }
 
-/** `atMs` is an internal, numeric form of `at`. */
+/** Push options plus `atMs`, an internal form of the `at` date in Unix milliseconds. */
 type PushTimes = PushOptions & { readonly atMs?: number }
 
 type Host = { readonly client: StoreCalls; readonly records: Records; readonly clock: ClientEnvironment['clock'] }
@@ -59,7 +59,7 @@ type Pushed = PushOutcome | { readonly error: unknown }
 
 const MAX_DELAY_MS = 3_155_760_000_000
 const MAX_TIME_LIMIT_MS = 604_800_000
-/** A revision seen this recently probably includes the last push, so it is used without a read. */
+/** Job ids embed a revision. One seen this recently probably includes the last push, so it is used without a read. */
 const FRESH_MS = 100
 /** After a conflict with another producer, read the current revision before each push for this long. */
 const CONTENTION_MS = 1_000
@@ -69,7 +69,10 @@ const MAX_JOBS_PER_TXN = 64
 const MAX_JOBS_IN_FLIGHT = 10_000
 const SMALL_BYTES = 4_096
 
-/** `heard` returns the latest revision that this client has seen in a response. */
+/**
+ * Creates a queue's producer. `heard` returns the latest revision that this client has seen, on which job ids are
+ * based.
+ */
 export function createPusher(
   world: ClientEnvironment,
   client: StoreCalls,
@@ -182,7 +185,7 @@ function addition(
     attempts: attempts ?? DEFAULT_METADATA.attempts,
     backoffMs: backoffMs ?? DEFAULT_METADATA.backoffMs,
     backoffFactor: backoffFactor ?? DEFAULT_METADATA.backoffFactor,
-    // The metadata's first version is not an attempt.
+    // Attempts are counted by the metadata key's version, so exclude this first write from the count.
     writes: 1,
     ...(typeof timeLimitMs === 'number' && { timeLimitMs }),
     ...(atMs !== undefined && { atMs }),

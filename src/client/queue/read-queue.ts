@@ -31,10 +31,9 @@ export type QueueSnapshot = {
   /** Ids of some unclaimed jobs; non-empty if any job is free. */
   readonly free: readonly string[]
   readonly claims: readonly SeenClaim[]
-  /** The earliest delayed jobs. */
   readonly due: readonly Due[]
   readonly settings: QueueSettings
-  /** The mod revision of the queue's settings, or 0. */
+  /** The mod revision of the queue's settings key, or 0 if it does not exist. */
   readonly setAt: number
 }
 

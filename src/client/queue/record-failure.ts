@@ -7,16 +7,19 @@ import { fail } from './claimed-job.ts'
 import { backOff } from './session.ts'
 
 export type FailureCallbacks = {
-  /** Called once the failure is recorded. */
+  /** Called once the job's failure is recorded. `isDead` is true if the job was dead-lettered. */
   readonly ended: (isDead: boolean) => void
-  /** Called if the first attempt to record the failure fails, including when the claim was lost. */
+  /** Called if the first attempt to record the job's failure is rejected, including when its claim was lost. */
   readonly refused?: (why: unknown) => void
 }
 
-/** Workers continue while at most this many failures are unrecorded, since completing jobs frees a full store. */
+/**
+ * Workers keep taking jobs while at most this many job failures are unrecorded, since completing jobs frees a full
+ * store.
+ */
 const MAX_PENDING_FAILURES = 100
 
-/** Resolves once the worker may continue, which can be before the failure is recorded. */
+/** Records a job's failure. Resolves once the worker may take its next job, which can be before the write succeeds. */
 export async function recordFailure(
   session: Session,
   hold: ClaimedJob,

@@ -27,7 +27,6 @@ export type Repeating = {
   readonly client: StoreCalls
   readonly records: Records
   readonly world: ClientEnvironment
-  /** Aborted when the client is closed. */
   readonly closed: AbortSignal
   readonly time: ClusterTime
   /** Builds the operation that pushes the job for the tick at `atMs`. */
@@ -39,26 +38,26 @@ export type Repeating = {
 
 /** A repeated job's stored state, with each key's mod revision (0 if missing). */
 type TickState = {
-  /** The last pushed tick or, before the first, the start time. */
+  /** The scheduled time of the last pushed job or, before the first, the time at which the schedule started. */
   readonly lastMs: number | undefined
   readonly lastAt: number
-  /** The next tick, published for operators and alerts. */
+  /** The repeated job's next scheduled time, published for operators and alerts. */
   readonly nextMs: number | undefined
   readonly nextAt: number
 }
 
-/** Re-read the wall clock at least this often, in case it is stepped. */
+/** While waiting for a scheduled time, re-read the wall clock at least this often, in case it is stepped. */
 const MAX_TIMER_MS = 60_000
-/** Ticks less late than this are all pushed; of older ones, only the last. */
+/** Scheduled runs missed by less than this are all pushed; of older ones, only the last. */
 const LATE_MS = 60_000
-/** Retry delay after a failure to push a tick. */
+/** Retry delay after a failure to push a repeated job. */
 const RETRY_MS = 1_000
 
 export function repeatJob(repeating: Repeating, name: string, schedule: Schedule): Repetition {
   const { world, closed, time, trouble, makeUpMs } = repeating
   const { clock } = world
   const tickAfter = tickOf(schedule, world)
-  // Throws early if the schedule is invalid.
+  // Evaluate the schedule once, so that an invalid one throws to the caller.
   tickAfter(time.wallMs())
   const stopping = new AbortController()
   const { signal } = stopping
@@ -107,7 +106,7 @@ export function repeatJob(repeating: Repeating, name: string, schedule: Schedule
           return undefined
         }
         noted = await announce(repeating, name, noted, { beganMs, atMs })
-        // Wait only if the stored next tick matches: another instance may have advanced the chain.
+        // Sleep until the next run only if its stored time matches: another instance may have advanced the schedule.
         awaitedMs = noted.nextMs === Math.ceil(atMs) ? atMs : undefined
         if (awaitedMs !== undefined) await sleep(Math.min(MAX_TIMER_MS, Math.max(0, atMs - time.wallMs())))
         return undefined
@@ -120,14 +119,14 @@ export function repeatJob(repeating: Repeating, name: string, schedule: Schedule
 }
 
 /**
- * The time from which to find the next tick. Ignores a stored tick in the future, written by an instance with a fast
- * clock, which would stall the schedule.
+ * The time from which to find a repeated job's next run. Ignores a stored last run in the future, written by an
+ * instance with a fast clock, which would stall the schedule.
  */
 function lastOf({ lastMs }: TickState, nowMs: number, earliestMs: number): number {
   return lastMs === undefined || lastMs > nowMs + LATE_MS ? nowMs : Math.max(lastMs, Math.min(nowMs, earliestMs))
 }
 
-/** Returns the next tick to push after `fromMs`. It may be in the past. */
+/** Returns the scheduled time of the next job to push after `fromMs`. It is in the past if a run was missed. */
 function nextOf(tickAfter: TickAfter, fromMs: number, nowMs: number, makeUpMs: number): number | undefined {
   const lateMs = nowMs - LATE_MS
   const first = tickAfter(fromMs)
@@ -166,7 +165,9 @@ function notedIn([last, next]: readonly (Entry<string> | undefined)[]): TickStat
   }
 }
 
-/** Pushes a tick's job unless another instance got there first. Resolves with the new stored state. */
+/**
+ * Pushes the job for one scheduled time, unless another instance did first. Resolves with the schedule's stored state.
+ */
 async function add(
   repeating: Repeating,
   name: string,
@@ -179,8 +180,8 @@ async function add(
 }
 
 /**
- * Publishes the next tick for operators and alerts; the first instance also records the start time. Resolves with the
- * new stored state.
+ * Publishes a repeated job's next run time for operators and alerts; the first instance also records when the schedule
+ * started. Resolves with the schedule's stored state.
  */
 async function announce(
   repeating: Repeating,
@@ -194,7 +195,7 @@ async function announce(
   return write(repeating, name, noted, [...begin, next.op.put(name, timeText(atMs))])
 }
 
-/** Compare-and-swap on the stored tick state, which it re-reads in the same transaction. */
+/** Compare-and-swap on a repeated job's stored last and next run times, which it re-reads in the same transaction. */
 async function write(
   { client, records: { ticks, next } }: Repeating,
   name: string,

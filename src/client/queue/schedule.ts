@@ -1,4 +1,4 @@
-/** Schedules of repeated jobs. All instances of an application compute the same ticks from them. */
+/** Schedules of repeated jobs. All instances of an application compute the same run times (ticks) from them. */
 import { failure, SkeinError, unknownOption } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { nextTick, parseCron } from './cron.ts'

@@ -19,7 +19,7 @@ import type { Session } from './session.ts'
 import { acquireSessionLease } from './session-lease.ts'
 import { settingsOf } from './settings.ts'
 
-/** How long to use client-side dispatch after the servers rejected `take`. */
+/** How long to use client-side dispatch after the servers rejected `take`, the operation that asks them for jobs. */
 const RETRY_UNSUPPORTED_MS = 60_000
 /** Retry delay while the servers are building the queue's index or have no cluster time yet. */
 const PREPARING_MS = 250
@@ -49,13 +49,13 @@ export async function takeFromServers(
   }
 }
 
-/** Resolves when the servers may have a job, or another local worker asks for one. */
+/** Resolves when the servers may have a job, or another of this client's workers asks for one. */
 export async function awaitJobAtServers(session: Session): Promise<void> {
   // Another worker may have just found server-side dispatch unavailable.
   if (!session.served.isOn) return
   const controller = new AbortController()
   session.wake = () => controller.abort()
-  // However the wait completes, there may be a job afterwards.
+  // Whatever interrupts the wait for a job, the queue can no longer be assumed empty afterwards.
   session.served.isEmpty = false
   try {
     await session.awaitJob(session.records.nameBytes, controller.signal)
@@ -66,7 +66,10 @@ export async function awaitJobAtServers(session: Session): Promise<void> {
   }
 }
 
-/** Builds a `take` operation for any transaction. It claims `most` jobs, plus up to `spare` without metadata. */
+/**
+ * Builds a `take` operation, which asks the servers for `most` jobs plus up to `spare` prefetched ones without
+ * metadata.
+ */
 export async function prepareServerTake(session: Session, most: number, spare = 0): Promise<ClaimAttempt> {
   const { records, world, served, mark } = session
   const { lease } = await acquireSessionLease(session)
@@ -91,7 +94,8 @@ export async function prepareServerTake(session: Session, most: number, spare = 
       )
       const foreign = taken.find(({ job }) => isNested(job.key))
       if (foreign !== undefined) {
-        // The response has a job of a nested queue: start none, and mark all these claims for release.
+        // A claimed job belongs to another queue under this one's key prefix: start no job, and release all these
+        // claims later.
         served.lost.set(own, world.clock.monotonicMs() + LOST_MS)
         throw nestedIn(records, foreign.job.key)
       }
@@ -117,14 +121,19 @@ function entryIn<T>(view: View<T>, kv: KeyValue): Entry<T> {
   return entry as Entry<T>
 }
 
-/** Drops `atMs`: the servers found the job due by cluster time, and a skewed local clock must not re-delay it. */
+/**
+ * Decodes job metadata without the due time: the servers found the job due, and a skewed local clock must not delay it
+ * again.
+ */
 function aboutOf({ records }: Session, kv: KeyValue): Entry<JobMetadata> {
   const entry = entryIn(records.about, kv)
   const { atMs: _atMs, ...value } = entry.value
   return { ...entry, value }
 }
 
-/** Releases claims whose response was lost. No worker has them, but their lease is still kept alive. */
+/**
+ * Releases job claims whose response was lost. No worker runs those jobs, but the claims' lease is still kept alive.
+ */
 async function releaseOrphanedClaims({ client, records, served, ground, world }: Session): Promise<void> {
   const nowMs = world.clock.monotonicMs()
   for await (const { key, lease, createRevision, bytes } of records.claims.scan()) {

@@ -4,10 +4,10 @@ import type { HolderLease } from '../wait-scope.ts'
 import { holderLeaseOf } from '../wait-scope.ts'
 import type { Session } from './session.ts'
 
-/** How long the lease is kept while no job is claimed. */
+/** How long the lease for job claims is kept while no job is claimed. */
 const LINGER_MS = 1_000
 
-/** Resolves with the lease for new claims, replacing a lost one. */
+/** Resolves with the lease for new job claims, granting one if there is none or it was lost. */
 export async function acquireSessionLease(session: Session): Promise<HolderLease> {
   if (session.ground?.lease.signal.aborted === true && session.ground.isOwn) session.ground = undefined
   if (session.ground !== undefined) return session.ground
@@ -24,14 +24,14 @@ async function grant(session: Session): Promise<HolderLease> {
   const ground = await holderLeaseOf(world, client, options, new AbortController().signal).catch(
     async (error: unknown) => {
       const isFull = error instanceof SkeinError && error.code === 'quota-exceeded'
-      // If the fallback fails too, report the original error.
+      // If getting a lease through `take` fails too, report the original `quota-exceeded` error.
       const made = isFull ? await leaseInFullStore(session).catch(() => undefined) : undefined
       if (made === undefined) throw error
       return made
     },
   )
   session.ground = ground
-  // Cancel the linger timer when the lease is lost or the client closes, so that the process can exit.
+  // Cancel the idle-lease timer when the lease is lost or the client closes, so that the process can exit.
   world.signals.on(ground.lease.signal, () => session.lingerTimer?.cancel())
   return ground
 }
@@ -40,7 +40,7 @@ function isNeeded({ waiters, inHand, list }: Session): boolean {
   return waiters.size + inHand.size + list.asked.size > 0
 }
 
-/** Releases the lease unless a claim or a waiting worker needs it. */
+/** Releases the lease for job claims, unless a claimed job or a waiting worker needs it. */
 export async function releaseLeaseIfIdle(session: Session): Promise<void> {
   if (isNeeded(session)) return
   const { ground } = session
@@ -58,8 +58,8 @@ export function scheduleLeaseRelease(session: Session): void {
 }
 
 /**
- * Gets a lease through `take` when a full store rejects `grantLease`. Workers must keep running, because completing
- * jobs frees space.
+ * Gets a lease through the job-claiming `take` operation when a store over its quota rejects `grantLease`. Workers must
+ * keep running, because completing jobs frees space.
  */
 export async function leaseInFullStore(session: Session): Promise<HolderLease> {
   const { client, records, world, mark, options } = session

@@ -22,7 +22,6 @@ import type { JobMetadata, Records } from './key-layout.ts'
 import type { QueueSettings } from './settings.ts'
 import { settingsOf } from './settings.ts'
 
-/** The default retry backoff. */
 const DEFAULT_BACKOFF: BackoffLimits = { firstMs: 100, longestMs: 5_000 }
 
 /** A job claimed by one of this client's workers. */
@@ -35,22 +34,24 @@ export type ClaimedJob = {
   /** Aborted once this worker no longer owns the job. */
   readonly signal: AbortSignal
   readonly isOver: () => boolean
-  /** Whether the lease was lost before the job was settled, so that another worker may have it. */
+  /**
+   * Whether the claim's lease was lost before the job was completed, failed or requeued; another worker may have it.
+   */
   readonly isLost: () => boolean
   readonly sinceMs: number
   readonly end: (why: string) => void
-  /** Aborts the signal without releasing the claim. */
+  /** Aborts `job.signal` without releasing the job's claim. */
   readonly abort: (reason: unknown) => void
-  /** Set when the time limit is exceeded. Resolves once the timeout has been handled as a failure. */
+  /** Set when the job exceeds its time limit. Resolves once the timeout has been handled as a failed attempt. */
   overtime: Promise<void> | undefined
 }
 
 /** A worker's pending request for a job. */
 export type Waiter = {
-  /** If false, resolve with undefined when no job is free. */
+  /** Whether the worker waits for a job. If false, its request resolves with undefined when no job is free. */
   readonly waits: boolean
   readonly scope: Scope
-  /** Whether the queue has been read since this request was made. */
+  /** Whether the queue has been read since the worker asked for a job. */
   wasQueueRead: boolean
   readonly resolve: (hold: ClaimedJob | undefined) => void
   readonly reject: (error: unknown) => void
@@ -60,11 +61,11 @@ export type Session = {
   readonly world: ClientEnvironment
   readonly client: StoreCalls
   readonly leaving: KeyCleanup
-  /** Leases for retained completed jobs. */
+  /** The TTL leases that expire the records of completed jobs. */
   readonly ttlLeases: TtlLeases
   readonly records: Records
   readonly options: HoldOptions
-  /** The marker that identifies this session's claims. */
+  /** The unique marker written into the job claims of these workers, to tell them from other clients' claims. */
   readonly mark: string
   readonly waiters: Set<Waiter>
   /** Abort reasons cached by message: creating an `Error` is slow, and there are few distinct reasons. */
@@ -73,16 +74,15 @@ export type Session = {
   readonly inHand: Map<string, ClaimedJob>
   /** The number of claimed jobs whose failure is not recorded yet. */
   pendingFailures: number
-  /** The lease for claims; undefined while none is needed. */
+  /** The lease to which job claims are attached; undefined while none is needed. */
   ground: HolderLease | undefined
   granting: Promise<HolderLease> | undefined
-  /** Whether the `workers/` key has been written, or attempted, under the current lease. */
+  /** Whether this client has tried to register its idle workers (the `workers/` key) under the current lease. */
   isIdleShown: boolean
   readonly awaitJob: AwaitJob
   readonly served: ServerDispatchState
-  /** Used only for client-side dispatch. */
+  /** The cached list of free jobs, used only for client-side dispatch. */
   readonly list: FreeList
-  /** The queue's settings as last read. */
   settings: QueueSettings
   isServing: boolean
   /** Interrupts the wait for a queue change. */

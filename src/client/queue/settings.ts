@@ -27,9 +27,12 @@ export function secondsOf(time: unknown): number | undefined {
   return seconds > 0 && seconds <= MAX_SECONDS ? seconds : undefined
 }
 
-/** Parses the settings. Other content is ignored: an application may have used the key before settings existed. */
+/**
+ * Parses a queue's `settings` key. Other content is ignored: an application may have used the key before settings
+ * existed.
+ */
 export function settingsOf(written: Uint8Array | undefined): QueueSettings {
-  // Fast path for the common empty value, which would make `JSON.parse` throw.
+  // Fast path for missing or empty settings, the common case, on which `JSON.parse` would throw.
   const said = written === undefined || written.length === 0 ? {} : (objectIn(written) ?? {})
   const { paused, keepDone } = said
   return { paused: paused === true, keepDone: secondsOf(keepDone) === undefined ? undefined : (keepDone as KeepTime) }
@@ -44,7 +47,7 @@ function objectIn(written: Uint8Array): Readonly<Record<string, unknown>> | unde
   }
 }
 
-/** Updates the given settings and preserves the rest, including fields from newer versions. */
+/** Updates the given queue settings and preserves the rest, including fields written by newer clients. */
 export async function changeSettings(
   { all, name }: Records,
   change: Partial<QueueSettings>,

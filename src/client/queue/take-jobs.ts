@@ -17,7 +17,7 @@ import { releaseLeaseIfIdle, scheduleLeaseRelease } from './session-lease.ts'
 const MAX_JOBS_PER_TAKE = 16
 const BACKOFF = { firstMs: 20, longestMs: 500 } as const
 
-/** Resolves with undefined only if `waits` is false and no job is free. */
+/** Claims a job for a worker. Resolves with undefined only if `waits` is false and no job is free. */
 export async function take(session: Session, options: WaitOptions, waits: boolean): Promise<ClaimedJob | undefined> {
   const scope = createScope(session.world, `waiting for a job of ${session.records.name}`, options)
   if (session.options.lease !== undefined) scope.abortOnLeaseLoss(session.options.lease)
@@ -62,8 +62,8 @@ async function serve(session: Session): Promise<void> {
 }
 
 /**
- * Rejects waiting workers with an error. On a transient error only new waiters are rejected, so that an election does
- * not cost the others their position.
+ * Passes an error to the workers waiting for a job. A transient error reaches only newly arrived ones, so that a leader
+ * election does not cost the others their place in line.
  */
 function rejectWaiters(session: Session, error: unknown): void {
   const isLost = error instanceof SkeinError && error.code === 'lease-not-found' && session.ground?.isOwn === true
@@ -78,7 +78,7 @@ function rejectWaiters(session: Session, error: unknown): void {
 async function serveOnce(session: Session): Promise<void> {
   const { waiters, served } = session
   const asking = [...waiters]
-  // Skip the request: the last completion's response already said that no job is free.
+  // Wait without asking for a job first: the servers' last response already said that no job is free.
   if (served.isOn && served.isEmpty && asking.every(({ waits }) => waits)) return waitFor(session, awaitJobAtServers)
   const answer = await takeFromServers(session, Math.min(waiters.size, MAX_JOBS_PER_TAKE))
   if (answer === undefined) return claimOnce(session)
@@ -116,7 +116,7 @@ async function nothingFree(session: Session, asking: readonly Waiter[], news: Wa
   const leaving = asking.filter((waiter) => !waiter.waits && session.waiters.delete(waiter))
   if (leaving.length > 0) await releaseLeaseIfIdle(session)
   for (const { resolve } of leaving) resolve(undefined)
-  // If a worker arrived during the read, read again instead of waiting.
+  // If a worker asked for a job while the queue was being read, read it again instead of waiting.
   const isAnyNew = [...session.waiters].some(({ wasQueueRead: isHeard }) => !isHeard)
   if (session.waiters.size > 0 && !isAnyNew) await waitFor(session, news)
 }
@@ -140,7 +140,7 @@ export async function mayBegin(session: Session, hold: ClaimedJob): Promise<bool
   const about = hold.about?.value
   if (about === undefined) return true
   if (about.atMs !== undefined && about.atMs > session.world.clock.wallMs()) {
-    // If re-delaying fails, requeue the job, or it would stay claimed with no worker.
+    // If delaying the job again fails, requeue it, or it would stay claimed with no worker.
     await postpone(session, hold, about, about.atMs).catch(async () => requeue(session, hold))
     return false
   }

@@ -18,7 +18,7 @@ export function limitTime(
   const timer = clock.setTimer(limitMs, () => {
     const message = `the job ${hold.job.key} took longer than its limit of ${limitMs} ms`
     const error = new SkeinError(failure('timed-out', message))
-    // Abort the handler at once, even if no server is reachable to record the failure.
+    // Abort `job.signal` at once, even if no server is reachable to record the timeout.
     hold.abort(error)
     hold.overtime = recordFailure(session, hold, error, { ended: (isDead) => onTimedOut(error, isDead) })
   })

@@ -14,10 +14,10 @@ const DAY_MS = 86_400_000
 const NEAR_MS = 2 * DAY_MS
 const HOURS = 24
 
-/** Returns the first tick after `afterMs`, in milliseconds since 1970. */
+/** Returns the first time after `afterMs` that matches the cron expression in a time zone, in Unix milliseconds. */
 export function nextTickIn(cron: Cron, offsetAt: OffsetAt, afterMs: number): number | undefined {
   const isEveryHour = cron.fields[2].size === HOURS
-  /** Invariant: any offset change between `fromMs` and `afterMs` is handled by the loop. */
+  /** Start the search two days early, so that the loop sees any UTC offset change shortly before `afterMs`. */
   let fromMs = Math.floor(afterMs) - NEAR_MS
   let offsetMs = offsetAt(fromMs)
   /** High-water mark of local time (expressed as if UTC), used to skip times that DST repeats. */
@@ -31,7 +31,7 @@ export function nextTickIn(cron: Cron, offsetAt: OffsetAt, afterMs: number): num
     const changeMs = changeIn(offsetAt, fromMs, untilMs)
     if (changeMs === undefined) {
       if (atMs === untilMs) return atMs
-      // Skip ahead to just before the tick; offset changes in between do not matter.
+      // Skip ahead to just before the next cron match; UTC offset changes in between do not matter.
       fromMs = Math.max(untilMs, atMs - NEAR_MS)
       offsetMs = offsetAt(fromMs)
       continue

@@ -13,20 +13,20 @@ import type { Worker, WorkOptions } from './worker.ts'
 
 export type RepeatOptions = Omit<PushOptions, 'id' | 'at' | 'delayMs' | 'priority'> & {
   /**
-   * Called if a tick could not be pushed; the push is retried. By default, a process warning is emitted if the error is
-   * permanent or lasts a minute.
+   * Called if the repeated job could not be pushed; the push is retried. By default, a process warning is emitted if
+   * the error is permanent or lasts a minute.
    */
   readonly onError?: (error: unknown) => void
   /**
-   * The catch-up window for a tick missed while no client was running. Default: one hour. Only the last missed tick is
-   * pushed, or all those of the last minute.
+   * How late a scheduled run is still pushed if it was missed while no client was running. Default: one hour. Only the
+   * last missed run is pushed, or all those of the last minute.
    */
   readonly makeUpMs?: number
 }
 
 export interface Job<T> {
   readonly id: string
-  /** Throws `codec-failed` if decoding fails. The job can still be completed or requeued. */
+  /** The job's value. Throws `codec-failed` if decoding fails; the job can still be completed or requeued. */
   readonly value: T
   /** The fencing token, greater than that of any earlier claim on this job. */
   readonly token: number
@@ -125,7 +125,7 @@ export interface JobQueue<T> {
    * with an `id` or a `priority` have no known push time and are ignored.
    */
   waitingSince(options?: CallOptions): Promise<number | undefined>
-  /** Resolves with the last and the next tick of each job that `repeat` adds. */
+  /** Resolves with the last and the next scheduled time of each job that `repeat` adds. */
   repeated(options?: CallOptions): Promise<readonly RepeatedJob[]>
   /** Lists the delayed jobs, earliest first. */
   delayed(options?: CallOptions & { readonly limit?: number }): Promise<readonly DelayedJob[]>
@@ -145,7 +145,7 @@ export interface JobQueue<T> {
     get(id: string, options?: CallOptions): Promise<DoneJob<T> | undefined>
     list(options?: CallOptions): AsyncIterable<DoneJob<T>>
   }
-  /** Operations for transactions. */
+  /** Builds queue operations for use in a transaction. */
   readonly op: {
     /**
      * Returns a transaction operation that pushes a job, ordered after the last job that this client knows of. Its

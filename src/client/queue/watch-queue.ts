@@ -6,7 +6,7 @@ import type { Session } from './session.ts'
 import { pause } from './session.ts'
 
 const MAX_JITTER_MS = 32
-/** Upper bound for the wake-up timer. */
+/** The longest that a client watches an unchanged queue before reading it again. */
 const MAX_WAIT_MS = 3_600_000
 
 /**

@@ -26,7 +26,7 @@ import { mayBegin, take } from './take-jobs.ts'
 export type WorkOptions = Pick<HoldOptions, 'ttlSeconds'> & {
   /** How many jobs run concurrently, from 0 to 10,000. Default: 1. */
   readonly concurrency?: number
-  /** Aborting this signal does the same as `stop`. */
+  /** Aborting this signal stops the worker, as `Worker.stop` does. */
   readonly signal?: AbortSignal
   /**
    * Called when a job fails, its claim is lost, or claiming fails; the worker continues. By default, a process warning
@@ -51,14 +51,16 @@ export interface Worker {
   [Symbol.asyncDispose](): Promise<void>
 }
 
-/** A completion with more operations than this does not also claim the next job. The transaction limit is 128. */
+/**
+ * Completing a job also claims the next one only if its handler returned at most this many operations (of 128 allowed).
+ */
 const MAX_OPERATIONS = 64
 /** With fewer free jobs than this, workers do not prefetch, so each job goes to the first available worker. */
 const PREFETCH_THRESHOLD = 20
 /** A worker prefetches at most one fifth of the free jobs. */
 const PREFETCH_DIVISOR = 5
 const PREFETCH_MS = 60
-/** Servers hand out at most 16 jobs per `take`. */
+/** The maximum number of jobs to prefetch: servers hand out at most 16 per request, including the next job. */
 const MAX_PREFETCH = 15
 /** How long to complete jobs singly after a batched completion failed (two jobs wrote the same key, say). */
 const UNBATCHED_MS = 60_000
@@ -76,7 +78,6 @@ type Work = {
   /** Aborted when the stop deadline (`withinMs`) has passed. */
   readonly late: AbortSignal
   readonly onError: WorkOptions['onError']
-  /** Reports errors in claiming jobs. */
   readonly trouble: ErrorReporter
 }
 
@@ -104,7 +105,7 @@ export function startWork(
   const places = Array.from({ length: concurrency }, async () => runWorker(work))
   const stopped = Promise.all(places).then(unsubscribe)
   const stop: Worker['stop'] = async (given) => {
-    // `stop` is often passed as a callback, so it may be called with null.
+    // `Worker.stop` is often passed as a callback, so its options may be null.
     const how: StopOptions = given ?? {}
     const withinMs = how.withinMs ?? Number.POSITIVE_INFINITY
     warnUnknownOptions(world.warn, 'worker.stop', how, STOP)
@@ -159,7 +160,7 @@ function isClosed(error: unknown): boolean {
   return error instanceof SkeinError && error.code === 'connection-lost' && !error.retryable
 }
 
-/** Whether the claim was lost because the application closed its client, which needs no error report. */
+/** Whether a job's claim was lost because the application closed its client, which needs no error report. */
 function endedByClosing({ lease: { signal } }: ClaimedJob): boolean {
   return signal.reason instanceof SkeinError && signal.reason.code === 'connection-lost'
 }
@@ -175,12 +176,12 @@ async function nextOf(session: Session, last: LastBatch): Promise<ClaimAttempt |
 /** How many extra jobs to prefetch, estimated from the last batch. */
 function prefetchCount({ served, world }: Session, { jobs, tookMs, writes }: LastBatch): number {
   if (served.waiting < PREFETCH_THRESHOLD || world.clock.monotonicMs() < served.aloneUntilMs) return 0
-  // The whole batch's operations must fit in one completing transaction.
+  // Prefetch only as many jobs as can be completed, with their handlers' operations, in one transaction.
   const fit = MAX_OPERATIONS / (1 + writes / jobs)
   return Math.floor(Math.min(MAX_PREFETCH, served.waiting / PREFETCH_DIVISOR, (PREFETCH_MS * jobs) / tookMs, fit))
 }
 
-/** Processes a batch, and resolves with the next one if the completing transaction claimed any. */
+/** Runs a batch of jobs, and resolves with the next batch if the completing transaction claimed one. */
 async function processBatch(
   work: Work,
   session: Session,
@@ -196,7 +197,7 @@ async function processBatch(
   const tookMs = clock.monotonicMs() - beganMs
   const writes = done.reduce((sum, { operations }) => sum + operations.length, 0)
   const hasRoom = writes <= MAX_OPERATIONS && session.waiters.size === 0
-  // Failing to prepare the next claim must not block this completion.
+  // An error in preparing to claim the next jobs must not keep the finished ones from being completed.
   const last = { jobs: holds.length, tookMs, writes }
   const next = hasRoom && !work.stopping.aborted ? await nextOf(session, last).catch(() => undefined) : undefined
   const taken = await completeBatch(work, session, done, next)
@@ -215,15 +216,15 @@ async function processJob(work: Work, session: Session, hold: ClaimedJob): Promi
     const outcome = await orLate(work.handle(hold, session), session.world.signals, late)
     stopCounting()
     await hold.overtime
-    // The time limit has already failed this attempt.
+    // The job exceeded its time limit, which has already failed this attempt.
     if (hold.overtime !== undefined) return undefined
-    // The claim was lost, so the handler's result is discarded: report that.
+    // Report to `onError` that the job's claim was lost, so that its handler's result is discarded.
     if (hold.isLost() && !endedByClosing(hold)) onError?.(lost(hold.job.key), hold.job.key)
     if (hold.isOver()) return undefined
     if (outcome !== LATE) return { hold, operations: operationsIn(outcome) }
     const reason = await interrupt(session, hold)
     if (reason === undefined) return undefined
-    // Abort the handler at once, even if no server is reachable to record the failure.
+    // Abort `job.signal` at once, even if no server is reachable to record the interrupted job as failed.
     hold.abort(reason)
     await failed(work, session, hold, reason)
     return undefined
@@ -249,7 +250,7 @@ async function completeBatch(
   try {
     return await complete(session, done, next)
   } catch (error) {
-    // One job or the next claim may be at fault, so fall back to completing each job separately.
+    // If the combined transaction fails, complete each job separately: one job, or claiming the next, may be at fault.
     if (done.length > 1) session.served.aloneUntilMs = session.world.clock.monotonicMs() + UNBATCHED_MS
     for (const one of done) {
       if (one.hold.isOver()) await failed(work, session, one.hold, error)

@@ -16,7 +16,7 @@ export function createSignals(): Signals {
       if (listener === undefined) {
         const callbacks = new Set<() => void>()
         const tell = (): void => {
-          // A callback may unsubscribe others, which must then be skipped.
+          // An abort callback may unsubscribe other callbacks, which must then be skipped.
           for (const call of Array.from(callbacks)) if (callbacks.delete(call)) call()
         }
         listener = { callbacks, tell }
