@@ -11,7 +11,10 @@ import { KV, runKv } from './kv.ts'
 const SHAPE = { servers: 3, clients: 4, durationMs: 7_000 } as const
 /** When the leader's clock freezes, after it has served some lease reads. */
 const FROZEN_MS = 3_000
-/** Time for a new leader to accept writes and for clients to then read from the old one. */
+/**
+ * Time needed after the clock freezes for a new leader to accept writes, and for clients to then read stale data from
+ * the old leader.
+ */
 const SEEN_MS = 3_000
 
 const isRegrouped = (seed: Seed): boolean => Number(seed) % 2 === 0
@@ -20,7 +23,8 @@ export const CLOCKS: Scenario = {
   name: 'clocks',
   summary: 'as clash and regroup, while clients trust the clocks of servers, which are as wrong as they may be',
   draw: (seed, changes) => (isRegrouped(seed) ? REGROUP : CLASH).draw(seed, { ...changes, trustsClocks: true }),
-  // In a space, followers campaign as soon as they lose the leader, unless a leader lease forbids it.
+  // Half the seeds use a space's own Raft group, whose followers campaign as soon as they lose the leader, unless a
+  // leader lease forbids it.
   run: runKv((seed) => ({ ...denseFaultSettings(seed), ...(isRegrouped(seed) ? {} : { space: 'orders' }) })),
 }
 
@@ -36,7 +40,7 @@ export const FROZEN: Scenario = {
   lossOf,
 }
 
-/** Whether stale reads are certain. An edited plan may leave no time for them. */
+/** Classifies whether the run must show stale reads. An edited fault plan may leave no time for them. */
 function lossOf({ plan, workload }: Case): Loss {
   const { trustsClocks = false, durationMs, only } = workload
   const frozen = plan.filter(({ kind }) => kind === 'unaware-leader' || kind === 'clock-freeze')

@@ -29,14 +29,17 @@ type Held = {
   isRevoked: boolean
   /** False once the holder has crashed. */
   isKept: boolean
-  /** Election count when the lease was granted; -1 once it was renewed after a later election. */
+  /**
+   * The cluster's leader election count when the lease was granted; -1 once the lease was renewed after a later
+   * election.
+   */
   electionsAtGrant: number
 }
 
 type State = {
   readonly stage: Stage
   readonly held: Held[]
-  /** The events of each revision, and when a watcher first received them. */
+  /** The watch events of each revision, and when any watcher first received them. */
   readonly told: Map<number, LeaseRevision>
 }
 
@@ -48,13 +51,16 @@ const SLOWEST_CLOCK = 0.9
 const NEVER: ReadonlySet<FaultKind> = new Set(['clock-leap', 'rivals'])
 const ROUNDING_MS = 2
 const SAMPLE_MS = 25
-/** Key attached to the only lease that remains at the end. */
+/** Key attached to the only lease that is still kept alive at the end of the run. */
 const KEPT_KEY = 'kept'
 const KEPT: ReadonlySet<string> = new Set([KEPT_KEY])
 /** Time limit for electing a leader after healing. */
 const SETTLE_MS = 6_000
 const MAX_TTL_SECONDS = 6
-/** Deletes a lease's keys one per turn, with checkpoints in between, so that a crash can interrupt the deletion. */
+/**
+ * Server tuning that deletes a lease's keys one per turn, with checkpoints in between, so that a crash can interrupt
+ * the deletion.
+ */
 const TUNING = {
   keepEntries: 64,
   checkpointBytes: 256,
@@ -63,7 +69,7 @@ const TUNING = {
   stepsPerSlice: 1,
 } as const
 
-/** The tally counts leases that expired, were revoked, or survived a failover. */
+/** The lease scenario. Its statistics count leases that expired, were revoked, or survived a failover. */
 export const LEASE: Scenario = {
   name: 'lease',
   summary: 'three servers, clients that hold leases: none ends early, none is immortal, its keys go in one revision',
@@ -132,7 +138,10 @@ async function onlyOneLeft({ stage, told }: State, goneMs: number): Promise<void
   last.close()
 }
 
-/** A holder's main loop, one lease at a time. */
+/**
+ * A lease holder's main loop: grants a lease, attaches keys, keeps it for a while, then lets it expire, revokes it or
+ * crashes.
+ */
 async function hold(name: string, draws: Draws, state: State): Promise<void> {
   const { stage } = state
   const { simulation, cluster } = stage
@@ -226,7 +235,7 @@ async function sample(held: Held, state: State): Promise<void> {
   if (why.endsWith('is gone')) checkNotEarly(held, simulation.nowMs, 'it could not be kept alive', state)
 }
 
-/** Reports a problem if the lease, gone by `atMs` as `what` shows, expired early. */
+/** Reports a problem if a lease that was seen to be gone at `atMs` expired early. `what` describes the observation. */
 function checkNotEarly(
   { lease, holder, ttlMs, validUntilMs, isRevoked }: Held,
   atMs: number,

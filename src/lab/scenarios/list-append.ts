@@ -7,7 +7,7 @@ import { codecs } from '../../client/index.ts'
 import { createRecord, checkRecord, type Record } from './history-recorder.ts'
 import type { ScenarioTemplate, OperationContext } from './scenario-template.ts'
 
-/** How many lists are in use at a time. */
+/** How many list keys the transactions use at a time. */
 const KEYS = 3
 /** Transactions per client before switching to new keys, to keep lists short. */
 const EACH = 12
@@ -28,8 +28,8 @@ export const APPEND: ScenarioTemplate<Record> = {
 }
 
 /**
- * Returns a list element unique within the run. An id's two numbers are encoded separately, or `client2-17` and
- * `client21-7` would collide.
+ * Returns a list element unique within the run. The operation id's two numbers are encoded separately, or `client2-17`
+ * and `client21-7` would collide.
  */
 export function elementOf(id: string, step: number): number {
   const [client = 0, number = 0] = (id.match(/\d+/g) ?? []).map(Number)

@@ -31,7 +31,7 @@ const GUARDED_KEY = 'guarded'
 /** Key range of the lock's wait queue, including the holder. */
 const WAIT_QUEUE = `${CONTENDED}/`
 const WAIT_QUEUE_END = `${CONTENDED}0`
-/** Maximum delay of a guarded write; longer than the lease TTL. */
+/** Maximum delay of a write made under the lock; longer than the lease TTL. */
 const MAX_WRITE_DELAY_MS = 12_000
 const SETTLE_MS = 30_000
 
@@ -42,7 +42,7 @@ type State = {
   readonly stage: Stage
   holds: number
   losses: number
-  /** The latest worker to acquire the lock, while it believes it holds it. */
+  /** The latest worker to acquire the lock, for as long as it believes it holds it. */
   holder: string | undefined
   overlaps: number
   readonly hadBy: Hold[]
@@ -51,8 +51,8 @@ type State = {
 }
 
 /**
- * The tally counts lock losses signalled to holders (`losses`), writes to the guarded key (`fenced`), and stale-token
- * writes to the external resource, which fencing would have rejected (`overlaps`).
+ * The lock scenario. Its statistics count lock losses signalled to holders (`losses`), writes to the guarded key
+ * (`fenced`), and stale-token writes to the external resource, which fencing would have rejected (`overlaps`).
  */
 export const LOCK: Scenario = {
   name: 'lock',
@@ -190,7 +190,7 @@ async function historyOf({ stage }: State): Promise<StoreHistory> {
   const line: LineChange[] = []
   const writes: FencedWrite[] = []
   if (last === undefined) return { line, writes }
-  // One watch covers both ranges, so that it can stop at the last write.
+  // One watch covers both the guarded key and the lock's wait queue, so that it can stop at the last guarded write.
   for await (const { revision, events } of client.watch({
     key: GUARDED_KEY,
     rangeEnd: WAIT_QUEUE_END,
@@ -199,7 +199,7 @@ async function historyOf({ stage }: State): Promise<StoreHistory> {
     for (const { type, kv } of events) {
       const key = strictText(kv.key) ?? ''
       if (key === GUARDED_KEY) writes.push({ revision: kv.modRevision, token: Number(strictText(kv.value)) })
-      // Ignore other keys in the range, which faults wrote.
+      // Ignore other keys in the watched range, which client faults such as `stolen-sessions` wrote.
       else if (key.startsWith(WAIT_QUEUE)) line.push({ revision: kv.modRevision, key, isThere: type === 'put' })
     }
     if (revision >= last) break

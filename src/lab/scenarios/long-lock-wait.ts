@@ -18,16 +18,16 @@ const MINUTE_MS = 60 * SECOND_MS
 const HOUR_MS = 60 * MINUTE_MS
 const SERVERS = 3
 const ELECTION_TIMEOUT_MS = 20 * SECOND_MS
-/** Lease TTL; longer than any partition, so the waiter keeps its place. */
+/** Lease TTL; longer than any injected partition, so the waiting client keeps its place in the lock's wait queue. */
 const TTL_SECONDS = 600
 const RETENTION_MS = 5 * MINUTE_MS
-/** Range of the waiting time. */
+/** Range of how long the second client waits for the lock or leadership. */
 const WAIT_MS = [HOUR_MS, 2 * HOUR_MS] as const
 /** Range of intervals between faults. */
 const PAUSE_MS = [5 * MINUTE_MS, 15 * MINUTE_MS] as const
-/** Maximum duration of the waiter's partition. */
+/** Maximum time for which the waiting client is partitioned from the servers. */
 const MAX_PARTITION_MS = 7 * MINUTE_MS
-/** Time limit for acquiring after release: two elections and a few retries. */
+/** Time limit for the waiting client to acquire the lock after its release: two elections and a few retries. */
 const TURN_MS = 6 * ELECTION_TIMEOUT_MS
 const POLL_MS = SECOND_MS
 const MAX_EVENTS = 5_000_000
@@ -143,7 +143,7 @@ async function lead(client: Client, timeoutMs: number): Promise<Won> {
   return { token: led.token, signal: led.signal, release: async () => led.resign() }
 }
 
-/** Gives the servers something to compact. */
+/** Writes a key once a minute, so that auto-compaction has revisions to discard. */
 async function writeNowAndThen(state: State, client: Client): Promise<void> {
   for (let count = 1; !state.isOver; count++) {
     try {

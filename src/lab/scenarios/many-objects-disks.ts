@@ -15,7 +15,7 @@ export interface DiskChecks {
 }
 
 export function watchDisks(servers: readonly SimServer[], { files }: Pick<BucketModel, 'files'>): DiskChecks {
-  /** Chunk contents by path, which is the same on all servers. */
+  /** Cache of chunk contents by file path. A chunk has the same path on all servers. */
   const contents = new Map<string, string>()
 
   /** Counts the durable replicas of each chunk. */
@@ -30,7 +30,10 @@ export function watchDisks(servers: readonly SimServer[], { files }: Pick<Bucket
     return copies
   }
 
-  /** An unacknowledged attempt may have left a duplicate chunk, so use the best-replicated one. */
+  /**
+   * Finds objects with a wrong replica count. An unacknowledged upload attempt may have left a duplicate chunk, so the
+   * best-replicated one counts.
+   */
   const filesWith = (copies: ReadonlyMap<string, number>, isWrong: (disks: number) => boolean): readonly string[] => {
     const best = new Map<string | undefined, number>()
     for (const [path, disks] of copies) best.set(contents.get(path), Math.max(disks, best.get(contents.get(path)) ?? 0))

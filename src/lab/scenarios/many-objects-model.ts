@@ -13,7 +13,7 @@ const AT_ONCE = 16
 /** Prefix of objects that expire at the first midnight. It sorts last, so the lifecycle scan must page far. */
 const EXPIRING_PREFIX = 'passing/'
 const PASSING_SHARE = 0.1
-/** Target page count of a listing, unless S3's page size limit forces more. */
+/** Number of pages that a bucket listing should span, unless S3's page size limit forces more. */
 const PAGES = 20
 
 const RULE: SimS3Request = {
@@ -32,9 +32,11 @@ export interface BucketModel {
   fill(count: number): Promise<void>
   /** Overwrites or deletes up to `count` objects. */
   change(count: number): Promise<void>
-  /** Drops the objects that the lifecycle rule expires from the model. */
+  /** Removes from the model the objects that the lifecycle rule expires at midnight. */
   passMidnight(): void
-  /** Checks listings, reads and counts against the model. `members` are the ids of all servers. */
+  /**
+   * Checks the bucket's listings, object contents and counts against the model. `members` are the ids of all servers.
+   */
   compare(client: Client, members: readonly bigint[]): Promise<void>
 }
 
@@ -76,7 +78,7 @@ export function createBucketModel({ asking, draw, problems }: BucketModelContext
     files.set(path, content)
   }
 
-  /** Reports a problem if these keys differ from the model's. */
+  /** Reports a problem if the listed object keys differ from the model's. */
   const expectAll = (who: string, names: readonly string[]): void => {
     const wanted = Array.from(files.keys()).sort()
     const at = wanted.findIndex((name, i) => name !== names[i])

@@ -27,12 +27,17 @@ const SERVERS = 4
 const ELECTION_TIMEOUT_MS = 2_000
 const TIMEOUT_MS = 30_000
 const POLL_MS = 250
-/** From this object count on, the production page size is used. */
+/**
+ * From this object count on, servers scan object metadata with the production page size instead of a scaled-down one.
+ */
 const REAL_FILES = 40_000
-/** Objects per record of page size, so that a few hundred objects span about as many pages as 100,000 do. */
+/**
+ * The metadata scan's page size is the object count divided by this, so that a few hundred objects span about as many
+ * pages as 100,000 do.
+ */
 const FILES_FOR_RECORD = 400
 const MIN_PAGE_RECORDS = 2
-/** Fraction of objects changed per round, and of its chunks that one disk loses. */
+/** Fraction of objects changed per round, and fraction of one disk's chunks that are silently deleted. */
 const CHANGED_SHARE = 0.08
 const LOST_SHARE = 0.05
 /** Time limit for cleanup: lifecycle rules wait an hour after a start, and garbage collection takes two more passes. */
@@ -50,7 +55,7 @@ type State = {
 }
 type Day = State & { readonly client: Client; readonly stock: BucketModel; readonly disks: DiskChecks }
 
-/** Time for background work between two clock leaps. */
+/** Simulated time allowed for the servers' background work between two clock jumps. */
 const pauseOf = ({ count }: Pick<State, 'count'>): number => 3 * ELECTION_TIMEOUT_MS + count
 
 async function untilAllRun({ simulation, cluster }: State): Promise<void> {
@@ -111,7 +116,7 @@ async function passDay(day: Day): Promise<void> {
   const others = cluster.servers.filter((server) => server !== steady)
   const emptied = pick(others)
   const emptiedAt = Math.floor(draw('drain') * 2)
-  // In some runs the drain is never undone. No replica moves in the last round.
+  // The round in which the drain is undone; in some runs it never is. No replica moves in the last round.
   const filledAt = emptiedAt + 1 + Math.floor(draw('drain') * 3)
   for (let round = 0; round < ROUNDS; round++) {
     const isMoving = round === emptiedAt || (round === filledAt && round < ROUNDS - 1)

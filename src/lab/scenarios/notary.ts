@@ -1,6 +1,7 @@
 /**
- * Notary scenario: it follows a space through full disks, kills, power losses and server faults. It must always
- * restart, never publish two roots for one tree size, and end up signing exactly the space's changes.
+ * Notary scenario: a notary signs a Merkle tree of a space's changes through full disks, kills, power losses and server
+ * faults. It must always restart, never publish two roots for one tree size, and end up signing exactly the space's
+ * changes.
  */
 import { crc32, SkeinError, utf8 } from '../../platform/base/index.ts'
 import { type Client, connectClient } from '../../client/index.ts'
@@ -24,7 +25,7 @@ const DIRECTORY = 'tree'
 const KEYS = 5
 const DELETED = 0.15
 const TIMEOUT_MS = 3_000
-/** Maximum durations of the phases with free space and with a full disk. */
+/** Maximum durations of the alternating phases in which the notary's disk has free space and is full. */
 const FREE_SPACE_MS = 1_500
 const FULL_MS = 2_500
 const MAX_FREE_BYTES = 2_048
@@ -35,7 +36,7 @@ const RETRY_MS = 500
 const POLL_MS = 100
 const WAIT_LIMIT_MS = 25_000
 
-/** A fake signer; signatures only need to be deterministic. */
+/** A fake key for signing the notary's checkpoints; the signatures only need to be deterministic. */
 const SIGNATURE = {
   key: noteKey('notary', new Uint8Array(32)),
   sign: (text: Uint8Array): Uint8Array => utf8(String(crc32(text))),
@@ -45,7 +46,7 @@ type State = {
   readonly stage: Stage
   readonly draws: Draws
   readonly problems: string[]
-  /** The root hash published for each tree size. */
+  /** The Merkle root hash that the notary published for each tree size. */
   readonly roots: Map<string, string>
   journal: Journal | undefined
   signed: number
@@ -61,7 +62,10 @@ async function write({ client, id, fraction, integer }: OperationContext): Promi
   else await client.put(key, id)
 }
 
-/** Records a published checkpoint, and checks it against earlier ones of the same size. */
+/**
+ * Records a checkpoint that the notary signed, and reports a problem if an earlier one of the same tree size had
+ * another root hash.
+ */
 function recordCheckpoint(state: State, { checkpoint, size }: Journal): void {
   const [, told = '', root = ''] = checkpoint.split('\n')
   const before = state.roots.get(told) ?? root
@@ -100,7 +104,8 @@ async function live(state: State, world: World, first: number): Promise<never> {
     } catch (error) {
       if (!(error instanceof SkeinError)) throw error
       const { code, message } = error
-      // A full disk may prevent opening the tree. Once it is open, only cluster errors are expected.
+      // A full disk may prevent the notary from opening its Merkle tree. Once it is open, only cluster errors are
+      // expected.
       const isExpected = journal === undefined ? code === 'disk-full' : error.retryable || code === 'wrong-cluster'
       if (!isExpected) problems.push(`notary: it does not go on: ${code}: ${message}`)
     }
@@ -138,7 +143,7 @@ async function fillNowAndThen(state: State): Promise<void> {
   }
 }
 
-/** Compares the signed changes with the space's watch history. */
+/** Compares the changes that the notary signed with the space's watch history. */
 async function compare(client: Client, { journal }: State, last: number): Promise<readonly string[]> {
   if (journal === undefined) return ['notary: there is no tree']
   const signed: string[] = []

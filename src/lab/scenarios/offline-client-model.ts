@@ -20,11 +20,14 @@ export interface Disks {
     readonly server: string
     readonly vector: ReadonlyMap<bigint, number>
   }[]
-  /** Whether the disk has lost nothing since this id was issued. */
+  /** Whether the disk with this id has lost no data since the id was issued. */
   isWhole(disk: string): boolean
 }
 
-/** `name` is the write's dot, undefined for a no-op removal. `disk` belongs to the responding server. */
+/**
+ * A server's response to a pushed write. `name` is the write's dot, undefined for a no-op removal. `disk` is the
+ * server's disk id.
+ */
 type Answer = { readonly name: string | undefined; readonly disk: string | undefined }
 
 export type DeviceWrite = {
@@ -33,7 +36,7 @@ export type DeviceWrite = {
   /** The value, amount or timestamp, which identifies the write among its client's writes. */
   readonly what: string
   readonly person: string
-  /** The values that the client showed before this write. */
+  /** The register values that the offline client had observed before this write: its causal context. */
   readonly seen: ShownValues
 }
 
@@ -43,9 +46,9 @@ export interface DeviceWrites {
   listen<Remote extends { readonly push: Push }>(person: string, remote: Remote): Remote
   /** Samples the replicas' version vectors. Call often, since a disk may be lost at any time. */
   look(): void
-  /** Describes why these register values are wrong, or returns undefined. */
+  /** Checks a register's final values against the recorded writes. Returns what is wrong, or undefined. */
   checkRegister(name: string, values: readonly string[]): string | undefined
-  /** The increments that the counter must include. */
+  /** Returns the increments that the named CRDT counter's final value must include. */
   amountsIn(name: string): readonly bigint[]
   /** Number of writes lost along with all disks that had them. */
   readonly lost: number
@@ -65,7 +68,8 @@ export function createDeviceWrites(disks: Disks): DeviceWrites {
     for (const { disk, vector } of disks.copies()) {
       const had = known.get(disk) ?? new Map<string, number>()
       known.set(disk, had)
-      // Never lower the vector: a replica that moves away hands over its writes, so they must still survive.
+      // Never lower a disk's recorded version vector: a replica that moves away hands over its writes, so they must
+      // still survive.
       for (const [run, number] of vector) if (number > (had.get(String(run)) ?? 0)) had.set(String(run), number)
     }
   }
@@ -85,7 +89,7 @@ export function createDeviceWrites(disks: Disks): DeviceWrites {
   return {
     add(write) {
       const key = keyOfWrite(write)
-      // Merge the contexts: two removals in the same millisecond share a key.
+      // Merge the writes' causal contexts: two removals in the same millisecond share one entry in this model.
       const before = writes.get(key)?.seen ?? []
       writes.set(key, { ...write, seen: [...before, ...write.seen] })
     },
@@ -160,7 +164,7 @@ export function disksOf({ servers, writesAt }: SimCluster, space: string): Disks
     copies: () =>
       servers.flatMap(({ name, process, running }) => {
         const vector = running && writesAt(name, space)
-        // A damaged disk does not count: the state in memory may be lost at the next restart.
+        // Skip a replica on a damaged disk: its in-memory state may be lost at the next restart.
         if (vector === undefined || process.disk.isDamaged) return []
         return { disk: `${name} ${process.disk.losses}`, server: String(running?.memberId), vector }
       }),

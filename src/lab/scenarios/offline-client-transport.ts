@@ -6,7 +6,10 @@ import type { Address, World } from '../../platform/world/index.ts'
 const DIAL_MS = 3_000
 const HEAD_END = '\r\n\r\n'
 
-/** `addressOf` returns the server to call, or undefined while the client is offline. */
+/**
+ * Creates an offline client's HTTP transport over the simulated network. `addressOf` returns the server to call, or
+ * undefined while offline.
+ */
 export function askSimulated(
   { network, clock }: Pick<World, 'network' | 'clock'>,
   addressOf: () => Address | undefined,

@@ -82,7 +82,7 @@ function open(state: State, turn: OperationContext, store: Store, person: () => 
       if (typeof device !== 'string') opened = device
     },
   )
-  // The in-memory store calls back synchronously.
+  // The cast is safe: the in-memory store calls back synchronously, so the device is already open.
   return opened as Device
 }
 
@@ -230,7 +230,8 @@ export const DEVICES: Scenario = {
   ...drawn,
   draw(seed, changes) {
     const planet = drawTopology(seed)
-    // Skip Mars: creating a space needs every server's feature level, which would take minutes.
+    // Replace the Earth-Mars topology with a LAN: creating a space needs every server's feature level, which would take
+    // minutes.
     return drawn.draw(seed, { planet: planet === 'mars' ? 'lan' : planet, ...changes })
   },
 }

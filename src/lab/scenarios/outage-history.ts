@@ -35,12 +35,12 @@ const MARGIN_MS = 300
  */
 const NEVER: ReadonlySet<FaultKind> = new Set<FaultKind>([
   ...(['clock-leap', 'clock-drift', 'clock-freeze', 'unaware-leader', 'rivals'] as const),
-  // With few servers left, a wrong wall clock can become the median.
+  // Wall clock faults are excluded too: with few servers left, a wrong clock can become the cluster's median time.
   ...(['wall-jump', 'wall-offset', 'wall-strobe'] as const),
   ...(['cut-client', 'slow-reader'] as const),
 ])
 
-/** Faults under which servers keep their estimates of each other's clocks. */
+/** Fault kinds under which servers keep their estimates of each other's clock offsets. */
 const WITH_CLOCKS: ReadonlySet<FaultKind> = new Set<FaultKind>([
   ...(['isolate', 'cut-pair', 'ring', 'bridge', 'reset-connections', 'broken-frames'] as const),
   ...(['lost-messages', 'late-messages', 'repeated-messages', 'slow-links', 'slow-disk', 'stalled-disk'] as const),
@@ -164,7 +164,7 @@ function writerOf(client: Client, space: string): (name: string, value: string) 
   return async (name, value) => strong.put(name, value)
 }
 
-/** Creates the space; all clients race to do so. */
+/** Creates the space, retrying until it exists. All clients race to do so. */
 async function make(stage: Stage, client: Client, space: string): Promise<void> {
   for (let isThere = false; stage.running && !isThere;) {
     isThere = await client.spaces.create(space, { kind: space === AVAILABLE ? 'available' : 'strong' }).then(

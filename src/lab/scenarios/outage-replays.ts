@@ -1,6 +1,6 @@
 /**
- * Replays well-known outages as partitions under a write workload; every acknowledged write must survive. The tally
- * covers only the workload, since the liveness check's faults follow it.
+ * Replays well-known outages as partitions under a write workload; every acknowledged write must survive. The run's
+ * statistics cover only the workload, since the liveness check's faults follow it.
  */
 import { SkeinError } from '../../platform/base/index.ts'
 import { type Client, codecs, connectClient } from '../../client/index.ts'
@@ -12,7 +12,7 @@ import type { Scenario } from '../scenario.ts'
 import { isUnknownOutcome } from './scenario-template.ts'
 
 /**
- * Campaigns vary each outage's start and shorten it, as bugs show at its start or end. By `EARLIEST_MS` the first
+ * Each seed varies the outage's start and shortens it, as bugs show at its start or end. By `EARLIEST_MS` the first
  * server is leader.
  */
 const EARLIEST_MS = 5_000
@@ -97,7 +97,7 @@ async function letFirstLead({ simulation, cluster, workloadEndMs }: Stage, seen:
     await simulation.sleep(POLL_INTERVAL_MS)
     const id = first?.running?.memberId
     if (id === undefined || cluster.leader() === undefined) continue
-    // A rejected leader transfer is retried.
+    // Ignore a rejected leader transfer; the loop retries it.
     await client.moveLeader(id).catch((error: unknown) => {
       if (!(error instanceof SkeinError)) throw error
     })

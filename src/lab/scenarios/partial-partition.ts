@@ -78,7 +78,8 @@ export const PARTIAL_PARTITION: Scenario = {
       atMs += PARTITION_MS + PAUSE_MS, item += 2
     ) {
       const other = draws.integer(item, servers)
-      // Usually include the leader, because that leaves the other server unable to serve.
+      // Usually make the leader one of the partitioned pair, because that leaves the other server unable to serve
+      // requests.
       const one = draws.fraction(item + 1) < 0.8 ? 'leader' : (other + 1) % servers
       plan.push({
         kind: 'cut-pair',

@@ -12,11 +12,11 @@ type PushedOptions = { readonly notBeforeMs: number; readonly attempts: number }
 type State = {
   readonly asked: Map<string, PushedOptions>
   readonly acknowledged: Set<string>
-  /** The median server clock's offset, sampled at each push and take. */
+  /** Offset of the servers' median wall clock from simulated time, sampled at each job push and take. */
   readonly aheadMs: number[]
   /** Each delivery of a job, with the true simulated time. */
   readonly begun: { readonly id: string; readonly atMs: number }[]
-  /** How many results each job has at the end. */
+  /** How many times each job's result key was written by the end of the run. */
   readonly results: Map<string, number>
   readonly dead: Set<string>
 }
@@ -25,7 +25,7 @@ const MAX_DELAY_MS = 2_000
 const MAX_ATTEMPTS = 3
 /** Tolerance for a client's estimate of cluster time, due to network latency and clock drift. */
 const INEXACT_MS = 700
-/** Timeout of the final worker's take, while jobs are still leased or delayed. */
+/** Timeout of each `take` while the queue is drained at the end, when jobs may still be leased or delayed. */
 const WAIT_LIMIT_MS = 1_000
 
 const queueOf = (client: Client): JobQueue<string> => client.queue('jobs', codecs.text)
@@ -77,7 +77,7 @@ export const QUEUE: ScenarioTemplate<State> = {
       try {
         await complete(client, await queue.take({ ttlSeconds: 5, timeoutMs: WAIT_LIMIT_MS }))
       } catch (error) {
-        // A dead worker keeps its job until its lease expires.
+        // A timeout is expected: a dead worker keeps its job until its lease expires.
         if (!(error instanceof SkeinError && error.code === 'timed-out' && error.retryable)) throw error
       }
     }

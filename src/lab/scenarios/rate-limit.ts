@@ -7,13 +7,16 @@ import { codecs } from '../../client/index.ts'
 import { isUnknownOutcome, type ScenarioTemplate } from './scenario-template.ts'
 
 /**
- * `allowed` counts admitted calls, `maybe` those in flight or unknown. `refusedAt` is their lowest sum at a rejection.
+ * `allowed` counts calls that the rate limiter admitted, `maybe` those in flight or with an unknown outcome.
+ * `refusedAt` is their lowest sum at any rejection.
  */
 type State = {
   allowed: number
   maybe: number
   refusedAt: number | undefined
-  /** Whether each call with a key was admitted; unanswered calls are omitted. */
+  /**
+   * For each call that also writes a key, whether the rate limiter admitted it. Calls without a response are omitted.
+   */
   readonly answers: Map<string, boolean>
   readonly problems: string[]
 }

@@ -11,11 +11,13 @@ import type { WatchSegment } from '../checkers/index.ts'
 const DIAL_MS = 1_000
 
 export type RawWatch = {
-  /** All events received, in order. */
+  /** All watch events received on this stream, in order. */
   readonly segment: WatchSegment
-  /** The revision from which to resume. */
+  /** The revision from which a new watch should resume. */
   readonly next: () => number
-  /** Resolves when the stream closes, with the compact revision, or 0 if it was not compacted. */
+  /**
+   * Resolves when the watch stream closes: with the compact revision if compaction cancelled the watch, else with 0.
+   */
   readonly ended: Promise<number>
   stop(): void
 }

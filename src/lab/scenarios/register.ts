@@ -36,7 +36,7 @@ export async function useRegister(
   return record.run({ ...asked, f: 'cas', value: [expected, value] }, async () => {
     const is = view.when(key).value.equals(expected)
     const { succeeded } = await view.txn().if(is).do(view.op.put(key, value)).commit()
-    // A failed comparison is a result too: the register held another value.
+    // Record a failed compare-and-set as a completed operation: it shows that the register held another value.
     return succeeded ? [expected, value] : false
   })
 }

@@ -17,19 +17,22 @@ import { type ScenarioTemplate, scenarioFrom, type OperationContext } from './sc
 /** LAN only: the large responses would saturate slow WAN links and prevent stable leadership. */
 const WORKLOAD = { servers: 3, clients: 4, durationMs: 6_000, planet: 'lan' } as const
 const BUCKET = 'broken'
-/** Large enough to span several messages, so that many calls are aborted between two of them. */
+/** A value large enough to span several network messages, so that many calls are aborted between two of them. */
 const LARGE = utf8('x'.repeat(70_000))
 const MAX_CALL_MS = 120
-/** Fraction of `CALLS` issued per round. Their draws start at `FIRST_CALL`. */
+/** Fraction of `CALLS` issued per round. The random draws that select them start at index `FIRST_CALL`. */
 const CHOSEN = 0.4
 const FIRST_CALL = 3
 const LOCK_SECONDS = 5
 const FIRST_LOOKS = 5
 const FIRST_LOOK_MS = 100
 const POLL_MS = 1_000
-/** Time limit for cleanup. A server detects a silent client's death after 80 s. */
+/**
+ * Time limit for servers to release the resources of aborted calls. A server detects a silent client's death after 80
+ * s.
+ */
 const MAX_DURATION_MS = 120_000
-/** Tolerance above the baseline. A real leak over thousands of calls exceeds it. */
+/** How far a resource count may exceed its baseline. A real leak over thousands of calls exceeds this. */
 const SLACK = 25
 
 /** Gauges of in-flight work. Aborted uploads' data is excluded: servers keep it for ten minutes, longer than a run. */
@@ -84,7 +87,7 @@ async function abortCalls({ id, integer, fraction, sleep }: OperationContext, st
     sendS3Request(world, address, state.signer, { method: 'PUT', path, body: LARGE }),
     sendS3Request(world, address, state.signer, { method: 'GET', path }),
   ]
-  // Most of these calls never complete, and the other results do not matter.
+  // Ignore errors: most of these calls are aborted, and the results of the others do not matter.
   for (const one of begun) one.catch(() => {})
   state.broken += begun.length
   await sleep(fraction(1) ** 2 * MAX_CALL_MS)

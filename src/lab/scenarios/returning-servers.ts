@@ -10,10 +10,10 @@ import { type Draws, drawsOf, type Seed } from '../sim/keyed-random.ts'
 import { type RunSettings, runKv } from './kv.ts'
 
 const SHAPE = { servers: 5, clients: 2, durationMs: 4_000, mayJoin: true } as const
-/** By then the cluster has a leader. */
+/** The earliest time for a fault, by which the cluster has elected a leader. */
 const FIRST_FAULT_MS = 600
 const REMOVED_AFTER_MS = 300
-/** Delay until the other servers restart, by when the removal has committed. */
+/** Delay until the remaining servers restart, by which time the member's removal has committed. */
 const RESTART_AFTER_MS = 1_000
 const BACK_AFTER_MS = 1_300
 const DOWN_MS = 100

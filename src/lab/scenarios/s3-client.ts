@@ -4,7 +4,7 @@ import type { Client } from '../../client/index.ts'
 import { signedFields, type Signer } from '../../objects/s3/index.ts'
 import type { Address, World } from '../../platform/world/index.ts'
 
-/** Longer than the server's request timeout, since real S3 clients wait for minutes. */
+/** Timeout of an S3 request. Longer than the server's request timeout, since real S3 clients wait for minutes. */
 const TIMEOUT_MS = 20_000
 const RETRY_MS = 100
 

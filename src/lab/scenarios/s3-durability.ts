@@ -7,11 +7,11 @@ import { text, utf8 } from '../../platform/base/index.ts'
 import type { SimServer } from '../cluster.ts'
 import type { Stage } from '../run-case.ts'
 
-/** Above the inline limit. Smaller objects are stored in the metadata, which other checks cover. */
+/** Object size, above the inline limit. Smaller objects are stored in the metadata, which other checks cover. */
 const SIZE_BYTES = 66_000
 const POLL_MS = 50
 const SAFE_REPLICAS = 2
-/** How long after all servers but one were drained a replica's deletion is still excused. */
+/** For this long after all servers but one were drained, deleting an object's second replica is not a violation. */
 const EMPTIED_MS = 10_000
 /** Size of the checksum at the start of a chunk. */
 const CHECK_BYTES = 4
@@ -22,19 +22,21 @@ export interface DurabilityCheck {
   readonly problems: readonly string[]
   /** Returns the path and body for an object of this name. */
   draft(name: string): { readonly path: string; readonly body: Uint8Array }
-  /** Records an acknowledged upload, which must be durable from now on. */
+  /** Records that an object's upload was acknowledged, so it must be durable from now on. */
   answered(name: string): void
   stop(): void
 }
 
 /**
- * `holders` maps servers with a replica to their disk's loss count at that time. `taken` counts replicas destroyed by
- * faults since there were last enough.
+ * A chunk's replicas. `holders` maps each server with one to its disk's loss count at that time. `taken` counts
+ * replicas that faults destroyed since there were last two.
  */
 type ChunkReplicas = { readonly holders: Map<SimServer, number>; taken: number }
 
 export function createDurabilityCheck({ simulation, cluster }: Pick<Stage, 'simulation' | 'cluster'>): DurabilityCheck {
-  /** Chunks per object. An unacknowledged attempt may have left an extra one, collected later. */
+  /**
+   * The chunks of each object. An unacknowledged upload attempt may have left an extra one, garbage-collected later.
+   */
   const objects = new Map<string, ReadonlyMap<string, ChunkReplicas>>()
   const problems: string[] = []
   let isStopped = false
@@ -77,7 +79,10 @@ export function createDurabilityCheck({ simulation, cluster }: Pick<Stage, 'simu
   }
 }
 
-/** Paths of the chunks whose content starts with this name. A path is the same on every server. */
+/**
+ * Returns the paths of the chunks whose content starts with this object name. A chunk has the same path on every
+ * server.
+ */
 function chunksOf(servers: readonly SimServer[], name: string): readonly string[] {
   const begin = `${name} `
   const paths = servers.flatMap(({ process: { disk } }) =>

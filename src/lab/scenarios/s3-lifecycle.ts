@@ -12,19 +12,25 @@ import type { KeptVersions } from './s3-versions.ts'
 import { listVersions } from './s3-versions.ts'
 import type { OperationContext } from './scenario-template.ts'
 
-/** Shortened day: longer than any run, yet a one-hour wall clock jump spans several days. */
+/**
+ * Length of a day for lifecycle rules in this scenario: longer than any run, yet a one-hour wall clock jump spans
+ * several days.
+ */
 export const DAY_MS = 600_000
 const PREFIX = 'ended/'
-/** Larger objects are stored as blobs on disk. */
+/** Objects larger than this are stored as blobs on disk instead of inline in the metadata. */
 const INLINE_BYTES = 65_536
-/** Step of each clock leap. After a longer silence, servers would consider each other lost. */
+/** Size of each forward clock jump. After a longer one, servers would consider each other lost. */
 const LEAP_MS = 200_000
 /** Lifecycle rules pause for this long after a clock jump. */
 const STEADY_MS = DAY_MS / 24
 const PAUSE_MS = 2_000
-/** Enough leaps for objects to expire (day 2), then noncurrent versions (day 4), then for garbage collection. */
+/** Enough clock jumps for objects to expire (day 2), then noncurrent versions (day 4), then for garbage collection. */
 const MAX_LEAPS = 30
-/** Extra leaps after success: garbage collection lags by ten minutes, also for wrongly deleted data. */
+/**
+ * Extra clock jumps after the check first passes: garbage collection lags by ten minutes, also for wrongly deleted
+ * data.
+ */
 const SURE_LEAPS = 4
 const PAGE = 1_000
 
@@ -41,16 +47,16 @@ const RULE: SimS3Request = {
 
 export interface LifecycleCheck {
   readonly problems: readonly string[]
-  /** Sets the bucket's lifecycle rule. If clock skew gets that rejected, `settle` retries. */
+  /** Sets the bucket's lifecycle rule. If the request is rejected because of clock skew, `settle` retries it. */
   prepare(ask: SendS3): Promise<void>
   access(turn: OperationContext, ask: SendS3): Promise<void>
-  /** Advances the clocks by days and checks what remains. */
+  /** Advances the clocks by days, then checks that exactly the objects covered by the lifecycle rule have expired. */
   settle(world: Settled): Promise<void>
 }
 
 export type Settled = {
   readonly servers: readonly SimServer[]
-  /** The client machine. Its clock must leap too, or servers reject its signatures. */
+  /** The S3 client's machine. Its clock must jump with the servers', or they reject its request signatures. */
   readonly asker: Pick<SimServer['process'], 'clock'>
   readonly sleep: (ms: number) => Promise<void>
   readonly ask: SendS3

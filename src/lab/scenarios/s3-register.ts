@@ -18,13 +18,13 @@ type SeenFile = { readonly by: string; readonly etag: string }
 
 export interface FileRegisters {
   readonly record: Record
-  /** Reads that returned bytes that were never written. */
+  /** Problems found: object reads that returned bytes that were never written. */
   readonly problems: readonly string[]
-  /** Performs one random operation. */
+  /** Performs one random read, put, delete or conditional write of an S3 object. */
   access(turn: OperationContext, ask: SendS3): Promise<void>
 }
 
-/** The body for a given write id. */
+/** Derives an object's body from the id of the write that stored it. */
 export function contentOf(by: string): Uint8Array {
   const sizeBytes = SIZES[crc32(utf8(by)) % SIZES.length] ?? SIZES[0]
   return utf8(`${by} `.repeat(Math.ceil(sizeBytes / by.length)).slice(0, sizeBytes))
@@ -56,7 +56,7 @@ export function createRegisters(): FileRegisters {
     const range = from === undefined ? {} : { range: `bytes=${from}-` }
     const answer = await ask({ method: 'GET', path, fields: range })
     if (answer.status === 404) return null
-    // Inconclusive, for example a range that starts past the end of the object.
+    // Any other error is inconclusive, for example a range that starts past the end of the object.
     if (answer.status >= 300) return undefined
     const by = answer.fields.get(WRITTEN_BY) ?? ''
     if (!equalBytes(answer.body, contentOf(by).subarray(answer.status === 206 ? from : 0)))
@@ -65,7 +65,7 @@ export function createRegisters(): FileRegisters {
     return by
   }
 
-  /** Conditionally replaces the last observed object, or only its metadata. */
+  /** Overwrites the object, or only its metadata, conditional on its last observed ETag. */
   const replaceSeen = async (
     turn: OperationContext,
     path: string,

@@ -5,7 +5,10 @@ import type { SimServer } from '../cluster.ts'
 import { deadlineAfter } from './deadline.ts'
 
 const POLL_MS = 1_000
-/** Time limit for repair. A failed fetch is retried after 30 s, and records of aborted uploads stay for a minute. */
+/**
+ * Time limit for blob repair. A failed replica fetch is retried after 30 s, and records of aborted uploads stay for a
+ * minute.
+ */
 const MAX_DURATION_MS = 200_000
 const REPLICATION_FACTOR = 3
 /** Waiting for garbage collection doubles a run's length, so only one in this many runs does. */
@@ -13,7 +16,7 @@ const RUNS = 8
 
 export type RepairContext = { readonly seed: number; readonly sleep: (ms: number) => Promise<void> }
 
-/** Waits for repair, and returns the problems that remain on timeout. */
+/** Waits until all blobs are fully replicated, and returns the problems that remain on timeout. */
 export async function checkBlobRepair(
   client: Client,
   servers: readonly SimServer[],
@@ -42,7 +45,10 @@ function underReplicated({ files, servers }: FilesCheck, all: readonly SimServer
   ]
 }
 
-/** Expected replicas per chunk. A server may still be drained if the response to its undo request was lost. */
+/**
+ * Returns the expected number of replicas per chunk, not counting drained servers. One may still be drained if the
+ * request to undo its drain failed.
+ */
 async function expectedReplicas(client: Client, servers: readonly SimServer[]): Promise<number> {
   const { drained } = await client.spaces.drain()
   const isDrained = ({ running }: SimServer): boolean => drained.some(({ memberId }) => memberId === running?.memberId)

@@ -21,7 +21,7 @@ export type SendS3 = (request: SimS3Request) => Promise<SimS3Response>
 
 export const nameOf = ({ id }: Pick<Requester, 'id'>): string => id.slice(0, id.lastIndexOf('-'))
 
-/** Sends one attempt. `request.path` is relative to the bucket. */
+/** Sends an S3 request once, without retries. `request.path` is relative to the bucket. */
 export async function sendOnce(
   { stage, signer }: S3Context,
   asker: Requester,
@@ -35,8 +35,8 @@ export async function sendOnce(
 }
 
 /**
- * Retries across servers with one invocation id, as the AWS SDKs do. A 403 is not final if an earlier attempt may have
- * taken effect, since that server never looked at the object.
+ * Sends an S3 request, retrying across servers with one invocation id, as the AWS SDKs do. A 403 is not final if an
+ * earlier attempt may have taken effect, since the rejecting server never looked at the object.
  */
 export async function sendWithRetries(
   asking: S3Context,

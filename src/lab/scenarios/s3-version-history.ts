@@ -17,7 +17,10 @@ const NULL = 'null'
 const NAMES = ['a', 'a/b'] as const
 const EVER_MS = 1e9
 
-/** A delete marker has no ETag. `fromMs` and `toMs` are the request's start and completion. */
+/**
+ * An object version in the model. A delete marker has no ETag. `fromMs` and `toMs` are the start and completion of the
+ * request that created it.
+ */
 export type ModelVersion = {
   readonly id: string
   readonly etag: string | undefined
@@ -36,12 +39,14 @@ type Own = {
 export interface VersionHistoryCheck {
   readonly problems: readonly string[]
   access(turn: OperationContext, ask: SendS3): Promise<void>
-  /** Rechecks all objects' versions. */
+  /** Lists every tracked object's versions again and compares them with the model. */
   compareAll(ask: SendS3): Promise<void>
 }
 
 const isNull = ({ id }: ModelVersion): boolean => id === NULL
-/** Adds a version. A new null version replaces the previous one. */
+/**
+ * Prepends a version to an object's version history. As in S3, a new null version replaces the previous null version.
+ */
 export const withNew = (history: History, version: ModelVersion): History => [
   version,
   ...(isNull(version) ? history.filter((one) => !isNull(one)) : history),
@@ -66,7 +71,7 @@ export function createVersionHistoryCheck(time: ClockAccuracy): VersionHistoryCh
   const problems: string[] = []
   const clients = new Map<string, Own>()
   let begun = 0
-  /** Whether versioning was ever enabled. It can then only be suspended. */
+  /** Whether bucket versioning was ever enabled. After that it can only be suspended, never turned off. */
   let hasKept = false
 
   const ownOf = (turn: OperationContext): Own => {
@@ -108,7 +113,8 @@ export function createVersionHistoryCheck(time: ClockAccuracy): VersionHistoryCh
     return (history: History): readonly History[] => {
       if (method === 'DELETE' && id === undefined) return [history.filter((one) => !isNull(one))]
       const made = withNew(history, version)
-      // An earlier attempt, whose response was lost, may have deleted the object before versioning was enabled.
+      // An earlier attempt of this DELETE, whose response was lost, may have removed the object before versioning was
+      // enabled.
       const isFirst = method === 'DELETE' && history.length > 0 && history.every(isNull)
       return isFirst ? [made, [version]] : [made]
     }
@@ -167,7 +173,7 @@ export function createVersionHistoryCheck(time: ClockAccuracy): VersionHistoryCh
         await act(turn, own, ask)
         await compare(own, ask)
       } catch (error) {
-        // The outcome is unknown, so abandon these keys.
+        // The failed request's outcome is unknown, so this client abandons its object keys and starts on new ones.
         clients.delete(nameOf(turn))
         throw error
       }

@@ -11,9 +11,9 @@ import type { SimS3Response, SimS3Request } from './s3-client.ts'
 export interface KeptVersions {
   readonly count: number
   readonly problems: readonly string[]
-  /** Sends a request and records the version it created. */
+  /** Sends an S3 request and records the object version that it created, if any. */
   send(request: SimS3Request, ask: SendS3): Promise<SimS3Response>
-  /** Verifies one recorded version, selected by `fraction`. */
+  /** Reads one recorded object version, selected by the random `fraction`, and verifies its bytes. */
   look(fraction: number, ask: SendS3): Promise<void>
   lookAtAll(ask: SendS3): Promise<void>
 }
@@ -23,7 +23,7 @@ type NotedVersion = { readonly path: string; readonly id: string; readonly body:
 export function createVersions(): KeptVersions {
   const versions: NotedVersion[] = []
   const problems: string[] = []
-  /** Latest acknowledged version id per key, which sorts lowest. */
+  /** The latest acknowledged version id of each object key. Newer version ids sort lower. */
   const newest = new Map<string, string>()
 
   const read = async ({ path, id, body }: NotedVersion, ask: SendS3): Promise<void> => {
@@ -79,7 +79,7 @@ export type Listed = {
   readonly sizeBytes: number
 }
 
-/** Small pages, so that a key's versions often span two. */
+/** Page size for ListObjectVersions: small, so that an object's versions often span two pages. */
 const PAGE = 4
 
 /** Lists all object versions under a prefix. Resolves with undefined if a request is rejected. */

@@ -31,7 +31,7 @@ import { drawWithSpaces } from './space-plan.ts'
 
 /** Clients within the same time window race for the same lock object. */
 const RACE_MS = 700
-/** Runs out of five that use bucket versioning. */
+/** How many of every five seeds use bucket versioning. */
 const KEEPING = 3
 
 type Race = { readonly winners: string[]; readonly racers: Set<string>; losers: number }
@@ -40,7 +40,7 @@ type State = S3Context & {
   readonly stage: Stage
   readonly registers: FileRegisters
   readonly races: Map<string, Race>
-  /** Each client's last acknowledged write. */
+  /** The last acknowledged write to each client's single-writer object; undefined if it was a delete. */
   readonly newest: Map<string, string | undefined>
   readonly kept: DurabilityCheck
   readonly versions: KeptVersions
@@ -51,7 +51,7 @@ type State = S3Context & {
 
 const usesVersioning = ({ seed }: Pick<Stage, 'seed'>): boolean => seed % 5 < KEEPING
 
-/** Sends a request with retries, and records any version it creates. */
+/** Sends an S3 request with retries, and records any object version that it creates. */
 const surely = async (state: State, asker: Requester, request: SimS3Request): Promise<SimS3Response> =>
   state.versions.send(request, async (one) => sendWithRetries(state, asker, one))
 
@@ -175,7 +175,10 @@ const TEMPLATE: ScenarioTemplate<State, readonly [stage: Stage]> = {
 
 const drawn = scenarioFrom(TEMPLATE)
 
-/** A wall clock jump of days, possibly on the object metadata's leader. Lifecycle rules must ignore it. */
+/**
+ * Draws a wall clock jump of several lifecycle days on one server, possibly the leader for the object metadata.
+ * Lifecycle rules must ignore it.
+ */
 function wrongClock(seed: number, { servers, durationMs }: Workload): Fault {
   const draws = drawsOf(seed, 'files', 'clock')
   const byMs = Math.round((1 + draws.fraction(0) * 2) * DAY_MS)

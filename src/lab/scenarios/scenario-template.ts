@@ -18,7 +18,7 @@ export type OperationContext = {
   readonly id: string
   /** Sequence number of the client's operation, from 1. */
   readonly number: number
-  /** A random number in [0, 1), determined by the seed, the operation and `item` (at most 30). */
+  /** A random number in [0, 1), determined by the seed, the operation and the draw's index `item` (at most 30). */
   readonly fraction: (item: number) => number
   /** A random integer in [0, below). */
   readonly integer: (item: number, below: number) => number
@@ -32,7 +32,7 @@ export type OperationContext = {
   readonly aheadMs: () => number
 }
 
-/** A scenario template. `Given` is the argument list of `begin`. */
+/** A simple scenario's definition: its state, client operation and checker. `Given` is the argument list of `begin`. */
 export type ScenarioTemplate<State, Given extends readonly unknown[] = readonly []> = {
   readonly name: string
   readonly summary: string
@@ -40,11 +40,14 @@ export type ScenarioTemplate<State, Given extends readonly unknown[] = readonly 
   readonly server?: Partial<ServerOptions> | ((seed: number) => Partial<ServerOptions>)
   /** Creates the run's state, shared by operations and the checker. */
   begin(...given: Given): State
-  /** Runs once, before the first operation. */
+  /** Sets up the scenario's data once, before any client's first operation. */
   prepare?(client: Client, state: State, sleep: (ms: number) => Promise<void>): Promise<void>
-  /** Performs one operation. On failure it records the possible outcomes and rethrows the client's error. */
+  /** Performs one client operation. On failure it must record the possible outcomes and rethrow the client's error. */
   act(turn: OperationContext, state: State): Promise<void>
-  /** Runs after all faults have healed; calls must succeed. All `servers` are up, and must be left up. */
+  /**
+   * The scenario's final step, after all faults have healed, so its calls must succeed. All `servers` are up, and must
+   * be left up.
+   */
   settle(
     client: Client,
     state: State,
@@ -109,7 +112,7 @@ export function scenarioFrom<State>(sketch: ScenarioTemplate<State, readonly [st
   }
 }
 
-/** Memoizes `prepare`: the first client starts it, and all await it. */
+/** Runs the scenario's `prepare` only once: the first client starts it, and all clients await it. */
 function once(stage: Stage, prepare: (client: Client) => Promise<void>): () => Promise<void> {
   let prepared: Promise<void> | undefined
   const begin = async (): Promise<void> => {

@@ -3,15 +3,18 @@ import { SkeinError, text } from '../../platform/base/index.ts'
 import type { Client, SpaceInfo } from '../../client/index.ts'
 import type { OperationContext } from './scenario-template.ts'
 
-/** Split keys, at and between the partition keys in use. */
+/** Keys at which shards may be split: at and between the partition keys in use. */
 const KEYS = ['b/', 'e/', 'f', 'g/', 'o/', 'o0', 'p0', 'z/'] as const
 const LIMIT_MS = 60_000
 const POLL_MS = 100
 
-/** Expected rejections: the shard is splitting, its replicas are moving, or it already starts at that key. */
+/**
+ * Expected rejections of a split: the shard is already splitting, its replicas are moving, or it already starts at that
+ * key.
+ */
 const REFUSED: ReadonlySet<string> = new Set(['config-change-refused', 'invalid-request'])
 
-/** Starts a split at a random key, ignoring expected rejections. */
+/** Starts a shard split at a random key, ignoring expected rejections. */
 export async function splitRandomShard({ client, integer }: OperationContext, space: string): Promise<void> {
   try {
     await client.spaces.cut(space, KEYS[integer(4, KEYS.length)] ?? KEYS[0])

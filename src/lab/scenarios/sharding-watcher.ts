@@ -1,7 +1,7 @@
 /**
  * Watches a whole sharded space under writes. Key versions increase by one per write, which reveals lost, duplicated or
- * reordered events. The watch periodically resumes from its token, and may be distant or slow so that shards split
- * while it lags.
+ * reordered events. The watch periodically restarts from its resume token, and may be distant or slow so that shards
+ * split while it lags.
  */
 import { SkeinError } from '../../platform/base/index.ts'
 import type { WideSpace } from '../../client/index.ts'
@@ -21,9 +21,9 @@ export type WatcherOptions = {
   readonly name: string
   /** Latency added between the servers and this watcher. */
   readonly addedMs?: number
-  /** Pause after each batch, until the workload ends. */
+  /** How long the watcher pauses after each batch of events, until the workload ends. */
   readonly pauseMs?: number
-  /** Batches after which the watch is closed and resumed from its token. */
+  /** Number of event batches after which the watch is closed and reopened from its resume token. */
   readonly batches: number
 }
 
@@ -33,7 +33,7 @@ export function createShardedWatcher(
   { name, addedMs = 0, pauseMs = 0, batches: mostBatches }: WatcherOptions,
 ): ShardedWatcher {
   const problems: string[] = []
-  /** Last version received per key; 0 after a deletion. */
+  /** The last version of each key that the watch delivered; 0 after a deletion. */
   const versions = new Map<string, number>()
   let token: string | undefined
   let isOver = false
@@ -77,7 +77,8 @@ export function createShardedWatcher(
       } catch (error) {
         if (!(error instanceof SkeinError)) throw error
         if (error.code === 'compacted') {
-          // The watch lagged so long that a parent shard deleted the keys it had handed over.
+          // Start a fresh watch: this one lagged so long that a parent shard deleted the keys it had handed to its
+          // child.
           token = undefined
           versions.clear()
         } else if (!error.retryable) problems.push(`watch: it ended with ${error.code}: ${error.message}`)

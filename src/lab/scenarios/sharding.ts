@@ -25,7 +25,10 @@ const SPLIT_KEYS: readonly string[] = ['f/', 'p/', 'q']
 const PARTITION_KEYS = ['a/', 'e/', 'f/', 'o/', 'p/', 'z/'] as const
 const OWNERS = ['ann', 'bob', 'eve', 'joe'] as const
 const EACH = 100
-/** Twice the usual clients: five Raft groups dominate the cost, so the extra coverage is almost free. */
+/**
+ * Twice the usual number of clients: the five Raft groups dominate the simulation's cost, so the extra coverage is
+ * almost free.
+ */
 const CLIENTS = 8
 /** Fraction of operations that split a shard. */
 const SPLIT_FRACTION = 0.01
@@ -35,7 +38,7 @@ const ROUND = 5
 const REPLACE_AFTER_MS = 2_000
 /** Auto-split threshold, low enough that shards with two partition keys split. */
 const SPLIT_BYTES = 400
-/** Short, so that parent shards delete handed-over keys during the run. */
+/** How long a parent shard keeps the keys it handed to its child: short, so that they are deleted during the run. */
 const GIVEN_KEPT_MS = 2_500
 const RETRY_MS = 100
 /** Three watchers: one local, one distant, one slow. */

@@ -4,11 +4,14 @@ import type { Moment } from '../fault-triggers.ts'
 import { type Draws, drawsOf } from '../sim/keyed-random.ts'
 
 const FIRST_MS = 2_500
-/** Downtime range: long enough to trigger re-replication, with some servers returning in the middle of it. */
+/**
+ * Range of a crashed server's downtime: long enough to trigger re-replication, with some servers returning in the
+ * middle of it.
+ */
 const AWAY_MS = [1_500, 6_000] as const
 const LOST_MS = 500
 const DRAINED_MS = 2_500
-/** Fraction of seeds that include each fault. */
+/** Fractions of seeds that include a long downtime, a drain and a disk loss. */
 const WITH_ABSENCE = 0.6
 const WITH_DRAIN = 0.5
 const WITH_LOSS = 0.3

@@ -14,7 +14,7 @@ const MAX_REPLICAS = 4
 export interface SpaceGenerations {
   /** Randomly creates, writes, reads, moves, resizes or deletes the space. Client errors are rethrown. */
   act(turn: OperationContext): Promise<void>
-  /** Final read after healing. */
+  /** Reads the space once more after all faults have healed, and checks its content. */
   settle(client: Client): Promise<void>
   readonly problems: readonly string[]
 }
@@ -23,7 +23,7 @@ export function createSpaceGenerations(name: string): SpaceGenerations {
   const problems: string[] = []
   /** Writes with an unknown outcome. They may take effect at any time, even in a later generation. */
   const open = new Set<string>()
-  /** Whether a deletion had an unknown outcome, and so may still hit a later generation. */
+  /** Whether a deletion of the space had an unknown outcome, and so may still delete a later generation. */
   let mayVanish = false
   let stage: 'absent' | 'present' | 'ending' = 'absent'
   let acknowledged: string | undefined
@@ -31,7 +31,7 @@ export function createSpaceGenerations(name: string): SpaceGenerations {
   let generation: bigint | undefined
 
   const create = async (client: Client, copies: number): Promise<void> => {
-    // An earlier attempt with an unknown outcome may have created it.
+    // An earlier attempt with an unknown outcome may already have created the space.
     const made = await client.spaces.create(name, { copies }).catch(except('space-exists'))
     const known = made ?? (await client.spaces.list()).find((space) => space.name === name)
     stage = 'present'

@@ -17,7 +17,8 @@ const later = (fault: Fault, byMs: number): Fault => ({
 
 export function drawWithSpaces(drawn: Pick<Scenario, 'draw'>, seed: number, changes: Partial<Workload>): Case {
   const planet = drawTopology(seed)
-  // Skip Mars: creating a space needs every server's feature level, which would take minutes.
+  // Replace the Earth-Mars topology with a LAN: creating a space needs every server's feature level, which would take
+  // minutes.
   const given = drawn.draw(seed, { planet: planet === 'mars' ? 'lan' : planet, ...changes })
   const { servers, durationMs } = given.workload
   const plan = [...given.plan, ...drawSpaceFaults(seed, servers, durationMs)].sort((a, b) => a.atMs - b.atMs)
