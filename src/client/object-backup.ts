@@ -73,7 +73,7 @@ export function connectObjectBackup(world: World, options: ClientOptions): Objec
     readBlob: (range) => ask(OBJECT_BACKUP_PATHS.readBlob, false, encodeBlobRange(range), checkedBytes),
     writeBlob: (blob, content) => writeBlob(calls, blob, content),
     restoreFile: (file) =>
-      ask(OBJECT_BACKUP_PATHS.restoreFile, file.asks !== true, encodeRestoreObjectRequest(file), decodeRestoreResponse),
+      ask(OBJECT_BACKUP_PATHS.restoreFile, !file.asks, encodeRestoreObjectRequest(file), decodeRestoreResponse),
     restoreBucket: (bucket) =>
       ask(OBJECT_BACKUP_PATHS.restoreBucket, true, encodeRestoreBucketRequest(bucket), decodeRestoreResponse),
     restoreKey: (key) => ask(OBJECT_BACKUP_PATHS.restoreKey, true, encodeRestoreKeyRequest(key), decodeRestoreResponse),

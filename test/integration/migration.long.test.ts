@@ -399,7 +399,11 @@ describe('to PostgreSQL', { skip: missingPostgres() }, () => {
       return began
     } finally {
       stop.abort()
-      await running.finally(() => own.close())
+      try {
+        await running
+      } finally {
+        await own.close()
+      }
     }
   }
 

@@ -74,9 +74,10 @@ export function startThread(module: URL, data: unknown, handlers: ThreadHandlers
   return {
     send: (message) => worker.postMessage(message, []),
     async end() {
-      if (options.usesAddon !== true) return void (await worker.terminate())
-      requestExit()
-      await Promise.race([whenExited, sleep(EXIT_TIMEOUT_MS, undefined, { ref: false })])
+      if (options.usesAddon === true) {
+        requestExit()
+        await Promise.race([whenExited, sleep(EXIT_TIMEOUT_MS, undefined, { ref: false })])
+      }
       await worker.terminate()
     },
   }
