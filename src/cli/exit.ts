@@ -1,4 +1,4 @@
-/** The command's exit codes, which are never renumbered, and the error that ends a command. */
+/** The exit codes of `skein`, which are never renumbered, and how errors map to exit codes and messages. */
 import type { FailureCode } from '../platform/base/index.ts'
 import { failure, FAILURES, SkeinError } from '../platform/base/index.ts'
 import { commandName, EXIT_REMOVED } from '../ops/node/index.ts'
@@ -6,7 +6,6 @@ import { commandName, EXIT_REMOVED } from '../ops/node/index.ts'
 export { refuse } from '../platform/base/index.ts'
 
 export const EXIT = {
-  /** Success. */
   ok: 0,
   /** The cluster or the operating system rejected the operation. */
   refused: 1,
@@ -18,10 +17,10 @@ export const EXIT = {
   unreachable: 4,
   /** A write may or may not have taken effect. */
   unknown: 5,
-  /** `skein server` ends with this code if its cluster has removed it. */
+  /** `skein server` exits with this code if the server has been removed from its cluster. */
   removed: EXIT_REMOVED as number,
   /**
-   * `skein backup --files` saved the spaces but no objects because an upgrade is unfinished, or a restore found none.
+   * `skein backup --files` skipped S3 objects because an upgrade is unfinished, or a restored snapshot had no objects.
    */
   withoutFiles: 7,
   /** `skein backup --files` saved everything except object data that no server could provide. */
@@ -75,10 +74,10 @@ export function usage(message: string): never {
   throw new SkeinError(failure('usage', message))
 }
 
-/** Matches etcd API error messages, which are terse enough to need the code's meaning alongside. */
+/** Matches `ENDPOINT: etcdserver: …` errors. They are terse, so the error code's meaning is printed with them. */
 const ETCD_TEXT = /^(\S+): (etcdserver: .+)$/
 
-/** Codes whose generic meaning is unhelpful, so the server's message is shown instead. */
+/** Error codes so broad that the server's own message is printed instead of the code's standard explanation. */
 const GENERIC_CODES: ReadonlySet<FailureCode> = new Set([
   'invalid-request',
   'authentication-failed',
@@ -106,7 +105,7 @@ export function describe(thrown: unknown, command?: string): string {
   return `skein: ${error.message}\n  ${error.hint}\n  (${error.code}; see: ${commandName()} explain ${error.code})`
 }
 
-/** Returns the error as JSON, for programs. Pass `exitCode` if the command has exit codes of its own. */
+/** Formats an error for `--json` output. `exitCode` overrides the exit code that its error code normally maps to. */
 export function describeForPrograms(thrown: unknown, exitCode?: number): Record<string, unknown> {
   const error = fromSystemError(thrown)
   if (!(error instanceof SkeinError)) {

@@ -34,7 +34,7 @@ export function explain(parsed: Parsed, output: Output): number {
   return EXIT.ok
 }
 
-/** Returns the code that begins with the same letters: `nolead` means no-leader. */
+/** Finds an error code by prefix, ignoring case and punctuation: `nolead` finds `no-leader`. */
 function beginningWith(asked: string): string | undefined {
   const letters = (word: string): string => word.toLowerCase().replaceAll(/[^a-z]/g, '')
   const wanted = letters(asked)

@@ -1,6 +1,6 @@
 /**
- * Tells the operator when a command raises the cluster feature level so far that an older release can no longer run.
- * On a terminal it asks first. Scripts are never stopped.
+ * Warns when a command raises the cluster feature level (which gates new features), so that older releases can no
+ * longer run in the cluster. Asks for confirmation on a terminal, and never blocks a script.
  */
 import { createInterface } from 'node:readline/promises'
 import { describeLevel, firstVersionWith, MAX_SUPPORTED_LEVEL, LEVELS, RELEASED } from '../platform/base/index.ts'
@@ -28,7 +28,7 @@ export function terminalConfirm({ json, terminal }: Output): Confirm | undefined
   }
 }
 
-/** Names the releases that can run at level `from` and not at `to`. Empty if there are none. */
+/** Lists the releases that can run at cluster feature level `from` but not at `to`. Empty if there are none. */
 const lockedOut = (from: number, to: number): string =>
   RELEASED.filter(({ level }) => level >= from && level < to)
     .map(({ version }) => version)
@@ -36,11 +36,11 @@ const lockedOut = (from: number, to: number): string =>
 
 export function levelGuard({ feature, isUncertain }: LevelNeed, output: Output, confirm?: Confirm): SessionGuard {
   const needed = LEVELS[feature]
-  // A command may open several sessions.
+  // Warn only once, although one command may connect to the cluster several times.
   let isAnnounced = false
   const announce = async (level: number): Promise<void> => {
     const releases = lockedOut(level, needed)
-    // With --json, stderr is read by programs, which must find nothing but the error if the command fails.
+    // No advance warning with --json: if the command fails, programs expect only the error object on stderr.
     if (isAnnounced || releases === '' || output.json || (isUncertain && confirm === undefined)) return
     isAnnounced = true
     output.progress(
@@ -55,7 +55,7 @@ export function levelGuard({ feature, isUncertain }: LevelNeed, output: Output, 
     try {
       return await run()
     } finally {
-      // Also a command that fails may have raised the level. A follower may lag, so all endpoints are asked.
+      // Even a failed command may have raised the feature level. Ask all endpoints for it, because a follower may lag.
       const levels = await Promise.all(levelsOf(session).map((level) => level.catch(() => before)))
       report(before, Math.max(...levels), output)
     }
@@ -69,13 +69,13 @@ function report(from: number, to: number, output: Output): void {
   output.progress(output.json ? toJson({ event: 'level-raised', from, to, message }) : `skein: ${message}`)
 }
 
-/** Fetches the feature level from each endpoint. A real etcd has none. */
+/** Fetches the cluster feature level from each endpoint. etcd has none, and counts as the highest level. */
 function levelsOf({ connect, endpoints: { addresses }, options }: CommandSession): readonly Promise<number>[] {
   const client = connect({ ...options, endpoints: addresses })
   const timeoutMs = Math.min(options.timeoutMs ?? STATUS_MS, STATUS_MS)
   return addresses.map(async (address) => {
     const { level = 0, knownLevel, header } = await client.status(address, { timeoutMs })
-    // A new cluster is at level 0 for a moment, until its first leader raises it.
+    // A new cluster has feature level 0 only until its first leader raises it, so treat it as having the highest.
     const isNew = level === 0 && header?.revision === 1
     return knownLevel === undefined || isNew ? MAX_SUPPORTED_LEVEL : level
   })

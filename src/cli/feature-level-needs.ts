@@ -1,6 +1,6 @@
 /**
- * The commands that raise the cluster feature level (`Levels.need`). `level-guard.test.ts` checks this table and the
- * manual against the callers of `need`.
+ * Lists the commands that raise the cluster feature level, and so prevent a downgrade. A test checks this table and the
+ * manual against the server's calls of `Levels.need`.
  */
 import type { GatedFeature } from '../platform/base/index.ts'
 import { NEWEST_FEATURE } from '../platform/base/index.ts'
@@ -10,7 +10,7 @@ import { flag } from './options.ts'
 
 export type LevelNeed = {
   readonly feature: GatedFeature
-  /** True if the needed level depends on the data, so that `feature` is only an upper bound. */
+  /** True if the feature level that the command needs depends on the data, so that `feature` is only an upper bound. */
   readonly isUncertain?: true
 }
 
@@ -43,7 +43,7 @@ const RULES: Readonly<Record<string, Rule>> = {
   auth: changesAuth,
   user: changesAuth,
   role: changesAuth,
-  // `put` and `copy` are omitted: creating their bucket has already locked out every release that lacks them.
+  // `bucket put` and `bucket copy` need no entry: creating the bucket already excluded every release that lacks them.
   bucket: (parsed) =>
     byForm({
       create: 'files',
@@ -61,7 +61,7 @@ export function levelNeedOf(command: string, parsed: Parsed): LevelNeed | undefi
   return Object.hasOwn(RULES, command) ? RULES[command]?.(parsed) : undefined
 }
 
-/** Adds `--yes` to a command that can raise the level. */
+/** Adds `--yes`, which skips the confirmation prompt, to a command that can raise the cluster feature level. */
 export function withYesOption(command: Command): Command {
   if (!Object.hasOwn(RULES, command.name)) return command
   const help = 'do not ask before raising the cluster feature level, which rules out a rollback'

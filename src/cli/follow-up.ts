@@ -7,12 +7,17 @@ const CONNECTION = ['endpoints', 'data', 'space', 'tls-ca', 'tls-cert', 'tls-key
 
 type Overrides = Partial<Record<(typeof CONNECTION)[number], string>>
 
-/** Returns `words`, quoted for a shell, with the connection options of `parsed`. A password is left out. */
+/**
+ * Builds a suggested command line: `words`, shell-quoted, plus the current command's connection options without
+ * password.
+ */
 export function followUp(parsed: Parsed, words: readonly string[], overrides: Overrides = {}): string {
   return [commandName(), ...[...words, ...optionWords(parsed, CONNECTION, overrides)].map(quote)].join(' ')
 }
 
-/** The options of `parsed` that reach its cluster, to append to a suggested command. Each has a space before it. */
+/**
+ * Returns the current command's connection options, except `--space`, with a leading space, to append to a suggestion.
+ */
 export function clusterOptions(parsed: Parsed): string {
   const names = CONNECTION.filter((name) => name !== 'space')
   return optionWords(parsed, names, {})

@@ -57,7 +57,7 @@ export function helpFor(command: Omit<Command, 'group'>, output: Output): string
   ]
 }
 
-/** Matches the bars between the forms of a command, but not those inside brackets. */
+/** Matches the ` | ` between alternatives in a usage string, except inside brackets or parentheses. */
 const BETWEEN_FORMS = / \| (?![^[(]*[\])])/
 
 export const formsOf = ({ usage }: Pick<Command, 'usage'>): string[] => usage.split(BETWEEN_FORMS)
@@ -82,7 +82,7 @@ function examplesOf({ examples }: Pick<Command, 'examples'>, output: Output): st
 
 const WIDTH = 96
 
-/** Short lines stay as they are, because they may be indented. */
+/** Wraps a help paragraph. A line that fits is left unchanged, to keep its indentation. */
 function paragraph(text: string): string[] {
   return text.length <= WIDTH ? [text] : wrap(text, WIDTH)
 }

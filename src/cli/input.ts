@@ -3,7 +3,7 @@ import { concatBytes } from '../platform/base/index.ts'
 import { strictFileText } from '../platform/world/node/index.ts'
 import { refuse } from './exit.ts'
 
-/** Larger than any request that a server accepts. */
+/** The limit on standard input: larger than any request that a server accepts. */
 const MAX_INPUT_BYTES = 2 * 1024 * 1024
 
 /** Reads all of stdin. On a terminal it first prints `what` as a prompt, so that the command does not seem to hang. */
@@ -22,7 +22,10 @@ export async function readInput(what: string): Promise<Uint8Array> {
   return concatBytes(chunks)
 }
 
-/** Reads text in UTF-8 or UTF-16. Anything else is refused, because a guess would change a password or a key. */
+/**
+ * Reads stdin as UTF-8 or UTF-16 text. Other encodings are rejected, because a wrong guess would corrupt a password or
+ * key.
+ */
 export async function readInputText(what: string): Promise<string> {
   const hint = 'Convert it, for example with: iconv -f latin1 -t utf-8'
   return (

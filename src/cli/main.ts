@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// Runs the command line of this process, and ends with its exit code once all output is written.
+// The entry point of the `skein` executable: runs the command, flushes its output, and exits with its exit code.
 import { OUTLIVES_TERMINAL } from '../ops/node/index.ts'
 import { runCommandLine } from './dispatch.ts'
 import { flushed, ignoreClosedPipes } from './output.ts'

@@ -7,10 +7,10 @@ import { usage } from './exit.ts'
 
 export type OptionSpec = {
   readonly kind: 'text' | 'flag'
-  /** The name of the value in the help, such as `N` or `DIR`. */
+  /** The placeholder for the option's value in the help text, such as `N` or `DIR`. */
   readonly value: string
   readonly help: string
-  /** True for an option that the help does not show, because only the supervisor uses it. */
+  /** Hides the option from the help. For options that only `skein up` passes to its child servers. */
   readonly hidden?: boolean
   /** An older name, which the parser accepts but help and completion do not show. */
   readonly oldName?: string
@@ -35,11 +35,14 @@ export type Parsed = {
   /** All values of an option that may be given several times, in their order. */
   texts(name: string): readonly string[]
   flag(name: string): boolean
-  /** Throws a usage error if the value is not a whole number from `min` to `max`. */
+  /**
+   * Returns an integer option, or undefined if absent. Throws a usage error if it is not an integer from `min` to
+   * `max`.
+   */
   number(name: string, min: number, max: number): number | undefined
 }
 
-/** If an option is repeated, the last one counts for `text`. Throws usage errors. */
+/** Parses a command's arguments, or throws a usage error. For a repeated option, `text` returns the last value. */
 export function parseOptions(command: string, args: readonly string[], specs: OptionSpecs): Parsed {
   const all: OptionSpecs = { ...COMMON_OPTIONS, ...specs }
   const positionals: string[] = []

@@ -13,13 +13,13 @@ export type Output = {
   readonly terminal: boolean
   /** The width of the terminal. If it is undefined, lines may have any length. */
   readonly columns: number | undefined
-  /** A random marker that sets the escape sequences of `paint` apart from untrusted ones; see `guarded`. */
+  /** A random tag on our own colour escape sequences, so that `guarded` can tell them from those in untrusted text. */
   readonly mark?: string
-  /** Writes a line of a result. */
+  /** Writes one line to stdout. */
   print(line: string): void
-  /** Writes bytes of a result unchanged, without a newline. */
+  /** Writes bytes to stdout unchanged, without a newline. */
   raw(bytes: Uint8Array): void
-  /** Writes a result for programs, as a JSON object on one line. */
+  /** Writes a value to stdout as one line of JSON. */
   object(value: unknown): void
   progress(line: string): void
 }
@@ -40,9 +40,9 @@ export function createOutput(json: boolean): Output {
   }
 }
 
-/** Wraps an output to escape all terminal control sequences except those of `paint`, for printing untrusted text. */
+/** Wraps an `Output` for printing untrusted text: escapes all terminal control sequences except our own colours. */
 export function guarded(output: Output): Output {
-  // The mark is random, so that no file can contain it.
+  // The tag on our own colour sequences is random, so that untrusted text cannot forge it.
   const mark = String(Math.random())
   const safe = (text: string): string => text.split(`${ESCAPE}${mark}`).map(printable).join(ESCAPE)
   return {
@@ -68,7 +68,7 @@ export function ignoreClosedPipes(): void {
   for (const stream of [process.stdout, process.stderr]) {
     stream.on('error', (error: NodeJS.ErrnoException) => {
       if (error.code === 'EPIPE' || error.code === 'EIO') return
-      // The disk may be full. The command has failed then, because its result is incomplete.
+      // Any other write error, such as a full disk, fails the command, because its output is incomplete.
       if (stream === process.stdout) process.stderr.write(`skein: the output could not be written: ${error.message}\n`)
       process.exit(EXIT.refused)
     })

@@ -9,16 +9,13 @@ export const USER_OPTION: OptionSpecs = {
   user: option('NAME[:PASSWORD]', 'user to authenticate as; prompts for a missing password (default: SKEIN_USER)'),
 }
 
-/**
- * Returns the user for the client's options. Asks for the password at the terminal if the command line does not
- * have it.
- */
+/** Returns the credentials from `--user` or SKEIN_USER. Prompts on the terminal if they have no password. */
 export async function userOf(parsed: Parsed): Promise<Pick<ClientOptions, 'auth'>> {
   const given = parsed.text('user') ?? process.env['SKEIN_USER'] ?? ''
   if (given === '') return {}
   const colon = given.indexOf(':')
   if (colon >= 0) return { auth: { username: given.slice(0, colon), password: given.slice(colon + 1) } }
-  // The password cannot be read from standard input, because that may be the value to write.
+  // Never read the password from piped standard input: that may carry the value for `skein put`.
   if (!process.stdin.isTTY) usage(`--user ${given} has no password: give --user ${given}:PASSWORD, or set SKEIN_USER`)
   return { auth: { username: given, password: await typed(`Password of ${given}: `) } }
 }

@@ -1,6 +1,6 @@
 /** Escapes control characters in untrusted text, so that printing it cannot affect the terminal. */
 
-/** Writes a control character as JSON does. `JSON.stringify` leaves some of them unchanged. */
+/** Escapes a control character in JSON syntax, including those that `JSON.stringify` leaves unchanged. */
 function escaped(character: string): string {
   const short = JSON.stringify(character).slice(1, -1)
   return short === character ? `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}` : short

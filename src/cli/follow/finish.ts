@@ -1,5 +1,5 @@
 /**
- * `skein follow finish`: the cutover from a followed etcd to the cluster. The etcd must receive no writes meanwhile:
+ * `skein follow finish`: the cutover of a live migration from etcd to Skein. etcd must receive no writes meanwhile:
  * either clients cannot reach it, or an alarm blocks its writes.
  */
 import { createInterface } from 'node:readline/promises'
@@ -20,7 +20,7 @@ import { cutOver } from '../../ops/node/follow/index.ts'
 
 const PROBE_MS = 2_000
 
-/** Drops the auth token: credentials are valid on both etcd and Skein, but tokens are not. */
+/** Drops the auth token from client options: a user's password is valid on both etcd and Skein, but a token is not. */
 export function withoutToken({ auth, ...options }: CommandSession['options']): CommandSession['options'] {
   return auth === undefined ? options : { ...options, auth: { username: auth.username, password: auth.password } }
 }
@@ -58,7 +58,7 @@ export async function finish(
   return EXIT.ok
 }
 
-/** Fails if the etcd is still reachable at its advertised URLs, where clients would write or read stale data. */
+/** Fails if the source etcd is still reachable at its advertised URLs, where clients would write or read stale data. */
 async function requireEtcdUnreachable(etcd: Client, session: CommandSession): Promise<void> {
   const { header } = await etcd.range({ key: 'x', countOnly: true })
   const { members } = await etcd.memberList()
@@ -78,7 +78,10 @@ async function requireEtcdUnreachable(etcd: Client, session: CommandSession): Pr
   refuse('invalid-request', `clients still reach the etcd at ${open.join(', ')}`, hint)
 }
 
-/** True if this etcd responds at the address, even with an error. Skein may have taken the address over. */
+/**
+ * True if the source etcd responds at `address`, even with an error. The cluster id tells it from Skein at that
+ * address.
+ */
 async function answers(client: Client, address: string, clusterId: bigint | undefined): Promise<boolean> {
   try {
     const { header } = await client.status(address, { timeoutMs: PROBE_MS })

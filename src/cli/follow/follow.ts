@@ -1,4 +1,4 @@
-/** `skein follow` replicates a live etcd into a cluster, and `skein follow finish` cuts over to the cluster. */
+/** `skein follow` replicates a running etcd into a Skein cluster, and `skein follow finish` cuts over to Skein. */
 import { SkeinError } from '../../platform/base/index.ts'
 import type { ClientOptions } from '../../client/index.ts'
 import { withSession } from '../client-session.ts'
@@ -57,14 +57,14 @@ async function run(sides: Sides, output: Output): Promise<number> {
   let begin = async (): ReturnType<typeof beginToFollow> => beginToFollow(sides)
   for (;;) {
     const { revision } = await begin()
-    // An unreachable address is fatal only on the first attempt. Later ones retry.
+    // An unreachable etcd or Skein endpoint is fatal only at startup. After that, reconnecting is retried.
     begin = async () => retry(sides, async () => beginToFollow(sides))
     output.progress(`follows the etcd from revision ${revision} on; stop with Ctrl-C, and resume with the same command`)
     try {
       await follow({ ...sides, onProgress }, () => false)
     } catch (error) {
       if (!(error instanceof SkeinError) || error.code !== 'invalid-request') throw error
-      // Another process may be finishing or may have cancelled the migration.
+      // Replication is rejected if another process has begun the cutover or cancelled the migration: check the phase.
       const { phase } = await sides.skein.maintenance.follow({ type: 'look' })
       if (phase === 'following') throw error
       if (phase !== 'equal') {

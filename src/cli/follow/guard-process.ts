@@ -1,6 +1,6 @@
 /**
- * The watchdog process of `skein follow finish`. Settings arrive over IPC, to keep passwords out of `ps`. A closed IPC
- * channel means that `finish` has exited.
+ * The watchdog process that unblocks etcd's writes if `skein follow finish` dies or stalls. Settings arrive over IPC,
+ * to keep passwords out of `ps`. A closed IPC channel means that `finish` has exited.
  */
 import { withWorld } from '../client-session.ts'
 import type { WatchdogSettings } from './start-watchdog.ts'
@@ -12,7 +12,7 @@ const gone = new Promise<void>((resolve) => process.once('disconnect', resolve))
 async function watch({ etcd, skein }: WatchdogSettings): Promise<void> {
   await withWorld(async (connect, world) => {
     const sides = sidesOf(world, connect(etcd), connect(skein))
-    // Check connectivity to both clusters now: a watchdog that cannot reach them is useless.
+    // Check now that etcd and Skein are both reachable: otherwise this watchdog could not unblock etcd's writes later.
     await sides.skein.maintenance.follow({ type: 'look' })
     await sides.etcd.maintenance.alarms()
     process.send?.('watching')
@@ -20,7 +20,7 @@ async function watch({ etcd, skein }: WatchdogSettings): Promise<void> {
   })
 }
 
-// Exit explicitly, or the watchdog's 30 s timer would keep this process and `finish` alive.
+// Exit explicitly, or the watchdog's 30 s timer would keep this process alive, and `skein follow finish` waits for it.
 const end = (): never => process.exit()
 
 process.once('message', (settings) => {

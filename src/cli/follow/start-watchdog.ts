@@ -1,4 +1,4 @@
-/** Spawns the watchdog process of `skein follow finish`. */
+/** Spawns the watchdog process that unblocks etcd's writes if the cutover (`skein follow finish`) dies or stalls. */
 import { fork } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import type { ClientOptions } from '../../client/index.ts'
@@ -6,12 +6,12 @@ import { refuse } from '../exit.ts'
 import { MAX_WRITE_BLOCK_MS } from '../../ops/follow/index.ts'
 import type { Watchdog } from '../../ops/follow/index.ts'
 
-/** Client options for both clusters. */
+/** Client options for the source etcd and the destination Skein cluster. */
 export type WatchdogSettings = { readonly etcd: ClientOptions; readonly skein: ClientOptions }
 
 const SCRIPT = fileURLToPath(new URL('guard-process.js', import.meta.url))
 
-/** Resolves once the watchdog has reached both clusters. */
+/** Resolves once the watchdog process has connected to both etcd and Skein. */
 export async function startWatchdog(settings: WatchdogSettings): Promise<Watchdog> {
   // Detached, so that neither Ctrl-C nor a terminal hangup reaches the watchdog.
   const child = fork(SCRIPT, [], {

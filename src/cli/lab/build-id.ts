@@ -13,7 +13,7 @@ const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const OUTSIDE = /^(?:world[\\/]node|lab[\\/]real|cli)[\\/]|\.(?:test|testkit)\.js$/
 const DIGITS = 12
 
-/** Returns an id such as `0.1.0-1f2e3d4c5b6a`. This reads a few hundred files. */
+/** Returns the build id, such as `0.1.0-1f2e3d4c5b6a`: the version plus a hash of a few hundred compiled files. */
 export function buildOf(root: string = ROOT): string {
   const hash = createHash('sha256')
   const files = readdirSync(root, { recursive: true, encoding: 'utf8' })

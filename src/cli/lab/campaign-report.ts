@@ -1,4 +1,4 @@
-/** Writes a campaign's HTML report, and trace pages for some of its failures. */
+/** Writes the HTML report of a campaign (a batch of simulation runs), and HTML traces of some of its failed runs. */
 import { basename, join } from 'node:path'
 import { SkeinError } from '../../platform/base/index.ts'
 import { checkOf, scenarioOf, type CampaignPicture, type ShownFailure, type WholeRun } from '../../lab/index.ts'
@@ -13,10 +13,10 @@ import { writeTrace } from './lab-show.ts'
 import type { Result } from './lab-thread.ts'
 import type { Outcome } from './lab-worker.ts'
 
-/** A trace page needs a rerun and has megabytes, so only the first failures per invariant and scenario get one. */
+/** An HTML trace needs a rerun and takes megabytes, so only the first failures per invariant and scenario get one. */
 const MAX_TRACE_PAGES = 12
 const DRAWN_ALIKE = 2
-/** Maximum number of failures shown in detail. The rest are only marked in the overview. */
+/** The most failed runs that the report shows in detail. The rest are only marked in its overview. */
 const MAX_SHOWN_FAILURES = 300
 const SHOWN_OF_CHECK = 50
 const SHOWN_PROBLEMS = 3
@@ -27,15 +27,15 @@ const PAGE = 'campaign.html'
 type DrawnFailure = Pick<ShownFailure, 'page'> & { readonly whole: WholeRun }
 
 export type ReportWriter = {
-  /** Whether the failed run should be repeated to record a trace page. */
+  /** Whether to rerun a failed simulation to record an HTML trace of it. */
   readonly wants: (failed: FailedSeed) => boolean
-  /** Writes the trace page of a repeated run. */
+  /** Writes the HTML trace that the rerun of a failed simulation recorded. */
   readonly add: (failed: FailedSeed, again: Result) => void
-  /** Writes the campaign report. A write error is only printed, so that the results are not lost. */
+  /** Writes the report of all runs. A write error is printed instead of thrown, so that the results are not lost. */
   readonly finish: (campaign: Campaign, replayOf: (failed: FailedSeed) => string) => void
 }
 
-/** `ran` is the id of the build that produced the runs. Defaults to this build. */
+/** `ran` is the build id (version and code hash) that the report names. Defaults to that of the running code. */
 export function createReportWriter(
   output: Pick<Output, 'progress'>,
   directory: string = DEFAULT_OUT,
@@ -59,7 +59,7 @@ export function createReportWriter(
       const alike = [...drawn.keys()].filter(
         (one) => one.scenario === failed.scenario && checkIn(one) === checkIn(failed),
       ).length
-      // A run that hung would hang again.
+      // Do not rerun a simulation that never finished (it has no trace hash): it would hang again.
       const isWanted = failed.traceHash !== undefined && drawn.size < MAX_TRACE_PAGES && alike < DRAWN_ALIKE
       if (isWanted) drawn.set(failed, undefined)
       return isWanted
@@ -70,7 +70,7 @@ export function createReportWriter(
       drawn.set(failed, { whole, ...(path !== undefined && { page: basename(path) }) })
     },
     finish(campaign, replayOf) {
-      // A single run has its trace page, and needs no campaign report.
+      // A single simulation run needs no overview report: its own HTML trace is enough.
       if (campaign.outcomes.length < 2) return
       const failures = shownOf(campaign.failures, drawn).map((failed): ShownFailure => {
         const { scenario, seed, problems } = failed
@@ -86,7 +86,9 @@ export function createReportWriter(
 
 const checkIn = ({ problems: [first = ''] }: FailedSeed): string => checkOf(first)
 
-/** Picks the failures to show: round-robin over the invariants, preferring those with a trace page. */
+/**
+ * Picks the failed runs for the report: round-robin over the violated invariants, preferring runs with an HTML trace.
+ */
 function shownOf(
   failures: readonly FailedSeed[],
   drawn: ReadonlyMap<FailedSeed, DrawnFailure | undefined>,
@@ -144,7 +146,7 @@ function pictureOf(
         failed: own.flatMap(({ seed }, i) => (failed.has(`${name} ${seed}`) ? [i] : [])),
       }
     }),
-    // Must be evaluated after `scenarios`, which fills `kinds`.
+    // Keep this property after `scenarios`: computing that one collects the fault kinds listed here.
     kinds: [...kinds.keys()],
     checks: [...checks],
     failures: shown,

@@ -1,7 +1,7 @@
 /** Measures a thread's run-queue wait (CPU starvation) from Linux's schedstat. It is 0 on other systems. */
 import { readFileSync, readlinkSync } from 'node:fs'
 
-/** A worker thread's first message. */
+/** A worker thread's first message to its parent: the path of its schedstat file in /proc. */
 export type Started = { readonly schedule: string | undefined }
 
 /** Returns the path of the calling thread's schedstat file, if there is one. */
@@ -13,7 +13,7 @@ export function ownSchedule(): string | undefined {
   }
 }
 
-/** The thread's total run-queue wait. Callable from any thread of the process. */
+/** Returns a thread's total wait for a CPU, given its schedstat path. Callable from any thread of the process. */
 export function starvedMs(schedule: string | undefined): number {
   if (schedule === undefined) return 0
   try {

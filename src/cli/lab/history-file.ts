@@ -1,4 +1,4 @@
-/** Streams a history file in chunks. */
+/** Streams a file of recorded client operations (a Jepsen-style history) in chunks. */
 import { closeSync, openSync, readSync, statSync } from 'node:fs'
 import { failure, SkeinError } from '../../platform/base/index.ts'
 import { refuse } from '../exit.ts'
@@ -6,7 +6,9 @@ import { BEGINNING_BYTES, textOf } from './history-text.ts'
 
 const PIECE_BYTES = 1024 * 1024
 
-/** Reads lazily. Throws `not-found`, `permission-denied`, `invalid-request` or `request-too-large`. */
+/**
+ * Yields the file's text in chunks. Throws `not-found`, `permission-denied`, `invalid-request` or `request-too-large`.
+ */
 export function* readPieces(file: string): Generator<string, void> {
   const fd = open(file)
   try {
@@ -32,10 +34,10 @@ function* bytesOf(file: string, fd: number): Generator<Uint8Array, void> {
   }
 }
 
-/** A pipe can be read only once, so up to this many characters are buffered. */
+/** The most characters buffered to reread a history that comes from a pipe, which can be read only once. */
 const MAX_KEPT = 512 * 1024 * 1024
 
-/** Returns a function that reads the whole text each time it is called. Throws the errors of readPieces. */
+/** Returns a function that yields the file's whole text on each call, even for a pipe. Throws as `readPieces` does. */
 export function rereadable(file: string): () => Iterable<string> {
   if (statSync(file, { throwIfNoEntry: false })?.isFile() !== false) return () => readPieces(file)
   const pieces: string[] = []

@@ -34,8 +34,8 @@ const NEITHER =
   'Name the history itself, as text. If it is packed, unpack it first. If it has another encoding: iconv -f latin1 -t utf-8 FILE > history'
 
 /**
- * The first of the `chunks` must have at least BEGINNING_BYTES, unless the file is shorter. Throws invalid-request and
- * request-too-large.
+ * Decodes a file's chunks to text. The first chunk must have at least `BEGINNING_BYTES`, unless the file is shorter.
+ * Throws `invalid-request` and `request-too-large`.
  */
 export function* textOf(file: string, chunks: Iterable<Uint8Array>): Generator<string, void> {
   const source = chunks[Symbol.iterator]()

@@ -1,4 +1,4 @@
-/** Runs many seeds on several threads, and collects the results. */
+/** Runs a campaign: many seeded simulations on several worker threads, whose results it collects. */
 import { createHash } from 'node:crypto'
 import { checkOf, SCENARIOS } from '../../lab/index.ts'
 import { type LabThread, openLabThread, type Result } from './lab-thread.ts'
@@ -8,24 +8,29 @@ export type CampaignOptions = {
   /** The scenarios, in the order in which seeds are assigned. */
   readonly scenarios: readonly string[]
   readonly firstSeed: number
-  /** Runs are numbered from 0 across all scenarios, and `[from, to)` is executed. `to` may be Infinity. */
+  /**
+   * This machine executes the simulation runs numbered `[from, to)`, counted across all scenarios. `to` may be
+   * Infinity.
+   */
   readonly from: number
   readonly to: number
-  /** Wall-clock limit for one run, after which its thread is terminated. */
+  /** Wall-clock limit for one simulation run, after which its worker thread is terminated. */
   readonly runLimitMs: number
   /**
-   * Wall-clock limit for the campaign, or Infinity. A round (one seed per scenario) starts only if it is likely to fit.
+   * Wall-clock limit for all runs together, or Infinity. A round (one seed per scenario) starts only if it is likely to
+   * fit.
    */
   readonly limitMs: number
   readonly workers: number
   /** Checks determinism by running every seed twice, instead of every tenth. */
   readonly verifyAll: boolean
-  /** Results from an interrupted attempt at this campaign, which are counted and not rerun. */
+  /** Results saved before the campaign was interrupted. Their runs are counted and not repeated. */
   readonly before: readonly (Outcome | FailedSeed)[]
-  /** Called with each run that has finished. */
   readonly onOutcome: (outcome: Outcome) => void
   readonly onFailure: (failure: FailedSeed) => void
-  /** Called after `onFailure`. If it returns true, the run is repeated with tracing and passed to `onDrawn`. */
+  /**
+   * Called after `onFailure`. If it returns true, the failed simulation is rerun with tracing and passed to `onDrawn`.
+   */
   readonly isDrawn?: (failure: FailedSeed) => boolean
   readonly onDrawn?: (failure: FailedSeed, again: Result) => void
 }
@@ -34,12 +39,12 @@ export type FailedSeed = {
   readonly scenario: string
   readonly seed: number
   readonly problems: readonly string[]
-  /** Undefined if the run did not finish. */
+  /** The hash of the simulation's event trace. Undefined if the run hung or crashed. */
   readonly traceHash?: string
 }
 
 export type Campaign = {
-  /** The campaign's scenarios. Undefined for merged results. */
+  /** The names of the simulated scenarios. Undefined if the results were merged from several result files. */
   readonly scenarios?: readonly string[]
   readonly outcomes: readonly Outcome[]
   readonly failures: readonly FailedSeed[]
@@ -47,17 +52,19 @@ export type Campaign = {
 }
 
 const VERIFY_EVERY = 10
-/** No run starts after this multiple of the time limit, even within a round. */
+/**
+ * No simulation starts after this multiple of the campaign's time limit, even if some scenarios then get one seed less.
+ */
 const OVERTIME = 1.1
 /** The seed offset between scenarios, because one seed gives much the same faults in every scenario. */
 const SEEDS_APART = 1_000_000
 
 export type RunningCampaign = {
-  /** Lets the runs in progress finish, and begins no other. */
+  /** Lets the simulations in progress finish, and starts no more. */
   readonly stop: () => void
-  /** The results so far. They can be read at any time. */
+  /** The results of the simulations finished so far, updated in place. */
   readonly campaign: Campaign
-  /** Resolves when all threads have ended. Rejects then with what `onOutcome` or `onFailure` threw. */
+  /** Resolves once all worker threads have stopped. Rejects if `onOutcome` or `onFailure` threw. */
   readonly done: Promise<Campaign>
 }
 
@@ -70,9 +77,9 @@ export function startCampaign(options: CampaignOptions): RunningCampaign {
   const width = Math.min(workers, to - from)
   let next = from
   let stopped = false
-  /** Set by `stop`: skip the reruns for failure pages, because the user is waiting. */
+  /** Set by `stop`: failed runs are then no longer rerun for HTML traces, because the user is waiting. */
   let isCutShort = false
-  /** Wall time of the resumed results, divided by this campaign's thread count. */
+  /** Wall time of the runs finished before the campaign was resumed, divided by the current number of threads. */
   let earlierMs = 0
   let begun = 0
   const campaign: Campaign = {
@@ -85,7 +92,9 @@ export function startCampaign(options: CampaignOptions): RunningCampaign {
   }
 
   const known = new Map(options.before.map((result) => [`${result.scenario} ${result.seed}`, result]))
-  /** True if there is no time left for this run. The first run of a round decides for the whole round. */
+  /**
+   * True if no time is left to start run `id`. A round (one seed per scenario) is admitted as a whole at its first run.
+   */
   const isLate = (id: number): boolean => {
     const tookMs = performance.now() - began
     if (id % scenarios.length !== 0) return tookMs >= OVERTIME * limitMs
@@ -96,7 +105,7 @@ export function startCampaign(options: CampaignOptions): RunningCampaign {
   const deal = (): SimulationJob | undefined => {
     while (!isOver()) {
       const id = next++
-      // Rotate by the first seed, so that a partial last round does not always favour the same scenarios.
+      // Rotate the scenario order by the first seed, so that leftover runs do not always go to the same scenarios.
       const place = (id + firstSeed) % scenarios.length
       const round = Math.floor(id / scenarios.length)
       const seed = firstSeed + place * SEEDS_APART + round
@@ -121,7 +130,7 @@ export function startCampaign(options: CampaignOptions): RunningCampaign {
     failures.push(failed)
     options.onFailure(failed)
   }
-  /** One worker's loop. A run that hangs or crashes its thread fails only its own seed. */
+  /** Runs simulations on one worker thread until none is left. A hang or a thread crash fails only that run. */
   const work = async (): Promise<void> => {
     const thread = openLabThread()
     threads.push(thread)
@@ -133,7 +142,7 @@ export function startCampaign(options: CampaignOptions): RunningCampaign {
         options.onOutcome(result)
         if (result.problems.length > 0 && !isCutShort && options.isDrawn?.(result) === true) {
           const [about = ''] = result.problems
-          // Reproducing nondeterminism takes two runs.
+          // A determinism failure shows only if the seed is run twice and the traces are compared.
           const verify = checkOf(about) === 'deterministic'
           options.onDrawn?.(result, await thread.run({ ...job, verify, about, shown: 'page' }, runLimitMs))
         }
@@ -157,12 +166,12 @@ export function startCampaign(options: CampaignOptions): RunningCampaign {
   return { stop, campaign, done: workAll() }
 }
 
-/** Returns whether the run has finished. */
+/** True if the simulation ran to its end, rather than hanging or crashing its thread. */
 export function isOutcome(result: Result | FailedSeed): result is Outcome {
   return 'events' in result
 }
 
-/** Sorts by scenarios, in the order in which they are listed, and then by seeds. */
+/** Orders simulation results by the scenario's position in `SCENARIOS`, then by seed. */
 export function inOrder(a: Outcome, b: Outcome): number {
   const place = ({ scenario }: Outcome): number => SCENARIOS.findIndex(({ name }) => name === scenario)
   return place(a) - place(b) || a.seed - b.seed

@@ -21,7 +21,10 @@ export const LAB_CHAOS_OPTIONS: OptionSpecs = {
 const EXITS = { yes: 0, no: 1, unknown: 2 } as const
 const DEFAULT_MS = 60_000
 
-/** Uses the exit codes of `lab check`. Ctrl-C stops the run early and checks the history so far. */
+/**
+ * Exits with 0 if the history is linearizable, 1 if not, 2 if unknown. Ctrl-C stops early and checks the history so
+ * far.
+ */
 export async function labChaos(parsed: Parsed, output: Output): Promise<number> {
   if (parsed.positionals.length > 1)
     usage(`usage: ${commandName()} lab chaos --target ${TARGETS.join('|')} --minutes M`)

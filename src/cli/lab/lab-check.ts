@@ -32,7 +32,7 @@ export const LAB_CHECK_OPTIONS: OptionSpecs = {
   'max-steps': option('N', 'number of search steps after which the verdict is unknown (default 10000000)'),
 }
 
-/** Throws an error that says what is wrong with the file or the options. */
+/** Checks a history file and returns the verdict as exit code. Throws if the file or the options are invalid. */
 export function labCheck(parsed: Parsed, output: Output): number {
   const [, file, ...rest] = parsed.positionals
   if (file === undefined || rest.length > 0) usage(`usage: ${commandName()} lab check FILE`)
@@ -68,13 +68,13 @@ export function withCheckerExitCodes(name: string, act: Act): Act {
   }
 }
 
-/** Parses `--model`. Undefined means that the model is guessed from the file. */
+/** Parses `--model`, the consistency model to check. Undefined means that it is detected from the history file. */
 export function modelAsked(parsed: Parsed): ModelName | undefined {
   const given = parsed.text('model')
   return given === undefined ? undefined : oneOf('model', given, MODELS)
 }
 
-/** Throws a usage error if the value is not among those allowed. */
+/** Validates the value of the option `--name`. Throws a usage error if it is not in `allowed`. */
 export function oneOf<Name extends string>(name: string, value: string, allowed: readonly Name[]): Name {
   const found = allowed.find((one) => one === value)
   return found ?? usage(`--${name} is one of ${allowed.join(', ')}, not ${JSON.stringify(value)}`)
@@ -109,7 +109,7 @@ function summary(verdict: HistoryVerdict): Record<string, unknown> {
   return { operations, objects, lines, explanation, anomalies, ...(violates !== undefined && { violates }) }
 }
 
-/** Maximum lines of explanation. A store without isolation would produce thousands. */
+/** The most lines printed to explain a verdict. A history from a store without isolation would produce thousands. */
 const SHOWN = 25
 
 const COLOURS = { yes: 'green', no: 'red', unknown: 'yellow' } as const

@@ -1,6 +1,6 @@
 /**
- * `skein lab convert` writes a history in the notation of another checker. The history comes from a file, or it is what
- * the clients of a recorded run saw.
+ * `skein lab convert` converts a history of client operations to another checker's format, such as Jepsen's EDN. The
+ * input is a history file or a recorded simulation run.
  */
 import { closeSync, fstatSync, ftruncateSync, openSync, writeSync } from 'node:fs'
 import { failure, SkeinError } from '../../platform/base/index.ts'
@@ -45,10 +45,12 @@ export const LAB_CONVERT_OPTIONS: OptionSpecs = {
 
 /** Output is buffered in chunks of this many characters. */
 const PIECE = 64 * 1024
-/** Matches the beginning of a recorded run. */
+/** Recognises a reproducer file (a recorded simulation run) by its first characters. */
 const IS_RUN = /^\{\s*"format": "skein-run"/
 
-/** Throws an error if the file is wrong, or if the new notation cannot express something. Nothing is written then. */
+/**
+ * Throws, and writes nothing, if the history file is invalid or the target format cannot express one of its operations.
+ */
 export async function labConvert(parsed: Parsed, output: Output): Promise<number> {
   const [, file, ...rest] = parsed.positionals
   const asked = parsed.text('to')
@@ -85,7 +87,7 @@ export async function labConvert(parsed: Parsed, output: Output): Promise<number
 
 type ConvertSource = { readonly pieces: () => Iterable<string>; readonly from: Format; readonly model: ModelName }
 
-/** Loads the history. A reproducer file contains none, so its simulation is rerun. */
+/** Loads the history of client operations. A reproducer file stores none, so its simulation is rerun to get it. */
 async function historyOf(file: string, parsed: Parsed, output: Output): Promise<ConvertSource> {
   const pieces = rereadable(file)
   const [beginning = ''] = pieces()
@@ -104,7 +106,7 @@ async function historyOf(file: string, parsed: Parsed, output: Output): Promise<
 }
 
 /**
- * Opens the file only once there is output, so a failed conversion keeps an earlier result. After a later error the
+ * Opens the output file only once there is output, so an early failure keeps its old content. After a later failure the
  * file is emptied instead of left incomplete.
  */
 function writeLines(path: string, convert: (write: (line: string) => void) => Converted): Converted {

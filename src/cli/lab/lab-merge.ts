@@ -8,7 +8,7 @@ import { commandName } from '../command-name.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 
-/** Exits with 1 if a run failed. The summary's seconds are those of all threads together. */
+/** Exits with 1 if a simulation run failed. The reported duration is the sum over all threads of all machines. */
 export function labMerge(parsed: Parsed, output: Output): number {
   const [, ...files] = parsed.positionals
   if (files.length === 0)

@@ -23,13 +23,17 @@ export const LAB_MUTANTS_OPTIONS: OptionSpecs = {
 
 const ROOT = fileURLToPath(new URL('../../../../', import.meta.url))
 const LIST = `${ROOT}dist/test/mutation/mutants.js`
-/** A run that takes longer counts as a hang, which is a failure. */
+/** A simulation run that takes longer than this counts as a hang, and so as a failure. */
 const MAX_RUN_MS = 180_000
 
-/** `seeds` is the number of seeds that were run. `check` is the check that failed, or undefined if none did. */
+/**
+ * The result for one mutant: how many seeds were run, and the invariant or test that failed (undefined if none did).
+ */
 export type Hunted = { readonly seeds: number; readonly check: string | undefined; readonly problem: string }
 
-/** Exits with 1 if a mutant is not found by its own check within its number of seeds. */
+/**
+ * Exits with 1 if a mutant (an injected bug) is not caught by its designated invariant or test within its seed budget.
+ */
 export async function labMutants(parsed: Parsed, output: Output): Promise<number> {
   if (parsed.positionals.length > 1)
     usage(`usage: ${commandName()} lab mutants [--only NAMES] [--seeds N] [--table FILE]`)
@@ -111,7 +115,7 @@ function report(mutant: Mutant, { seeds, check, problem }: Hunted, output: Outpu
   if (!isFound) output.print(`  ${problem === '' ? mistake : problem.slice(0, 300)}`)
 }
 
-/** Runs seeds until the expected invariant catches the mutant. Otherwise returns the first other one that failed. */
+/** Runs seeds until the mutant violates its expected invariant. If it never does, returns the first other violation. */
 export async function hunt(build: string, mutant: CaughtBySeeds, most: number): Promise<Hunted> {
   const { scenario, check } = mutant
   // Each mutant gets a new thread, because a thread caches its loaded modules.

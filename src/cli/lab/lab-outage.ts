@@ -17,7 +17,7 @@ export const OUTAGE_NAMES: string = OUTAGES.map(({ name }) => name).join(', ')
 const WIDTH = 100
 const SHOWN_PROBLEMS = 5
 
-/** Exits with 1 if the run exposes a bug in Skein, such as a lost write. */
+/** Exits with 1 if the simulated outage exposes a bug in Skein, such as a lost write. */
 export async function labOutage(parsed: Parsed, output: Output): Promise<number> {
   const [, name, ...rest] = parsed.positionals
   const outage = OUTAGES.find((one) => one.name === name)

@@ -1,4 +1,4 @@
-/** `skein lab replay` repeats a recorded run, and says whether it was exactly the same. */
+/** `skein lab replay` reruns a recorded simulation, and reports whether its event trace is identical. */
 import { checkOf, type Reproducer } from '../../lab/index.ts'
 import { buildOf } from './build-id.ts'
 import { EXIT, usage } from '../exit.ts'
@@ -19,8 +19,7 @@ export const LAB_REPLAY_OPTIONS: OptionSpecs = {
 const SHOWN_PROBLEMS = 10
 
 /**
- * Exits with 1 if the run fails again, whichever check finds it, and with 0 if not. `git bisect run` expects
- * these codes.
+ * Exits with 1 if the replayed simulation violates any invariant, and with 0 otherwise, as `git bisect run` expects.
  */
 export async function labReplay(parsed: Parsed, output: Output): Promise<number> {
   const [, path, ...rest] = parsed.positionals
@@ -28,7 +27,7 @@ export async function labReplay(parsed: Parsed, output: Output): Promise<number>
   const build = buildOf()
   const recorded = readRun(path, build, parsed.flag('anyway'))
   const check = checkOf(recorded.problem)
-  // Reproducing nondeterminism takes two runs.
+  // A determinism failure shows only if the simulation is run twice and the traces are compared.
   const result = await rerun(recorded, { verify: check === 'deterministic' }, parsed, output)
   const { problems } = result
   const passed = recorded.problem === ''

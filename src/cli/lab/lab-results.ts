@@ -1,6 +1,6 @@
 /**
- * Campaign result files: one JSON line per run, appended at once so that an interrupted campaign can resume. Files from
- * several machines can be merged.
+ * Result files of `skein lab run`: one JSON line per simulation, appended as it finishes so that an interrupted
+ * campaign can resume. Files from several machines can be merged.
  */
 import { appendFileSync, lstatSync } from 'node:fs'
 import { failure, SkeinError } from '../../platform/base/index.ts'
@@ -13,12 +13,12 @@ import { unwritable } from '../../ops/node/index.ts'
 /** The prefix of a result line, which sets it apart from other log lines. */
 const MARK = '{"skein-run":1,'
 
-/** One result and its build id: only the same build reproduces a run exactly. */
+/** A simulation's result with the id (code hash) of the build that ran it: only that build reproduces it exactly. */
 type Line = (Outcome | FailedSeed) & { readonly build?: string }
 
 /**
- * Returns a function that appends a result to the file. Both throw disk-full or permission-denied if the file cannot be
- * written.
+ * Returns a function that appends a simulation's result to `file`. A failed write throws `disk-full` or
+ * `permission-denied`.
  */
 export function appendResults(file: string, build: string): (result: Outcome | FailedSeed) => void {
   const append = (text: string): void => {
@@ -28,14 +28,14 @@ export function appendResults(file: string, build: string): (result: Outcome | F
       unwritable(file, error, '; then run the same command again, and it continues where it ended')
     }
   }
-  // Fail before the campaign starts if the file is not writable.
+  // An empty append, to fail before any simulation starts if the results file is not writable.
   append('')
   return (result) => append(`${MARK}${JSON.stringify({ build, ...result }).slice(1)}\n`)
 }
 
 /**
- * Returns the results of an interrupted campaign, or none if the file is new or a stream. Throws `invalid-request` for
- * another kind of file, and `version-mismatch` if another build wrote it.
+ * Reads the results that an interrupted campaign saved, or none if `file` is new or a stream. Throws `invalid-request`
+ * if it is not a results file, and `version-mismatch` if another build wrote it.
  */
 export function resultsSoFar(file: string, build: string): readonly (Outcome | FailedSeed)[] {
   if (!holdsSomething(file)) return []
@@ -49,7 +49,7 @@ export function resultsSoFar(file: string, build: string): readonly (Outcome | F
   )
 }
 
-/** Throws the errors of `unwritable`. */
+/** True if `file` is a non-empty regular file. Throws if its path cannot be accessed. */
 function holdsSomething(file: string): boolean {
   try {
     // Do not follow symlinks: `/dev/stdout` may point to an unrelated file.
@@ -61,8 +61,8 @@ function holdsSomething(file: string): boolean {
 }
 
 /**
- * Reads several files as one campaign. `build` is undefined if no line names it. Throws SkeinError: `not-found`;
- * `invalid-request` if a file has no run in it, or only a part of one; `version-mismatch` if two builds ran.
+ * Merges several results files. `build` is undefined if no result has a build id. Throws `not-found`; `invalid-request`
+ * if a file has no result or a truncated one; `version-mismatch` if the results come from different builds.
  */
 export function readResults(files: readonly string[]): Campaign & { readonly build: string | undefined } {
   const lines = files.flatMap((file) => linesIn(file).map((line) => ({ file, line })))
@@ -104,8 +104,8 @@ function linesIn(file: string): readonly Line[] {
     refuse('invalid-request', `${file} has no run in it`, 'Name files that `skein lab run --results` has written.')
   const lines = text.split('\n')
   return lines.flatMap((line, i) => {
-    // Parse from the last marker: container logs prefix a timestamp, and a full disk or crash can leave a torn line
-    // before it.
+    // Parse from the line's last result prefix: a container log's timestamp, or a result torn by a crash or full disk,
+    // may precede it.
     const at = line.lastIndexOf(MARK)
     if (at < 0) return []
     const wrong = (what: string): never => {
@@ -131,7 +131,7 @@ const isCounts = (value: unknown): boolean =>
 
 type Fields = Readonly<Record<string, (value: unknown) => boolean>>
 const OF_ALL: Fields = { scenario: isText, seed: isNumber, problems: isTexts }
-/** The additional fields of a run that finished. */
+/** Validators for the fields that a result has only if its simulation ran to the end. */
 const OF_ENDED: Fields = {
   traceHash: isText,
   faults: isCounts,
@@ -143,7 +143,7 @@ const OF_ENDED: Fields = {
   wallMs: isNumber,
 }
 
-/** Returns the name of the first missing or invalid field. */
+/** Validates a parsed result line, and returns the name of its first missing or invalid field. */
 function badField(line: Readonly<Record<string, unknown>>): string | undefined {
   const fields = 'events' in line ? { ...OF_ALL, ...OF_ENDED } : OF_ALL
   return Object.entries(fields).find(([name, isRight]) => !isRight(line[name]))?.[0]

@@ -1,4 +1,4 @@
-/** `skein lab run` runs a campaign, with progress on stderr and a summary at its end. */
+/** `skein lab run` runs a campaign of seeded simulations, with progress on stderr and a summary at the end. */
 import { availableParallelism, constants } from 'node:os'
 import { SCENARIOS } from '../../lab/index.ts'
 import { buildOf } from './build-id.ts'
@@ -37,7 +37,7 @@ export const LAB_RUN_OPTIONS: OptionSpecs = {
 
 const MIN_DEFAULT_RUNS = 20
 const MAX_NUMBER = Number.MAX_SAFE_INTEGER
-/** Keeps all later seeds within the safe integer range. */
+/** The largest `--seed`. The seeds derived from it must stay within the safe integer range. */
 const MAX_FIRST_SEED = 2 ** 52
 const MAX_WORKERS = 256
 /** Progress intervals when stderr is a file, and when it is a terminal. */
@@ -48,9 +48,9 @@ const SHOWN_PROBLEMS = 5
 const SIGNALLED = 128
 
 /**
- * Exits with 1 if a seed failed. Ctrl-C ends the campaign with the results so far, and with exit code 130 if none
- * failed; a second Ctrl-C ends it at once. Throws disk-full, after the results so far, if `--results` cannot be written
- * any more. Errors in the given files are thrown before the campaign begins.
+ * Exits with 1 if a simulation failed. Ctrl-C prints the results so far and exits with 130 if none failed; a second
+ * Ctrl-C exits at once. If the `--results` file can no longer be written, prints the results so far and throws
+ * `disk-full`. Invalid files are rejected before any simulation starts.
  */
 export async function labRun(parsed: Parsed, output: Output): Promise<number> {
   if (parsed.positionals.length > 1)
@@ -92,7 +92,7 @@ export async function labRun(parsed: Parsed, output: Output): Promise<number> {
       reportProgress(campaign, false)
     },
     onFailure(failed) {
-      // `onOutcome` has already written the runs that have finished.
+      // Save only runs that hung or crashed: `onOutcome` has already appended the finished ones to the results file.
       if (failed.traceHash === undefined) note(failed)
       for (const line of failureLines(failed, keep(failed))) output.progress(line)
     },
@@ -117,7 +117,7 @@ export async function labRun(parsed: Parsed, output: Output): Promise<number> {
     // Print the results so far even if the campaign failed.
     const summary = summaryOf(campaign, keep)
     const asked = shard.to - shard.from
-    // With only a time limit, `asked` is infinite, so any signal counts as an interruption.
+    // Without a planned number of runs (only a time limit), any stop signal counts as an interruption.
     isCutShort = signal !== undefined && summary.runs < asked
     if (output.json) output.object({ ...summary, ...(isCutShort && { interrupted: true }) })
     else printSummary(summary, output, isCutShort ? asked : undefined)

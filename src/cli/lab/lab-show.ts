@@ -10,7 +10,7 @@ import type { Output } from '../output.ts'
 import { readRun } from './reproducer-file.ts'
 import { unwritable } from '../../ops/node/index.ts'
 
-/** Exits with 1 if the run does not finish, because there is nothing to show then. */
+/** Exits with 1 if the replayed simulation hangs or crashes, because it then leaves no trace to render. */
 export async function labShow(parsed: Parsed, output: Output): Promise<number> {
   const [, path, ...rest] = parsed.positionals
   if (path === undefined || rest.length > 0) usage(`usage: ${commandName()} lab show FILE [--out FILE]`)
@@ -50,7 +50,9 @@ function spanOf(parsed: Parsed): Span {
   return { fromMs: fromMs ?? 0, toMs: toMs ?? Number.POSITIVE_INFINITY }
 }
 
-/** ShiViz draws 6,000 events within seconds, but 60,000 not even within minutes. */
+/**
+ * Warn above this many events: the ShiViz visualiser draws 6,000 within seconds, but 60,000 not even within minutes.
+ */
 const MANY_EVENTS = 10_000
 
 function warnIfTooLong(log: string, output: Output): void {
@@ -59,7 +61,7 @@ function warnIfTooLong(log: string, output: Output): void {
   output.progress(`${events} events are too many for ShiViz: choose a part of the run with --from MS and --to MS`)
 }
 
-/** The path of a reproducer's HTML page. */
+/** Returns the path of the HTML trace that belongs to a reproducer file: `.json` becomes `.html`. */
 export function pagePath(path: string): string {
   return path.replace(/(?:\.json)?$/, '.html')
 }

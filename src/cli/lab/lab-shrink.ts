@@ -1,4 +1,4 @@
-/** `skein lab shrink`: minimises a failing run while it still violates the same invariant. */
+/** `skein lab shrink`: minimises a failing simulation run while it still violates the same invariant. */
 import { existsSync } from 'node:fs'
 import {
   type Case,
@@ -30,16 +30,18 @@ export const LAB_SHRINK_OPTIONS: OptionSpecs = {
 }
 
 const DEFAULT_MS = 300_000
-/** A candidate that takes this many times as long as the original run counts as hanging. */
+/** A reduced test case that runs this many times as long as the original failing run is treated as hanging. */
 const SLOWER = 5
 const MIN_LIMIT_MS = 10_000
-/** When shrinking a hang, each attempt gets this fraction of the time budget. */
+/**
+ * If the failure being minimised is a hang, each reduced test case may run for this fraction of the total time limit.
+ */
 const SHARE_TO_HANG = 1 / 10
 const BAR_WIDTH = 24
 
 /**
- * Exits with 1 if the run does not fail any more. Ctrl-C ends the search with the smallest run that was found, and a
- * second Ctrl-C ends it at once.
+ * Exits with 1 if the recorded run no longer fails. Ctrl-C stops shrinking and saves the smallest failing run so far; a
+ * second Ctrl-C exits at once.
  */
 export async function labShrink(parsed: Parsed, output: Output): Promise<number> {
   const [, path, ...rest] = parsed.positionals
@@ -98,7 +100,7 @@ export async function labShrink(parsed: Parsed, output: Output): Promise<number>
     try {
       writeRun(smallest, out)
     } catch (error) {
-      // Do not lose a long search: print the result if it cannot be written.
+      // If the minimised reproducer cannot be saved, print it, so that a long search is not lost.
       output.print(formatReproducer(smallest))
       throw error
     }
@@ -127,12 +129,12 @@ function reportNothingToShrink(
 
 type Shrunk = {
   readonly file: string
-  /** Undefined if the run does not finish. */
+  /** The path of the minimised run's HTML trace. Undefined if that run hangs or crashes. */
   readonly page: string | undefined
   readonly check: string
   readonly problem: string
   readonly runs: number
-  /** False if the search has ended early. */
+  /** False if shrinking was stopped by Ctrl-C or the time limit, so that a smaller failing run may exist. */
   readonly isWhole: boolean
   readonly before: Size
   readonly after: Size
@@ -156,7 +158,7 @@ function searchedBefore(path: string, from: string): Reproducer | undefined {
   return before.ok && before.value.search?.from === from && before.value.isEdited !== true ? before.value : undefined
 }
 
-/** Renders the run's trace page. Undefined if the run does not finish. */
+/** Reruns a simulation and renders its trace as HTML. Undefined if the run hangs or crashes. */
 async function pageOf(
   thread: LabThread,
   { scenario, given, problem }: Pick<Reproducer, 'scenario' | 'given' | 'problem'>,

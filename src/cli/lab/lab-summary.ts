@@ -1,4 +1,4 @@
-/** Campaign statistics: the progress line, and the final summary as text or JSON. */
+/** Statistics of a simulation campaign (`skein lab run`): the progress line, and the final summary as text or JSON. */
 import { checkOf } from '../../lab/index.ts'
 import { type Campaign, type FailedSeed, traceHashOf } from './lab-campaign.ts'
 import type { Outcome } from './lab-worker.ts'
@@ -60,7 +60,7 @@ function probesOf(outcomes: readonly Outcome[]): Readonly<Record<ProbeName, numb
   return Object.fromEntries(PROBES.map((name) => [name, reached(name)])) as Record<ProbeName, number>
 }
 
-/** Formats counts, highest first. */
+/** Formats named counts as `crash 12, partition 7`, highest first. */
 function wordsOf(counts: Readonly<Record<string, number>>): string {
   const sorted = Object.entries(counts).sort(([, a], [, b]) => b - a)
   return sorted.map(([name, count]) => `${name} ${count}`).join(', ')
@@ -92,7 +92,7 @@ export function summaryOf(
   }
 }
 
-/** Says how many seeds each scenario got. */
+/** Formats the number of seeds that were run for each scenario. */
 function seedsOf(scenarios: Summary['scenarios']): string {
   const counts = Object.entries(scenarios)
   const [first, ...others] = counts.map(([, count]) => count)

@@ -5,25 +5,25 @@ import { THREAD_LIMITS, tuneForSimulations } from './v8-tuning.ts'
 import type { SimulationJob, Outcome } from './lab-worker.ts'
 
 /**
- * Wall-clock limit for one run, excluding CPU starvation. It catches infinite loops between two events, which the
- * limits on simulated time and event count cannot.
+ * Wall-clock limit for one simulation, excluding time spent waiting for a CPU. It catches an infinite loop inside one
+ * event, which the limits on simulated time and event count cannot.
  */
 export const RUN_LIMIT_MS = 900_000
 
-/** If the run did not finish, the result has only problems. */
+/** A simulation's result. If it hung or crashed, only `problems` is set. */
 export type Result = Pick<Outcome, 'problems'> & Partial<Outcome>
 
 export interface LabThread {
   /**
-   * Runs one job at a time. A timeout is reported as the problem `hangs`, and a thread crash as `thread`. The next job
-   * then gets a new thread.
+   * Runs one simulation. A timeout is reported in `problems` as `hangs`, and a crash of the worker as `thread`. The
+   * next simulation then gets a new worker thread.
    */
   run(job: SimulationJob, limitMs: number): Promise<Result>
-  /** Aborts the current run, which resolves with no problems. */
+  /** Terminates the worker thread. A pending `run` resolves with an empty list of problems. */
   close(): void
 }
 
-/** `build` is the URL of the worker's file, which may belong to another build. */
+/** `build` is the URL of the worker's entry script. Mutation testing passes one from a mutated build. */
 export function openLabThread(build: string = new URL('./lab-worker.js', import.meta.url).href): LabThread {
   let worker: Worker | undefined
   let schedule: string | undefined
@@ -40,7 +40,7 @@ export function openLabThread(build: string = new URL('./lab-worker.js', import.
     let died = 'it ended by itself'
     schedule = undefined
     started.on('message', (message: Outcome | Started) => {
-      // An aborted run may still send its result.
+      // Ignore a late message from a worker that has been terminated.
       if (worker !== started) return
       if ('schedule' in message) schedule = message.schedule
       else end(message)

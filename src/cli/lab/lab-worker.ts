@@ -20,7 +20,9 @@ export type SimulationJob = {
   readonly scenario: string
   readonly seed: number
   readonly verify: boolean
-  /** The case to run instead of the seed's own. The outcome then has the whole run. */
+  /**
+   * A test case (faults and workload) to run instead of generating one from the seed. The outcome then includes `run`.
+   */
   readonly given?: Case
   /** If set, the outcome includes the run's trace in this format. */
   readonly shown?: TraceFormat
@@ -44,8 +46,8 @@ export type Outcome = SimulationJob & {
 } & Partial<RenderedTrace>
 
 /**
- * Runs a case and checks that it does I/O only through its World. The determinism rerun skips that check, and must
- * produce the same trace.
+ * Runs one simulation, and checks that it does I/O only through its simulated World. The optional second run, which
+ * must produce the same trace, skips that check.
  */
 async function run(job: SimulationJob): Promise<Outcome> {
   const { scenario: name, seed } = job
@@ -58,7 +60,8 @@ async function run(job: SimulationJob): Promise<Outcome> {
   const onProbe = (name: ProbeName): void => void reached.add(name)
   const simulate = async (): Promise<ScenarioRun> =>
     runScenario(scenario, given, { yieldMacrotask, onProbe, ...(film && { onlooker: film.onlooker }) })
-  // The thread runs nothing else meanwhile, so the guard can attribute every call to this run.
+  // This thread runs nothing else meanwhile, so any use of real I/O or timers that is detected comes from this
+  // simulation.
   const { result: done, problems: touched } = await guarded(simulate, true)
   const problems = [...touched, ...done.problems]
   if (job.verify) {

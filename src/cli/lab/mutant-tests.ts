@@ -9,7 +9,7 @@ export type NamedTest = { readonly file: string; readonly name: string }
 
 const MAX_TEST_MS = 120_000
 
-/** `late` means that the test file timed out before this test had a result. */
+/** A test's result: `late` if its file timed out before the test finished, `missing` if the file has no such test. */
 export type Verdict = 'passed' | 'failed' | 'late' | 'missing'
 
 export function runNamedTest(build: URL, { file, name }: NamedTest): Verdict {

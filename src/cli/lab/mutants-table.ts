@@ -11,7 +11,7 @@ type MutantResult = {
 
 const NOT_RUN = 'not run'
 
-/** Makes the table from the output of `--json`. If a mutant has several results in `lines`, the last one counts. */
+/** Builds the table from the output `lines` of `skein lab mutants --json`. A mutant's last result wins. */
 export function mutantsTable(mutants: readonly Mutant[], lines: readonly string[]): string {
   const results = lines.filter((line) => line.startsWith('{')).map((line) => JSON.parse(line) as MutantResult)
   return tableOf(mutants, resultsBy(mutants, results))
@@ -22,7 +22,7 @@ function resultsBy(mutants: readonly Mutant[], results: readonly MutantResult[])
   return new Map(results.map((result) => [result.name, isTested.has(result.name) ? saidOfTest(result) : said(result)]))
 }
 
-/** `results` has the text of the column “found after” by the mutant's name. */
+/** `results` maps each mutant's name to its cell in the table's “found after” column. */
 function tableOf(mutants: readonly Mutant[], results: ReadonlyMap<string, string>): string {
   const resultOf = ({ name }: Mutant): string => results.get(name) ?? NOT_RUN
   const rows = mutants.map(
@@ -39,7 +39,7 @@ function tableOf(mutants: readonly Mutant[], results: ReadonlyMap<string, string
   ].join('\n')
 }
 
-/** Returns a mutant's row up to the result. */
+/** Formats the first four cells of a mutant's table row: name, bug, scenario or test file, and expected check. */
 function beginningOf(mutant: Mutant): string {
   const { name, mistake } = mutant
   const sought =

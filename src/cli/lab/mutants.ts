@@ -1,6 +1,6 @@
 /**
- * Builds mutants (known bugs, listed in `test/mutants.ts`) in a temporary copy of the checkout, to test whether the lab
- * finds them.
+ * Builds mutants (known bugs, listed in `test/mutation/mutants.ts`) in a temporary copy of the checkout, to test
+ * whether the simulator finds them.
  *
  * One compiler run builds all mutants, because each mutated file gets its own name next to the original. Everything
  * else comes from the checkout's build.
@@ -12,10 +12,9 @@ import { pathToFileURL } from 'node:url'
 import { temporaryDirectory } from '../../ops/node/index.ts'
 import type { NamedTest } from './mutant-tests.ts'
 
-/** `text` must occur exactly once in `file`, which is relative to the repository root. */
+/** A text replacement in a source file. `text` must occur exactly once in `file`, a path from the repository root. */
 export type Edit = { readonly file: string; readonly text: string; readonly replacement: string }
 
-/** A named set of edits. */
 export type Changed = { readonly name: string; readonly edits: readonly Edit[] }
 
 export type Mutant = Changed & {
@@ -32,7 +31,7 @@ export type CaughtBySeeds = {
   readonly test?: undefined
 }
 
-/** A mutant that a test must catch, because a campaign would find it too rarely. */
+/** A mutant (injected bug) that a named test must catch, because random simulation would find it too rarely. */
 export type CaughtByTest = { readonly test: NamedTest }
 
 /** Applies the edits. Throws if an edit's text does not occur exactly once. */
@@ -70,14 +69,14 @@ const compiled = (file: string): string => file.replace(/\.ts$/, '.js')
 /** A temporary copy of the checkout, which is safe to modify. */
 export type Copy = { readonly folder: string; readonly remove: () => void }
 
-/** Copies the source, and the build with its tests if that is wanted. */
+/** Copies the checkout's `src` to a temporary directory. With `withBuild`, also copies `dist`, including its tests. */
 export function openCopy(root: string, withBuild: boolean): Copy {
   const { path: folder, remove } = temporaryDirectory('skein-mutants-')
   try {
     const isProduct = (path: string): boolean => !/\.(test|testkit)\.ts$/.test(path)
     cpSync(join(root, 'src'), join(folder, 'src'), { recursive: true, filter: isProduct })
     for (const name of ['node_modules', 'package.json']) symlinkSync(join(root, name), join(folder, name))
-    // Skip the lock and file lists of builds and tests that are running now.
+    // Skip source maps, type declarations, and the lock files and file lists of builds or test runs in progress.
     const isRun = (path: string): boolean => !/\.(?:map|d\.ts|lock)$|\/groups-[^/]*$/.test(path)
     if (withBuild) cpSync(join(root, 'dist'), join(folder, 'dist'), { recursive: true, filter: isRun })
     return { folder, remove }
@@ -87,7 +86,7 @@ export function openCopy(root: string, withBuild: boolean): Copy {
   }
 }
 
-/** Adds all mutants to a copy, and compiles them. If `emits` is false, it only checks their types. */
+/** Compiles all mutants in a temporary copy of the checkout. If `emits` is false, only type-checks them. */
 export function openMutantBuilder(root: string, mutants: readonly Changed[], emits: boolean): MutantBuilder {
   const { folder, remove } = openCopy(root, emits)
   try {

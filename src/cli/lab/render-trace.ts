@@ -1,4 +1,4 @@
-/** Renders a run's trace as an interactive HTML page or as a ShiViz log. */
+/** Renders a simulation's trace as an interactive HTML page, or as a log for the ShiViz visualiser. */
 import { readFileSync } from 'node:fs'
 import {
   type CampaignPicture,

@@ -1,4 +1,4 @@
-/** Reads and writes reproducer files (recorded runs). */
+/** Reads and writes reproducers: JSON files with the seed, faults and workload needed to replay a simulation. */
 import { mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { failure, SkeinError } from '../../platform/base/index.ts'
@@ -11,14 +11,14 @@ import { unwritable } from '../../ops/node/index.ts'
 /** Size limit for a reproducer file. Even a run with thousands of faults is smaller. */
 const MAX_FILE_BYTES = 64 * 1024 * 1024
 
-/** Writes the run to a file in `directory`, which is created if it does not exist, and returns the path. */
+/** Writes a reproducer to `SCENARIO-SEED.json` in `directory`, which is created if missing, and returns the path. */
 export function saveReproducer(run: Reproducer, directory: string): string {
   const path = join(directory, `${run.scenario}-${run.given.seed}.json`)
   writeRun(run, path)
   return path
 }
 
-/** Throws the errors of `unwritable`. */
+/** Writes a reproducer file. Throws `disk-full` or `permission-denied` if it cannot be written. */
 export function writeRun(run: Reproducer, path: string): void {
   try {
     mkdirSync(dirname(path), { recursive: true })
@@ -29,8 +29,8 @@ export function writeRun(run: Reproducer, path: string): void {
 }
 
 /**
- * Throws not-found, permission-denied or invalid-request if the file cannot be read, and version-mismatch if another
- * build recorded it and `anyway` is false.
+ * Reads a reproducer file. Throws `not-found`, `permission-denied` or `invalid-request` if it cannot be read, and
+ * `version-mismatch` if another build recorded it, unless `anyway` is set.
  */
 export function readRun(path: string, build: string, anyway: boolean): Reproducer {
   const parsed = parseReproducer(textOf(path, MAX_FILE_BYTES))

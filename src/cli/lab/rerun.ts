@@ -6,18 +6,18 @@ import { openLabThread, type Result, RUN_LIMIT_MS } from './lab-thread.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 
-/** After this long, print a notice with the time limit. */
+/** If a simulation is still running after this long, tell the user when it will be aborted. */
 const NOTICE_AFTER_MS = 10_000
 
 export type RerunOptions = {
-  /** Runs the case twice and reports where the runs diverge. */
+  /** Checks determinism: runs the simulation twice and reports where the two traces diverge. */
   readonly verify?: boolean
   readonly shown?: TraceFormat
-  /** The recorded violation. Violations of the same invariant are listed first. */
+  /** The invariant violation in the reproducer file. The rerun's violations of that invariant are listed first. */
   readonly about?: string
 }
 
-/** If the run exceeds `--minutes`, the result contains only the problem `hangs`. */
+/** A simulation that exceeds `--minutes` is aborted, and its result has only a `hangs` entry in `problems`. */
 export async function rerun(
   { scenario, given }: Pick<Reproducer, 'scenario' | 'given'>,
   { verify = false, shown, about }: RerunOptions,

@@ -1,4 +1,4 @@
-/** Saves each failure of a campaign as a reproducer file. */
+/** Saves each failed simulation of `skein lab run` as a reproducer file, which `skein lab replay` can rerun. */
 import { SkeinError, quote } from '../../platform/base/index.ts'
 import { scenarioOf } from '../../lab/index.ts'
 import { buildOf } from './build-id.ts'
@@ -16,7 +16,7 @@ export const DEFAULT_OUT = './skein-failures'
 export function createReproducerWriter(
   output: Pick<Output, 'progress'>,
   directory: string = DEFAULT_OUT,
-  /** The id of the build that produced the runs. Defaults to this build. */
+  /** The build id (version and code hash) to record in the reproducers. Defaults to that of the running code. */
   ran?: string,
 ): (failed: FailedSeed) => string {
   const kept = new Map<FailedSeed, string>()

@@ -1,4 +1,4 @@
-/** Runs the shrinker's candidates and checks whether each still violates the same invariant. */
+/** Runs the reduced test cases of `skein lab shrink`, and checks whether each still violates the same invariant. */
 import { type Case, checkOf, type Reproducer } from '../../lab/index.ts'
 import type { LabThread } from './lab-thread.ts'
 
@@ -9,17 +9,19 @@ type FailedRun = {
 }
 
 export type Trial = {
-  /** The number of runs so far, including earlier searches. */
+  /** The number of simulations run so far, including those before shrinking was resumed. */
   runs: number
-  /** How long the last run took. */
   readonly lastMs: number
   readonly best: FailedRun
   readonly isOver: () => boolean
-  /** Returns the run's operations if it violates the invariant. A run cut short by the time budget does not count. */
+  /**
+   * Simulates a reduced case, and returns its client operations if it still fails. Undefined if it passes or time runs
+   * out.
+   */
   run(smaller: Case, limitMs: number): Promise<readonly string[] | undefined>
 }
 
-/** Runs candidates for at most `totalMs`, and keeps the last failing one, which is the smallest. */
+/** Creates a runner of reduced test cases, with a budget of `totalMs`. It keeps the last failing one, the smallest. */
 export function createTrial(
   thread: LabThread,
   { scenario, given, problem }: Reproducer,

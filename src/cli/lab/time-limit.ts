@@ -1,4 +1,4 @@
-/** The time limit options of the lab's commands. */
+/** The options `--minutes` and `--seconds` of the `skein lab` commands. */
 import type { OptionSpecs, Parsed } from '../options.ts'
 import { option } from '../options.ts'
 
@@ -10,10 +10,10 @@ export function limitOptions(help: string): OptionSpecs {
   }
 }
 
-/** About three weeks, because a timer of Node.js takes no more than 2^31 ms. */
+/** The largest time limit, about three weeks: a Node.js timer's delay is limited to 2^31 ms. */
 const MAX_MINUTES = 30_000
 
-/** Returns the wall-clock limit in milliseconds, or undefined if neither option is given. */
+/** Returns `--minutes` or `--seconds` in milliseconds, or undefined if neither is given. */
 export function limitOf(parsed: Parsed): number | undefined {
   const minutes = parsed.number('minutes', 1, MAX_MINUTES)
   const seconds = parsed.number('seconds', 1, MAX_MINUTES * 60)

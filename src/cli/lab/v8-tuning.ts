@@ -1,6 +1,6 @@
 /**
- * Tunes V8 for simulations, which have many lukewarm functions and discard their heap every few seconds. V8's defaults
- * suit a few hot functions and a small heap. `npm run bench -- lab scenarios` measures the effect.
+ * Tunes V8 for simulations, which run thousands of moderately hot functions and discard their heap every few seconds.
+ * V8's defaults suit a few hot functions and a small heap. `npm run bench -- lab scenarios` measures the effect.
  */
 import { setFlagsFromString } from 'node:v8'
 import type { ResourceLimits } from 'node:worker_threads'
@@ -12,20 +12,23 @@ import type { ResourceLimits } from 'node:worker_threads'
 export const THREAD_LIMITS: ResourceLimits = { maxYoungGenerationSizeMb: 192 }
 
 const FLAGS: readonly string[] = [
-  // The heap is nearly empty after each run, so with the defaults V8 would do several full GCs in the next.
+  // Start with a large heap: it is nearly empty after each simulation, so V8 would shrink it and do several full GCs in
+  // the next.
   '--initial-old-space-size=256',
   '--min-semi-space-size=64',
   // Otherwise V8 discards one scenario's bytecode while the other scenarios run.
   '--no-flush-bytecode',
-  // Prefer baseline code: optimising thousands of lukewarm functions costs more than it saves.
+  // Prefer baseline (Sparkplug) code: optimising thousands of moderately hot functions costs more than it saves.
   '--always-sparkplug',
   '--interrupt-budget=400000',
 ]
 
-/** The flags are for the V8 of Node.js 20. Other versions complain about flags that they lack. */
+/**
+ * The V8 version of Node.js 20, the only one that gets the tuning flags: others complain about flags that they lack.
+ */
 const TUNED_V8 = '11.3.'
 
-/** Applies to all threads started afterwards. It does not affect the outcome of a run. */
+/** Sets the V8 flags for all worker threads started afterwards. They affect a simulation's speed, not its result. */
 export function tuneForSimulations(): void {
   if (process.versions.v8.startsWith(TUNED_V8)) setFlagsFromString(FLAGS.join(' '))
 }

@@ -9,14 +9,14 @@ import { refuse, usage } from '../exit.ts'
 
 export type OpenRedis = RedisConnection & { close(): void }
 export type OpenPostgresql = SqlConnection & {
-  /** Aborted if the connection is lost, with the error to throw. */
+  /** Aborted if the connection to PostgreSQL is lost. The abort reason is the error to throw. */
   readonly lost: AbortSignal
   close(): Promise<void>
 }
 
 const TIMEOUT_MS = 60_000
 
-/** Rejects with `not-found` and the command to type if the package is not installed. */
+/** Imports an optional driver package. If it is not installed, rejects with `not-found` and an `npm install` hint. */
 export async function loadDriver<T>(name: string, load: () => Promise<T>): Promise<T> {
   try {
     return await load()
@@ -31,7 +31,10 @@ export async function loadDriver<T>(name: string, load: () => Promise<T>): Promi
   }
 }
 
-/** Rejects what ioredis would silently read as another server or database. The URL is not repeated: it may have a password. */
+/**
+ * Rejects Redis URLs that ioredis would misread as another server or database. Errors omit the URL: it may hold a
+ * password.
+ */
 function checkRedisUrl(url: string): void {
   if (url.startsWith('/')) return
   const withScheme = url.includes('://') ? url : `redis://${url}`
@@ -58,13 +61,13 @@ export async function connectRedis(url: string): Promise<OpenRedis> {
   })
   const { host, port, path, db = 0 } = redis.options
   const address = `${path ?? `${host}:${port}`}/${db}`
-  // Commands only reject with "Connection is closed". The cause comes as an event.
+  // ioredis rejects commands with only "Connection is closed", so keep the real cause from its `error` event.
   let cause: unknown
   redis.on('error', (error) => (cause ??= error))
   const isReply = (error: unknown): error is Error => error instanceof Error && error.name === 'ReplyError'
   try {
     await redis.connect()
-    // If its own SELECT fails, ioredis continues in database 0.
+    // Run SELECT explicitly: if the SELECT that ioredis sends on connecting fails, it silently continues in database 0.
     await (db === 0 ? redis.ping() : redis.select(db))
   } catch (error) {
     redis.disconnect()

@@ -1,4 +1,4 @@
-/** What the export uses of the package `pg`, which has no types of its own. */
+/** Types for the parts of the `pg` package that `skein export postgresql` uses. `pg` ships no types. */
 declare module 'pg' {
   class Client {
     constructor(options: {
@@ -15,7 +15,7 @@ declare module 'pg' {
     end(): Promise<void>
   }
   class DatabaseError extends Error {
-    /** The SQLSTATE. */
+    /** PostgreSQL's five-character SQLSTATE error code. */
     readonly code: string | undefined
   }
   const pg: { readonly Client: typeof Client; readonly DatabaseError: typeof DatabaseError }

@@ -51,7 +51,10 @@ export async function runImportBullmq(parsed: Parsed, output: Output): Promise<n
   })
 }
 
-/** Old repeatable jobs have no hash: their key holds the schedule. */
+/**
+ * Describes a BullMQ job scheduler. Legacy repeatable jobs have no Redis hash, so their key (with the schedule) is
+ * shown.
+ */
 function describeScheduler(key: string, fields: ReadonlyMap<string, string>): string {
   const [name = key, pattern, every] = ['name', 'pattern', 'every'].map((field) => fields.get(field))
   const schedule = pattern ?? (every === undefined ? [] : `every ${every} ms`)
@@ -125,7 +128,7 @@ export async function runExportPostgresql(parsed: Parsed, output: Output): Promi
   }
 }
 
-/** The first positional is the name of the subcommand. */
+/** Returns a subcommand's single argument, which follows its name, or throws a usage error. */
 function onlyArgument({ positionals: [, argument, ...rest] }: Parsed, form: string): string {
   return argument === undefined || rest.length > 0 ? usage(`usage: ${commandName()} ${form}`) : argument
 }
@@ -157,7 +160,7 @@ const explainRemote =
 
 type CountingReporter = Reporter & { problems: number }
 
-/** Reports go to stderr as they happen, so a run that is killed has named what it skipped. */
+/** Reports each skipped item on stderr at once, so that an import or export that is killed has still named them. */
 function createReporter(output: Output, verdict: string): CountingReporter {
   const reporter: CountingReporter = {
     problems: 0,

@@ -1,6 +1,6 @@
 /**
- * The notary's HTTP API. Responses are signed or verifiable and contain only hashes, so they need no authentication and
- * allow any origin.
+ * The HTTP API of the notary, a transparency log of a space's changes. Responses are signed or verifiable and contain
+ * only hashes, so they need no authentication and allow any origin.
  */
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import { createServer } from 'node:http'
@@ -22,7 +22,7 @@ export interface NotaryApi {
 export function createNotaryApi(journal: Journal, key: string): NotaryApi {
   const waiting = new Set<() => void>()
 
-  /** Resolves once the revision is signed, the tree is closed, or the wait times out. */
+  /** Resolves once the notary has signed `revision`, has closed its log for good, or `WAIT_MS` has passed. */
   const untilSigned = async (revision: number): Promise<void> => {
     if (journal.revision >= revision || journal.note.ended !== undefined || waiting.size >= MAX_WAITING) return
     await new Promise<void>((resolve) => {
@@ -94,7 +94,7 @@ export function createNotaryApi(journal: Journal, key: string): NotaryApi {
   }
   const server = createServer((request, response) => {
     serve(request, response).catch((error: unknown) => {
-      // For example a disk error. A 500 makes no claim about the change.
+      // An unexpected failure, such as a disk error, gets 500: a 404 would claim that the change is not in the log.
       response.writeHead(500).end(`${error instanceof Error ? error.message : String(error)}\n`)
     })
   })

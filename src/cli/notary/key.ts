@@ -12,7 +12,7 @@ const MAX_PEM_BYTES = 10_000
 /** The raw public key is the last 32 bytes of its SPKI encoding (RFC 8410). */
 const KEY_BYTES = 32
 
-/** Generates a key pair and overwrites any existing one, so call it only for a new tree. */
+/** Generates the notary's key pair. It overwrites any existing key, so call it only when starting a new log. */
 export async function makeKey(disk: Disk, directory: string): Promise<void> {
   const { privateKey } = generateKeyPairSync('ed25519')
   const pem = utf8(String(privateKey.export({ type: 'pkcs8', format: 'pem' })))

@@ -1,6 +1,6 @@
 /**
- * `skein notary --dir DIR` runs a notary in the foreground. It keeps serving proofs while the cluster is unreachable,
- * and after its tree is closed.
+ * `skein notary --dir DIR` runs the notary (a signed Merkle log of a space's changes) in the foreground. It keeps
+ * serving proofs while the cluster is unreachable, and after the log is closed because the history diverged.
  */
 import { randomBytes } from 'node:crypto'
 import type { AddressInfo } from 'node:net'
@@ -66,7 +66,7 @@ export async function runNotary(parsed: Parsed, output: Output): Promise<number>
 
 const OTHER_SPACE = 'Give --space its name, or choose another directory.'
 
-/** Starts a new tree at `--rev`, or at the oldest uncompacted revision. */
+/** Starts a new Merkle tree, with a new signing key, at `--rev` or at the space's oldest uncompacted revision. */
 async function begin({ disk }: World, directory: string, parsed: Parsed): Promise<TreeMetadata> {
   const name = parsed.text('name') ?? hostname()
   if (!/^[^\s+\p{Cc}]{1,200}$/u.test(name)) usage('--name must have 1 to 200 characters, without spaces and plus signs')
@@ -130,7 +130,7 @@ type Running = {
   readonly answers: NotaryApi
 }
 
-/** Follows the space until a stop signal. Exits with 1 if the tree was closed. */
+/** Signs the space's changes until a stop signal. Exits with 1 if the log was closed because the history diverged. */
 async function untilStopped(running: Running): Promise<number> {
   const { journal, answers } = running
   const stop = new AbortController()
@@ -148,7 +148,10 @@ async function untilStopped(running: Running): Promise<number> {
   }
 }
 
-/** Signs the space's changes, with retries, until `signal` aborts or the tree is closed. */
+/**
+ * Watches the space and signs its changes, retrying on errors, until `signal` aborts or the history diverges from the
+ * log.
+ */
 async function followOn({ parsed, output, world, journal, answers }: Running, signal: AbortSignal): Promise<void> {
   let lastReported = ''
   const report = (why: string): void => {

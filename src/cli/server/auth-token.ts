@@ -24,7 +24,7 @@ export function jwtOf(text: string): Pick<ServerOptions, 'jwt'> {
 function optionsOf(given: ReadonlyMap<string, string>): JwtOptions {
   const signMethod = given.get('sign-method') ?? usage(`--auth-token jwt needs a sign-method: ${EXAMPLE}`)
   const ttl = given.get('ttl')
-  // Reject a `ttl` without a unit: other options would read it as hours, which is dangerous for a token.
+  // Reject a JWT `ttl` without a unit: durations default to hours, which would make tokens dangerously long-lived.
   const ttlMs = ttl === undefined || /^\d+$/.test(ttl) ? undefined : durationMs(ttl)
   if (ttl !== undefined && !ttlMs) usage(`--auth-token: ttl must be a time like 10m or 30s, not ${JSON.stringify(ttl)}`)
   const read = (name: string): Uint8Array | undefined => {
