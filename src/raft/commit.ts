@@ -42,8 +42,8 @@ export function maybeCommit(core: Core): void {
 }
 
 /**
- * Releases the quota of proposals that are committed and locally durable. Commit alone is not enough: fast followers
- * would let the leader's disk queue grow without bound.
+ * Removes committed, locally durable proposals from the `maxUncommittedBytes` count. Commit alone is not enough: fast
+ * followers would let the leader's disk queue grow without bound.
  */
 export function settleProposals(core: Core): void {
   const through = core.commit < core.log.persisted ? core.commit : core.log.persisted
@@ -68,7 +68,7 @@ export function commitTo(core: Core, index: LogIndex): void {
   settleProposals(core)
   if (log.configIndex > index) return
   if (configWasOpen) {
-    // Members that the new configuration removes learn of the commit before the leader forgets them.
+    // Send the commit index to members that the new configuration removes, before the leader stops tracking them.
     broadcastCommit(core)
     updatePeers(core, true)
   }

@@ -35,7 +35,7 @@ export function encodeConfig(config: Config): Uint8Array {
   return bytes
 }
 
-/** Encodes the data of a config entry. */
+/** Encodes a configuration log entry: the configuration, then the proposer's opaque `context`. */
 export function encodeConfigEntry(config: Config, context: Uint8Array = EMPTY): Uint8Array {
   return context.length === 0 ? encodeConfig(config) : concatBytes([encodeConfig(config), context])
 }
@@ -52,8 +52,8 @@ export function decodeConfig(bytes: Uint8Array): Result<Config> {
 }
 
 /**
- * Decodes a config entry into the configuration and the data that its proposer has added, which may be empty. The data
- * shares memory with `bytes`.
+ * Decodes a configuration log entry into the configuration and the proposer's opaque `context`, which may be empty and
+ * is a view of `bytes`.
  */
 export function decodeConfigEntry(
   bytes: Uint8Array,

@@ -1,4 +1,4 @@
-/** Configurations of a group and the steps between them (dissertation chapter 4). */
+/** Raft configurations and the transitions between them, including joint consensus (dissertation chapter 4). */
 import type { MemberId, Result } from '../platform/base/index.ts'
 import { err, failure, ok } from '../platform/base/index.ts'
 import type { Config, ConfigChange } from './types.ts'

@@ -11,7 +11,7 @@ type Body<T> = T extends unknown ? Omit<T, 'from' | 'to' | 'term'> : never
 export type MessageBody = Body<RaftMessage>
 export type MessageOf<Type extends RaftMessage['type']> = Extract<RaftMessage, { type: Type }>
 
-/** A Ready with something to persist that has not been reported as durable yet. */
+/** A Ready whose disk write is still in flight: it has not been reported as `persisted` yet. */
 export type Outstanding = {
   readonly number: number
   readonly term: Term
@@ -19,7 +19,7 @@ export type Outstanding = {
   /** The index up to which the current log is durable once this Ready is. Lowered if the log is truncated meanwhile. */
   last: LogIndex
   readonly snapshot: boolean
-  /** The lease grant duration that this Ready persists, or 0. */
+  /** The duration of the leader lease grant that this Ready persists, or 0. */
   readonly promiseMs: number
   /**
    * The `persisted` report must name this position: the last entry of the Ready, or its snapshot if it has no entries.
@@ -45,20 +45,20 @@ export type Core = {
   leaderHeardMs: number
   electionDeadline: number
   readonly votes: Map<MemberId, boolean>
-  /** This server is campaigning in place of a candidate with a shorter log. */
+  /** This server is campaigning because it rejected a pre-vote from a candidate with a shorter log. */
   isSubstituteCandidate: boolean
   /** Expiry of the lease granted to a leader. Until then this server neither votes nor campaigns (`leader-lease.ts`). */
   leaseGrantedUntil: number
   /** Duration of the granted leader lease. */
   promiseMs: number
 
-  // Leader-only state follows.
+  // When the leader's next heartbeat is due. The fields from here on are mostly leader-only state.
   heartbeatDeadline: number
   /** Set on stepping down: when a quorum last answered this leader. */
   ledUntilMs: number | undefined
-  /** ReadIndex first asks only a minimal quorum. At this deadline it asks all followers. */
+  /** ReadIndex first sends heartbeats only to a minimal quorum. At this deadline it sends them to all followers. */
   readsDeadline: number
-  /** The newest round of heartbeats to which `readsDeadline` applies. */
+  /** The newest heartbeat round that must be acknowledged by `readsDeadline`, or else all followers are asked. */
   readsWatched: number
   quorumDeadline: number
   readonly progress: Map<MemberId, Progress>
@@ -68,7 +68,7 @@ export type Core = {
   leaseWantedUntil: number
   /** Set once TimeoutNow was sent in this term. It may arrive late, so the leader lease is void for the whole term. */
   isLeaseVoid: boolean
-  /** The last index and the size of each batch of proposals that is not committed yet, or not durable here. */
+  /** The last index and size of each proposal batch that is not yet both committed and durable on the leader. */
   uncommitted: { readonly last: LogIndex; readonly sizeBytes: number }[]
   uncommittedBytes: number
   /** Total bytes ever proposed. Compared with `Progress.sentBytes` to see what a follower has not been sent. */
@@ -76,7 +76,8 @@ export type Core = {
   /** When appends delayed by lazy replication are due (`lazy-replication.ts`), or Infinity. */
   heldUntilMs: number
 
-  // Reads that a follower has forwarded to the leader, by the number that the message has.
+  // ReadIndex requests that this follower forwarded to the leader: maps each message's request id to the caller's
+  // context.
   readonly forwarded: Map<number, number>
   nextForward: number
 
@@ -89,7 +90,7 @@ export type Core = {
   readsRefused: number[]
   changed: boolean
 
-  // What earlier Readies have handed out.
+  // What earlier Readies have already passed to the caller, so that the next Ready contains only new work.
   readyNumber: number
   handedLast: LogIndex
   handedState: HardState
@@ -120,7 +121,7 @@ export function createCore(options: RaftOptions, start: RaftStart, now: number):
     electionDeadline: 0,
     votes: new Map(),
     isSubstituteCandidate: false,
-    // The lease may have been granted just before the restart.
+    // A leader lease may have been granted just before the restart, so honour it for its full duration.
     leaseGrantedUntil: promiseMs > 0 ? now + promiseMs : Number.NEGATIVE_INFINITY,
     promiseMs,
     heartbeatDeadline: 0,
@@ -138,7 +139,8 @@ export function createCore(options: RaftOptions, start: RaftStart, now: number):
     proposedBytes: 0,
     heldUntilMs: Number.POSITIVE_INFINITY,
     forwarded: new Map(),
-    // Start at random, so that a reply meant for a previous incarnation matches no current request.
+    // Ids of forwarded reads start at random, so that a reply meant for a previous incarnation matches no current
+    // request.
     nextForward: Math.floor(options.random() * 2 ** 52),
     messages: [],
     messagesAfterPersist: [],
@@ -165,7 +167,8 @@ export function resetElectionDeadline(core: Core): void {
 }
 
 export function message(core: Core, to: MemberId, body: MessageBody, term: Term = core.term): RaftMessage {
-  // The fixed order matters for speed: V8 needs ten times as long to extend copies of objects with many shapes.
+  // Keep the envelope fields first: V8 takes ten times as long to add them after spreading message bodies of many
+  // shapes.
   return { from: core.id, to, term, ...body }
 }
 
@@ -185,7 +188,7 @@ export function sendOnceTermIsDurable(core: Core, to: MemberId, body: MessageBod
   else sendOnceDurable(core, to, body)
 }
 
-/** Whether a snapshot was installed that is not durable yet. Everything that depends on it must wait. */
+/** Whether a snapshot was installed that is not durable yet. Elections, commits and later entries must wait for it. */
 export function snapshotPending(core: Core): boolean {
   return core.snapshot !== undefined || core.outstanding.some((ready) => ready.snapshot)
 }
@@ -200,7 +203,9 @@ export function truncateLog(core: Core, index: LogIndex): void {
   )
 }
 
-/** Caps what in-flight writes count as durable: their entries above `index` have been replaced. */
+/**
+ * Keeps in-flight disk writes from marking entries above `index` as durable: those entries have since been replaced.
+ */
 export function capOutstanding(core: Core, index: LogIndex): void {
   for (const ready of core.outstanding) if (ready.last > index) ready.last = index
 }

@@ -15,7 +15,10 @@ import { broadcastHeartbeat, updatePeers } from './replication.ts'
 import { becomeFollower } from './roles.ts'
 
 const NO_OP = new Uint8Array(0)
-/** The first follower's election delay after losing the leader, as a fraction of the stagger `stepMs`. */
+/**
+ * The first follower's election delay after losing the leader, as a fraction of the stagger between followers'
+ * elections.
+ */
 const FIRST_STEP = 0.1
 
 /**
@@ -139,8 +142,8 @@ function campaignAsSubstitute(core: Core): void {
 }
 
 /**
- * Several servers may campaign in place of a lagging candidate at once. To avoid a split vote, all but the one with the
- * longest log, then the lowest id, step back.
+ * Several servers may campaign at once after rejecting a lagging candidate's pre-vote. To avoid a split vote, all but
+ * the one with the longest log, then the lowest id, become followers again.
  */
 function yieldToBetterCandidate(core: Core, { from, lastIndex, lastTerm }: MessageOf<'vote'>): void {
   if (core.role !== 'preCandidate' || !core.isSubstituteCandidate) return
@@ -150,7 +153,7 @@ function yieldToBetterCandidate(core: Core, { from, lastIndex, lastTerm }: Messa
 
 export function onVoteReply(core: Core, received: MessageOf<'voteReply'>): void {
   if (core.role !== (received.preVote ? 'preCandidate' : 'candidate')) return
-  // A granted pre-vote for any other term belongs to an earlier attempt.
+  // A pre-vote granted for any term but the next one answers an earlier campaign, and is ignored.
   if (received.preVote && received.granted && received.term !== core.term + 1) return
   if (!core.votes.has(received.from)) core.votes.set(received.from, received.granted)
   countVotes(core)
@@ -161,19 +164,22 @@ export function onTimeoutNow(core: Core): void {
   if (core.role !== 'leader') campaign(core, 'transfer')
 }
 
-/** Campaigns on request, unless this server has granted an unexpired leader lease. */
+/** Handles the `campaign` input: starts an election, unless this server has granted an unexpired leader lease. */
 export function onCampaign(core: Core): void {
   if (core.role !== 'leader' && !hasGrantedLease(core)) campaign(core, core.options.preVote ? 'preVote' : 'vote')
 }
 
-/** Schedules an early, staggered election and drops leader stickiness. If the leader is alive, the others reject it. */
+/**
+ * On losing the connection to the leader, schedules an early, staggered election. If the leader is alive, pre-vote
+ * fails.
+ */
 export function onLeaderLost(core: Core, stepMs: number): void {
   const { leader, log } = core
   if (leader === undefined) return
   core.leaderHeardMs = Number.NEGATIVE_INFINITY
   const place = log.config.voters.filter((voter) => voter !== leader).indexOf(core.id)
   if (place < 0) return
-  // Even the first follower waits briefly, so that the others have noticed the loss too.
+  // Even the first follower to campaign waits briefly, so that the others have noticed the leader's loss too.
   const fromMs = Math.max(core.now, core.leaseGrantedUntil)
   core.electionDeadline = Math.min(core.electionDeadline, fromMs + stepMs * (place + FIRST_STEP))
 }

@@ -47,8 +47,8 @@ function acceptEntries(core: Core, entries: readonly Entry[]): void {
 }
 
 /**
- * Rejects an append, and names the last entry here that may match the leader's log. No later entry can match, because
- * its term is newer than the one that the leader has there.
+ * Rejects an append, with the last local entry that may match the leader's log as a hint. Later entries cannot match,
+ * because their terms are newer than the leader's at those indexes.
  */
 function reject(core: Core, received: MessageOf<'append'>): void {
   const { log } = core
@@ -92,13 +92,14 @@ export function onHeartbeat(core: Core, received: MessageOf<'heartbeat'>): void 
   commitTo(core, received.commit)
   const isPromised = isLeaseRequested && isGrantDurable(core)
   sendOnceTermIsDurable(core, from, { type: 'heartbeatReply', round, isPromised })
-  // The immediate reply shows liveness even if the disk hangs; the lease grant follows once it is durable.
+  // The immediate heartbeat reply shows liveness even if the disk hangs; a second one grants the lease once that is
+  // durable.
   if (isLeaseRequested && !isPromised) sendOnceDurable(core, from, { type: 'heartbeatReply', round, isPromised: true })
 }
 
 /**
- * This message only concerns entries that this server has acknowledged in the leader's term, so the log is known to
- * match.
+ * Advances the commit index. The leader sends only indexes that this follower acknowledged in its term, so no log
+ * matching check is needed.
  */
 export function onCommit(core: Core, received: MessageOf<'commit'>): void {
   hearLeader(core, received.from)

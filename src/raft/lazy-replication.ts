@@ -12,11 +12,17 @@ import type { Core } from './core.ts'
 import type { Progress } from './progress.ts'
 import { isPaused } from './progress.ts'
 
-/** A follower is late once an append is unacknowledged for this multiple of its usual latency. */
+/**
+ * A follower counts as late for lazy replication once an append is unacknowledged for this multiple of its usual
+ * latency.
+ */
 const LATE_AFTER = 3
 /** Above this size appends are not delayed: the write costs more than waking the follower. */
 const MAX_DELAYED_BYTES = 16_384
-/** In this final fraction of the delay any turn sends the delayed appends, which usually saves a timer wake-up. */
+/**
+ * In this final fraction of the lazy replication delay, any other activity flushes the delayed appends, saving a timer
+ * wake-up.
+ */
 const FLUSH_WINDOW_SHARE = 0.2
 
 /** Returns until when appends and commits to this follower are delayed, or undefined to send them now. */
@@ -26,7 +32,8 @@ export function delayAppendsUntil(core: Core, peer: Progress): number | undefine
   peer.heldSinceMs = undefined
   if (spares === undefined || peer.state !== 'replicate') return undefined
   const hasEntries = peer.next <= core.log.lastIndex
-  // Under continuous writes, the next append carries the commit index too.
+  // Delay a commit-only message too if the last append was delayed: under continuous writes, the next append carries
+  // it.
   if (!hasEntries && !(peer.wasHeld && peer.sentCommit < core.commit && peer.match >= core.commit)) return undefined
   const isInTime =
     heldSinceMs === undefined

@@ -20,11 +20,11 @@ export function onAppendReply(core: Core, received: MessageOf<'appendReply'>): v
 
 function onRejection(core: Core, peer: Progress, received: MessageOf<'appendReply'>): void {
   if (peer.state === 'replicate') {
-    // A rejection outside the range between the matching part and the next index is stale.
+    // An append rejection whose index is not between the follower's match index and next index is stale.
     if (received.index > peer.match && received.index < peer.next) becomeProbe(peer)
     return
   }
-  // In state `probe`, only one append is sent at a time. An answer to any other is stale.
+  // A probing leader has only one append in flight per follower, so a rejection of any other append is stale.
   if (peer.state === 'snapshot' || received.index !== peer.next - 1) return
   // The hint names the follower's last entry that can match. Terms that this leader's log lacks there are skipped as a
   // whole (Raft 5.3).
@@ -55,7 +55,7 @@ export function onHeartbeatReply(core: Core, received: MessageOf<'heartbeatReply
   peer.recentActive = true
   peer.heardMs = core.now
   // Followers answer heartbeats faster than appends, which wait for their disks, and reads cause many heartbeats. So an
-  // append gets a whole interval before it is checked.
+  // append is presumed lost only after a whole heartbeat interval.
   if (core.now - peer.movedAt >= core.options.heartbeatIntervalMs) probeForLostAppend(core, peer)
   core.reads.ack(received.from, received.round, received.isPromised)
   confirmReads(core)

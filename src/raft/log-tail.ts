@@ -3,7 +3,10 @@ import { logIndex, term } from '../platform/base/index.ts'
 import type { Entry } from './types.ts'
 
 export type LogTail = {
-  /** `entries[start]` is the entry with the index `first`. Dropped entries stay in front of it until there are many. */
+  /**
+   * `entries[start]` has the log index `first`. Slots of evicted entries before it are removed only when there are
+   * many.
+   */
   entries: Entry[]
   start: number
   first: number
@@ -11,12 +14,12 @@ export type LogTail = {
 }
 
 /**
- * The size of an entry beside its data, in memory and on the wire. Because it is counted, a limit in bytes also limits
- * the number of entries.
+ * The overhead counted per log entry, in memory and on the wire, so that a limit in bytes also limits the number of
+ * entries.
  */
 export const ENTRY_OVERHEAD_BYTES = 16
 
-/** Takes the place of a dropped entry, so that the memory of its data is freed. */
+/** A placeholder for an entry evicted from the cache, so that the memory of its data is freed. */
 const DROPPED: Entry = { index: logIndex(0), term: term(0), type: 'normal', data: new Uint8Array(0) }
 const MAX_DROPPED = 1024
 
@@ -44,12 +47,12 @@ export function truncateTail(tail: LogTail, index: number): void {
   tail.first = index + 1
 }
 
-/** Drops entries up to `index`. */
+/** Evicts the cached entries up to and including `index`. */
 export function dropThrough(tail: LogTail, index: number): void {
   while (tail.first <= index && tail.start < tail.entries.length) dropFirst(tail)
 }
 
-/** Drops entries up to `persisted`, the oldest first, until the rest has at most `maxBytes`. */
+/** Evicts durable entries (up to `persisted`), oldest first, until the cache holds at most `maxBytes`. */
 export function trimTail(tail: LogTail, persisted: number, maxBytes: number): void {
   while (tail.start < tail.entries.length && tail.sizeBytes > maxBytes && tail.first <= persisted) dropFirst(tail)
   if (tail.start > MAX_DROPPED && tail.start * 2 > tail.entries.length) {

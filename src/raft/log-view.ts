@@ -11,7 +11,7 @@ import { decodeConfigEntry } from './config-codec.ts'
 import { addToTail, truncateTail, dropThrough, emptyTail, sliceOfBytes, trimTail } from './log-tail.ts'
 import type { Config, Entry, RaftStart, SnapshotMeta } from './types.ts'
 
-/** Entries of one term that follow each other, up to the next run. */
+/** A run of consecutive log entries with the same term. It ends where the next run begins. */
 type TermRun = { readonly term: Term; readonly firstIndex: LogIndex }
 
 export interface LogView {
@@ -24,20 +24,21 @@ export interface LogView {
   /** The configuration in force: the newest in the log, committed or not (dissertation 4.1). */
   readonly config: Config
   readonly configIndex: LogIndex
-  /** The configuration in force at an index not below the base. */
+  /** The configuration in force at a log index, which must not be below the compaction point (`base`). */
   configAt(index: LogIndex): Config
   /** The term of an entry, or undefined outside [base.index, lastIndex]. */
   termAt(index: LogIndex): Term | undefined
   /**
-   * The largest index at or below `index` whose term is at most `limit`. It is not below the base, unless `index` is.
+   * The largest index at or below `index` whose term is at most `limit`. Not below the compaction point, unless `index`
+   * is.
    */
   lastAtOrBelow(index: LogIndex, limit: Term): LogIndex
   append(entries: readonly Entry[]): void
   /** Removes all entries above `index`. */
   truncate(index: LogIndex): void
   /**
-   * Records that the log is durable up to `index`. The caller must make sure that the disk has the entries that are
-   * here now.
+   * Records that the log is durable up to `index`. The caller must ensure that those entries were not overwritten since
+   * the write.
    */
   persistedUpTo(index: LogIndex): void
   /**
@@ -45,7 +46,7 @@ export interface LogView {
    */
   reset(meta: SnapshotMeta, kept: LogIndex): void
   compact(index: LogIndex): void
-  /** Returns entries from memory, or undefined if `from` is older than these. */
+  /** Returns the entries `[from, through]` from memory, or undefined if `from` has been evicted. */
   slice(from: LogIndex, through: LogIndex): readonly Entry[] | undefined
   /** Returns entries from `from` on, at least one, and more only while they fit into `maxBytes`. */
   sliceBytes(from: LogIndex, maxBytes: number): readonly Entry[] | undefined
@@ -56,7 +57,7 @@ export function createLogView(start: RaftStart, maxTailBytes: number): LogView {
   let configs = start.configEntries.map((entry) => ({ index: entry.index, config: configIn(entry) }))
   let tail = emptyTail(start.lastIndex + 1)
 
-  /** Updates the derived fields. It must be called after each change of the base, the terms or the configurations. */
+  /** Recomputes the first index, last term and current configuration. Must be called after each change to the log. */
   const refresh = (): void => {
     const newest = configs.at(-1)
     view.firstIndex = logIndex(view.base.index + 1)
@@ -166,7 +167,7 @@ export function createLogView(start: RaftStart, maxTailBytes: number): LogView {
   return view
 }
 
-/** Returns the position of the run that an index belongs to. */
+/** Binary-searches the runs of equal term, and returns the position of the one that contains a log index. */
 function runAt(runs: readonly TermRun[], index: number): number {
   let low = 0
   let high = runs.length - 1
@@ -178,7 +179,7 @@ function runAt(runs: readonly TermRun[], index: number): number {
   return low
 }
 
-/** Returns the runs of the entries above `index`, of which there is at least one. */
+/** Returns the runs of equal term for the entries above `index`. There must be at least one such entry. */
 function runsAfter(runs: readonly TermRun[], index: LogIndex): TermRun[] {
   const at = runAt(runs, index)
   const firstIndex = logIndex(index + 1)

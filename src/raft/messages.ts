@@ -12,7 +12,9 @@ import type { RaftMessage } from './types.ts'
 
 type Handlers = { readonly [Type in RaftMessage['type']]: (core: Core, message: MessageOf<Type>) => void }
 
-/** The handlers. When they run, the message has the core's term, apart from pre-votes. */
+/**
+ * The handler of each Raft message type. When one runs, the message's term equals the local term, except for pre-votes.
+ */
 const HANDLERS: Handlers = {
   vote: onVote,
   voteReply: onVoteReply,
@@ -44,7 +46,7 @@ function carriesFutureTerm(message: RaftMessage): boolean {
   )
 }
 
-/** Only leaders send these messages. */
+/** The types of Raft messages that only a leader sends. */
 const LEADER_MESSAGES: ReadonlySet<RaftMessage['type']> = new Set(['append', 'heartbeat', 'commit', 'snapshot'])
 
 function leaderBy(message: RaftMessage): MemberId | undefined {

@@ -14,18 +14,18 @@ export interface Progress {
   /** The next index to send. */
   next: LogIndex
   /**
-   * Used in state `probe`: an append was sent, and the next one waits for its answer, or for a heartbeat's answer at
-   * least one interval later.
+   * In state `probe`: an append is in flight, and the next one waits for its reply, or for a heartbeat reply at least
+   * one heartbeat interval later.
    */
   probeSent: boolean
-  /** When the probe was sent, or in `replicate`, when an append was last acknowledged or checked. */
+  /** When replication to this follower last moved: a probe was sent, or an append acknowledged or checked for loss. */
   movedAt: number
   /** The last index, the size and the time of each append that is not answered yet, oldest first. */
   inflight: { readonly last: LogIndex; readonly sizeBytes: number; readonly sentMs: number }[]
   inflightBytes: number
   /** Used in state `snapshot`: the index of the snapshot that was streamed. */
   pendingSnapshot: LogIndex
-  /** Entries from this index on are being read from the log. */
+  /** The index from which entries for this follower are being read from disk, if any. Sending pauses meanwhile. */
   reading: LogIndex | undefined
   /** Whether the follower has answered since the leader last checked its quorum. */
   recentActive: boolean
@@ -75,7 +75,7 @@ export function createProgress(id: MemberId, next: LogIndex, recentActive: boole
 }
 
 export function becomeProbe(progress: Progress): void {
-  // The follower should have what the snapshot contained. The next probe verifies that.
+  // After a snapshot, assume that the follower has the log up to the snapshot's index. The next probe verifies that.
   const from = progress.state === 'snapshot' ? Math.max(progress.match, progress.pendingSnapshot) : progress.match
   progress.state = 'probe'
   progress.next = logIndex(from + 1)
@@ -112,7 +112,10 @@ export function recordLatency(progress: Progress, index: LogIndex, nowMs: number
     usualMs === Number.POSITIVE_INFINITY ? tookMs : usualMs + (tookMs - usualMs) * LATENCY_EWMA_WEIGHT
 }
 
-/** Records that the follower has everything up to `index`. Returns false if that was known before. */
+/**
+ * Advances the follower's match index to `index` and frees its acknowledged appends. Returns false if it did not
+ * advance.
+ */
 export function advance(progress: Progress, index: LogIndex): boolean {
   let freed = 0
   while (freed < progress.inflight.length && (progress.inflight[freed] as { last: number }).last <= index) {
@@ -127,7 +130,7 @@ export function advance(progress: Progress, index: LogIndex): boolean {
   return true
 }
 
-/** Whether the leader must wait before it sends more. */
+/** Whether replication to this follower is paused by flow control, a probe, a snapshot or a pending disk read. */
 export function isPaused(
   progress: Progress,
   limits: { readonly maxInflightMessages: number; readonly maxInflightBytes: number },

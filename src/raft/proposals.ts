@@ -45,7 +45,7 @@ export function propose(core: Core, data: readonly Uint8Array[]): Result<Propose
   return ok({ firstIndex, term })
 }
 
-/** The largest size of the data that accompanies a change. It counts towards no other limit. */
+/** Maximum size of the opaque context stored with a membership change. It counts towards no other limit. */
 const MAX_CONTEXT_BYTES = 65_536
 
 export function changeConfig(core: Core, change: ConfigChange, context?: Uint8Array): Result<Proposed> {
@@ -69,8 +69,8 @@ function proposeConfig(core: Core, make: (config: Config) => Result<Config>, con
   if (log.configIndex > core.commit) {
     return err(failure('config-change-refused', 'the last membership change is not committed yet'))
   }
-  // Without this rule, single-server changes of two leaders could have disjoint majorities (the erratum of 2015 to
-  // dissertation 4.1).
+  // A leader must commit in its term before changing membership, or single-server changes of two leaders could have
+  // disjoint majorities (the erratum of 2015 to dissertation 4.1).
   if (log.termAt(core.commit) !== term) {
     return err(failure('config-change-refused', 'this leader has not committed anything in its term yet'))
   }

@@ -30,11 +30,13 @@ export function hasQuorum(config: Config, has: (id: MemberId) => boolean): boole
   return tally(config, has) === 'won'
 }
 
-/** The largest number that a majority of `voters` has reached, or Infinity if there are no voters. */
+/**
+ * The largest value, such as a match index, that a majority of `voters` has reached. Infinity if there are no voters.
+ */
 function reachedByMajority(voters: readonly MemberId[], value: (id: MemberId) => number): number {
   if (voters.length === 0) return Number.POSITIVE_INFINITY
-  // The values are sorted in descending order by insertion. `sort` takes many times as long for so few, and this runs
-  // for each acknowledgement.
+  // Insertion sort, descending: `Array.sort` takes many times as long for so few voters, and this runs for each
+  // acknowledgement.
   const values: number[] = []
   for (const id of voters) {
     const reached = value(id)

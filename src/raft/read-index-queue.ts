@@ -13,14 +13,14 @@ type PendingRead = ReadRequest & { readonly index: LogIndex; readonly round: num
 export const MAX_READS = 10_000
 
 export interface LeaderReads {
-  /** The newest round that was sent. */
+  /** The number of the newest heartbeat round sent. */
   readonly round: number
   hasAsked(): boolean
-  /** The round that confirms the oldest waiting read, or undefined if none waits. */
+  /** The heartbeat round that confirms the oldest waiting read, or undefined if no read waits. */
   oldestRound(): number | undefined
-  /** Adds a read. Returns false if too many wait already. */
+  /** Queues a ReadIndex request. Returns false if `MAX_READS` are already waiting. */
   request(from: MemberId, context: number): boolean
-  /** Assigns all requested reads to the next round, with this commit index. */
+  /** Assigns all queued reads to the next heartbeat round, with `index` as their read index. */
   begin(index: LogIndex): void
   /** Starts a heartbeat round. `requestsLease`: it requests a leader lease (`leader-lease.ts`). */
   nextRound(now: number, requestsLease: boolean): number
@@ -29,21 +29,24 @@ export interface LeaderReads {
   ackedBy(id: MemberId): number
   /** Send time of the latest heartbeat for which this member granted a lease, or -Infinity. */
   leaseGrantedAt(id: MemberId): number
-  /** Returns the reads that are confirmed because a quorum has answered up to this round. */
+  /** Removes and returns the reads confirmed by a quorum's acknowledgement of heartbeat rounds up to `quorumRound`. */
   confirm(quorumRound: number): readonly PendingRead[]
   drain(): readonly ReadRequest[]
 }
 
 const NONE: readonly PendingRead[] = []
 
-/** `keepMs` is how long a round's send time is retained. */
+/**
+ * Creates the leader's ReadIndex queue. `keepMs` is how long a heartbeat round's send time is kept for the leader
+ * lease.
+ */
 export function createLeaderReads(keepMs: number): LeaderReads {
   let requested: ReadRequest[] = []
-  /** Reads that wait for a round, in ascending order of rounds. */
+  /** Reads that wait for a quorum to acknowledge their heartbeat round, in ascending order of rounds. */
   let pending: PendingRead[] = []
   const acked = new Map<MemberId, number>()
   const grantedMs = new Map<MemberId, number>()
-  /** `sent[i]` is the send time of round `firstSent + i`, or -Infinity if it requested no lease. */
+  /** `sent[i]` is the send time of heartbeat round `firstSent + i`, or -Infinity if it requested no leader lease. */
   let sent: number[] = []
   let firstSent = 1
   const reads: Writable<LeaderReads> = {
@@ -63,7 +66,7 @@ export function createLeaderReads(keepMs: number): LeaderReads {
       reads.round++
       let old = 0
       while (old < sent.length && (sent[old] as number) < now - keepMs) old++
-      // Old times are removed in chunks, so that the cost of a round does not depend on their number.
+      // Old heartbeat send times are removed in batches, so that a round's cost does not grow with their number.
       if (old > 64 || old === sent.length) {
         sent = sent.slice(old)
         firstSent += old

@@ -133,7 +133,7 @@ export function onPersisted(core: Core, input: Extract<RaftInput, { type: 'persi
   core.outstanding.splice(0, at + 1)
   core.durableTerm = reported.term
   core.durableGrantMs = reported.promiseMs
-  // The entries of a later Ready follow those of the earlier ones, so the last one's bound holds for all.
+  // Readies become durable in order, so this Ready's last index also covers the entries of all earlier ones.
   core.log.persistedUpTo(reported.last)
   settleProposals(core)
   if (core.role === 'candidate' && reported.term === core.term && !core.votes.has(core.id)) voteForSelf(core)

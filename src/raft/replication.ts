@@ -56,7 +56,8 @@ export function sendAppends(core: Core, peer: Progress): void {
   const { log, options } = core
   while (!isPaused(peer, options)) {
     if (peer.next > log.lastIndex && peer.state === 'replicate') {
-      // If the follower has not acknowledged these entries yet, its acknowledgement will cause this message.
+      // Send a commit message only once the follower has acknowledged the committed entries; that reply will trigger
+      // it.
       if (peer.sentCommit >= core.commit || peer.match < core.commit) return
       send(core, peer.id, { type: 'commit', commit: core.commit })
       peer.sentCommit = core.commit
@@ -138,7 +139,7 @@ export function sendEmptyAppend(core: Core, peer: Progress): void {
   const prevIndex = logIndex(peer.next - 1)
   const prevTerm = core.log.termAt(prevIndex)
   if (prevTerm !== undefined) sendAppend(core, peer, prevIndex, prevTerm, NONE)
-  // The log no longer has the position that the follower may need.
+  // The entry before the follower's next index has been compacted, so fall back to probing.
   else becomeProbe(peer)
 }
 
@@ -173,13 +174,14 @@ export function onEntriesRead(core: Core, input: Extract<RaftInput, { type: 'ent
   const prevTerm = core.log.termAt(prevIndex)
   if (entries === undefined || prevTerm === undefined) {
     if (sendSnapshot(core, peer)) return
-    // Do not read the log again until the follower responds: the read would only fail again.
+    // The follower needs compacted entries but is silent. Pause until it responds: reading the log would only fail
+    // again.
     becomeProbe(peer)
     pauseProbe(core, peer)
     return
   }
   const last = entries.at(-1)
-  // The entries may have been requested in an earlier leadership and rewritten since. Then they are read again.
+  // Entries read from disk may have been requested in an earlier term and overwritten since. Then they are read again.
   if (entries[0]?.index !== input.from || last === undefined || core.log.termAt(last.index) !== last.term) return
   if (!isPaused(peer, core.options)) sendAppend(core, peer, prevIndex, prevTerm, entries)
 }
@@ -189,8 +191,8 @@ export function onSnapshotSent(core: Core, input: Extract<RaftInput, { type: 'sn
   if (peer === undefined || peer.state !== 'snapshot') return
   peer.pendingSnapshot = input.ok ? input.index : logIndex(0)
   becomeProbe(peer)
-  // After a success, the follower's own acknowledgement continues replication. After a failure the leader waits for its
-  // next sign of life.
+  // After a successful snapshot transfer, the follower's acknowledgement resumes replication. After a failed one, the
+  // leader waits for a heartbeat reply.
   if (!input.ok) pauseProbe(core, peer)
 }
 

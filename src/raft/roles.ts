@@ -42,7 +42,7 @@ function leaveLeadership(core: Core): void {
   core.entriesWanted = []
 }
 
-/** Handles the sign of life in a leader's message (append, heartbeat or snapshot) of the present term. */
+/** Records contact from the current term's leader (append, heartbeat or snapshot), and resets the election timer. */
 export function hearLeader(core: Core, from: MemberId): void {
   invariant(core.role !== 'leader', 'one-leader-per-term', () => `term ${core.term}: ${core.id} and ${from}`)
   core.leaderHeardMs = core.now

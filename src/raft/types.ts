@@ -1,6 +1,6 @@
 /**
- * The types of the core's interface: messages, inputs and Ready. Ready also defines the order in which the replica must
- * work.
+ * The types of the Raft state machine's interface: messages, inputs and Ready. Ready also defines the order in which
+ * the caller must persist, send and apply.
  */
 import type { LogIndex, MemberId, Term } from '../platform/base/index.ts'
 
@@ -32,7 +32,7 @@ export type Config = {
   readonly level?: number
 }
 
-/** The state that must survive a crash besides the entries. */
+/** The Raft state that must survive a crash, besides the log entries. */
 export type HardState = {
   readonly term: Term
   readonly vote: MemberId | undefined
@@ -46,8 +46,8 @@ export type SnapshotMeta = { readonly index: LogIndex; readonly term: Term; read
 type Envelope = { readonly from: MemberId; readonly to: MemberId; readonly term: Term }
 
 /**
- * A message between two cores of one group. The format on the wire mirrors this type. The numbers are those of the Raft
- * paper, and `round` is that of dissertation section 6.4.
+ * A message between two Raft nodes of one group. The wire format mirrors this type. Terms and indexes are as in the
+ * Raft paper, and `round` is the heartbeat round of dissertation section 6.4.
  */
 export type RaftMessage = Envelope &
   (
@@ -77,14 +77,14 @@ export type RaftMessage = Envelope &
     | {
         readonly type: 'appendReply'
         /**
-         * If accepted, the last index that matches the leader's log and is durable. If rejected, the `prevIndex` that
-         * did not match.
+         * If the append was accepted, the last index that matches the leader's log and is durable. If rejected, the
+         * `prevIndex` that did not match.
          */
         readonly index: LogIndex
         readonly rejected: boolean
         /**
-         * If rejected, the leader may continue at or below this index, which has the term `hintTerm` in the follower's
-         * log.
+         * If the append was rejected, the leader may retry at or below this index, which has the term `hintTerm` in the
+         * follower's log.
          */
         readonly hintIndex: LogIndex
         readonly hintTerm: Term
@@ -105,30 +105,33 @@ export type RaftMessage = Envelope &
      */
     | { readonly type: 'commit'; readonly commit: LogIndex }
     /**
-     * When sent, it means that this follower needs a snapshot. The replica then streams one and reports `snapshotSent`.
-     * When received, the replica has already staged the whole state, and the core decides whether to install it.
+     * In a Ready, this asks the caller to stream a snapshot to the follower and report `snapshotSent`. As an input, it
+     * means that the caller has staged a received snapshot, and Raft decides whether to install it.
      */
     | { readonly type: 'snapshot'; readonly meta: SnapshotMeta }
-    /** `context` is the sender's request id. It must not repeat across the sender's restarts. */
+    /**
+     * A follower's ReadIndex request to the leader. `context` is its id, which must not repeat across the follower's
+     * restarts.
+     */
     | { readonly type: 'readIndex'; readonly context: number }
     | { readonly type: 'readIndexReply'; readonly context: number; readonly index: LogIndex; readonly refused: boolean }
     | { readonly type: 'timeoutNow' }
   )
 
 export type ConfigChange = {
-  /** The complete new membership. The core uses a joint phase unless only one voter changes. */
+  /** The complete new membership. Raft uses joint consensus unless at most one voter changes. */
   readonly voters: readonly MemberId[]
   readonly learners: readonly MemberId[]
   /** Raises the cluster feature level. A lower value is ignored. */
   readonly level?: number
 }
 
-/** All inputs of a core. The time is a separate argument of `step`. */
+/** All inputs of a Raft node. The current time is a separate argument of `Raft.step`. */
 export type RaftInput =
   /** Time has passed, and `nextDeadline()` may have been reached. */
   | { readonly type: 'tick' }
   | { readonly type: 'message'; readonly message: RaftMessage }
-  /** Appends entries in order, all or none. Only the leader accepts it. */
+  /** Proposes log entries, which are appended in order, all or none. Only the leader accepts proposals. */
   | { readonly type: 'propose'; readonly data: readonly Uint8Array[] }
   /**
    * Changes the membership. `context` is stored with the configuration in the log entry, or in the first of two if the
@@ -138,9 +141,9 @@ export type RaftInput =
   /** Ends the joint phase of a configuration whose `autoLeave` is false. */
   | { readonly type: 'leaveJoint' }
   /**
-   * Asks from which index on a linearizable read may be served. The answer comes in `Ready.reads` or
+   * Requests the read index for a linearizable read (ReadIndex). The answer comes in `Ready.reads` or
    * `Ready.readsRefused` with the same context, which must be unique among open requests. If a message is lost no
-   * answer comes, and the caller must ask again.
+   * answer comes, and the caller must retry.
    */
   | { readonly type: 'readIndex'; readonly context: number }
   | { readonly type: 'transferLeadership'; readonly to: MemberId }
@@ -159,7 +162,9 @@ export type RaftInput =
   | { readonly type: 'persisted'; readonly ready: number; readonly term: Term; readonly index: LogIndex }
   /** The state machine has applied everything up to `index`. */
   | { readonly type: 'applied'; readonly index: LogIndex }
-  /** Answers `Ready.entriesWanted`. `undefined` means that the entries are compacted. */
+  /**
+   * Delivers the entries that `Ready.entriesWanted` asked to read from disk. `undefined` means that they are compacted.
+   */
   | {
       readonly type: 'entriesRead'
       readonly to: MemberId
@@ -217,7 +222,10 @@ export type Ready = {
   }[]
   /** Reads that may be served as soon as everything up to `index` is applied here. */
   readonly reads: readonly { readonly context: number; readonly index: LogIndex }[]
-  /** Reads that failed because leadership could not be confirmed. The reader may ask again. */
+  /**
+   * The contexts of ReadIndex requests that failed because leadership could not be confirmed. The caller may retry
+   * them.
+   */
   readonly readsRefused: readonly number[]
   /** The new role, leader and term, if one of them has changed since the last Ready. */
   readonly change: LeadershipChange | undefined
@@ -253,26 +261,26 @@ export type RaftOptions = {
   readonly maxDriftPpm: number
   /** The largest size of one append message. */
   readonly maxAppendBytes: number
-  /** The limits of appends that are sent to one follower and not yet answered. */
+  /** Flow control: the maximum number and size of unacknowledged appends per follower. */
   readonly maxInflightMessages: number
   readonly maxInflightBytes: number
   /**
-   * The limit of proposals that are not committed yet, or not durable at the leader. Each counts 16 bytes beside its
-   * data. A proposal above the limit fails with too-many-requests, unless it is the only one.
+   * Maximum size of proposals not yet both committed and durable on the leader. Each counts 16 bytes beside its data. A
+   * proposal above the limit fails with too-many-requests, unless it is the only one.
    */
   readonly maxUncommittedBytes: number
   /**
-   * The limit of recent entries in memory. Older ones are requested with `entriesWanted`. Entries that are not durable
-   * yet always stay in memory.
+   * Maximum size of the in-memory cache of recent log entries. Older ones are read from disk via `Ready.entriesWanted`.
+   * Entries that are not durable yet always stay in memory.
    */
   readonly maxTailBytes: number
   /** Enables lazy replication: small appends to followers outside the quorum are delayed and batched (`lazy-replication.ts`). */
   readonly spares?: LazyReplicationOptions | undefined
-  /** Returns a number in [0, 1). It is used for election timeouts and for the first number of forwarded reads. */
+  /** Returns a random number in [0, 1), for election timeouts and for the first request id of forwarded reads. */
   readonly random: () => number
 }
 
-/** The state with which a core starts, as recovery has read it from the log. */
+/** The state with which a Raft node starts, as recovered from the write-ahead log. */
 export type RaftStart = {
   readonly hardState: HardState
   /**

@@ -62,7 +62,7 @@ export type CheckFilesResponse = {
    */
   readonly nameCopies: number
   readonly nameCopiesLeft: number
-  /** Replicas that no server is creating yet, although there are enough members. */
+  /** Missing blob and metadata replicas that no server is creating yet, although there are enough members. */
   readonly missing: number
 }
 
