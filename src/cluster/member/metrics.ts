@@ -18,7 +18,7 @@ export type Measured = {
   readonly stats: ReplicaStats
   readonly compactedRevision: number
   readonly leaderChanges: number
-  /** Peer handshakes rejected by either side. */
+  /** Number of peer handshakes that this server or the peer rejected. */
   readonly refusals: number
   readonly refused: ReadonlyMap<MemberId, string>
   readonly reads: ReturnType<KeyRequests['stats']>
@@ -193,7 +193,7 @@ function addPeers(to: Metrics, { server, links, names, refusals, refused, versio
       })
   }
   for (const [peer, code] of refused)
-    // Skip removed members.
+    // Do not export handshake rejections of members that have since been removed.
     if (peers.includes(peer))
       to.gauge(
         'skein_peer_refused',

@@ -60,7 +60,7 @@ export type OpenedMember<Listener extends MemberListener> = {
   readonly member: MemberState
   readonly home: Replica
   readonly listener: Listener
-  /** The persisted list of local space replicas. */
+  /** The persisted list of the space replicas that this server hosts. */
   readonly held: HostedReplicas
   /** Makes everything durable, and unlocks the data directory. */
   readonly close: (done: () => void) => void
@@ -113,7 +113,7 @@ export function openMember<Listener extends MemberListener>(
 
 type Settled<Listener extends MemberListener = MemberListener> = Opening<Listener> & {
   readonly options: MemberOptions
-  /** The cluster key was generated at this start and is not on disk yet. */
+  /** True if the cluster key was generated at this start and is not on disk yet. */
   readonly isKeyNew: boolean
   readonly settings: Settings
   readonly jwt: JwtSigner | undefined
@@ -219,13 +219,16 @@ function begin<Listener extends MemberListener>(
     }
     keepNewKey(opening, home, (kept) => {
       if (!kept.ok || identity.founded) return serve(kept)
-      // Persist `founded` before the group takes part in Raft, so that a WAL without it is later detected as data loss.
+      // Persist the identity's `founded` flag before the home group takes part in Raft, so that a missing WAL is later
+      // detected as data loss.
       return member.identity.change({ founded: true }, serve)
     })
   })
 }
 
-/** Persists a generated key, unless the cluster has other members, which would all reject it. */
+/**
+ * Persists a newly generated cluster key. Fails if the cluster has other members, since they would all reject that key.
+ */
 function keepNewKey({ world, options, isKeyNew }: Settled, home: Replica, done: (result: Result<void>) => void): void {
   if (!isKeyNew) return done(ok())
   const { members } = home.status().membership

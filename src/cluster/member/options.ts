@@ -13,7 +13,7 @@ import type { ServerOptions } from './types.ts'
 
 export type Settings = {
   readonly name: string
-  /** The advertised address. */
+  /** The address that this server advertises to peers and clients. */
   readonly address: Address
   /** Bootstrap information from the `cluster` option, if given. */
   readonly beginning: BootstrapInfo | undefined
@@ -30,7 +30,10 @@ export type Settings = {
 }
 
 const MIN_ELECTION_TIMEOUT_MS = 50
-/** Long enough that a machine upgrade or crash restart does not trigger re-replication. */
+/**
+ * Default time before an unreachable server's replicas are rebuilt elsewhere. Long enough for a machine upgrade or
+ * crash restart.
+ */
 const REPLACE_AFTER_MS = 600_000
 const SPARE_COPY_DELAY_MS = { usual: 5, most: 100 } as const
 
@@ -122,7 +125,7 @@ function loginProblem({ bcryptCost = BCRYPT_COST.usual, authTokenTtlMs = 1 }: Se
 
 function problem(options: ServerOptions): Failure | undefined {
   const bad = (message: string): Failure => failure('invalid-request', message)
-  // Plain JavaScript callers may pass any type.
+  // Check option types at run time, because plain JavaScript callers may pass anything.
   if (typeof options.name !== 'string' || options.name === '')
     return bad('the option name must be a text: this server, as `cluster` names it')
   if (typeof options.dataDirectory !== 'string' || options.dataDirectory === '')

@@ -40,7 +40,7 @@ export type Write = {
   /** The client's validated message, stored unchanged in the Raft log. */
   readonly bytes: Uint8Array
   readonly session: ClientSession | undefined
-  /** Estimated database growth, for the quota. Default: 0. */
+  /** Estimated bytes that this write adds to the database, for the quota check. Default: 0. */
   readonly costBytes?: number
   /** Monotonic deadline, capped by the server's request timeout. Past it, the result is `timed-out`. */
   readonly deadlineMs: number
@@ -55,7 +55,7 @@ export type Read = {
   /** Allows a lease read, which skips the leader's quorum round trip. */
   readonly trustsClocks?: boolean
   readonly deadlineMs: number
-  /** Identifies the connection, to bound the memory used by one client's reads. */
+  /** Identifies the client's connection, to bound the memory used by one client's reads. */
   readonly client: object
   /** Whether the client has cancelled. Polled between time slices of a long read. */
   readonly cancelled: () => boolean
@@ -71,7 +71,7 @@ export type Watching = WatchSink & {
   onMoved?(watchId: number, reason: string): void
 }
 
-/** URLs are `http://HOST:PORT` or `https://HOST:PORT`. */
+/** A request to change the cluster membership. Peer URLs are `http://HOST:PORT` or `https://HOST:PORT`. */
 export type MemberChangeRequest =
   /**
    * Adds a member, promoted to voter once caught up unless `isLearner`. It replaces the member `replaces`, if given.
@@ -88,15 +88,15 @@ export type MemberChangeRequest =
 export interface Requests {
   readonly clusterId: ClusterId
   readonly memberId: MemberId
-  /** Proves that this server has the cluster key. The nonce has KEY_NONCE_BYTES. */
+  /** Returns proof, for a joining server's nonce of `KEY_NONCE_BYTES`, that this server has the cluster key. */
   proveKey(nonce: Uint8Array): Uint8Array
   write(write: Write, done: (result: Result<Answer>) => void): void
   read(read: Read, done: (result: Result<Answer>) => void): void
   /** Authentication and authorization for this space. */
   readonly users: Users
-  /** Authentication and authorization for cluster-wide operations, by the users of `default`. */
+  /** Authentication and authorization for cluster-wide operations, which use the users of the space `default`. */
   readonly clusterUsers: Users
-  /** Opens a stream for watches, which must be closed. */
+  /** Opens a watch stream. The caller must close it. */
   watch(by: Credentials, sink: Watching): WatchStream
   /** Read-only lease requests. The result is undefined if the lease does not exist. */
   readonly leases: Pick<LeaseRequests, 'keepAlive' | 'timeToLive' | 'list'>
@@ -110,7 +110,10 @@ export interface Requests {
     deadlineMs: number,
     done: (result: Result<{ readonly members: readonly Member[]; readonly revision: number }>) => void,
   ): void
-  /** Changes the membership, from any server. Errors: the membership codes, and those of any write. */
+  /**
+   * Changes the cluster membership; any server accepts the request. Errors: those of membership changes (such as
+   * `member-not-found`) and of any write.
+   */
   changeMembers(
     ask: MemberChangeRequest,
     session: ClientSession | undefined,
@@ -126,7 +129,6 @@ export interface Requests {
   storage(): { readonly sizeBytes: number; readonly inUseBytes: number }
   /** Calls back once the versions compacted at `revision` are physically removed, or at shutdown. */
   whenOldVersionsRemoved(revision: number, callback: () => void): void
-  /** The status of the background tasks. */
   tasks(): readonly TaskStatus[]
   isDiskFull(): boolean
   /**
@@ -144,30 +146,37 @@ export interface Requests {
    * future-revision, too-many-requests.
    */
   hashKeys(kind: HashKind, revision: number, done: (result: Result<KeysHash>) => void): void
-  /** The error for clients while the cluster mirrors an etcd or the space is being restored. */
+  /**
+   * Returns the error for all client requests while the cluster mirrors an etcd or the space is being restored,
+   * otherwise undefined.
+   */
   refusalOfClients(): Failure | undefined
   /**
    * The state of a migration from etcd: its record, the time in this phase, and the time since the mirroring process
    * reported. Undefined once clients are served.
    */
   following(): { readonly record: FollowRecord; readonly lastsMs: number; readonly silentMs: number } | undefined
-  /** An error if the cluster feature level is too low to mirror an etcd. */
+  /** Returns an error if the cluster feature level is too low for a live migration from etcd. */
   lacksFollowing(): Failure | undefined
   /** Transfers leadership, and completes once the target leads. As in etcd, only the leader accepts this. */
   moveLeader(to: MemberId, deadlineMs: number, done: (result: Result<void>) => void): void
   /** The reason the server is not ready, or undefined. `part` restricts the check to one condition. */
   problem(part?: ReadyCondition): string | undefined
   /**
-   * The highest feature level that every member has reported. A silent member counts as the cluster's current level.
+   * The highest feature level that every member supports. A member that has not reported one counts as being at the
+   * cluster's current level.
    */
   commonLevel(): number
   /** Calls `wake` once when the queue may have a job. Returns a cancel function. */
   awaitJob(queue: Uint8Array, wake: () => void): () => void
-  /** An error if the feature is above the cluster feature level. Never raises the level. */
+  /** Returns an error if the named feature needs a higher cluster feature level. Never raises the level. */
   lacks(name: GatedFeature): Failure | undefined
   /** Whether the cluster feature level supports lease holder names. */
   keepsHolders(): boolean
-  /** The cluster time, or an error if the feature level does not support change timestamps. */
+  /**
+   * The cluster's current time for the timestamps of key changes, or an error if the cluster feature level is too low
+   * for them.
+   */
   timeOfChanges(): Result<number>
   /**
    * Raises the cluster to this version's feature level, which excludes older servers. Errors: `unimplemented`, naming

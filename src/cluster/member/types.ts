@@ -98,9 +98,11 @@ export type ServerOptions = {
    * these names with a bucket. Default: none.
    */
   readonly httpHosts?: readonly string[]
-  /** Restrictions that etcd's flags can ask for. `skein etcd` sets them. */
+  /**
+   * Access restrictions that correspond to etcd flags, such as `--host-whitelist`. The `skein etcd` command sets them.
+   */
   readonly access?: AccessRules
-  /** Serves the console to everyone. By default a non-loopback server serves it only with auth or mTLS enabled. */
+  /** Serves the web console to everyone. By default a non-loopback server serves it only with auth or mTLS enabled. */
   readonly console?: boolean
   /** Memory and disk limits. The defaults assume a dedicated machine. */
   readonly tuning?: Partial<Tuning>
@@ -108,16 +110,16 @@ export type ServerOptions = {
   readonly dialOverrides?: Readonly<Record<string, Address>>
   /** For tests: starts a new cluster without raising its feature level, as if upgraded from an older version. */
   readonly beginsAsOlder?: boolean
-  /** Observes the home group's replica, for the lab's invariants. */
+  /** For simulation tests: observes this server's replica of the home group, to check invariants. */
   readonly witness?: ReplicaObserver | undefined
-  /** Supplies an observer for each space replica that the server `self` opens. */
+  /** For simulation tests: supplies an observer for each space replica that the server `self` opens. */
   readonly witnessOf?: (space: GroupId, self: MemberId) => ReplicaObserver
-  /** Replaces the peer transport. The lab uses this to drop and alter messages. */
+  /** Replaces the peer transport. Simulation tests use this to drop and alter messages. */
   readonly createLinks?: CreateLinks
 }
 
 export type AccessRules = {
-  /** Client certificates only admit a connection: the common name is not used as a user name. */
+  /** If true, client certificates only authorize the connection: the common name is not used as a user name. */
   readonly ignoresCommonNames?: boolean
   /** Turns the JSON gateway off. */
   readonly disablesGateway?: boolean
@@ -129,11 +131,11 @@ export type AccessRules = {
 export type MemberOptions = ServerOptions & Required<Pick<ServerOptions, 'clusterKey'>>
 
 export type JwtOptions = {
-  /** The RFC 7518 algorithm: RS256, PS256, ES256, HS256, or their 384 and 512 variants. */
+  /** The JWT signing algorithm (RFC 7518): RS256, PS256, ES256, HS256, or their 384 and 512 variants. */
   readonly signMethod: string
   /** The private key in PEM, or the secret for `HS…`. Without it the server only verifies tokens. */
   readonly privateKey?: Uint8Array
-  /** The public key. It is needed only if there is no private key. */
+  /** The public key for verifying JWTs. Needed only if there is no private key. */
   readonly publicKey?: Uint8Array
   /** Token lifetime. Default: 5 minutes. */
   readonly ttlMs?: number
@@ -149,13 +151,15 @@ export type Tuning = {
   readonly checkpointBytes: number
   /** Maximum time that dirty bytes wait for a checkpoint. */
   readonly checkpointDelayMs: number
-  /** Dirty bytes at which applying stalls until the checkpoint catches up. */
+  /** Dirty bytes at which applying log entries stalls until the storage engine's checkpoint catches up. */
   readonly maxOverlayBytes: number
   /** WAL segment size. */
   readonly segmentBytes: number
   /** A snapshot transfer is aborted after this long without progress. */
   readonly snapshotTimeoutMs: number
-  /** Work per turn for a write over many keys. Reading a key costs one step, changing it several. */
+  /**
+   * Work budget per event loop turn for applying a write over many keys. Reading a key costs 1, changing it several.
+   */
   readonly stepsPerSlice: number
   /** How long a parent shard keeps split-off keys for lagging watches. Default: 600,000. */
   readonly givenKeptMs: number
@@ -224,6 +228,9 @@ export type ServerStatus = {
   readonly commitIndex: number
   readonly appliedIndex: number
   readonly revision: number
-  /** The cluster feature level, which gates features of newer versions (base/feature-levels.ts). It never decreases. */
+  /**
+   * The cluster feature level, which gates features of newer versions (platform/base/feature-levels.ts). It never
+   * decreases.
+   */
   readonly level: number
 }

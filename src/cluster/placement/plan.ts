@@ -17,14 +17,17 @@ export type PlacementContext = {
   readonly spaces: readonly SpaceRecord[]
   /** Replicas on a server that is unreachable for longer are re-created on other servers. */
   readonly replaceAfterMs: number
-  /** How long the replica has been listed, as far as this server knows. */
+  /** How long a replica has been in its space's replica list, as far as this server knows. */
   readonly ageMs: (copy: MemberId) => number
   /** Whether the space has a leader. Only then can its replicas move. */
   readonly isLed: (space: SpaceRecord) => boolean
   readonly drawId: () => MemberId
   /** Maximum concurrent replica moves. Default: `MAX_MOVES`. */
   readonly mostMoves?: number
-  /** Whether a server can take back a replica that is leaving it. Not for Raft groups, whose ids are never reused. */
+  /**
+   * Whether a replica may be placed again on a server that it is leaving. False for Raft groups, whose replica ids are
+   * never reused.
+   */
   readonly mayReturn?: boolean
   /** If given, replicas go only to servers with enough free capacity. */
   readonly capacity?: Capacity
@@ -36,13 +39,19 @@ export type Plan = { readonly space: SpaceRecord; readonly copies: readonly Spac
 /** Maximum concurrent replica moves. A move older than `MOVE_MS` no longer counts, so that others can start. */
 const MAX_MOVES = 8
 const MOVE_MS = 60_000
-/** Extra fraction of the move limit reserved for repairs, so that they do not queue behind rebalancing. */
+/**
+ * Extra fraction of the concurrent move limit reserved for repairing under-replication, so that repairs do not queue
+ * behind rebalancing.
+ */
 const REPAIR_RESERVE = 1 / 4
-/** A joining replica has no data worth waiting for: it is reassigned once its server is unreachable this long. */
+/** A joining replica is reassigned once its server is unreachable this long. It has no data worth waiting for. */
 const JOINING_AWAY_MS = 15_000
 /** A server unreachable for less than this is probably restarting. */
 const RESTART_MS = 60_000
-/** Rebalance only if the fullest server has at least this many times the replicas that the emptiest would then have. */
+/**
+ * Rebalance only if the most loaded server has at least this many times the replicas that the least loaded would have
+ * after the move.
+ */
 const IMBALANCE = 1.25
 /**
  * Maximum replicas that leave a full disk at once; the first few may free enough. An optional move needs a target with
@@ -62,12 +71,14 @@ type CanStartMove = (reason: ReplicaReason) => boolean
 /** Returns the most urgent catalogue change, or undefined if all replicas are well placed. */
 export const planMove = (context: PlacementContext): Plan | undefined => planMoves(context, 1)[0]
 
-/** Returns up to `most` changes that can run concurrently, most urgent first, at most one per space. */
+/**
+ * Returns up to `most` changes of replica lists that can run concurrently, most urgent first, at most one per space.
+ */
 export function planMoves(context: PlacementContext, most: number): readonly Plan[] {
   const { ageMs, mostMoves = MAX_MOVES } = context
   const splitting = splittingShards(context.spaces)
   const spaces = splitting.size === 0 ? context.spaces : context.spaces.filter(({ number }) => !splitting.has(number))
-  // Compute server loads once: this runs every second for hundreds of spaces.
+  // Compute server loads only once: planning runs every second for hundreds of spaces.
   const loads = createLoads(context.spaces, context.capacity)
   const isMoving = (copies: ReplicaList): boolean =>
     copies.some(({ id, state }) => state === 'joining' && ageMs(id) < MOVE_MS)
@@ -94,7 +105,10 @@ export function planMoves(context: PlacementContext, most: number): readonly Pla
   return Array.from(plans.values())
 }
 
-/** Plans a move that an operator requested. Undefined if `from` has no replica, `to` has one, or the list is full. */
+/**
+ * Plans a replica move that an operator requested. Undefined if server `from` has no replica, `to` has one, or the
+ * replica list is full.
+ */
 export function planRequestedMove(
   copies: ReplicaList,
   from: MemberId,
@@ -142,7 +156,8 @@ function planRepair(
     const to = better('number')
     if (to !== undefined) return addJoining(copies, to, 'number', drawId)
     const unpaired = staying.some(({ state }) => state === 'joining') ? undefined : copies.find(waitsForSuccessor)
-    // Only the server being vacated could take a new replica, so the old replica must go first.
+    // The only server that could take a new replica still has a leaving one, so let that leave without waiting for its
+    // replacement.
     if (unpaired !== undefined && canStartMove('number') && !isServerExpected(space, context, loads))
       return markLeaving(copies, unpaired, 'number')
   }
@@ -165,8 +180,8 @@ const waitsForSuccessor = ({ state, reason }: SpaceReplica): boolean =>
   state === 'leaving' && reason !== 'drained' && reason !== 'number'
 
 /**
- * Whether a candidate server may soon be usable: it is restarting, or its capacity depends on moves in flight. Waiting
- * beats removing the old replica, which has the data.
+ * Whether a server may soon be able to take the replica: it is restarting, or its capacity depends on moves in flight.
+ * Waiting is safer than removing the old replica, which has the data.
  */
 function isServerExpected(
   { number, copies }: SpaceRecord,
@@ -243,7 +258,8 @@ function planSpread({ sites, spaces, drawId }: PlacementContext, loads: Loads): 
         failureDomainOverlap(next, others) >= failureDomainOverlap(site, others)
       )
         continue
-      // A server that has not reported its zone yet would wrongly look like a separate failure domain.
+      // Do not move the replica to a server that has not reported its zone yet: it would wrongly look like a separate
+      // failure domain.
       if (next.zone === '' && site.zone !== '') continue
       return { space, copies: moveReplica(space.copies, old, next.server, 'apart', drawId) }
     }
@@ -268,7 +284,9 @@ function planFullDiskMove({ sites, spaces, capacity: room, drawId }: PlacementCo
   return undefined
 }
 
-/** Moves one replica from the fullest server to the emptiest, by replica count: actual load is not known. */
+/**
+ * Moves one replica from the server with the most replicas to the one with the fewest. Their actual load is not known.
+ */
 function planBalance({ sites, spaces, ageMs, drawId }: PlacementContext, loads: Loads): Plan | undefined {
   const load = loads.of
   const eligible = sites.filter(({ awayMs, isDrained }) => awayMs === 0 && !isDrained)

@@ -1,12 +1,12 @@
 /**
- * Replica lifecycle: `joining`, `markCaughtUp`, `leaving`, then removal from the list. Who may remove a replica, and when,
- * differs:
+ * Replica lifecycle: `joining`, `stays` (caught up), `leaving`, then removal from the replica list. Who may remove a
+ * replica, and when, differs:
  *
  * | replica of      | removed by                                 | condition                                                      |
  * | --------------- | ------------------------------------------ | -------------------------------------------------------------- |
  * | strong space    | its group's leader (spaces/regroup)        | the group has permanently removed its id                       |
  * | available space | its own server (spaces/available-moves)    | the remaining replicas have acknowledged all its writes        |
- * | placement group | a remaining server (`settled` in shards)   | enough remaining replicas ran anti-entropy since the last join |
+ * | placement group | a remaining server (`settled`)             | enough remaining replicas ran anti-entropy since the last join |
  */
 import type { MemberId } from '../../platform/base/index.ts'
 import type { ReplicaReason, SpaceReplica } from '../../protocol/wire/index.ts'

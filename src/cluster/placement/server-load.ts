@@ -18,7 +18,7 @@ export type Loads = {
   readonly fits: (server: MemberId, space: GroupId, times?: number) => boolean
   /** Whether the server has capacity for the space, ignoring its incoming replicas. */
   readonly mayFit: (server: MemberId, space: GroupId) => boolean
-  /** Updates the counts when a space's replica list changes. */
+  /** Updates the per-server replica counts when a space's replica list changes. */
   readonly replace: (space: GroupId, before: readonly SpaceReplica[], after: readonly SpaceReplica[]) => void
 }
 

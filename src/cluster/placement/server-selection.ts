@@ -17,9 +17,11 @@ export type PlacementServer = {
   readonly awayMs: number
   /** An operator has asked to move all replicas off this server. */
   readonly isDrained: boolean
-  /** The disk is full: existing replicas stay, but no new one can catch up there. */
+  /** True if the server's disk is full: existing replicas stay, but no new one can catch up there. */
   readonly isFull: boolean
-  /** Failure domains. Empty if not configured; an empty name matches no other. */
+  /**
+   * The server's failure domains. Empty if not configured; servers with an empty name do not count as sharing a domain.
+   */
   readonly zone: string
   readonly machine: string
 }
@@ -108,8 +110,8 @@ export function failureDomainOverlap(site: PlacementServer, others: readonly Pla
 }
 
 /**
- * Counts each server's non-leaving replicas and initial leaderships. Builds no lists: it runs once for each of 256
- * placement groups.
+ * Counts each server's non-leaving replicas and initial leaderships. Avoids temporary arrays, as it runs once for each
+ * of 256 placement groups.
  */
 function countReplicas(spaces: readonly Pick<SpaceRecord, 'copies'>[]): {
   readonly copies: Load

@@ -11,14 +11,14 @@ import type { Caller, Credentials, Users } from '../member/index.ts'
 export type ValueAccess = 'read' | 'write' | 'any'
 
 export interface ValueUsers {
-  /** An error if the caller lacks this access, otherwise undefined. */
+  /** Returns an error if the caller lacks the given permission on this available space. */
   refusal(access: ValueAccess, by: Credentials): Failure | undefined
   /**
-   * Authorizes a long-lived read such as a watch, and returns a recheck function. That ignores token expiry, but not a
-   * password change.
+   * Authorizes a long-lived read such as a watch, and returns a function that rechecks permission. The recheck ignores
+   * token expiry, but not a password change.
    */
   reading(by: Credentials): Result<() => Failure | undefined>
-  /** The caller, if permitted. Undefined if auth is disabled. */
+  /** Returns the authenticated user if it has the given permission, or undefined if auth is disabled. */
   allowed(access: ValueAccess, by: Credentials): Result<Caller | undefined>
   /** Rechecks the access of a caller that was authorized earlier. */
   refusalLater(access: ValueAccess, caller: Caller | undefined): Failure | undefined
@@ -27,7 +27,7 @@ export interface ValueUsers {
 export type RefusalOfValues = (caller: CommandUser | undefined, access: ValueAccess) => Failure | undefined
 
 export type ValueUsersContext = {
-  /** The users of `default`. */
+  /** The users of the space `default`, which available spaces share. */
   readonly users: Pick<Users, 'callerOf' | 'refusalOfLogin'>
   /** Checks a user's permission on this space. */
   readonly refusalOf: RefusalOfValues

@@ -55,8 +55,8 @@ export function linksHandlers(member: () => MemberState): LinksHandlers {
     onStranger: (id) => member().directory.admitGuest(id),
     onRemoved: () => leave(member(), 'removed'),
     onChanged(by) {
-      // A server bootstrapped with others has no quorum alone, so the operator decides. One bootstrapped alone would
-      // lead an empty cluster: the unknown peer belongs to the cluster it had before losing its disk.
+      // A peer reports that this server's instance id has changed (lost disk). If it was bootstrapped alone, stop it,
+      // or it would lead an empty cluster. One bootstrapped with others has no quorum alone, so the operator decides.
       const { identity, directory } = member()
       const { joined, bootstrap } = identity.current
       if (!joined && bootstrap.length === 1 && !directory.knows(by)) leave(member(), 'lostDisk')
@@ -73,7 +73,8 @@ function onRefused(member: MemberState, peer: MemberId | undefined, reason: Fail
   member.refusals++
   if (peer !== undefined) member.refused.set(peer, code)
   world.diagnostics.log('error', 'peer-refused', { peer: name, code, message })
-  // No event if the peer just has not learned of this member yet, or if this server is leaving and reports that itself.
+  // Emit no `peer-refused` event if the peer just has not learned of this member yet, or if this server is already
+  // reporting its own removal.
   if (reason.details?.['reason'] === 'unknown-member' || member.isLeaving) return
   member.onEvent({ type: 'peer-refused', reason })
 }

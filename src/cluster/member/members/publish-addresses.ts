@@ -1,7 +1,7 @@
 /**
  * Publishes this server's name, addresses and instance id to the membership after it joins, and after a restart that
- * changed them. Addresses set by an operator are kept. A move stays flagged on disk until published, so it survives a
- * crash.
+ * changed them. Addresses set by an operator are kept. An address change stays flagged on disk until published, so it
+ * survives a crash.
  */
 import type { MemberId } from '../../../platform/base/index.ts'
 import { equalBytes, ok } from '../../../platform/base/index.ts'
@@ -11,7 +11,7 @@ import type { StepDone, Task, Tasks } from '../../../platform/tasks/index.ts'
 import { UNTIL_WOKEN } from '../../../platform/tasks/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 
-/** Delay before rechecking that the membership has the published values. */
+/** Delay before rechecking that the membership has this server's published name and addresses. */
 const RETRY_MS = 1_000
 
 export type MemberAttributes = {
@@ -32,11 +32,14 @@ export type PublishingContext = {
   readonly own: () => MemberView | undefined
   readonly home: () => Pick<Replica, 'propose'> | undefined
   readonly requestTimeoutMs: number
-  /** Called once the cluster has the new address. */
+  /** Called once the membership has this server's new address. */
   readonly onAddressKnown: () => void
 }
 
-/** Publishes what has changed, if anything. Wake the task whenever the membership or the leader has changed. */
+/**
+ * Starts the task that publishes this server's changed name and addresses. Wake it whenever the membership or the
+ * leader changes.
+ */
 export function publishAttributes(context: PublishingContext): Task {
   const { world, tasks, card, own, home, requestTimeoutMs, onAddressKnown } = context
   let hasMoved = card.hasMoved
@@ -45,7 +48,8 @@ export function publishAttributes(context: PublishingContext): Task {
     const entry = own()
     if (entry === undefined || entry.role === 'leaving') return undefined
     const { id, name, peerUrl, clientUrl, instance } = card
-    // After a restart the last published address may not be applied yet, so a moved server always publishes.
+    // A server whose address changed always publishes it: after a restart, its local membership may lack the last
+    // published address.
     const tellsPeers = entry.peerUrls.length === 0 || hasMoved
     const isSame =
       entry.name === name &&

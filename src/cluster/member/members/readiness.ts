@@ -5,14 +5,15 @@
  * A server can fall behind again (full disk, partition), so each probe starts a new check. Probes return the previous
  * result at once, so a change shows on the second probe.
  *
- * No server is ready while the cluster mirrors an etcd, because it rejects all clients.
+ * No server is ready while the cluster mirrors an etcd for a migration, because it then rejects all clients.
  */
 import type { Replica } from '../../../replication/replica/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import type { Settings } from '../options.ts'
 
 /**
- * How long a check stays valid, in election timeouts (which scale with network latency). A slower check means lagging.
+ * How long a readiness check stays valid, in election timeouts (which scale with network latency). If a check takes
+ * longer, the server counts as lagging.
  */
 const RECENT = 2
 
@@ -24,11 +25,11 @@ export type ReadyCondition = 'vote' | 'data'
 export interface Readiness {
   /** The reason the server is not ready, or undefined. `part` restricts the check to one condition. */
   problem(part?: ReadyCondition): string | undefined
-  /** Rechecks after a leader change. */
+  /** Rechecks readiness. Call it after a leader change. */
   look(): void
 }
 
-/** `isJoining` tells whether this server is a learner awaiting promotion. */
+/** Creates the readiness check. `isJoining` tells whether this server is a learner awaiting promotion. */
 export function createReadiness(
   world: World,
   { requestTimeoutMs, electionTimeoutMs }: Pick<Settings, 'requestTimeoutMs' | 'electionTimeoutMs'>,
@@ -36,9 +37,9 @@ export function createReadiness(
   replica: Pick<Replica, 'status' | 'linearizable' | 'refusalOfClients'>,
 ): Readiness {
   const recentMs = RECENT * electionTimeoutMs
-  /** Start time of the check in flight. */
+  /** Start time of the readiness check (a linearizable read) that is in flight, if any. */
   let askedMs: number | undefined
-  /** Start time of the last successful check. Undefined until the server has caught up. */
+  /** Start time of the last successful readiness check. Undefined until the server has caught up. */
   let caughtUpMs: number | undefined
   const look = (): void => {
     const nowMs = world.clock.monotonicMs()

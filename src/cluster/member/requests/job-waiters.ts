@@ -8,7 +8,10 @@ import type { Timer, World } from '../../../platform/world/index.ts'
 
 /** Time for a woken worker to claim its job before the next one is woken. */
 const CLAIM_TIMEOUT_MS = 50
-/** Fallback polling interval, for changes without a notification such as an installed snapshot. */
+/**
+ * Fallback interval for polling a job queue, since some changes, such as an installed Raft snapshot, send no
+ * notification.
+ */
 const POLL_MS = 1_000
 const MAX_WOKEN = 100
 
@@ -93,9 +96,9 @@ function readyIn(
   most: number,
 ): { readonly items: readonly string[]; readonly nextInMs: number } {
   const queue = store.queues.find(name)
-  // Wake one worker: its claim builds the queue's index.
+  // If the job queue's index is not fully built, wake one worker: its attempt to claim a job builds the index.
   if (queue === undefined || queue.restFrom !== undefined) return { items: ['index'], nextInMs: Infinity }
-  // A later poll notices when the queue is resumed.
+  // A paused job queue has no claimable jobs. A later poll notices when it is resumed.
   if (store.queues.settings(queue).isPaused) return { items: [], nextInMs: Infinity }
   const items: string[] = []
   store.queues.visit(queue, 'free', (item) => items.push(latin1(item)) < most)

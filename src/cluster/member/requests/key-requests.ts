@@ -7,7 +7,7 @@ import type { Read, Write } from '../requests.ts'
 import type { Users } from '../users/users.ts'
 import { createKeyReads, openKeyReads, startKeyRead } from './read-scheduler.ts'
 
-/** Retries of a write whose auth revision became stale before it was applied. */
+/** Maximum retries of a write that was rejected because users or roles changed between its proposal and apply. */
 const MAX_AUTH_RETRIES = 3
 
 export interface KeyRequests {
@@ -69,7 +69,10 @@ export function createKeyRequests(
   }
 }
 
-/** Whether the caller's auth revision is unchanged, as for a token bound to one revision. A retry is then futile. */
+/**
+ * Whether the caller's auth revision is unchanged, as for a JWT bound to one revision. Retrying the rejected write is
+ * then futile.
+ */
 function isSame(now: ReturnType<Users['callerOf']>, before: CommandUser): boolean {
   return now.ok && now.value?.revision === before.revision
 }

@@ -17,7 +17,7 @@ export type LeaseQuery = {
   readonly cancelled: () => boolean
 }
 
-/** `grantedTtl` is in seconds. `keys` is in order, and empty unless the keys were asked for. */
+/** A lease's TTL and keys. `grantedTtl` is in seconds. `keys` is sorted, and empty unless requested. */
 export type LeaseInfo = {
   readonly grantedTtl: number
   readonly remainingMs: number
@@ -32,7 +32,7 @@ export type LeaseList = {
   readonly revision: number
 }
 
-/** The number of leases or keys that one turn reads, for all lists together. */
+/** Maximum leases or attached keys read per event loop turn, across all list requests. */
 const ITEMS_PER_TURN = 2_000
 const MAX_LISTS = 1_000
 const MAX_KEYS_BYTES = 33_554_432
@@ -51,7 +51,7 @@ export interface LeaseRequests {
   close(): void
 }
 
-/** `step` reads a slice, and returns undefined if there is more. */
+/** A listing of leases or attached keys in progress. `step` reads one batch, and returns undefined if more remain. */
 type LeaseReading = { readonly step: () => Result<void> | undefined; readonly done: (result: Result<void>) => void }
 
 export function createLeaseRequests(
@@ -72,7 +72,7 @@ export function createLeaseRequests(
     world.endOfTurn(turn)
   }
 
-  /** Runs one slice of the job that has waited longest. */
+  /** Reads one batch of the lease listing that has waited longest. */
   const turn = (): void => {
     isScheduled = false
     const job = jobs.shift()
@@ -140,7 +140,7 @@ export function createLeaseRequests(
         if (!question.keys && !source.store.leases.has(question.id))
           return source.linearizable(deadlineMs, () => tell([]))
         if (!question.keys) return tell([])
-        // The linearizable barrier makes every previously attached key visible locally.
+        // Wait for a linearizable read, so that every key attached to the lease before this request is visible locally.
         source.linearizable(deadlineMs, (confirmed) => {
           if (!confirmed.ok) return done(confirmed)
           const refusal = users.refusalOfLease(question.by, question.id, 'read')

@@ -65,7 +65,7 @@ export function createMaintenanceRequests(
       // Wait for partly applied writes to finish, or the backup would restore them half done.
       const open = (): void =>
         replica.whenWhole(() => {
-          // Half of a restore would pass for a complete backup.
+          // Reject a backup while the space is being restored: the partial data would look like a complete backup.
           const refusal = replica.refusalOfClients()
           if (refusal?.code === 'restoring') return done(err(refusal))
           const listed = groups

@@ -16,11 +16,17 @@ import type { Users } from '../users/users.ts'
 /** Time budget for all reads of a turn, and the records read between clock checks. */
 const SLICE_MS = 5
 const RECORDS_PER_STEP = 250
-/** A step limit is needed too, because the simulator's clock does not advance within a turn. */
+/**
+ * Maximum read steps per turn. The time budget is not enough, because the simulator's clock does not advance within a
+ * turn.
+ */
 const STEPS_PER_SLICE = 40
-/** Further concurrent reads are rejected. */
+/** Maximum queued and running reads. Further ones are rejected. */
 const MAX_READS = 65_536
-/** Memory limit for all partial results. The last read may exceed it by up to mvcc's `MAX_RESPONSE_BYTES`. */
+/**
+ * Memory limit for the partial results of all range reads. The last read may exceed it by up to mvcc's
+ * `MAX_RESPONSE_BYTES`.
+ */
 const MAX_HELD_BYTES = 268_435_456
 
 export type ReadSource = Pick<Replica, 'bounds' | 'cuts'> & { readonly store: Pick<Replica['store'], 'read'> }
@@ -29,7 +35,9 @@ type OpenRead = {
   readonly read: Read
   readonly done: (result: Result<Answer>) => void
   deadlineMs: number
-  /** The read needs more than one step. Each client runs one such read at a time. */
+  /**
+   * True if the read needs more than one step of `RECORDS_PER_STEP` records. Each client runs one such read at a time.
+   */
   isLong: boolean
   store: ReadSource['store']
   cursor: ReturnType<ReadSource['store']['read']>
@@ -51,12 +59,12 @@ export type KeyReads = KeyReadsContext & {
   fresh: OpenRead[]
   /** FIFO queue of partly completed reads. */
   begun: OpenRead[]
-  /** Number of reads blocked on their client's unread responses or its running long read. */
+  /** Number of reads waiting for their client to consume earlier responses, or for its running long read to finish. */
   parked: number
   /** Per client, the long reads queued behind its running one. */
   readonly later: Map<object, OpenRead[]>
   heldBytes: number
-  /** Start time of this turn's first read, if any, and the steps left in the turn. */
+  /** When this turn's first read started, if any, and how many read steps the turn has left. */
   sinceMs: number | undefined
   looksLeft: number
   isClosed: boolean
@@ -108,7 +116,7 @@ function holdsTooMuch({ heldBytes }: KeyReads): boolean {
   return heldBytes > MAX_HELD_BYTES
 }
 
-/** Returns whether this turn has time for another step. */
+/** Whether this turn's time budget for reads allows another step. */
 function hasTime(reads: KeyReads): boolean {
   const { world, sinceMs } = reads
   if (sinceMs !== undefined) return reads.looksLeft > 0 && world.clock.monotonicMs() - sinceMs < SLICE_MS
@@ -123,7 +131,7 @@ function beginInTime(reads: KeyReads, job: OpenRead): void {
   else reads.fresh.push(job)
 }
 
-/** Runs the read's first step, unless it must wait for its client or for memory. */
+/** Starts a read, unless its client has unread responses or partial results already use too much memory. */
 function begin(reads: KeyReads, job: OpenRead): void {
   if (!isPoint(job.read) && holdsTooMuch(reads)) return void reads.fresh.push(job)
   const hasRoom = job.read.hasRoom(() => {
@@ -136,20 +144,21 @@ function begin(reads: KeyReads, job: OpenRead): void {
   else reads.parked++
 }
 
-/** Runs one step of a read, and requeues it if unfinished. */
+/** Reads the next batch of records for a request, and requeues the request if it is unfinished. */
 function advance(reads: KeyReads, job: OpenRead): void {
   const { read } = job
   const result = stepRead(reads, job)
   hold(reads, job, result === undefined ? job.cursor.sizeBytes() : 0)
   if (result === undefined) return requeue(reads, job)
-  // Recheck permission, which may have been revoked. An unauthorized user must not see other errors either.
+  // Check read permission again at the end, as it may have been revoked. A denial takes precedence over any other
+  // error.
   const refusal = reads.users.refusalOfRead(read.by, read.request)
   job.done(refusal === undefined ? result : err(refusal))
   if (job.isLong) startNextLongRead(reads, read.client)
   return undefined
 }
 
-/** Does one step of the read. Returns the answer, or undefined if there is more to read. */
+/** Reads the next `RECORDS_PER_STEP` records. Returns the response, or undefined if more remain. */
 function stepRead(reads: KeyReads, job: OpenRead): Result<Answer> | undefined {
   if (reads.isClosed) return err(failure('stopping', 'this server is shutting down'))
   if (job.read.cancelled()) return err(failure('timed-out', 'the client has gone'))
@@ -181,7 +190,8 @@ function requeue(reads: KeyReads, job: OpenRead): void {
     job.isLong = true
   }
   if (job.isLong) return void reads.begun.push(job)
-  // Discard the partial result, so that the read holds no memory while it waits.
+  // The client already has a long read running. Discard this one's partial result, so that it holds no memory while it
+  // waits.
   hold(reads, job, 0)
   job.cursor = job.store.read(job.read.request)
   reads.parked++

@@ -29,7 +29,8 @@ export function createSessionCheck(
     const position = positionInSessionId(session.id) ?? 0
     const isReached = (): boolean => position <= engine.appliedIndex(replica.group)
     if (isReached()) return done(undefined)
-    // The client got this index from another server. This one may be lagging, so catch up before deciding.
+    // The session's log index is not applied here yet. It may come from a server that is further ahead, so catch up
+    // before rejecting it.
     return replica.linearizable(deadlineMs, (confirmed) => {
       if (!confirmed.ok) done(failure('no-leader', confirmed.error.message))
       else done(isReached() ? undefined : stale(`the log has never had the position ${position}`))

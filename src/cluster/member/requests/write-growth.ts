@@ -16,7 +16,10 @@ export function makesLarger(store: Store, { kind, bytes }: Pick<Write, 'kind' | 
   return !request.ok || growthOf(store, [{ type: 'txn', txn: request.value }]) > 0
 }
 
-/** An upper bound on the bytes added. Range deletes are not credited, as that would require a scan. */
+/**
+ * An upper bound on the bytes that these operations add to the store. Range deletes are not subtracted, as that would
+ * require a scan.
+ */
 function growthOf(store: Store, operations: readonly RequestOp[]): number {
   return operations.reduce((sum, operation) => {
     if (operation.type === 'txn') {

@@ -8,21 +8,21 @@ import { equalBytes, err, failure, fromHex, ok, text, toHex, utf8 } from '../../
 import type { World } from '../../../platform/world/index.ts'
 
 export const CLUSTER_KEY_BYTES = 32
-/** `skein keygen` writes the same format. */
+/** The cluster key's file in the data directory, in the same hex format that `skein keygen` writes. */
 const FILE = 'cluster-key'
 const MAX_FILE_BYTES = 4096
 
 export type ClusterKey = {
   readonly key: Uint8Array
-  /** The key was just generated, and must be persisted before the server serves requests. */
+  /** True if the cluster key was just generated. It must be persisted before the server serves requests. */
   readonly isNew: boolean
-  /** A warning for the operator, if any. */
+  /** A warning for the operator if the configured cluster key differs from the stored one. */
   readonly warning?: string
 }
 
 /**
- * Picks the configured key, else the stored one, else generates one for a standalone server. Errors: those of the disk,
- * identity-damaged (unreadable key), invalid-request (no key in a multi-member cluster).
+ * Returns the configured cluster key, else the stored one, else generates one for a standalone server. Errors: those of
+ * the disk, identity-damaged (unreadable key), invalid-request (no key in a multi-member cluster).
  */
 export function findClusterKey(
   { disk, random }: Pick<World, 'disk' | 'random'>,
@@ -60,7 +60,10 @@ export function keyMissing(): Failure {
   }
 }
 
-/** A configured key wins. The stored one is left in place, so credentials derived from it can be recovered. */
+/**
+ * A configured cluster key overrides the stored one, which stays on disk so that credentials derived from it can be
+ * recovered.
+ */
 function asGiven(key: Uint8Array, file?: { readonly path: string; readonly kept: Uint8Array }): ClusterKey {
   if (file === undefined || equalBytes(file.kept, key)) return { key, isNew: false }
   const warning =

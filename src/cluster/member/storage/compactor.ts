@@ -19,7 +19,7 @@ export type CompactorHost = {
 }
 
 const HOUR_MS = 3_600_000
-/** Revision samples per interval. */
+/** How often periodic compaction samples the current revision within one compaction interval. */
 const SAMPLES_PER_INTERVAL = 10
 const REVISION_CHECK_MS = 300_000
 
@@ -64,7 +64,7 @@ function periodic(world: World, retentionMs: number, { leads, revision }: Compac
     look(compact) {
       const [oldest = 0] = revisions
       const nowMs = world.clock.monotonicMs()
-      // Tolerate a timer that fires slightly early.
+      // Allow half a sampling period of slack, so that a timer firing slightly early does not postpone the compaction.
       const isDue = nowMs - lastMs >= waitMs - everyMs / 2
       revisions = [...revisions, revision()].slice(-kept)
       if (!isDue || !leads()) return

@@ -2,9 +2,9 @@
 import type { Done } from '../../../platform/base/index.ts'
 
 export interface Saver {
-  /** Requests a save. `done` gets its result. */
+  /** Schedules a save of the file. `done` gets the result of the save. */
   request(done: Done<void>): void
-  /** Calls back once no save is in progress, so that the directory can be unlocked. */
+  /** Calls back once no save is in progress, so that the data directory can be unlocked. */
   whenIdle(callback: () => void): void
 }
 

@@ -26,7 +26,9 @@ const FILE = 'copies.json'
 const FORMAT = 1
 const MAX_FILE_BYTES = 1024 * 1024
 
-/** Opens the file. Failures: those of the disk, identity-damaged, data-newer. */
+/**
+ * Loads the list of hosted replicas from the data directory. Errors: those of the disk, identity-damaged, data-newer.
+ */
 export function openHostedReplicas(
   world: World,
   directory: string,

@@ -13,21 +13,23 @@
 import type { Failure } from '../../../platform/base/index.ts'
 import type { Timer, World } from '../../../platform/world/index.ts'
 
-/** Quota fractions at which compaction starts, and at which it may remove the last minute too. */
+/** Fractions of the quota at which compaction starts, and at which it may also remove the last minute of history. */
 const START_FRACTION = 1 / 2
 const URGENT_FRACTION = 3 / 4
 const RECENT_MS = 60_000
 const POLL_MS = 5_000
-/** Minimum interval between checks triggered by writes. */
+/** Minimum interval between write-triggered checks of whether compaction is due. */
 const MIN_INTERVAL_MS = 100
-/** After compacting all it may, the next step waits until this fraction of the quota has been written. */
+/**
+ * Once all eligible history is compacted, the next compaction waits until this fraction of the quota has been written.
+ */
 const MIN_WRITTEN_FRACTION = 1 / 32
-/** Up to this many revisions are compacted at once instead of halved. */
+/** A history of at most this many revisions is compacted entirely, instead of only its older half. */
 const FEW_REVISIONS = 64
-/** How long a follower waits for the leader to compact. */
+/** How long a follower waits for the leader to compact before proposing a compaction itself. */
 const LEADER_FIRST_MS = 15_000
 
-/** The store's counters. Fetched on each use, because a Raft snapshot replaces the store. */
+/** The MVCC store's revisions and bytes written. Fetched on each use, because a Raft snapshot replaces the store. */
 type Versions = {
   readonly revision: number
   readonly compactedRevision: number
@@ -51,8 +53,8 @@ export interface QuotaCompactor {
   /** Checks whether compaction is due. Call it when the space has grown. */
   look(): void
   /**
-   * Starts a compaction for writes waiting on quota, and returns whether one is running. With `isFull` (the writes
-   * would be rejected), even a small one is tried, since a recent delete may free the space.
+   * Starts a compaction for writes waiting on quota, and returns whether one is running. If `isFull` (the writes would
+   * be rejected), even a small compaction is tried, since a recent delete may free enough.
    */
   makeRoom(isFull?: boolean): boolean
   close(): void
@@ -66,7 +68,7 @@ export function createQuotaCompactor(
   const { limitBytes, maxRevisions = Number.POSITIVE_INFINITY } = host
   /** Revision samples, oldest first, reaching back to the newest one older than `RECENT_MS`. */
   const noted: { readonly revision: number; readonly atMs: number }[] = []
-  /** The store's counters when a step last compacted everything allowed. */
+  /** The store's revision and bytes written when all eligible history was last compacted. */
   let clearedAt: { readonly addedBytes: number; readonly revision: number } | undefined
   let isBusy = false
   let isClosed = false
@@ -99,7 +101,8 @@ export function createQuotaCompactor(
     const from = Math.max(1, compactedRevision)
     if (to <= from) return undefined
     if (isLong()) return newestOld()
-    // A Raft snapshot may have replaced the store and reset its counters.
+    // Ignore `clearedAt` if the store's revision or bytes written are now lower: a Raft snapshot has replaced the
+    // store.
     const isSame = clearedAt !== undefined && clearedAt.revision <= revision && clearedAt.addedBytes <= addedBytes
     if (!isFull && isSame && addedBytes - (clearedAt?.addedBytes ?? 0) < limitBytes * MIN_WRITTEN_FRACTION)
       return undefined
@@ -111,7 +114,8 @@ export function createQuotaCompactor(
   /** Starts a compaction if one is due. Returns whether one is running. */
   const step = (isAsked: boolean, isFull: boolean = false): boolean => {
     if (isBusy || isClosed) return isBusy
-    // A caller waiting for space has just measured it, whereas the reported size may be stale.
+    // If a write is waiting for quota, treat the space as nearly full: the write has just measured it, whereas
+    // `usedBytes` may be stale.
     const usedBytes = Math.max(host.usedBytes(), isAsked ? limitBytes * URGENT_FRACTION : 0)
     if (usedBytes < limitBytes * START_FRACTION && !isLong()) {
       aboveSinceMs = undefined

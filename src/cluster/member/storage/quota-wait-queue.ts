@@ -15,7 +15,9 @@ const LONG_MS = 4_000
 const MAX_WAITING = 16_384
 const MAX_WAITING_BYTES = 67_108_864
 
-/** `tight` means that the write fits into the quota, but little is left. `full` means that it does not fit. */
+/**
+ * How a write fits into the storage quota: `well`, `tight` (it fits, but little is left) or `full` (it does not fit).
+ */
 export type Fit = 'well' | 'tight' | 'full'
 /** Called with undefined if the write is admitted, otherwise with an error. */
 export type Admitted = (refusal: Failure | undefined) => void
@@ -27,7 +29,7 @@ export type WaitingHost = {
    * Starts a compaction if needed, and returns whether one is running. `isFull`: the write would otherwise be rejected.
    */
   readonly makeRoom: (isFull: boolean) => boolean
-  /** Checkpoints removals, which frees their space. */
+  /** Checkpoints the storage engine, which frees the space of compacted versions. */
   readonly flush: (done: () => void) => void
   /** Rejects a write for which no space can be freed. */
   readonly refuse: (costBytes: number, done: Admitted) => void
@@ -45,7 +47,7 @@ export function createWaitingWrites({ clock }: Pick<World, 'clock'>, host: Waiti
   let timer: Timer | undefined
   let isClosed = false
 
-  /** Admits or rejects the oldest write. Returns false if it must keep waiting. */
+  /** Admits or rejects the oldest write waiting for quota. Returns false if it must keep waiting. */
   const decide = (fit: Fit): boolean => {
     const [first] = waiting
     if (first === undefined) return false

@@ -24,19 +24,22 @@ import type { AlarmMember } from '../../../protocol/etcd/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import { ALARM_ACTION, ALARM_TYPE, encodeAlarmRequest } from '../../../protocol/etcd/index.ts'
 
-/** etcd's default. */
+/** The default of etcd's `--quota-backend-bytes`. */
 export const DEFAULT_QUOTA_BYTES: number = 2 * 1024 * 1024 * 1024
 
 /** Quota fraction from which writes wait for compaction. */
 const TIGHT_FRACTION = 15 / 16
-/** Quota fraction open to ordinary writes in a space with a reserve for deletes. */
+/** Fraction of the quota available to ordinary writes in a space that reserves the rest for deletes. */
 const ORDINARY_FRACTION = 15 / 16
-/** Quota fraction open to writes that free space later. The rest is for writes that free it now. */
+/**
+ * Fraction of the quota available to writes that lead to a later deletion. The rest is reserved for writes that free
+ * space at once.
+ */
 const FREES_LATER_FRACTION = 31 / 32
 /** Allowed ratio of file size to quota. The file can grow while a backup pins free pages. */
 const MAX_FILE_FACTOR = 5 / 4
 
-/** Properties of a write that matter near the quota. */
+/** Properties of a write that decide whether it is admitted when the quota is nearly used up. */
 export type WriteTraits = {
   /** Whether the write grows the stored data. Used only for shards. */
   readonly grows?: () => boolean
@@ -44,7 +47,7 @@ export type WriteTraits = {
   readonly frees?: 'now' | 'later' | undefined
 }
 
-/** Parses the `FREES_METADATA` value set by the sending server. */
+/** Parses the gRPC metadata `FREES_METADATA`, by which a server marks its write as freeing space now or later. */
 export const freesOf = (told: string | undefined): WriteTraits['frees'] =>
   told === undefined ? undefined : told === 'later' ? 'later' : 'now'
 
@@ -53,7 +56,7 @@ export interface Quota {
   readonly limitBytes: number
   /** Admission check for a write that adds `costBytes`. Calls back with an error, or undefined if admitted. */
   admit(costBytes: number, done: (refusal: Failure | undefined) => void, write?: WriteTraits): void
-  /** Rejects the waiting writes. */
+  /** Rejects all writes that are waiting for quota. */
   close(): void
 }
 
@@ -63,11 +66,10 @@ export type QuotaHost = {
   readonly keepsRest?: boolean
   /** Returns the size of the whole database that counts for the quota. */
   readonly sizeBytes: () => number
-  /** Database bytes in use. */
   readonly usedBytes: () => number
   /** The database file's size, excluding unflushed writes. */
   readonly fileBytes: () => number
-  /** The default compaction policy, if active. */
+  /** The quota-driven compactor. Undefined if an auto-compaction retention is configured instead. */
   readonly history:
     | (Pick<WaitingHost, 'makeRoom' | 'flush'> & Pick<QuotaCompactor, 'look'> & Pick<World, 'clock'>)
     | undefined
@@ -86,7 +88,7 @@ export function quotaOf(quotaBytes: number | undefined): number {
 
 export function createQuota(quotaBytes: number | undefined, host: QuotaHost): Quota {
   const limitBytes = quotaOf(quotaBytes)
-  /** Rejections held back until the alarm is raised, so that their clients can see it. */
+  /** Quota errors held back until the NOSPACE alarm is raised, so that a rejected client can already see the alarm. */
   let waiting: (() => void)[] = []
 
   const isRaised = (): boolean =>
@@ -116,7 +118,7 @@ export function createQuota(quotaBytes: number | undefined, host: QuotaHost): Qu
       const sizeBytes = host.sizeBytes()
       if (sizeBytes + costBytes < maxBytes) return done(undefined)
       const own = host.own()
-      // While the alarm is raised the write is rejected anyway, so skip measuring.
+      // While the NOSPACE alarm is raised the write is rejected anyway, so skip measuring the space's size.
       if (own === undefined || isRaised()) return refuse('database', sizeBytes, costBytes, done)
       return own.measure(maxBytes, costBytes, (size) =>
         size + costBytes < maxBytes ? done(undefined) : refuse('space', size, costBytes, done),

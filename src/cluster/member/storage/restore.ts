@@ -39,7 +39,8 @@ export type RestoreOptions = {
   readonly clusterToken?: string
   readonly engine?: 'lmdb' | 'memory'
   /**
-   * Raises the revision by this amount and marks all before it compacted, so old clients never see a revision twice.
+   * Raises the store's revision by this amount and marks all earlier ones compacted, so existing clients never see a
+   * revision reused.
    */
   readonly bumpRevision?: number
   /** Whether the new cluster mirrors the etcd that this snapshot came from, rejecting clients until cutover. */
@@ -48,7 +49,7 @@ export type RestoreOptions = {
 
 type Reader = {
   readonly onHeader?: (header: BackupHeader) => void
-  /** Receives the next records. Call `room` when ready for more. */
+  /** Receives the backup's next batch of records. It must call `room` when ready for more. */
   readonly onPairs?: (pairs: readonly BackupPair[], room: () => void) => void
 }
 
@@ -97,8 +98,8 @@ export function readBackup(
 }
 
 /**
- * Creates the data directory, which is unusable after a failure. Errors: those of `readBackup`, invalid-request,
- * already-exists.
+ * Restores a backup into a new data directory, which is unusable if this fails. Errors: those of `readBackup`,
+ * invalid-request, already-exists.
  */
 export function restoreServer(
   world: World,
@@ -182,7 +183,7 @@ function writeDataDirectory(
       joined: false,
       name: options.name,
       instance: world.random.bytes(16),
-      // Incremented at startup.
+      // The server increments its incarnation when it starts.
       incarnation: 0n,
       founded: true,
       address: members.find(({ id }) => id === self)?.address ?? '',
@@ -237,12 +238,12 @@ function writeDataDirectory(
       const follows = options.follows === true
       const as = { space: spaceId(backup.space), term: term(backup.term), config, members, compactedAt, follows }
       const restored = createRestored(as, ({ key, value }) => {
-        // The engine retains these arrays, so copy them rather than pin the whole read buffer.
+        // The storage engine retains the key and value, so copy them rather than keep the whole read buffer alive.
         hasRoom = staged.add(key.slice(), value.slice())
       })
       const fill = (take: (pair: BackupPair) => void, then: () => void): void => {
         const onPairs: Reader['onPairs'] = (pairs, room) => {
-          // After an error, the remaining records are discarded.
+          // After a storage engine error, the backup's remaining records are read but discarded.
           if (refusal === undefined) for (const pair of pairs) take(pair)
           if (hasRoom || refusal !== undefined) return room()
           return unlessFull(
@@ -286,7 +287,8 @@ function writeDataDirectory(
     return world.disk.lock(directory, (locked) => {
       if (!locked.ok) return done(locked)
       lock = locked.value
-      // Recheck under the lock: another restore or a server may have started while the backup was verified.
+      // Check again, under the lock, that the data directory is empty: another restore or a server may have started
+      // while the backup was verified.
       return requireEmpty(world, directory, (unused) => {
         if (!unused.ok) return done(unused)
         return reserveIdentity(world, directory, (reserved) => (reserved.ok ? makeEngine() : done(reserved)))
@@ -295,7 +297,10 @@ function writeDataDirectory(
   })
 }
 
-/** Runs `wait`, but fails if the disk is full. The engine would wait for space, and the restore would hang. */
+/**
+ * Waits for a storage engine operation, but fails if the disk is full: the engine would wait for space and hang the
+ * restore.
+ */
 function unlessFull(
   world: World,
   engine: Engine,

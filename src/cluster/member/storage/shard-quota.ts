@@ -27,10 +27,10 @@ export function createShardQuota(
 ): Quota {
   const limitBytes = quotaOf(quotaBytes)
   const maxBytes = limitBytes * GROWTH_FRACTION
-  /** The last measured size. */
+  /** The shard's last measured size, for the error message. */
   let lastBytes = 0
 
-  /** Calls back with whether `costBytes` more fit within `withinBytes`. */
+  /** Calls back with whether the shard's size plus `costBytes` stays below `withinBytes`. */
   const fits = (costBytes: number, withinBytes: number, done: (fits: boolean) => void): void =>
     own.measure(withinBytes, costBytes, (size) => {
       lastBytes = size

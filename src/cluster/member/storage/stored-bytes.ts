@@ -10,17 +10,20 @@ import type { Timer, World } from '../../../platform/world/index.ts'
 
 /** Records scanned per turn. */
 const SLICE = 1_000
-/** Pause between time slices, to throttle the scan. */
+/** Pause between batches of the scan that measures a space's size, to throttle it. */
 const PAUSE_MS = 5
-/** How long writes wait for a space's first scan before they are admitted without it. */
+/** How long writes wait for the first measurement of a space's size before they are admitted without it. */
 const FIRST_SCAN_WAIT_MS = 500
-/** A full space is rescanned after this fraction of the limit was written, because write costs are overestimates. */
+/**
+ * A full space is measured again once this fraction of its quota has been written, because write sizes are
+ * overestimated.
+ */
 const RESCAN_FRACTION = 1 / 100
 
 export interface StoredBytes {
   /**
-   * Calls back with the last scanned size plus writes admitted since. If that is over the limit, rescans first, unless
-   * the figure is still accurate.
+   * Calls back with the space's last scanned size plus the writes admitted since. If that exceeds the limit and may be
+   * outdated, rescans first.
    */
   measure(limitBytes: number, addedBytes: number, done: (sizeBytes: number) => void): void
   close(): void
@@ -29,7 +32,7 @@ export interface StoredBytes {
 type Interval = ReturnType<typeof restoredInterval>
 type Scanned = Pick<EngineReader, 'scan'>
 
-/** Wraps the engine so that cursors skip an interval. */
+/** Wraps the storage engine so that its cursors skip one key interval. */
 function without(engine: Scanned, left: Interval | undefined): Scanned {
   if (left === undefined) return engine
   return {
@@ -75,7 +78,7 @@ export function countStored(
     }
     cursor.close()
     if (left > 0) return done(sizeBytes)
-    // Resume at the successor of the last key.
+    // Resume the scan just after the last key counted.
     const next = concatBytes([last, new Uint8Array(1)])
     timer = clock.setTimer(PAUSE_MS, () => count(next, sizeBytes))
   }
@@ -86,11 +89,13 @@ type StoredSpace = {
   readonly space: SpaceId
   /** The interval to exclude: keys that the shard has split off but not yet deleted. */
   readonly left?: () => Interval | undefined
-  /** A token that changes whenever data is removed. */
+  /**
+   * Returns a string that changes whenever data is removed from the space, which invalidates the last measured size.
+   */
   readonly era?: () => string
 }
 
-/** The last scan. `addedBytes` were admitted since. */
+/** The result of the last size scan. `addedBytes` is the size of the writes admitted since. */
 type Counted = { readonly sizeBytes: number; readonly era: string; addedBytes: number }
 
 export function createStoredBytes(
@@ -100,7 +105,7 @@ export function createStoredBytes(
 ): StoredBytes {
   let counted: Counted | undefined
   let waiting: (() => void)[] = []
-  /** Bytes admitted during the first scan. */
+  /** Bytes of writes admitted before the first size scan finished. */
   let earlyBytes = 0
   let patience: Timer | undefined
   let isLate = false

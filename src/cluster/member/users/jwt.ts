@@ -11,7 +11,7 @@ import type { Signer, World } from '../../../platform/world/index.ts'
 import type { Holder, Tokens } from './tokens.ts'
 import type { JwtOptions } from '../types.ts'
 
-/** etcd's default. */
+/** The default lifetime of a JWT, as in etcd. */
 const TTL_MS = 300_000
 /** Size of the cache of verified tokens. */
 const MAX_CHECKED = 20_000

@@ -10,7 +10,7 @@ const MAX_CONCURRENT = 2
 const MAX_WAITING = 100
 
 export interface Passwords {
-  /** Errors: too-many-requests. */
+  /** Hashes a password with bcrypt. Errors: too-many-requests. */
   hash(password: string, done: (result: Result<string>) => void): void
   /**
    * Verifies a password. Without a hash it fails in the same time, to prevent user enumeration. Errors:
@@ -19,7 +19,10 @@ export interface Passwords {
   check(password: string, hash: string | undefined, done: (result: Result<boolean>) => void): void
 }
 
-/** A dummy hash of a discarded random password. */
+/**
+ * The hash of a discarded random password. Logins of unknown users are checked against it, so that they take equally
+ * long.
+ */
 const DUMMY_HASH = '$2b$10$iBrqJVJgfTavmym/0UmPA.tdGNKNluD9pMZilhhpOZ8FjCDHT4nHi'
 
 /** The allowed values of etcd's `--bcrypt-cost`. */

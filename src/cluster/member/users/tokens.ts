@@ -15,7 +15,7 @@ import type { World } from '../../../platform/world/index.ts'
 
 /** The default of etcd's `--auth-token-ttl`. */
 export const TOKEN_TTL_MS = 300_000
-/** Size of the LRU cache of last-use times. An evicted token expires by its issue time. */
+/** Size of the LRU cache of each token's last use. An evicted token's expiry is counted from its issue time. */
 const MAX_SEEN = 20_000
 const SIGNATURE_BYTES = 16
 const HEAD_BYTES = 24
@@ -23,7 +23,9 @@ const ALL_SPACES = 0n
 
 export type Holder = {
   readonly name: string
-  /** Undefined if the user was authenticated by a certificate or another server, not by password. */
+  /**
+   * The revision of the password used to log in. Undefined if a certificate or another server authenticated the user.
+   */
   readonly passwordRevision: number | undefined
   /** The auth revision at issue, for tokens that the next change of users or roles invalidates. */
   readonly revision?: number

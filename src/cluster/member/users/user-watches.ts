@@ -14,7 +14,7 @@ export function watchAs(
   sink: Watching,
   stream: WatchStream,
 ): WatchStream {
-  /** The user of this stream, resolved when a watch is created. */
+  /** The user who owns this watch stream, resolved when a watch is created. */
   let caller: Caller | undefined
   const stopListening = replica.onAuth(() => sink.onRights((keys) => users.refusalToContinue(caller, keys)))
   return {

@@ -43,7 +43,7 @@ export interface Users {
    * token.
    */
   callerOf(by: Credentials): Result<Caller | undefined>
-  /** An error if the caller lacks this access, otherwise undefined. */
+  /** Returns an error unless the caller is an authenticated user or root, as `access` requires. */
   refusal(access: Access, by: Credentials): Failure | undefined
   refusalOfRead(by: Credentials, request: Keys | TxnRequest): Failure | undefined
   refusalOfLease(by: Credentials, lease: bigint, right: 'read' | 'write'): Failure | undefined
@@ -97,8 +97,8 @@ export function createUsers({ replica, tokens, passwords, levels, limit }: Users
     replica.auth.isEnabled && caller !== undefined && !isCurrent(caller) ? INVALID_TOKEN : undefined
 
   /**
-   * Certificate users asserted by a forwarding server, keyed by the call's metadata. The client cannot renew that
-   * server's token, so it stays valid for the whole call.
+   * Users that a forwarding server authenticated by certificate, cached by the call's metadata. The client cannot renew
+   * that server's token, so it stays valid for the whole call.
    */
   const vouched = new WeakMap<Credentials['metadata'], Holder>()
 
@@ -164,7 +164,7 @@ export function createUsers({ replica, tokens, passwords, levels, limit }: Users
     done: (result: Result<AuthChange>) => void,
   ): void => {
     if (password === undefined) return done(ok(change))
-    // Hashing is expensive, so authorize the change first.
+    // Password hashing is expensive, so first check that the caller is root.
     return replica.linearizable(limit(deadlineMs), (confirmed) => {
       const refusal = confirmed.ok ? refusalOf(by, 'root') : confirmed.error
       if (refusal !== undefined) return done(err(refusal))
@@ -202,7 +202,7 @@ export function createUsers({ replica, tokens, passwords, levels, limit }: Users
     },
     change(given, deadlineMs, done) {
       const asked = plain(given)
-      // Only new passwords are limited. Longer ones from earlier versions still work.
+      // The length limit applies only to new passwords. Longer ones set by earlier versions still work.
       if (utf8(asked.password ?? '').length > MAX_PASSWORD_BYTES) return done(err(PASSWORD_TOO_LONG))
       levels.need('auth', limit(deadlineMs), (allowed) => {
         if (!allowed.ok) return done(allowed)
@@ -227,8 +227,8 @@ export function createUsers({ replica, tokens, passwords, levels, limit }: Users
 }
 
 /**
- * Strips a leading BOM (U+FEFF). Version 0.2.0 drops it when decoding log entries, so mixed-version members would
- * otherwise diverge.
+ * Strips a leading BOM (U+FEFF) from a name or password. Version 0.2.0 drops it when decoding log entries, so
+ * mixed-version members would otherwise diverge.
  */
 const withoutBom = (text: string): string => text.replace(/^\uFEFF+/, '')
 
