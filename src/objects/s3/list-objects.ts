@@ -49,7 +49,6 @@ export const listAll: Operation = (context, req, reply) => {
   })
 }
 
-/** Parses `max-keys`. */
 export function parseMaxKeys({ parameters }: S3Request): Result<number, S3Error> {
   const asked = parameters.get('max-keys') ?? String(MAX_KEYS)
   if (/^\d{1,9}$/.test(asked)) return ok(Math.min(MAX_KEYS, Number(asked)))
@@ -74,7 +73,9 @@ function v1Elements(req: S3Request, { next = '' }: Page, isTruncated: boolean, a
   ]
 }
 
-/** The prefix of base64-encoded markers. It is longer than any object key, so it cannot be mistaken for one. */
+/**
+ * The prefix of base64-encoded pagination markers. It is longer than any object key, so it cannot be mistaken for one.
+ */
 const ENCODED = '~'.repeat(MAX_KEY_BYTES + 1)
 
 /**

@@ -5,7 +5,7 @@ import { percentDecoded } from './percent-encoding.ts'
 import type { Element } from './xml.ts'
 import { readXml } from './xml.ts'
 
-/** `modified` is an ISO 8601 timestamp. */
+/** An object in a ListObjectsV2 response. `modified` is an ISO 8601 timestamp. */
 export type ListedObject = { readonly key: string; readonly sizeBytes: number; readonly modified: string }
 export type ListPage = {
   readonly files: readonly ListedObject[]
@@ -36,7 +36,8 @@ export function readListPage(body: Uint8Array): Result<ListPage> {
   const folders = all('CommonPrefixes').map((one) => nameIn(one, 'Prefix'))
   if (textOf(list, 'IsTruncated') !== 'true') return ok({ files, folders, next: undefined })
   const next = textOf(list, 'NextContinuationToken')
-  // A caller that mistook a truncated listing for a complete one would delete data that it needs.
+  // Reject a truncated listing without a continuation token: a caller that took it as complete would delete data that
+  // it needs.
   if (next === '') return err(failure('protocol-error', 'the server lists only some names, and not the rest'))
   return ok({ files, folders, next })
 }

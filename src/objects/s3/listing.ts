@@ -14,14 +14,17 @@ import type { ObjectHead } from '../metadata/index.ts'
 import { latin1PrefixEnd, headPrefix, range, readAt } from '../metadata/index.ts'
 
 const MAX_READS = 1_000
-/** A page is truncated when this much time is left: reads may be slow, and after a timeout the client starts over. */
+/**
+ * A listing page is truncated when this much of the request's timeout is left: reads may be slow, and after a timeout
+ * the client starts over.
+ */
 const DEADLINE_MARGIN_MS = OPERATION_TIMEOUT_MS / 2
 export const MIN_SPAN = 2
 
 export type ListingRequest = {
   readonly prefix: string
   readonly delimiter: string
-  /** The last entry of the previous page. */
+  /** The object key or common prefix that ended the previous page. */
   readonly after: string
   readonly most: number
 }
@@ -54,16 +57,16 @@ type State = {
   readonly entries: Entry[]
   readonly from: string
   readonly reads: number
-  /** The limit of the next range read. */
+  /** The maximum number of keys in the listing's next range read. */
   readonly span: number
   /**
-   * The revision for serializable follow-up reads. 0 forces a linearizable read: the first one, or when the replica
-   * lacks the revision.
+   * The revision at which the listing's follow-up reads are served by any replica. 0 forces a linearizable read: the
+   * first one, or when the replica lacks the revision.
    */
   readonly revision: number
 }
 
-/** Returns the key's common prefix, or undefined if the key is listed individually. */
+/** Returns the `CommonPrefixes` entry that an object key rolls up into, or undefined if it is listed individually. */
 export function commonPrefixOf(
   key: string,
   { prefix, delimiter }: Pick<ListingRequest, 'prefix' | 'delimiter'>,
@@ -95,14 +98,15 @@ function scan(context: ListingContext, req: S3Request, state: State, done: Done<
     if (isFull || (found?.more === true && isOverBudget(context, req, reads)))
       return done(ok({ entries, next: lastOf(entries) }))
     if (found?.more !== true) return done(ok({ entries, next: undefined }))
-    // Size the next read by what this one yielded: under large common prefixes, most keys read are skipped.
+    // Size the next range read by the entries that the last one yielded: under large common prefixes, most keys read
+    // are skipped.
     const wider = Math.max(MIN_SPAN, 2 * (entries.length - known))
     const further = { from: next, reads: reads + 1, span: wider, revision: store.revision() }
     return scan(context, req, { ...state, ...further }, done)
   })
 }
 
-/** Whether a page has used up its reads or time, and must be truncated early. */
+/** Whether a listing page has used up its budget of metadata reads or time, and must be truncated early. */
 export const isOverBudget = (
   { clock }: Pick<ListingContext, 'clock'>,
   { untilMs }: S3Request,

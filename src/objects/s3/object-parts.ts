@@ -11,7 +11,7 @@ import { s3Error } from './errors.ts'
 import { partNumberOf } from './multipart/part-numbers.ts'
 import type { ObjectHead, StoredHeader } from '../metadata/index.ts'
 
-/** `checksum` uses the algorithm of the object's first checksum. */
+/** A part's byte range and checksum. The algorithm is that of the first checksum stored with the object. */
 export type PartRange = ByteRange & { readonly checksum: string | undefined }
 
 /** Returns undefined unless the object came from a multipart upload. */
@@ -30,7 +30,7 @@ export function partRangesOf(
   })
 }
 
-/** `head` describes the part as if it were an object. */
+/** The part that a `partNumber` read selects. `head` is the object's metadata with that part's checksum. */
 export type RequestedPart = { readonly slice: ByteRange; readonly head: ObjectHead; readonly fields: HeaderList }
 
 /** Returns the part that `partNumber` asks for, or undefined if the request does not name one. */

@@ -55,7 +55,7 @@ export function readInline(bytes: Uint8Array): BlobReader {
   }
 }
 
-/** Copies a reader into one new blob. `onBytes` sees the same bytes. */
+/** Copies a reader's content into one new blob. `onBytes` is called with each buffer, for hashing. */
 export function copyContent(
   { blobs }: { readonly blobs: Pick<Blobs, 'begin'> },
   reading: BlobReader,

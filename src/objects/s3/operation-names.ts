@@ -46,7 +46,10 @@ const NAMES: ReadonlyMap<Route['run'], string> = new Map<Route['run'], string>([
   [uploadPart, 'UploadPart'],
 ])
 
-/** Bucket configuration calls are rare, and are all labelled `other`. */
+/**
+ * Returns a request's AWS operation name for metrics. Bucket configuration calls are rare, and are all labelled
+ * `other`.
+ */
 export function operationName({ run }: Route, method: string): string {
   return run === getObject && method === 'HEAD' ? 'HeadObject' : (NAMES.get(run) ?? OTHER)
 }

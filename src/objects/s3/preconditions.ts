@@ -1,6 +1,6 @@
 /**
- * Evaluates HTTP preconditions (`if-match` etc.) and ranges against an object's head. For writes this is only an early
- * check: the transaction repeats it. Source: RFC 9110 sections 13.2.2 and 14.
+ * Evaluates HTTP preconditions (`if-match` etc.) and ranges against an object's metadata. For writes this is only an
+ * early check: the transaction repeats it. Source: RFC 9110 sections 13.2.2 and 14.
  */
 import type { Result } from '../../platform/base/index.ts'
 import { ok } from '../../platform/base/index.ts'
@@ -21,7 +21,9 @@ export function matchesEtag(list: string, etag: string | undefined): boolean {
 /** HTTP dates have a resolution of one second. */
 const seconds = (ms: number): number => Math.floor(ms / 1000)
 
-/** Evaluates a read's preconditions. `headerPrefix` is the header prefix for conditions on a copy source. */
+/**
+ * Evaluates a read's preconditions, such as `if-match`. For a copy's source, `headerPrefix` is `x-amz-copy-source-`.
+ */
 export function checkReadPreconditions(
   { fields }: Pick<S3Request, 'fields'>,
   { etag, modifiedMs }: ObjectHead,

@@ -12,7 +12,10 @@ import type { BodyVerifier, ContentSummary } from './body-verifier.ts'
 import type { S3Error } from './errors.ts'
 import { s3Error } from './errors.ts'
 
-/** The minimum rate: `PACE_BYTES` per `PACE_MS`. Intervals in which the server paused the client are exempt. */
+/**
+ * A client must upload at least `PACE_BYTES` per `PACE_MS`. Intervals in which the server applied backpressure are
+ * exempt.
+ */
 const PACE_BYTES = 65_536
 const PACE_MS = 20_000
 /** The memory limit for all request bodies together. */
@@ -25,7 +28,10 @@ export type BodyMemory = { bytes: number }
 export type ReceivedBody = ContentSummary & { readonly bytes: Uint8Array; readonly blob: WrittenBlob | undefined }
 
 export type BodyReceiver = HttpExchange & {
-  /** Releases the body's memory accounting. Call it after responding: the operation holds the body until then. */
+  /**
+   * Releases the body's share of the server's memory limit. Call it after responding: the S3 operation holds the body
+   * until then.
+   */
   end(): void
   /** Starts enforcing the minimum transfer rate. */
   begin(): void
@@ -35,7 +41,7 @@ export type BodyReceiverContext = {
   readonly clock: Pick<Clock, 'setTimer'>
   readonly held: BodyMemory
   readonly out: Pick<HttpOutput, 'pause' | 'resume'>
-  /** Receives bodies larger than `inlineBytes`. Undefined if the body must stay in memory. */
+  /** The blob store, for bodies larger than `inlineBytes`. Undefined if the body must stay in memory. */
   readonly blobs: Blobs | undefined
   readonly inlineBytes: number
   readonly limitBytes: number
@@ -44,8 +50,8 @@ export type BodyReceiverContext = {
 }
 
 /**
- * `compare` creates the body verifier, which emits decoded content. `done` is called once, unless the client
- * disconnects first.
+ * Receives one request body. `compare` creates its verifier, which emits decoded content. `done` is called once, unless
+ * the client disconnects first.
  */
 export function createBodyReceiver(
   context: BodyReceiverContext,
@@ -58,7 +64,7 @@ export function createBodyReceiver(
   let [sizeBytes, receivedBytes, countedBytes, heldBytes] = [0, 0, 0, 0]
   let blob: BlobUpload | undefined
   let isPaused = false
-  /** Whether the server paused the client since the last rate check. */
+  /** Whether the server applied backpressure to the client since the last check of the minimum upload rate. */
   let wasPaused = false
   let isWhole = false
   let isOver = false

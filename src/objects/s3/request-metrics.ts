@@ -8,7 +8,7 @@ import type { HttpOutput } from '../../api/listener/index.ts'
 import type { Clock } from '../../platform/world/index.ts'
 import type { Responder } from './responder.ts'
 
-/** The same histogram buckets as for gRPC calls: 0.25 ms to 8 s. */
+/** Latency histogram buckets, the same as for gRPC calls: 0.25 ms to 8 s. */
 const BOUNDS = exponentialBounds(0.00025, 2, 16)
 /** The operation label for requests rejected before routing, and for unsupported operations. */
 export const OTHER = 'other'
@@ -48,7 +48,7 @@ export function createRequestCounts(clock: Clock): RequestCounts {
     operations.set(name, known)
     return known
   }
-  // Export these two series from startup, so that alerts have a zero baseline.
+  // Export the GetObject and PutObject series from startup, so that alerts have a zero baseline.
   for (const name of ['GetObject', 'PutObject']) metricsOf(name).ended.set(SERVED, 0)
   let open = 0
   let receivedBytes = 0

@@ -11,11 +11,11 @@ import type { BucketPermission } from '../metadata/index.ts'
 
 export type S3Request = {
   readonly method: string
-  /** Empty for service-level requests such as ListBuckets. */
+  /** The bucket name. Empty for service-level requests such as ListBuckets. */
   readonly bucket: string
   /** The object key in Latin-1, one character per byte. Empty for bucket-level requests. */
   readonly key: string
-  /** The Host is unrecognized, so the request may be virtual-hosted-style and the path an object key. */
+  /** True if the Host header is unrecognized, so the request may be virtual-hosted-style and its path an object key. */
   readonly isHostUnclear?: boolean
   /** The request's origin, such as `http://127.0.0.1:7701`, and its raw path. */
   readonly origin: string
@@ -28,7 +28,7 @@ export type S3Request = {
   readonly user: number | undefined
   /** The bucket permission that the request needs. */
   readonly right: BucketPermission
-  /** The deadline, on the monotonic clock. */
+  /** The request's deadline, on the monotonic clock. */
   readonly untilMs: number
   /** Whether the client has disconnected. */
   readonly isCancelled?: () => boolean
@@ -49,7 +49,7 @@ export const internalRequest = (about: Pick<S3Request, 'bucket' | 'key' | 'user'
   right: 'write',
 })
 
-/** The timeout of one operation: longer than an election, and much shorter than client timeouts. */
+/** The timeout of one S3 operation: longer than a Raft election, and much shorter than client timeouts. */
 export const OPERATION_TIMEOUT_MS = 15_000
 
 /** Restarts the request's timeout, so that time spent transferring content does not count. */
@@ -61,17 +61,20 @@ export function withFreshDeadline(
 }
 
 const BAD_HEADER = s3Error('InvalidArgument', 'A parameter has characters that no header can have.')
-/** Source: RFC 9110 section 5.6.2. */
+/** A valid lower-case HTTP header name (RFC 9110 section 5.6.2). */
 const HEADER_NAME = /^[!#$%&'*+.^_`|~0-9a-z-]+$/
 /**
- * Query parameters not treated as headers: the SigV4 ones, and checksums. A presigner cannot know the body, and some
- * SDKs put the checksum of an empty one there.
+ * A presigned URL's `x-amz-*` query parameters that are not treated as headers: the SigV4 ones, and checksums. A
+ * presigner cannot know the body, and some SDKs put the checksum of an empty one there.
  */
 const NOT_A_HEADER =
   /^x-amz-(?:algorithm|content-sha256|credential|date|expires|security-token|signature|signedheaders|checksum-(?!(?:algorithm|mode|type)$).*)$/
 /** The maximum object key length, as in S3. */
 export const MAX_KEY_BYTES = 1024
-/** Zero bytes in an object key are escaped as two bytes, and the store limits the escaped length. */
+/**
+ * The limit on zero bytes in an object key: each is escaped as two bytes, and the metadata store limits the escaped
+ * length.
+ */
 const MAX_ZEROS = 700
 
 export function parseRequest(
@@ -92,7 +95,7 @@ export function parseRequest(
     const isField = own.startsWith('response-')
     if (isField && /[^\t -~\u0080-\u00ff]/.test(latin1(value))) return BAD_HEADER
     parameters.set(own, isField ? latin1(value) : text(value))
-    // Presigners move `x-amz-*` headers into the query.
+    // Presigned URLs carry `x-amz-*` headers as query parameters, so treat those as headers.
     const field = own.toLowerCase()
     if (!field.startsWith('x-amz-') || NOT_A_HEADER.test(field)) continue
     if (!HEADER_NAME.test(field)) return BAD_HEADER

@@ -22,8 +22,9 @@ const SANDBOX_CSP = [
 ] as const
 
 /**
- * PDFs are exempt: browsers do not render them in a sandbox, and their scripts cannot reach the server. So is a 304,
- * which would add the policy to a cached PDF. Other cached responses already have it.
+ * Whether a response needs the CSP sandbox. PDFs are exempt: browsers do not render them in a sandbox, and their
+ * scripts cannot reach the server. So is a 304, which would add the policy to a cached PDF; other cached responses
+ * already have it.
  */
 const needsSandbox = ({ status, contentType }: Pick<S3Response, 'status' | 'contentType'>): boolean =>
   status !== 304 && contentType !== 'application/pdf'
@@ -40,7 +41,7 @@ export function createResponder(world: World, { method, path }: HttpRequest, out
       const own = [
         ...(reply.fields ?? []),
         ...(needsSandbox(reply) ? [SANDBOX_CSP] : []),
-        // AWS SDKs use this header to correct clock skew.
+        // AWS SDKs use the `Date` header to correct clock skew.
         ['date', httpDate(world.clock.wallMs())],
         ['x-amz-request-id', requestId],
       ] as const
@@ -68,7 +69,10 @@ export function createResponder(world: World, { method, path }: HttpRequest, out
 
 const lengthOf = ({ lengthBytes, body }: HttpReply): number => lengthBytes ?? body.length
 
-/** Responds without reading the request body. The response is deferred until the request has been accepted. */
+/**
+ * Responds without reading the request body. Deferred to the end of the turn, so that the HTTP server has registered
+ * the request first.
+ */
 export function respondEarly(world: World, reply: Reply, answer: Parameters<Reply>[0]): HttpExchange {
   let isGone = false
   world.endOfTurn(() => {

@@ -15,7 +15,7 @@ import type { ObjectHead, StoredHeader } from '../metadata/index.ts'
 export type HeaderList = NonNullable<HttpReply['fields']>
 /** A response. Content too large for `body` is streamed from `content`, with its length in `lengthBytes`. */
 export type S3Response = HttpReply & { readonly content?: BlobReader }
-/** Sends the response. Call it once. */
+/** Sends an S3 operation's response or error. Call it once per request. */
 export type Reply = (answer: Result<S3Response, S3Error>) => void
 
 export function xmlResponse(root: string, tree: Tree): HttpReply {

@@ -82,7 +82,7 @@ const OPERATIONS: ReadonlyMap<string, Route> = new Map([
   ['GET object tagging', withoutBody(objectTagging)],
 ])
 
-/** Subresource parameters, which select an operation. */
+/** S3 subresources, such as `?versioning`: the query parameters that select an operation. */
 const SUBRESOURCES: ReadonlySet<string> = new Set(
   Array.from(OPERATIONS.keys()).flatMap((asked) => asked.split(' ').slice(2)),
 )

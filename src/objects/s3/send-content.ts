@@ -20,7 +20,7 @@ export function sendContent(
   out: Pick<HttpOutput, 'write' | 'end' | 'abort'>,
 ): ContentSender {
   let isOver = false
-  /** Waiting for the client to drain the output. */
+  /** Whether sending is paused until the client drains the output buffer. */
   let isFull = false
   let timeout = world.clock.setTimer(CLIENT_READ_TIMEOUT_MS, () => {})
   const end = (how: () => void): void => {
@@ -48,7 +48,7 @@ export function sendContent(
   next()
   return {
     onWritable() {
-      // `onWritable` also fires while a read is pending. A second read would send the same bytes twice.
+      // `onWritable` also fires while a blob read is pending. Starting a second read would send the same bytes twice.
       if (isOver || !isFull) return
       isFull = false
       next()

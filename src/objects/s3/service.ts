@@ -43,7 +43,7 @@ import { bufferExchange } from './buffered-exchange.ts'
 import { precheckWrite } from './write-unversioned.ts'
 import type { Store } from './store.ts'
 
-/** Size limits by kind of body. `text` is XML, such as a DeleteObjects list. */
+/** Size limits by kind of request body. `text` is XML, such as a DeleteObjects list. */
 const MAX_BYTES = {
   content: MAX_PART_BYTES,
   part: MAX_PART_BYTES,
@@ -54,7 +54,10 @@ const MAX_BYTES = {
 } as const
 /** Uploads larger than this have their access and preconditions checked before the body is read. */
 const PRECHECK_BYTES = 1_048_576
-/** Larger objects go into blobs: inline content passes through the leader and is written twice on each server. */
+/**
+ * The maximum size of an object stored inline in the metadata. Larger ones go into blobs: inline content passes through
+ * the Raft leader and is written twice on each server.
+ */
 const MAX_INLINE_BYTES = 65_536
 
 export type ObjectsContext = {
@@ -101,7 +104,8 @@ export function createObjectService(context: ObjectsContext): ObjectService {
     if (!inTime.ok) return inTime
     const secret = context.secretOf(keyId)
     const signed = checkSignature(request, target, signature.value, secret)
-    // A key id in a foreign format suggests that the user configured credentials for another service.
+    // An access key id not in Skein's format suggests credentials for another service, so report an unknown key, not a
+    // bad signature.
     if (!signed.ok) return isKeyId(keyId) ? signed : NO_KEY
     const comparable = checkPayload(signature.value)
     if (!comparable.ok) return comparable
@@ -142,7 +146,7 @@ export function createObjectService(context: ObjectsContext): ObjectService {
           if (!hasResponded) sending.reply(why ?? result)
           hasResponded = true
         })
-      // Respond only once: the operation and the early precondition check can both complete.
+      // Respond only once: the S3 operation and the precondition check made before the body can both complete.
       if (!hasResponded) sending.reply(result)
       if (!hasResponded && isContent && !result.ok && STATUS_OF[result.error.code] >= 500)
         context.onRefusedUpload?.(result.error.code)
@@ -165,7 +169,7 @@ export function createObjectService(context: ObjectsContext): ObjectService {
         }),
       (content) => {
         if (!content.ok) return answer(content)
-        // Restart the timeout: receiving the body may have used it up.
+        // Restart the request's timeout: receiving the body may have used it up.
         const now = withFreshDeadline(world, asked)
         if (found.body === 'none') return whenWritable(out, () => found.run(operating, now, answer))
         return found.run(operating, now, content.value, answer)

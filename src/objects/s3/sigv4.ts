@@ -161,7 +161,7 @@ export function checkSignature(
     return s3Error('AccessDenied', `The request has headers that are not signed: ${loose.join(', ')}`)
   const isRight = (path: string): boolean =>
     constantTimeEqual(signature.signature, signatureFor(request, { ...target, path }, signature, secret))
-  // Most clients sign the raw path. Some sign an encoded form of the path that they send.
+  // Most clients sign the raw path. Some sign a percent-encoded form of it, so accept both.
   if (isRight(target.path) || isRight(percentEncoded(percentDecoded(target.path), true))) return ok()
   const proxied = signedFields.includes('accept-encoding')
     ? ' The header accept-encoding is signed, and a proxy on the way may have changed it.'
@@ -198,7 +198,7 @@ function order(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0
 }
 
-/** Signs lines with a key from `signingKey`. */
+/** Computes a SigV4 signature: the HMAC-SHA256 of the joined lines, with a key from `signingKey`. */
 export function sign(key: Uint8Array, lines: readonly string[]): string {
   return toHex(hmac(sha256, key, utf8(lines.join('\n'))))
 }

@@ -20,7 +20,10 @@ const normalizeHost = (host: string): string => host.toLowerCase().replace(/\.?(
 /** `cluster`: the host names no bucket. `unknown`: an unrecognized host, which may start with a bucket name. */
 export type HostKind = 'cluster' | 'unknown' | { readonly bucket: string }
 
-/** Classifies a Host header by the longest known suffix. `known` is called lazily, because it scans all members. */
+/**
+ * Classifies a Host header by the longest cluster host name that it ends with. `known` lists those names, and is called
+ * lazily because it scans all members.
+ */
 export function classifyHost(host: string | undefined, known: () => readonly string[]): HostKind {
   const asked = normalizeHost(host ?? '')
   if (!asked.includes('.') || /^(?:[\d.]+|\[.*)$/.test(asked)) return 'cluster'
@@ -31,8 +34,8 @@ export function classifyHost(host: string | undefined, known: () => readonly str
 }
 
 /**
- * Calls back with the bucket if the request is virtual-hosted-style, or undefined if it is path-style. `ask` was parsed
- * as path-style, and `named` is the candidate bucket from the host.
+ * Calls back with the bucket if the request is virtual-hosted-style, or undefined if it is path-style. The request was
+ * parsed as path-style, and `named` is the candidate bucket from its host.
  */
 export function resolveHostBucket(
   store: Store,
@@ -40,7 +43,7 @@ export function resolveHostBucket(
   named: string,
   done: (bucket: Result<string | undefined, S3Error>) => void,
 ): void {
-  // CreateBucket: the bucket does not exist yet.
+  // A PUT with an empty path is CreateBucket, so the bucket in the host need not exist yet.
   if (method === 'PUT' && first === '') return done(ok(named))
   if (!isBucketName(named)) return done(ok(undefined))
   return store.read([range(accessKeyKey(accessKey)), bucketRange(named), bucketRange(first)], untilMs, (answers) => {

@@ -11,8 +11,8 @@ import type { ObjectWrite, WriteResult } from './write-unversioned.ts'
 import { writeUnversioned, VERSIONED, OUTDATED } from './write-unversioned.ts'
 
 /**
- * Applies the write, re-evaluating preconditions after a conflict. If the new blob's placement group has moved,
- * re-replicates the blob first, so that the client need not upload it again.
+ * Writes or deletes an object, re-evaluating preconditions after a conflict. If the new blob's placement group has
+ * moved, re-replicates the blob first, so that the client need not upload it again.
  */
 export function writeObject(context: OperationContext, change: ObjectWrite, done: Done<WriteResult, S3Error>): void {
   const { ask: req, content } = change

@@ -3,7 +3,7 @@
  * preconditions were checked, so exactly one of several concurrent `if-none-match: *` writes succeeds.
  *
  * A retry after a lost response would fail against its own write, and lock out a client that uses the object as a lock.
- * So the AWS SDK's invocation id is stored in the head, to recognize retries.
+ * So the AWS SDK's invocation id is stored in the object's metadata, to recognize retries.
  */
 import type { Done, Result } from '../../platform/base/index.ts'
 import { fromLatin1, ok } from '../../platform/base/index.ts'
@@ -43,14 +43,13 @@ export type ObjectContent =
   | { readonly written: WrittenBlob }
   | (Pick<BlobList, 'blobs'> & Partial<BlobList>)
 
-/** The result of an object write. */
 export type WriteResult = {
   /** False if an earlier attempt of this request already applied the write, or if it was a no-op. */
   readonly isNew: boolean
   /** The version id or `null`. Undefined if versioning was never enabled. */
   readonly version?: string
   readonly isMarker?: boolean
-  /** Omitted if the object has the timestamp that the caller supplied. */
+  /** The stored object's timestamp. Omitted if it is the one that the caller supplied. */
   readonly modifiedMs?: number
 }
 
@@ -62,16 +61,16 @@ export type TxnExtras = {
 
 export type ObjectWrite = {
   readonly ask: S3Request
-  /** The new head. Omitted for a deletion. */
+  /** The object's new metadata. Omitted for a deletion. */
   readonly head?: UnversionedHead
-  /** Omitted if the object keeps its content. */
+  /** The object's new content. Omitted for a deletion or a metadata-only change. */
   readonly content?: ObjectContent
   readonly extras?: TxnExtras
-  /** Returns extra operations that depend on the new version id. */
+  /** Returns extra operations for the write's transaction that depend on the new version id. */
   readonly notes?: (written: WriteResult) => readonly RequestOp[]
   /** Whether an earlier attempt of this request wrote the object as it is now. */
   readonly isDone: (seen: ObjectState) => boolean
-  /** The object state that the write derives from. The write applies only if that state is unchanged. */
+  /** The object as a self-copy read it. The write applies only if the object is unchanged since. */
   readonly basis?: ObjectState
   /** Whether a lifecycle rule, rather than a client, deletes the object. */
   readonly isByRule?: boolean
@@ -80,7 +79,7 @@ export type ObjectWrite = {
 const WRITTEN: Result<WriteResult, S3Error> = { ok: true, value: { isNew: true } }
 const WAS_WRITTEN: Result<WriteResult, S3Error> = { ok: true, value: { isNew: false } }
 
-/** Calls back with `VERSIONED` if the bucket is versioned. */
+/** Writes or deletes an object in an unversioned bucket. Fails with `VERSIONED` if the bucket is versioned. */
 export function writeUnversioned(
   context: OperationContext,
   change: ObjectWrite,
@@ -101,7 +100,7 @@ export function writeUnversioned(
 
 export const NO_OBJECT: ObjectState = { head: undefined, modRevision: 0, blobs: [], partChecksums: [], listRevision: 0 }
 
-/** Reads an object's current head and its null version's blob list, without the content. */
+/** Reads an object's current metadata and its null version's blob list, without the content. */
 export function readObject(
   { store }: Pick<OperationContext, 'store'>,
   req: S3Request,
@@ -139,7 +138,7 @@ function write(
   })
 }
 
-/** An unconditional write. The blob list must still match what was read, because those blobs are freed. */
+/** An unconditional write. The old object's blob list must still match what was read, because those blobs are freed. */
 function overwrite(
   context: OperationContext,
   change: ObjectWrite,
@@ -160,7 +159,7 @@ function overwrite(
   })
 }
 
-/** The attempts of an unconditional write, of which the last is not fenced by revision. */
+/** The number of attempts of an unconditional object write. The last one skips `revisionFence`, to avoid livelock. */
 export const MAX_ATTEMPTS = 3
 
 /**
@@ -176,7 +175,10 @@ export function revisionFence(
   return tries > 1 ? heads.map((head) => notModifiedSince(head, store.revision())) : []
 }
 
-/** Tries the transaction once. Calls back with undefined on success, or with the object's state if a compare failed. */
+/**
+ * Tries an object write's transaction once. Calls back with undefined on success, or with the object's state if a
+ * compare failed.
+ */
 function attempt(
   context: OperationContext,
   change: ObjectWrite,
@@ -218,7 +220,8 @@ export function precheckWrite(
   readObject(context, req, (seen) => {
     if (!seen.ok) return done(seen)
     const { head } = seen.value
-    // This may be a retry of the request that wrote the object. Only the body can confirm that.
+    // Skip the preconditions for what may be a retry of the request that wrote the object. Only the body's ETag can
+    // confirm that.
     const isRepeated = head !== undefined && head.invocation !== '' && head.invocation === invocationOf(req)
     return done(isRepeated ? ok() : checkWritePreconditions(req, head))
   })
@@ -267,7 +270,7 @@ export function contentOps(
   return [...unlisted, content === undefined ? deleteOp(value) : putOp(value, content.bytes)]
 }
 
-/** Lists unreferenced blobs for garbage collection. */
+/** Operations that queue unreferenced blobs for garbage collection. */
 export function freeBlobsOps(blobs: readonly StoredBlob[]): readonly RequestOp[] {
   const [first] = blobs
   return first === undefined ? [] : [putOp(garbageKey(first), encodeBlobList({ blobs }))]
@@ -294,7 +297,9 @@ export const VERSIONED: Result<never, S3Error> = {
   ok: false,
   error: { code: 'SlowDown', message: 'Versioning has just been enabled on the bucket: try again.' },
 }
-/** Sentinel: an extra compare failed, for example because the new blob has expired. */
+/**
+ * Sentinel: the write failed on a compare that is not about the object, for example because its new blob has expired.
+ */
 export const OUTDATED: Result<never, S3Error> = {
   ok: false,
   error: { code: 'SlowDown', message: 'The content was given up before it was complete: try again.' },

@@ -105,7 +105,7 @@ function unescaped(text: string): string | undefined {
     isKnown &&= character !== undefined && whole.endsWith(';')
     return character ?? ''
   })
-  // UTF-8 would turn a lone surrogate into U+FFFD, which names another object.
+  // Reject lone surrogates: UTF-8 would turn one into U+FFFD, and so change which object key is meant.
   return isKnown && !/\p{Surrogate}/u.test(meant) ? meant : undefined
 }
 

@@ -15,7 +15,7 @@ import { conditionsOf, isUnreadable, prefixesOf } from './filter.ts'
 export type LifecycleRule = {
   readonly id: string
   readonly isOn: boolean
-  /** Latin-1, one character per byte. */
+  /** The object key prefix that the rule selects, in Latin-1, one character per byte. */
   readonly prefix: string
   /** Exclusive lower and upper bounds on the object size. */
   readonly sizes: readonly [above: number, below: number]
@@ -24,7 +24,7 @@ export type LifecycleRule = {
   readonly dateMs: number | undefined
   /** `ExpiredObjectDeleteMarker`: remove delete markers that have no versions left. */
   readonly expiresMarkers: boolean
-  /** `NoncurrentDays` and `NewerNoncurrentVersions`. */
+  /** Expiration of noncurrent versions: S3's `NoncurrentDays` and `NewerNoncurrentVersions`. */
   readonly noncurrentDays: number | undefined
   readonly newerNoncurrentVersions: number
   readonly uploadDays: number | undefined
@@ -38,7 +38,10 @@ const malformed = (message: string): Result<never, S3Error> => s3Error('Malforme
 export const textOf = (element: Element | undefined, name: string): string | undefined =>
   element === undefined ? undefined : childOf(element, name)?.text.trim()
 
-/** Parses stored lifecycle rules. A rule stored by an older release never selects more than it did there. */
+/**
+ * Parses stored lifecycle rules. A rule stored by an older release never selects more objects than it did in that
+ * release.
+ */
 export function storedRules(bytes: Uint8Array): readonly LifecycleRule[] {
   const xml = readXml(bytes)
   return (xml.ok ? xml.value.children : []).flatMap((element) => {
@@ -92,13 +95,13 @@ export function ruleOf(element: Element): Result<LifecycleRule, S3Error> {
 
 const DAY = /^(\d{4})-(\d\d)-(\d\d)(?:T00:00:00(?:\.0+)?(?:Z|\+00:?00)?)?$/
 
-/** Returns undefined for any time but midnight in UTC. */
+/** Parses a lifecycle rule's `Date` to Unix milliseconds. Undefined for any time but midnight UTC. */
 function dateOf(text: string): number | undefined {
   const [, ...date] = DAY.exec(text) ?? []
   return parseBasicDate(`${date.join('')}T000000Z`)
 }
 
-/** Expiration time: `days` later, rounded up to midnight UTC. Tests shorten `dayMs`. */
+/** A lifecycle expiration time: `days` after `fromMs`, rounded up to midnight UTC. Tests shorten `dayMs`. */
 export const expiryMs = (fromMs: number, days: number, dayMs: number): number =>
   Math.ceil((fromMs + days * dayMs) / dayMs) * dayMs
 

@@ -18,7 +18,7 @@ const TYPES = ['FULL_OBJECT', 'COMPOSITE'] as const
 type ChecksumType = (typeof TYPES)[number]
 type DeclaredChecksum = Pick<UploadRecord, 'algorithm' | 'checksumType'>
 
-/** Parses the declared checksum algorithm and type. Each is empty if not given. */
+/** Parses the `x-amz-checksum-algorithm` and `x-amz-checksum-type` headers. Each is empty if not given. */
 export function parseDeclaredChecksum({ fields }: Pick<S3Request, 'fields'>): Result<DeclaredChecksum, S3Error> {
   const algorithm = (fields.get('x-amz-checksum-algorithm') ?? '').toLowerCase()
   const checksumType = (fields.get('x-amz-checksum-type') ?? '').toUpperCase()
@@ -26,14 +26,14 @@ export function parseDeclaredChecksum({ fields }: Pick<S3Request, 'fields'>): Re
   if (algorithm !== '' && name === undefined)
     return s3Error('InvalidRequest', `There is no checksum ${algorithm}: use one of ${CHECKSUMS.join(', ')}.`)
   const type = TYPES.find((one) => one === checksumType)
-  // Some clients declare only the type, and send the algorithm with the parts or on completion.
+  // Some clients declare only the checksum type, and send the algorithm with the parts or on completion.
   const isPossible = type !== undefined && (name === undefined ? type === 'FULL_OBJECT' : typesOf(name).includes(type))
   if (checksumType !== '' && !isPossible)
     return s3Error('InvalidRequest', `The checksum ${algorithm} cannot have the type ${checksumType}.`)
   return ok({ algorithm, checksumType })
 }
 
-/** Returns response headers that echo the declared algorithm and its effective type. */
+/** Returns response headers that echo a multipart upload's checksum algorithm and its effective checksum type. */
 export function declaredHeaders({ algorithm, checksumType }: DeclaredChecksum): HeaderList {
   const name = CHECKSUMS.find((one) => one === algorithm)
   if (name === undefined) return []
@@ -81,7 +81,10 @@ export function checksumsOf(
   return ok(found)
 }
 
-/** Some clients omit the part count suffix. */
+/**
+ * Compares the client's checksum with the computed one. Some clients omit a composite checksum's `-N` part count
+ * suffix.
+ */
 const isSame = (stated: string, value: string): boolean => stated === value || stated === value.replace(/-\d+$/, '')
 
 export const valueOf = (fields: readonly StoredHeader[], name: string): string | undefined =>

@@ -30,8 +30,8 @@ const TIMEOUT_MS = 15_000
 const POLL_MS = 3_600_000
 const DAY_MS = 86_400_000
 /**
- * Incomplete uploads expire after a week unless a lifecycle rule allows longer. Completed ones are kept a day, for
- * retries.
+ * Incomplete uploads expire after a week unless a lifecycle rule allows longer. Records of completed ones are kept a
+ * day, to answer retries.
  */
 const TTL_MS = { open: 7 * DAY_MS, finished: DAY_MS } as const
 
@@ -41,7 +41,7 @@ type UploadFilter = {
   readonly untilMs: () => number
 }
 
-/** Removes the multipart uploads under a key prefix that match `isOver`. */
+/** Removes the multipart uploads under a key prefix that the predicate `isOver` selects. */
 export function removeUploads(
   store: Store,
   which: UploadFilter,
@@ -82,7 +82,7 @@ function removeEach(
       ],
       failure: [],
     }
-    // If the upload changed concurrently, the compare fails and a later pass reconsiders it.
+    // If the multipart upload changed concurrently, the transaction does nothing and a later cleanup reconsiders it.
     return store.commit(request, { untilMs: which.untilMs(), frees: true }, (ended) =>
       ended.ok ? removeEach(store, which, others, done) : done(ended),
     )
@@ -106,7 +106,7 @@ export function expireUploads({ clock }: Pick<World, 'clock'>, tasks: Tasks, sto
   return tasks.begin({ name: 'end-old-uploads', everyMs: POLL_MS, step: (ended) => (leads() ? step(ended) : ended()) })
 }
 
-/** The key prefixes of the uploads that a bucket's rules abort later than the default would. */
+/** The key prefixes of the multipart uploads that a bucket's lifecycle rules abort later than the default of a week. */
 function sparedPrefixes({ key, value }: KeyValue): readonly string[] {
   const longer = storedRules(value).filter((rule) => (abortDaysOf(rule) ?? 0) * DAY_MS > TTL_MS.open)
   return longer.map(({ prefix }) => uploadPrefix(latin1(key).slice(RULES.length)) + prefix)

@@ -23,7 +23,7 @@ import { deletePrefixOp, putOp } from '../../metadata/index.ts'
 /** The minimum size of every part but the last, as in S3. */
 const MIN_PART_BYTES = 5_242_880
 
-/** A part as listed in the request. */
+/** A part as listed in the CompleteMultipartUpload request. */
 type ListedPart = {
   readonly number: number
   readonly etag: string
@@ -59,7 +59,7 @@ function complete(context: OperationContext, req: S3Request, named: readonly Lis
   readUpload(context, req, undefined, (seen) => {
     if (!seen.ok) return reply(seen)
     const { id, upload, parts } = seen.value
-    // Already completed by an attempt whose response was lost.
+    // An earlier attempt, whose response was lost, already completed the upload: repeat that response.
     if (upload.etag !== '') return reply(responseOf(req, upload))
     const chosen = chosenOf(parts, named)
     if (!chosen.ok) return reply(chosen)

@@ -53,12 +53,12 @@ export const abortUpload: Operation = (context, req, reply) =>
     if (!seen.ok) return reply(seen)
     return removeUpload(context, req, seen.value, (removed) => {
       if (!removed.ok) return reply(removed)
-      // If a part arrived concurrently, retry.
+      // Retry the abort if a part was uploaded concurrently.
       return removed.value ? reply(ok(emptyResponse(204))) : abortUpload(context, req, reply)
     })
   })
 
-/** Deletes an upload and its parts. The result is false if it changed since it was read. */
+/** Deletes a multipart upload and its parts. Calls back with false if they changed since they were read. */
 export function removeUpload(
   { store }: Pick<OperationContext, 'store'>,
   req: S3Request,

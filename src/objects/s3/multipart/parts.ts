@@ -21,7 +21,7 @@ import { readUpload, stillOpen } from './read-upload.ts'
 import { checksumIn, encodeUploadedPart, type UploadedPart, uploadedPartKey, uploadKey } from './records.ts'
 import { putOp, unchanged } from '../../metadata/index.ts'
 
-/** A part that is written but not yet committed to its upload. `written` is undefined if it is empty. */
+/** An uploaded part not yet committed to its multipart upload. `written` is its blob, undefined for an empty part. */
 type NewPart = {
   readonly number: number
   readonly part: Omit<UploadedPart, 'content'>
@@ -78,12 +78,13 @@ function addPart(
     return context.store.commit(request, req, (result) => {
       if (!result.ok) return fail(result)
       if (result.value.succeeded) return done(ok())
-      // If the upload or this part changed concurrently, retry. Otherwise it was the compare on the blob that failed.
+      // If the upload or this part changed concurrently, retry. Otherwise the commit failed because the part's blob
+      // expired or its placement group moved.
       return readUpload(context, req, number, (now) => {
         const isSame = now.ok && now.value.modRevision === modRevision && now.value.partsRevision === partsRevision
         if (!isSame) return addPart(context, req, given, done)
         if (written === undefined || req.isCancelled?.() === true) return fail(TOO_LATE)
-        // The blob's placement group may have moved.
+        // The blob's placement group may have moved during the upload: re-replicate the blob and retry.
         return context.blobs.secure(written, (again) =>
           again === undefined
             ? done(TOO_LATE)

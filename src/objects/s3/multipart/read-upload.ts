@@ -26,7 +26,7 @@ export type UploadState = {
   readonly upload: UploadRecord
   readonly modRevision: number
   readonly parts: readonly NumberedPart[]
-  /** The highest mod revision of these parts, or 0. */
+  /** The highest mod revision of the upload's part records, or 0 if there are none. */
   readonly partsRevision: number
 }
 
@@ -85,7 +85,10 @@ export function stillOpen(seen: Result<UploadState, S3Error>): Result<UploadStat
   return seen.ok && seen.value.upload.etag !== '' ? NO_SUCH_UPLOAD : seen
 }
 
-/** Compares that hold if the upload and its parts are unchanged. Parts are only deleted with their upload. */
+/**
+ * Transaction compares that hold if a multipart upload and its parts are unchanged. Parts are only deleted with their
+ * upload.
+ */
 export const uploadUnchanged = (
   { bucket, key }: S3Request,
   { id, modRevision, partsRevision }: UploadState,

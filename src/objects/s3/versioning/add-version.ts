@@ -65,9 +65,11 @@ function checkAndWrite(
 ): void {
   const { ask: req, head, basis } = change
   const { current } = state
-  // The write may have been queued, and a disconnected client may since have written something newer elsewhere.
+  // The write may have waited for the object's lock, and a disconnected client may since have written a newer version
+  // through another server.
   if (req.isCancelled?.() === true) return done(CHANGED)
-  // A new version cannot share the previous one's content, so the caller must retry and copy it.
+  // A self-copy cannot reuse the previous version's content in a versioned bucket, so CopyObject must retry and copy
+  // the content.
   if (basis !== undefined && change.content === undefined) return done(CHANGED)
   if (basis !== undefined && basis.modRevision !== state.revisions[0]) return done(CHANGED)
   const object = current?.isMarker === true ? undefined : current
@@ -107,7 +109,8 @@ function write(
     success: [...made.operations, ...besides.success],
     failure: [...guardRanges(req), ...stateRanges(req)].map(rangeOp),
   }
-  // A lifecycle delete marker is exempt from the quota, because it lets a later expiration free the content.
+  // A delete marker created by a lifecycle rule is exempt from the quota, because it lets a later expiration free the
+  // content.
   store.commit(request, { ...req, frees: isByRule && 'later' }, (result) => {
     if (!result.ok) return done(result)
     if (result.value.succeeded) return done(ok(written))

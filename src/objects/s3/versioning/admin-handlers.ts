@@ -92,7 +92,7 @@ export function versioningHandlers(context: OperationContext, users: S3Users): R
     const { bucket, prefix, withinMs, isDryRun, withExpired, after } = request.value
     const caller = users.callerOf(call)
     const user = caller === undefined || caller.isRoot ? undefined : users.numberOf(caller.name)
-    // A user without a number has never had a grant.
+    // A user who was never assigned a user number has never been granted access to a bucket.
     if (user === undefined && caller?.isRoot === false) return call.fail(toStatus(NO_PERMISSION))
     const req = internalRequest({ bucket, key: '', user, untilMs: untilOf(call) })
     const sinceMs = clock.wallMs() - withinMs

@@ -63,7 +63,10 @@ export const putVersioning: BodyOperation = (context, req, { bytes }, reply) => 
 
 type Switching = Pick<OperationContext, 'needVersions'> & { readonly store: Store }
 
-/** Enables or suspends versioning. Suspending keeps existing versions, and the versioned bucket key. */
+/**
+ * Enables or suspends versioning. Suspending keeps existing versions, and the bucket's record stays under its versioned
+ * key.
+ */
 export function setVersioning(
   context: Switching,
   { bucket, untilMs }: Pick<S3Request, 'bucket' | 'untilMs'>,
@@ -100,7 +103,7 @@ export function setVersioning(
         return result.value.succeeded ? done(ok()) : write()
       })
     })
-  // Older servers would not see a versioned bucket, so require the feature level first.
+  // Older servers would not see a versioned bucket, so first require a cluster feature level that supports versioning.
   needVersions(untilMs, (known) => (known.ok ? write() : done(known)))
 }
 

@@ -31,7 +31,10 @@ const ONLY_ROOT: Result<never, S3Error> = s3Error(
   'Only root may delete single versions of a bucket that keeps them. Without a version, the object can be put back.',
 )
 
-/** Calls back with `UNVERSIONED` if versioning was never enabled. A missing version is not an error. */
+/**
+ * Permanently deletes an object version, if it exists. Fails with `UNVERSIONED` if the bucket never had versioning
+ * enabled.
+ */
 export function removeVersion(
   context: OperationContext,
   req: S3Request,
@@ -43,10 +46,10 @@ export function removeVersion(
   )
 }
 
-/** With `isOld`, the version is spared if it has become current again. */
+/** The object version to delete. With `isOld`, it is deleted only if it is still noncurrent. */
 type Removed = { readonly version: string; readonly isOld?: boolean }
 
-/** Reads both the current and the noncurrent records: the id may match either. */
+/** Reads both the object's current and noncurrent records: the version id may match either. */
 function rangesFor(req: S3Request, version: string): readonly RangeRequest[] {
   const { bucket, key } = req
   const state = [...guardRanges(req), ...stateRanges(req), prefixRange(objectVersionsPrefix(bucket, key), 1)]
@@ -56,7 +59,7 @@ function rangesFor(req: S3Request, version: string): readonly RangeRequest[] {
 }
 
 type RemovalRequest = Removed & { readonly answers: readonly RangeResponse[] }
-/** `conditions` hold while the records read are unchanged. */
+/** A planned version deletion. The compares in `conditions` hold while the object's records are unchanged. */
 type Removal = {
   readonly written: WriteResult
   readonly conditions: readonly Compare[]
@@ -87,7 +90,9 @@ function removeSeen(
   })
 }
 
-/** Plans the deletion. For a noncurrent null version, returns its internal id to look up instead. */
+/**
+ * Plans the deletion of an object version. For a noncurrent `null` version, returns its internal id to look up instead.
+ */
 function plan(req: S3Request, { version, isOld, answers }: RemovalRequest): Result<Removal | string, S3Error> {
   const rest = checkGuards(req, answers)
   if (!rest.ok) return rest

@@ -49,7 +49,7 @@ function parseListing(req: S3Request): Result<VersionListingRequest, S3Error> {
   const [after, version] = [parseMarker(req, 'key-marker'), find('version-id-marker')]
   if (after === '' && version !== '')
     return s3Error('InvalidArgument', 'A version-id-marker needs the key-marker that came with it.')
-  // Older releases returned the marker `null`, when an object had only one version.
+  // Older releases returned `null` as the version id marker, because an object had only one version.
   const id = version === '' || version === NULL_VERSION ? MAX_VERSION_ID : version
   if (!isVersionId(id)) return s3Error('InvalidArgument', 'The version-id-marker is not one of this server.')
   const afterVersion = after === '' ? '' : versionSortKey(after, id)
@@ -57,8 +57,8 @@ function parseListing(req: S3Request): Result<VersionListingRequest, S3Error> {
 }
 
 /**
- * The marker is an internal id, never `null`: clients delete a page before requesting the next, and a deleted null
- * version could not be located.
+ * `NextVersionIdMarker` is an internal id, never `null`: clients delete a page's versions before requesting the next,
+ * and a deleted null version could not be located.
  */
 const nextOf = (req: S3Request, last: VersionEntry): Tree => [
   ['NextKeyMarker', formatMarker(req, 'group' in last ? last.group : last.key)],

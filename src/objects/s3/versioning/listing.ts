@@ -37,13 +37,13 @@ export type VersionsPage = {
   readonly isTruncated: boolean
 }
 
-/** `afterVersion` is a sort key from `versionSortKey`, or empty. */
+/** A version listing resumes after `afterVersion`, a sort key from `versionSortKey`. Empty on the first page. */
 export type VersionListingRequest = ListingRequest & { readonly afterVersion: string }
 
 type Progress = {
-  /** The sort key of the last version consumed. */
+  /** The sort key of the last object version that the listing has consumed. */
   readonly passed: string
-  /** The first object key that may have more versions. */
+  /** The first object key that may have versions not yet listed. */
   readonly from: string
 }
 type State = Progress & {
@@ -51,7 +51,7 @@ type State = Progress & {
   readonly entries: VersionEntry[]
   readonly reads: number
   readonly span: number
-  /** The revision for follow-up reads, as in ListObjects. */
+  /** The revision at which the listing's follow-up reads are served by any replica. 0 forces a linearizable read. */
   readonly revision: number
 }
 
@@ -83,16 +83,20 @@ function scan(context: ListingContext, req: S3Request, state: State, done: Done<
     const hasMore = found.value.end !== undefined
     if (isFull || !hasMore || isOverBudget(context, req, reads))
       return done(ok({ entries, isTruncated: isFull || hasMore }))
-    // Size the next read by what this one yielded: under large common prefixes, most keys read are skipped.
+    // Size the next range read by the entries that the last one yielded: under large common prefixes, most keys read
+    // are skipped.
     const span = Math.max(MIN_SPAN, 2 * (entries.length - known))
     return scan(context, req, { ...state, ...further, reads: reads + 1, span, revision: store.revision() }, done)
   })
 }
 
-/** Each range reads enough to fill the page alone. The first object may already be partly listed. */
+/**
+ * The range reads for current versions, delete markers and noncurrent versions. Each reads enough to fill the page
+ * alone, plus one: the first object may already be partly listed.
+ */
 function rangesFrom({ bucket }: S3Request, { wanted, entries, passed, from, span }: State): readonly RangeRequest[] {
   const { prefix, most } = wanted
-  // The cursor may already be past the end of the prefix.
+  // The listing's cursor may already be past the end of the requested prefix.
   if (latin1PrefixEnd(prefix) !== '' && from >= latin1PrefixEnd(prefix)) return []
   const limit = Math.min(span, most - entries.length + 1) + 1
   const within = (base: string, start: string, begin: string): RangeRequest =>
@@ -106,10 +110,10 @@ function rangesFrom({ bucket }: S3Request, { wanted, entries, passed, from, span
 }
 
 type SortedVersion = ListedVersion & { readonly at: string }
-/** The merge is complete up to the sort key `end`. Undefined if no more versions follow. */
+/** Merged object versions, gapless up to the sort key `end`, which is undefined if no more versions follow. */
 type Batch = { readonly versions: readonly SortedVersion[]; readonly end: string | undefined }
 
-/** Merges the three ranges by sort key. */
+/** Merges current versions, delete markers and noncurrent versions by sort key. */
 function mergeRanges({ bucket }: S3Request, answers: readonly RangeResponse[]): Result<Batch, S3Error> {
   const versions: SortedVersion[] = []
   let end: string | undefined
@@ -118,7 +122,7 @@ function mergeRanges({ bucket }: S3Request, answers: readonly RangeResponse[]): 
     for (const stored of kvs) {
       const head = headOf(stored)
       if (!head.ok) return head
-      // The three key prefixes have the same length.
+      // The key prefixes of current versions, delete markers and noncurrent versions all have the same length.
       const name = latin1(stored.key, stored.key.length, headPrefix(bucket).length)
       const key = isLatest ? name : parseVersionKey(name).name
       const at = isLatest ? versionSortKey(key, head.value.version || FIRST_VERSION_ID) : name

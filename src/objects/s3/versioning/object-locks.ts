@@ -3,12 +3,12 @@
  * would conflict and retry.
  */
 export type ObjectLocks = {
-  /** Runs `run` once it holds the lock for `name`. It must call `leave` to release it. */
+  /** Calls `run` once the lock for the object `name` is acquired. `run` must call `leave` to release it. */
   readonly enter: (name: string, run: (leave: () => void) => void) => void
 }
 
 export function createObjectLocks(): ObjectLocks {
-  /** The wait queue of each locked name. */
+  /** The queue of waiting writes for each locked object. */
   const queues = new Map<string, (() => void)[]>()
   const next = (name: string, waiting: (() => void)[]): void => {
     const run = waiting.shift()

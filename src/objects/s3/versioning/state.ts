@@ -22,11 +22,11 @@ export type VersionState = {
   readonly versioning: VersioningState
   /** The current version or delete marker, if any. */
   readonly current: ObjectHead | undefined
-  /** The internal id of the noncurrent null version, or empty. */
+  /** The internal version id of the object's `null` version if that is noncurrent, otherwise empty. */
   readonly oldNull: string
-  /** The blobs of the null version. */
+  /** The blobs that hold the content of the object's `null` version. */
   readonly nullBlobs: readonly StoredBlob[]
-  /** The mod revisions of the object's records. The first is that of the current head. */
+  /** The mod revisions of the object's metadata records, 0 if absent. The first is that of the current version. */
   readonly revisions: readonly number[]
 }
 
@@ -37,7 +37,7 @@ const keysOf = ({ bucket, key }: ObjectName): readonly Uint8Array[] => [
   listKey(bucket, key),
 ]
 
-/** The ranges whose responses `stateIn` parses. */
+/** The reads of a versioned object's metadata records, for `stateIn`. */
 export const stateRanges = (place: ObjectName): readonly RangeRequest[] => keysOf(place).map((key) => range(key))
 export const STATE_RANGES = 4
 
@@ -57,7 +57,7 @@ export function stateIn(keeping: VersioningState, answers: readonly RangeRespons
   })
 }
 
-/** Compares that hold if the object's records and the bucket's versioning state are unchanged. */
+/** Transaction compares that hold if the object's records and the bucket's versioning state are unchanged. */
 export const stateUnchanged = (
   place: ObjectName,
   { versioning: keeping, revisions }: VersionState,

@@ -1,6 +1,6 @@
 /**
- * Undeletes objects that were deleted since a given time. The delete marker directly above the newest version decides,
- * so deleting an object again does not make it eligible.
+ * Undeletes objects that were deleted since a given time. The first delete marker after an object's newest version
+ * gives its deletion time, so deleting it again does not make it eligible.
  */
 import type { Done } from '../../../platform/base/index.ts'
 import { fromLatin1, latin1, ok } from '../../../platform/base/index.ts'
@@ -38,7 +38,7 @@ export type Undeletion = {
   readonly isDryRun: boolean
 }
 
-/** `next` is the pagination cursor. Undefined on the last page. */
+/** One page of undeleted object keys. `next` is the pagination cursor, undefined on the last page. */
 export type Undeleted = {
   readonly keys: readonly string[]
   readonly next: string | undefined
@@ -47,7 +47,7 @@ export type Undeleted = {
 
 const MARKERS_PER_PAGE = 100
 const VERSIONS_PER_PAGE = 100
-/** The time budget for one page. The caller paginates. */
+/** The time budget for one undelete RPC. The caller paginates. */
 const MAX_PAGE_MS = 2_000
 const NOT_VERSIONED = s3Error('InvalidRequest', 'The bucket keeps no versions, so nothing is left of what was deleted.')
 
@@ -82,7 +82,7 @@ export function undelete(
       if (clock.monotonicMs() >= endMs && passed !== undefined) return done(ok({ keys, expirations, next: passed }))
       const key = keyOf(bucket, marker)
       return undeleteOne(context, { ...req, key }, marker, asked, (back) => {
-        // A retry of the whole page would not report the objects that are restored already, so the page ends here.
+        // On an error, end the page here: a retry of the whole page would not report the objects already undeleted.
         if (!back.ok && keys.length > 0 && back.error.mayHaveEffect !== true)
           return done(ok({ keys, expirations, next: passed }))
         if (!back.ok) return done(back)
@@ -113,7 +113,7 @@ function expirationOf(
   return [{ key: decodeKey(key), rule: end.rule.id, atMs, isDue: end.atMs <= nowMs }]
 }
 
-/** Calls back with the object's head if it was undeleted, or would be in a dry run. */
+/** Undeletes one object. Calls back with its metadata if it was undeleted, or would be in a dry run. */
 function undeleteOne(
   context: OperationContext,
   req: S3Request,
@@ -136,10 +136,13 @@ function undeleteOne(
   })
 }
 
-/** A deleted object's newest version, and the keys of the noncurrent delete markers above it. */
+/** A deleted object's newest version, and the keys of the noncurrent delete markers that are newer than it. */
 type Newest = { readonly object: KeyValue; readonly markers: readonly Uint8Array[] }
 
-/** Calls back with undefined if the newest version was deleted before `sinceMs`, or expired without `withExpired`. */
+/**
+ * Finds the version to undelete. Undefined if it was deleted before `sinceMs`, or by a lifecycle rule and `withExpired`
+ * is off.
+ */
 function findNewest(
   { store }: OperationContext,
   req: S3Request,
@@ -159,7 +162,7 @@ function findNewest(
           const head = headOf(version)
           if (!head.ok) return done(head)
           if (!head.value.isMarker) return done(ok({ object: version, markers }))
-          // The oldest delete marker above the version is the one that deleted it.
+          // The oldest delete marker that is newer than a version is the one that deleted it.
           if (head.value.modifiedMs < sinceMs || (head.value.isByRule && !withExpired)) return done(ok(undefined))
           markers.push(version.key)
         }
@@ -174,8 +177,8 @@ function findNewest(
 type Restoring = Newest & { readonly marker: KeyValue; readonly head: ObjectHead }
 
 /**
- * Removes the current delete marker last, atomically with promoting the version. So a retry completes an interrupted
- * undelete, and a concurrent write is preserved.
+ * Removes an object's delete markers, the current one last and atomically with promoting the newest version. So a retry
+ * completes an interrupted undelete, and a concurrent write is preserved.
  */
 function restore(context: OperationContext, req: S3Request, restoring: Restoring, done: Done<boolean, S3Error>): void {
   const { marker, head, object, markers } = restoring

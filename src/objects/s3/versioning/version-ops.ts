@@ -33,7 +33,7 @@ export type Step = { readonly head: ObjectHead; readonly operations: readonly Re
 export const contentOf = ({ bucket, key }: ObjectName, head: ObjectHead): ContentKeys =>
   contentKeys(`${bucket}/${key}`, head)
 
-/** Writes the head of the current version, replacing `replaced`. */
+/** Operations that write the metadata of an object's current version or delete marker, in place of `replaced`. */
 function headOps(
   { bucket, key }: ObjectName,
   head: ObjectHead,
@@ -55,13 +55,16 @@ function makeNoncurrentOps({ bucket, key }: ObjectName, current: ObjectHead, rep
   ]
 }
 
-/** Adds a version. While versioning is suspended it is the null version, and replaces any earlier null version. */
+/**
+ * Operations that add an object version. While versioning is suspended it is the null version, and replaces any earlier
+ * null version.
+ */
 export function addVersionOps(place: ObjectName, state: VersionState, made: NewVersion, random: string): Step {
   const { bucket, key } = place
   const { versioning: keeping, current, oldNull, nullBlobs } = state
   const { content, isByRule = false, ...described } = made
   const isNull = !keeping.isOn
-  // Keep timestamps strictly increasing: clients sort versions by them, and some use them as names.
+  // Keep an object's version timestamps strictly increasing: clients sort versions by them, and some use them as names.
   const modifiedMs = Math.max(made.modifiedMs, (current?.modifiedMs ?? 0) + 1)
   const version = nextVersionId(current?.version ?? '', random)
   const head = { ...described, modifiedMs, version, isNull, replacedMs: 0, isMarker: content === undefined, isByRule }
