@@ -27,7 +27,7 @@ export const createLinks: CreateLinks = (world, options, handlers) => {
   let removedMembers: ReadonlySet<bigint> = new Set()
   let closed = false
   let attempts = 0
-  /** Sessions with frames that were queued in this turn. */
+  /** Peer connections with frames queued in this turn, to be flushed at its end. */
   let unwritten: LinkSession[] = []
   let ticker: Timer | undefined
 
@@ -73,7 +73,7 @@ export const createLinks: CreateLinks = (world, options, handlers) => {
     )
     const remote = { id: peer.id, address: (failures: number) => addressAt(peerState, failures), admission }
     const laneOf = (lane: Lane, other: Lane): Link =>
-      // A peer that answers on one lane will answer on the other as well.
+      // When one of a peer's two connections comes up, the peer is reachable, so redial the other at once.
       createLink(context, remote, lane, () => redialNow(peerState.lanes[other]))
     const peerState: PeerState = {
       id: peer.id,

@@ -9,7 +9,10 @@ import { rejectedByUs, rejectedByPeer } from './rejections.ts'
 import type { Lane } from './types.ts'
 
 export interface OutgoingEvents {
-  /** Returns this lane's last session id. Called once the peer is authenticated and admitted. */
+  /**
+   * Returns the id of the previous session on this lane. Called once the peer is authenticated and its instance id
+   * accepted.
+   */
   last(): Uint8Array
   /** Takes over the authenticated connection and returns its event handlers. */
   onOpen(
@@ -18,14 +21,17 @@ export interface OutgoingEvents {
     agreement: SessionKeys,
     roundTripMs: number,
   ): ConnectionHandlers
-  /** `refused` means that an immediate retry will not help. */
+  /** The connection attempt failed. `refused` means that an immediate retry will not help. */
   onFailed(reason: Failure, refused: boolean): void
 }
 
 export interface Outgoing {
-  /** The peer's incarnation id, set once our last handshake message is sent and the peer may open the session. */
+  /**
+   * The peer's incarnation id, set once our last handshake message is sent and the peer may consider the connection
+   * established.
+   */
   readonly committedTo: Uint8Array | undefined
-  /** Cancels the attempt without calling a handler. */
+  /** Cancels the connection attempt without calling any event handler. */
   abandon(): void
 }
 
@@ -77,7 +83,7 @@ export function dialOut(
       fail(failure('unreachable', `${address} has not gone on with a handshake in ${timeoutMs} ms`), false),
     )
   let timer = limit()
-  /** Restart the timeout per message: a distant peer may need nearly all of it for each reply. */
+  /** Restart the handshake timeout for each message: a distant peer may need nearly all of it for each reply. */
   const renew = (): void => {
     timer.cancel()
     timer = limit()
@@ -110,7 +116,7 @@ export function dialOut(
         return admit(step.who)
       case 'open':
         if (connection === undefined || who === undefined) return
-        // Our minimum protocol version may have risen since the hello. The next dial reports the full reason.
+        // Our minimum protocol version may have risen since the handshake began. The next dial reports the full reason.
         if (who.protocol < party.lowest) {
           return fail(failure('version-mismatch', `${address} speaks only protocol ${who.protocol}`), true)
         }

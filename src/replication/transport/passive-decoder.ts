@@ -7,7 +7,7 @@ import { recordLength } from '../../protocol/wire/index.ts'
 import { RECORD_HEAD_BYTES } from './framing.ts'
 import { decodeMessage } from './handshake-messages.ts'
 
-/** Each side sends two messages of the handshake before the first record. */
+/** Number of handshake messages that each side sends before the first data record. */
 const HANDSHAKE_MESSAGES = 2
 const LENGTH_BYTES = 4
 
@@ -19,8 +19,8 @@ export type ObservedMessage =
   | { readonly type: 'beat' }
 
 /**
- * Returns a decoder that takes bytes and yields the messages they complete; malformed input silences it. `isDialler`
- * selects the direction from the dialler.
+ * Returns a function from received bytes to the messages they complete; after malformed input it returns none.
+ * `isDialler` selects the bytes sent by the dialler.
  */
 export function createPassiveDecoder(isDialler: boolean): (bytes: Uint8Array) => readonly ObservedMessage[] {
   let left = EMPTY

@@ -12,16 +12,19 @@ import type { World } from '../../platform/world/index.ts'
 import type { Claimed, LocalMember } from './handshake.ts'
 import { type Refusal, REFUSAL_CODES, type ReportedReason } from './handshake-messages.ts'
 
-/** Minimum interval between identical reports about one peer. */
+/** Minimum interval between identical rejection reports about one peer. */
 const REPEAT_MS = 60_000
-/** Maximum distinct reports per `REPEAT_MS`, for each peer and for all unknown hosts together. */
+/** Maximum distinct rejection reports per `REPEAT_MS`, for each peer and for all unknown hosts together. */
 const MAX_REPORTS = 64
 
 const hex = (id: bigint | undefined): string => (id === undefined ? 'unknown' : id.toString(16))
 const range = (of: { readonly lowest?: number; readonly highest?: number }): string =>
   of.lowest === undefined ? 'unknown protocols' : `protocols ${of.lowest} to ${of.highest}`
 
-/** Says which server is too old and what to do. Operators see this message without a separate hint. */
+/**
+ * Message for a protocol version mismatch: which server is too old and what to install. Operators see it without a
+ * separate hint.
+ */
 function versions(theirs: Claimed, party: LocalMember): string {
   const ranges = `that server speaks ${range(theirs)}, this one ${range(party)}`
   if (theirs.highest === undefined || theirs.lowest === undefined) return `${ranges}: install the same version on both`
@@ -72,7 +75,9 @@ export function certificateRejection(address: string, problem: string): Failure 
   return withTlsHint(failure('certificate-refused', `the member at ${address} ${problem}`, details))
 }
 
-/** The error for a peer rejecting us. Unauthenticated, except for `instance` in a `changed` message. */
+/**
+ * The error when a peer rejects our handshake. The peer's reason is unauthenticated, except for a changed instance id.
+ */
 export function rejectedByPeer(
   refusal: Claimed & Pick<Refusal, 'member'> & { readonly reason: ReportedReason },
   address: string,
@@ -101,7 +106,7 @@ export function rejectedByPeer(
 
 export interface RejectionReporter {
   report(peer: MemberId | undefined, reason: Failure): void
-  /** Resets a peer's rate limit. Call when it connects. */
+  /** Resets the rate limit on rejection reports about a peer. Call when it connects. */
   forget(peer: MemberId): void
 }
 
@@ -126,7 +131,7 @@ export function createRejectionReporter(
   return {
     report(peer, reason) {
       const { address, by } = reason.details ?? {}
-      // Strip the ephemeral port.
+      // Rate-limit unknown peers by host, without the ephemeral port.
       const host = peer === undefined ? String(address).replace(/:\d+$/, '') : ''
       if (shouldReport(peer, `${reason.code} ${String(by)} ${host}`, world.clock.monotonicMs())) onReport(peer, reason)
     },

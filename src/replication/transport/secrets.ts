@@ -8,10 +8,13 @@ import { toHex, utf8, writeU32, writeU53 } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
 
 export const PROOF_BYTES = 32
-/** Half of an HMAC-SHA256, which RFC 2104 (section 5) allows. An attacker has only one try for each connection. */
+/**
+ * Length of a record's MAC: half of an HMAC-SHA256, which RFC 2104 (section 5) allows. An attacker has only one try per
+ * connection.
+ */
 export const TAG_BYTES = 16
 
-/** AWS' secrets have 40 characters, and some programs check that. */
+/** Length of an S3 secret key before hex encoding. AWS secret keys have 40 characters, and some clients check that. */
 const SECRET_BYTES = 20
 const SEPARATOR: Uint8Array = Uint8Array.of(0)
 
@@ -55,7 +58,10 @@ export function equalProofs(a: Uint8Array, b: Uint8Array): boolean {
 /** Computes a record's MAC. The implicit sequence number prevents replay and reordering. */
 export type Tagger = (sequence: number, body: Uint8Array) => Uint8Array
 
-/** `native` is the World's faster HMAC, if any. This is hot: all peer traffic is authenticated on both sides. */
+/**
+ * Creates a connection's record MAC function. `native` is the platform's faster HMAC, if any: all peer traffic passes
+ * through here.
+ */
 export function createTagger(key: Uint8Array, native: World['authenticate']): Tagger {
   const digest = native === undefined ? portableDigest(key) : (parts: readonly Uint8Array[]) => native(key, parts)
   const head = new Uint8Array(12)
@@ -67,7 +73,10 @@ export function createTagger(key: Uint8Array, native: World['authenticate']): Ta
   }
 }
 
-/** The two blocks of the key are hashed once and the state is cloned, which halves the cost of a small record. */
+/**
+ * HMAC in plain JavaScript. The padded key blocks are hashed once and the state is cloned, which halves the cost of a
+ * small record.
+ */
 function portableDigest(key: Uint8Array): (parts: readonly Uint8Array[]) => Uint8Array {
   const keyed = hmac.create(sha256, key)
   return (parts) => {

@@ -15,20 +15,23 @@ import {
 import type { SessionKeys } from './handshake.ts'
 import { createTagger } from './secrets.ts'
 
-/** How often `tick` is called. */
+/** Interval at which peer connections are checked for silence and for a due heartbeat. */
 export const TICK_MS = 250
 /** Idle time after which a heartbeat is sent. */
 const HEARTBEAT_MS = 500
-/** A session closes at most `SILENCE_MS` + 2 `TICK_MS` after the peer was last heard. */
+/**
+ * Silence after which a peer is considered dead. Its connection closes at most `SILENCE_MS` + 2 `TICK_MS` after it was
+ * last heard.
+ */
 export const SILENCE_MS = 3_000
-/** One turn writes at most this much, unless a single frame is larger, so that no turn takes long. */
+/** Maximum bytes written to a connection per turn, unless a single frame is larger, so that turns stay short. */
 const WRITE_BYTES = 1_048_576
 
 export interface SessionEvents {
   onFrame(frame: Uint8Array): void
-  /** The session is writable again after `sendOn` returned 'full'. */
+  /** The send queue has room again after `sendOn` returned 'full'. */
   onDrain(): void
-  /** The session closed other than through `endSession`. */
+  /** The connection was lost or failed. Not called when it is closed locally with `endSession`. */
   onEnd(reason: Failure | undefined): void
 }
 
@@ -41,11 +44,10 @@ export type LinkSession = {
   readonly events: SessionEvents
   readonly writer: RecordWriter
   readonly reader: FrameReader
-  /** Handlers for the underlying connection's events. */
   readonly handlers: ConnectionHandlers
   sentBytes: number
   receivedBytes: number
-  /** Frames for the next `flush`, and how many bytes they have together. */
+  /** Frames queued for the next socket write, and their total size. */
   pending: Parts[]
   pendingBytes: number
   isFlushPlanned: boolean
@@ -101,7 +103,7 @@ export function createSession(
   return session
 }
 
-/** Queues a frame for the next `flush`. */
+/** Queues a frame for the next socket write, or returns 'full' if the send queue is at its limit. */
 export function sendOn(session: LinkSession, frame: Parts): 'sent' | 'full' {
   const sizeBytes = lengthOf(frame)
   const waitingBytes = session.pendingBytes + (session.isBlocked ? session.connection.bufferedBytes() : 0)
@@ -114,7 +116,7 @@ export function sendOn(session: LinkSession, frame: Parts): 'sent' | 'full' {
   return 'sent'
 }
 
-/** Writes the queue. Returns true if some of it is left for the next turn. */
+/** Writes queued frames to the socket. Returns true if some are left for the next turn. */
 export function flush(session: LinkSession): boolean {
   if (session.isEnded || session.pending.length === 0) return false
   writePending(session)
@@ -130,7 +132,7 @@ export function queuedBytes({ isEnded, pendingBytes, connection }: LinkSession):
 export function tick(session: LinkSession, nowMs: number, stalledMs: number): void {
   if (session.isEnded) return
   session.heardMs += stalledMs
-  // A paused session reads nothing, so it cannot detect silence.
+  // A paused connection reads nothing, so it cannot detect that the peer is silent.
   if (session.isPaused) session.heardMs = nowMs
   const silentMs = nowMs - session.heardMs
   if (silentMs > SILENCE_MS) {
@@ -152,8 +154,8 @@ export function resume(session: LinkSession): void {
   if (session.isEnded || !session.isPaused) return
   session.isPaused = false
   session.heardMs = session.world.clock.monotonicMs()
-  // The caller must not get frames before `resume` has returned. Frames that were read during the pause are delivered
-  // before the connection supplies new ones.
+  // Defer delivery, so that the caller gets no frames before `resume` returns. Frames buffered during the pause go
+  // before new ones.
   session.world.endOfTurn(() => {
     if (isHeld(session)) return
     deliver(session)
@@ -161,7 +163,7 @@ export function resume(session: LinkSession): void {
   })
 }
 
-/** Closes the session without calling `onEnd`. `close` flushes the queue first; `reset` drops it. */
+/** Closes the connection without calling `onEnd`. `close` flushes the send queue first; `reset` drops it. */
 export function endSession(session: LinkSession, how: 'close' | 'reset'): void {
   if (session.isEnded) return
   if (how === 'close') while (session.pending.length > 0) writePending(session)

@@ -6,16 +6,16 @@ import type { ClusterId, Failure, MemberId } from '../../platform/base/index.ts'
 import type { Address, Connection, ConnectionHandlers, TlsOptions, World } from '../../platform/world/index.ts'
 
 /**
- * Control is for Raft messages and forwarded requests, and bulk for snapshots. A bulk frame never delays a control
- * frame.
+ * One of the two connections to a peer: `control` for Raft messages and forwarded requests, `bulk` for snapshots. A
+ * bulk frame never delays a control frame.
  */
 export type Lane = 'control' | 'bulk'
 
 export type Peer = {
   readonly id: MemberId
-  /** Undefined if this server cannot dial the peer. The peer then has to open the connections. */
+  /** The peer's address. If undefined, this server cannot dial the peer and waits for it to connect. */
   readonly address: Address | undefined
-  /** Other addresses at which the peer may be. They are dialled in turn if it does not answer. */
+  /** Fallback addresses of the peer, dialled in turn if it does not answer. */
   readonly alternatives?: readonly Address[]
   /** The instance id that this server has stored for the peer. Undefined before the first handshake. */
   readonly instance: Uint8Array | undefined
@@ -50,26 +50,30 @@ export interface LinksHandlers {
   /** Called with each whole authenticated frame. The receiver may keep the bytes. */
   onFrame(from: MemberId, lane: Lane, frame: Uint8Array): void
   onUp(peer: MemberId, lane: Lane, protocol: number): void
-  /** `heardMs` is the monotonic time at which the peer last sent anything. */
+  /** A connection to a peer closed. `heardMs` is the monotonic time at which the peer last sent anything. */
   onDown(peer: MemberId, lane: Lane, reason: Failure | undefined, heardMs: number): void
-  /** The lane is writable again after `send` returned 'full'. */
+  /** The connection's send queue has room again after `send` returned 'full'. */
   onDrain(peer: MemberId, lane: Lane): void
   /**
    * Asks to persist a peer's instance id at its first handshake. No frame is delivered before `done(true)`; after a
    * failure this is called again. A peer whose id differs from the stored one is rejected (wrong-instance).
    */
   onInstance(peer: MemberId, instance: Uint8Array, done: (isPersisted: boolean) => void): void
-  /** An authenticated member is not in the peer list. Return true if it has now been added. */
+  /**
+   * Called when an authenticated member connects that is not in the peer list. Return true if it has now been added.
+   */
   onStranger(id: MemberId): boolean
   /** An authenticated peer reports that this server was permanently removed from the cluster. */
   onRemoved(by: MemberId): void
   /** An authenticated peer has a different instance id stored for this server. `onRefused` is called as well. */
   onChanged(by: MemberId): void
-  /** Either side rejected the other, and retrying will not help: wrong cluster, instance, version or key. */
+  /**
+   * A peer handshake was rejected by either side, and retrying will not help: wrong cluster, instance, version or key.
+   */
   onRefused(peer: MemberId | undefined, reason: Failure): void
 }
 
-/** Metrics of one lane to one peer. */
+/** Metrics of one connection (control or bulk) to one peer. */
 export type LinkStats = {
   readonly peer: MemberId
   readonly lane: Lane
@@ -92,13 +96,19 @@ export interface Links {
   requireProtocol(lowest: number): void
   isUp(peer: MemberId, lane: Lane): boolean
   stats(): readonly LinkStats[]
-  /** Stops reading from this lane of the peer until `resume` is called. Snapshots use it for back-pressure. */
+  /**
+   * Stops reading from one of a peer's connections until `resume` is called. Snapshot transfers use it for
+   * backpressure.
+   */
   pause(peer: MemberId, lane: Lane): void
   resume(peer: MemberId, lane: Lane): void
   close(): void
 }
 
-/** `accept` takes over a connection detected by `recognisePeer`, with the bytes already read from it. */
+/**
+ * Creates the peer transport. `accept` takes over a connection recognised by `detectPeer`, with the bytes already read
+ * from it.
+ */
 export type CreateLinks = (
   world: World,
   options: LinksOptions,

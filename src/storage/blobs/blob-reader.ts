@@ -17,7 +17,7 @@ export function readBlob(context: ChunkContext, blob: BlobName, from: number, to
     open?.file.close(() => {})
     open = undefined
   }
-  /** Delivers the result unless the reader was closed. */
+  /** Completes a read: closes the chunk file if no longer needed, and calls back unless the reader was closed. */
   const end = (done: Done<Uint8Array>, result: Result<Uint8Array>): void => {
     isBusy = false
     if (isClosed || !result.ok || at === to) release()
@@ -48,7 +48,7 @@ export function readBlob(context: ChunkContext, blob: BlobName, from: number, to
   return {
     next(done) {
       isBusy = true
-      // Never call back synchronously.
+      // Even at the end of the blob, call back asynchronously.
       if (at >= to)
         return semaphore<Uint8Array>(
           (ended) => context.endOfTurn(() => ended(ok(EMPTY))),
@@ -68,7 +68,7 @@ export function readBlob(context: ChunkContext, blob: BlobName, from: number, to
     },
     close() {
       isClosed = true
-      // A read in flight closes the file when it completes.
+      // If a read is in flight, it closes the chunk file when it completes.
       if (!isBusy) release()
     },
   }

@@ -10,13 +10,16 @@ import type { BlobEvents, BlobName, BlobWriter } from './types.ts'
 const MAX_BUFFERED_WRITES = 2
 
 type WriterEvents = BlobEvents & {
-  /** The write was aborted, leaving `chunks` files to remove. No further I/O follows, so they can then be rewritten. */
+  /**
+   * The blob write was aborted, leaving `chunks` chunk files to remove. No further I/O follows, so they can then be
+   * rewritten.
+   */
   readonly onEnd: (chunks: number) => void
 }
 
 /**
- * Writes chunks starting at number `first`. Waits for `begin`, which takes the result of creating the placement group's
- * directory. `fail` aborts an unfinished blob.
+ * Writes a blob's chunk files, starting at number `first`. Waits for `begin`, which takes the result of creating the
+ * placement group's directory. `fail` aborts an unfinished blob.
  */
 export function createBlobWriter(
   context: ChunkContext,
@@ -40,7 +43,7 @@ export function createBlobWriter(
     queue.clear()
     file?.drop()
     file = undefined
-    // An operation in flight may still rename a chunk into place.
+    // Defer the cleanup while a disk operation is in flight: it may still rename a chunk file into place.
     if (!isBusy) onEnd(chunks)
   }
   const fail = (why: Failure): void => {
@@ -48,7 +51,10 @@ export function createBlobWriter(
     end()
     onFailure(why)
   }
-  /** Continues after a disk operation, unless it failed or the blob was aborted meanwhile. */
+  /**
+   * Wraps a disk operation's callback: continues writing, unless the operation failed or the blob was aborted
+   * meanwhile.
+   */
   const then =
     <T>(proceed: (value: T) => void) =>
     (result: Result<T>): void => {
@@ -88,7 +94,7 @@ export function createBlobWriter(
     if (isFull && queue.sizeBytes < sliceBytes * MAX_BUFFERED_WRITES) {
       isFull = false
       onDrain()
-      // The callback may have aborted the blob or written to it.
+      // The `onDrain` callback may have aborted the blob or written more to it.
       if (isBusy || isOver) return
     }
     const isLast = finished !== undefined
@@ -123,7 +129,7 @@ export function createBlobWriter(
       if (isOver) return true
       queue.push(bytes)
       step()
-      // Stay full until `onDrain`: a paused caller may still receive bytes from the network.
+      // Keep signalling backpressure until `onDrain`: a paused caller may still receive bytes from the network.
       if (queue.sizeBytes >= sliceBytes * MAX_BUFFERED_WRITES) isFull = true
       return !isFull
     },
@@ -148,7 +154,7 @@ class ByteQueue {
     this.sizeBytes += bytes.length
   }
 
-  /** Returns the first `count` bytes, or all if there are fewer. */
+  /** Removes and returns the first `count` buffered bytes, or all if there are fewer. */
   take(count: number): readonly Uint8Array[] {
     const taken: Uint8Array[] = []
     let left = Math.min(count, this.sizeBytes)

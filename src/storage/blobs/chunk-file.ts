@@ -9,9 +9,9 @@ import { BLOCK_CHECKSUM_BYTES, pathOf, TEMP_SUFFIX, addBlockChecksums } from './
 import type { ChunkName } from './types.ts'
 
 export interface ChunkFile {
-  /** Appends whole blocks. Only the last one of the chunk may be shorter. */
+  /** Appends whole blocks to the chunk file, with checksums. Only the chunk's last block may be shorter. */
   append(pieces: readonly Uint8Array[], done: Done<void>): void
-  /** Syncs and renames the file. The rename is durable only after the directory is synced. */
+  /** Syncs the chunk file and renames it into place. The rename is durable only after the directory is synced. */
   complete(done: Done<void>): void
   drop(): void
 }
@@ -29,7 +29,7 @@ export function openChunkFile(context: ChunkContext, name: ChunkName, done: Done
     (opened) => {
       if (!opened.ok) return done(opened)
       const file = opened.value
-      // An earlier attempt may have left a longer file.
+      // Truncate the temporary file: an earlier attempt to write this chunk may have left a longer one.
       return semaphore<void>(
         (ended) => file.truncate(0, ended),
         (emptied) => {
@@ -81,7 +81,7 @@ function chunkFile(context: ChunkContext, name: ChunkName, path: string, file: D
     },
     drop() {
       isDropped = true
-      // A queued write still needs the open file.
+      // If a write is still queued, it closes and removes the temporary file when it completes.
       if (!isWriting) discard()
     },
   }

@@ -18,7 +18,7 @@ export const SIZES: Sizes = { chunkBytes: 8_388_608, blockBytes: 65_536 }
 
 /** Size of the checksum before each block. */
 export const BLOCK_CHECKSUM_BYTES = 4
-/** Blocks per read or write. */
+/** Number of checksummed blocks per disk read or write. */
 export const BLOCKS_PER_IO = 4
 /** Suffix of incomplete chunk files. */
 export const TEMP_SUFFIX = '.new'
@@ -47,7 +47,7 @@ export function chunkOf(shard: number, file: string): ChunkName | undefined {
 
 type ChecksumContext = Pick<ChunkContext, 'checksum' | 'sizes'>
 
-/** The CRC seed of a block. */
+/** A block's CRC seed, derived from its blob id and position, so that a misplaced block fails its checksum. */
 function seedOf({ checksum }: ChecksumContext, { blob, number }: ChunkName, block: number): number {
   return checksum(utf8(`${blob.id}-${number}-${block}`))
 }

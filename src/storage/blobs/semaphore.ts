@@ -1,7 +1,7 @@
 /** A semaphore for disk operations. Node.js has four file system threads, and one must stay free for the WAL. */
 import type { Done } from '../../platform/base/index.ts'
 
-/** Runs an operation as soon as a permit is free. */
+/** Runs an asynchronous operation as soon as one of the semaphore's permits is free. */
 export type Semaphore = <T>(run: (ended: Done<T>) => void, done: Done<T>) => void
 
 export function createSemaphore(permits: number): Semaphore {

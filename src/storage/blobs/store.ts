@@ -1,4 +1,4 @@
-/** The blobs on one server's disk. */
+/** The local blob store: writes, reads, repairs and removes the chunk files on one server's disk. */
 import type { Done, Failure } from '../../platform/base/index.ts'
 import { failure, ok } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
@@ -55,7 +55,7 @@ export function createChunkStore(
     })
   }
 
-  /** Removes files last to first, so that an interrupted removal leaves a prefix of the blob's chunks. */
+  /** Removes chunk files last to first, so that an interrupted removal leaves a prefix of the blob's chunks. */
   const removeAll = (paths: readonly string[], done: Done<void>): void => {
     const path = paths.at(-1)
     if (path === undefined) return world.endOfTurn(() => done(ok()))
@@ -132,7 +132,7 @@ export function createChunkStore(
     },
     read: (blob, from, to) => readBlob(context, blob, from, to),
     remove(blob, chunks, done) {
-      // Abort active writers, or they would report success for a blob whose first chunks are gone.
+      // Abort the blob's active writers, or they would report success although its first chunks are gone.
       known.delete(blob.id)
       for (const writer of writersOf(blob)) writer.fail(REMOVED)
       removeChunks(blob, chunks, done)

@@ -4,10 +4,11 @@
 import type { Done, Failure, MemberId } from '../../platform/base/index.ts'
 
 /**
- * Identifies a blob within one of `SHARDS` placement groups. The blobs of a group are replicated to the same servers.
+ * Identifies a blob within one of the `PLACEMENT_GROUPS`. The blobs of a placement group are replicated to the same
+ * servers.
  */
 export type BlobName = {
-  /** The placement group, from 0 to `SHARDS` - 1. */
+  /** The placement group, from 0 to `PLACEMENT_GROUPS` - 1. */
   readonly shard: number
   /** 32 random hex digits, unique among all blobs. */
   readonly id: string
@@ -21,20 +22,23 @@ export type BlobEvents = {
 }
 
 export interface BlobWriter {
-  /** Bytes accepted but still buffered in memory. */
+  /** Bytes of the blob that were accepted but are not yet written to disk. */
   readonly waitingBytes: number
-  /** Appends `bytes`, which must not be modified afterwards. Returns false if the caller should wait for `onRoom`. */
+  /**
+   * Appends `bytes` to the blob; they must not be modified afterwards. Returns false for backpressure: wait for
+   * `onRoom`.
+   */
   write(bytes: Uint8Array): boolean
   /** Completes the blob. Calls `done` once it is durable, or else `onFailure`. */
   finish(done: () => void): void
-  /** Aborts the write and removes its data. A no-op after completion or failure. */
+  /** Aborts writing the blob and removes its data. A no-op after completion or failure. */
   drop(): void
 }
 
 export interface BlobReader {
-  /** Reads the next checksum-verified bytes; empty means EOF. One call at a time, and none after a failure. */
+  /** Reads the blob's next checksum-verified bytes; empty means EOF. One call at a time, and none after a failure. */
   next(done: Done<Uint8Array>): void
-  /** Closes the file. A pending `next` never calls back. */
+  /** Closes the blob reader. A pending `next` never calls back. */
   close(): void
 }
 
@@ -42,7 +46,8 @@ export interface BlobReader {
 export type ChunkName = { readonly blob: BlobName; readonly number: number }
 
 /**
- * A blob stored on the servers in `copies`. Sufficiently replicated while its placement group is at `shardRevision`.
+ * A blob stored on the servers in `copies`. It counts as sufficiently replicated while its placement group is still at
+ * revision `shardRevision`.
  */
 export type WrittenBlob = BlobName & {
   readonly sizeBytes: number
@@ -56,7 +61,7 @@ export type BlobUpload = Omit<BlobWriter, 'finish'> & {
   readonly finish: (done: (blob: WrittenBlob) => void) => void
 }
 
-/** Blob storage, whichever servers hold the replicas. */
+/** Cluster-wide blob storage, which hides the servers that hold the replicas. */
 export interface Blobs {
   /**
    * Starts an upload. A finished blob must be committed by a transaction (`commitBlobOps`) or abandoned with `giveUp`.
@@ -68,27 +73,29 @@ export interface Blobs {
    * group is unchanged or no copy can be made.
    */
   secure(blob: WrittenBlob, done: (blob: WrittenBlob | undefined) => void): void
-  /** Abandons a finished blob. A no-op if a transaction has committed it. */
+  /** Abandons an uploaded blob. A no-op if a transaction has committed it. */
   giveUp(blob: BlobName): void
-  /** Reads the byte range `[from, to)`. */
+  /** Reads the byte range `[from, to)` of a blob, from any server that has it. */
   read(blob: BlobName, from: number, to: number): BlobReader
 }
 
 /** The blobs on one server's disk. */
 export interface ChunkStore {
   begin(blob: BlobName, events: BlobEvents): BlobWriter
-  /** Reads the byte range `[from, to)`. */
+  /** Reads the byte range `[from, to)` of a blob from the local disk. */
   read(blob: BlobName, from: number, to: number): BlobReader
-  /** `here` if completed since startup, `coming` if being written, undefined if only the disk can tell. */
+  /**
+   * A blob's state without disk I/O: `here` if completed since startup, `coming` if being written, otherwise undefined.
+   */
   stateOf(blob: BlobName): 'here' | 'coming' | undefined
   /** Rewrites one missing or corrupt chunk from that chunk's bytes. Fails while the blob is being written. */
   restore(chunk: ChunkName, events: BlobEvents): BlobWriter
-  /** Removes up to `chunks` chunk files. Missing files are not an error. */
+  /** Removes a blob's first `chunks` chunk files. Missing files are not an error. */
   remove(blob: BlobName, chunks: number, done: Done<void>): void
   /** Whether the disk has free space for more chunks. */
   hasRoom(): boolean
   /** Lists the complete chunks of a placement group, and removes temporary files left by a crash. */
   list(shard: number, done: Done<readonly ChunkName[]>): void
-  /** Maximum chunk size. */
+  /** Maximum size of a blob's chunk. */
   readonly chunkBytes: number
 }

@@ -13,53 +13,56 @@ import { type Routes, slotOf } from './routes.ts'
 import type { Store, StoreTransaction } from './store.ts'
 
 export type CheckpointHooks = {
-  /** Delay between a batch and the automatic checkpoint. */
+  /** Delay between a write batch and the automatic checkpoint that makes it durable. */
   readonly delayMs: number
   readonly routes: () => Routes
-  /** Called when the applied indexes of a segment are durable. */
+  /** Called after each commit of a checkpoint, with the Raft groups' applied indexes that are now durable. */
   readonly onSegment: (indexes: ReadonlyMap<GroupId, LogIndex>) => void
-  /** Called when a checkpoint has written batches to the store. */
+  /** Called when a checkpoint has made write batches durable. */
   readonly onDurable: () => void
-  /** Called when a checkpoint completes and releases its overlay's memory. */
+  /** Called when a checkpoint completes and frees its memtable. */
   readonly onEnd: () => void
 }
 
 export interface Checkpoints {
   readonly committer: Committer
-  /** The overlay that receives new batches. */
+  /** The active memtable, which receives new write batches. */
   readonly fresh: Overlay
-  /** The overlay that the running checkpoint writes. */
+  /** The immutable memtable that the running checkpoint is flushing. */
   readonly frozen: Overlay | undefined
-  /** Incremented whenever the set of layers changes, so that cursors know to re-seek. */
+  /** Incremented whenever a memtable is frozen or dropped, so that cursors know to re-seek. */
   generation: number
-  /** The number of checkpoints that have written something. */
+  /** Number of completed non-empty checkpoints, for metrics. */
   readonly count: number
   /** Starts a checkpoint, or the next one as soon as the running one ends. */
   start(): void
-  /** Starts a checkpoint after the usual delay, unless one is running or about to start. */
+  /** Starts a checkpoint after `delayMs`, unless one is running or scheduled. */
   startLater(): void
   /** Starts a checkpoint. Calls back once everything applied so far is durable, or with `disk-full`. */
   request(done: Done<void>): void
-  /** Like `request`, but waits out a full disk instead of failing. */
+  /**
+   * Starts a checkpoint and calls back once everything applied so far is durable. Waits out a full disk instead of
+   * failing.
+   */
   flush(done: () => void): void
-  /** Closes after the running and already requested checkpoints. No batch may be applied afterwards. */
+  /** Closes after the running and already requested checkpoints complete. No write batch may be applied afterwards. */
   close(done: () => void): void
 }
 
 export function createCheckpoints(world: World, store: Store, hooks: CheckpointHooks): Checkpoints {
-  /** The number of segments of the frozen overlay that are not durable yet. */
+  /** Commits of the running checkpoint that are not durable yet. */
   let segmentsLeft = 0
   /** Whether another checkpoint must follow the running one immediately. */
   let isWanted = false
   let isClosed = false
-  /** `request` callbacks waiting for the fresh and the frozen overlay. */
+  /** `request` callbacks waiting for the next checkpoint, and for the running one. */
   let waiting: Done<void>[] = []
   let frozenWaiting: Done<void>[] = []
-  /** `flush` callbacks waiting for the fresh and the frozen overlay. */
+  /** `flush` callbacks waiting for the next checkpoint, and for the running one. */
   let flushes: (() => void)[] = []
   let frozenFlushes: (() => void)[] = []
   let timer: Timer | undefined
-  /** Closes the committer. Set while a `close` is pending. */
+  /** Completes a pending `close`; undefined unless one is waiting for checkpoints. */
   let finish: (() => void) | undefined
 
   const onRefused = (why: Failure): void => {
@@ -97,7 +100,7 @@ export function createCheckpoints(world: World, store: Store, hooks: CheckpointH
     }
   }
 
-  /** Completes a checkpoint once the whole frozen overlay is in the store. */
+  /** Completes a checkpoint once the whole frozen memtable is durable. */
   const complete = (): void => {
     const hasWritten = checkpoints.frozen?.isEmpty === false
     checkpoints.frozen = undefined

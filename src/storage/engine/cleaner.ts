@@ -1,11 +1,13 @@
-/** Incrementally deletes unreachable pairs: those of replaced key ranges, and of aborted or crashed restores. */
+/**
+ * Incrementally deletes unreachable key-value pairs: those of replaced key ranges, and of aborted or crashed restores.
+ */
 import { compareBytes, EMPTY } from '../../platform/base/index.ts'
 import type { Committer } from './committer.ts'
 import { isRouted, type RouteChanges } from './route-changes.ts'
 import type { SlotRange } from './routes.ts'
 import { FIRST_DATA_SLOT, type Store } from './store.ts'
 
-/** Maximum number of pairs deleted per commit. */
+/** Maximum number of unreachable key-value pairs deleted per commit. */
 const CLEAN_PAIRS = 1024
 
 export interface Cleaner {
@@ -47,14 +49,16 @@ export function createCleaner(store: Store, committer: Committer, changes: Route
   }
 }
 
-/** Whether a slot holds nothing but garbage. */
+/**
+ * Whether a slot (LMDB database) holds neither live keys nor a restore in progress, so that it can be cleared whole.
+ */
 function isOnlyGarbage({ routes, staged }: RouteChanges, slot: number): boolean {
   return !isRouted(routes, slot) && [...staged].every((part) => part.slot !== slot)
 }
 
 function emptySlot(changes: RouteChanges, slot: number, done: () => void): void {
-  // An erase or restore may have claimed the slot while this change was queued. Decide only once: after a full disk the
-  // change is retried, and restores started meanwhile rely on the slot being cleared.
+  // An erase or restore may have claimed the slot (LMDB database) while its clearing was queued. Decide only once:
+  // after a full disk the commit is retried, and restores started meanwhile rely on the slot being cleared.
   let isStillAlone: boolean | undefined
   changes.push({
     make(before) {
@@ -84,7 +88,10 @@ function keysOf(store: Store, { slot, start, end }: SlotRange): Uint8Array[] {
     .filter((key) => compareBytes(key, end) < 0)
 }
 
-/** Clears slots orphaned by versions before 0.3.0, which gave each restore its own slot without recording it. */
+/**
+ * Clears slots (LMDB databases) orphaned by versions before 0.3.0, which gave each restore its own without recording
+ * it.
+ */
 function clearOrphanedSlots(store: Store, committer: Committer, changes: RouteChanges): void {
   for (let slot = FIRST_DATA_SLOT; slot < store.slots; slot++) {
     if (!changes.isUnused(slot)) continue

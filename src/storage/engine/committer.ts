@@ -16,11 +16,11 @@ export type Commit = {
 
 export interface Committer {
   push(commit: Commit): void
-  /** The number of commits that are not finished. */
+  /** Number of commits that are queued, in flight or awaiting a retry. */
   readonly length: number
   /** Why the latest commit attempt failed, if it did. */
   readonly refusal: Failure | undefined
-  /** The duration of successful commits. */
+  /** Histogram of the duration of successful commits. */
   readonly seconds: Histogram
   /** Calls back once no commit is in flight: all succeeded, or the disk is full and the rest are dropped. */
   end(done: () => void): void
@@ -31,7 +31,7 @@ export const COMMIT_BOUNDS: readonly number[] = exponentialBounds(0.001, 2, 14)
 /** Maximum number of commits in flight, which also bounds the store's memory. */
 const MAX_IN_FLIGHT = 8
 const FULL_RETRY_MS = 500
-/** Timeout for a retry after a full disk. LMDB may never call back once it has failed permanently. */
+/** Timeout for a commit that is retried after a full disk. LMDB may never call back once it has failed permanently. */
 const RETRY_LIMIT_MS = 120_000
 
 export function createCommitter(world: World, store: Store, onRefused: (why: Failure) => void): Committer {
@@ -39,7 +39,7 @@ export function createCommitter(world: World, store: Store, onRefused: (why: Fai
   const inFlight: Commit[] = []
   const seconds = new Histogram(COMMIT_BOUNDS)
   let feeding = false
-  /** Failed commits, in order, held until the others in flight settle. */
+  /** Commits that failed on a full disk, in order. They are requeued once all others in flight have settled. */
   let refused: Commit[] = []
   let refusal: Failure | undefined
   let retry: Timer | undefined
@@ -110,7 +110,8 @@ export function createCommitter(world: World, store: Store, onRefused: (why: Fai
     },
     seconds,
     end(done) {
-      // If `end` is called from a commit's callback, both it and `settle` see the end. Call `done` only once.
+      // If the committer is closed from a commit's callback, both `end` and `settle` find it idle. Call `done` only
+      // once.
       let isReported = false
       ended = () => {
         if (!isReported) done()

@@ -1,14 +1,14 @@
 /**
- * Packs the keys of discarded pairs into one buffer. Hundreds of thousands of separate objects would make GC the
+ * Packs keys to be deleted from disk into one buffer. Hundreds of thousands of separate objects would make V8's GC the
  * server's largest cost.
  */
 
-/** Buffer size: a few hundred keys, and at least one key of the maximum length. */
+/** Size of one buffer of packed keys: a few hundred keys, and at least one of the maximum length. */
 const RUN_BYTES = 16 * 1024
 const LENGTH_BYTES = 2
 
 export class DiscardedKeys {
-  /** The keys, each prefixed with its u16 length. */
+  /** The keys to delete, each prefixed with its u16 length. */
   private readonly bytes = new Uint8Array(RUN_BYTES)
   private end = 0
 
@@ -28,7 +28,7 @@ export class DiscardedKeys {
     this.end = end + LENGTH_BYTES + key.length
   }
 
-  /** Visits the keys in the order in which they were added. They share memory with this object. */
+  /** Visits the packed keys in insertion order. Each is a view into the buffer, not a copy. */
   visit(each: (key: Uint8Array) => void): void {
     const { bytes, end } = this
     for (let at = 0; at < end;) {

@@ -1,6 +1,6 @@
 /**
- * Erases a Raft group from the store: its pairs over several commits, then its applied index. The index goes last, so
- * that pairs left by a crash still belong to a group.
+ * Erases a Raft group from the store: its keys over several commits, then its applied index. The index goes last, so
+ * that keys left by a crash still belong to a group.
  */
 import type { GroupId } from '../../platform/base/index.ts'
 import { compareBytes } from '../../platform/base/index.ts'
@@ -18,7 +18,9 @@ export type ErasureContext = {
   readonly changes: RouteChanges
 }
 
-/** Erases a key range. Earlier batches must be flushed first, and none may touch the range until `done`. */
+/**
+ * Erases a group's key range. Earlier write batches must be flushed first, and none may touch the range until `done`.
+ */
 export function eraseRange(
   context: ErasureContext,
   group: GroupId,
@@ -50,8 +52,8 @@ export function eraseRange(
 }
 
 /**
- * Routes the key range back to the first slot, freeing the others. Skipped if the first slot has garbage or staged
- * restore data in that range, which would become visible.
+ * Maps an erased key range back to the first slot (LMDB database), freeing the others. Skipped if the first slot has
+ * garbage or staged restore data in that range, which would become visible.
  */
 function withoutSlot(changes: RouteChanges, before: Routes, start: Uint8Array, end: Uint8Array): Routes {
   const isInFirst = (part: SlotRange): boolean => part.slot === FIRST_DATA_SLOT
@@ -59,6 +61,7 @@ function withoutSlot(changes: RouteChanges, before: Routes, start: Uint8Array, e
   if ([...before.garbage, ...changes.staged].some((part) => isInFirst(part) && overlaps(part, start, end)))
     return before
   const { routes, garbage } = reroute(before, start, end, FIRST_DATA_SLOT)
-  // The first slot's pairs are already deleted. Listing them as garbage would later delete new pairs too.
+  // The erased range's keys in the first slot (LMDB database) are already deleted. Listing them as garbage would later
+  // delete new keys too.
   return { routes, garbage: garbage.filter((part) => before.garbage.includes(part) || !isInFirst(part)) }
 }

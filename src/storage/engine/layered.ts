@@ -18,10 +18,13 @@ import type { Engine, EngineOptions, EngineReader, EngineSnapshot, EngineWriter 
 
 const MAX_SNAPSHOTS = 4
 
-/** Returned by `lookup` for a key that is not in the overlay. A deleted key yields undefined. */
+/** Marks a key that a memtable does not contain, as opposed to a deleted key, which yields undefined. */
 const MISSING: unique symbol = Symbol('missing')
 
-/** What a reader sees: the overlays (newest first), the store's routes, and optionally a pinned view of the store. */
+/**
+ * What a reader sees: the memtables (newest first), the routing table of key ranges, and optionally a snapshot of the
+ * on-disk store.
+ */
 type ReaderSources = {
   readonly layers: () => readonly Overlay['map'][]
   readonly routes: () => Routes

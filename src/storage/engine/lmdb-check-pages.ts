@@ -22,7 +22,10 @@ import {
 } from './lmdb-pages.ts'
 import { createSeparators } from './lmdb-separators.ts'
 
-/** What a tree holds: the free list, the other trees, checksummed pairs, or the commit sequence number. */
+/**
+ * What an LMDB B-tree holds: the free list, the records of other trees, checksummed key-value pairs, or the commit
+ * sequence number.
+ */
 export type TreeContent = 'free' | 'trees' | 'pairs' | 'chain'
 
 /** The damaged page, and what was expected there. */
@@ -32,12 +35,12 @@ export type LmdbCheckOptions = {
   readonly meta: Meta
   /** The number of complete pages in the file. */
   readonly filePages: number
-  /** The contents of each tree, by name. The file must have all these trees and no others. */
+  /** The expected named LMDB databases and their contents. The file must have exactly these. */
   readonly trees: ReadonlyMap<string, TreeContent>
   readonly checksum: (bytes: Uint8Array, seed?: number) => number
 }
 
-/** Each value of `pairs` ends with a checksum of key and value, big-endian. */
+/** Size of the big-endian checksum of key and value that ends each stored value. */
 export const CHECKSUM_BYTES = 4
 const MAX_DEPTH = 32
 const FLAGS: { readonly [content in TreeContent]: number } = { free: 8, trees: 0, pairs: 0, chain: 0x100 }
@@ -45,7 +48,6 @@ const FLAGS: { readonly [content in TreeContent]: number } = { free: 8, trees: 0
 const FLAGS_OF_FREE = 0x20ff
 const CHAIN_VALUE_BYTES = 9
 
-/** The bytes of one or more pages. */
 export type Pages = { readonly bytes: Uint8Array; readonly view: DataView }
 
 export type Walk = {
@@ -56,11 +58,11 @@ export type Walk = {
   overflowPages: number
   entries: number
 }
-/** A page to visit, and the bounds of its keys. */
+/** A B-tree page still to be checked, and the bounds within which its keys must lie. */
 export type Visit = {
   readonly walk: Walk
   readonly page: number
-  /** The level in the tree; a leaf has 1. */
+  /** The page's height in the B-tree; 1 for a leaf. */
   readonly depth: number
   readonly low: Uint8Array
   readonly high: Uint8Array | undefined
@@ -69,18 +71,21 @@ export type OverflowValue = {
   readonly page: number
   readonly pages: number
   readonly sizeBytes: number
-  /** The checksum of the value's key, or undefined for a list of free pages. */
+  /** Checksum of the overflow value's key, which seeds that of the value. Undefined for a list of free pages. */
   readonly seed: number | undefined
 }
 
 export type Check = LmdbCheckOptions & {
-  /** The first problem that was found. */
+  /** The first corruption found in the LMDB file. */
   problem: Problem | undefined
-  /** 1 for each used page. May extend past the end of the file, as the free list can. */
+  /** One byte per page, 1 if it is referenced. May extend past the end of the file, as the free list can. */
   readonly used: Uint8Array
   readonly walks: Walk[]
   readonly visits: Visit[]
-  /** The leaves of pairs, numbered in key order: their lowest keys, their trees, and the leaf at each page. */
+  /**
+   * Data leaf pages, numbered in key order: each one's lowest key, its B-tree, and the leaf number at each page of the
+   * file.
+   */
   readonly separators: ReturnType<typeof createSeparators>
   readonly walkOf: Walk[]
   readonly leafAt: Uint32Array
@@ -132,7 +137,7 @@ function markUsed(check: Check, page: number, pages: number, by: number, last: n
   return true
 }
 
-/** Starts checking a tree referenced by page `by`. */
+/** Starts checking a B-tree whose record is in page `by`. */
 export function enterTree(check: Check, content: TreeContent, tree: Tree, by: number): void {
   const flags = content === 'free' ? tree.flags & FLAGS_OF_FREE : tree.flags
   if (flags !== FLAGS[content]) return reportProblem(check, by, `a tree of ${content}, and has the flags ${tree.flags}`)
@@ -146,7 +151,7 @@ export function enterTree(check: Check, content: TreeContent, tree: Tree, by: nu
   return undefined
 }
 
-/** Whether a tree page is safe to parse. Otherwise records the problem. */
+/** Whether a B-tree page's header and node offsets are safe to parse. Otherwise records the corruption. */
 function isSound(check: Check, view: DataView, at: number, page: number, kind: typeof BRANCH | typeof LEAF): boolean {
   const why =
     headProblem(view, at, page, kind, check.meta.transaction) ??
@@ -166,7 +171,7 @@ export function checkBranch(check: Check, { walk, page, depth, low, high }: Visi
   for (let i = 0; i < count; i++) {
     const node = nodeAt(view, 0, i)
     const child = view.getUint32(node, true) + view.getUint16(node + 4, true) * 2 ** 32
-    // The first branch has no key of its own.
+    // The first node of a branch page has no key; it inherits the page's lower bound.
     const key = i === 0 ? low : keyAt(bytes, view, node)
     if (i > 0 && (order(from, key) >= 0 || (high !== undefined && order(key, high) >= 0)))
       return reportProblem(check, page, 'keys in order')
@@ -177,7 +182,7 @@ export function checkBranch(check: Check, { walk, page, depth, low, high }: Visi
       check.walkOf.push(walk)
     } else below.push({ walk, page: child, depth: depth - 1, low: key, high: undefined })
   }
-  // `visits` is a stack, so pushing in reverse numbers the leaves in key order.
+  // Pages to visit form a stack, so pushing the children in reverse numbers the leaves in key order.
   for (let i = below.length - 1; i >= 0; i--)
     check.visits.push({ ...(below[i] as Visit), high: below[i + 1]?.low ?? high })
   return undefined
@@ -220,7 +225,7 @@ function checkNode(
   const valueAt = node + NODE_BYTES + key.length
   if (flags === BIG && (content === 'pairs' || content === 'free')) {
     const [first, pages] = [u64(view, valueAt), u64(view, valueAt + OVERFLOW_REF_BYTES - 8)]
-    // There may be more pages than needed, if a small value has replaced a larger one.
+    // A value may have more overflow pages than it needs, if it replaced a larger one.
     if (pages < pagesOf(sizeBytes))
       return reportProblem(check, page, `${pagesOf(sizeBytes)} pages for a value, and says ${pages}`)
     if (!markUsed(check, first, pages, page, check.filePages - 1)) return undefined
@@ -296,7 +301,7 @@ export function checkOverflow(
 ): void {
   const why = headProblem(view, at, page, OVERFLOW, check.meta.transaction)
   if (why !== undefined) return reportProblem(check, page, why)
-  // LMDB trusts this page count when it frees the value.
+  // The overflow page's own page count must match: LMDB trusts it when it frees the value.
   if (overflowPagesAt(view, at) !== pages)
     return reportProblem(check, page, `${pages} pages, and says ${overflowPagesAt(view, at)}`)
   const from = at + HEADER_BYTES

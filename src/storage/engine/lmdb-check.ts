@@ -25,22 +25,22 @@ import {
   reportProblem,
 } from './lmdb-check-pages.ts'
 
-/** Pages to read, and the function that receives them. */
+/** A run of LMDB pages that the caller must read for the check, and the function that receives them. */
 export type PageRead = {
   readonly page: number
   readonly pages: number
-  /** Receives the bytes of exactly these pages, or fewer if the file ends. */
+  /** Receives the bytes of the requested pages, or fewer if the file ends early. */
   take(bytes: Uint8Array): void
 }
 
 export interface LmdbCheck {
   /** Returns the next pages to read, or undefined when finished or blocked on outstanding reads. */
   next(): PageRead | undefined
-  /** The first problem that was found. */
+  /** The first corruption found in the LMDB file. */
   readonly problem: Problem | undefined
 }
 
-/** Maximum number of adjacent pages per read. A larger value is still read whole. */
+/** Maximum number of adjacent pages per read. A larger overflow value is still read whole. */
 const RUN_PAGES = 256
 
 /** Progress of the check: pages still to request, and reads in flight. */
@@ -48,7 +48,7 @@ type Plan = {
   readonly check: Check
   isVisiting: boolean
   inFlight: number
-  /** Next page numbers at which to look for leaves and overflow values. */
+  /** Page numbers at which the scans for leaf pages and for overflow pages continue. */
   leavesFrom: number
   largeFrom: number
 }
@@ -74,7 +74,7 @@ export function createLmdbCheck(options: LmdbCheckOptions): LmdbCheck {
   }
 }
 
-/** Requests pages. `taken` is called if the file has all of them. */
+/** Builds a read request for a run of pages. `taken` gets their bytes, unless the file is truncated. */
 function reading(plan: Plan, page: number, pages: number, taken: (pages: Pages) => void): PageRead {
   const { check } = plan
   plan.inFlight++

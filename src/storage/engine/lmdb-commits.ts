@@ -10,7 +10,7 @@ import { causeOf, classifyFailure, probeSpace, commitFailure } from './lmdb-fail
 import type { Store } from './store.ts'
 
 type InFlightCommit = { readonly done: (result: Result<void>) => void; result: Result<void> | undefined }
-/** Submits a commit to LMDB, or fails it with `full`. */
+/** Submits a commit to LMDB, or fails it with the disk-full error `full`. */
 type Attempt = (full: Failure | undefined) => void
 
 export type Commits = {
@@ -26,9 +26,11 @@ export type Commits = {
   broken: Failure | undefined
   /** Commit attempts held back until `resumeCommits`. Undefined when commits are not paused. */
   gate: Attempt[] | undefined
-  /** The last attempt hit a full disk. The next one probes for space first, because LMDB logs every failure. */
+  /**
+   * Whether the last commit hit a full disk. The next one probes for free space first, because LMDB logs every failure.
+   */
   wasFull: boolean
-  /** The number of attempts in flight in LMDB, and a callback for when it drops to zero. */
+  /** Number of commits in flight in LMDB, and a callback for when it drops to zero. */
   attempts: number
   whenIdle: (() => void) | undefined
 }
@@ -79,7 +81,7 @@ export function pauseCommits(commits: Commits, then: () => void): void {
   else commits.whenIdle = () => world.endOfTurn(then)
 }
 
-/** Resumes paused commits, or fails them with `full`. */
+/** Resumes paused commits, or fails them with the disk-full error `full`. */
 export function resumeCommits(commits: Commits, full?: Failure): void {
   const waiting = commits.gate ?? []
   commits.gate = undefined
@@ -124,7 +126,7 @@ function attemptOnce(
     )
 }
 
-/** Calls back in commit order. After a failure, LMDB's promises may settle out of order. */
+/** Reports commit results in commit order. After a failure, LMDB's promises may settle out of order. */
 function settle(commits: Commits, one: InFlightCommit, result: Result<void>): void {
   const { live, inFlight } = commits
   one.result = result

@@ -25,12 +25,12 @@ export type Databases = {
   readonly root: RootDatabase<Uint8Array, Uint8Array>
   readonly chain: Database<Uint8Array, Uint8Array>
   readonly slots: readonly Slot[]
-  /** Adds changes to the transaction that the library is collecting. */
+  /** Adds puts and deletes to the write transaction that the `lmdb` package is batching. */
   readonly transaction: StoreTransaction
   readonly reading: ReadMode
   readonly verify: VerifyValue
   readonly whenReported: WhenReported
-  /** Cached because every write needs the sizes. Reset to undefined by each commit. */
+  /** The file's total and used size, cached because every write needs them. Each commit invalidates the cache. */
   readonly sizes: { wholeBytes: number | undefined; inUseBytes: number | undefined }
 }
 
@@ -44,10 +44,11 @@ export function openDatabases(world: World, directory: string, name: string, isN
     pageSize: PAGE_BYTES,
     permissionsMode: 0o600,
     compression: false,
-    // Event-turn batching creates a promise with no handler, whose rejection would kill the process.
+    // The `lmdb` package's event-turn batching creates a promise with no handler, whose rejection would kill the
+    // process.
     eventTurnBatching: false,
     overlappingSync: false,
-    // Syncs are unnecessary for a new file, because only its copy has to be durable.
+    // A new LMDB file needs no syncs: it is temporary, and only the copy made from it has to be durable.
     noSync: isNew,
     noMetaSync: false,
     useWritemap: false,
@@ -57,7 +58,7 @@ export function openDatabases(world: World, directory: string, name: string, isN
   const slots: Slot[] = []
   const reading: ReadMode = { isHeadWanted: false }
   for (let slot = 0; slot < SLOTS; slot++) {
-    // The library's types have no `encoder`.
+    // Cast because the `lmdb` package's types lack the `encoder` option.
     const options = { name: nameOf(slot), ...BINARY, encoder: arenaEncoder(world.checksum, reading) } as {
       name: string
     }
@@ -80,7 +81,7 @@ function changesOf(slots: readonly Slot[]): StoreTransaction {
 
 const BINARY = { keyEncoding: 'binary', encoding: 'binary', cache: false } as const
 
-/** The expected LMDB trees, by name. */
+/** The named databases that an LMDB file must contain, for the integrity check. */
 export const TREES: ReadonlyMap<string, TreeContent> = new Map([
   ['chain', 'chain'],
   ...Array.from({ length: SLOTS }, (_, slot) => [nameOf(slot), 'pairs'] as const),

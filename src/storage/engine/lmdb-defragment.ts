@@ -10,8 +10,8 @@ import { checkFile, fileAfter, setCurrentFile } from './lmdb-file.ts'
 type Copying = { backup(path: string, compact: boolean): Promise<void> }
 
 /**
- * Makes a compacted copy on an LMDB thread, then durably switches to it. No commit may run meanwhile. Crash-safe,
- * because both files have the same contents.
+ * Makes a compacted copy of the data file on an LMDB thread, then durably switches to it. No commit may run meanwhile.
+ * Crash-safe, because both files have the same contents.
  */
 export function copyFile(
   world: World,
@@ -44,7 +44,8 @@ export function copyFile(
           setCurrentFile(world, directory, name, (set) => {
             if (set.ok) return done(ok(copy))
             const { code, message } = set.error
-            // After any other error it is unknown which file is current, so the server must not write to either.
+            // After any error but a full disk, it is unknown whether the switch to the compacted file took effect, so
+            // the server must not write to either file.
             invariant(code === 'disk-full', 'lmdb-current-file', message)
             return abandon(set.error)
           }),
@@ -67,7 +68,7 @@ export function copyFile(
         }),
       )
     })
-  // A crash may have left an earlier copy, and the library does not overwrite files.
+  // Remove any compacted copy left by a crash: LMDB does not overwrite files.
   disk.remove(path, () => {
     const copied = (from.root as unknown as Copying).backup(path, true)
     copied.then(

@@ -1,6 +1,6 @@
 /**
- * Finds the current LMDB data file and verifies it (`lmdb-check.ts`) before the library opens it.
- * Source: LMDB `mdb.c`, mdb_env_read_header, mdb_pick_meta.
+ * Finds the current LMDB data file and verifies it (`lmdb-check.ts`) before LMDB opens it. Source: LMDB `mdb.c`,
+ * mdb_env_read_header, mdb_pick_meta.
  */
 import type { Failure, Result } from '../../platform/base/index.ts'
 import { err, failure, ok, text, utf8 } from '../../platform/base/index.ts'
@@ -10,7 +10,7 @@ import type { TreeContent, Problem } from './lmdb-check-pages.ts'
 import { FORMAT, type Meta, metaAt, PAGE_BYTES } from './lmdb-pages.ts'
 
 export const FILE = 'data.mdb'
-/** The name of a new file until it is complete. */
+/** Temporary name of a new LMDB data file while it is being created. */
 export const NEW_FILE = 'new.mdb'
 
 /** Pointer file that names the current data file. If it is absent, `FILE` is current. */
@@ -52,7 +52,9 @@ export function fileAfter(name: string): string {
   return `data-${Number(COMPACTED.exec(name)?.[1] ?? 0) + 1}.mdb`
 }
 
-/** Removes all other data files and their locks: unfinished copies, and files that were replaced by their copy. */
+/**
+ * Removes all data files but the current one, with their locks: leftovers of interrupted or completed defragmentation.
+ */
 export function removeOthers(
   world: World,
   directory: string,
@@ -69,7 +71,7 @@ export function removeOthers(
   world.disk.remove(`${directory}/${first}`, () => removeOthers(world, directory, rest, current, done))
 }
 
-/** Concurrent reads, so that I/O overlaps with checking. */
+/** Concurrent disk reads during the LMDB file check, so that I/O overlaps with verification. */
 const MAX_CONCURRENT_READS = 2
 /** Trailing free pages may never have been written, so the last page may lie this far past the end of the file. */
 const MAX_UNWRITTEN_PAGES = 1 << 20
@@ -85,7 +87,7 @@ export function checkFile(
   wholeBytes: number,
   done: (result: Result<void>) => void,
 ): void {
-  // The library must also be able to open the lock file, which it creates if there is none.
+  // Also check that LMDB will be able to open its lock file, which it creates if there is none.
   const openLock = (): void =>
     world.disk.open(`${path}-lock`, { create: true }, (lock) => (lock.ok ? lock.value.close(done) : done(lock)))
   world.disk.open(path, { create: false }, (opened) => {
@@ -123,7 +125,7 @@ function newestMeta(head: Uint8Array, filePages: number, path: string): Result<M
   const [even, odd] = metas as [Meta, Meta]
   const newest = odd.transaction > even.transaction ? odd : even
   const page = newest === odd ? 1 : 0
-  // A new file and a copy have written only one of their two meta pages so far.
+  // A new or freshly compacted LMDB file has written only one of its two meta pages so far.
   const isOther = newest === odd ? isUnwritten(even) : isUnwritten(odd)
   if ((!isOther && Math.abs(even.transaction - odd.transaction) !== 1) || newest.transaction % 2 !== page)
     return damaged(path, { page, expected: 'two transactions that follow each other' })

@@ -1,13 +1,12 @@
 /**
- * Parses the parts of LMDB's file format that the check needs: 4096-byte pages, the two meta pages, tree records and
- * nodes. All little-endian. The input may be corrupt.
+ * Parses the parts of LMDB's file format that the integrity check needs: 4096-byte pages, the two meta pages, tree
+ * records and nodes. All little-endian. The input may be corrupt.
  *
  * A page has a 24-byte header: page number u64, transaction id u64, u16, flags u16, then either lower u16 (twice the
  * node count) and upper u16 (start of the nodes), or, in an overflow page, the page count u32. The u16 node offsets
  * follow in key order, relative to the end of the header. A node is lo u32 (value size, or low half of a page number),
  * flags u16 (or more of the page number), key size u16, the key, and the value or an overflow reference: page u64,
- * transaction u64, pages u64.
- * Source: LMDB `mdb.c`, MDB_page_header, MDB_node, MDB_ovpage, MDB_db, MDB_meta.
+ * transaction u64, pages u64. Source: LMDB `mdb.c`, MDB_page_header, MDB_node, MDB_ovpage, MDB_db, MDB_meta.
  */
 
 export const PAGE_BYTES = 4096
@@ -30,7 +29,7 @@ const MAGIC = 0xbeefc0de
 /** The version of lmdb's own format, not of the engine's records in it. */
 export const FORMAT = 2
 
-/** The record of a tree. An empty tree has no `root`. */
+/** LMDB's record of one B-tree (MDB_db). An empty tree has no `root`. */
 export type Tree = {
   readonly flags: number
   readonly depth: number
@@ -54,7 +53,7 @@ export function u64(view: DataView, at: number): number {
   return view.getUint32(at, true) + view.getUint32(at + 4, true) * 2 ** 32
 }
 
-/** Reads the record of a tree at `at`. Returns undefined if its size is wrong. */
+/** Parses a B-tree record (MDB_db) at offset `at`. Returns undefined if its size is wrong. */
 export function treeAt(view: DataView, at: number, sizeBytes: number = TREE_BYTES): Tree | undefined {
   if (sizeBytes !== TREE_BYTES) return undefined
   const isEmpty = view.getUint32(at + 40, true) === 0xffff_ffff && view.getUint32(at + 44, true) === 0xffff_ffff
@@ -111,17 +110,17 @@ export function countAt(view: DataView, at: number): number {
   return view.getUint16(at + 20, true) >> 1
 }
 
-/** Reads the number of pages from the first page of a large value. */
+/** Reads an overflow value's page count from the header of its first page. */
 export function overflowPagesAt(view: DataView, at: number): number {
   return view.getUint32(at + 20, true)
 }
 
-/** The position of the page's node `i`. */
+/** Byte offset of node `i` of the B-tree page that starts at `at`. */
 export function nodeAt(view: DataView, at: number, i: number): number {
   return at + HEADER_BYTES + view.getUint16(at + HEADER_BYTES + 2 * i, true)
 }
 
-/** Whether the nodes exactly fill their part of the page, and are thus safe to read. */
+/** Whether a B-tree page's nodes exactly fill its node area, and are thus safe to read. */
 export function nodesFit(view: DataView, at: number, isLeaf: boolean): boolean {
   const room = PAGE_BYTES - HEADER_BYTES
   const lower = view.getUint16(at + 20, true)

@@ -1,4 +1,4 @@
-/** Reads ordered pairs from lmdb's file. */
+/** Range reads from an LMDB database, in key order. */
 import type { Transaction } from 'lmdb'
 import { EMPTY } from '../../platform/base/index.ts'
 import type { Databases, Slot } from './lmdb-databases.ts'
@@ -12,7 +12,7 @@ function rangeOf(
 ): Parameters<Slot['getRange']>[0] & object {
   return {
     start: start.length === 0 ? FIRST : start,
-    // The end is always given, because the library's default for a reverse range leaves out the lowest key.
+    // Always pass an end key, because the `lmdb` package's default for a reverse range leaves out the lowest key.
     end: until as Uint8Array,
     reverse,
     limit,

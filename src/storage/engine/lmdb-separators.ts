@@ -1,10 +1,10 @@
 /**
- * Keeps many short keys in two arrays, in the order in which they were added. As separate objects, the keys of a large
- * file would fill the heap.
+ * Packs the B-tree separator keys seen by the LMDB file check into two arrays, in insertion order. As separate objects,
+ * those of a large file would fill the heap.
  */
 
 export interface Separators {
-  /** Adds a key and returns its number. The first one is 0. */
+  /** Appends a separator key and returns its index, counted from 0. */
   add(key: Uint8Array): number
   get(number: number): Uint8Array
 }

@@ -13,7 +13,7 @@ export type ReadMode = { isHeadWanted: boolean }
 type Checksum = World['checksum']
 /** Returns the value of a stored pair after checking its checksum. */
 export type VerifyValue = (key: Uint8Array, stored: Stored) => Uint8Array
-/** A value and its stored checksum, which is undefined if the bytes are too few for one. */
+/** A value read from LMDB and its checksum, which is undefined if the stored bytes are too short to hold one. */
 export type Stored = { readonly value: Uint8Array; readonly sum: number | undefined }
 
 /** Verifies a value's checksum. On a mismatch the server stops rather than serve corrupt data. */

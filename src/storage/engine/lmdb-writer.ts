@@ -1,14 +1,14 @@
 /**
- * Serializes lmdb's write transactions: the next starts only after the library has handled the previous result.
+ * Serializes the `lmdb` package's write transactions: the next starts only after it has handled the previous result.
  *
  * Works around a race. The pool thread releases the write lock before recording its result, so the next transaction can
  * fail and report first. lmdb then loses that error and never answers its caller; with a third transaction it could
  * swap results. Writes that arrive meanwhile join the next transaction.
  */
 
-/** The method that the library calls to write a transaction. It is not part of its published types. */
+/** The internal method that the `lmdb` package calls to write a transaction. It is not in its published types. */
 export type Writer = {
-  /** `onStatus` receives 0 or an error number. */
+  /** Starts a write transaction. `onStatus` receives 0 on success, or an error number. */
   startWriting(address: number, onStatus: (status: number) => unknown): void
 }
 
@@ -31,7 +31,7 @@ export function serializeWrites(writer: Writer): WhenReported {
       waiting.shift()?.()
     })
   }
-  // The method is read-only, so shadow it with an own property.
+  // lmdb's `startWriting` method is read-only, so shadow it with an own property.
   Object.defineProperty(writer, 'startWriting', {
     value: (...transaction: Parameters<typeof start>): void => {
       if (isWriting) waiting.push(() => start(...transaction))

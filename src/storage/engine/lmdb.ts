@@ -36,7 +36,7 @@ const MAX_ALWAYS_VERIFIED_BYTES = 2 ** 31
 
 /** lmdb methods missing from its published types. */
 type Untyped = {
-  /** Returns a buffer that the next read overwrites. Its `length` is the size of the value. */
+  /** Reads a value into a shared buffer that the next read overwrites. The buffer's `length` is the value's size. */
   getBinaryFast(key: Uint8Array, options?: { readonly transaction: Transaction }): Uint8Array | undefined
 }
 type Info = { readonly env: { info(): { readonly lastPageNumber: number } } }
@@ -83,7 +83,7 @@ export function openLmdbStore(world: World, directory: string, done: (result: Re
 function openFile(world: World, directory: string, name: string): Result<Store> {
   try {
     const databases = openDatabases(world, directory, name)
-    // Read the metadata now, so that corruption fails the open.
+    // Read the engine's metadata records now, so that corruption in them is reported at startup.
     readRun(databases, META_SLOT, EVERYTHING)
     return ok(storeOver(world, directory, databases))
   } catch (error) {
@@ -112,12 +112,12 @@ function create(world: World, directory: string, done: (result: Result<void>) =>
 function storeOver(world: World, directory: string, databases: Databases): Store {
   const commits = commitsInto(world, directory, databases)
   const views = new Map<StoreView, { readonly pinned: Transaction; readonly of: Databases }>()
-  /** Files superseded by defragmentation but still pinned by open views. */
+  /** Data files superseded by defragmentation but still used by open snapshots. */
   const replaced = new Set<Databases>()
   let isCompacting = false
   let closeWanted: (() => void) | undefined
 
-  /** Closes and removes replaced files that no view uses. */
+  /** Closes and removes the data files superseded by defragmentation, once no snapshot uses them. */
   const removeReplaced = (): void => {
     for (const one of replaced) {
       if ([...views.values()].some(({ of }) => of === one)) continue
@@ -143,8 +143,8 @@ function storeOver(world: World, directory: string, databases: Databases): Store
     read(slot, from, options, view) {
       const { reverse, limit, until, keysOnly = false, headsOnly = false } = options
       const { maxBytes = Number.POSITIVE_INFINITY } = options
-      // No stored key is longer than MAX_KEY_BYTES. So the pairs at or before a longer key are those at or before its
-      // first MAX_KEY_BYTES bytes.
+      // Truncate a start key that is too long for LMDB. No stored key exceeds MAX_KEY_BYTES, so the keys at or before
+      // it are those at or before its prefix.
       const tooLong = from.length > MAX_KEY_BYTES
       const start = tooLong ? from.subarray(0, MAX_KEY_BYTES) : from
       const exclusive = tooLong ? !reverse : options.exclusive
@@ -182,7 +182,7 @@ function storeOver(world: World, directory: string, databases: Databases): Store
         closeWanted?.()
       }
       return pauseCommits(commits, () => {
-        // On a full disk there is no space for a copy, and pending commits take priority.
+        // On a full disk there is no space for a defragmented copy, and pending commits take priority.
         if (commits.wasFull)
           return end(err(failure('disk-full', 'the disk is full: the engine cannot make a copy of itself')))
         return copyFile(world, directory, commits.live, (copied) => {

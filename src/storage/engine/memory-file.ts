@@ -11,13 +11,13 @@ import { OrderedMap } from './ordered-map.ts'
 
 const MAGIC = 0x4d454b53
 const FORMAT = 1
-/** Bytes serialized per turn. */
+/** Bytes of the checkpoint file serialized per event loop turn. */
 const SLICE_BYTES = 1024 * 1024
 export const MAX_KEY_BYTES = 1978
 
 export type Content = { readonly map: OrderedMap<Uint8Array>; readonly applied: Map<GroupId, LogIndex> }
 
-/** Serializes the content, one time slice per turn. */
+/** Serializes all key-value pairs and applied indexes into a checkpoint file, one time slice per turn. */
 export function serialise(world: World, { map, applied }: Content, done: (parts: Uint8Array[]) => void): void {
   const head = new Uint8Array(12 + applied.size * 12 + 8)
   const view = new DataView(head.buffer)
@@ -57,7 +57,7 @@ export function serialise(world: World, { map, applied }: Content, done: (parts:
   slice()
 }
 
-/** Encodes pairs. `pairs` contains keys and values alternately. */
+/** Encodes key-value pairs for the checkpoint file. `pairs` alternates keys and values. */
 function joinPairs(pairs: readonly Uint8Array[], sizeBytes: number): Uint8Array {
   const joined = new Uint8Array(sizeBytes)
   const view = new DataView(joined.buffer)

@@ -18,7 +18,7 @@ type Memory = {
   readonly world: World
   readonly options: EngineOptions
   readonly content: Content
-  /** Applied indexes in the last checkpoint. */
+  /** Each Raft group's applied index in the last checkpoint. */
   durable: ReadonlyMap<GroupId, LogIndex>
   diskBytes: number
   /** Bytes applied since the last checkpoint started, and bytes that it is writing. */
@@ -42,10 +42,10 @@ type Memory = {
   snapshots: number
 }
 
-/** Replaces all pairs in a key range. */
+/** A restore or erase waiting for a checkpoint: it replaces all key-value pairs in a key range. */
 type Swap = {
   readonly group: GroupId
-  /** Undefined if the group is erased. */
+  /** The Raft group's new applied index; undefined if the group is erased. */
   readonly index: LogIndex | undefined
   readonly start: Uint8Array
   readonly end: Uint8Array
@@ -267,7 +267,10 @@ function readerOver(map: OrderedMap<Uint8Array>): EngineReader {
   }
 }
 
-/** This is a class because creating an object literal with getters takes several times as long. */
+/**
+ * A cursor over the in-memory engine. A class, because creating an object literal with getters takes several times as
+ * long.
+ */
 class MemoryCursor implements EngineCursor {
   readonly #cursor: ReturnType<OrderedMap<Uint8Array>['cursor']>
   #isOpen = true

@@ -1,4 +1,7 @@
-/** A merge iterator over layers. The newest layer that has a key wins; an undefined value is a tombstone. */
+/**
+ * A merge iterator over the memtables and the on-disk store. The newest layer that has a key wins; an undefined value
+ * is a tombstone.
+ */
 import { compareBytes } from '../../platform/base/index.ts'
 import type { MapCursor } from './ordered-map.ts'
 import type { EngineCursor } from './types.ts'
@@ -11,14 +14,17 @@ export class MergedCursor implements EngineCursor {
   private readonly version: () => number
   private readonly reverse: boolean
   private layers: readonly Layer[] = []
-  /** Whether each layer's cursor is at a pair. */
+  /** Whether each layer's cursor has a current entry, i.e. is not exhausted. */
   private live: boolean[] = []
   private opened = -1
   private overlayVersion = -1
   private current: { readonly key: Uint8Array; readonly value: Uint8Array } | undefined
   private ended = false
 
-  /** `generation` changes when the layers are replaced, and `version` when the first of them is written to. */
+  /**
+   * `generation` changes when a checkpoint or restore replaces the layers, and `version` when the active memtable is
+   * written to.
+   */
   constructor(open: () => readonly Layer[], generation: () => number, version: () => number, reverse: boolean) {
     this.open = open
     this.generation = generation
@@ -44,7 +50,8 @@ export class MergedCursor implements EngineCursor {
       this.overlayVersion = this.version()
       return this.settle()
     }
-    // A checkpoint's start and end change the layers, so all cursors must re-seek. After a write, only the first must.
+    // A checkpoint's start and end replace the memtables, so all cursors must re-seek. After a write, only the active
+    // memtable's must.
     if (this.opened !== this.generation()) {
       this.reopen()
       this.live = this.layers.map((layer) => layer.seek(last.key))

@@ -5,7 +5,7 @@ import { decodeRoutes, encodeRoutes, type Routes, wholeRoute } from './routes.ts
 import { FIRST_DATA_SLOT, META_SLOT, type Store, type StoreTransaction } from './store.ts'
 
 const FORMAT = 1
-/** A key begins with one byte for its kind. The key of an applied index continues with the group. */
+/** A metadata key begins with one byte for its record type. The key of an applied index continues with the group id. */
 const FORMAT_KEY: Uint8Array = Uint8Array.of(1)
 const ROUTES_KEY: Uint8Array = Uint8Array.of(2)
 const INDEX_KIND = 3
@@ -15,7 +15,7 @@ const MAX_GROUPS = 1_000_000
 
 export type Records = { readonly applied: Map<GroupId, LogIndex>; readonly routes: Routes }
 
-/** Reads all records. Failures: engine-damaged, data-newer. */
+/** Reads the engine's routing table and applied indexes. Failures: engine-damaged, data-newer. */
 export function readRecords(store: Store, path: string): Result<Records> {
   const damaged = (what: string): Result<Records> => err(failure('engine-damaged', `${path}: ${what}`, { file: path }))
   const format = store.get(META_SLOT, FORMAT_KEY)
@@ -55,7 +55,10 @@ function indexKey(group: GroupId): Uint8Array {
   return key
 }
 
-/** Writes the routes and the format version. A store with neither has only received batches, and is format 1. */
+/**
+ * Writes the routing table and the format version. A store that has neither, having never been restored into, is format
+ * 1.
+ */
 export function putRoutes(transaction: StoreTransaction, routes: Routes): void {
   transaction.put(META_SLOT, FORMAT_KEY, Uint8Array.of(FORMAT))
   transaction.put(META_SLOT, ROUTES_KEY, encodeRoutes(routes))

@@ -23,7 +23,7 @@ export function openEngine(
 ): void {
   if (kind === 'memory') return openMemoryEngine(world, options, done)
   import('./lmdb.ts').then(
-    // Open in a separate turn, so that the promise does not swallow an exception.
+    // Open the store outside the import's promise callback, so that the promise does not swallow an exception.
     ({ openLmdbStore }) => world.endOfTurn(() => openOnStore(openLmdbStore, world, options, done)),
     (cause: unknown) =>
       world.endOfTurn(() =>

@@ -8,10 +8,10 @@ import { compareBytes } from '../../platform/base/index.ts'
 const LEAF_SIZE = 128
 /** The epoch of a leaf shared by several maps. It matches no map, which forces a copy on write. */
 const SHARED = -1
-/** The number of cached search positions, and the key byte that selects one. */
+/** Size of the cache of recent search positions, and the offset of the key byte that selects a cache entry. */
 const CACHED_POSITIONS = 16
 const REGION_BYTE = 3
-/** Slots to scan past a cached position before falling back to a full search. */
+/** Entries to scan past a cached search position before falling back to binary search. */
 const NEAR_SLOTS = 3
 
 type Leaf<V> = { keys: Uint8Array[]; values: V[]; epoch: number }
@@ -35,8 +35,8 @@ export class OrderedMap<V> implements MapReader<V> {
   version = 0
   size = 0
   /**
-   * The last search position per key region. Writes read a key before changing it and mostly append, so most searches
-   * take two comparisons instead of a dozen.
+   * Cached position of the last search, per class of similar keys. Writes read a key before changing it and mostly
+   * append, so most searches take two comparisons instead of a dozen.
    */
   private readonly nearLeaves: (Leaf<V> | undefined)[] = Array.from({ length: CACHED_POSITIONS }, () => undefined)
   private readonly nearSlots: number[] = Array.from({ length: CACHED_POSITIONS }, () => 0)
@@ -45,11 +45,11 @@ export class OrderedMap<V> implements MapReader<V> {
     this.leaves = [{ keys: [], values: [], epoch: 0 }]
   }
 
-  /** Returns the leaf in which a key is or belongs, and remembers its slot there for `slotOf`. */
+  /** Returns the leaf in which a key is or belongs, and caches the key's index in that leaf for `slotOf`. */
   private locate(key: Uint8Array): Leaf<V> {
     const region = regionOf(key)
     const near = this.nearLeaves[region]
-    // A leaf from another epoch may have been replaced by its copy.
+    // Use the cached leaf only if it postdates the last snapshot; an older one may have been replaced by copy-on-write.
     if (near !== undefined && near.epoch === this.epoch) {
       const slot = slotNear(near.keys, this.nearSlots[region] as number, key, near === this.leaves.at(-1))
       if (slot !== undefined) {
@@ -87,7 +87,6 @@ export class OrderedMap<V> implements MapReader<V> {
     return copy
   }
 
-  /** Returns the value of `key`, or `missing` if there is none. */
   lookup<M>(key: Uint8Array, missing: M): V | M {
     if (this.size === 0) return missing
     const leaf = this.locate(key)
@@ -168,7 +167,7 @@ export class OrderedMap<V> implements MapReader<V> {
     return new Cursor(this, start, end, reverse)
   }
 
-  /** Returns a copy that later changes do not affect. */
+  /** Returns a copy-on-write snapshot of the map, which later changes do not affect. */
   snapshot(): OrderedMap<V> {
     const copy = new OrderedMap<V>()
     copy.leaves = this.leaves.slice()
@@ -179,13 +178,13 @@ export class OrderedMap<V> implements MapReader<V> {
     return copy
   }
 
-  /** Returns the position of the first key at or after `key`, as leaf and slot. */
+  /** Returns the position of the first key at or after `key`: a leaf index and an index within that leaf. */
   find(key: Uint8Array): [leaf: number, slot: number] {
     const at = this.leafFor(key)
     return [at, lowerBound((this.leaves[at] as Leaf<V>).keys, key)]
   }
 
-  /** Returns the pair at a position, or undefined if the leaf ends before it. */
+  /** Returns the key and value at an index within a leaf, or undefined if that is out of range. */
   at(leaf: number, slot: number): { readonly key: Uint8Array; readonly value: V } | undefined {
     const found = this.leaves[leaf]
     const key = found?.keys[slot]
@@ -202,16 +201,19 @@ export class OrderedMap<V> implements MapReader<V> {
 }
 
 /**
- * Groups similar keys: this byte is the record kind, and keys under one prefix mostly share a length. Affects only
- * speed.
+ * Picks a key's entry in the search position cache, by record type byte and length, which similar keys share. Affects
+ * only speed.
  */
 function regionOf(key: Uint8Array): number {
   return (key.length + (key[REGION_BYTE] ?? 0)) % CACHED_POSITIONS
 }
 
-/** Scans for a key's slot near slot `from`. Returns undefined if it is far away or may be in another leaf. */
+/**
+ * Scans a leaf for a key's index near the cached index `from`. Returns undefined if it is far away or may be in another
+ * leaf.
+ */
 function slotNear(keys: readonly Uint8Array[], from: number, key: Uint8Array, isLast: boolean): number | undefined {
-  // `from` may be one past the last key.
+  // The cached index `from` may be one past the leaf's last key.
   const first = Math.min(from, keys.length - 1)
   if (first < 0) return undefined
   const order = compareBytes(keys[first] as Uint8Array, key)
@@ -306,7 +308,10 @@ class Cursor<V> implements MapCursor<V> {
     this.version = this.map.version
   }
 
-  /** Moves a position outside a leaf to the neighbouring leaf, and checks the bounds. */
+  /**
+   * Moves the cursor to the neighbouring leaf if it ran off its own, and returns whether it is still within its key
+   * range.
+   */
   private settle(): boolean {
     if (this.slot < 0) {
       this.leaf--

@@ -7,17 +7,17 @@ import type { GroupId, LogIndex } from '../../platform/base/index.ts'
 import { DiscardedKeys } from './discarded-keys.ts'
 import { OrderedMap } from './ordered-map.ts'
 
-/** Segment size limits. A segment is submitted in one turn, at about 1 µs per entry. */
+/** Size limits of one commit of a memtable flush. A commit is submitted in one turn, at about 1 µs per entry. */
 const SEGMENT_ENTRIES = 4096
 const SEGMENT_BYTES = 1024 * 1024
-/** Memory overhead per entry: array and leaf slots, and the key and value objects. */
+/** Memory overhead per memtable entry: array and leaf slots, and the key and value objects. */
 const ENTRY_BYTES = 240
 
-/** Writes in their order, and the applied indexes that they reach. */
+/** One commit of a memtable flush: writes in order, and the applied index that each Raft group reaches with them. */
 export type Segment = {
-  /** Keys in write order. Discarded keys are packed together. */
+  /** Keys in write order. Keys deleted with `discard` are packed into shared buffers. */
   readonly keys: (Uint8Array | DiscardedKeys)[]
-  /** The matching values; undefined is a deletion. */
+  /** The value written to each of `keys`; undefined is a deletion. */
   readonly values: (Uint8Array | undefined)[]
   readonly indexes: Map<GroupId, LogIndex>
   entries: number
@@ -39,7 +39,7 @@ export class Overlay {
     this.commit(key, value)
   }
 
-  /** Writes to the store only. Reads from the overlay do not see it. */
+  /** Queues a write for the next checkpoint only. Reads from the memtable do not see it. */
   commit(key: Uint8Array, value: Uint8Array | undefined): void {
     const { last } = this
     last.keys.push(key)

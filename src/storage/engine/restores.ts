@@ -1,7 +1,7 @@
 /**
- * Atomic replacement of key ranges. New pairs are staged in a slot that holds nothing in that range (`staging.ts`). One
- * small commit then routes the range to that slot and sets the applied index; a crash before it keeps the old state.
- * `cleaner.ts` deletes the old pairs afterwards.
+ * Atomic replacement of key ranges. New data is staged in a slot (LMDB database) that holds nothing in that range
+ * (`staging.ts`). One small commit then routes the range to that slot and sets the applied index; a crash before it
+ * keeps the old state. `cleaner.ts` deletes the old data afterwards.
  */
 import type { GroupId, LogIndex } from '../../platform/base/index.ts'
 import { compareBytes, err, invariant, ok } from '../../platform/base/index.ts'
@@ -17,9 +17,12 @@ import type { Store } from './store.ts'
 import type { EngineRestore } from './types.ts'
 
 export type RestoreHooks = {
-  /** Calls back when everything that was applied before is in the store. */
+  /** Calls back once all write batches applied so far are durable. */
   readonly flush: (then: () => void) => void
-  /** Called when the new routes are in force. The index is undefined if the group was erased. */
+  /**
+   * Called once a restore or erase of a Raft group has taken effect. `index` is its new applied index, undefined if
+   * erased.
+   */
   readonly swapped: (group: GroupId, index: LogIndex | undefined) => void
 }
 
@@ -100,7 +103,7 @@ function open(state: State, group: GroupId, start: Uint8Array, end: Uint8Array):
   }
 }
 
-/** Swaps the staged pairs in as the key range's live data. */
+/** Atomically makes a restore's staged data the live data of its key range. */
 function swap(state: State, group: GroupId, staging: Staging, index: LogIndex, done: () => void): void {
   const { changes, cleaner, hooks, swapping, pendingErases } = state
   const { part } = staging

@@ -11,26 +11,29 @@ import { overlaps, slotRangesOf, type SlotRange, type Routes } from './routes.ts
 import { FIRST_DATA_SLOT, type StoreTransaction } from './store.ts'
 
 export type RouteChange = {
-  /** Computes the new routes. Called again after a full disk, and must give the same result. */
+  /**
+   * Computes the new routing table. Called again if the commit is retried after a full disk, and must give the same
+   * result.
+   */
   readonly make: (routes: Routes) => Routes
   readonly write: (transaction: StoreTransaction) => void
   readonly done: () => void
 }
 
 export interface RouteChanges {
-  /** The routes that are durable. */
+  /** The last durably committed routing table. */
   readonly routes: Routes
   readonly staged: Set<SlotRange>
   push(change: RouteChange): void
-  /** Whether the slot has no live, garbage or staged range. */
+  /** Whether a slot (LMDB database) has no live, garbage or staged key range. */
   isUnused(slot: number): boolean
-  /** Whether the slot has neither live pairs nor garbage in [start, end), and will have none. */
+  /** Whether a slot (LMDB database) has no live, garbage or staged data in [start, end). */
   isFree(slot: number, start: Uint8Array, end: Uint8Array): boolean
 }
 
 export function createRouteChanges(committer: Committer, first: Routes): RouteChanges {
   let routes = first
-  /** The routes being committed, or else the current ones. */
+  /** The routing table being committed, or else the durable one. */
   let latest = first
   const staged = new Set<SlotRange>()
   const waiting: RouteChange[] = []
@@ -50,7 +53,7 @@ export function createRouteChanges(committer: Committer, first: Routes): RouteCh
       done() {
         routes = latest
         isChanging = false
-        // This callback may itself start the next change.
+        // The `done` callback may itself start the next routing table change.
         next.done()
         start()
       },
@@ -80,8 +83,8 @@ export function isRouted({ routes }: Routes, slot: number): boolean {
 }
 
 /**
- * Picks a slot for a restore, preferring an unused one, which can later be cleared in one operation. Otherwise key
- * ranges share a slot, so the slot count does not limit the number of groups.
+ * Picks a slot (LMDB database) for a restore, preferring an unused one, which can later be cleared in one operation.
+ * Otherwise key ranges share a slot, so the slot count does not limit the number of groups.
  */
 export function slotFor(changes: RouteChanges, slots: number, start: Uint8Array, end: Uint8Array): number | undefined {
   const all = Array.from({ length: slots - FIRST_DATA_SLOT }, (_, at) => FIRST_DATA_SLOT + at)

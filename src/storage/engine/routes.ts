@@ -7,16 +7,19 @@
  */
 import { compareBytes, EMPTY, invariant } from '../../platform/base/index.ts'
 
-/** The keys [start, end) are in `slot`. */
+/** A key range [start, end) and the slot (LMDB database) that holds it. */
 export type SlotRange = { readonly slot: number; readonly start: Uint8Array; readonly end: Uint8Array }
 
-/** A route ends at the start of the next one. The first one starts at the empty key. */
+/**
+ * Maps the keys from `start` up to the next route's start to a slot (LMDB database). The first route starts at the
+ * empty key.
+ */
 type Route = { readonly slot: number; readonly start: Uint8Array }
 
 export type Routes = { readonly routes: readonly Route[]; readonly garbage: readonly SlotRange[] }
 
 const FORMAT = 1
-/** A key that is above every possible key. */
+/** Sorts after every valid key; the end of the last route. */
 export const MAX_KEY: Uint8Array = new Uint8Array(2048).fill(255)
 
 export function wholeRoute(slot: number): Routes {
@@ -46,7 +49,9 @@ export function overlaps(part: SlotRange, start: Uint8Array, end: Uint8Array): b
   return compareBytes(part.start, end) < 0 && compareBytes(start, part.end) < 0
 }
 
-/** Splits [start, end) by slots, in key order. Returns at least one part. */
+/**
+ * Splits [start, end) into subranges by the slot (LMDB database) that holds them, in key order. Returns at least one.
+ */
 export function slotRangesOf(all: Routes, start: Uint8Array, end: Uint8Array): SlotRange[] {
   const { routes } = all
   if (routes.length === 1) return [{ slot: (routes[0] as Route).slot, start, end }]
@@ -63,7 +68,7 @@ export function slotRangesOf(all: Routes, start: Uint8Array, end: Uint8Array): S
   return parts
 }
 
-/** Returns routes in which [start, end) is in `slot`. What was there before becomes garbage. */
+/** Returns a routing table that maps [start, end) to `slot`. The range's previous data becomes garbage. */
 export function reroute(all: Routes, start: Uint8Array, end: Uint8Array, slot: number): Routes {
   const routes: Route[] = []
   const add = (next: Route): void => {
@@ -110,7 +115,7 @@ export function encodeRoutes({ routes, garbage }: Routes): Uint8Array {
   return bytes
 }
 
-/** Decodes the routes record, or returns undefined if it is malformed. */
+/** Decodes the stored routing table, or returns undefined if it is malformed. */
 export function decodeRoutes(bytes: Uint8Array): Routes | undefined {
   try {
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
