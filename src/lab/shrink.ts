@@ -8,7 +8,10 @@ import { parsePlan } from './faults/plan.ts'
 import { reduce } from './delta-debugging.ts'
 import type { Case, Workload } from './scenario.ts'
 
-/** Runs a case. Returns its operations if it fails the same check, otherwise undefined. */
+/**
+ * Runs a smaller test case. Returns the client operations it performed if it still fails the same check, otherwise
+ * undefined.
+ */
 export type Attempt = (given: Case) => Promise<readonly string[] | undefined>
 
 export type ShrinkStep = 'duration' | 'servers' | 'faults' | 'clients' | 'operations' | 'details'
@@ -21,11 +24,14 @@ export type ShrinkOptions = {
   readonly tried?: Set<string>
   /** Polled before each run; true stops shrinking with the smallest case so far. */
   readonly isOver: () => boolean
-  /** `share` is the completed fraction of this step. */
+  /**
+   * Reports the shrinker's progress. `share` is the completed fraction of the current phase, and `best` the smallest
+   * failing case so far.
+   */
   readonly onProgress: (step: ShrinkStep, share: number, best: Case) => void
 }
 
-/** Each factor is applied to the duration repeatedly, while the case still fails. */
+/** Factors for shortening a failing run's duration. Each is applied repeatedly, while the case still fails. */
 const SHORTER = [0.25, 0.5, 0.75, 0.9] as const
 
 /** Shrinks the failing case `given`; `operations` are those it performed. */
@@ -38,7 +44,7 @@ export async function shrink(given: Case, operations: readonly string[], options
     const key = crc32(utf8(JSON.stringify(changed))).toString(16)
     if (tried.has(key) || options.isOver()) return false
     const took = await options.attempt(changed)
-    // An attempt interrupted by `isOver` is inconclusive, so it is not recorded.
+    // A run interrupted by `isOver` is inconclusive, so its case is not recorded as tried.
     if (took !== undefined || !options.isOver()) tried.add(key)
     if (took === undefined) return false
     best = changed
@@ -89,10 +95,10 @@ export async function shrink(given: Case, operations: readonly string[], options
     }
   }
 
-  // Repeat until a whole round leaves the case unchanged.
+  // Repeat all shrinking phases until a whole round leaves the test case unchanged.
   for (let before: Case | undefined; before !== best && !options.isOver();) {
     before = best
-    // Start with the steps that speed up all later runs.
+    // Start with the reductions that speed up all later runs: shorter duration, fewer faults and fewer servers.
     for (const step of [shorten, leaveFaults, leaveServers, leaveClients, leaveOperations, simplify]) await step()
   }
   return best

@@ -44,11 +44,14 @@ type Reconfigured = (options: ServerOptions) => Partial<ServerOptions>
 
 /** A server's membership, for faults that destroy its disk or replace it. */
 export interface SimMember {
-  /** Member id in the latest incarnation that started; undefined before the first. */
+  /** The server's member id as of its last successful start; undefined before the first. */
   readonly id: MemberId | undefined
-  /** Addresses of all servers in its cluster. */
+  /** Addresses of all servers in this server's cluster. */
   readonly endpoints: readonly string[]
-  /** Why the server has no vote: it detected its data loss and stays down, or its peers rejected it. */
+  /**
+   * The error that keeps the server from voting: it detected its data loss and stays down, or its peers rejected it.
+   * Otherwise undefined.
+   */
   readonly refused: FailureCode | undefined
   /** True if the server has no vote or is being replaced. */
   readonly isOut: boolean
@@ -58,7 +61,10 @@ export interface SimMember {
   retire(): void
   /** Starts the replacement member on an empty disk. The replacement must already be announced to the cluster. */
   renew(): void
-  /** Restarts a server that is still trying to join, with the current members' addresses: its own may all be stale. */
+  /**
+   * Restarts a server that is still trying to join, with the current members' addresses, since those it was given may
+   * all be stale.
+   */
   askOthers(): void
   /**
    * Switches the server to its alternate address. From its next start it listens there and gets an up-to-date peer
@@ -73,7 +79,7 @@ export interface SimServer {
   readonly process: SimProcess
   /** Injects faults into inbound peer messages. Undefined if the process is not a Skein server. */
   readonly messages: SimMessages | undefined
-  /** Undefined while the server is down or still starting. */
+  /** The running Skein server; undefined while it is down or still starting. */
   readonly running: RunningServer | undefined
   readonly up: boolean
   /** True if the server was removed from the cluster, and has stopped for good. */
@@ -83,7 +89,7 @@ export interface SimServer {
   stop(): void
   /** Starts the server unless it is up. If it is stopping, starts it once it has stopped. */
   start(): void
-  /** Undefined if the process is not a cluster member. */
+  /** Controls for the server's cluster membership. Undefined if the process is not a cluster member. */
   readonly member?: SimMember
   /**
    * Overrides the server's options from its next start, until the returned function is called. Undefined if the process
@@ -100,13 +106,16 @@ export type SharedCluster = {
   readonly endpoints: readonly string[]
   /** The founding servers with their current addresses. */
   readonly listNow: () => NonNullable<ServerOptions['cluster']>
-  /** Reports a problem. */
+  /** Reports an invariant violation, which fails the run. */
   readonly report: (problem: string) => void
   /** Receives a server's events. `self` is its member id, once known. */
   readonly onServerEvent: (name: string, event: ServerEvent, self: bigint | undefined) => void
   /** Records that a server lost its disk or is being replaced. */
   readonly hasChanged: (name: string) => void
-  /** Server options that attach the invariant observers. `lost` is its former member id after a disk loss. */
+  /**
+   * Returns server options that attach the invariant observers. `lost` is the server's former member id after a disk
+   * loss.
+   */
   readonly watched: (messages: SimMessages, name: string, lost: MemberId | undefined) => Partial<ServerOptions>
   readonly listen: (name: string, world: World) => World
 }
@@ -235,7 +244,10 @@ function settingsOf(server: ServerState): ServerOptions {
   return settings
 }
 
-/** Handles a failed start: a problem, unless a fault or the cluster's rejection explains it. */
+/**
+ * Handles a server's failure to start: reports it as a problem, unless an injected fault or a rejection by the cluster
+ * explains it.
+ */
 function failed(server: ServerState, error: Failure, wasFull: boolean): void {
   const { name, shared, process } = server
   if (error.code === 'member-removed') return end(server)
@@ -303,7 +315,8 @@ function memberOf(server: ServerState): SimMember {
     loseDisk() {
       wipeAndRestart(server)
       server.hasLostDisk = true
-      // Once others have joined, an operator restarts a sole founder with `join`: see docs/operations/membership.md.
+      // After a single founding server loses its disk, an operator restarts it with `join` if others have joined since:
+      // see docs/operations/membership.md.
       if (server.beginning.cluster?.length === 1) joinOthers(server)
       begin(server)
     },
@@ -385,6 +398,6 @@ function stop(server: ServerState): void {
     process.restart()
     begin(server)
   }
-  // Deferred to the end of a turn, because a paused process also handles a signal only once it resumes.
+  // Defer the graceful stop to the end of a turn, because a paused process handles a signal only once it resumes.
   process.world.endOfTurn(() => running.stop(ended))
 }

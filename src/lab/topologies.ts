@@ -15,7 +15,7 @@ export type Topology = {
   readonly electionTimeoutMs: number
   /** Link profile from one site to another. Servers occupy sites 0, 1 and so on, as do clients. */
   profile(from: number, to: number): LinkProfile
-  /** The site that is too distant for its server to participate. */
+  /** Index of the site whose server is too distant to take part in Raft quorums, if any. */
   readonly away?: number
 }
 
@@ -30,7 +30,7 @@ const ROUND_TRIPS_MS = [
 const WAN_BYTES_PER_MS = 12_500
 const ACCESS_BYTES_PER_MS = 1_250
 
-/** Only the fourth site is on Mars, so every cluster has a quorum on Earth. */
+/** Index of the site on Mars. It is the fourth, so every cluster has a quorum on Earth. */
 const MARTIAN = 3
 const LIGHT_KM_PER_MS = 299.792
 const NEAREST_KM = 54_600_000
@@ -69,7 +69,7 @@ export const TOPOLOGIES: Readonly<Record<TopologyName, Topology>> = {
   },
 }
 
-/** Weighted towards the LAN, where the most happens per simulated second. */
+/** The topologies that seeds draw from, weighted towards the LAN, where the most happens per simulated second. */
 const BY_SEED: readonly TopologyName[] = ['lan', 'lan', 'regions', 'lan', 'edge', 'lan', 'lan', 'mars']
 
 export function drawTopology(seed: number): TopologyName {

@@ -6,15 +6,18 @@ import { deadlineAfter } from './deadline.ts'
 /** Time limit for re-replication and pending moves after faults. */
 const REPAIR_TIMEOUT_MS = 60_000
 /**
- * How long placement must stay unchanged. Servers check each other at least this often, so any further move would have
- * started.
+ * How long replica placement must stay unchanged to count as stable. Servers check each other at least this often, so
+ * any further move would have started.
  */
 const STABLE_MS = 2_500
 const POLL_MS = 250
 /** Time limit for space size metrics, which servers update every five seconds. */
 const MEASURED_MS = 20_000
 
-/** `dead` names a server that stays down, whose replicas must be re-created elsewhere. */
+/**
+ * Waits until every space is fully replicated and no replica moves. `dead` names a server that stays down, whose
+ * replicas must be re-created elsewhere.
+ */
 export async function awaitStablePlacement(
   client: Client,
   sleep: (ms: number) => Promise<void>,
@@ -79,7 +82,7 @@ async function allow(client: Client, member: bigint): Promise<void> {
   try {
     await client.spaces.drain(member, { undo: true })
   } catch (error) {
-    // The member has left in the meantime.
+    // Ignore `member-not-found`: the drained member may have left the cluster in the meantime.
     if (codeOf(error) !== 'member-not-found') throw error
   }
 }
@@ -102,13 +105,18 @@ export async function awaitSizeMetrics(
   }
 }
 
-/** A space without a quorum cannot be repaired until its servers return. */
+/**
+ * Whether a space keeps its quorum without the `dead` server. If not, it cannot be repaired until that server returns.
+ */
 function hasQuorum({ copies }: SpaceInfo, dead: string | undefined): boolean {
   const voters = copies.filter(({ state }) => state !== 'joining')
   return voters.filter(({ name }) => name !== dead).length > voters.length / 2
 }
 
-/** `started`: number of servers that have ever run. `able`: names of those eligible for replicas. */
+/**
+ * Whether a space has all its replicas, none of them moving. `started`: number of servers that have ever run. `able`:
+ * names of those eligible for replicas.
+ */
 function isFullyReplicated(
   { wanted, copies }: SpaceInfo,
   started: number,

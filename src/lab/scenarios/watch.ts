@@ -42,8 +42,8 @@ type State = {
 }
 
 /**
- * Runs `clients` writers and `clients + 1` watchers. The tally counts resumed watches (`resumed`) and those cancelled
- * by compaction (`compacted`).
+ * The watch scenario, with `clients` writers and `clients + 1` watchers. Its statistics count resumed watches
+ * (`resumed`) and those cancelled by compaction (`compacted`).
  */
 export const WATCH: Scenario = {
   name: 'watch',
@@ -154,7 +154,10 @@ function transaction(changes: ReadonlyMap<string, string | undefined>): TxnReque
   return { compare: [], success, failure: [] }
 }
 
-/** Ends with a put and a delete in one transaction, so that filtered watchers also see the final revision. */
+/**
+ * Makes the run's final write: a put and a delete in one transaction, so that filtered watchers also see the final
+ * revision.
+ */
 async function lastWrite({ stage }: State): Promise<number> {
   const client = connect(stage, 'last', 0)
   try {
@@ -175,7 +178,10 @@ async function lastWrite({ stage }: State): Promise<number> {
   }
 }
 
-/** Watches until the final write. Some watchers filter for puts or deletes; the first takes everything. */
+/**
+ * A watcher's main loop, which runs until the final write. Some watchers filter for puts or deletes; the first receives
+ * all events.
+ */
 async function follow(name: string, draws: Draws, state: State, fromBeginning: boolean): Promise<void> {
   const { stage } = state
   const { simulation, cluster, problems } = stage
@@ -231,7 +237,10 @@ async function follow(name: string, draws: Draws, state: State, fromBeginning: b
   client.close()
 }
 
-/** Like `follow`, over the raw etcd protocol: hops between servers, resuming after the last revision received. */
+/**
+ * A watcher's main loop over the raw etcd protocol: switches between servers, resuming after the last revision
+ * received.
+ */
 async function followRaw(name: string, draws: Draws, state: State): Promise<void> {
   const { stage } = state
   const { simulation, cluster } = stage

@@ -17,24 +17,27 @@ export interface SimClockState {
   /** Sets the local milliseconds per simulated millisecond; 0 freezes the clock. The clock does not jump. */
   setRate(rate: number): void
   /**
-   * Sets the rate until the returned function is called. If several calls are in force, a rate of 0 wins, and else the
-   * latest call.
+   * Sets the clock's drift rate until the returned function is called. If several drifts overlap, a rate of 0 wins,
+   * otherwise the latest.
    */
   drift(rate: number): () => void
-  /** Makes both clocks jump forward. Timers that were due in between fire at once. */
+  /** Makes the wall and monotonic clocks jump forward. Timers that were due in between fire at once. */
   leap(byMs: number): void
   /** Makes the wall clock jump by this much. The monotonic clock does not change. */
   jumpWall(byMs: number): void
   /**
-   * Stops the wall clock until the returned function is called. Then it shows the time that it would show without the
-   * stop.
+   * Freezes the wall clock until the returned function is called. It then jumps to the time it would have shown without
+   * the freeze.
    */
   freezeWall(): () => void
   localMs(trueMs: number): number
   /** The simulated time at which the monotonic clock reaches `localMs`; Infinity if the clock is frozen. */
   trueMs(localMs: number): number
   wallMs(trueMs: number): number
-  /** Called when the rate or the value of the monotonic clock has changed. There is only one listener. */
+  /**
+   * Called when the monotonic clock jumps or changes its rate, so that timers can be rescheduled. There is only one
+   * listener.
+   */
   onChange: () => void
   /** The number of pending timers in the current incarnation. */
   timers: () => number
@@ -46,7 +49,7 @@ export function createClockState(core: SimCore): SimClockState {
   let localBase = 0
   let wallOffset = 0
   const drifts: { readonly rate: number }[] = []
-  /** What the wall clock shows while it is stopped. If it was stopped several times, the earliest stop counts. */
+  /** The wall clock's reading for each active freeze. If freezes overlap, the earliest applies. */
   const frozen = new Set<{ readonly wallMs: number }>()
   const localMs = (trueMs: number): number => localBase + (trueMs - trueBase) * rate
   const wallMs = (trueMs: number): number => {
@@ -92,7 +95,7 @@ export function createClockState(core: SimCore): SimClockState {
   return state
 }
 
-/** Added if a rounding error would let a timer fire slightly too early. */
+/** Extra delay for a timer that floating-point rounding would otherwise fire slightly too early. */
 const ROUNDING_MS = 2 ** -20
 
 export function createSimClock(core: SimCore, host: SimHost, state: SimClockState): Clock {
@@ -124,7 +127,7 @@ export function createSimClock(core: SimCore, host: SimHost, state: SimClockStat
         if (!host.alive || isCancelled) return
         if (state.localMs(scheduler.nowMs) < dueMs) return wait(scheduler.nowMs + ROUNDING_MS)
         waiting.delete(reschedule)
-        // The process is paused or busy. Until its turn comes, the timer can still be cancelled.
+        // The process is paused or busy, so queue the timer's callback. The timer can still be cancelled until it runs.
         if (host.pace.isHeld()) return host.pace.wait(due)
         trace.add('timer', host.process, id, 0, 0)
         host.enter(callback, undefined)

@@ -3,18 +3,28 @@
  * fail the run.
  */
 
-/** An upper bound on the peer handshake. Later corruption closes the connection without a rejection. */
+/**
+ * An upper bound on the size of the peer handshake. Corruption of later bytes closes the connection without rejecting
+ * the peer.
+ */
 const HANDSHAKE_BYTES = 1_024
-/** An upper bound on the time from corruption to rejection, even with delays and slow clocks. */
+/**
+ * An upper bound on the time from a handshake's corruption to the peer's rejection, even with delays and slow clocks.
+ */
 const REMEMBERED_MS = 10_000
 
 type Connected = { readonly localAddress: string; readonly remoteAddress: string }
 type Changed = Connected & { readonly atMs: number; readonly excusedAt: Set<string> }
 
 export interface TamperedEnds {
-  /** Called when a fault has changed bytes from this end. `sentBytes` is how many had been sent before them. */
+  /**
+   * Records that a fault corrupted bytes sent from this end of a connection. `sentBytes` is their offset in the stream.
+   */
   note(end: Connected, sentBytes: number, nowMs: number): void
-  /** Whether a rejection between this process and `address` is explained. Each corruption counts once. */
+  /**
+   * Whether a corrupted handshake explains a peer rejection between this process and `address`. Each corruption counts
+   * once per end.
+   */
   excuses(process: string, address: string, nowMs: number): boolean
 }
 

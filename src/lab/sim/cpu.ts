@@ -5,23 +5,25 @@
 import type { Scheduler } from './scheduler.ts'
 
 export interface SimCpu {
-  /** Returns whether a turn must wait. If so, call `wait`. */
+  /** Whether the process's next event-loop turn must wait because it is paused or busy. If so, call `wait`. */
   isHeld(): boolean
   /**
-   * Calls `begin` when a turn may begin, in the order of the calls. `begin` begins one turn at most, or calls `wait`
+   * Queues `begin` until the process may run a turn, in FIFO order. `begin` must start at most one turn, or call `wait`
    * again.
    */
   wait(begin: () => void): void
-  /** Called when a turn begins. */
   began(): void
   isPaused(): boolean
-  /** Called when a turn has ended. */
+  /** Called after each event-loop turn. A slow CPU then stays busy for the turn's duration. */
   ended(): void
-  /** Stops the process until the returned function is called. Of several pauses, the last one to end counts. */
+  /**
+   * Pauses the process until the returned function is called. With overlapping pauses, it resumes when the last one
+   * ends.
+   */
   pause(): () => void
   /**
-   * Makes each turn take this long until the returned function is called. Of several such times the longest counts.
-   * What a turn sends leaves at its beginning.
+   * Makes each event-loop turn take `turnMs` until the returned function is called. With several slowdowns the longest
+   * applies. A turn's messages leave at its start.
    */
   slow(turnMs: number): () => void
   /** Called when the process exits. Drops queued turns and pauses, but the CPU stays slow. */
@@ -34,11 +36,14 @@ export function createSimCpu(scheduler: Scheduler): SimCpu {
   let waiting: (() => void)[] = []
   let turnMs = 0
   let busyUntilMs = 0
-  /** True between the call of a waiting `begin` and the start of its turn. */
+  /** True from when a queued `begin` callback is called until its turn starts. */
   let isCalled = false
   let isScheduled = false
 
-  /** Each waiting call gets an event of its own, so that continuations of code that awaits can run in between. */
+  /**
+   * Schedules the next queued turn. Each gets its own simulator event, so that promise continuations can run in
+   * between.
+   */
   function schedule(): void {
     if (isScheduled || waiting.length === 0 || pauses.size > 0) return
     isScheduled = true

@@ -118,7 +118,7 @@ export function joinDisk(disk: DiskState, host: SimHost): Disk {
     syncDirectory(given, done) {
       if (!host.alive) return
       const path = normalizePath(given)
-      // Only what was there when the sync began is sure to be durable at its end.
+      // A directory fsync makes durable only the entry changes made before it began.
       const began = [...disk.unsyncedNames]
         .filter(([name]) => parentOf(name) === path)
         .map(([name, change]) => [name, { change, inode: disk.files.get(name) }] as const)

@@ -21,7 +21,7 @@ export type DiskOperation =
   | 'lock'
 
 export type DiskEffect = {
-  /** Every operation takes this many times as long. */
+  /** Latency multiplier for every disk operation. */
   readonly slower?: number
   readonly capacityBytes?: number
   /**
@@ -29,38 +29,38 @@ export type DiskEffect = {
    * partly or fully applied.
    */
   readonly copiesOnWrite?: boolean
-  /** All operations hang while this effect lasts. */
+  /** All disk operations hang while this fault is active. */
   readonly stalled?: boolean
   /** Each operation of these kinds fails with an I/O error, with a probability of `chance`, in [0, 1]. */
   readonly failing?: { readonly operations: readonly DiskOperation[]; readonly chance: number }
-  /** The probability, in [0, 1], that a read returns one wrong bit. The disk itself stays as it is. */
+  /** The probability, in [0, 1], that a disk read returns one flipped bit. The stored data stays intact. */
   readonly misreads?: number
   /** Reads are short and must be repeated, so one logical read is not atomic. */
   readonly shortReads?: boolean
 }
 
 export interface DiskEffects {
-  /** Begins an effect. The returned function ends it. */
+  /** Starts a disk fault, and returns a function that heals it. */
   begin(effect: DiskEffect): () => void
-  /** Returns the largest slowdown among all effects. */
+  /** Returns the largest latency multiplier among the active disk faults. */
   slower(): number
-  /** Returns the smallest capacity among all effects and `otherwise`. */
+  /** Returns the disk's capacity: the smallest limit among the active faults and `otherwise`. */
   capacityBytes(otherwise: number): number
   copiesOnWrite(): boolean
   hasShortReads(): boolean
   fails(operation: DiskOperation, item: number): boolean
-  /**
-   * Returns how many of `size` bytes a failed operation has written nevertheless. None, all and a part are equally
-   * likely.
-   */
+  /** Returns how many of `size` bytes a failed disk write still wrote. None, all and some are equally likely. */
   done(item: number, size: number): number
-  /** Returns where a read of this size has a wrong bit, or undefined if it has none. */
+  /** Returns the byte offset and bit to flip in a disk read of this size, or undefined if the read is correct. */
   misread(item: number, sizeBytes: number): { readonly at: number; readonly bit: number } | undefined
-  /** Calls `then` as soon as no effect stalls the disk, which may be at once. */
+  /** Calls `then` as soon as no fault stalls the disk, which may be at once. */
   afterStall(then: () => void): void
 }
 
-/** Each kind of draw has its own key offset. `at` and `done` share one, because a failed operation reads nothing. */
+/**
+ * Random draws reserved per disk operation, each kind at its own offset. `at` and `done` share one, because a failed
+ * operation reads nothing.
+ */
 const KINDS = 4
 const DRAW = { fails: 0, misreads: 1, at: 2, bit: 3, done: 2 } as const
 
@@ -81,7 +81,8 @@ export function createDiskEffects(draws: Draws): DiskEffects {
     },
     slower() {
       let most = 1
-      // The slowdowns are not multiplied: with a few slow disks at once, one operation would take hours.
+      // Take the largest slowdown, not the product: with a few overlapping slow-disk faults, one operation would take
+      // hours.
       for (const { slower = 1 } of effects) most = Math.max(most, slower)
       return most
     },

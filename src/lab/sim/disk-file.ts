@@ -72,7 +72,7 @@ export function openFile(life: AttachedDisk, path: string, inode: SimInode, isDu
       }
       const settle = (): Result<void> => (isFull ? diskError(disk, 'disk-full', 'write', path, 'ENOSPC') : ok())
       if (!isDurable) return exclusively('write', size, done, settle, { atStart })
-      // The data is written first and synced then, so a crash or a fault can come in between.
+      // A durable write is simulated as a write followed by an fsync, so a crash or a fault can strike in between.
       const written = (result: Result<void>): void => (result.ok ? sync(done) : host.enter(done, result))
       return exclusively('write', size, written, settle, { atStart, isInner: true })
     },

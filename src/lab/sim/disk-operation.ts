@@ -10,21 +10,24 @@ import { digestOf } from './trace.ts'
 /** A disk with the process incarnation that uses it. */
 export type AttachedDisk = { readonly disk: DiskState; readonly host: SimHost }
 
-/** A step of an operation on the disk, and its number of bytes. */
+/** One simulated disk operation: its kind, path and size in bytes. */
 export type Step = { readonly operation: DiskOperation; readonly path: string; readonly sizeBytes?: number }
 
 export type LaterOptions = {
   readonly notBeforeMs?: number
-  /** Called before anything else, with the failure that the operation will have. */
+  /** Called when the disk operation starts, with the injected error that it will fail with, if any. */
   readonly atStart?: ((fault: FailureCode | undefined) => void) | undefined
   readonly atEnd?: (fault: FailureCode | undefined) => void
-  /** If true, the operating system handles the result itself, and the process has no turn for it. */
+  /**
+   * True for an intermediate step of a larger disk operation, whose callback runs without an event-loop turn of the
+   * process.
+   */
   readonly isInner?: boolean | undefined
 }
 
 /**
- * Completes an operation after its latency, with `settle`'s result or an injected error. `atEnd` runs in both cases.
- * Returns the completion time.
+ * Completes a disk operation after its latency, with `settle`'s result or an injected error. `atEnd` runs in both
+ * cases. Returns the completion time.
  */
 export function completeLater<T>(
   { disk, host }: AttachedDisk,
@@ -53,7 +56,7 @@ export function completeLater<T>(
   return atMs
 }
 
-/** Returns a copy of the stored bytes, with a wrong bit if a fault causes one. */
+/** Reads a copy of a file's bytes, with one bit flipped if a read fault is injected. */
 export function readWithFaults(
   disk: DiskState,
   inode: SimInode,

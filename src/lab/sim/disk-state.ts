@@ -6,7 +6,7 @@ import type { SimCore } from './host.ts'
 import { SimInode } from './inode.ts'
 import type { Traced } from './trace.ts'
 
-/** Delays are uniform in [min, max). */
+/** A simulated disk's latency and throughput. Latencies are uniform in [min, max), with a separate range for fsync. */
 export type DiskProfile = {
   readonly minMs: number
   readonly maxMs: number
@@ -15,13 +15,13 @@ export type DiskProfile = {
   readonly bytesPerMs: number
 }
 
-/** A good NVMe disk without protection against a loss of power. */
+/** A good NVMe disk without power-loss protection. */
 export const NVME: DiskProfile = { minMs: 0.01, maxMs: 0.1, syncMinMs: 0.2, syncMaxMs: 2, bytesPerMs: 1_000_000 }
 
-/** Matches a path with a part that is empty, `.` or `..`. */
+/** Matches a path that needs normalizing: one with an empty, `.` or `..` component. */
 const TO_SHORTEN = /(?:^|\/)\.{0,2}(?:\/|$)/
 
-/** Returns the path without `.`, `..` and doubled slashes. The root is the empty text. */
+/** Returns the path without `.`, `..` and doubled slashes. The root is the empty string. */
 export function normalizePath(path: string): string {
   if (!TO_SHORTEN.test(path)) return path
   const parts: string[] = []
@@ -44,7 +44,7 @@ export type FileReplacement = { readonly path: string; readonly inode: SimInode 
 
 export type DiskState = {
   readonly core: SimCore
-  /** Random streams for latency, crash outcomes and corruption, each with its next item number. */
+  /** Random streams for disk latency, crash outcomes and corruption, each with the index of its next draw. */
   readonly draws: Draws
   items: number
   readonly crashDraws: Draws
@@ -60,18 +60,23 @@ export type DiskState = {
   /** True if a fault deleted files whose absence the server can detect. */
   lacksFiles: boolean
   fullAtMs: number
-  /** Restores the disk's state from when fsync began to lie. The earliest applies at a power loss. */
+  /**
+   * For each active lying-fsync fault, a function that restores the disk to its state when the fault began. A power
+   * loss applies the earliest.
+   */
   readonly lies: Set<() => void>
   readonly directories: Set<string>
   readonly files: Map<string, SimInode>
   readonly durableFiles: Map<string, SimInode>
   /** Paths whose latest directory change is not durable, with that change's number. */
   readonly unsyncedNames: Map<string, number>
-  /** Each path's latest durable change, which an earlier, slower sync must not undo. */
+  /**
+   * The sequence number of each path's latest durable directory change, which an earlier, slower fsync must not undo.
+   */
   readonly durableChanges: Map<string, number>
   changes: number
   readonly replacements: Set<FileReplacement>
-  /** When the latest replacement of each path ends, because replacements of the same path keep their order. */
+  /** When the latest atomic replacement of each path completes, so that replacements of one path stay in order. */
   readonly replacedAtMs: Map<string, number>
   readonly locked: Set<string>
   /** The number of files open in the current incarnation. */
@@ -109,7 +114,7 @@ export function emptyDisk(core: SimCore, seed: Seed, owner: Traced, profile: Dis
   }
 }
 
-/** Draws an integer below `below` for a crash's outcome. */
+/** Draws a random integer in [0, below), to decide which unsynced changes survive a crash. */
 export function drawCrashOutcome(disk: DiskState, below: number): number {
   return disk.crashDraws.integer(disk.crashItems++, below)
 }
@@ -120,7 +125,6 @@ export function usedBytes({ files }: DiskState): number {
   return sum
 }
 
-/** The free space in bytes. */
 export function freeBytes(disk: DiskState): number {
   const capacityBytes = disk.effects.capacityBytes(disk.ownCapacityBytes)
   return capacityBytes === Number.POSITIVE_INFINITY ? capacityBytes : Math.max(0, capacityBytes - usedBytes(disk))
@@ -180,10 +184,7 @@ export function crash(disk: DiskState): void {
   }
 }
 
-/**
- * Remembers the present contents of the disk, or of one directory. The returned function restores them, and nothing
- * else.
- */
+/** Snapshots the contents of the disk, or of one directory. The returned function restores exactly those contents. */
 export function imageOf(disk: DiskState, directory?: string): () => void {
   const { files, durableFiles, unsyncedNames } = disk
   const below = directory === undefined ? '' : `${normalizePath(directory)}/`
@@ -193,7 +194,7 @@ export function imageOf(disk: DiskState, directory?: string): () => void {
     for (const paths of [files, durableFiles, unsyncedNames])
       for (const path of paths.keys()) if (path.startsWith(below)) paths.delete(path)
     for (const [path, inode] of copies) {
-      // The image may be used once more, so this is a copy.
+      // Restore a copy of the file, because the disk image may be restored again.
       const copy = inode.copy()
       files.set(path, copy)
       durableFiles.set(path, copy)
@@ -225,7 +226,10 @@ export function removeNewest(disk: DiskState, directory: string): boolean {
   return true
 }
 
-/** Damages a file below the directory, and returns its path. Returns undefined if there is nothing to damage. */
+/**
+ * Corrupts a file below the directory with a bit flip or a misdirected write. Returns its path, or undefined if no file
+ * is eligible.
+ */
 export function damage(disk: DiskState, how: 'flip' | 'misdirect', directory: string): string | undefined {
   const { files, unsyncedNames, damageDraws } = disk
   const below = `${normalizePath(directory)}/`

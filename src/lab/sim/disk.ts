@@ -26,25 +26,25 @@ export { type DiskProfile, NVME } from './disk-state.ts'
 export interface SimDisk {
   profile: DiskProfile
   /**
-   * A write beyond this size fails with `disk-full`, after some of its bytes were written. Reading the property gives
-   * the smallest capacity among all effects.
+   * The disk's capacity. A write that exceeds it is partly applied and fails with `disk-full`. The getter includes
+   * limits set by active faults.
    */
   capacityBytes: number
-  /** Begins an effect. The returned function ends it. */
+  /** Starts a disk fault, and returns a function that heals it. */
   impair(effect: DiskEffect): () => void
   /**
    * True if an operation failed or returned corrupt data in the current incarnation, or the last one if the process is
    * down.
    */
   readonly hasFailed: boolean
-  /** When an operation last found the disk full. It is -Infinity before the first time. */
+  /** When a disk operation last failed with `disk-full`; -Infinity if none has. */
   readonly fullAtMs: number
   /**
-   * Called at the start of each operation, which fails if it returns a code. If a `datasync` fails, it stays uncertain
-   * whether the data is durable.
+   * Error injection hook, called at the start of each disk operation, which fails if it returns a code. After a failed
+   * `datasync`, the data may or may not be durable.
    */
   fault: ((operation: DiskOperation, path: string) => FailureCode | undefined) | undefined
-  /** Returns the disk for a new incarnation of the process. */
+  /** Returns the `Disk` interface for a new incarnation of the process. */
   join(host: SimHost): Disk
   /** Called when the process exits. `keepWrites` means no power loss, so the page cache survives. */
   leave(keepWrites: boolean): void
@@ -60,7 +60,7 @@ export interface SimDisk {
   damage(how: 'flip' | 'misdirect', directory: string): string | undefined
   /** True if a file is corrupt or missing. */
   readonly isDamaged: boolean
-  /** How often durable data was lost or damaged. */
+  /** How many times a fault has lost or corrupted durable data on this disk. */
   readonly losses: number
   /**
    * Snapshots the disk, or one directory. The returned function restores it, and may be called only while the process
@@ -68,8 +68,8 @@ export interface SimDisk {
    */
   image(directory?: string): () => void
   /**
-   * Makes fsync a no-op, so a power loss reverts to the current contents. The returned function ends this and makes
-   * synced data durable.
+   * Makes fsync a no-op, so a power loss reverts the disk to its current contents. The returned function ends the fault
+   * and makes synced data durable.
    */
   lie(): () => void
   /** Deletes all files below the directory, like a disk replacement. The process must be down. */

@@ -3,11 +3,12 @@
  * corruption but not forgery.
  */
 
-/** The tag length that peer links compare. */
+/** The length of the authentication tag that peer connections compare. */
 const TAG_BYTES = 16
 
 export function fakeHmac(key: Uint8Array, parts: readonly Uint8Array[]): Uint8Array {
-  // Kept inline: 32-bit values shared between functions would be boxed, allocating on each update.
+  // The two 32-bit hash lanes stay local to this function: shared between functions, V8 would box them and allocate on
+  // each update.
   let a = 0x243f6a88
   let b = 0x13198a2e
   for (let part = -1; part < parts.length; part++) {

@@ -10,7 +10,10 @@ export function identityOf(cert: string | undefined): TlsIdentity | undefined {
   return { commonName, subjectAltNames }
 }
 
-/** Decides as `Connection.certificateProblem` does, except that names must be equal: wildcards are not imitated. */
+/**
+ * The simulated `Connection.certificateProblem`: returns why a peer's certificate is rejected, if it is. Names must
+ * match exactly; wildcards are not simulated.
+ */
 export function fakeTlsProblem(shown: TlsIdentity | undefined, rules: CertificateRules): string | undefined {
   const { requestClientCert, allowedCommonNames, allowedHostNames } = rules
   const hasNames = allowedCommonNames !== undefined || allowedHostNames !== undefined

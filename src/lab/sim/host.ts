@@ -1,20 +1,20 @@
 /**
- * One incarnation of a simulated process. All its code runs through `enter`, each call being a turn followed by its
- * `endOfTurn` callbacks. An exception kills it and is reported as a finding.
+ * One incarnation of a simulated process. All its code runs through `enter`, each call being an event-loop turn
+ * followed by its `endOfTurn` callbacks. An exception kills the process and is reported.
  */
 import { asViolation, invariant, type InvariantViolation, type Writable } from '../../platform/base/index.ts'
 import type { SimCpu } from './cpu.ts'
 import type { Scheduler } from './scheduler.ts'
 import type { Trace, Traced } from './trace.ts'
 
-/** The rounds of `endOfTurn` callbacks in one turn after which they count as an endless loop. */
+/** Limit on rounds of `endOfTurn` callbacks in one turn; more count as an infinite loop. */
 const MAX_ROUNDS = 10_000
 
 /** The state that all parts of the simulated world share. */
 export interface SimCore {
   readonly scheduler: Scheduler
   readonly trace: Trace
-  /** Allocates memory for bytes that arrive. */
+  /** Allocates a buffer for bytes received from the simulated network. */
   readonly makeBytes: (sizeBytes: number) => Uint8Array
   /**
    * Called before a turn of a process whose code may await. Simulated time must not pass before its continuations have
@@ -28,12 +28,12 @@ export interface SimCore {
 export interface SimHost {
   readonly process: Traced
   readonly alive: boolean
-  /** Begins a turn: at once, or as soon as the process is neither paused nor busy. */
+  /** Runs `callback` as an event-loop turn of the process: at once, or as soon as it is neither paused nor busy. */
   enter<T>(callback: (value: T) => void, value: T): void
   readonly pace: SimCpu
   readonly endOfTurn: (callback: () => void) => void
   readonly fail: (violation: InvariantViolation) => void
-  /** Kills the incarnation. Nothing more is delivered to it. */
+  /** Kills this incarnation of the process. No further callbacks are delivered to it. */
   die(): void
 }
 
@@ -41,7 +41,7 @@ export type HostOptions = {
   /** True if the process uses no promises, so the simulator need not yield for its continuations. */
   readonly callbacksOnly: boolean
   readonly onFail: (violation: InvariantViolation) => void
-  /** Wraps each turn, and must run it. */
+  /** Optional wrapper around each event-loop turn of the process. It must call `turn`. */
   readonly within: ((turn: () => void) => void) | undefined
 }
 

@@ -6,13 +6,16 @@
 import { equalBytes } from '../../platform/base/index.ts'
 import { SECTOR_BYTES } from '../../platform/world/index.ts'
 
-/** Makes the random choices for one crash of a file. */
+/** The random source that decides a file's crash outcome or corruption. */
 export interface CrashDraw {
   /** Returns a whole number in [0, below). */
   next(below: number): number
 }
 
-/** How many sizes are remembered between two syncs. The first and the latest are always among them. */
+/**
+ * How many unsynced file sizes are remembered as possible sizes after a crash. The first and the latest are always
+ * kept.
+ */
 const MAX_SIZES = 16
 
 /**
@@ -22,23 +25,26 @@ const MAX_SIZES = 16
 type Replaced = { readonly from: number; readonly to: number; readonly bytes: Uint8Array | undefined }
 
 export class SimInode {
-  /** The sectors by their numbers. A missing sector is all zeros, and so is everything beyond the size. */
+  /** The file's sectors, by index. A missing sector is all zeros, as is everything beyond the file's size. */
   readonly #sectors: (Uint8Array | undefined)[] = []
   #size = 0
   /** Undo records of unsynced writes, by sector. A sector without any is durable. */
   readonly #versions = new Map<number, Replaced[]>()
-  /** The size before each change since the last sync. The first one is durable. */
+  /** The file's size before each resize since the last fsync. The first one is durable. */
   #sizes: number[] = []
   /**
    * Sectors marked clean by a failed fsync. They stay readable, but are not persisted unless rewritten (Rebello et al.,
    * ATC 2020).
    */
   readonly #dropped = new Set<number>()
-  /** True if a failed sync left the size in doubt in the same way. */
+  /** True if a failed fsync dropped a change of the file's size, which later fsyncs then do not persist. */
   #isSizeDropped = false
-  /** The sectors of the last durable write. Their corruption is undetectable, because nothing later refers to them. */
+  /**
+   * The sectors of the file's last durable write. Their corruption is undetectable, because no later write refers to
+   * them.
+   */
   #latest: readonly number[] = []
-  /** The bytes that faults have put into sectors, by the sectors' numbers. */
+  /** The corrupted contents that faults wrote, by sector index. */
   readonly #damaged = new Map<number, Uint8Array>()
   #isWhole: boolean
 
@@ -47,13 +53,13 @@ export class SimInode {
     this.#isWhole = isWhole
   }
 
-  /** Marks a file as complete when it is renamed into place, which makes any corruption detectable. */
+  /** Marks a file as complete when it is renamed into place, which makes any corruption of it detectable. */
   complete(): void {
     this.#isWhole = true
     this.#latest = []
   }
 
-  /** Returns a copy of what reads see, as if all of it had been synced. */
+  /** Returns a fully synced copy of the file's current contents. */
   copy(): SimInode {
     const copy = new SimInode(this.#isWhole)
     copy.write(0, [this.read(0, this.#size)])
@@ -106,16 +112,13 @@ export class SimInode {
     if (!this.#isSizeDropped) this.#sizes = []
   }
 
-  /**
-   * Called when a sync has failed. What was not synced stays readable, but can become durable only if it is written
-   * again.
-   */
+  /** Simulates a failed fsync: unsynced data stays readable, but can become durable only if it is written again. */
   failSync(): void {
     for (const sector of this.#versions.keys()) this.#dropped.add(sector)
     this.#isSizeDropped = this.#sizes.length > 0
   }
 
-  /** False if a crash could change anything. */
+  /** True if the file has no unsynced changes, so a power loss cannot alter it. */
   get isSynced(): boolean {
     return this.#versions.size === 0 && this.#sizes.length === 0
   }
@@ -129,29 +132,26 @@ export class SimInode {
     return offset < this.#size && !this.#latest.includes(sector) && !this.#versions.has(sector)
   }
 
-  /** True if a fault has damaged the file, and the damage has not been written over since. */
+  /** True if a fault has corrupted the file, and the corrupt sector has not been overwritten since. */
   get isDamaged(): boolean {
     for (const [sector, left] of this.#damaged) if (equalBytes(this.#sector(sector), left)) return true
     return false
   }
 
-  /** Flips one bit whose change a server can notice. Returns false if there is none. */
+  /** Flips one bit of the file where a server can detect the corruption. Returns false if there is no such bit. */
   flip(draw: CrashDraw): boolean {
     const sector = this.#pick(draw)
     if (sector === undefined) return false
     const content = this.#sector(sector)
     let at = draw.next(content.length)
-    // Zeros may be padding, which no server checks.
+    // Skip zero bytes: they may be padding, which no checksum covers.
     while (content[at] === 0) at = (at + 1) % content.length
     content[at] = (content[at] as number) ^ (1 << draw.next(8))
     this.#damage(sector, content)
     return true
   }
 
-  /**
-   * Damages the file as if an earlier write had gone to the wrong sector: its own sector lacks it, and another sector
-   * holds it in place of its own content.
-   */
+  /** Simulates a misdirected write: zeroes one sector of the file, and overwrites another sector with its content. */
   misdirect(draw: CrashDraw): boolean {
     const from = this.#pick(draw)
     const to = from === undefined ? undefined : this.#pick(draw, from)
@@ -164,8 +164,8 @@ export class SimInode {
 
   /** Simulates a power loss: each unsynced write is lost or becomes durable. */
   crash(draw: CrashDraw): void {
-    // Independent choices seldom keep everything or nothing, but these cases reveal the most. So each of them is chosen
-    // in a quarter of the crashes.
+    // Keep all unsynced writes in a quarter of crashes, and none in another quarter: these cases expose the most bugs,
+    // and per-sector choices would rarely produce them.
     const mode = draw.next(4)
     const sizes = [...this.#sizes, this.#size]
     const size = mode === 0 ? this.#size : mode === 1 ? (sizes[0] ?? this.#size) : (sizes[draw.next(sizes.length)] ?? 0)
@@ -177,7 +177,8 @@ export class SimInode {
     }
     this.#clearFrom(size)
     this.#size = size
-    // The write in flight may or may not have survived, so both it and its predecessor count as the last.
+    // The write in flight at the crash may or may not have survived, so both it and its predecessor count as the file's
+    // last durable write.
     if (!this.#isWhole) this.#latest = [...new Set([...this.#latest, ...this.#versions.keys()])]
     this.#versions.clear()
     this.#sizes = []
@@ -185,7 +186,6 @@ export class SimInode {
     this.#isSizeDropped = false
   }
 
-  /** Returns a copy of the sector. */
   #sector(sector: number): Uint8Array {
     return this.read(sector * SECTOR_BYTES, SECTOR_BYTES)
   }
@@ -195,7 +195,7 @@ export class SimInode {
     this.#damaged.set(sector, content)
   }
 
-  /** Chooses a sector other than `except` that is not empty, and whose damage a server can notice. */
+  /** Picks a random non-empty sector, other than `except`, whose corruption a server can detect. */
   #pick(draw: CrashDraw, except?: number): number | undefined {
     const count = Math.ceil(this.#size / SECTOR_BYTES)
     if (count === 0) return undefined
@@ -221,7 +221,10 @@ export class SimInode {
     }
   }
 
-  /** Returns what this part of the sector holds. If that is the whole sector, it is the content itself and not a copy. */
+  /**
+   * Builds the undo record for bytes [from, to) of a sector. For a whole sector it takes the sector's buffer instead of
+   * copying it.
+   */
   #take(sector: number, from: number, to: number): Replaced {
     const content = this.#sectors[sector]
     if (content === undefined || isZeros(content, from, to)) return { from, to, bytes: undefined }

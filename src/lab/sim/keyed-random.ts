@@ -5,9 +5,12 @@
 
 export type Seed = number | bigint | string
 
-/** Draws of one purpose about one subject (a link, a disk). The same item always gives the same number. */
+/**
+ * A keyed random stream for one purpose and subject, such as a link or a disk. The same index `item` always gives the
+ * same number.
+ */
 export interface Draws {
-  /** Returns 32 bits. */
+  /** Returns a random unsigned 32-bit integer. */
   word(item: number): number
   /** Returns a multiple of 2^-32 in [0, 1). */
   fraction(item: number): number

@@ -10,14 +10,14 @@ import type { SimEvent } from './scheduler.ts'
 import type { Traced } from './trace.ts'
 
 /**
- * Delays are uniform in [minMs, typicalMs), or, with the probability `tailChance`, in [typicalMs, tailMs). This needs
- * only arithmetic that gives the same result on every machine.
+ * A link's latency and bandwidth. Latency is uniform in [minMs, typicalMs), or with probability `tailChance` in
+ * [typicalMs, tailMs), which needs only arithmetic that is identical on every machine.
  */
 export type LinkProfile = {
   readonly minMs: number
   readonly typicalMs: number
   readonly tailMs: number
-  /** A probability in [0, 1]. */
+  /** The probability, in [0, 1], that a transmission gets tail latency. */
   readonly tailChance: number
   readonly bytesPerMs: number
   /** The probability that a write is split into two TCP segments. */
@@ -37,7 +37,7 @@ export const LAN: LinkProfile = {
   mergeChance: 0.1,
 }
 
-/** A stream chunk after a tampering fault. */
+/** The result of a fault tampering with one chunk of a TCP stream. */
 export type Tampered = {
   /** The chunks delivered instead of the original. */
   readonly pieces: readonly Uint8Array[]
@@ -51,15 +51,15 @@ export type Tampered = {
  */
 export type Tamper = (piece: Uint8Array, opening: Uint8Array, draws: (item: number) => number) => Tampered | undefined
 
-/** The effects of a fault on a link. The delays of several effects add up, and the smallest bandwidth counts. */
+/** A network fault on a link. With several faults, their delays add up and the smallest bandwidth applies. */
 export type LinkEffect = {
-  /** If true, nothing passes. What waits is delivered when the last effect that blocks the link has ended. */
+  /** If true, the link holds all traffic, and delivers it once the last blocking fault has healed. */
   readonly blocked?: boolean
-  /** Everything takes this much longer. */
+  /** Fixed latency added to every transmission. */
   readonly addedMs?: number
   /**
-   * The mean of a second, random delay with a long tail: half of these delays are below 0.41 of the mean, and one in
-   * 10,000 is 99 times the mean.
+   * The mean of an additional random, long-tailed latency: half of the samples are below 0.41 times the mean, and one
+   * in 10,000 is 99 times the mean.
    */
   readonly tailMs?: number
   /** The bandwidth limit. Excess traffic queues. */
@@ -73,18 +73,21 @@ export interface SimLink {
   readonly to: Traced
   readonly draws: Draws
   profile: LinkProfile
-  /** True while nothing passes. */
+  /** True while a partition or other fault blocks the link. */
   readonly blocked: boolean
   /** The sequence number of the next transmission, which keys its random draws. */
   nextItem(): number
-  /** Returns when something of this size arrives if it is sent now. It takes its share of the bandwidth. */
+  /** Returns the arrival time of `sizeBytes` sent now, and reserves the link's bandwidth for them. */
   arrivalMs(item: number, sizeBytes: number): number
   /**
-   * Runs `arrive` at that time. If a latency fault is healed earlier, data in flight arrives soon after, in order, as
+   * Schedules `arrive` at `atMs`. If a latency fault is healed earlier, data in flight arrives soon after, in order, as
    * with TCP retransmission.
    */
   at(atMs: number, arrive: () => void): void
-  /** When delayed data arrived after the last latency fault was healed, or -Infinity. */
+  /**
+   * The time at which data in flight was delivered after the link's last latency fault healed; -Infinity if that never
+   * happened.
+   */
   readonly easedMs: number
   /** Applies tampering faults to a chunk. Undefined if it is unchanged. */
   tamper(item: number, piece: Uint8Array, opening: Uint8Array): Tampered | undefined
@@ -93,16 +96,16 @@ export interface SimLink {
    * healed.
    */
   carry(sizeBytes: number, arrive: () => void): void
-  /** Calls `again` as soon as the link has healed. */
+  /** Calls `again` as soon as the link is no longer blocked. */
   hold(again: () => void): void
   block(): void
-  /** Undoes `block`. */
+  /** Unblocks a link that was blocked with `block`. */
   heal(): void
-  /** Begins an effect. The returned function ends it. */
+  /** Starts a network fault on this link, and returns a function that heals it. */
   impair(effect: LinkEffect): () => void
 }
 
-/** The longest delay of the tail is this many times the mean. */
+/** Cap on a long-tailed random latency, as a multiple of its mean. */
 const MAX_TAIL_FACTOR = 99
 
 /**
@@ -116,7 +119,7 @@ function longTail(u: number, meanMs: number): number {
 /** The number of random draws that a `Tamper` may make per chunk. */
 const TAMPER_DRAWS = 8
 
-/** Each kind of draw for an item has its own key offset. */
+/** Random draws reserved per transmission, each kind at its own offset. */
 const KINDS = 4
 export const DRAW = { latency: 0, tail: 1, split: 2, merge: 3 } as const
 
@@ -126,7 +129,7 @@ export function createSimLink(
   { id, from, to, profile }: Pick<SimLink, 'id' | 'from' | 'to' | 'profile'>,
 ): SimLink {
   const draws = drawsOf(seed, 'link', `${from.name}>${to.name}`)
-  // Faults have draws of their own, so that a fault does not change the link's later delays.
+  // Faults use a separate random stream, so that a fault does not change the link's later latencies.
   const faultDraws = drawsOf(seed, 'link fault', `${from.name}>${to.name}`)
   let items = 0
   let isCut = false
@@ -238,7 +241,10 @@ export function createSimLink(
   return link
 }
 
-/** Draws a fraction of the given kind for one of the link's items. */
+/**
+ * Draws a random number in [0, 1) for one decision (latency, tail, split or merge) about the link's transmission number
+ * `item`.
+ */
 export function linkDraw(link: SimLink, item: number, kind: keyof typeof DRAW): number {
   return link.draws.fraction(item * KINDS + DRAW[kind])
 }

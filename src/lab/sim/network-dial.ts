@@ -1,6 +1,4 @@
-/**
- * Connects a simulated process to another one. That takes a round trip, after which both have an end of the connection.
- */
+/** Simulates the TCP handshake between two processes: after one round trip, each has its end of the connection. */
 import { err, failure, ok } from '../../platform/base/index.ts'
 import type { Address, Network } from '../../platform/world/index.ts'
 import { identityOf } from './fake-tls.ts'
@@ -10,7 +8,7 @@ import type { SimSocket } from './tcp-socket.ts'
 
 type Opened = Parameters<Network['dial']>[2]
 
-/** A connection that is being made. */
+/** A connection attempt in progress. */
 type Dialling = {
   readonly network: NetworkState
   readonly station: NetworkHost
@@ -23,7 +21,7 @@ type Dialling = {
   readonly answered: () => void
 }
 
-/** Returns the name of the process that `host` means to the process `from`, or undefined if there is none. */
+/** Resolves a host name, as seen from the process `from`, to a simulated process's name. Undefined if there is none. */
 function resolve({ names }: NetworkState, from: string, host: string): string | undefined {
   if (isSelf(host)) return from
   return names.has(host) ? host : undefined
@@ -93,7 +91,7 @@ function arrive(
   back.carry(0, () => ready(dialling, near))
   network.core.trace.add('accepted', target.host.process, 0, 0, 0)
   target.host.enter((connection) => {
-    // The process was paused, and the other side has closed the connection meanwhile.
+    // The peer may have closed the connection while this process was paused.
     if (connection.gone) return
     connection.handlers = listener.accept(connection)
     connection.open()

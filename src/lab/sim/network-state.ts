@@ -8,7 +8,7 @@ import { createTampered } from './corrupted-handshakes.ts'
 import type { Traced } from './trace.ts'
 
 const FIRST_EPHEMERAL_PORT = 49_152
-/** The latency between two sockets of one process is this share of the usual one. */
+/** Loopback latency, as a fraction of the latency between two processes. */
 const LOOPBACK_FACTOR = 0.05
 
 type Accept = (connection: Connection) => ConnectionHandlers
@@ -25,7 +25,7 @@ export type NetworkHost = {
 export type NetworkOptions = {
   readonly seed: Seed
   readonly profile: LinkProfile
-  /** How long a connection waits for a silent other side before it counts as lost. */
+  /** TCP timeout: how long a connection waits for an unresponsive peer before it counts as lost. */
   readonly giveUpMs: number
 }
 
@@ -38,7 +38,7 @@ export type NetworkState = {
   readonly silent: Set<string>
   readonly links: Map<string, SimLink>
   readonly tampered: ReturnType<typeof createTampered>
-  /** For each process, by its name, the number of faults that keep it from reading at the moment. */
+  /** For each process name, the number of active faults that stop it from reading its sockets. */
   readonly notReading: Map<string, number>
   ends: number
 }
@@ -126,7 +126,7 @@ export function makeEnd(
   return end
 }
 
-/** Calls back in a turn of its own. */
+/** Runs `callback` asynchronously, in a new event-loop turn of the process, without simulated delay. */
 export function soon<T>(
   { core: { scheduler, trace } }: NetworkState,
   { host }: NetworkHost,

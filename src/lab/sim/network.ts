@@ -2,7 +2,7 @@
  * The simulated network: names, listeners, handshakes and partitions, over links between processes. Each process is
  * reached by its name (`s1:7701`). `localhost` and loopback addresses mean the process itself.
  *
- * TLS is only imitated. A connection fails if only one side speaks TLS, and certificates are texts (`fake-tls`).
+ * TLS is faked: a connection fails if only one side uses TLS, and certificates are plain strings (`fake-tls.ts`).
  */
 import { err, failure, ok } from '../../platform/base/index.ts'
 import type { Address, Network } from '../../platform/world/index.ts'
@@ -23,7 +23,7 @@ import {
 } from './network-state.ts'
 
 export interface SimNetwork {
-  /** Returns the network for a new incarnation of a process. */
+  /** Returns the `Network` interface for a new incarnation of a process. */
   join(host: SimHost): Network
   /** Called when a process exits. Unless `silent`, its kernel resets its connections and refuses new ones. */
   leave(name: string, silent: boolean): void
@@ -33,9 +33,12 @@ export interface SimNetwork {
   link(from: string, to: string): SimLink
   /** Resets every connection between two processes, at both ends. */
   resetBetween(one: string, other: string): void
-  /** See `Simulation.stopReading`. */
+  /** Stops the process from reading its sockets until the returned function is called. See `Simulation.stopReading`. */
   stopReading(name: string): () => void
-  /** See `Simulation.excusesRefusal`. */
+  /**
+   * Whether a corrupted handshake explains a peer rejection between this process and `address`. See
+   * `Simulation.excusesRefusal`.
+   */
   excusesRefusal(process: string, address: Address): boolean
 }
 

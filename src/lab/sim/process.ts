@@ -12,12 +12,12 @@ import { createSimCpu } from './cpu.ts'
 import { fakeHmac } from './fake-hmac.ts'
 import type { Traced, TraceKind } from './trace.ts'
 
-/** A process that failed by itself: a broken invariant or an exception. */
+/** A record of a process that crashed by itself, on a failed assertion or an uncaught exception. */
 export type Finding = {
   readonly process: string
   readonly atMs: number
   readonly violation: InvariantViolation
-  /** True if a fault had failed or corrupted the disk in that incarnation: see `SimDisk`. */
+  /** True if an injected fault had failed or corrupted the process's disk in the incarnation that crashed. */
   readonly hadDiskFailure: boolean
 }
 
@@ -29,7 +29,7 @@ export type ProcessOptions = {
   readonly callbacksOnly?: boolean
   /** Wraps each turn of the process, and receives the current incarnation's `World`. */
   readonly within?: (world: World, turn: () => void) => void
-  /** Called after the process has failed by itself and has ended. */
+  /** Called after the process has crashed on a failed assertion or an uncaught exception. */
   readonly onFail?: (finding: Finding) => void
 }
 
@@ -56,23 +56,26 @@ export interface SimProcess {
    */
   pause(): () => void
   readonly paused: boolean
-  /** Makes each turn of the process take this long until the returned function is called. A crash does not end that. */
+  /**
+   * Simulates a slow CPU: each event-loop turn takes `turnMs` until the returned function is called, even across
+   * restarts.
+   */
   slow(turnMs: number): () => void
   /** The numbers of pending timers, open connections and open files. */
   held(): { readonly timers: number; readonly connections: number; readonly files: number }
-  /** Ends the process between two turns. Does nothing while it is down. */
+  /** Kills the process between two event-loop turns. Does nothing while it is down. */
   crash(options?: CrashOptions): void
   /** Starts a new incarnation on the same disk. The process must be down. */
   restart(): World
 }
 
-/** Functions that are called when something happens to a simulated process. */
+/** Listeners for the crashes, coverage probes and logs of simulated processes. */
 export type ProcessListeners = {
-  /** Called at once when a process fails by itself. */
+  /** Called at once when a process crashes on a failed assertion or an uncaught exception. */
   readonly onFinding?: (finding: Finding) => void
-  /** Called each time that the code reaches a probe. */
+  /** Called each time a process's code reaches a coverage probe. */
   readonly onProbe?: (name: ProbeName) => void
-  /** Called with what processes log. If left out, they log nothing. */
+  /** Receives the processes' log events. If omitted, logging is disabled. */
   readonly onLog?: (
     process: string,
     atMs: number,
@@ -90,7 +93,7 @@ export type ProcessEnvironment = ProcessListeners & {
   readonly network: SimNetwork
   readonly findings: Finding[]
   readonly onlooker: RunObserver | undefined
-  /** Adds an event to the trace that belongs to the scenario. */
+  /** Adds an event to the simulation's trace, attributed to the scenario instead of a process. */
   readonly note: (kind: TraceKind, subject: number, amount: number) => void
 }
 

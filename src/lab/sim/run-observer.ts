@@ -3,18 +3,23 @@ import type { Incident } from '../../ops/health/index.ts'
 import type { ReplicaObserver } from '../../replication/replica/index.ts'
 import type { World } from '../../platform/world/index.ts'
 
-/** A fault of a plan, or one that a scenario causes itself. */
+/** A fault as the viewer shows it: one from the fault plan, or one that a scenario injects directly. */
 export type ObservedFault = { readonly kind: string; readonly params: object }
 
 export interface RunObserver {
   /** Called before anything happens in the run. `nowMs` returns the simulated time. */
   begins(nowMs: () => number): void
-  /** Called when a process starts. It gets the returned `World`, which must behave like the given one. */
+  /**
+   * Called when a process starts. The process uses the returned `World`, which may wrap the given one but must behave
+   * identically.
+   */
   lives(process: string, world: World): World
   dies(process: string): void
   /** Returns an observer for one incarnation of a server. */
   observer(server: string): ReplicaObserver
-  /** Called when a fault begins that affects these processes. The returned function is called when it ends. */
+  /**
+   * Called when a fault is injected; `on` names the affected processes. The returned function is called when it heals.
+   */
   fault(fault: ObservedFault, on: readonly string[]): () => void
   /** Called as soon as a check finds a problem. */
   problem(problem: string): void
@@ -22,7 +27,7 @@ export interface RunObserver {
   told(sentences: readonly Incident[]): void
 }
 
-/** Returns an observer that passes on everything to all of these. */
+/** Combines several replica observers into one that forwards every call to each of them. */
 export function allObservers(some: readonly (ReplicaObserver | undefined)[]): ReplicaObserver {
   const observers = some.filter((one) => one !== undefined)
   return {

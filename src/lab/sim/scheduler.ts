@@ -7,7 +7,7 @@ import type { Writable } from '../../platform/base/index.ts'
 export interface SimEvent {
   readonly atMs: number
   readonly order: number
-  /** The function to run. Undefined once it has run or was cancelled. */
+  /** The event's callback. Undefined once it has run or was cancelled. */
   run: (() => void) | undefined
 }
 
@@ -31,7 +31,7 @@ function before(left: SimEvent, right: SimEvent): boolean {
   return left.atMs < right.atMs || (left.atMs === right.atMs && left.order < right.order)
 }
 
-/** Restores the heap below `from`. */
+/** Restores the heap property by moving the event at index `from` down. */
 function siftDown(heap: SimEvent[], from: number): void {
   const size = heap.length
   // The casts are safe, because every index is checked against the size.

@@ -27,38 +27,36 @@ export type SimulationOptions = ProcessListeners & {
   readonly seed: Seed
   readonly link?: LinkProfile
   readonly disk?: DiskProfile
-  /** How long a connection waits for a silent other side before it counts as lost; 60 s if left out. */
+  /** TCP timeout: how long a connection waits for an unresponsive peer before it counts as lost. Default: 60 s. */
   readonly giveUpMs?: number
   /**
-   * Lets all continuations of resolved promises run. `runAsync` needs it. The caller supplies it, because it touches
-   * the event loop of Node.js (`yieldMacrotask` of world/node).
+   * Yields to the real event loop so that promise continuations run; `runAsync` needs it. The caller supplies it
+   * because it uses Node.js (`yieldMacrotask` of `platform/world/node`).
    */
   readonly yieldMacrotask?: () => Promise<void>
-  /** Observes the run, to show it afterwards. */
+  /** Records the run for the viewer, without affecting its trace. */
   readonly onlooker?: RunObserver
   /** Called with each event of the trace. */
   readonly onEvent?: (event: TraceEvent) => void
 }
 
-/**
- * The part of a simulation's options that a scenario gets from its caller: a way to run continuations, and listeners.
- */
+/** The simulation options that a scenario gets from its caller: `yieldMacrotask` and the listeners. */
 export type ScenarioDoors = Pick<SimulationOptions, 'yieldMacrotask' | 'onlooker' | 'onEvent' | 'onLog' | 'onProbe'>
 
 export type RunLimits = {
-  /** Stops before the first event after this time, and moves time there. */
+  /** Stops the run before the first event after this simulated time, and advances the clock to it. */
   readonly untilMs?: number
-  /** Stops after the first event that makes this true; asked after every event. */
+  /** Checked after every event; the run stops as soon as it returns true. */
   readonly until?: () => boolean
-  /** Stops after this many events; 100 million when left out. */
+  /** Stops the run after this many events. Default: 100 million. */
   readonly maxEvents?: number
 }
 export type RunEnd = 'until' | 'time' | 'idle' | 'events'
 
 export type PartitionOptions = {
-  /** `hold` keeps what is sent and delivers it after the heal; `reset` also breaks every open connection. */
+  /** `hold` buffers traffic and delivers it when the partition heals; `reset` also resets every open connection. */
   readonly mode?: 'hold' | 'reset'
-  /** If true, only what the first process sends to the second is stopped. */
+  /** If true, only traffic from the first process to the second is blocked. */
   readonly oneWay?: boolean
 }
 
@@ -69,11 +67,11 @@ export interface Simulation {
   readonly onlooker: RunObserver | undefined
   /** Returns the process of this name. The first call starts it. */
   process(name: string, options?: ProcessOptions): SimProcess
-  /** Runs a step of the scenario, such as a fault, at this time. */
+  /** Schedules a scenario callback, such as a fault injection, at the simulated time `atMs`. */
   at(atMs: number, step: () => void): void
   partition(one: string, other: string, options?: PartitionOptions): void
   heal(one: string, other: string): void
-  /** Resets every connection between the two. */
+  /** Resets every connection between the two processes. */
   resetConnections(one: string, other: string): void
   /**
    * Stops the process from reading its sockets, which causes backpressure. The returned function resumes reading at
@@ -82,22 +80,25 @@ export interface Simulation {
   stopReading(process: string): () => void
   /** Returns a random stream. `purpose` must be unique in the run. */
   draws(purpose: string, subject: string): Draws
-  /** Returns the link in one direction, whose profile can be changed. */
+  /** Returns the one-way network link between two processes, whose latency profile can be changed. */
   link(from: string, to: string): SimLink
   /**
-   * Whether a fault corrupted a handshake between this process and `address`, which explains one rejection at each end.
+   * Whether a fault corrupted a handshake between this process and `address`, which explains one peer rejection at each
+   * end.
    */
   excusesRefusal(process: string, address: Address): boolean
   run(limits?: RunLimits): RunEnd
   /**
-   * Runs a scenario that is made of promises. Simulated time passes only while the scenario waits. The result rejects
-   * with the scenario's own error. It rejects with `scenario-stuck` if the scenario still waits when nothing more can
-   * happen, or when a limit is reached.
+   * Runs an async scenario; simulated time passes only while it awaits. Rejects with the scenario's own error, or with
+   * `scenario-stuck` if it is still waiting when no events remain or a limit is reached.
    */
   runAsync<T>(scenario: () => Promise<T>, limits?: Pick<RunLimits, 'untilMs' | 'maxEvents'>): Promise<T>
   /** For scenarios: resolves after this much simulated time. */
   sleep(ms: number): Promise<void>
-  /** For scenarios: resolves with the value that `start` passes to its callback, no matter in which process's turn. */
+  /**
+   * For scenarios: adapts a callback API to a promise. Resolves with the value that `start` passes to `done`, from any
+   * process.
+   */
   call<T>(start: (done: (value: T) => void) => void): Promise<T>
   traceHash(): string
 }
@@ -105,7 +106,7 @@ export interface Simulation {
 const DEFAULT_MAX_EVENTS = 100_000_000
 const DEFAULT_GIVE_UP_MS = 60_000
 
-/** Creates the simulation for a run of a scenario, which can set only these options. */
+/** Creates the simulation for one run of a built-in scenario, from its seed and the caller's listeners. */
 export function simulationOf(run: ScenarioDoors & { readonly seed: Seed }): Simulation {
   const { seed, yieldMacrotask, onlooker, onEvent, onLog, onProbe } = run
   return createSimulation({
@@ -185,7 +186,8 @@ export function createSimulation(options: SimulationOptions): Simulation {
     const result = body().finally(() => {
       state.settled = true
     })
-    // The loop below looks at the result later. Until then a rejection must not count as unhandled.
+    // The scenario's promise is awaited only after the loop below, so keep an earlier rejection from counting as
+    // unhandled.
     result.catch(() => {})
     await yieldMacrotask()
     while (!state.settled) {
@@ -266,7 +268,7 @@ export function createSimulation(options: SimulationOptions): Simulation {
   }
 }
 
-/** Says why a scenario did not come to its end. */
+/** Returns the error message for a scenario that deadlocked or exceeded its time or event limit. */
 function stuck(reached: RunEnd, nowMs: number, events: number): string {
   const at = `at ${Math.round(nowMs)} ms`
   return reached === 'idle'

@@ -11,10 +11,11 @@ import { fakeTlsProblem } from './fake-tls.ts'
 import type { SimEvent } from './scheduler.ts'
 import { digestOf } from './trace.ts'
 
-/** If more waits to be sent, `write` returns false, as in the Node.js world. */
+/** High-water mark of the send queue: from this size on, `write` returns false, as in the Node.js `World`. */
 const WRITE_LIMIT_BYTES = 256 * 1024
 /**
- * How many bytes may be on their way or unread at the other side. In real systems the socket buffers set this bound.
+ * The TCP flow-control window: how many bytes may be in flight or unread by the peer. Real systems derive it from the
+ * socket buffers.
  */
 const WINDOW_BYTES = 256 * 1024
 const MAX_SEGMENT_BYTES = 64 * 1024
@@ -24,7 +25,7 @@ const END: Uint8Array = new Uint8Array(0)
 type Segment = {
   readonly bytes: Uint8Array
   readonly isEnd: boolean
-  /** If true, a fault breaks the connection behind this segment. */
+  /** If true, a fault resets the connection after this segment is delivered. */
   readonly breaks: boolean
   joinNext: boolean
 }
@@ -32,20 +33,18 @@ type Segment = {
 export type SocketOptions = {
   readonly id: number
   readonly host: SimHost
-  /** The link from this end to the other. */
+  /** The one-way network link from this socket to its peer. */
   readonly link: SimLink
   readonly localAddress: string
   readonly remoteAddress: string
   readonly tlsIdentity: TlsIdentity | undefined
-  /** How long this end waits for a silent other side before the connection counts as lost. */
+  /** TCP timeout: how long this socket waits for an unresponsive peer before the connection counts as lost. */
   readonly giveUpMs: number
   /** Called when this socket is fully closed. */
   readonly onGone: (end: SimSocket) => void
-  /** Returns whether the process takes anything out of its buffers. */
+  /** Returns false while a fault stops the process from reading its sockets. */
   readonly isReading: () => boolean
-  /**
-   * Called when a fault changes bytes from this end on their way. `sentBytes` is how many had been sent before them.
-   */
+  /** Called when a fault corrupts bytes sent by this socket. `sentBytes` is their offset in the stream. */
   readonly onTampered: (end: SimSocket, sentBytes: number) => void
 }
 
@@ -55,15 +54,13 @@ export class SimSocket implements Connection {
   readonly tlsIdentity: TlsIdentity | undefined
   readonly host: SimHost
   readonly link: SimLink
-  /** The network sets the other end before anything happens. */
+  /** The socket at the other end of the connection. The network sets it before any data flows. */
   other: SimSocket | undefined
-  /** The first bytes of the side that dialled, which always speaks first. */
+  /** The first bytes that the dialling side sent, which identify the protocol. That side always sends first. */
   opening: Uint8Array = END
   sentBytes = 0
   handlers: ConnectionHandlers | undefined
-  /**
-   * Nothing may arrive at the other end before this time. That keeps the order, and keeps data behind the handshake.
-   */
+  /** Earliest arrival time for the next segment, which keeps segments in order and behind the handshake. */
   lastArrivalMs = 0
   /** True once this socket has closed. Further data is answered with a reset. */
   gone = false
@@ -81,7 +78,7 @@ export class SimSocket implements Connection {
   #closedByOwner = false
   #paused = false
   #inbox: Uint8Array[] = []
-  /** True while the process is paused or busy. Its buffer fills until it runs again. */
+  /** True while delivery waits for the paused or busy process. The receive buffer fills meanwhile. */
   #awaitsTurn = false
   #joining: Uint8Array[] = []
   #open = false
@@ -157,12 +154,12 @@ export class SimSocket implements Connection {
     this.#deliver()
   }
 
-  /** Called when the process reads again. */
+  /** Delivers buffered data when the process resumes reading its sockets. */
   read(): void {
     this.#deliver()
   }
 
-  /** Closes this end with a `connection-lost` error. */
+  /** Closes this socket with a `connection-lost` error. */
   lose(why: string): void {
     if (this.gone) return
     this.#leave()
@@ -173,7 +170,7 @@ export class SimSocket implements Connection {
     )
   }
 
-  /** Closes this end because its process died, without calling handlers. */
+  /** Closes this socket because its process died, without calling handlers. */
   vanish(): void {
     this.#closed = true
     this.#leave()
@@ -217,7 +214,7 @@ export class SimSocket implements Connection {
     this.host.enter((why) => handlers.onClose(why), reason)
   }
 
-  // Sending.
+  // Sends queued bytes as far as the flow-control window allows, then a FIN if the socket is closing.
 
   #transmit(): void {
     while (this.#queue.length > 0 && this.#unreadBytes < WINDOW_BYTES) {
@@ -254,7 +251,7 @@ export class SimSocket implements Connection {
     }
     const u = linkDraw(this.link, item, 'split')
     if (bytes.length > 1 && u < splitChance) {
-      // The same draw also picks the split point.
+      // The random number that chose to split this write into two segments also picks the split point.
       const cut = 1 + Math.floor((u / splitChance) * (bytes.length - 1))
       this.#launch(bytes.subarray(0, cut), isEnd, item)
       this.#launch(bytes.subarray(cut), isEnd, this.link.nextItem())
@@ -270,7 +267,7 @@ export class SimSocket implements Connection {
     } else {
       const { pieces, breaks } = tampered
       if (!breaks) this.#options.onTampered(this, this.sentBytes)
-      // Bytes added by a fault count against the window too.
+      // Bytes added by a fault count against the flow-control window too.
       this.#unreadBytes += lengthOf(pieces) - bytes.length
       for (const [i, piece] of pieces.entries())
         this.#carry({ bytes: piece, isEnd, breaks: breaks && i === pieces.length - 1, joinNext: false }, item)
@@ -281,7 +278,8 @@ export class SimSocket implements Connection {
   #carry(segment: Segment, item: number): void {
     const { link } = this
     if (link.easedMs !== this.#easedMs) {
-      // The fault that slowed the link has ended, and its late data has arrived. New data need not wait for it.
+      // The link's latency fault has healed and its delayed data was delivered early, so new segments need not wait for
+      // the old arrival time.
       this.#easedMs = link.easedMs
       this.lastArrivalMs = Math.min(this.lastArrivalMs, link.easedMs)
     }
@@ -290,7 +288,7 @@ export class SimSocket implements Connection {
     link.at(this.lastArrivalMs, () => this.#arrive())
   }
 
-  /** Called when the first segment on the way is due. A blocked link keeps it. */
+  /** Called when the oldest segment in flight is due to arrive. A blocked link holds it back. */
   #arrive(): void {
     if (this.#onTheWay.length === 0) return
     this.#due++
@@ -331,7 +329,10 @@ export class SimSocket implements Connection {
     }
   }
 
-  /** Called when bytes reach a machine that does not know the connection. */
+  /**
+   * Handles data that reaches a closed socket: a running machine answers with a TCP reset, and a powered-off one causes
+   * a timeout.
+   */
   #unanswered(other: SimSocket): void {
     this.#onTheWay = []
     this.#due = 0
@@ -345,7 +346,7 @@ export class SimSocket implements Connection {
     })
   }
 
-  // Receiving.
+  // Buffers an arrived segment, coalescing it with the next if so marked, and delivers what it can.
 
   #receive(segment: Segment): void {
     if (segment.isEnd) {
@@ -359,7 +360,7 @@ export class SimSocket implements Connection {
     this.#deliver()
   }
 
-  /** Returns a copy, so that receiver and sender never share memory. */
+  /** Concatenates segments into a new buffer, so that receiver and sender never share memory. */
   #joined(parts: readonly Uint8Array[]): Uint8Array {
     const whole = this.#core.makeBytes(lengthOf(parts))
     let at = 0
@@ -406,7 +407,7 @@ export class SimSocket implements Connection {
     this.#soon(() => this.#finish())
   }
 
-  /** Closes gracefully. Data in flight is still delivered. */
+  /** Closes the socket gracefully. Data in flight is still delivered. */
   #finish(): void {
     if (this.gone) return
     const onTheWay = this.#onTheWay

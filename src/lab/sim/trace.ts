@@ -5,7 +5,7 @@
 import type { Writable } from '../../platform/base/index.ts'
 import type { Scheduler } from './scheduler.ts'
 
-/** The kinds of events. The numbers are part of the hash: never renumber. */
+/** The kinds of trace events. Their numbers are part of the trace hash, so never renumber them. */
 export const TRACE_KINDS = {
   timer: 1,
   deliver: 2,
@@ -26,24 +26,24 @@ export type TraceKind = keyof typeof TRACE_KINDS
 export type TraceEvent = {
   readonly atMs: number
   readonly kind: TraceKind
-  /** The process to which it happened. */
+  /** Name of the simulated process in which the event occurred. */
   readonly process: string
-  /** The number of the connection, file operation or timer that it is about. */
+  /** The id of the connection, file operation or timer that the event concerns. */
   readonly subject: number
-  /** A number of bytes, or another count. */
+  /** The event's size in bytes, or another number that depends on its kind. */
   readonly amount: number
-  /** A digest of the content, or 0 if there is none. */
+  /** A digest of the bytes that the event delivered or read, or 0 if there are none. */
   readonly digest: number
 }
 
 export interface Trace {
   readonly events: number
   add(kind: TraceKind, process: Traced, subject: number, amount: number, digest: number): void
-  /** Returns 16 hexadecimal digits for all events so far. */
+  /** Returns the hash of all trace events so far, as 16 hexadecimal digits. */
   hash(): string
 }
 
-/** The process to which an event happened: a name for people, and a number for the hash. */
+/** A process's identity in the trace: a readable name, and a numeric id for the hash. */
 export type Traced = { readonly name: string; readonly id: number }
 
 /** Returns a fast digest of the bytes, which are read four at a time. */
