@@ -34,7 +34,7 @@ export function createServerCalls(calls: Calls): ServerCalls {
   }
 }
 
-/** Only the leader accepts this call, so try each endpoint in turn. */
+/** Transfers leadership. Only the leader accepts MoveLeader, so each endpoint is tried in turn. */
 async function moveLeader(
   { asker, connections, deadlineOf }: Calls,
   ...[target, options]: Parameters<ServerCalls['moveLeader']>

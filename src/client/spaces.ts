@@ -35,7 +35,9 @@ import type { Right } from './users.ts'
 export type SpaceCopyInfo = {
   readonly memberId: bigint
   readonly name: string
-  /** Set while the replica is moving: catching up, or to be removed once its replacement has. Absent otherwise. */
+  /**
+   * The phase of a replica that is being moved: catching up, or awaiting removal until its replacement has caught up.
+   */
   readonly state?: string
   /**
    * Why the replica is moving. `away`: a server was down too long. `drained`: a server is being drained. `balance`:
@@ -43,10 +45,10 @@ export type SpaceCopyInfo = {
    * shared a zone or machine. `full`: a disk was full.
    */
   readonly reason?: string
-  /** The zone that the server was started with, if any. */
+  /** The failure zone that the replica's server was started with, if any. */
   readonly zone?: string
   readonly machine?: string
-  /** Set if the responding server is not connected to this one. */
+  /** Set if the server that answered the listing is not connected to this replica's server. */
   readonly isAway?: true
   /** Set if the server's disk is known to be full. */
   readonly isFull?: true
@@ -58,7 +60,6 @@ export type SpaceInfo = {
   readonly clusterId: bigint
   /** The replication factor. There are fewer replicas if the cluster has fewer servers. */
   readonly wanted: number
-  /** The space's replicas. */
   readonly copies: readonly SpaceCopyInfo[]
   /** The leader's member id. Undefined if unknown, and for available spaces. */
   readonly leader: bigint | undefined
@@ -68,19 +69,22 @@ export type SpaceInfo = {
   readonly part?: PartInfo
   /** The stored size, including history. Measured every few seconds, and undefined before the first time. */
   readonly sizeBytes?: number
-  /** The mean over the last minute. Undefined until measured, and if `default` is the only space. */
+  /** The space's mean write rate over the last minute. Undefined until measured, and if `default` is the only space. */
   readonly writesPerSecond?: number
   /** The preferred zone for the leader, if set. */
   readonly leadZone?: string
 }
 
-/** A shard's key range. The first shard has no `from` and the last no `to`; users without access see neither. */
+/**
+ * A shard's key range. The first shard has no `from` and the last no `to`; users without access to the space see
+ * neither.
+ */
 export type PartInfo = {
   /** The name of the sharded space. */
   readonly of: string
-  /** The inclusive start key. */
+  /** The shard's first key (inclusive). */
   readonly from?: Uint8Array
-  /** The exclusive end key. */
+  /** The end of the shard's key range (exclusive). */
   readonly to?: Uint8Array
   /** The parent shard, while a split is in progress. */
   readonly cutFrom?: string
@@ -91,13 +95,13 @@ export type PartInfo = {
   readonly cutWhy?: string
 }
 
-/** A user of the `default` space, and their permission on an available space. */
+/** A user (defined in the `default` space) and their permission on an available space. */
 export type SpaceUser = { readonly name: string; readonly right: Right }
 
 export type DrainInfo = {
   /** All spaces, including `.files`, the object metadata space, which other listings omit. */
   readonly spaces: readonly SpaceInfo[]
-  /** The drained members. */
+  /** The members that are being or have been drained of their replicas. */
   readonly drained: readonly { readonly memberId: bigint; readonly name: string }[]
 }
 
@@ -142,7 +146,7 @@ export interface SpaceCalls {
     delete(name: string, options?: CallOptions): Promise<void>
     /** Lists all spaces, `default` first. With `serializable`, one server answers locally, even without a leader. */
     list(options?: CallOptions & { readonly serializable?: boolean }): Promise<readonly SpaceInfo[]>
-    /** Changes the replication factor. Replicas are then added or removed online. */
+    /** Changes a space's replication factor. Replicas are then added or removed online. */
     resize(name: string, replicas: number, options?: CallOptions): Promise<SpaceInfo>
     /** Starts moving a replica between two members, given by their ids from `memberList`. */
     move(name: string, from: bigint, to: bigint, options?: CallOptions): Promise<SpaceInfo>
@@ -163,11 +167,11 @@ export interface SpaceCalls {
       options?: CallOptions & { readonly undo?: boolean; readonly diskLost?: boolean },
     ): Promise<DrainInfo>
     /**
-     * Sets a `default` user's permission on an available space, which applies once `default` has authentication
-     * enabled. Rejects with `space-kind` for strong spaces, which have their own users and roles.
+     * Sets the permission on an available space for a user of the `default` space; it applies once authentication is
+     * enabled there. Rejects with `space-kind` for strong spaces, which have their own users and roles.
      */
     allow(name: string, user: string, right: Right, options?: CallOptions): Promise<void>
-    /** Revokes the user's permission. Rejects with `invalid-request` if there is none. */
+    /** Revokes a user's permission on an available space. Rejects with `invalid-request` if there is none. */
     disallow(name: string, user: string, options?: CallOptions): Promise<void>
     /**
      * Lists the users, besides root, with access to an available space. With `serializable`, one server answers
@@ -188,7 +192,7 @@ const replicasOf = (options: NewSpaceOptions | undefined): number =>
   resolveAlias(['replicas', options?.replicas], ['copies', options?.copies]) ?? DEFAULT_REPLICAS
 
 function splitsOf(options: NewShardedSpaceOptions | undefined): readonly Uint8Array[] {
-  // Plain arrays, so that a string, a Buffer and a Uint8Array with the same bytes have the same JSON.
+  // Compare `splits` with its deprecated alias `cuts` as arrays of bytes, so that equal strings and Buffers match.
   const [splits, cuts] = [options?.splits, options?.cuts].map((keys) =>
     keys?.map((key) => [...encodeWritableName('a split point', key)]),
   )
@@ -296,7 +300,7 @@ const partInfoOf = ({ partOf, partStart, partEnd, cutFrom, cutWhy }: SpaceView):
 
 function userOf({ name, right: number }: SpaceUserView): readonly SpaceUser[] {
   const right = permissionFromNumber(number)
-  // Skip permissions from newer servers that this version does not know.
+  // Skip a permission type that this client does not know, which a newer server may send.
   return right === undefined || right === 'unknown' ? [] : [{ name, right }]
 }
 
@@ -310,7 +314,7 @@ const copyOf = ({ memberId, name, state, reason, zone, machine, isAway, isFull }
   ...(isFull && { isFull }),
 })
 
-/** Returns the metadata that addresses calls to a space. */
+/** Returns the gRPC metadata that addresses calls to a space. */
 export function inSpace(
   metadata: Readonly<Record<string, string>> | undefined,
   name: string,

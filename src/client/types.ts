@@ -56,7 +56,7 @@ export type CallReport = {
   readonly method: string
   /** The call's total duration, including retries. */
   readonly durationMs: number
-  /** Undefined if the call succeeded. Its `code` makes a good metric label. */
+  /** The call's error, or undefined if it succeeded. Its `code` makes a good metric label. */
   readonly error: SkeinError | undefined
 }
 
@@ -89,7 +89,7 @@ export type WatchOptions = Keys & {
   readonly prevKv?: boolean
   readonly noPut?: boolean
   readonly noDelete?: boolean
-  /** Fails over from a server that has lost its leader. Default: true. */
+  /** Whether the watch fails over from a server that has lost its leader. Default: true. */
   readonly requireLeader?: boolean
   /** Cancels the watch; the iterator throws `cancelled`. */
   readonly signal?: AbortSignal
@@ -97,9 +97,9 @@ export type WatchOptions = Keys & {
 
 export type WatchEvent = {
   readonly type: 'put' | 'delete'
-  /** For a deletion, only the key and `modRevision` (the deleting revision) are set. */
+  /** The changed key and its value. For a deletion, only the key and `modRevision` (the deleting revision) are set. */
   readonly kv: KeyValue
-  /** The value before the change, if it was asked for, existed, and is not compacted. */
+  /** The key's value before the change, if `prevKv` was requested and that value existed and is not compacted. */
   readonly prevKv?: KeyValue
 }
 
@@ -118,11 +118,11 @@ export type WatchBatch = { readonly revision: number; readonly events: readonly 
  * bytes, so do not mutate them.
  */
 export interface Watch extends AsyncIterable<WatchBatch> {
-  /** Resolves with the store's revision once the watch is established. Rejects with the same error as the iterator. */
+  /** Resolves with the store's revision once the watch is established. Rejects if it fails or is closed before that. */
   readonly started: Promise<number>
   /** The `startRevision` with which to resume after the consumed batches. Undefined until the watch is established. */
   readonly nextRevision: number | undefined
-  /** Closes the iterator without an error. */
+  /** Closes the watch; its iterator finishes without an error. */
   close(): void
   /** The same as `close`. */
   [Symbol.asyncDispose](): Promise<void>

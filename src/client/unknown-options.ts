@@ -30,7 +30,7 @@ export type CheckNames = <T extends object>(whose: string, made: T, table: Table
 
 /** Returns a function that wraps an object's methods to warn about unknown options. `whose` names the object. */
 export function createNameCheck(warn: Warn): CheckNames {
-  /** Cache parsed tables, since views may be created per request. */
+  /** Cache the parsed tables of option names, since an application may create a view per request. */
   const known = new Map<object, Entries>()
   return (whose, made, table) => {
     const entries = known.get(table) ?? entriesOf(table)

@@ -18,13 +18,13 @@ import type { Call } from './rpc/calls.ts'
 import type { CallOptions, Keys } from './types.ts'
 import { encodeWritableName } from './well-formed-names.ts'
 
-/** What a permission allows. */
+/** The kind of access that a role's permission grants on a key range. */
 export type Right = 'read' | 'write' | 'readwrite'
 
 export type RolePermission = {
   readonly right: Right
   readonly key: Uint8Array
-  /** Empty for one key. A zero byte stands for all keys from `key` on. */
+  /** The exclusive end of the permitted key range. Empty for a single key; a zero byte means all keys from `key` on. */
   readonly rangeEnd: Uint8Array
 }
 
@@ -55,10 +55,10 @@ export interface UserCalls {
    */
   add(name: string, password?: string | { readonly hash: string }, options?: CallOptions): Promise<void>
   delete(name: string, options?: CallOptions): Promise<void>
-  /** Changes the password and invalidates the user's tokens. */
+  /** Changes a user's password and invalidates their auth tokens. */
   changePassword(name: string, password: string, options?: CallOptions): Promise<void>
   list(options?: CallOptions): Promise<readonly string[]>
-  /** The roles of a user. */
+  /** Resolves with the names of a user's roles. */
   get(name: string, options?: CallOptions): Promise<readonly string[]>
   grant(user: string, role: string, options?: CallOptions): Promise<void>
   revoke(user: string, role: string, options?: CallOptions): Promise<void>
@@ -69,7 +69,7 @@ export interface UserCalls {
     get(name: string, options?: CallOptions): Promise<readonly RolePermission[]>
     /** Grants the role a permission on these keys, replacing any on exactly the same range. */
     allow(role: string, right: Right, keys: Keys, options?: CallOptions): Promise<void>
-    /** Revokes the role's permission on exactly this range. */
+    /** Revokes the role's permission on exactly this key range. */
     disallow(role: string, keys: Keys, options?: CallOptions): Promise<void>
   }
 }
@@ -81,7 +81,7 @@ const TYPES: Readonly<Record<Right, number>> = {
 }
 
 const PATH = '/etcdserverpb.Auth'
-/** Ignores a response that has only a header. */
+/** A decoder for Auth responses that have only a header, which it ignores. */
 const nothing = (): Result<object> => ok({})
 
 export function createUserCalls(call: Call): UserCalls {

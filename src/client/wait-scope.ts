@@ -21,14 +21,14 @@ export type HoldOptions = {
 }
 
 export type WaitOptions = {
-  /** Rejects with `timed-out` after this many milliseconds. Default: wait for ever. */
+  /** The wait rejects with `timed-out` after this many milliseconds. Default: wait for ever. */
   readonly timeoutMs?: number
   /** Cancels the wait, which rejects with `cancelled`. */
   readonly signal?: AbortSignal
 }
 
 /**
- * Validates option types. Unlike in other calls, `lease` must be a `Lease` and not an id, since its signal is needed.
+ * Validates the options of a lock or job claim. Here `lease` must be a `Lease`, not an id, since its signal is needed.
  */
 export function checkHold(options: HoldOptions): void {
   checkTypes(options)
@@ -42,7 +42,7 @@ export interface Scope {
   readonly signal: AbortSignal
   /** Aborts the scope when this lease is lost. */
   abortOnLeaseLoss(lease: Lease): void
-  /** Returns the scope's abort reason, or `error` if it is not aborted. */
+  /** Returns why the wait was aborted (timeout, signal or lease loss), or `error` if it was not. */
   explain(error: unknown): unknown
   /**
    * Retries a read on transient errors, with backoff, until it succeeds or the scope aborts, so that an election does
@@ -128,11 +128,12 @@ export function createScope(world: ClientEnvironment, what: string, options: Wai
   }
 }
 
-/** The lease behind a lock or claim. `giveBack` revokes it, unless it is the caller's. */
+/** The lease behind a lock or job claim. `giveBack` revokes it, unless the application supplied it. */
 export type HolderLease = { readonly lease: Lease; readonly isOwn: boolean; readonly giveBack: () => Promise<void> }
 
 /**
- * Creates the scope and lease for acquiring a lock or the like, reusing `spare` if given. The timeout covers the grant.
+ * Creates the cancellation scope and lease for acquiring a lock, reusing a pooled lease if given. The timeout covers
+ * the grant.
  */
 export async function startHold(
   world: ClientEnvironment,
@@ -160,7 +161,7 @@ export async function holderLeaseOf(
   signal: AbortSignal,
 ): Promise<HolderLease> {
   if (options.lease !== undefined) return { lease: options.lease, isOwn: false, giveBack: () => Promise.resolve() }
-  // Choose the id here, so that the lease can be revoked even if the grant's response is lost.
+  // Choose the lease id on the client, so that the lease can be revoked even if the grant's response is lost.
   const { buffer, byteOffset } = random.bytes(8)
   const id = BigInt.asUintN(63, new DataView(buffer, byteOffset).getBigUint64(0)) | 1n
   const lease = await client

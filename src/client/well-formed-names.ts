@@ -6,7 +6,7 @@ import { failure, isWellFormedText, SkeinError } from '../platform/base/index.ts
 import type { Bytes } from './bytes.ts'
 import { toBytes } from './bytes.ts'
 
-/** Encodes a name for a write. Throws `invalid-request`, calling it `what`, if it has a lone surrogate. */
+/** Encodes a name for a write. Throws `invalid-request`, labelling the name as `what`, if it has a lone surrogate. */
 export function encodeWritableName(what: string, name: unknown): Uint8Array {
   const problem = problemOf(what, name)
   if (problem !== undefined) throw problem
@@ -20,7 +20,7 @@ function problemOf(what: string, name: unknown): SkeinError | undefined {
   return new SkeinError({ ...failure('invalid-request', message), hint })
 }
 
-/** Returns `made`, with the methods in `writes` rejecting if any name has a lone surrogate. */
+/** Wraps an object so that its methods listed in `writes` reject if any of `names` has a lone surrogate. */
 export function rejectWritesIfMalformed<T extends object>(
   names: readonly Bytes[],
   made: T,

@@ -13,14 +13,16 @@ import type { CallResult, ServerIdentity, ServerConnection } from './connection.
 import type { Verdict } from '../classify-error.ts'
 import { classifyFailure } from '../classify-error.ts'
 
-/** Also try another server after this long without a response: the first may not know yet that it lost its leader. */
+/**
+ * A call also tries another server after this long without a response: the first may not know that it lost its leader.
+ */
 const LATE_AFTER_MS = 1_000
-/** Longer than a space's election takes once its servers are connected. */
+/** How long a call keeps retrying `no-leader` errors. Longer than an election takes once the servers are connected. */
 const ELECTION_MS = 3_000
 /** After a write is rejected, how long to wait for an earlier attempt that is still in flight. */
 const IN_FLIGHT_GRACE_MS = 500
 const BACKOFF = { firstMs: 10, longestMs: 500 } as const
-/** How often a call replaces a stale session before it fails. */
+/** How often a write gets a new deduplication session, after the cluster evicted its own, before it fails. */
 const MAX_NEW_SESSIONS = 3
 export const ENDED = 'the call was cancelled by its AbortSignal'
 
@@ -31,7 +33,7 @@ type Event =
   | { readonly type: 'slow'; readonly place: number; readonly searching: CallResult | undefined }
   /** No response within `LATE_AFTER_MS` of the last attempt's start. */
   | { readonly type: 'late' }
-  /** The hedging delay has passed. */
+  /** The hedging delay has passed, so the read may also be sent to a second server. */
   | { readonly type: 'hedge' }
   /** A backoff or grace period has elapsed. */
   | { readonly type: 'go' }
@@ -40,39 +42,39 @@ type Event =
 type Attempt = {
   readonly withdraw: () => boolean
   readonly beganMs: number
-  /** The server is silent or late. The attempt stays open, but others are started as if it were lost. */
+  /**
+   * The attempt's server is slow or does not answer PINGs. The attempt stays open, but others start as if it were lost.
+   */
   isSuspect: boolean
 }
 
 type Failed = Pick<Verdict, 'error' | 'again' | 'isHopeless'>
 
-/** The state of one in-flight call. */
 type RunningCall = {
   readonly world: World
   readonly parts: InvokerDependencies
   readonly asking: CallRequest
   readonly claim: WriteTracker
-  /** The metadata for a server; undefined if the call must not be sent there. */
+  /** Returns the call's gRPC metadata for a server, or undefined if the call must not be sent there. */
   readonly choose: (server: ServerIdentity) => Metadata | undefined
   readonly isClosed: () => boolean
   readonly events: Queue<Event>
   readonly askedMs: number
   /** In-flight attempts, by server index. */
   readonly running: Map<number, Attempt>
-  /** The indexes of the servers tried in this round. */
+  /** The indexes of the servers that the call has tried since its last backoff. */
   readonly tried: Set<number>
   /** The number of consecutive unreachable or leaderless servers. */
   hopeless: number
   /** The last rejection by a reachable server, reported in preference to `unreachable`. */
   refusal: Failure | undefined
-  /** A server that was still searching for a replica of the space when the call moved on. Second to `refusal`. */
+  /** The error of a server that was still looking for the space's replicas. Reported if no server rejected the call. */
   search: { readonly serverIndex: number; readonly error: Failure } | undefined
-  /** The last attempt's error. */
   last: Failure | undefined
   pauses: number
   newSessions: number
   timer: Timer | undefined
-  /** Cancels this call's wait for a retry token. */
+  /** Cancels this call's wait for a token from the retry budget. */
   leaveQueue: (() => void) | undefined
   late: Timer | undefined
   /** A final rejection of a write, held back while an earlier attempt may still be applied. */
@@ -88,7 +90,7 @@ export async function runAttempts(
   const { asking, claim, metadata, isClosed } = request
   const { signal, writes, trustsClocks = false } = asking
   const ofRead = trustsClocks ? new Map([...metadata, [TRUST_CLOCKS_METADATA, '1']]) : metadata
-  // No object spread here: it makes a call four times slower.
+  // Do not build the call's state with an object spread: that makes each RPC four times slower.
   const call: RunningCall = {
     world,
     parts,
@@ -115,7 +117,7 @@ export async function runAttempts(
   const unsubscribe = parts.signals.on(signal, () => call.events.push({ type: 'aborted' }))
   try {
     if (isClosed()) return fail(call, CLOSED)
-    // The signal may have been aborted while a token was fetched.
+    // The caller's signal may have been aborted while the auth token was being fetched.
     if (signal?.aborted === true) throw cancelled('the call', signal)
     const first = parts.firstServer?.first(writes, trustsClocks)
     if (first === undefined) startAnother(call)
@@ -157,7 +159,7 @@ function afterEvent(call: RunningCall, event: Event): Uint8Array | undefined {
       return undefined
     case 'go':
       if (call.refused !== undefined) return fail(call, call.refused.verdict.error)
-      // An attempt with no time left would only mask why the write was rejected.
+      // Do not retry a write past its deadline: the new attempt's timeout would mask why the write was rejected.
       if (call.asking.writes && running.size === 0 && call.last !== undefined && isPastDeadline(call))
         return fail(call, reasonOf(call, call.last))
       if (!isLive(call) && !startAnother(call) && running.size === 0) retry(call, 'later', false)
@@ -176,7 +178,7 @@ function afterEnd(call: RunningCall, serverIndex: number, end: AttemptResult): U
     if (!isLive(call)) parts.firstServer?.answered?.(serverIndex)
     parts.retries.succeeded()
     withdrawAll(call, 'outrun')
-    // Measure from the call's start, not the hedge's, or the percentile would sink and ever more reads be hedged.
+    // Measure read latency from the call's start, not the hedge's, or the p95 would sink and ever more reads be hedged.
     if (!asking.writes) parts.hedging.answered(world.clock.monotonicMs() - call.askedMs)
     return end.value
   }
@@ -193,7 +195,7 @@ function afterEnd(call: RunningCall, serverIndex: number, end: AttemptResult): U
 function afterFailure(call: RunningCall, serverIndex: number, { error, again, isHopeless }: Failed): undefined {
   const { world, parts, asking, claim } = call
   if (error.code === 'session-stale' && claim.open === undefined && call.newSessions++ < MAX_NEW_SESSIONS) {
-    // The cluster has evicted the session. Nothing was written, so retrying in a new one is safe.
+    // The cluster has evicted the write's deduplication session. Nothing was written, so retrying in a new one is safe.
     claim.renew()
     parts.connections[serverIndex]?.forgetIntroduction()
     start(call, serverIndex)
@@ -203,7 +205,7 @@ function afterFailure(call: RunningCall, serverIndex: number, { error, again, is
   call.hopeless = isHopeless ? call.hopeless + 1 : 0
   if (error.code !== 'unreachable') call.refusal = isHopeless ? error : undefined
   const isLost = claim.open !== undefined && !claim.isRepeatable
-  // Servers that have just reconnected need time to elect a leader.
+  // Do not fail fast on `no-leader` at first: servers that have just reconnected need time to elect one.
   const mayElect = parts.connections.length > 1 && error.code === 'no-leader'
   const isPatient = mayElect && world.clock.monotonicMs() - call.askedMs < ELECTION_MS
   const isClusterDown =
@@ -220,11 +222,11 @@ function afterFailure(call: RunningCall, serverIndex: number, { error, again, is
 
 const isPastDeadline = ({ world, asking }: RunningCall): boolean => world.clock.monotonicMs() >= asking.deadlineMs
 
-/** Prefers a reachable server's rejection to `unreachable`. */
+/** Chooses the error to report for a failed call, preferring a reachable server's rejection to `unreachable`. */
 const reasonOf = ({ refusal, search }: RunningCall, error: Failure): Failure =>
   error.code === 'unreachable' ? (refusal ?? search?.error ?? error) : error
 
-/** Applies a held-back rejection once all other attempts have failed too. */
+/** Handles a write's rejection that was held back for its in-flight attempts, once those have failed too. */
 function afterGracePeriod(call: RunningCall): undefined {
   const { refused, running } = call
   if (refused === undefined || running.size > 0) return
@@ -233,7 +235,7 @@ function afterGracePeriod(call: RunningCall): undefined {
   afterFailure(call, refused.place, refused.verdict)
 }
 
-/** Marks an attempt as suspect and also tries another server, if the call is a read or a deduplicated write. */
+/** Handles an unresponsive server: a read or a deduplicated write is also sent to another server. */
 function suspect(call: RunningCall, serverIndex: number, why: string): undefined {
   const { parts, asking, claim, running, tried } = call
   const attempt = running.get(serverIndex)
@@ -245,7 +247,9 @@ function suspect(call: RunningCall, serverIndex: number, why: string): undefined
   if (!isLive(call) && tried.size < parts.connections.length) retry(call, 'elsewhere', true)
 }
 
-/** Without this, a space that has lost all replicas would be reported as a cluster that does not answer. */
+/**
+ * Records that a server finds no replica of the space, so that a lost space is not reported as an unreachable cluster.
+ */
 function noteSearch(call: RunningCall, serverIndex: number, searching: CallResult | undefined): void {
   const address = call.parts.connections[serverIndex]?.address ?? ''
   if (searching !== undefined) call.search = { serverIndex, error: classifyFailure(address, searching, false).error }
@@ -302,7 +306,7 @@ function startAnother(call: RunningCall): boolean {
   return true
 }
 
-/** Retries on the next server, or starts a new round after a backoff. If `costs`, this takes a retry token. */
+/** Retries on the next server, or on all again after a backoff. If `costs`, takes a token from the retry budget. */
 function retry(call: RunningCall, again: 'elsewhere' | 'later', costs: boolean): void {
   const { world, parts, tried } = call
   let pauseMs = 0
@@ -317,7 +321,7 @@ function retry(call: RunningCall, again: 'elsewhere' | 'later', costs: boolean):
     else retryAfter(call, pauseMs)
   }
   if (!costs || parts.retries.tryTake()) return next()
-  // If no retry token arrives, the call fails at its deadline.
+  // Wait for a token from the retry budget. If none arrives, the call fails at its deadline.
   retryAfter(call, Number.POSITIVE_INFINITY)
   call.leaveQueue = parts.retries.whenAvailable(() => retryAfter(call, pauseMs))
 }

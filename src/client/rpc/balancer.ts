@@ -26,32 +26,32 @@ export interface Balancer {
   ended(serverIndex: number, fate: AttemptOutcome, latencyMs: number): void
   /** Ejects a server outside of an attempt's completion: it is silent, or a stream broke. */
   failed(serverIndex: number): void
-  /** For each server, true unless it is ejected. */
+  /** For each server, true unless it is ejected from load balancing after a failure. */
   readonly healthy: readonly boolean[]
 }
 
-/** A health probe. It must call `done` within a bounded time. */
+/** Checks whether an ejected server is healthy again. It must call `done` within a bounded time. */
 export type Probe = (serverIndex: number, done: (isHealthy: boolean) => void) => void
 
 /** The decay constant of latency samples; the half-life is about 7 s. */
 const DECAY_MS = 10_000
-/** The EWMA weight of a new sample. A slower sample replaces the average outright (peak EWMA). */
+/** The weight of a new latency sample in the moving average. A slower sample replaces the average (peak EWMA). */
 const WEIGHT = 0.3
-/** Caps the latency estimate, which doubles each time the server is outrun. */
+/** Caps a server's latency estimate, which doubles each time another server answers the same call first. */
 const MAX_LATENCY_MS = 60_000
 const EJECTIONS = { firstMs: 500, longestMs: 15_000 } as const
 
-/** A server with a higher latency is not preferred. */
+/** A server with a latency above this is not preferred for first attempts, even if it is the leader. */
 const SLOW_MS = 1_000
 /** In-flight limit for a preferred server. It equals the retry budget, so all its calls can be retried at once. */
 const MAX_PREFERRED = 100
 
 type Server = {
-  /** 0 if unmeasured, so that the server gets tried. */
+  /** The server's peak EWMA latency; 0 if unmeasured, so that the server gets tried. */
   latencyMs: number
   measuredMs: number
   inFlight: number
-  /** Consecutive failures. */
+  /** The server's consecutive failures, which lengthen its ejection. */
   failures: number
   outUntilMs: number | undefined
   isProbed: boolean
@@ -75,7 +75,7 @@ export function createBalancer(world: World, count: number, probe: Probe): Balan
     faded(server, nowMs) * (server.inFlight + 1) + server.inFlight / 1_000
 
   const eject = (server: Server, nowMs: number): void => {
-    // Concurrent calls that fail together count as one failure.
+    // Do not extend a running ejection: concurrent calls that fail together count as one failure.
     if (server.outUntilMs !== undefined && server.outUntilMs > nowMs) return
     server.outUntilMs = nowMs + jitteredBackoffMs(EJECTIONS, server.failures++, world.random.fraction())
   }
@@ -110,13 +110,14 @@ export function createBalancer(world: World, count: number, probe: Probe): Balan
     const free = servers.map((_, serverIndex) => serverIndex).filter((serverIndex) => !avoid.has(serverIndex))
     const well = free.filter((serverIndex) => at(serverIndex).outUntilMs === undefined)
     if (well.length === 0) {
-      // The server whose probe is due first is the most likely to have recovered.
+      // All candidates are ejected. Pick the server whose health probe is due first, as the most likely to have
+      // recovered.
       const probedAtMs = (serverIndex: number): number => at(serverIndex).outUntilMs ?? 0
       return free.sort((a, b) => probedAtMs(a) - probedAtMs(b))[0]
     }
     const first = Math.floor(world.random.fraction() * well.length)
     const step = 1 + Math.floor(world.random.fraction() * (well.length - 1))
-    // Ties go to the earlier endpoint.
+    // Sort the two sampled servers, so that equal costs favour the endpoint listed first.
     const drawn = [first, (first + step) % well.length].sort((a, b) => a - b)
     const [one, other] = drawn.map((i) => well[i] as number) as [number, number]
     return cost(at(other), nowMs) < cost(at(one), nowMs) ? other : one
@@ -139,7 +140,7 @@ export function createBalancer(world: World, count: number, probe: Probe): Balan
         readmit(server)
       } else if (fate === 'refused') readmit(server)
       else if (fate === 'failed') eject(server, nowMs)
-      // The true latency is unknown. Double the estimate, so that the server is avoided for a while.
+      // Another server answered first, so this one's latency is unknown. Double its estimate, to avoid it for a while.
       else if (fate === 'outrun')
         measure(server, Math.min(MAX_LATENCY_MS, 2 * Math.max(latencyMs, server.latencyMs)), nowMs)
     },

@@ -1,6 +1,6 @@
 /**
  * The RPC layer shared by a client's calls: connections, balancer, credentials and cluster identity. The API files
- * (`key-calls.ts`, `leases.ts`, `members.ts`, `maintenance.ts`) only encode, call and decode.
+ * (`keys/key-calls.ts`, `leases/leases.ts`, `members.ts`, `maintenance.ts`) only encode, call and decode.
  */
 import type { Failure, Result } from '../../platform/base/index.ts'
 import { EMPTY, failure, messageOf, SkeinError, DEFAULT_TIMEOUT_MS } from '../../platform/base/index.ts'
@@ -50,7 +50,7 @@ export type Call = <T>(rpc: Rpc<T>, options: ReadOptions | undefined) => Promise
 /** Sends an RPC to one specific server. Rejects with `SkeinError`. */
 export type CallAt = <T>(endpoint: Address, rpc: Rpc<T>, options: CallOptions | undefined) => Promise<T>
 
-/** A borrowed connection. Call `release` when done. */
+/** A connection to one server, either shared or temporary. Call `release` when done. */
 export type Borrowed = { readonly to: ServerConnection; readonly release: () => void }
 
 export interface Calls {
@@ -59,7 +59,7 @@ export interface Calls {
   readonly cluster: KnownCluster
   readonly connections: readonly ServerConnection[]
   readonly balancer: Balancer
-  /** Picks the preferred first server; undefined if there is no preference. */
+  /** The routing policy for a call's first attempt; undefined if any server will do. */
   readonly firstServer: FirstServer | undefined
   readonly resendWrites: boolean
   readonly credentials: Credentials
@@ -71,7 +71,8 @@ export interface Calls {
   /** Creates a separate set of lazy connections to the same endpoints, in order. The caller closes them. */
   newConnections(): readonly ServerConnection[]
   /**
-   * Derives an RPC layer over other connections, with its own sessions but the same token, retry budget and balancer.
+   * Derives an RPC layer over other connections, with its own write sessions but the same auth token, retry budget and
+   * balancer.
    */
   over(connections: readonly ServerConnection[], firstServer: FirstServer | undefined): Calls
   /** Calls `done` with a call's auth metadata, fetching a token if needed, or with the failure. */
@@ -199,7 +200,10 @@ function routingPolicyOf(
   return staysAtServer === true ? createStickyRouting(world, parts.balancer, copies) : copies
 }
 
-/** Lower-cases the names: HTTP/2 requires it, and servers reset other calls without explanation. */
+/**
+ * Builds the client's gRPC metadata with lower-case names: HTTP/2 requires that, and servers silently reset other
+ * calls.
+ */
 function metadataOf({ metadata = {} }: ClientOptions): Metadata {
   return new Map(Object.entries(metadata).map(([name, value]) => [name.toLowerCase(), value]))
 }

@@ -11,15 +11,17 @@ import type { Clock } from '../../platform/world/index.ts'
 export type KnownRevision = { readonly clusterId: bigint; readonly revision: number }
 
 export interface KnownCluster {
-  /** From the most recent response. */
+  /** The cluster id and revision in the most recent response. */
   readonly last: KnownRevision
   /** The highest revision seen. It can exceed `last`, which may come from a lagging server. */
   readonly reached: KnownRevision
-  /** The time of the last answer, by the monotonic clock. */
+  /** When the most recent response arrived, on the monotonic clock. */
   readonly lastMs: number
-  /** Call with every etcd API response. */
+  /** Records the cluster id and revision of a response. Call it with every etcd API response. */
   observe(response: unknown): void
-  /** Lowers `reached` after a linearizable read has shown that the cluster was restored or recreated. */
+  /**
+   * Lowers the highest revision seen, after a linearizable read has shown that the cluster was restored or recreated.
+   */
   resetRevision(revision: number): void
 }
 

@@ -19,7 +19,7 @@ export type { CallResult, OpenStream, StreamHandlers } from './transport.ts'
 
 export type UnaryRequest = {
   readonly path: string
-  /** Builds the metadata once the server is identified. Returns undefined if the call must not be sent there. */
+  /** Builds the call's gRPC metadata once the server is identified. Returns undefined if it must not be sent there. */
   readonly metadata: (server: ServerIdentity) => Metadata | undefined
   readonly message: Uint8Array
   readonly deadlineMs: number
@@ -58,9 +58,9 @@ export interface ServerConnection {
 
 /** The limit on calls queued for a connection; further ones are rejected. */
 const MAX_WAITING = 16_384
-/** How often an unprocessed call is transparently resent, each time on a new connection. */
+/** How often a call that the server never processed is transparently resent, each time on a new connection. */
 const MAX_RESENDS = 5
-/** Handshake timeout for a space. Servers search 7 s for its replicas, since it may be new. */
+/** The handshake timeout for a named space. A server looks for the space's replicas for 7 s, since it may be new. */
 const SPACE_MS = 8_000
 const SLOW_AFTER_MS = 500
 
@@ -76,7 +76,7 @@ export function createServerConnection(
   address: Address,
   tls: TlsOptions | undefined,
   dialTimeoutMs: number,
-  /** The space to name in the handshake. */
+  /** The space that the connection's calls address, which the handshake asks the server about. */
   space?: string,
 ): ServerConnection {
   const metadata: Metadata = new Map(space === undefined ? [] : [[SPACE_METADATA, space]])
@@ -230,7 +230,7 @@ function stream(endpoint: Endpoint, ...[asked, opened, handlers]: Parameters<Ser
   }
   const isReady = endpoint.state.type === 'ready' && endpoint.waiting.length === 0 && start(endpoint.state.transport)
   if (!isReady) {
-    // Handlers are never called before `stream` has returned.
+    // Report the closed client asynchronously: a stream's handlers are never called before `stream` has returned.
     if (endpoint.state.type === 'closed')
       world.endOfTurn(() => fail(failure('connection-lost', 'the client is closed')))
     else {

@@ -13,28 +13,28 @@ import { AUTHENTICATE_PATH, decodeAuthenticateResponse, encodeAuthenticateReques
 export type UserOptions = {
   readonly username: string
   readonly password: string
-  /** A token from `users.login`. The password is used once servers reject it. */
+  /** An auth token from `users.login`. The client falls back to the password once servers reject the token. */
   readonly token?: string
 }
 
-/** Sends a call without a token. */
+/** Sends the Authenticate RPC, which itself needs no auth token. */
 export type Authenticate = (path: string, message: Uint8Array) => Promise<Uint8Array>
 
 export interface Credentials {
-  /** The metadata for calls without a token. */
+  /** The gRPC metadata for calls that carry no auth token. */
   readonly open: Metadata
-  /** The metadata of a call; undefined if a token must be fetched first. */
+  /** The gRPC metadata for authenticated calls; undefined if an auth token must be fetched first. */
   readonly metadata: Metadata | undefined
-  /** Fetches a token if there is none. Rejects with `authentication-failed` if the password is wrong. */
+  /** Fetches an auth token if there is none. Rejects with `authentication-failed` if the password is wrong. */
   fetch(): Promise<Metadata>
   /**
-   * Whether a new token may fix this rejection; if so, invalidates the token in `used`. Set `isVague` if the server
-   * does not distinguish an unknown token from a missing permission.
+   * Whether a new auth token may fix this error; if so, invalidates the token in the metadata `used`. Set `isVague` if
+   * the server does not distinguish an unknown token from a missing permission.
    */
   renew(why: Failure, used: Metadata, isVague?: boolean): boolean
 }
 
-/** etcd answers this if authentication is disabled. Calls need no token then. */
+/** etcd's error text for a login while authentication is disabled. Calls then need no auth token. */
 const NOT_ENABLED = 'authentication is not enabled'
 /**
  * etcd's errors for an unknown token (expired, or the server restarted) and for a missing one (auth was just enabled).
@@ -88,7 +88,7 @@ export function createCredentials(
     renew(why, used, isVague = false) {
       if (user === undefined) return CHANGED_USERS.test(why.message)
       if (!isVague && !UNKNOWN_TOKEN.test(why.message) && !CHANGED_USERS.test(why.message)) return false
-      // Another call may already have replaced the rejected token.
+      // Discard the auth token only if it is still the rejected one: a concurrent call may already have replaced it.
       if (current === used) current = undefined
       return true
     },

@@ -26,7 +26,7 @@ export type Waiting = {
 type ConnectionState =
   | { readonly type: 'idle' }
   | { readonly type: 'dialling' }
-  /** `isSilent`: the server does not even answer a PING. */
+  /** The handshake is in progress. `isSilent` is true if the server does not even answer an HTTP/2 PING. */
   | { readonly type: 'introducing'; readonly transport: Transport; readonly isSilent: boolean }
   | { readonly type: 'ready'; readonly transport: Transport; readonly server: ServerIdentity }
   | { readonly type: 'closed' }
@@ -36,14 +36,14 @@ export type Endpoint = {
   readonly world: World
   readonly address: Address
   readonly tls: TlsOptions | undefined
-  /** The connect timeout. The handshake's timeout is in `introduction`. */
+  /** The timeout for establishing the connection. The handshake that follows has its own. */
   readonly dialTimeoutMs: number
   readonly introduction: HandshakeOptions
   /** The state of the connection for new calls. */
   state: ConnectionState
   /** Unsent calls and streams, in FIFO order. */
   waiting: Waiting[]
-  /** The current transport, and retired ones that are still draining. */
+  /** The endpoint's current HTTP/2 connection, and older ones that are still draining their calls. */
   readonly transports: Set<Transport>
   turnedAwayInARow: number
   /** Whether a handshake with this endpoint has ever succeeded. */
@@ -55,7 +55,7 @@ export function pump(endpoint: Endpoint): void {
   while (endpoint.state.type === 'ready') {
     const [first] = endpoint.waiting
     if (first === undefined || !first.start(endpoint.state.transport)) return
-    // A stream that was opened has removed itself from the list.
+    // Dequeue the started call, unless it is a stream, which removes itself from the queue when it opens.
     if (endpoint.waiting[0] === first) endpoint.waiting.shift()
   }
 }
@@ -106,7 +106,9 @@ function connected(endpoint: Endpoint, connection: Connection): Transport['handl
   return transport.handlers
 }
 
-/** Runs the handshake. Falls back to the earlier result `known` if the connection has no free stream. */
+/**
+ * Runs the handshake that identifies the server. Keeps the earlier identity `known` if there is no free HTTP/2 stream.
+ */
 export function startHandshake(endpoint: Endpoint, transport: Transport, known: ServerIdentity): void {
   endpoint.state = { type: 'introducing', transport, isSilent: false }
   const isCurrent = (): boolean => endpoint.state.type === 'introducing' && endpoint.state.transport === transport
@@ -149,8 +151,8 @@ function lose(endpoint: Endpoint, why: Failure, instead?: GrpcStatus): void {
 }
 
 /**
- * Fails the queued calls after silent closes. A TLS server does that to plaintext clients, so probe with TLS to give a
- * better error.
+ * Fails the queued calls after the server closed connections without a response. A TLS server does that to plaintext
+ * clients, so probe with TLS to give a better error.
  */
 function giveUp(endpoint: Endpoint, why: Failure): void {
   const { world, address, tls, dialTimeoutMs: timeoutMs } = endpoint
@@ -167,7 +169,10 @@ function giveUp(endpoint: Endpoint, why: Failure): void {
   })
 }
 
-/** A space's first log entry lists its replicas. Its first leader appends another at once. */
+/**
+ * The applied index of a space before its first election: entry 1 lists its replicas, and a leader appends another at
+ * once.
+ */
 const FIRST_ENTRY = 1
 
 /**
@@ -184,7 +189,7 @@ export function flagNewSpace({ introduction }: Endpoint, server: ServerIdentity,
 export function repeatHandshakeIfNeeded(endpoint: Endpoint, transport: Transport, { status, isNew }: CallResult): void {
   if (status.code === GRPC_STATUS.ok) return
   const { isFromServer: isServers, code } = classifyStatus(status)
-  // A missing space has no sessions, but may be created before the next call.
+  // Also repeat the handshake for a missing or new space: the next write needs its current identity to open a session.
   const isDoubtful = !isServers || code === 'space-unknown' || isNew === true
   if (isDoubtful && endpoint.state.type === 'ready' && endpoint.state.transport === transport)
     startHandshake(endpoint, transport, endpoint.state.server)

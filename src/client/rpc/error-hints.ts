@@ -3,7 +3,6 @@ import type { FailureCode } from '../../platform/base/index.ts'
 
 export const FEWER_KEYS = 'Ask for fewer keys at once: `scan` reads page by page.'
 
-/** Hints for authentication and permission errors. */
 const AUTH_HINTS: readonly (readonly [said: RegExp, way: string])[] = [
   [/user name is empty/, 'Name a user and its password: --user NAME, or the option `auth`.'],
   [/may not \w+ the space/, 'Use another user, or let root allow this one: skein space allow.'],
@@ -36,7 +35,7 @@ const FULL_REPLICA = /the replica on this server has \d+ bytes/
 
 const USERS_OF_STRONG = /is strong, and has users/
 
-/** Returns a specific hint, or undefined to use the code's default. */
+/** Returns a hint specific to this error message, or undefined to use the error code's default hint. */
 export function hintFor(code: FailureCode, message: string, writes: boolean): string | undefined {
   if (code === 'request-too-large') return writes ? undefined : FEWER_KEYS
   if (code === 'quota-exceeded')

@@ -74,12 +74,12 @@ const CERTAIN: ReadonlySet<number> = new Set([
   GRPC_STATUS.unauthenticated,
 ])
 
-/** Errors that etcd also raises before proposing, although their status does not show it. */
+/** Error texts that etcd raises before proposing a write to Raft, so it had no effect whatever the gRPC status. */
 const REFUSED = /no leader|not supported for learner|unhealthy cluster|revision in header is old|^bcrypt: /
 
 /**
- * Exceptions to `CERTAIN`: etcd applies the write that crosses the quota and returns the same error as for rejected
- * ones, and it finds a response too large only after the write.
+ * etcd errors after which a write may be applied, although their status means rejection: etcd applies the write that
+ * crosses the quota but returns the quota error, and it finds a response too large only after the write.
  */
 const PERHAPS_APPLIED = /database space exceeded|trying to send message larger than max/
 
@@ -91,7 +91,7 @@ const UNCERTAIN: ReadonlySet<FailureCode> = new Set<FailureCode>([
   'internal',
 ])
 
-/** Statuses that proxies also send, for instance when they have no backend. */
+/** gRPC status codes that proxies send as well as servers, for instance when they have no backend. */
 const ALSO_OF_PROXIES: ReadonlySet<number> = new Set([
   GRPC_STATUS.unknown,
   GRPC_STATUS.permissionDenied,
@@ -112,7 +112,7 @@ const NOT_FORWARDED: ReadonlySet<number> = new Set([401, 403, 404, 405, 413, 421
 
 export type Rejection = {
   readonly code: FailureCode
-  /** A write rejected this way certainly had no effect. */
+  /** True if a write that failed with this status certainly had no effect. */
   readonly isCertain: boolean
   /** True if the status came from a server; false if it may be a proxy's. */
   readonly isFromServer: boolean

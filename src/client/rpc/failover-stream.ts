@@ -1,10 +1,10 @@
 /**
  * A long-lived gRPC stream that fails over to the next server if it breaks, cannot be opened or misses a response. Its
- * users (`watch-streams.ts`, `lease-stream.ts`) resend their requests on each new stream.
+ * users (`watch-streams.ts`, `keep-alive-stream.ts`) resend their requests on each new stream.
  *
  * Guarantees: (1) it retries for as long as it is wanted, with backoff once every server has failed; (2) it gives up
- * only on a rejection that all servers would share, never on a proxy's error; (3) a rejected token is refreshed up to
- * `MAX_NEW_TOKENS` times.
+ * only on a rejection that all servers would share, never on a proxy's error; (3) a rejected auth token is refreshed up
+ * to `MAX_NEW_TOKENS` times.
  */
 import type { Failure } from '../../platform/base/index.ts'
 import { jitteredBackoffMs } from '../../platform/base/index.ts'
@@ -13,7 +13,7 @@ import type { Timer, World } from '../../platform/world/index.ts'
 import type { CallResult, OpenStream, ServerConnection } from './connection.ts'
 import { endsStreams, classifyFailure } from '../classify-error.ts'
 
-/** Token refreshes before a rejection is final. Several may be needed if users are changed repeatedly. */
+/** Auth token refreshes before an auth error is final. Each change of users or roles can invalidate a fresh token. */
 export const MAX_NEW_TOKENS = 5
 const BACKOFF = { firstMs: 10, longestMs: 500 } as const
 
@@ -23,23 +23,22 @@ type StreamConnection = Pick<ServerConnection, 'address' | 'stream'>
 export type StreamServers = {
   readonly world: World
   readonly connections: readonly StreamConnection[]
-  /** Returns the index of the next server. `avoid` is the one that has just failed. */
+  /** Returns the index of the server to open the stream on. `avoid` is the one that has just failed. */
   readonly choose: (avoid: number | undefined) => number
   /** Calls `done` with a new stream's auth metadata, or with the failure. */
   readonly authorize: (done: (metadata: Metadata | Failure) => void) => void
-  /** Whether `authorize` will fetch a new token after this rejection. For `isVague`, see `Credentials.renew`. */
+  /** Whether `authorize` will fetch a new auth token after this error. For `isVague`, see `Credentials.renew`. */
   readonly renew: (why: Failure, isVague?: boolean) => boolean
 }
 
 export type FailoverHandlers = {
   readonly path: string
-  /** The timeout for opening the stream. */
   readonly openTimeoutMs: () => number
-  /** If false, a lost stream is not reopened. */
+  /** Whether the stream is still needed. If not, it is not reopened after it breaks. */
   readonly isWanted: () => boolean
   readonly onOpen: () => void
   readonly onMessage: (message: Uint8Array) => void
-  /** Called on a transient rejection. Return true to treat it as final. */
+  /** Called when a server rejects the stream with a transient error. Return true to give up instead of failing over. */
   readonly givesUp?: (refusal: Failure) => boolean
   /**
    * The stream broke or failed to open; pending requests get no response. With `refusal` the failure is final, until
@@ -54,14 +53,14 @@ export interface FailoverStream {
   readonly address: string
   /** Opens the stream unless it is open or opening. */
   open(): void
-  /** Messages are dropped while the stream is not open. */
+  /** Sends a message, or drops it if the stream is not open. */
   send(message: Uint8Array): void
-  /** Backpressure; applies only to the current stream. */
+  /** Stops receiving, for backpressure. A stream reopened after a failover is not paused. */
   pause(): void
   resume(): void
   /** Sets the response timeout, after which the stream fails over. Undefined clears it. */
   expectAnswer(ms: number | undefined): void
-  /** Resets the backoff after a successful response. */
+  /** Resets the reconnect backoff. Call it after a successful response. */
   succeeded(): void
   /** Fails over to another server, because this one is silent or violates the protocol. */
   failOver(): void
@@ -72,22 +71,21 @@ export interface FailoverStream {
 }
 
 type State = {
-  /** Incremented per attempt, so that callbacks of earlier ones are ignored. */
+  /** Counts the attempts to open the stream, so that callbacks of earlier ones are ignored. */
   attempt: number
-  /** True during an attempt to open, or the backoff before it. */
+  /** True while the stream is being opened, or in the backoff before that. */
   isOpening: boolean
   stream: OpenStream | undefined
-  /** Cancels the current attempt or stream. */
   cancel: (() => void) | undefined
-  /** The backoff timer or the response timeout; never both. */
+  /** The reconnect backoff timer or the response timeout; the stream never needs both. */
   timer: Timer | undefined
   /** The current server's index in `connections`. */
   place: number | undefined
   /** The index of the server that has just failed. */
   avoid: number | undefined
-  /** Consecutive failures. */
+  /** The stream's consecutive failures, which set the reconnect backoff. */
   failures: number
-  /** Consecutive token refreshes. */
+  /** Auth token refreshes since the stream's last successful response. */
   newTokens: number
 }
 
@@ -172,7 +170,7 @@ export function createFailoverStream(servers: StreamServers, handlers: FailoverH
         },
       },
     )
-    // `onOpen` may already have run and dropped the stream.
+    // The `onOpen` handler may have run synchronously and dropped the new stream; cancel it then.
     if (mine === state.attempt) state.cancel = cancel
     else cancel()
   }

@@ -20,17 +20,17 @@ export type HandshakeResult =
   | { readonly type: 'serves'; readonly server: ServerIdentity }
   /** This connection refuses calls, but a new one may work. Proxies recycle connections. */
   | { readonly type: 'turned-away' }
-  /** `instead` is the status from a proxy, or from a server that cannot serve the space. */
+  /** The handshake failed. `instead` is the status from a proxy, or from a server that cannot serve the space. */
   | { readonly type: 'unreachable'; readonly why: Failure; readonly instead: GrpcStatus | undefined }
 
-/** Sent without a key, which every etcd server rejects without touching its store. */
+/** The handshake's second probe: a Range without a key, which every etcd server rejects without touching its store. */
 const RANGE_PATH = '/etcdserverpb.KV/Range'
 
 export type HandshakeOptions = {
   /** The server's address, for error messages. */
   readonly address: Address
   readonly timeoutMs: number
-  /** Names the space to describe, since sessions are per space. */
+  /** gRPC metadata that names the space for the handshake, since write sessions are per space. */
   readonly metadata: Metadata
   /** Called at most once, if the server does not answer a PING during the handshake. */
   readonly onSilent?: () => void
@@ -69,23 +69,27 @@ export function handshake(
     if (status.code === GRPC_STATUS.deadlineExceeded) return done(late)
     // Skein rejects every call if it rejects the client's certificate. Let the application's call report that.
     if (classifyStatus(status).code === 'certificate-refused') return serves(undefined)
-    // Let the application's call report the unknown space, which may exist by the next call.
+    // Treat the handshake as done for an unknown space: the application's call reports that, and the space may exist
+    // later.
     if (classifyStatus(status).code === 'space-unknown') return serves(undefined)
     // Skein cannot serve the space now (no leader, say). Fail the queued calls and retry the handshake later, rather
     // than misidentify it as etcd.
     if (isFromSkein(status)) return done(unreachable(status.message, status))
     const isAsked = ask(RANGE_PATH, (second) => {
-      // This is Skein, which was down during the first call. Mistaking it for etcd would disable write retries.
+      // The peer is a Skein server that was down during the first probe. Mistaking it for etcd would disable write
+      // retries.
       if (isFromSkein(second.status)) done({ type: 'turned-away' })
       else if (second.status.code === GRPC_STATUS.ok || classifyStatus(second.status).isFromServer) serves(undefined)
       else done(unreachable(second.status.message, second.status))
     })
-    // No free stream for the second probe: let the application's call find out.
+    // If no HTTP/2 stream is free for the second probe, assume etcd: the application's call will reveal a dead proxy.
     if (!isAsked) serves(undefined)
   })
 }
 
-/** The status for a timeout while a reachable server was still searching for the space. Undefined without a space. */
+/**
+ * The status for a timeout while a reachable server was still looking for the space's replicas, if a space was named.
+ */
 export function notFound(address: Address, metadata: Metadata): GrpcStatus | undefined {
   const space = metadata.get(SPACE_METADATA)
   if (space === undefined) return undefined

@@ -6,7 +6,7 @@
 import type { Budget } from './retry-budget.ts'
 
 export interface Hedging {
-  /** The hedging delay; undefined if reads are not hedged. */
+  /** How long a read waits before it is also sent to a second server; undefined if reads are not hedged. */
   delayMs(): number | undefined
   /** Takes a token from the hedging budget, if there is one. */
   may(): boolean
@@ -17,7 +17,7 @@ export interface Hedging {
 export type HedgeOptions = boolean | { readonly afterMs: number }
 
 const SAMPLES = 256
-/** The percentile is recomputed after this many reads. */
+/** The p95 read latency is recomputed after this many reads. */
 const LEARN_EVERY = 32
 const PERCENTILE = 0.95
 const MIN_DELAY_MS = 1
@@ -25,7 +25,7 @@ const MIN_DELAY_MS = 1
 export function createHedging(options: HedgeOptions, budget: Budget): Hedging {
   const samples: number[] = []
   let count = 0
-  /** The current p95; undefined until `LEARN_EVERY` reads have completed. */
+  /** The p95 of recent read latencies; undefined until `LEARN_EVERY` reads have completed. */
   let learnedMs: number | undefined
 
   const learn = (): void => {

@@ -5,7 +5,7 @@
 import type { Timer, World } from '../../platform/world/index.ts'
 
 export interface PingMonitor {
-  /** A call or a stream was opened. */
+  /** Records that a call or stream was opened, so that the connection is monitored. */
   opened(isUnary: boolean): void
   ended(isUnary: boolean): void
   /** Records that bytes arrived from the server. */
@@ -48,8 +48,8 @@ export function createPingMonitor({ clock }: Pick<World, 'clock'>, handlers: Pin
   let isSuspect = false
   let isSkein = false
   /**
-   * A call was sent since the server was last heard. Monitor even if all callers cancel, or short timeouts would never
-   * detect a dead connection.
+   * True if a call was sent since the server last sent anything. Monitoring then continues even if all callers cancel,
+   * or calls with short timeouts would never detect a dead connection.
    */
   let isOwed = false
   let hasSpoken = true
@@ -63,7 +63,9 @@ export function createPingMonitor({ clock }: Pick<World, 'clock'>, handlers: Pin
     return Math.max(heardMs + quietMs, allowedMs)
   }
 
-  /** One timer for all calls. It is not reset on each response, but rechecks when it fires. */
+  /**
+   * Schedules the next PING check. The one timer is not reset on each response, but rechecks the time when it fires.
+   */
   const schedule = (): void => {
     if (timer !== undefined || isStopped || (open === 0 && !isOwed)) return
     timer = clock.setTimer(Math.max(1, dueMs() - clock.monotonicMs()), () => {
@@ -98,7 +100,7 @@ export function createPingMonitor({ clock }: Pick<World, 'clock'>, handlers: Pin
   return {
     opened(isUnary) {
       if (open === 0 && !isOwed) {
-        // No response was due before, so silence counts from now.
+        // The connection was idle until this call, so the server's silence counts only from now.
         heardMs = Math.max(heardMs, clock.monotonicMs())
         askedMs = undefined
         isSuspect = false
@@ -106,7 +108,7 @@ export function createPingMonitor({ clock }: Pick<World, 'clock'>, handlers: Pin
       isOwed = true
       open++
       if (isUnary && unary++ === 0) {
-        // The timer may be set to the longer delay for streams.
+        // Reset the PING timer for the first unary call: it may be set to the longer delay for streams.
         timer?.cancel()
         timer = undefined
       }

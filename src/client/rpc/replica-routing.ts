@@ -33,12 +33,12 @@ export function createReplicaRouting(world: World, parts: ReplicaRoutingDependen
     look,
     first(writes, trustsClocks = false) {
       const fit = look().holders.filter((serverIndex) => balancer.isFit(serverIndex))
-      // Spread writes without a session over all replicas: they cannot be retried, so losing the leader would leave all
-      // their outcomes unknown.
+      // Spread writes that are not deduplicated over all replicas: they cannot be retried, so losing the leader would
+      // leave all their outcomes unknown.
       const leader =
         writes && !resendWrites ? undefined : fit.find((serverIndex) => roles.known[serverIndex] === 'leads')
       if (fit.length < 2 || ((writes || trustsClocks) && leader !== undefined)) return leader ?? fit[0]
-      // Let a random follower compete for reads, in case the leader is busy.
+      // For reads, let the balancer choose between the leader and a random follower, in case the leader is busy.
       const others = fit.filter((serverIndex) => serverIndex !== leader)
       const other = others[Math.floor(world.random.fraction() * others.length)]
       const drawn = leader === undefined ? fit : [leader, other]

@@ -6,16 +6,16 @@
 import type { Timer, World } from '../../platform/world/index.ts'
 
 export type BudgetOptions = {
-  /** The bucket's size. It starts full. */
+  /** The token bucket's size. It starts full. */
   readonly capacity: number
   readonly perSecond: number
   readonly perSuccess: number
 }
 
 export interface Budget {
-  /** Calls back once a token is taken, in FIFO order. Returns a function that cancels the wait. */
+  /** Waits in FIFO order for a retry token, takes it and calls back. Returns a function that cancels the wait. */
   whenAvailable(callback: () => void): () => void
-  /** Takes a token if there is one, and returns whether it did. */
+  /** Takes a token from the budget if there is one, and returns whether it did. */
   tryTake(): boolean
   succeeded(): void
 }
@@ -43,7 +43,7 @@ export function createBudget(world: World, { capacity, perSecond, perSuccess }: 
       callback()
     }
     if (queue.size === 0 || perSecond === 0) return
-    // Round up, or floating-point sums could stay just below one token for ever.
+    // Round the refill delay up, or floating-point error could keep the bucket just below one token for ever.
     timer = world.clock.setTimer(Math.ceil(((1 - tokens) * 1_000) / perSecond), serve)
   }
 

@@ -38,7 +38,7 @@ import { createSessions } from './sessions.ts'
 import type { Signals } from './abort-signals.ts'
 
 /**
- * Backoff before a call's second token refresh, doubling after that. Password checks are deliberately slow, so
+ * Backoff before a call's second auth token refresh, doubling after that. Password checks are deliberately slow, so
  * unthrottled refreshes would starve the servers.
  */
 const TOKEN_PAUSE_MS = 50
@@ -48,7 +48,7 @@ export interface Invoker {
   ask(asking: CallRequest): Promise<Uint8Array>
   /** Fails in-flight calls (sent writes with `outcome-unknown`) and rejects later ones. */
   close(): void
-  /** Calls one specific server, retrying only after a token refresh. */
+  /** Calls one specific server, retrying only after an auth token refresh. */
   askOne(connection: ServerConnection, asking: CallRequest): Promise<AttemptResult>
 }
 
@@ -71,7 +71,7 @@ export function createInvoker(world: World, parts: InvokerDependencies): Invoker
       credentials.fetch().finally(over).then(resolve, reject)
     })
 
-  /** Whether to retry a rejected call with a new token. `renewals` counts this call's earlier refreshes. */
+  /** Whether to retry a rejected call with a new auth token. `renewals` counts this call's earlier refreshes. */
   const mayRenew = async (why: Failure, used: Metadata, renewals: number, deadlineMs: number): Promise<boolean> => {
     if (renewals >= MAX_NEW_TOKENS || !credentials.renew(why, used)) return false
     if (renewals === 0) return true
@@ -93,7 +93,7 @@ export function createInvoker(world: World, parts: InvokerDependencies): Invoker
         try {
           return await runAttempts(world, parts, { asking, claim, metadata, isClosed: () => isClosed })
         } catch (error) {
-          // Servers reject a token before running the call, so even a write can be retried.
+          // Servers reject a bad auth token before running the call, so even a write can be retried with a new one.
           const isRefused = error instanceof SkeinError && error.code !== 'outcome-unknown' && asking.as === undefined
           if (!isRefused || !(await mayRenew(error, metadata, renewals, asking.deadlineMs))) throw error
         } finally {

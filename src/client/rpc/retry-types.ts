@@ -13,14 +13,13 @@ export type CallRequest = {
   readonly path: string
   readonly message: Uint8Array
   readonly writes: boolean
-  /** A lease read (`trustClocks`), which is sent to the leader first. */
+  /** True for a leader lease read (`trustClocks`), which is sent to the leader first. */
   readonly trustsClocks?: boolean
-  /** The deadline on the monotonic clock. */
   readonly deadlineMs: number
   readonly signal?: AbortSignal | undefined
   /** Send without an auth token; set for the `Authenticate` call itself. */
   readonly isOpen?: boolean
-  /** Metadata that replaces the client's, for a call proxied on another's behalf. */
+  /** gRPC metadata that replaces the client's credentials, for a call proxied for an offline client. */
   readonly as?: Metadata
 }
 
@@ -32,7 +31,7 @@ export type InvokerDependencies = {
   readonly credentials: Credentials
   readonly connections: readonly ServerConnection[]
   readonly balancer: Balancer
-  /** Picks the preferred first server; undefined if there is no preference. */
+  /** The routing policy for a call's first attempt; undefined if any server will do. */
   readonly firstServer?: FirstServer | undefined
   readonly retries: Budget
   readonly hedging: Hedging

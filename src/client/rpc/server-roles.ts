@@ -16,19 +16,19 @@ export type Role = 'leads' | 'follows' | 'none' | undefined
 export type RolesDependencies = {
   readonly connections: readonly ServerConnection[]
   readonly balancer: Balancer
-  /** Names the space. No token is needed. */
+  /** gRPC metadata that names the space whose roles are polled. No auth token is needed. */
   readonly metadata: Metadata
 }
 
 export interface Roles {
-  /** The roles by connection index. */
+  /** Each server's last known role in the space, by connection index. */
   readonly known: readonly Role[]
-  /** Polls all healthy servers if a refresh is due, and returns whether it did. */
+  /** Polls all healthy servers for their roles if a refresh is due, and returns whether it did. */
   ask(): boolean
 }
 
 const POLL_INTERVAL_MS = 3_000
-/** Shorter than `POLL_INTERVAL_MS`, so that polls of one server do not overlap. */
+/** The timeout of a role poll. Shorter than `POLL_INTERVAL_MS`, so that polls of one server do not overlap. */
 const TIMEOUT_MS = 2_000
 
 export function createRoles(world: World, { connections, balancer, metadata }: RolesDependencies): Roles {
@@ -39,7 +39,8 @@ export function createRoles(world: World, { connections, balancer, metadata }: R
     known,
     ask() {
       const nowMs = world.clock.monotonicMs()
-      // Skip the first call, so that a one-shot program need not connect to every server.
+      // Do not poll server roles on the client's first call, so that a one-shot program need not connect to every
+      // server.
       const isFirst = dueMs === undefined
       dueMs ??= nowMs
       if (isFirst || nowMs < dueMs) return false
@@ -52,7 +53,7 @@ export function createRoles(world: World, { connections, balancer, metadata }: R
             {
               path: DESCRIBE_PATH,
               message: EMPTY,
-              // Skip etcd, which does not implement this call.
+              // Do not poll an etcd server: it does not implement Skein's Describe RPC.
               metadata: (server) => (server === undefined ? undefined : metadata),
               deadlineMs: nowMs + TIMEOUT_MS,
             },

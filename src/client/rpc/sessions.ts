@@ -25,9 +25,9 @@ type WriteSession = {
 }
 
 export interface Sessions {
-  /** Reserves a sequence number; undefined if all sessions are full. */
+  /** Reserves a session and sequence number for a write; undefined if all sessions are full. */
   take(server: DescribeResponse): Slot | undefined
-  /** Releases the slot of a write that will not be resent. */
+  /** Releases the sequence number of a write that will not be resent. */
   settle(slot: Slot): void
   /** Stops using a session that the cluster may have evicted. */
   retire(session: WriteSession): void
@@ -42,7 +42,7 @@ export function createSessions(world: World): Sessions {
   }
 
   const open = (server: DescribeResponse): WriteSession | undefined => {
-    // Drop idle sessions of any earlier cluster.
+    // Drop the idle sessions of other cluster ids, left from before the cluster was restored or recreated.
     sessions = sessions.filter((session) => session.clusterId === server.clusterId || session.open.size > 0)
     if (sessions.length >= MAX_SESSIONS) return undefined
     const id = sessionIdAfter(server.appliedIndex, server.clusterId, world.random.bytes(RANDOM_BYTES))

@@ -14,7 +14,7 @@ export interface FirstServer {
    * Returns the index of the server to try first, or undefined for no preference. `trustsClocks` marks a lease read.
    */
   first(writes: boolean, trustsClocks?: boolean): number | undefined
-  /** Records that this server responded while no other attempt was live. */
+  /** Records that this server answered a call that had no other responsive attempt in flight. */
   answered?(serverIndex: number): void
 }
 
@@ -28,14 +28,14 @@ export function createStickyRouting(
   return {
     first() {
       const { holders, others } = copies.look()
-      // Always call `pick`, which also drives the probing of ejected servers.
+      // Call `balancer.pick` even when the server is sticky, because it also triggers health probes of ejected servers.
       const picked = balancer.pick(new Set())
       const { healthy } = balancer
       const fit = holders.filter((serverIndex) => healthy[serverIndex] === true)
-      // Leave a server without a replica: it may forward each call to a different one.
+      // Do not stick to a server that has no replica of the space: it may forward each call to a different replica.
       const isGood = last !== undefined && healthy[last] === true && (fit.length === 0 || !others.includes(last))
       if (isGood) return last
-      // Pick uniformly, since each client sends all its calls to one server.
+      // Pick the new sticky server uniformly at random, to spread clients: each sends all its calls to one server.
       const from = fit.length > 0 ? fit : healthy.flatMap((isHealthy, serverIndex) => (isHealthy ? [serverIndex] : []))
       last = from[Math.floor(world.random.fraction() * from.length)] ?? picked
       return last

@@ -8,7 +8,7 @@ import type { StreamServers } from './failover-stream.ts'
 /** A common limit on concurrent streams per connection in proxies. */
 const MAX_STREAMS_PER_CONNECTION = 100
 
-/** A slot for one stream on any server. Call `release` after use. */
+/** A reservation for one stream on a pooled connection to any server. Call `release` after use. */
 export type StreamSlot = { readonly servers: StreamServers; readonly release: () => void }
 
 export interface StreamPool {
@@ -18,7 +18,7 @@ export interface StreamPool {
 
 type Group = { readonly servers: StreamServers; readonly connections: readonly ServerConnection[]; taken: number }
 
-/** Creates the pool. `connect` returns a new set of connections to the same servers, in order. */
+/** Creates the stream connection pool. `connect` returns a new set of connections to the same servers, in order. */
 export function createStreamPool(servers: StreamServers, connect: () => readonly ServerConnection[]): StreamPool {
   const groups = new Set<Group>()
   const closeAll = (group: Group): void => {

@@ -18,7 +18,7 @@ export type CallResult = {
   readonly message: Uint8Array | undefined
   /** The call was not sent, because the peer is a proxy with no backend. The status is the proxy's. */
   readonly isFromProxy?: boolean
-  /** The call's space is new and has not elected its first leader yet. */
+  /** True if the call failed with `no-leader` because its space is new and has not elected its first leader yet. */
   readonly isNew?: boolean
 }
 
@@ -33,11 +33,11 @@ export type Request = {
 
 /** A bidirectional gRPC stream. */
 export interface OpenStream {
-  /** Returns false if further messages should wait for `onWritable`. */
+  /** Sends a message. Returns false if further messages should wait for `onWritable`. */
   send(message: Uint8Array): boolean
   /** Closes the sending side. The server may keep sending. */
   halfClose(): void
-  /** Backpressure: at most one more flow-control window arrives until `resume`. */
+  /** Stops receiving, for backpressure: at most one more flow-control window arrives until `resume`. */
   pause(): void
   resume(): void
   /** Cancels the stream. No handler is called afterwards. */
@@ -68,7 +68,7 @@ export interface Transport {
 }
 
 export type TransportHandlers = {
-  /** A call has completed, freeing a stream. */
+  /** Called when a call completes and frees an HTTP/2 stream. */
   readonly onRoom: () => void
   /** The connection is draining: no new calls, but open ones may complete. Called once. */
   readonly onClosing: (reason: Failure | undefined) => void
@@ -101,7 +101,7 @@ type Open = {
   readonly machine: GrpcClientConnection
   readonly silence: PingMonitor
   readonly calls: Map<number, SentCall>
-  /** A flush is scheduled for the end of this turn. */
+  /** True if a flush of the output is scheduled for the end of this event-loop turn. */
   isFlushing: boolean
   /** The socket's send buffer is full. */
   isHeld: boolean
@@ -234,7 +234,9 @@ function writeOut(open: Open): void {
   }
 }
 
-/** Returns the new call's id, or undefined if the connection cannot take it. */
+/**
+ * Opens an HTTP/2 stream for a call. Returns its id, or undefined if the connection is closing or at its stream limit.
+ */
 function begin(
   open: Open,
   path: string,

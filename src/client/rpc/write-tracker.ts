@@ -8,18 +8,18 @@ import type { ServerIdentity } from './connection.ts'
 import type { Sessions, Slot } from './sessions.ts'
 
 export interface WriteTracker {
-  /** The error of an attempt that may have been applied, or still may be. */
+  /** The error of an earlier attempt of this write whose outcome is unknown, if there is one. */
   readonly open: Failure | undefined
   /** The write has a session, so servers can deduplicate a retry. */
   readonly isRepeatable: boolean
-  /** Returns the metadata for this server, or undefined if the write must not be sent there. */
+  /** Returns the write's gRPC metadata for this server, or undefined if the write must not be sent there. */
   choose(server: ServerIdentity): Metadata | undefined
   mayHaveEffect(error: Failure): void
   /** Records an attempt that stays in flight during retries. `error` is reported if its outcome stays unknown. */
   isUnderWay(serverIndex: number, error: Failure): void
   /** Records that the attempt on this server has completed. */
   ended(serverIndex: number): void
-  /** Discards a stale session. The next attempt gets a new one. */
+  /** Discards a deduplication session that the cluster has evicted. The write's next attempt gets a new one. */
   renew(): void
   release(): void
 }

@@ -7,7 +7,7 @@ import { shardOf } from './shard-map.ts'
 export type Redirect = {
   /** The child shard that owns the keys now. */
   readonly heir: Shard
-  /** The parent shard's last revision for these keys. The child continues from the next one. */
+  /** The parent shard's last revision for the moved keys. The child shard continues from the next one. */
   readonly revision: number
   /** For a watch, the first undelivered revision on the parent shard; 0 if it was never established. */
   readonly next: number

@@ -17,12 +17,12 @@ import { covers, intersectBounds } from '../../protocol/wire/index.ts'
 import type { Interval } from '../bytes.ts'
 import type { Shard } from './shard-map.ts'
 
-/** The keys to watch in one shard. Without `start`, the watch begins with the next change. */
+/** The keys to watch in one shard, and the start revision. Without one, the watch begins with the next change. */
 export type Start = { readonly part: Shard; readonly keys: Interval; readonly start: number | undefined }
 
 type WatchedShard = { readonly part: Shard; readonly keys: Interval; readonly next: number | undefined }
 
-/** A token entry: a shard's id, key range and next revision. */
+/** One entry of a watch's resume token: a shard's id, key range and next revision. */
 type ShardPosition = ShardBounds & { readonly id: string; readonly next: number }
 
 /** Encodes a resume token; undefined until every shard's next revision is known. */
@@ -40,13 +40,13 @@ function endOf({ key, rangeEnd }: Interval): Uint8Array {
   return rangeEnd.length === 1 && rangeEnd[0] === 0 ? EMPTY : rangeEnd
 }
 
-/** Whether the shard map has every shard that a token names. */
+/** Whether the shard map has every shard named in a watch's resume token. */
 export function areListed(parts: readonly Shard[], places: readonly ShardPosition[] | undefined): boolean {
   const ids = new Set(parts.map(idOf))
   return places?.every(({ id }) => ids.has(id)) ?? true
 }
 
-/** The per-shard starting points of a watch, from a token if there is one. */
+/** The per-shard starting points of a watch, from its resume token if it has one. */
 export function startsIn(
   parts: readonly Shard[],
   keys: Interval,
@@ -69,8 +69,8 @@ export function startsIn(
 }
 
 /**
- * Tokens use shard ids, not names: a cluster restored from a backup reuses the names but restarts revisions, so an old
- * token would silently miss changes.
+ * Resume tokens use shard ids, not names: a cluster restored from a backup reuses the names but restarts revisions, so
+ * a watch resumed from an old token would silently miss changes.
  */
 const idOf = ({ clusterId }: Shard): string => clusterId.toString(16)
 

@@ -1,7 +1,7 @@
 /**
- * Routes requests to the shard that owns their keys. A request is rerouted, by redirect or a fresh map, only after a
- * shard rejected it without effect. A write with an unknown outcome never moves to another shard, which could not
- * deduplicate it.
+ * Routes requests to the shard that owns their keys. A request is rerouted, by redirect or a fresh shard map, only
+ * after a shard rejected it without effect. A write with an unknown outcome never moves to another shard, which could
+ * not deduplicate it.
  */
 import { failure, SkeinError } from '../../platform/base/index.ts'
 import type { KeyInterval } from '../../protocol/wire/index.ts'
@@ -34,7 +34,7 @@ export type OpenShard = {
 
 export interface Routing {
   readonly keys: PartitionCalls
-  /** Returns the shard's call stack, created on first use. */
+  /** Returns the RPC layer, KV calls and watch stream for one shard, created on first use. */
   open(part: Shard): OpenShard
   /** Opens a watch on one shard. */
   watch(part: Shard, options: WatchOptions): Watch

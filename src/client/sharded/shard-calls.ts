@@ -34,7 +34,7 @@ function connectionTo(shared: ServerConnection, name: string, introduction: Know
       {
         ...asked,
         metadata(server) {
-          // Never send to a non-Skein server, which would run the call in its only keyspace.
+          // Never send a shard's call to a non-Skein server, which would run it in its only keyspace.
           const metadata = server === undefined ? undefined : asked.metadata(introduction.server)
           return metadata && inShard(metadata)
         },
@@ -50,7 +50,7 @@ function connectionTo(shared: ServerConnection, name: string, introduction: Know
     const cancel = send(question, (ended) => {
       if (isWithdrawn) return
       const described = describedBy(ended)
-      // Only `Describe` failed. The call itself was never sent, so it certainly had no effect.
+      // The preliminary `Describe` RPC failed. The application's call was never sent, so it certainly had no effect.
       if (described?.ok !== true) return done({ ...ended, outcome: unsent(ended) })
       introduction.server = described.value
       withdraw = send(asked, done)

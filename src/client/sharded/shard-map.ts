@@ -20,11 +20,11 @@ export type Shard = ShardBounds & {
 }
 
 export interface ShardMap {
-  /** Returns the shard that owns the key, according to the cached map. */
+  /** Returns the shard that owns the key, according to the cached shard map. */
   at(key: Uint8Array, options: CallOptions | undefined): Promise<Shard>
   /** Fetches all shards in key order. Falls back to the cached map if no server responds. */
   all(options: CallOptions | undefined): Promise<readonly Shard[]>
-  /** Invalidates the cached map if `part` came from it. */
+  /** Invalidates the cached shard map, unless it has been refreshed since this shard was looked up. */
   invalidate(part: Shard): void
   /** Records a split learned from a redirect, which servers may not list yet. */
   learn(parent: Shard, child: Shard): void
@@ -35,20 +35,20 @@ export interface ShardMap {
 type ChildShard = { readonly parent: string; readonly part: Shard }
 
 const REFRESH_INTERVAL_MS = 3_000
-/** Shorter than `REFRESH_INTERVAL_MS`, so that probes of one server do not overlap. */
+/** The timeout for identifying a server. Shorter than `REFRESH_INTERVAL_MS`, so that handshakes do not overlap. */
 const TIMEOUT_MS = 2_000
 
 export function createShardMap({ world, connections, balancer, call }: Calls, space: string): ShardMap {
   let known: readonly Shard[] | undefined
   let asking: Promise<readonly Shard[]> | undefined
-  /** The cached map may be stale, so the next fetch must ask for a fresh one. */
+  /** True if the shard map may be stale, so the next fetch must ask the servers for an up-to-date one. */
   let isStale = false
   let dueMs: number | undefined
   /** The member id behind each connection, by index. */
   const members: (bigint | undefined)[] = connections.map(() => undefined)
   /** Child shards known only from redirects, by name, each with its parent's name. */
   const children = new Map<string, ChildShard>()
-  /** Cache of the endpoints' roles per shard, derived from the map and `members`. */
+  /** Each endpoint's role (leader, follower or none) by shard name, cached from the shard map. */
   const roles = new Map<string, readonly Role[]>()
 
   const ask = async (options: CallOptions | undefined): Promise<readonly Shard[]> => {
@@ -65,7 +65,7 @@ export function createShardMap({ world, connections, balancer, call }: Calls, sp
     roles.clear()
     return known
   }
-  /** Fetches the map. Concurrent callers share one request; if it fails, each retries with its own deadline. */
+  /** Fetches the shard map. Concurrent callers share one request; if it fails, each retries with its own deadline. */
   const renew = async (options: CallOptions | undefined): Promise<readonly Shard[]> => {
     const shared = asking
     if (shared !== undefined) return shared.catch(async () => ask(options))
@@ -90,7 +90,10 @@ export function createShardMap({ world, connections, balancer, call }: Calls, sp
     }
   }
 
-  /** Refreshes the map if due. Skips the first call, so that a one-shot program need not connect to every server. */
+  /**
+   * Refreshes the shard map if due, but not on the first call, so that a one-shot program need not connect to every
+   * server.
+   */
   const refreshIfDue = (): boolean => {
     const nowMs = world.clock.monotonicMs()
     const isFirst = dueMs === undefined
@@ -103,7 +106,7 @@ export function createShardMap({ world, connections, balancer, call }: Calls, sp
   }
 
   /**
-   * Watches need a fresh map, since they fail on a shard that no longer exists. In an outage they get the cached one.
+   * Fetches a fresh shard map, since a watch fails on a shard that no longer exists. Uses the cached map in an outage.
    */
   const all = async (options: CallOptions | undefined): Promise<readonly Shard[]> => {
     isStale = true
@@ -168,7 +171,7 @@ function roleOf(part: Shard | undefined, member: bigint | undefined): Role {
   return part.holders.includes(member) ? 'follows' : 'none'
 }
 
-/** Ends each shard where the next starts, since its listed end may predate a split. */
+/** Builds the shard map. Each shard ends where the next starts, since its listed end key may predate a split. */
 function shardsOf(views: readonly SpaceView[]): readonly Shard[] {
   return views.map((view, at) => ({ ...shardOf(view), end: views[at + 1]?.partStart ?? EMPTY }))
 }
@@ -179,8 +182,8 @@ export function shardOf({ name, clusterId, leader, copies, partStart: start, par
 }
 
 /**
- * Inserts unlisted child shards, each taking the upper end of its parent's range. Removes from `children` those that are
- * now listed or whose parent is gone.
+ * Adds child shards known only from redirects to the shard map, each taking the upper end of its parent's range.
+ * Removes from `children` those that servers now list or whose parent is gone.
  */
 function withChildren(listed: readonly Shard[], children: Map<string, ChildShard>): readonly Shard[] {
   let parts = listed

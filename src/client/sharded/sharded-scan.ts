@@ -16,7 +16,7 @@ import { isWrongShard, redirectIn } from './redirects.ts'
 import type { ShardMap } from './shard-map.ts'
 import type { Routing } from './routing.ts'
 
-/** `timeoutMs` applies per page. */
+/** The options of a scan across shards. `timeoutMs` applies per page. */
 export type WideScanOptions = Omit<ScanOptions, 'revision'>
 
 /** Entries in key order. Each `for await` restarts from the first key. */
@@ -27,7 +27,7 @@ export interface WideScan<E> extends AsyncIterable<E> {
   all(): Promise<readonly E[]>
 }
 
-/** The limit on consecutive attempts that fail on a wrong shard or a compaction. */
+/** A scan fails after this many consecutive page reads that hit a wrong shard or a compacted revision. */
 const MAX_ATTEMPTS = 5
 
 export function createShardedScan<E>(
@@ -59,7 +59,7 @@ export function createShardedScan<E>(
         else if (isWrongShard(error)) map.invalidate(part)
         continue
       }
-      // The range is exhausted. Stop here, since a needless shard lookup could fail.
+      // Stop if this shard covers the end of the scanned range: looking up the next shard is needless, and could fail.
       if (part.end.length === 0 || intersectBounds({ start: part.end, end: EMPTY }, { key, rangeEnd }) === undefined)
         return
       key = part.end
@@ -81,7 +81,7 @@ export function createShardedScan<E>(
   }
 }
 
-/** Whether the scan can resume after its last key. */
+/** Whether a scan can resume after its last key following this error. */
 function isResumable(error: unknown): boolean {
   return isWrongShard(error) || (error instanceof SkeinError && error.code === 'compacted')
 }

@@ -25,11 +25,11 @@ export type WideWatchOptions = Pick<WatchOptions, 'prevKv' | 'noPut' | 'noDelete
 }
 
 export interface WideWatch<Batch> extends AsyncIterable<Batch> {
-  /** Resolves once the watch is established on every shard. Rejects with the same error as the iterator. */
+  /** Resolves once the watch is established on every shard. Rejects if it fails or is closed before that. */
   readonly started: Promise<void>
   /** Resume token for the changes consumed so far; pass it as `after`. Undefined until the watch is established. */
   readonly token: string | undefined
-  /** Closes the iterator without an error. */
+  /** Closes the watch; its iterator finishes without an error. */
   close(): void
   /** The same as `close`. */
   [Symbol.asyncDispose](): Promise<void>
@@ -41,11 +41,10 @@ type Parts = {
   readonly routing: Pick<Routing, 'watch'>
 }
 
-/** A token may name a new shard that no server lists yet, so refetch the map for a few seconds. */
+/** How often to refetch the shard map if a watch's resume token names a new shard that no server lists yet. */
 const MAX_MAP_RETRIES = 9
 const PAUSE_MS = 500
 
-/** The watch on one shard. */
 type ShardWatch = {
   readonly part: Shard
   readonly keys: Interval
@@ -54,7 +53,7 @@ type ShardWatch = {
   next: number | undefined
 }
 
-/** An unread batch. Its shard's watch is blocked until `taken` is called. */
+/** A batch of events that the application has not read. Its shard's watch is blocked until `taken` is called. */
 type WaitingBatch = { readonly from: ShardWatch; readonly batch: WatchBatch; readonly taken: () => void }
 
 export function openShardedWatch<Batch>(
@@ -113,7 +112,7 @@ export function openShardedWatch<Batch>(
       () => end(),
       (error) => followRedirect(one, error),
     )
-    // The iterator throws the same error.
+    // Ignore a rejection of `started`: the shard watch's iterator throws the same error.
     watch.started.then(onEstablished, () => undefined)
   }
 
@@ -127,7 +126,7 @@ export function openShardedWatch<Batch>(
   }
 
   const begin = async (): Promise<void> => {
-    // Validate the token before sending any request.
+    // Validate the watch's resume token before sending any request.
     const earlier = after === undefined ? undefined : readToken(after)
     const find = async (moreAsks: number): Promise<readonly Shard[]> => {
       const all = await parts.map.all({ ...(options.signal && { signal: options.signal }) })
@@ -175,15 +174,15 @@ export function openShardedWatch<Batch>(
 }
 
 /**
- * The watches that replace one after a split: the child shard from its first revision, and the parent for the remaining
- * keys from where it stopped.
+ * The watches that replace a shard's watch after a split: one on the child shard from its first revision, and one on
+ * the parent for the remaining keys from where it stopped.
  */
 function afterMove({ part, keys }: ShardWatch, { heir: child, revision, next }: Redirect): readonly Start[] {
   const isNew = next === 0
   const rest = isNew ? undefined : next
   const begin = isNew ? undefined : revision + 1
   const here = intersectBounds(child, keys)
-  // The child shard has split again, and will redirect in turn.
+  // The watched keys lie outside the child shard: it has split again, and will redirect the watch in turn.
   if (here === undefined) return [{ part: child, keys, start: begin }]
   const before = intersectBounds({ start: EMPTY, end: child.start }, keys)
   // Keys beyond the child's range may have moved in an earlier split; the parent will redirect those.
@@ -203,7 +202,7 @@ function deferred(): Deferred {
     resolve = yes
     reject = no
   })
-  // The iterator throws the same error, so avoid an unhandled rejection.
+  // Avoid an unhandled rejection of the watch's `started` promise: its iterator throws the same error.
   promise.catch(() => undefined)
   return { promise, resolve, reject }
 }

@@ -8,10 +8,9 @@ import { checkTypes } from '../option-type-checks.ts'
 import { isTransient } from '../wait-scope.ts'
 import type { Following, FollowOptions, View, ViewEvent } from './view-types.ts'
 
-/** A full listing (initially and after a gap), or a batch of watch events. */
+/** An update of the local cache: a full listing (at first, and after missed events), or a batch of watch events. */
 type Update<T> = { readonly all: readonly Entry<T>[] } | { readonly events: readonly ViewEvent<T>[] }
 
-/** The dependencies of `follow`, apart from the view. */
 export type FollowDependencies = {
   /** Jittered backoff that grows with `attempt`. */
   readonly pause: (attempt: number) => Promise<void>
@@ -24,7 +23,7 @@ type Source<T> = FollowDependencies & {
   readonly key: Bytes | undefined
 }
 
-/** The `attempt` number passed to `pause` between retries, which sets a constant backoff. */
+/** Passed as the attempt number to the backoff function, so that list-then-watch retries have a constant backoff. */
 const PAUSE = 50
 
 async function* updatesOf<T>(
@@ -107,7 +106,7 @@ function follow<T, State>(
     if (first.done !== true) current = first.value
     void keepUp(all)
   })()
-  // Also report the error to `onError`, which avoids an unhandled rejection.
+  // Report a failure of the initial read to `onError`, which also avoids an unhandled rejection of `ready`.
   ready.catch(onError)
   const close = (): void => controller.abort()
   return {
@@ -121,7 +120,7 @@ function follow<T, State>(
   }
 }
 
-/** Yields the state after each change. */
+/** Applies a listing or watch events to the local cache, and yields its state after each change. */
 function* applied<T, State>(
   values: Map<string, T>,
   news: Update<T>,

@@ -13,7 +13,7 @@ export interface ReadAhead {
   nextRevision: number | undefined
   put(batch: WatchBatch): void
   take(): Promise<ReadStep>
-  /** Discards unread batches. */
+  /** Discards the buffered watch events that the application has not read. */
   clear(): void
   /** Closes the buffer; readers drain it and then finish or get `error`. Call it once. */
   end(error: SkeinError | undefined): void

@@ -9,19 +9,21 @@ export interface StartRevision {
   /** Returns the first revision to deliver, given the server's revision when it created the watch. */
   after(revision: number, clusterId: bigint): number
   /**
-   * Call after each watch creation. If the server was behind because its cluster was restored or recreated, calls back
-   * with the revision to restart from.
+   * Call after each watch creation. If the server's revision was low because its cluster was restored or recreated,
+   * calls back with the revision from which to restart the watch.
    */
   confirm(restart: (first: number) => void): void
 }
 
-/** `revisionNow` must be a linearizable read. */
+/** Creates the start revision logic for one watch. `revisionNow` must read the store's revision linearizably. */
 export function createStartRevision(
   cluster: KnownCluster,
   revisionNow: () => Promise<number | undefined>,
 ): StartRevision {
   const heard = cluster.reached
-  /** The lagging server's next revision, kept until it is known whether it lagged or the cluster was reset. */
+  /**
+   * The next revision of a server that was behind this client, kept until it is known whether its cluster was restored.
+   */
   let firstThere: number | undefined
   return {
     after(revision, clusterId) {
@@ -32,7 +34,8 @@ export function createStartRevision(
     confirm(restart) {
       if (firstThere === undefined) return
       const settle = (now: number | undefined): void => {
-        // If the read fails, the stream will break too, and the check reruns on the next server.
+        // If reading the current revision fails, the watch stream will break too, and this check reruns on the next
+        // server.
         if (now === undefined || firstThere === undefined) return
         const first = firstThere
         firstThere = undefined

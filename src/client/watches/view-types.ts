@@ -19,7 +19,7 @@ export type ViewWatchOptions = ViewRange & Omit<WatchOptions, 'key' | 'rangeEnd'
 
 export type ViewEvent<T> = {
   readonly type: 'put' | 'delete'
-  /** For a deletion, only the key and `modRevision` (the deleting revision) are set. */
+  /** The changed entry. For a deletion, only the key and `modRevision` (the deleting revision) are set. */
   readonly entry: Entry<T>
   /**
    * The entry before the change, if `prevKv` was asked for, the key existed, and its earlier revision is not compacted.
@@ -40,18 +40,18 @@ export interface ViewWatch<T> extends AsyncIterable<{
 
 /** A live local copy of a value, or of a map of values by key. */
 export interface Following<T> extends AsyncIterable<T> {
-  /** The latest known state. Empty until `ready` resolves. */
+  /** The latest known value, or map of values. Empty until `ready` resolves. */
   readonly current: T
   /** Resolves once `current` has the initial state. Rejects if that cannot be read. */
   readonly ready: Promise<void>
-  /** Stops following and closes all iterators. */
+  /** Stops updating the local copy and closes all its iterators. */
   close(): void
   /** The same as `close`. */
   [Symbol.asyncDispose](): Promise<void>
 }
 
 export type FollowOptions = {
-  /** Called if a value cannot be decoded (the last good one is kept), and with the error that stops following. */
+  /** Called if a value cannot be decoded (the last good one is kept), or if a permanent error stops the updates. */
   readonly onError?: (error: unknown) => void
 }
 
@@ -83,7 +83,7 @@ export interface View<T> {
   getMany(keys: readonly Bytes[], options?: ReadOptions): Promise<readonly (Entry<T> | undefined)[]>
   /** Deletes one key. Resolves with false if it did not exist. */
   delete(key: Bytes, options?: CallOptions): Promise<boolean>
-  /** Resolves with the number of deleted keys. `{}` is the whole view. */
+  /** Deletes a key range (`{}` is the whole view) and resolves with the number of deleted keys. */
   deleteRange(range: ViewRange, options?: CallOptions): Promise<number>
   /** Reads entries in order of key, at one revision, page by page. Without a range it reads the whole view. */
   scan(options?: ViewRange & ScanOptions): Scan<Entry<T>>

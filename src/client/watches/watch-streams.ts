@@ -1,12 +1,11 @@
 /**
  * Multiplexes a client's watches with the same metadata on one gRPC stream, and recreates them after a failover
- * (`failover-stream.ts`).
+ * (`rpc/failover-stream.ts`).
  *
  * Guarantees: (1) a watch resumes from its next revision, so a failover neither skips nor repeats events; (2) a
  * rejected, compacted or slow watch does not affect the others: a slow one is cancelled on the server and recreated
- * once its buffer drains.
- * Never: uses a watch id before the server assigns it. Responses to `create` arrive in request order.
- * Source: etcd 3.4 `clientv3/watch.go`.
+ * once its buffer drains. Never: uses a watch id before the server assigns it. Responses to `create` arrive in request
+ * order. Source: etcd 3.4 `clientv3/watch.go`.
  */
 import type { Failure, FailureCode } from '../../platform/base/index.ts'
 import { failure } from '../../platform/base/index.ts'
@@ -18,7 +17,7 @@ import type { FailoverStream, StreamServers } from '../rpc/failover-stream.ts'
 import { createFailoverStream, MAX_NEW_TOKENS } from '../rpc/failover-stream.ts'
 import { classifyStatus } from '../rpc/error-status.ts'
 
-/** Timeout for opening the stream, and for each `create` response. */
+/** Timeout for opening the watch stream, and for the response to each request that creates a watch. */
 const CREATE_TIMEOUT_MS = 4_000
 /** The watch id in the response to a rejected `create`. */
 const NO_WATCH = -1
@@ -35,14 +34,13 @@ export interface Watcher {
   onLost(): void
   /** The watch failed permanently; no further callback follows. */
   onRefused(why: Failure): void
-  /** The client was closed. */
   onClosed(): void
 }
 
 export interface Subscription {
   /** Pauses the watch for backpressure. Events already in flight still arrive. */
   park(): void
-  /** Recreates the watch from `Watcher.create`. */
+  /** Resumes a paused watch by recreating it on the server, after the events already received. */
   resume(): void
   close(): void
 }
@@ -63,7 +61,7 @@ type Watched = {
   readonly watcher: Watcher
   state: 'wanted' | 'creating' | 'standing' | 'parking' | 'parked' | 'closed'
   id: number
-  /** `resume` was called while the cancellation was still pending. */
+  /** True if the watch was resumed while its cancellation on the server (for backpressure) was still pending. */
   wantsMore: boolean
   /** Auth token refreshes caused by rejections since the watch was last established. */
   newTokens: number

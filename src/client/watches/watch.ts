@@ -31,13 +31,13 @@ export type WatchHost = {
 export function openWatch(streams: WatchStreams, host: WatchHost, options: WatchOptions): Watch {
   const { signals, cluster, revisionNow } = host
   const interval = keysOf(options)
-  /** The first revision not yet in a batch. 0 until a watch without a start revision is established. */
+  /** The first revision that the watch has not received. Without a start revision, 0 until the watch is established. */
   let next = options.startRevision ?? 0
   const beginning = createStartRevision(cluster, async () => revisionNow(interval.key))
   /** True while the watch restarts from an earlier revision. Responses are dropped meanwhile, and will be resent. */
   let isRestarting = false
   /**
-   * The watched cluster and its highest known revision. A start revision above 1 is assumed to come from an earlier
+   * The watched cluster's id and highest known revision. A start revision above 1 is assumed to come from an earlier
    * response to this client.
    */
   let { clusterId, revision: known } = next > 1 ? cluster.last : { clusterId: 0n, revision: 0 }
@@ -45,13 +45,13 @@ export function openWatch(streams: WatchStreams, host: WatchHost, options: Watch
   const ahead = createReadAhead({ park: () => subscription?.park(), resume: () => subscription?.resume() })
   let isClosed = false
   let unsubscribe: (() => void) | undefined
-  /** Events of an incomplete fragmented batch. */
+  /** The events received so far of a watch response that the server split into fragments. */
   let parts: WatchedEvent[] = []
   let start: { readonly resolve: (revision: number) => void; readonly reject: (error: SkeinError) => void } | undefined
   const started = new Promise<number>((resolve, reject) => {
     start = { resolve, reject }
   })
-  // The iterator throws the same error, so avoid an unhandled rejection.
+  // Avoid an unhandled rejection of `started`: the watch's iterator throws the same error.
   started.catch(() => undefined)
 
   const end = (error: SkeinError | undefined): void => {
@@ -76,9 +76,11 @@ export function openWatch(streams: WatchStreams, host: WatchHost, options: Watch
     if (revision < known) void checkRevision(known)
     known = Math.max(known, revision)
   }
-  /** Distinguishes a lagging server from a restored cluster with a linearizable read. */
+  /**
+   * Uses a linearizable read to tell whether a lower revision means a lagging server or a cluster restored from backup.
+   */
   const checkRevision = async (reached: number): Promise<void> => {
-    // If the read fails, the stream will break too, and the check reruns on the next server.
+    // If reading the current revision fails, the watch stream will break too, and this check reruns on the next server.
     const now = await revisionNow(interval.key).catch(() => undefined)
     if (now !== undefined && now < reached) end(new SkeinError(earlierRevision('the watch', reached, now)))
   }
@@ -99,7 +101,7 @@ export function openWatch(streams: WatchStreams, host: WatchHost, options: Watch
       if (!response.fragment && parts.length === 0) next = Math.max(next, (response.header?.revision ?? 0) + 1)
       return
     }
-    // No spread: there may be more events than the argument limit.
+    // Append in a loop, not with spread arguments: a response may have more events than a call's argument limit.
     for (const event of response.events) parts.push(event)
     if (response.fragment) return
     const events = parts.map(eventOf).filter(({ kv }) => kv.modRevision >= next)
