@@ -2,7 +2,9 @@
 import type { CampaignPicture } from './campaign.ts'
 import type { Picture } from './picture.ts'
 
-/** Returns the HTML page for a run or campaign. `viewer` is the bundled script and stylesheet built from `viewer/`. */
+/**
+ * Returns the HTML page for a run or campaign. `viewer` is the bundled script and stylesheet built from `web/viewer/`.
+ */
 export function pageOf(
   picture: Picture | CampaignPicture,
   viewer: { readonly script: string; readonly style: string },
