@@ -14,13 +14,16 @@ import { AVAILABLE_PATHS, DEVICE_PATHS } from '../protocol/wire/index.ts'
 import type { World } from '../platform/world/index.ts'
 
 export interface AvailableServices {
-  /** `login` is the Authenticate handler of `default`: an available space has no users of its own. */
+  /**
+   * Builds a replica's gRPC handlers. `login` is the Authenticate handler of the space `default`, as an available space
+   * has no users of its own.
+   */
   servicesOf(
     server: Pick<Server, 'requests'>,
     copy: AvailableReplica,
     login: UnaryHandler | undefined,
   ): Pick<Services, 'unary'> & { readonly streaming: ReadonlyMap<string, StreamHandler> }
-  /** Closes all streams at shutdown. */
+  /** Closes all watch and offline-client pull streams at shutdown. */
   stop(): void
 }
 

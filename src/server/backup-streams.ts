@@ -9,7 +9,10 @@ import type { SpaceServices } from './space-lookup.ts'
 
 const SNAPSHOT_PATH = '/etcdserverpb.Maintenance/Snapshot'
 
-/** Only servers may access the object metadata space, so this server requests its snapshot with the server token. */
+/**
+ * Builds the object backup RPCs. Only servers may access the object metadata space, so its snapshot is requested with a
+ * server token.
+ */
 export function backupStreams(
   world: World,
   { requests, spaces }: Server,

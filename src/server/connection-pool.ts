@@ -10,13 +10,13 @@ import { withChecksummedDials } from '../api/listener/index.ts'
 import type { Address, TlsOptions, World } from '../platform/world/index.ts'
 
 const DIAL_MS = 2_000
-/** Calls per connection: below the server's `LIMITS.grpc.maxConcurrentCalls`. */
+/** Maximum concurrent calls per pooled connection, below the receiving server's `LIMITS.grpc.maxConcurrentCalls`. */
 const MAX_CALLS = 1_000
 
 /** A pooled connection, borrowed for one call. */
 export type BorrowedConnection = {
   readonly connection: ServerConnection
-  /** Call exactly once, when the call completes. */
+  /** Returns the connection to the pool. Call it exactly once, when the gRPC call completes. */
   readonly release: () => void
 }
 
@@ -31,7 +31,9 @@ export function createPool(world: World, tls: TlsOptions | undefined, knowsSums:
   const servers = new Map<Address, Counted[]>()
   const summed = withChecksummedDials(world)
   let areSumsKnown = false
-  /** Cached, because the cluster feature level never decreases. */
+  /**
+   * Whether new connections should use checksums. Support is cached, because the cluster feature level never decreases.
+   */
   const wantsSums = (): boolean => tls === undefined && (areSumsKnown ||= knowsSums())
 
   const connect = (address: Address, others: Counted[]): Counted => {

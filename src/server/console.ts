@@ -29,7 +29,9 @@ const TYPES: Readonly<Record<string, string>> = {
 const OPEN_TO_ALL =
   'The console is off, because other machines reach this server and it lets everybody in. Create users and turn them on (skein user add root, then skein auth enable), demand certificates of clients (--client-cert-auth), or start the server with --console if its network is trusted.'
 
-/** Creates the console handler. Without `files`, consoles loaded from other servers can still connect. */
+/**
+ * Creates the web console's HTTP handler. Without static `files`, consoles loaded from other servers can still connect.
+ */
 export function consoleOf(
   options: ServerOptions,
   requests: Pick<Requests, 'members' | 'users'>,
@@ -44,7 +46,8 @@ export function consoleOf(
   return {
     answer(method, path, fields) {
       if (files.size === 0 || (method !== 'GET' && method !== 'HEAD')) return undefined
-      // Redirect only browsers: other clients get the same response for `/` as without a console.
+      // Redirect `/` to the console only for browsers: other clients get the same response as from a server without a
+      // console.
       if (path === '/' && fields.get('accept')?.includes('text/html') !== true) return undefined
       // A relative redirect also works behind a proxy with a path prefix.
       if (!path.startsWith(FOLDER))
@@ -107,7 +110,7 @@ function headersFor(servers: readonly Address[], scheme: 'ws' | 'wss'): NonNulla
     ['content-security-policy', policy.join('; ')],
     NO_SNIFFING,
     ['referrer-policy', 'no-referrer'],
-    // Always revalidate, because an upgrade changes the page.
+    // Browsers must always revalidate the console's files, because a server upgrade changes them.
     ['cache-control', 'no-cache'],
   ]
 }

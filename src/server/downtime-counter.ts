@@ -15,7 +15,7 @@ export function startDowntimeCounter({
   jobs,
   remembered,
 }: Pick<Server, 'tasks' | 'days' | 'jobs' | 'remembered'>): void {
-  /** Cursor of the event history up to which everything is counted. */
+  /** Cursor into the event history, up to which all outages have been counted. */
   let mark: string | undefined
   tasks.begin({
     name: 'count-outages',
@@ -30,7 +30,10 @@ export function startDowntimeCounter({
   })
 }
 
-/** Adds settled outages to the daily totals. Returns false if some must be counted later. */
+/**
+ * Adds outages that ended at least `SETTLED_MS` ago to the daily downtime totals. Returns false if newer ones remain to
+ * be counted.
+ */
 function count(past: ClusterHistory, days: Server['days']): boolean {
   const { outages, leaderships: reigns } = incidentReportOf(past)
   days.keepOnly(new Set(past.spaces.keys()))

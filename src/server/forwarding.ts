@@ -19,7 +19,7 @@ export type ForwardCallbacks = {
   readonly onMessage: (message: Uint8Array) => void
   /** Called when the stream is writable again after `send` returned false. */
   readonly onWritable: () => void
-  /** Called if the target has no replica or is unreachable, and has sent no response. */
+  /** Called if the target server has no replica or is unreachable, and has sent no response. */
   readonly onElsewhere: () => void
   readonly onEnd: (status: GrpcStatus) => void
 }
@@ -27,7 +27,7 @@ export type ForwardCallbacks = {
 type ForwardedCall = { readonly path: string; readonly metadata: Metadata; readonly untilMs: number }
 
 export interface Forwarder {
-  /** Tries the servers in order. Calls `onNoReplica` if none has a replica. */
+  /** Forwards a unary call, trying the servers in order. Calls `onNoReplica` if none has a replica. */
   unary(
     asked: ForwardedCall & { readonly call: Call; readonly message: Uint8Array; readonly servers: readonly Address[] },
     onNoReplica: () => void,
@@ -63,7 +63,8 @@ export function createForwarder(pool: Pool): Forwarder {
         connection.call({ path, metadata: () => metadata, message, deadlineMs: untilMs }, (ended) => {
           release()
           const { status, outcome } = ended
-          // Another replica may be fresh enough. If none is, the client gets this `stale` error.
+          // On a `stale` error, try the next replica, which may be fresh enough. If none is, the client gets this
+          // error.
           if (codeOf(ended) === 'stale') open ??= status
           if (isElsewhere(ended)) return ask(at + 1)
           if (outcome === 'unknown' && !isRead) open ??= toStatus(lost(server, status))

@@ -15,7 +15,7 @@ import type { World } from '../platform/world/index.ts'
 const SLICE = { maxMs: 1, maxSteps: 20 } as const
 const JSON_TYPE = 'application/json'
 
-/** `tell` yields the response body in chunks. */
+/** Creates the HTTP handler for `/history`. `tell` yields the response body in chunks. */
 export function historyService(
   world: Pick<World, 'clock' | 'endOfTurn'>,
   tell: (asked: EventHistoryQuery) => Iterator<string, void>,

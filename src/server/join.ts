@@ -34,15 +34,18 @@ const PAUSE_MS = 500
 /** Overall join timeout, after which the last error is returned. */
 const JOIN_TIMEOUT_MS = 30_000
 
-/** Transient errors: the cluster admits concurrent joiners one at a time. */
+/** Errors on which joining is retried: the cluster admits concurrently joining servers one at a time. */
 const BUSY: ReadonlySet<FailureCode> = new Set(['config-change-refused', 'not-enough-started', 'too-many-learners'])
 
 const NO_METADATA: ReadonlyMap<string, string> = new Map()
 
-/** `again` marks a retryable failure. */
+/** The result of one join attempt. `again` marks a retryable failure. */
 type Answer = Result<BootstrapInfo> | { readonly again: Failure }
 
-/** Returns the join function. If no endpoint accepts at first, `warn` gets one warning, so the wait is not silent. */
+/**
+ * Returns the function that joins a cluster. If no endpoint accepts the server at first, `warn` is called once, so that
+ * the wait is not silent.
+ */
 export function askToJoin(world: World, tls: TlsOptions | undefined, warn: (message: string) => void): AskToJoin {
   return ({ endpoints, address, name, clusterKey }, done) => {
     const startMs = world.clock.monotonicMs()
@@ -55,7 +58,7 @@ export function askToJoin(world: World, tls: TlsOptions | undefined, warn: (mess
         if ('ok' in answer) return done(answer)
         const { message } = answer.again
         world.diagnostics.log('warn', 'not-joined-yet', { endpoint, message })
-        // Warn only after every endpoint was tried once.
+        // Warn that the server has not joined yet only once, after every endpoint has been tried.
         if (at + 1 === endpoints.length)
           warn(`it has not joined yet, and keeps trying for ${JOIN_TIMEOUT_MS / 1_000} s: ${message}`)
         if (world.clock.monotonicMs() - startMs >= JOIN_TIMEOUT_MS) return done(err(answer.again))
@@ -89,7 +92,7 @@ function joinVia(world: World, connection: ServerConnection, asked: JoinRequest,
       if (ended.status.code === GRPC_STATUS.ok && ended.outcome === 'answered') return answered(ended.message ?? EMPTY)
       const { error, again, mayHaveEffect } = classifyFailure(endpoint, ended, writes)
       if (error.code === 'unimplemented' && server === undefined) return done(err(notSkein(endpoint)))
-      // The member may have been added already. The retry will find it in the member list.
+      // Retry the join even if MemberAdd may have succeeded: the next attempt finds this server in the member list.
       const isDone = mayHaveEffect || error.code === 'peer-url-exists'
       done(again === 'never' && !isDone && !BUSY.has(error.code) ? err(error) : { again: error })
       return undefined

@@ -14,7 +14,7 @@ export function memberAddresses(requests: Pick<Requests, 'members'>): readonly A
   return addresses
 }
 
-/** Returns a getter, because the member list can change. */
+/** Returns a getter for the host names of this server and its cluster, which change with the member list. */
 export function knownHosts(options: ServerOptions, requests: Pick<Requests, 'members'>): () => readonly string[] {
   return () => {
     const addresses = [options.listen, advertisedBy(options) ?? '']

@@ -20,7 +20,7 @@ const FAR_BEHIND = failure(
 )
 
 export interface LaggingReplicaReads {
-  /** The servers that should serve this call instead of the local replica. Empty if it is up to date. */
+  /** The servers to which a read or watch is forwarded because the local replica lags. Empty if it is up to date. */
   othersFor(path: string, name: string, call: Pick<Call, 'metadata'>, message?: Uint8Array): readonly Address[]
   /** Serves a watch locally, and closes it if the replica falls far behind, so that the client fails over. */
   watch(path: string, name: string, handler: StreamHandler): StreamHandler
@@ -32,7 +32,10 @@ export function createLaggingReplicaReads({
   memberId,
 }: Pick<Server, 'late' | 'spaces' | 'memberId'>): LaggingReplicaReads {
   const open = new Map<object, { readonly name: string; readonly end: () => void }>()
-  /** Other reachable replicas whose disk is not full, and which so do not lag for the same reason. */
+  /**
+   * Addresses of the space's other reachable replicas whose disk is not full, so that they do not lag for the same
+   * reason.
+   */
   const ableFor = (name: string): readonly Address[] => {
     const able = spaces
       .servers()

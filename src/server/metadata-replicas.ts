@@ -18,12 +18,15 @@ const CHECK_EVERY_MS = 5_000
 const TIMEOUT_MS = 10_000
 
 export type MetadataReplicas = {
-  /** Replaces `Spaces.resize` for the operator's calls. */
+  /** Wraps `Spaces.resize` to record that the operator chose the object metadata's replication factor. */
   readonly resize: Spaces['resize']
   readonly end: () => void
 }
 
-/** `leads` tells whether this server leads the object metadata's Raft group. */
+/**
+ * Starts the task that raises the object metadata's replication factor. `leads` tells whether this server leads that
+ * Raft group.
+ */
 export function manageMetadataReplicas(
   { clock }: Pick<World, 'clock'>,
   { spaces, tasks }: Pick<Server, 'spaces' | 'tasks'>,
@@ -39,7 +42,8 @@ export function manageMetadataReplicas(
     return store.read([range(REPLICAS_PINNED_KEY)], untilMs, (answers) => {
       if (!answers.ok) return ended(answers)
       if (answers.value[0]?.kvs.length === 1) return ended(ok(), UNTIL_WOKEN)
-      // The record was read before the key. If the operator has resized since, its version is stale and this fails.
+      // The catalogue record was read before `REPLICAS_PINNED_KEY`, so if the operator has resized the space since,
+      // this resize fails on its stale version.
       return spaces.resizeFrom(record, METADATA_REPLICAS, untilMs, (raised) => ended(raised))
     })
   }
@@ -48,7 +52,8 @@ export function manageMetadataReplicas(
     end,
     resize(ask, session, deadlineMs, done) {
       const resize = (): void => spaces.resize(ask, session, deadlineMs, done)
-      // Only a resize to the default needs a pin: any other replication factor shows that the operator chose it.
+      // Only a resize to the default replication factor must be recorded as the operator's choice: any other value
+      // already shows that.
       if (ask.name !== OBJECT_METADATA_SPACE || ask.copies !== DEFAULT_REPLICAS) return resize()
       const untilMs = Math.min(deadlineMs, clock.monotonicMs() + TIMEOUT_MS)
       const pin = { compare: [], success: [putOp(REPLICAS_PINNED_KEY, EMPTY)], failure: [] }
@@ -61,8 +66,8 @@ export function manageMetadataReplicas(
 }
 
 /**
- * Versions before 0.5.0 did not note a resize. But only the operator changes a record and leaves it with exactly its
- * first three replicas.
+ * Detects an operator's resize from before 0.5.0, which recorded none: only that changes a space's catalogue record yet
+ * leaves exactly its first three replicas.
  */
 function wasResizedInPlace({ version, copies, founders }: SpaceRecord): boolean {
   const isFounder = ({ id, state }: SpaceRecord['copies'][number]): boolean =>

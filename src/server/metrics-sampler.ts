@@ -43,7 +43,7 @@ export function startMetricsSampler({ world, server, ports, vitals }: SamplerCon
     const writes = work.map((one) => one.writes)
     const reads = work.map((one) => one.reads)
     const figures: Readonly<Record<HistoryMetric, number>> = {
-      // Time beyond one interval means that the process was stalled, and counts as unobserved.
+      // Cap the observed time at one sampling interval: any excess means that the process was stalled.
       ranMs: Math.min(forMs, SAMPLE_MS),
       writes: sumOf(writes, ({ done }) => done),
       writeMs: sumOf(writes, ({ ms }) => ms),
@@ -76,7 +76,8 @@ export function startMetricsSampler({ world, server, ports, vitals }: SamplerCon
     everyMs: SAMPLE_MS,
     step(ended) {
       sample()
-      // Align the next sample with the end of the time bucket, so that the bucket is complete at once.
+      // Schedule the next metrics sample for the end of the current time bucket, so that the bucket is complete at
+      // once.
       return ended(ok(), SAMPLE_MS - (server.clock.wallMs() % SAMPLE_MS))
     },
   })

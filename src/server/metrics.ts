@@ -1,4 +1,4 @@
-/** Adds listener, object storage, process and disk metrics to the member's. */
+/** Adds listener, object storage, process and disk metrics to the cluster member's own metrics for `/metrics`. */
 import type { Labels } from '../platform/base/index.ts'
 import { Metrics } from '../platform/base/index.ts'
 import type { MethodStats, PortStats } from '../api/listener/index.ts'
@@ -45,7 +45,8 @@ export function addPort(to: Metrics, stats: PortStats): void {
   for (const method of methods) {
     for (const [code, name] of CODES.entries()) {
       const count = method.handled[code] ?? 0
-      // Omit zero counters: most methods never return most codes, and they would dominate the output.
+      // Omit gRPC status codes with a count of zero: most methods never return most codes, and they would dominate the
+      // output.
       if (count > 0 || code === 0)
         to.counter('grpc_server_handled_total', 'gRPC calls completed, by status code.', count, {
           grpc_code: name,
@@ -70,7 +71,8 @@ function labelsOf({ path, type }: MethodStats): Labels {
 }
 
 /**
- * Adds certificate lifetimes in seconds. The alert uses remaining over total, as validity ranges from hours to years.
+ * Adds each TLS certificate's remaining and total lifetime in seconds. The expiry alert uses their ratio, as lifetimes
+ * range from hours to years.
  */
 export function addValidities(to: Metrics, validities: PortStats['validities'], wallMs: number): void {
   const left = 'Time until the certificate or its CA expires.'
@@ -105,7 +107,10 @@ function addFiles(to: Metrics, { stored, damage, refused, roomBytes, lastBackupM
   if (lastBackupMs !== undefined) to.gauge('skein_backup_last_success_timestamp_seconds', last, lastBackupMs / 1000)
 }
 
-/** Adds failure margins: one per space, and one for the weakest placement group. */
+/**
+ * Adds the failure margin metric (how many more servers can be lost) for each space and for the weakest placement
+ * group.
+ */
 function addMargins(
   to: Metrics,
   spaces: ReturnType<Spaces['margins']>,

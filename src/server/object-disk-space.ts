@@ -3,8 +3,8 @@ import type { StepDone, Tasks } from '../platform/tasks/index.ts'
 import type { World } from '../platform/world/index.ts'
 
 /**
- * The reserve: this size, or this fraction of a small disk. A full disk would block all writes, including object
- * deletes.
+ * Disk space that objects may not use: this many bytes, or this fraction of a small disk. A full disk would block all
+ * writes, including object deletes.
  */
 const RESERVED_BYTES = 2_147_483_648
 const RESERVED_FRACTION = 0.05

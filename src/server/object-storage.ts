@@ -30,15 +30,24 @@ import { createStore } from '../objects/metadata/index.ts'
 
 /** Pause between attempts to refresh users from the leader. */
 const PAUSE_MS = 100
-/** Age of the user data after which the next request triggers a background refresh. */
+/**
+ * If this server's users and permissions were last refreshed longer ago than this, the next S3 request triggers a
+ * background refresh.
+ */
 const REFRESH_AFTER_MS = 30_000
-/** Without a refresh from the leader for this long, all users are rejected. Equals an auth token's idle timeout. */
+/**
+ * If users and permissions could not be refreshed from the leader for this long, all S3 users are rejected. Equals an
+ * auth token's idle timeout.
+ */
 const MAX_STALENESS_MS = 300_000
 
-/** These counters start at 0, so that monitoring sees their first increment. */
+/**
+ * S3 error codes whose rejected-upload counters are exported from the start with the value 0, so that monitoring sees
+ * their first increment.
+ */
 const REFUSALS = ['InsufficientStorage', 'ServiceUnavailable', 'SlowDown'] as const
 
-/** `refused` counts rejected uploads by S3 error code. */
+/** The metrics of object storage. `refused` counts rejected uploads by S3 error code. */
 export type ObjectStorageMetrics = BlobMetrics & {
   readonly refused: ReadonlyMap<string, number>
   readonly requests: RequestMetrics
@@ -195,8 +204,9 @@ function fileUsers(world: World, { requests, spaces }: Server): S3Users {
 }
 
 /**
- * Bounds the staleness of user data. A server partitioned from the leader may still reach objects, and would accept
- * revoked keys for ever. So it refreshes periodically, and rejects all users once the last refresh is too old.
+ * Bounds the staleness of S3 users and access keys. A server partitioned from the leader may still reach objects, and
+ * would accept revoked keys for ever. So it refreshes periodically, and rejects all users once the last refresh is too
+ * old.
  */
 function userRefresher(
   { clock }: Pick<World, 'clock'>,
@@ -218,7 +228,7 @@ function userRefresher(
       isAsking = true
       ask(clock.monotonicMs() + REFRESH_AFTER_MS, () => (isAsking = false))
     }
-    // With auth disabled there are no permissions to go stale.
+    // With auth disabled, an old refresh of the users is good enough, because no permissions can go stale.
     if (ageMs < MAX_STALENESS_MS || (ageMs < Number.POSITIVE_INFINITY && !areNeeded())) return done(ok())
     return ask(untilMs, (fresh) => {
       const isLate = clock.monotonicMs() + PAUSE_MS >= untilMs

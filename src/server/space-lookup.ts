@@ -42,8 +42,8 @@ export function createSpaceLookup({ server, servicesOf, availableServicesOf }: L
   })
 
   /**
-   * `catalogue` is the outcome of a refresh from the leader, if one was tried. Returns undefined if the space is
-   * unknown and the catalogue is not confirmed.
+   * Finds the route to a space. `catalogue` is the outcome of refreshing the catalogue from the leader, if that was
+   * tried. Returns undefined if the space is unknown but the catalogue may be stale.
    */
   const find = (
     name: string,

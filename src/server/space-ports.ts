@@ -32,7 +32,7 @@ export type SpacePortsContext = {
 }
 
 export type SpacePorts = {
-  /** The ports opened so far. */
+  /** The per-space listeners opened so far. */
   readonly ports: () => readonly Port[]
   /** Stops retrying ports that are not open yet. */
   readonly stop: () => void
@@ -155,7 +155,7 @@ function servicesOf(context: SpacePortsContext, name: string): Pick<Services, 'u
     (call) => {
       const metadata = metadataOf(call)
       if (metadata !== undefined) return handler(overrideStream(call, metadata))
-      // A stream must not be finished before its handler returns.
+      // Reject at the end of the turn: a gRPC stream must not be finished before its handler returns.
       context.world.endOfTurn(() => call.finish(other))
       return NOOP_HANDLERS
     }

@@ -27,7 +27,7 @@ const ROUTE_TIMEOUT_MS = 7_000
 
 export type RoutingContext = LookupContext & {
   readonly world: World
-  /** The services of `default`, which also serve cluster-wide calls. */
+  /** The gRPC services of the space `default`, which also serve cluster-wide calls. */
   readonly home: SpaceServices
   readonly passOn: Forwarder
 }
@@ -37,13 +37,14 @@ export function routeSpaces(context: RoutingContext): SpaceServices {
   const { spaces } = server
   const lookup = createSpaceLookup(context)
   const lateReads = createLaggingReplicaReads(server)
-  /** Close functions of the streams that are forwarded or still being routed. */
+  /** Functions that close each stream that is forwarded or still being routed, for use at shutdown. */
   const open = new Set<() => void>()
 
   const untilOf = (deadlineMs: number): number => Math.min(deadlineMs, world.clock.monotonicMs() + ROUTE_TIMEOUT_MS)
 
   /**
-   * Metadata for forwarding a call. The target cannot see the client certificate, so a token asserts its common name.
+   * Builds the metadata for a forwarded call. The target server cannot see the client certificate, so a signed token
+   * asserts its common name.
    */
   const vouched = ({ metadata, commonName }: Pick<Call, 'metadata' | 'commonName'>, name: string): Metadata => {
     if (commonName === undefined || commonName === '') return metadata
@@ -148,7 +149,7 @@ export function routeSpaces(context: RoutingContext): SpaceServices {
   }
 }
 
-/** Per RPC, the error code on which another replica is tried. */
+/** For each RPC, the local replica's error code on which the call is forwarded to another replica. */
 const FORWARD_ON_ERROR: ReadonlyMap<string, string> = new Map([
   [AVAILABLE_PATHS.read, 'stale'],
   // An offline client's batch must go to the server that it was first sent to.

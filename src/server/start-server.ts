@@ -64,7 +64,7 @@ export function startServer(
     let port: Port | undefined
     let lookNow = (): void => undefined
     const vitals = (): Vitals | undefined => world.vitals?.(options.dataDirectory)
-    // The first call starts sampling the process metrics.
+    // Call `vitals` once now, because its first call starts sampling the process metrics.
     vitals()
     const { watchProgressMs } = options.tuning ?? {}
     const progress = watchProgressMs === undefined ? {} : { progressIntervalMs: watchProgressMs }
@@ -103,7 +103,8 @@ export function startServer(
     })
     const http = withHttpRules(home, options, server.requests)
     const available = createAvailableServices(world)
-    // Read-only calls never raise the feature level, so checksums stay off until the cluster has reached it.
+    // Whether connections between servers may use checksums. They stay off until the cluster feature level allows them;
+    // read-only calls never raise it.
     const knowsSums = (): boolean => server.requests.status().level >= LEVELS.sums
     const passOn = createForwarder(createPool(world, peerTlsOf(options), knowsSums))
     const services = routeSpaces({
@@ -209,7 +210,7 @@ function withHttpRules<Home extends Pick<Services, 'gateway'>>(
 
 const isCutOff = ({ requests }: Server): boolean => requests.status().leader === undefined
 
-/** Like an available space, a shard uses the users of `default`. */
+/** Builds a shard's gRPC services. Like an available space, a shard uses the users of the space `default`. */
 function servicesOfShard(
   services: Parameters<typeof shardServices>[0],
   home: Services['unary'],
@@ -226,7 +227,7 @@ function servicesOfShard(
 }
 
 type ServicesEnd = {
-  /** Closes all streams. */
+  /** Closes all gRPC streams of clients. */
   readonly stop: () => void
   /** Closes the connections used to forward calls. */
   readonly close: () => void

@@ -12,7 +12,7 @@ import type { ForwardCallbacks } from './forwarding.ts'
 
 /** Retry interval while a new space's replicas start up. */
 export const PAUSE_MS = 25
-/** Limits on the messages and bytes buffered until a server responds. */
+/** Limits on the client's messages and bytes that are buffered until a server with a replica responds. */
 const MAX_BUFFERED = 64
 const MAX_BUFFERED_BYTES = 262_144
 
@@ -24,9 +24,9 @@ export type StreamPlace =
 export type StreamRoute = {
   readonly world: Pick<World, 'clock' | 'endOfTurn'>
   readonly call: StreamCall
-  /** Deadline for finding a server. */
+  /** Deadline for finding a server with a replica of the stream's space. */
   readonly untilMs: number
-  /** Close functions of the streams that are forwarded or still being routed. */
+  /** Functions that close each stream that is forwarded or still being routed, for use at shutdown. */
   readonly open: Set<() => void>
   readonly look: (decided: (place: StreamPlace) => void) => void
   /** Forwards the stream to another server. Returns a cancel function. */
@@ -41,9 +41,9 @@ export function routeStream({ world, call, untilMs, open, look, passTo, nobody }
   let earlyBytes = 0
   let isHalfClosed = false
   let isOver = false
-  /** The upstream server is applying backpressure. */
+  /** True while the server to which the stream is forwarded applies backpressure. */
   let isFull = false
-  /** Reading from the client is paused. */
+  /** True while reading from the client is paused. */
   let isPaused = false
   let here: StreamHandlers | undefined
   let remote: OpenStream | undefined
@@ -123,7 +123,7 @@ export function routeStream({ world, call, untilMs, open, look, passTo, nobody }
       },
     })
   }
-  // A stream must not be finished before its handler returns.
+  // Start routing at the end of the turn: a gRPC stream must not be finished before its handler returns.
   world.endOfTurn(begin)
 
   return {

@@ -19,7 +19,7 @@ import type { ReplicationState } from './available-replicas.ts'
 import { withoutLost } from './lost-replicas.ts'
 import type { SpacesContext } from './context.ts'
 
-/** The replica list after this server's next step, or undefined if there is none. */
+/** The space's replica list once this server's replica has finished joining or leaving, or undefined if it has not. */
 export function nextReplicas(
   { copies }: Pick<SpaceRecord, 'copies'>,
   self: MemberId,
@@ -36,20 +36,26 @@ export function nextReplicas(
 const staying = (copies: readonly SpaceReplica[]): readonly MemberId[] =>
   copies.flatMap(({ server, state }) => (state === 'stays' ? [server] : []))
 
-/** Whether the listed replicas have all data of an unlisted one. If not, triggers anti-entropy. */
+/**
+ * Whether the replicas in the catalogue have all data of a local replica that it no longer lists. If not, triggers
+ * anti-entropy.
+ */
 export function isHandedOver({ copies }: Pick<SpaceRecord, 'copies'>, here: ReplicationState): boolean {
   if (here.canGo(staying(copies))) return true
-  // The peers may have dropped this replica when it was unlisted.
+  // Restart anti-entropy: the peers may have forgotten this replica when the catalogue dropped it.
   here.askAgain()
   return false
 }
 
-/** Wake the task after each change of the catalogue. */
+/** Starts the task that completes replica moves in available spaces. Wake it after each catalogue change. */
 export function moveAvailableReplicas({ member, home, available }: SpacesContext): Task {
   const { world, self, tasks } = member
   const { electionTimeoutMs } = member.settings
 
-  /** Older versions could remove a member whose replicas were still listed. */
+  /**
+   * Whether a replica's server has left the cluster. Older versions could remove a member whose replicas were still in
+   * the catalogue.
+   */
   const isGone = ({ server }: SpaceReplica): boolean =>
     !home.status().membership.members.some(({ id }) => id === server)
 

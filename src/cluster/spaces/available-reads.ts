@@ -10,10 +10,10 @@ import type { CrdtReplica } from '../../replication/crdt/index.ts'
 import type { World } from '../../platform/world/index.ts'
 
 const SLICE = { maxMs: 5, maxSteps: 40 } as const
-/** Further queued reads are rejected. */
+/** Maximum pending reads of available spaces. Further ones are rejected. */
 const MAX_READS = 65_536
 
-/** The client call that receives the result. */
+/** The client call that receives a read's result. */
 export type Reader = {
   /** Identifies the client's connection. */
   readonly client: object
@@ -46,9 +46,9 @@ export function createValueReads(world: Pick<World, 'clock' | 'endOfTurn'>): (co
   const values: ValueRead[] = []
   /** Per replica with a read in flight, the reads queued behind it. */
   const held = new Map<ReadableCopy, ValueRead[]>()
-  /** Per client, the page reads queued behind its current one. */
+  /** For each client, its reads of set pages that are queued behind the one in progress. */
   const later = new Map<object, ValueRead[]>()
-  /** All pending reads, including those blocked on a client or replica. */
+  /** Number of pending reads, including those blocked on a client or replica. */
   let waiting = 0
   let isDue = false
 

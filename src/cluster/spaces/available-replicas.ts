@@ -23,21 +23,22 @@ export type AvailableReplica = Pick<CrdtReplica, 'write' | 'watch' | 'confirm' |
     readonly name: string
     readonly clusterId: ClusterId
     readonly memberId: MemberId
-    /** An error if this user of `default` may not read or write the space. */
+    /** Returns an error if a user (from the space `default`) lacks read or write permission on this space. */
     readonly refusalOf: RefusalOfValues
     /**
-     * Bounded staleness: calls back once this replica has all that the others had `ms` ago. Errors: stale, naming the
-     * unreachable servers.
+     * Bounded staleness: calls back once this replica has every write that the others had `ms` ago. Errors: stale,
+     * naming the unreachable servers.
      */
     readonly fresh: (ms: number, done: (result: Result<void>) => void) => void
-    /** Returns quota-exceeded if `addedBytes` do not fit. */
+    /** Returns the error `quota-exceeded` if a write of `addedBytes` would exceed the space's quota. */
     readonly refusalOfSize: (addedBytes: number) => Failure | undefined
     readonly deviceTokens: DeviceTokens
     /**
-     * Whether the catalogue lists a replica on `server`. If not, its writes are replicated, unless its disk was lost.
+     * Whether the catalogue lists a replica on `server`. If not, that server's writes have been replicated, unless its
+     * disk was lost.
      */
     readonly isAt: (server: MemberId) => boolean
-    /** Measures each replica's lag, the local one first. */
+    /** Measures the replication lag of each replica of the space, the local one first. */
     readonly distance: (done: (copies: readonly ReplicaLagView[]) => void) => void
   }
 
@@ -46,18 +47,21 @@ export type ReplicationState = Pick<CrdtReplica, 'hasAllOf' | 'canGo' | 'askAgai
 
 export interface AvailableReplicas {
   /**
-   * Recovers or creates the replica. `beforeStart` runs once it is in the WAL. It exchanges no messages until `start`,
-   * because peers delete data that they believe is stored here.
+   * Recovers or creates a space's local replica. `beforeStart` runs once it is in the WAL. It exchanges no messages
+   * until `start`, because peers delete data that they believe is stored here.
    */
   open(space: SpaceRecord, done: () => void, beforeStart?: (start: () => void) => void): void
   isOpen(space: GroupId): boolean
-  /** Opens the replica to clients. */
+  /** Lets the space's local replica serve clients. */
   serve(space: GroupId): void
   /**
    * The local replica, if it serves clients. A joining one is incomplete, and a leaving one must take no more writes.
    */
   get(space: GroupId): AvailableReplica | undefined
-  /** The local replica's write count (from all actors) and growth, if it exists. */
+  /**
+   * The number of writes (from all servers) that the local replica has applied, and its growth in bytes. Undefined if
+   * there is no local replica.
+   */
   figuresOf(space: GroupId): { readonly writes: number; readonly grownBytes: number } | undefined
   /** Each replica's lag as known locally, the local one first. Empty without a local replica. */
   distances(space: GroupId): readonly ReplicaLagView[]
@@ -70,7 +74,7 @@ export interface AvailableReplicas {
   onUp(peer: MemberId): void
   onDown(peer: MemberId): void
   onDrain(peer: MemberId): void
-  /** Calls back once reachable replicas have the local writes, or after a second. */
+  /** At shutdown: calls back once all reachable replicas have this server's writes, or after a second. */
   handOver(done: () => void): void
   closeAll(): void
 }
@@ -92,7 +96,7 @@ type Open = {
   readonly api: AvailableReplica
   readonly stopListening: () => void
   isServing: boolean
-  /** Whether writes are stalled on the disk. */
+  /** Whether the replica's writes are stalled, waiting for the disk. */
   isStuck: boolean
 }
 
@@ -108,7 +112,10 @@ export function createAvailableReplicas(context: AvailableReplicasContext): Avai
   const beginning = new Set<GroupId>()
   let isClosed = false
 
-  /** The listed replicas, except those on removed servers, which can linger if there is no replacement. */
+  /**
+   * The space's replicas in the catalogue, except those on removed servers, which can linger if there is no
+   * replacement.
+   */
   const listed = (space: GroupId): SpaceRecord['copies'] => {
     const replica = home()
     const record = replica?.spaces().find(({ number }) => number === space)
@@ -171,7 +178,8 @@ export function createAvailableReplicas(context: AvailableReplicasContext): Avai
           waitFor: copy.waitFor,
           fresh: (ms, done) =>
             copy.within(ms, (late) => done(late.length === 0 ? ok() : err(stale(ms, late.map(nameOf))))),
-          // Until the first size scan, use the growth since opening, which is exact for a new replica.
+          // Until the space's size has been scanned, check the quota against its growth since opening, which is exact
+          // for a new replica.
           refusalOfSize: (added) => overQuota(sizeOf(number) ?? Math.max(0, copy.grownBytes), added, quotaBytes),
           devices: copy.devices,
           deviceTokens,
@@ -209,8 +217,8 @@ export function createAvailableReplicas(context: AvailableReplicasContext): Avai
     },
     onFrame(from, { group, message }) {
       copies.get(group)?.copy.onMessage(from, message)
-      // Answer for a replica that has not started: peers' bounded-staleness reads wait for this, and a full disk may
-      // delay the start.
+      // Report an empty version vector for a replica that has not started: peers' bounded-staleness reads wait for it,
+      // and a full disk may delay the start.
       if (beginning.has(group) && message.type === 'what')
         transport.of(group).sendBulk(from, {
           type: 'causal',

@@ -1,4 +1,7 @@
-/** The failure margin of every space as this server sees it, also of those that have no replica here. */
+/**
+ * Each space's failure margin (how many more servers it can lose) as this server sees it, including spaces with no
+ * local replica.
+ */
 import type { MemberId } from '../../platform/base/index.ts'
 import { failureMargin } from '../../protocol/wire/index.ts'
 import type { SpacesContext } from './context.ts'

@@ -12,9 +12,9 @@ import { replicaOptions } from '../member/index.ts'
 const TIMEOUT_FACTOR = 2
 const TIMER_GRID = 1 / 5
 const LEADER_LOST_STEP = 1 / 2
-/** Heartbeats per election timeout: the allowed minimum. */
+/** Heartbeats per election timeout in a space's Raft group. Five is the allowed minimum. */
 const HEARTBEATS = 5
-/** Initial backoff between a new space's first campaigns, in heartbeats. It doubles each time. */
+/** Initial backoff between a new space's first Raft election attempts, in heartbeat intervals. It doubles each time. */
 const FIRST_PAUSE = 1 / 4
 
 /** A replica that the catalogue assigns to this server. */
@@ -49,14 +49,15 @@ export function spaceGroupOptions(
 }
 
 /**
- * Makes a new space's first replica campaign at once. Its peers may not be up yet, so it retries with backoff, then
- * falls back to the election timeout. `isOpen` tells whether the replica still serves.
+ * Makes a new space's first replica start an election at once. Its peers may not be up yet, so it retries with backoff,
+ * then falls back to the election timeout. `isOpen` tells whether the replica still serves.
  */
 export function campaignEarly({ world, settings }: MemberState, replica: Replica, isOpen: () => boolean): void {
   const attempt = (pauseMs: number): void => {
     const { leader, role } = replica.status()
     if (!isOpen() || leader !== undefined || pauseMs > settings.electionTimeoutMs / 2) return
-    // Votes for this candidacy may still be syncing to disk, and a new campaign would discard them.
+    // Do not restart an election in progress: peers may still be syncing their votes to disk, and a new term would
+    // discard them.
     if (role !== 'candidate') replica.campaign()
     world.clock.setTimer(pauseMs, () => attempt(pauseMs * 2))
   }

@@ -1,7 +1,7 @@
 /**
  * The leader rebalancer. It transfers leadership, one space at a time, to the preferred zone or to servers that lead
- * fewer spaces (rule: leading.ts). Every server evaluates the rule on peers' announcements, and acts only on spaces it
- * leads.
+ * fewer spaces (rule: placement/leader-balancing.ts). Every server evaluates the rule on peers' announcements, and acts
+ * only on spaces it leads.
  *
  * To prevent flapping, a target must have been reachable for a while, and is not given the same space again until a
  * cooldown has passed.
@@ -13,7 +13,7 @@ import type { SpacesContext } from './context.ts'
 import type { LeaderTransfer, LedSpace } from '../placement/index.ts'
 import { planLeaderTransfer } from '../placement/index.ts'
 
-/** How long a transfer target must have been reachable, in election timeouts. */
+/** How long a server must have been reachable before leadership is transferred to it, in election timeouts. */
 const STEADY_TIMEOUTS = 5
 /** Cooldown before transferring the same space to the same server again, in election timeouts. */
 const PAUSE_TIMEOUTS = 60
@@ -60,7 +60,7 @@ export function rebalanceLeaders({ member, home, served }: SpacesContext): void 
     return replica.transferLeadership(copy.id, nowMs + electionTimeoutMs, (result) => {
       const names = { space: record.name, from: directory.nameOf(self), to: directory.nameOf(to) }
       world.diagnostics.log('info', 'leader-moves', { ...names, why, success: result.ok })
-      // Wait a heartbeat, so that peers learn of the new leader.
+      // Wait one heartbeat interval before the next leader transfer, so that peers learn of the new leader.
       ended(result, heartbeatIntervalMs)
     })
   }

@@ -39,7 +39,7 @@ export function createSpaceZones({ home, served, levels, limit, change }: SpaceZ
       return err(failure('space-kind', `the space ${name} is available, and has no leader`))
     const servers = space.copies.flatMap(({ server, state }) => (state === 'leaving' ? [] : server))
     const zones = servers.map((server) => served.siteOf(server).zone)
-    // Accept an unknown zone if some replica's server has not announced its own yet.
+    // Accept a zone with no known replica if one of the replicas' servers has not announced its zone yet.
     if (zone === '' || zones.includes(zone) || !servers.every(served.hasSite)) return ok(space)
     const known = [...new Set(zones)].filter((one) => one !== '')
     const where = known.length === 0 ? 'their servers were started without --zone' : `they are in ${known.join(', ')}`

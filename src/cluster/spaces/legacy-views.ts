@@ -10,7 +10,10 @@ import { EMPTY, memberId } from '../../platform/base/index.ts'
 import type { SpaceReplicaView, SpaceView } from '../../protocol/wire/index.ts'
 import { OBJECT_METADATA_SPACE } from '../../protocol/wire/index.ts'
 
-/** Sharded spaces come last, so that an old backup command saves all others before it fails. */
+/**
+ * Converts the space list for old clients. Sharded spaces come last, so that an old backup command saves all others
+ * before it fails.
+ */
 export function legacyViews(all: readonly SpaceView[], drained: ReadonlySet<MemberId>): readonly SpaceView[] {
   const wide = new Set(all.flatMap(({ partOf }) => (partOf === '' ? [] : [partOf])))
   // The object metadata space is hidden, unless a drain has to wait for it.

@@ -39,12 +39,14 @@ export interface LocalReplicas {
   get(space: GroupId): Requests | undefined
   /** The serving local replicas, as announced to peers. */
   served(): readonly ServedReplica[]
-  /** The callbacks by which a space's group reports configuration and leader changes. */
+  /** Returns the callbacks by which a space's Raft group reports configuration and leader changes. */
   environmentOf(space: SpaceRecord): GroupEnvironment
   serve(copy: AssignedReplica, replica: Replica): void
-  /** Wakes each group's reconfiguration and split tasks. Call it after each catalogue change. */
+  /**
+   * Wakes each local replica's tasks for Raft reconfiguration and shard splits. Call it after each catalogue change.
+   */
   look(): void
-  /** Stops serving the replica. */
+  /** Stops serving the space's local replica. */
   end(space: GroupId): void
   close(): void
 }
@@ -56,16 +58,19 @@ export type LocalReplicasContext = {
   readonly onEnd: (requests: Requests) => void
 }
 
-/** A serving replica. Only voters receive calls. */
+/** A serving local replica. It receives client calls only while it is a Raft voter. */
 type Local = {
   readonly api: SpaceApi & Pick<ServedSpace, 'isJoining'>
   readonly regrouping: Task
-  /** The split task. Shards only. */
+  /** The task that carries out this shard's splits. Undefined if the space is not sharded. */
   readonly giving: Task | undefined
   isVoter: boolean
 }
 
-/** Group state that is needed before the replica serves, because it may report a leader earlier. */
+/**
+ * State of a Raft group that must exist before its local replica serves, because the replica may report a leader
+ * earlier.
+ */
 type KnownGroup = { readonly leaderless: Leaderless; readonly addresses: ReplicaAddresses }
 
 const NONE: ReadonlySet<MemberId> = new Set()
@@ -141,7 +146,7 @@ export function createLocalReplicas({ keeping, figures: kept, onEnd }: LocalRepl
           served.changed()
           locals.get(number)?.regrouping.wake()
           locals.get(number)?.giving?.wake()
-          // The parent shard's split may be waiting for this child to elect a leader.
+          // Wake the parent shard's split task, which may be waiting for this child shard to elect a leader.
           if (part?.cutFrom !== undefined) locals.get(part.cutFrom.giver)?.giving?.wake()
           const server = leader === undefined ? undefined : addresses.serverOf(leader)
           const known = server === undefined ? undefined : member.directory.nameOf(server)
@@ -175,7 +180,7 @@ export function createLocalReplicas({ keeping, figures: kept, onEnd }: LocalRepl
               early,
             })
       const close = (): void => {
-        // Release held requests while the API is still open.
+        // Release the requests waiting for this shard to open before closing the API that handles them.
         early?.close()
         made.close()
       }
@@ -195,7 +200,7 @@ export function createLocalReplicas({ keeping, figures: kept, onEnd }: LocalRepl
       followVote(number)
       if (founders[0] === copy && replica.status().term <= 1)
         campaignEarly(member, replica, () => groups.get(number) === replica)
-      // The parent shard's split may be waiting for this local child replica.
+      // Wake the parent shard's split task, which may be waiting for the child shard's replica on this server.
       if (space.part?.cutFrom !== undefined) locals.get(space.part.cutFrom.giver)?.giving?.wake()
     },
     look() {

@@ -1,6 +1,6 @@
 /**
- * Dispatches a member's events to the spaces module. It tracks peers' replicas from the first connection on; `begin`
- * adds the components that need the recovered home group.
+ * Dispatches a member's events to the spaces module. It tracks peers' replicas from the first connection on;
+ * `SpaceListener.begin` adds the components that need the recovered home group.
  */
 import { LEVELS } from '../../platform/base/index.ts'
 import type { ServedReplica } from '../../protocol/wire/index.ts'
@@ -11,7 +11,7 @@ import { createReplicaLocations } from './replica-locations.ts'
 import type { SpaceStatsTracker } from './space-stats.ts'
 import type { SpacesContext } from './context.ts'
 
-/** The components that `begin` adds once the home group is recovered. */
+/** The components that receive a member's events once the home group is recovered. */
 export type ListenerComponents = Pick<MemberListener, 'onLeader' | 'onSpaces'> & {
   readonly figures: Pick<SpaceStatsTracker, 'of' | 'sizeOf'>
   /** The serving local replicas. */
@@ -72,7 +72,8 @@ export function createSpaceListener(member: MemberState): SpaceListener {
     onDown: (peer, lane) => (lane === 'bulk' ? available : served).onDown(peer),
     onDrain: (peer) => available.onDrain(peer),
     onLeader: () => parts?.onLeader(),
-    // The feature level may now allow an announcement that was suppressed before.
+    // Announce the local replicas again: the cluster feature level may now allow an announcement that was suppressed
+    // before.
     onMembers: () => served.changed(),
     onSpaces: () => parts?.onSpaces(),
     hasFiles: (server) => files.hasFiles(server),

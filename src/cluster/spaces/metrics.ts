@@ -76,7 +76,7 @@ export function availableMetrics(spaces: readonly MeasuredReplica[]): readonly M
   const help = 'Replication lag of a replica of an available space, as far as this server knows.'
   for (const { name, distances } of spaces)
     for (const { name: copy, behindMs, awayMs, unknown } of distances) {
-      // A replica that has never reported counts as lagging for its whole downtime.
+      // A replica that has never reported its progress counts as lagging for as long as it has been unreachable.
       const lacksMs = unknown ? awayMs : behindMs
       metrics.gauge('skein_space_behind_seconds', help, lacksMs / 1_000, { space: name, copy })
     }

@@ -10,13 +10,13 @@ const PAUSE_INTERVALS = 4
 export interface PeerDowntime {
   /** Polls the reachability of these servers. */
   look(servers: readonly MemberId[]): void
-  /** The server's downtime: 0 if reachable, otherwise at least 1. */
+  /** How long the server has been unreachable, in ms: 0 if it is reachable, otherwise at least 1. */
   awayMs(server: MemberId): number
   /** Whether this server was ever polled. */
   knows(server: MemberId): boolean
 }
 
-/** `everyMs` is the polling interval. */
+/** Creates the tracker of peer downtime. `everyMs` is the interval at which the caller polls. */
 export function createPeerDowntime(
   nowMs: () => number,
   isUp: (server: MemberId) => boolean,

@@ -10,8 +10,8 @@ import type { ChangeCatalogue } from './placement-requests.ts'
 
 export interface SpacePermissionCalls {
   /**
-   * Grants or revokes a `default` user's permission on an available or sharded space, and returns the user list.
-   * Errors: space-unknown, space-kind, invalid-request, unimplemented, and those of any write.
+   * Grants or revokes a user's permission on an available or sharded space, and returns that space's users. Errors:
+   * space-unknown, space-kind, invalid-request, unimplemented, and those of any write.
    */
   allow(
     ask: AllowRequest,

@@ -19,7 +19,10 @@ export interface SpaceMoves {
     deadlineMs: number,
     done: Done<SpaceView>,
   ): void
-  /** Resizes the space only if `record` is still current. Errors: config-change-refused, and those of any write. */
+  /**
+   * Sets the replication factor only if the space's catalogue entry still equals `record`. Errors:
+   * config-change-refused, and those of any write.
+   */
   resizeFrom(record: SpaceRecord, wanted: number, deadlineMs: number, done: Done<SpaceView>): void
   /** Starts moving a replica. Errors: space-unknown, invalid-request, member-not-found, config-change-refused. */
   move(
@@ -127,7 +130,7 @@ export function createSpaceMoves({ member, home, sites, change, list }: SpaceMov
           : `${directory.nameOf(memberId(id))} answers, so its disk is there`
         return done(err(failure('invalid-request', why)))
       }
-      // At feature level 0 there are no spaces, and reporting a lost disk must not raise the level.
+      // At cluster feature level 0 there are no spaces to drain, and reporting a lost disk must not raise the level.
       if (diskLost && home.status().membership.level === 0) return list(deadlineMs, done)
       const drained = (): void => {
         if (!diskLost) return list(deadlineMs, done)

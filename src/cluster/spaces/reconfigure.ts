@@ -23,8 +23,9 @@ export type Step =
   | { readonly type: 'change'; readonly change: ReplicaChange }
 
 /**
- * The next step, or undefined if none is possible now. `refused` is the replica whose removal was just rejected.
- * Leaving replicas are tried round-robin, because the quorum may allow only the removal of a dead one.
+ * The next change that reconciles catalogue and Raft configuration, if any is possible now. `refused` is the replica
+ * whose removal was just rejected. Leaving replicas are tried round-robin, because the quorum may allow only the
+ * removal of a dead one.
  */
 export function nextStep(
   { copies, wanted }: SpaceRecord,
@@ -55,7 +56,8 @@ export function nextStep(
     return { type: 'change', change: { type: 'add', id: next.id, peerUrls: [], isLearner: false, replaces } }
   }
   if (voting === undefined || joining.length > 0) return undefined
-  // If the replacement was lost, keep this voter until the catalogue names another: the quorum may depend on it.
+  // If a leaving voter's replacement was lost, keep the voter until the catalogue names another: the quorum may depend
+  // on it.
   const isSpare = copies.length - leaving.length >= wanted || voting.reason === 'drained' || voting.reason === 'number'
   return isSpare ? { type: 'change', change: { type: 'remove', id: voting.id } } : undefined
 }
@@ -75,7 +77,10 @@ export type ReconfigureContext = {
   readonly space: () => SpaceRecord | undefined
 }
 
-/** Wake the task after each change of the catalogue, the group's members or its leader. */
+/**
+ * Starts the task that reconciles a space's Raft configuration with the catalogue. Wake it after each change of the
+ * catalogue, the group's members or its leader.
+ */
 export function reconfigure({
   world,
   tasks,
@@ -126,7 +131,7 @@ export function reconfigure({
     world.diagnostics.log('info', 'copy-moves', { space: name, from: serverOf(from), to: serverOf(to), why })
   }
 
-  /** Picks a transfer target if the leader's own replica is leaving, so that writes need not wait for an election. */
+  /** Picks a new leader if the current leader's replica is leaving, so that writes need not wait for an election. */
   const successorOf = ({ copies }: SpaceRecord): MemberId | undefined => {
     const leaving = new Set(copies.filter(({ state }) => state === 'leaving').map(({ id }) => id))
     return leaving.has(self) ? replica.successor(leaving) : undefined

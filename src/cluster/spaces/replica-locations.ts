@@ -15,11 +15,13 @@ import type {
 } from '../../protocol/wire/index.ts'
 import type { Timer, World } from '../../platform/world/index.ts'
 
-/** Batching window for announcements, so that mass elections do not send a frame per space. */
+/**
+ * Batching window for announcing this server's replicas to peers, so that mass elections do not send a frame per space.
+ */
 const GATHER_MS = 10
 
 export interface ReplicaLocations {
-  /** Schedules an announcement. Call it after each local change. */
+  /** Schedules announcing this server's replicas to its peers. Call it whenever they change. */
   changed(): void
   /** Announces this server's per-space ports. */
   announcePorts(ports: SpacesFrame['ports']): void
@@ -36,7 +38,7 @@ export interface ReplicaLocations {
   leaderOf(space: Pick<SpaceRecord, 'number' | 'name'>): MemberId | undefined
   /** Size and write rate of this generation of the space, if measured. */
   figuresOf(space: Pick<SpaceRecord, 'number' | 'name'>): SpaceStats | undefined
-  /** Size and write rate of `default`, as announced by this member. */
+  /** Size and write rate of the space `default`, as announced by the given member. */
   homeFiguresOf(member: MemberId): SpaceStats | undefined
   /** The names of all spaces that some server serves. */
   readonly names: readonly string[]
@@ -58,14 +60,17 @@ export type SpacesFrame = Extract<PeerFrame, { type: 'spaces' }>
 export type ReplicaLocationsContext = {
   readonly world: Pick<World, 'clock'>
   readonly self: MemberId
-  /** The content of this server's announcement. `copies` is recomputed per call, which is slow with hundreds. */
+  /**
+   * What this server announces to its peers. `copies` (its replicas) is recomputed per call, which is slow with
+   * hundreds.
+   */
   readonly own: {
     readonly copies: () => SpacesFrame['copies']
     readonly figures: () => SpacesFrame['figures']
     readonly site: ServerSite
     readonly isFull: () => boolean
   }
-  /** Returns whether every member understands the frame. */
+  /** Whether the cluster feature level guarantees that every member understands replica announcements. */
   readonly isAllowed: () => boolean
   readonly peers: () => readonly MemberId[]
   readonly send: (to: MemberId, frame: SpacesFrame) => 'sent' | 'full' | 'down'
@@ -102,7 +107,7 @@ export function createReplicaLocations({
     }
     let isLost = false
     for (const peer of to) isLost = send(peer, frame) === 'full' || isLost
-    // A full send queue drops the frame, so announce again.
+    // A peer's full send queue dropped the announcement, so schedule another.
     if (isLost) changed()
   }
   const changed = (): void => {
@@ -114,7 +119,7 @@ export function createReplicaLocations({
     })
   }
 
-  /** Cache of each space's newest generation, rebuilt lazily after a change. */
+  /** Cache of the servers and leader of each space's newest generation, rebuilt lazily after a change. */
   let known: ReadonlyMap<string, Holders> | undefined
   const all = (): ReadonlyMap<string, Holders> => {
     known ??= gather([[self, own.copies()], ...byPeer])
@@ -188,7 +193,8 @@ function gather(served: Iterable<readonly [server: MemberId, copies: readonly Se
       const before = found.get(name)
       if (before !== undefined && before.space > space) continue
       const same = before?.space === space ? before : undefined
-      // The highest term wins, because a partitioned server still reports an old leader.
+      // Trust the leader announced with the highest Raft term, because a partitioned server still reports an old
+      // leader.
       const isNewer = leader !== undefined && (same?.leader === undefined || term > same.term)
       const leads = isNewer || same === undefined ? { leader, term } : { leader: same.leader, term: same.term }
       const servers = [...(same?.servers ?? []), server]

@@ -17,16 +17,19 @@ import type { SpacesContext } from './context.ts'
 import type { PlacementContext, Plan, PlacementServer } from '../placement/index.ts'
 import { randomReplicaId, planMoves } from '../placement/index.ts'
 
-/** Spaces changed concurrently. Across regions each catalogue change takes about 200 ms. */
+/**
+ * Maximum spaces whose replica lists are changed concurrently. Across regions each catalogue change takes about 200 ms.
+ */
 const MAX_CONCURRENT_MOVES = 16
 
 export interface ReplicaRebalancer {
-  /** Plans the next moves. Call it after each catalogue change. */
+  /** Plans the next replica moves. Call it after each catalogue change. */
   wake(): void
   /** The members that can host replicas, with their placement attributes. */
   sites(): readonly PlacementServer[]
   /**
-   * The number of members that will eventually host replicas. Unlike `sites`, it includes unstarted and joining ones.
+   * The number of members that will eventually host replicas, including those that have not started or are still
+   * joining.
    */
   expected(): number
 }
@@ -53,10 +56,12 @@ export function createReplicaRebalancer({ member, home, served }: SpacesContext)
     const voters = members.filter(({ role }) => role === 'voter')
     const drained = home.drained()
     const holders = new Set(home.spaces().flatMap(({ copies }) => copies.map(({ server }) => server)))
-    // Exclude members that have never started, and may never. Joining members have no catalogue yet.
+    // Place no replicas on members that have never started, and may never. Joining members are skipped too: they have
+    // no catalogue yet.
     const hasStarted = ({ id, instance }: MemberView): boolean =>
       isUp(id) || instance !== undefined || absences.knows(id) || holders.has(id)
-    // A sole voter keeps its vote until its replicas have moved, so its joining replacement must be a valid target.
+    // Whether a joining member replaces the only voter. That voter stays until its replicas have moved, so the
+    // replacement must be able to take them.
     const isSuccessor = ({ role, replaces }: MemberView): boolean =>
       role === 'joining' && replaces !== undefined && voters.every(({ id }) => id === replaces)
     return members

@@ -21,11 +21,11 @@ import { createLocalReplicas } from './local-replicas.ts'
 import type { AssignedReplica } from './group-options.ts'
 import { spaceGroupOptions } from './group-options.ts'
 
-/** Retry delay after failing to confirm the catalogue or open a replica. */
+/** Retry delay after a failed linearizable read of the catalogue, or a failure to open a replica. */
 const RETRY_MS = 500
 
 export interface ReplicaReconciler {
-  /** Reconciles with the catalogue. Call it at startup and after each catalogue change. */
+  /** Creates and deletes local replicas to match the catalogue. Call it at startup and after each catalogue change. */
   look(): void
   /** The API of the local replica, if it is serving. */
   get(space: GroupId): Requests | undefined
@@ -38,7 +38,7 @@ export type ReconcilerContext = LocalReplicasContext & { readonly held: HostedRe
 
 type ReconcilerState = ReconcilerContext & {
   readonly locals: LocalReplicas
-  /** Replicas being opened or deleted. */
+  /** The spaces whose local replica is being opened or deleted. */
   readonly busy: Set<GroupId>
   isConfirming: boolean
   isClosed: boolean
@@ -137,18 +137,19 @@ function applyCatalogue(reconciler: ReconcilerState): void {
   for (const one of wanted.values()) if (isNew(reconciler, one.space.number)) begin(reconciler, one)
 }
 
-/** Reopens a replica created by an earlier incarnation. */
+/** Reopens a replica that this server created before its last restart. */
 function reopen(reconciler: ReconcilerState, one: AssignedReplica): void {
   const { groups, world } = reconciler.keeping.member
   const { number, name } = one.space
   reconciler.busy.add(number)
   if (groups.has(number)) return open(reconciler, one)
-  // The space stays in `busy`, so the replica is never recreated empty, which would lose acknowledged writes.
+  // The replica's WAL records are missing. Leave the space marked `busy`: recreating the replica empty would lose
+  // acknowledged writes.
   const message = `the log holds nothing of this server's replica of space ${name}: its files are missing`
   return world.diagnostics.log('error', 'copy-lost', { space: name, message })
 }
 
-/** Deletes an unlisted replica of an available space once its writes are replicated. */
+/** Deletes a local replica of an available space that the catalogue no longer lists, once its writes are replicated. */
 function handOver(reconciler: ReconcilerState, one: HostedReplica, space: SpaceRecord): void {
   const { available } = reconciler.keeping
   const copy = available.comparedWithOthers(one.space)
@@ -172,7 +173,7 @@ function begin(reconciler: ReconcilerState, one: AssignedReplica): void {
   const { number } = one.space
   reconciler.busy.add(number)
   const start = (): void => open(reconciler, one, (begin) => persistReplica(reconciler, one, begin))
-  // Erase leftovers of a creation or deletion that a crash interrupted.
+  // Before creating the replica, erase any leftovers of a creation or deletion that a crash interrupted.
   if (groups.has(number)) groups.erase(number, spaceId(number), start)
   else start()
 }
@@ -193,7 +194,7 @@ function persistReplica(reconciler: ReconcilerState, one: AssignedReplica, then:
   })
 }
 
-/** Opens a replica. A new one stays passive until `beforeStart` calls `start`. */
+/** Opens a local replica. A new one takes no part in replication until its `beforeStart` hook calls `start`. */
 function open(reconciler: ReconcilerState, one: AssignedReplica, beforeStart?: (start: () => void) => void): void {
   if (reconciler.isClosed) return
   const { member, home, available } = reconciler.keeping
@@ -224,7 +225,6 @@ function serve(reconciler: ReconcilerState, { space, copy }: AssignedReplica, be
   reconcile(reconciler)
 }
 
-/** Closes and deletes a replica. */
 function deleteReplica(reconciler: ReconcilerState, one: HostedReplica): void {
   const { keeping, held, busy, locals } = reconciler
   const { groups, world, past } = keeping.member

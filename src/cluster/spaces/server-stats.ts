@@ -8,7 +8,7 @@ import type { SpacesContext } from './context.ts'
 
 const MAX_REPLICAS_PER_CALL = 10
 
-/** Aggregates over one pass through all replicas. */
+/** Total watches, longest job wait and worst replication lag, from one pass over all local replicas. */
 type Round = { watches: number; queueWaitMs: number; behindMs: number }
 
 export type ServerStats = Readonly<Round> & {
@@ -35,7 +35,7 @@ export function createServerStats({
     if (replica === undefined) return
     const { watches, queues } = replica.stats()
     round.watches += watches.watchers
-    // Only the leader reports queues, to avoid duplicates.
+    // Only a space's leader reports job queue wait times, so that each queue is counted once.
     if (replica.status().role !== 'leader') return
     const { nowMs, figures } = queues()
     for (const { waitsSinceMs = nowMs } of figures)

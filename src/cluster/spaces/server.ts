@@ -44,10 +44,9 @@ export interface Server {
   readonly late: LaggingReplicas
   /** A clock with the cluster's median wall time. */
   readonly clock: World['clock']
-  /** Background tasks. */
   readonly tasks: Tasks
   readonly past: Pick<EventHistory, 'record'>
-  /** Yields the JSON of a `EventHistoryResponse` in chunks. */
+  /** Yields the JSON of an `EventHistoryResponse` in chunks. */
   history(asked: EventHistoryQuery): Iterator<string, void>
   /** Samples the aggregate metrics of the local replicas. */
   readonly figures: () => ServerStats

@@ -12,24 +12,36 @@ import type { StepDone } from '../../platform/tasks/index.ts'
 import { countStored, HOME_GROUP } from '../member/index.ts'
 import type { SpacesContext } from './context.ts'
 
-/** Sampling interval. */
+/** Interval for sampling each space's size and write count. */
 const POLL_MS = 5_000
 /** Window for the write rate. */
 const WINDOW_MS = 60_000
-/** Pause before a rescan, as a multiple of the last scan's duration (at least one sampling interval). */
+/**
+ * Pause before a space's size is scanned again, as a multiple of the last scan's duration (at least one sampling
+ * interval).
+ */
 const RESCAN_PAUSE_FACTOR = 50
-/** Smaller relative changes are not broadcast, as each costs a frame to every member. */
+/**
+ * A smaller relative change in a space's size or write rate is not broadcast, as each broadcast costs a frame to every
+ * member.
+ */
 const MIN_CHANGE_FRACTION = 0.05
-/** A peer's version vector can make the count of writes jump by more than can be encoded. */
+/**
+ * Cap on the reported write rate: merging a peer's version vector can make the write count jump by more than can be
+ * encoded.
+ */
 const MAX_WRITES_PER_MINUTE = 2 ** 48
 
-/** One sample of a replica's counters. */
+/** One sample of a replica's write count and growth. */
 type Reading = {
-  /** Writes so far. */
+  /** Total number of writes that the replica has applied. */
   readonly writes: number
   /** Bytes added since the replica opened, net of removals in an available space. */
   readonly addedBytes: number
-  /** Changes whenever an unknown amount of data was removed, which requires a rescan. */
+  /**
+   * A value that changes whenever an unknown amount of data is removed from the space, so that its size is scanned
+   * again.
+   */
   readonly era: number
 }
 
@@ -40,10 +52,11 @@ type Measurement = {
 }
 
 export interface SpaceStatsTracker {
-  /** Undefined if another server measures the space, or it is not scanned yet. */
+  /** The space's size and write rate. Undefined if another server measures the space, or it is not scanned yet. */
   of(space: GroupId): SpaceStats | undefined
   /**
-   * The last scanned size plus writes since. Undefined if another server measures the space, or it is not scanned yet.
+   * The space's last scanned size plus bytes written since. Undefined if another server measures the space, or it is
+   * not scanned yet.
    */
   sizeOf(space: GroupId): number | undefined
   close(): void
@@ -58,10 +71,11 @@ export function createSpaceStatsTracker({ member, home, available, served }: Spa
     const copy = available.figuresOf(space)
     if (copy !== undefined) return { writes: copy.writes, addedBytes: copy.grownBytes, era: copy.writes }
     const replica = groups.get(space)
-    // While a child shard receives its keys, its revisions are not client writes.
+    // Only the leader measures a strong space. Skip a child shard that is still receiving its keys: those revisions are
+    // not client writes.
     if (replica?.status().role !== 'leader' || replica.cuts.receiving !== undefined) return undefined
     const { revision, addedBytes, handover } = replica.store
-    // Split-off keys are removed after the compacted versions, so their removal is an era of its own.
+    // Split-off keys are deleted after the compacted versions, so their deletion must trigger a size scan of its own.
     const isRemoving = handover.hasDiscarded() ? 1 / 2 : 0
     return { writes: revision, addedBytes, era: replica.store.oldVersionsRemovedTo() + isRemoving }
   }
@@ -69,7 +83,7 @@ export function createSpaceStatsTracker({ member, home, available, served }: Spa
   /** Adds a sample and recomputes size and write rate. Returns whether the change is worth broadcasting. */
   const measure = (one: Measurement, { writes, addedBytes }: Reading, nowMs: number): boolean => {
     const { samples, counted, figures: before } = one
-    // A lower write count means that a new replica has replaced the old one.
+    // Discard old samples if the write count dropped: a new replica has replaced the old one.
     if (writes < (samples.at(-1)?.writes ?? 0)) samples.length = 0
     samples.push({ atMs: nowMs, writes })
     while (samples.length > 2 && nowMs - (samples[1]?.atMs ?? nowMs) >= WINDOW_MS) samples.shift()
@@ -85,7 +99,7 @@ export function createSpaceStatsTracker({ member, home, available, served }: Spa
     return isNotable
   }
 
-  /** Scans the next space that is due. */
+  /** Scans the size of the next space that is due for it. */
   const countNext = (ended: StepDone): void => {
     const nowMs = world.clock.monotonicMs()
     for (const [space, one] of measured) {
@@ -96,7 +110,7 @@ export function createSpaceStatsTracker({ member, home, available, served }: Spa
       stopCounting = countStored(world, storage.engine, spaceId(space), (sizeBytes) => {
         stopCounting = undefined
         const endMs = world.clock.monotonicMs()
-        // Writes during the scan are only partly counted. The next scan corrects that.
+        // Writes made during the size scan are only partly counted. The next scan corrects that.
         const { addedBytes } = read(space) ?? reading
         one.counted = {
           ...reading,
@@ -113,7 +127,7 @@ export function createSpaceStatsTracker({ member, home, available, served }: Spa
   }
 
   const look = (ended: StepDone): void => {
-    // With only `default`, the database size is reported and no scan is needed.
+    // If `default` is the only space, the database size is reported for it and nothing needs measuring.
     if (home.spaces().length === 0) return ended()
     const nowMs = world.clock.monotonicMs()
     let isNotable = false
@@ -146,7 +160,7 @@ export function createSpaceStatsTracker({ member, home, available, served }: Spa
   }
 }
 
-/** The scanned size plus writes since. May overestimate if data was removed. */
+/** A space's last scanned size plus bytes written since. May overestimate if data was removed. */
 const sizeNow = (counted: { readonly sizeBytes: number; readonly addedBytes: number }, addedBytes: number): number =>
   Math.max(0, counted.sizeBytes + addedBytes - counted.addedBytes)
 

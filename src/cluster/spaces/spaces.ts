@@ -59,12 +59,15 @@ import type { ShardedSpaces } from './sharding/sharded-spaces.ts'
 import { createShardedSpaces, NO_SERVER } from './sharding/sharded-spaces.ts'
 
 export type Location =
-  /** `part` is set if the replica belongs to a shard. */
+  /** A local replica of a strong space. `part` is set if it belongs to a shard. */
   | { readonly type: 'here'; readonly requests: Requests; readonly part?: ShardAuth }
   | { readonly type: 'available'; readonly copy: AvailableReplica }
   /** A sharded space: only its shards have replicas. */
   | { readonly type: 'wide' }
-  /** No local replica serves. `servers` has the leader first, then other serving replicas, then assigned ones. */
+  /**
+   * No local replica is serving. `servers` lists the leader first, then other serving replicas, then those that the
+   * catalogue assigns.
+   */
   | { readonly type: 'elsewhere'; readonly servers: readonly Address[] }
   /** No such space. `names` lists the known ones. */
   | { readonly type: 'unknown'; readonly names: readonly string[] }
@@ -79,7 +82,7 @@ export interface Spaces extends ShardSplits, SpaceMoves, ServerTokens, SpacePerm
   othersWith(name: string): readonly Address[]
   /** The space's record in this server's catalogue, which may be stale. */
   recordOf(name: string): SpaceRecord | undefined
-  /** The failure margins of all spaces, as this server sees them. */
+  /** Each space's failure margin (how many more servers it can lose), as this server sees it. */
   margins(): readonly SpaceMargin[]
   /** The members that the catalogue lists as replicas of the space. */
   membersWith(name: string): readonly MemberId[]
@@ -107,7 +110,10 @@ export interface Spaces extends ShardSplits, SpaceMoves, ServerTokens, SpacePerm
       readonly name: string
       readonly copies: number
       readonly kind?: SpaceRecord['kind']
-      /** A strong space that rejects clients until a backup has been restored into it. Only in a new cluster does this raise the level. */
+      /**
+       * Creates a strong space that rejects clients until a backup has been restored into it. This raises the cluster
+       * feature level only in a new cluster.
+       */
       readonly isReserved?: boolean
     },
     session: ClientSession | undefined,
@@ -122,8 +128,8 @@ export interface Spaces extends ShardSplits, SpaceMoves, ServerTokens, SpacePerm
   /** The members that can host replicas, with their addresses if known. */
   servers(): readonly AddressedServer[]
   /**
-   * Plans moves for blob placement groups by the rules for spaces. `ageMs` gives a replica's age, `room` the servers'
-   * capacity. They have no Raft log, so a returning server may reclaim its replicas.
+   * Plans replica moves for blob placement groups, by the same rules as for spaces. `ageMs` gives a replica's age,
+   * `room` the servers' capacity. Placement groups have no Raft log, so a returning server may reclaim its replicas.
    */
   planCopies(spaces: readonly SpaceRecord[], ageMs: (copy: MemberId) => number, room?: Capacity): readonly Plan[]
   readonly numberedUsers: NumberedUsers
@@ -135,7 +141,10 @@ export interface Spaces extends ShardSplits, SpaceMoves, ServerTokens, SpacePerm
   drained(): readonly DrainedView[]
 }
 
-/** Placement groups moved concurrently. They are filled in sequence, so a returning server keeps the rest. */
+/**
+ * Maximum blob placement groups moved concurrently. A server that returns during re-replication keeps those not yet
+ * moved.
+ */
 const MAX_MOVES = 64
 
 const serverOf = ({ server }: SpaceReplica): MemberId => server
@@ -146,7 +155,10 @@ const initialReplica = (id: MemberId, server: MemberId): SpaceReplica => ({
   reason: 'created',
 })
 
-/** Available and sharded spaces use the users of `default`. */
+/**
+ * The generation id that a space's auth tokens carry. Available and sharded spaces use that of `default`, whose users
+ * they share.
+ */
 const authGenerationOf = (cluster: ClusterId, space: SpaceRecord | undefined): ClusterId =>
   space === undefined || space.kind === 'available' || space.part !== undefined
     ? cluster
@@ -158,7 +170,10 @@ const lackingIn = (space: SpaceRecord | undefined, expected: number): number =>
 const wholeIn = (space: SpaceRecord | undefined): readonly MemberId[] =>
   (space?.copies ?? []).filter(({ state }) => state !== 'joining').map(serverOf)
 
-/** A reservation raises the level only in a new cluster, whose leader is about to do that anyway. */
+/**
+ * Ensures the cluster feature level that a new space needs. Reserving a space for a restore raises it only in a new
+ * cluster, whose leader is about to anyway.
+ */
 function needLevelFor(
   { member, home }: SpacesContext,
   { kind, isReserved = false }: Parameters<Spaces['create']>[0],
@@ -272,7 +287,7 @@ export function createSpaces(
         if (!allowed.ok) return done(allowed)
         const replicas = mover.expected() >= METADATA_REPLICAS ? METADATA_REPLICAS : DEFAULT_REPLICAS
         return create({ name: OBJECT_METADATA_SPACE, copies: replicas }, undefined, deadlineMs, (made) =>
-          // Another server may have created it concurrently.
+          // Treat `space-exists` as success: another server may have created the object metadata space concurrently.
           done(made.ok || made.error.code === 'space-exists' ? ok() : made),
         )
       })
@@ -285,7 +300,7 @@ export function createSpaces(
         return done(err(failure('invalid-request', 'the space default cannot be deleted: every cluster has it')))
       if (!isSpaceName(name)) return done(err(unknownSpace(name, ['default', ...home.spaces().map(spaceNameOf)])))
       const remove = (): void => {
-        // Propose even if the space is gone: this may be a retry, which the session deduplicates.
+        // Propose the deletion even if the space is gone: this may be a retry, which the client's session deduplicates.
         const number = home.spaces().find((one) => spaceNameOf(one) === name)?.number ?? groupId(0)
         change({ type: 'delete', name, number }, session, deadlineMs, done)
       }

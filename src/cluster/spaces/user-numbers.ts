@@ -6,7 +6,10 @@ import { authorizeRoot } from '../../replication/replica/index.ts'
 import type { Levels } from '../member/index.ts'
 import { encodeSpaceChange } from '../../protocol/wire/index.ts'
 
-/** The status of a user number: `gone` was deleted, and `later` is not known to this server yet. */
+/**
+ * The status of a numeric user id: `gone` means the user was deleted, and `later` that this server does not know the id
+ * yet.
+ */
 export type UserStatus = 'root' | 'user' | 'gone' | 'later'
 
 export interface NumberedUsers {

@@ -137,7 +137,7 @@ type ViewFigures = Pick<SpaceView, 'sizeBytes' | 'writesAndOne'>
 function homeFigures({ home, served, member }: SpacesContext): ViewFigures {
   const { leader } = home.status()
   if (home.spaces().length > 0) return figuresIn(leader && served.homeFiguresOf(leader))
-  // With only `default`, sizes are not measured: report the database size.
+  // If `default` is the only space, its size is not measured separately: report the database size.
   return { sizeBytes: member.storage.engine.sizeBytes(), writesAndOne: 0 }
 }
 

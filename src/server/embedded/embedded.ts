@@ -44,7 +44,7 @@ export interface EmbeddedServer extends RunningHere {
   readonly client: Client
 }
 
-/** A running server without a client. */
+/** A running embedded server, without the `client` of `EmbeddedServer`. */
 export interface RunningHere {
   /** The address at which clients and members connect: `HOST:PORT`. */
   readonly address: string
@@ -69,7 +69,7 @@ export type ToThread = { readonly type: 'stop' }
 
 type OnEvent = (event: ServerEvent) => void
 
-/** Hints that name options of the library. The usual hints for these codes name options of the command line. */
+/** Error hints that name options of `Skein.start`. The default hints for these error codes name command-line flags. */
 const LIBRARY_HINTS: Partial<Readonly<Record<FailureCode, string>>> = {
   'address-in-use': 'Stop it, or choose another port in the option `listen`.',
   'insecure-address': 'Listen on loopback, give the option `tls`, or `insecure: true` if the network is trusted.',
@@ -111,7 +111,7 @@ export function startHere(options: ServerOptions, onEvent: OnEvent): Promise<Run
         }),
       )
     }
-    // A CommonJS bundle has no `import.meta`.
+    // In a CommonJS bundle `import.meta.url` is undefined, so the console's static files cannot be located.
     startServer(world, options, onEvent, started, readPageFiles(import.meta.url))
   })
 }
@@ -122,7 +122,7 @@ export function startInThread(
   onEvent: OnEvent,
   otherwise: (why: string) => Promise<RunningHere> = noThread,
 ): Promise<RunningHere> {
-  // A CommonJS bundle has no `import.meta`.
+  // In a CommonJS bundle `import.meta.url` is undefined, so the worker's file cannot be located.
   const here = import.meta.url as string | undefined
   if (here === undefined) return otherwise('there is no file of its code')
   return new Promise((resolve, reject) => {
@@ -185,8 +185,8 @@ export function startInThread(
 }
 
 /**
- * Rejects instead of falling back: an application that asked for a worker thread may block its event loop, which would
- * silently delay heartbeats.
+ * Rejects the start instead of falling back to the main thread: an application that asked for a worker thread may block
+ * its event loop, which would silently delay heartbeats.
  */
 function noThread(why: string): Promise<never> {
   const message = `the server cannot have a thread of its own: ${why}`

@@ -39,7 +39,7 @@ function run(port: NonNullable<typeof host>): void {
     world,
     port.data as ServerOptions,
     (event) => {
-      // Failures are already reported through the World's `onFail`.
+      // Do not forward `failed` events: the World's `onFail` callback has already reported them to the host thread.
       if (event.type === 'failed') return
       sendStatus()
       send({ type: 'event', event })

@@ -23,24 +23,24 @@ import type { SpacesContext } from '../context.ts'
 import type { ShardSplits } from './split-requests.ts'
 import { createHotShards } from './hot-shards.ts'
 
-/** Cap on the split size: larger shards take too long to move. */
+/** Upper bound on the shard size that triggers a split: larger shards take too long to move. */
 const MAX_SHARD_BYTES = 1024 ** 3
-/** A shard is rechecked after this fraction of the size limit was written. */
+/** A shard's size is measured again once this fraction of the split threshold has been written to it. */
 const STEP = 1 / 8
-/** A shard that is not growing is split only if it exceeds the limit by this factor. */
+/** A shard that is not growing is split only if it exceeds the size threshold by this factor. */
 const IDLE_FACTOR = 5 / 4
-/** Backoff after a split fails to start. An aborted split waits the maximum. */
+/** Backoff for a shard after a split fails to start. After an aborted split it waits `longestMs`. */
 const PAUSES = { firstMs: 10_000, longestMs: 600_000 } as const
 
 type SplitState = {
-  /** The shard's `addedBytes` at the last check, if any. */
+  /** The total bytes written to the shard when its size was last measured, if ever. */
   lookedAt: number | undefined
-  /** The shard's key range at the last check. A split replaces this object. */
+  /** The shard's key range when its size was last measured. A split replaces this object. */
   bounds: Replica['bounds']
   /** Consecutive splits that failed to start. */
   failures: number
   untilMs: number
-  /** The child shard of the last aborted split. */
+  /** The group number of the child shard of the last aborted split. */
   dropped: number
 }
 
@@ -68,7 +68,7 @@ export function startAutoSplit(keeping: SpacesContext, cuts: Pick<ShardSplits, '
     served.setFullFolders(Array.from(full))
   }
 
-  /** The shard's split state, or undefined while it is backing off. */
+  /** Returns the shard's auto-split state, or undefined while it is backing off after a failed or aborted split. */
   const dueOf = ({ number }: SpaceRecord, replica: Replica): SplitState | undefined => {
     const one = known.get(number) ?? { ...INITIAL_STATE }
     known.set(number, one)
@@ -76,7 +76,7 @@ export function startAutoSplit(keeping: SpacesContext, cuts: Pick<ShardSplits, '
     if (running === undefined && highest > one.dropped && gifts.every(({ heir: child }) => child !== highest)) {
       one.dropped = highest
       one.untilMs = nowMs() + PAUSES.longestMs
-      // Force a recheck: a full shard cannot grow enough to trigger one.
+      // After an aborted split, force a new size measurement: a full shard cannot grow enough to trigger one.
       one.lookedAt = undefined
     }
     return nowMs() >= one.untilMs ? one : undefined
@@ -90,12 +90,13 @@ export function startAutoSplit(keeping: SpacesContext, cuts: Pick<ShardSplits, '
   const checkSize = (part: SpaceRecord, replica: Replica, one: SplitState, ended: StepDone): void => {
     const { store, bounds } = replica
     if (bounds === undefined) return ended()
-    // Right after a split it is unknown whether the remainder still grows.
+    // Right after a split, the parent shard does not count as growing: new keys may all go to its child.
     const isGrowing = one.bounds === bounds && hasGrown(one, replica)
     const sample = store.sample(bounds, () => world.random.fraction())
     const sizeBytes = Math.round(bytesOf(sample))
     const choice = sizeBytes >= limitBytes ? chooseSplitPoint(sample, isGrowing) : undefined
-    // Hysteresis: the size is an estimate, and a borderline shard must not be reported repeatedly.
+    // Hysteresis for the `folder-full` warning: the size is an estimate, and a borderline shard must not be reported
+    // repeatedly.
     const isStillFull = choice === undefined && full.has(part.number) && sizeBytes > limitBytes / IDLE_FACTOR
     setFull(part, isStillFull || choice?.why === 'folder-full')
     const isIdle = !isGrowing && sizeBytes < limitBytes * IDLE_FACTOR
@@ -138,16 +139,17 @@ export function startAutoSplit(keeping: SpacesContext, cuts: Pick<ShardSplits, '
       const replica = isOpenShard(part) ? groups.get(part.number) : undefined
       if (replica?.status().role !== 'leader') continue
       led.add(part.number)
-      // Write rates and history still include the split-off keys, so reset the hot-shard timer.
+      // During a split, the shard's write rate and history still include the split-off keys, so restart its hot-shard
+      // timer.
       if (inCuts.has(part.number)) busy.forget(part.number)
       if (next !== undefined || inCuts.has(part.number) || part.copies.some(({ state }) => state !== 'stays')) continue
-      // Under a CORRUPT alarm the split would not start, and would block replica moves for ten minutes. NOSPACE must
-      // not prevent a split.
+      // Skip a shard with a CORRUPT alarm: its split would not start, and would block replica moves for ten minutes. A
+      // NOSPACE alarm must not prevent a split.
       if (replica.alarms().some(({ alarm }) => alarm === ALARM_TYPE.corrupt)) continue
       const due = dueOf(part, replica)
       if (due === undefined) continue
       const at = hasChanged(due, replica) ? undefined : busy.splitKeyOf(part, replica)
-      // Check one shard per turn, to bound the delay for clients.
+      // Measure or split only one shard per turn, to bound the delay for clients.
       if (at !== undefined) next = () => requestSplit(part, replica, due, { at, why: 'load' }, ended)
       else if (hasChanged(due, replica)) next = () => checkSize(part, replica, due, ended)
     }
@@ -159,7 +161,7 @@ export function startAutoSplit(keeping: SpacesContext, cuts: Pick<ShardSplits, '
     for (const part of spaces) if (!led.has(part.number)) setFull(part, false)
     return next === undefined ? ended() : next()
   }
-  // No task-level backoff: each shard has its own.
+  // The auto-split task retries at a fixed interval, because each shard has its own backoff.
   const everyMs = settings.electionTimeoutMs
   tasks.begin({ name: 'cut-parts', everyMs, backoff: { firstMs: everyMs, longestMs: everyMs }, step: look })
 }

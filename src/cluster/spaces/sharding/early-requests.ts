@@ -5,9 +5,12 @@
 import type { Replica } from '../../../replication/replica/index.ts'
 import type { Timer, World } from '../../../platform/world/index.ts'
 
-/** Maximum hold time, below the client's timeout. Then the request is rejected and the client reroutes. */
+/**
+ * Maximum time that a request waits for the child shard to open, below the client's timeout. It is then rejected and
+ * the client reroutes.
+ */
 const MAX_HOLD_MS = 500
-/** Further requests are rejected at once. */
+/** Maximum requests waiting for the child shard to open. Further ones are rejected at once. */
 const MAX_WAITING = 4_000
 
 export interface EarlyRequests {

@@ -11,14 +11,17 @@ import { isConnected } from '../views.ts'
 
 /** Write rate above which a shard is split. */
 const WRITES_PER_SECOND = 1_000
-/** How long a shard must stay hot. Rates are one-minute averages, so this also lets an earlier split take effect. */
+/**
+ * How long a shard's write rate must exceed the threshold before it is split. Rates are one-minute averages, so this
+ * also lets an earlier split take effect.
+ */
 const BUSY_MS = 90_000
 const SAMPLED_WRITES = 300
 
 export interface HotShards {
   /** The split key, if the shard should split now. Call it regularly for each shard that this server leads. */
   splitKeyOf(part: SpaceRecord, replica: Pick<Replica, 'store'>): Uint8Array | undefined
-  /** Resets a shard's state. Call it after losing leadership and during a split. */
+  /** Resets the shard's hot-shard timer. Call it after losing leadership and during a split. */
   forget(part: GroupId): void
 }
 
@@ -40,7 +43,7 @@ export function createHotShards({ member, home, served }: SpacesContext): HotSha
       if (writes <= maxWrites) busySinceMs.delete(part.number)
       else busySinceMs.set(part.number, sinceMs)
       if (writes <= maxWrites || nowMs() - sinceMs < BUSY_MS) return undefined
-      // Restart the timer: sampling costs hundreds of reads, and the shard may be unsplittable.
+      // Restart the hot-shard timer: choosing a split key costs hundreds of reads, and the shard may be unsplittable.
       busySinceMs.set(part.number, nowMs())
       if (!canHelp(served, home.spaces(), { self, others: others(), writes })) return undefined
       const after = Math.max(store.compactedRevision, store.revision - writes, 1)
@@ -50,7 +53,9 @@ export function createHotShards({ member, home, served }: SpacesContext): HotSha
   }
 }
 
-/** Whether some server, given half of the shard's writes, would still have less load than this one has now. */
+/**
+ * Whether another server, given half of the shard's writes, would still handle fewer writes than this server does now.
+ */
 function canHelp(
   served: FigureSource,
   spaces: readonly SpaceRecord[],

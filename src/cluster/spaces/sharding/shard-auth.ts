@@ -11,24 +11,28 @@ import type { SpaceRecord, SpaceView } from '../../../protocol/wire/index.ts'
 import type { RefusalOfValues } from '../available-auth.ts'
 import { createValueUsers } from '../available-auth.ts'
 
-/** What a shard's services need besides its replica. */
+/** The sharded space's name and permission check, which a shard's gRPC services need. */
 export type ShardAuth = { readonly space: string; readonly refusalOf: RefusalOfValues }
 
 type Home = Pick<Replica, 'spaces' | 'auth' | 'rightsIn'>
 
-/** Returns undefined if the record is not a shard. */
+/** Returns the permission check for a shard, or undefined if the catalogue record is not a shard. */
 export function shardAuthOf(home: Home, record: SpaceRecord | undefined): ShardAuth | undefined {
   if (record?.part === undefined) return undefined
   const name = spaceNameOf(record)
   return { space: name, refusalOf: refusalIn(home, name, record.part.first) }
 }
 
-/** `first` is the number of the space's first shard, under which the catalogue stores permissions. */
+/**
+ * Builds a sharded space's permission check. `first` is the number of its first shard, under which the catalogue stores
+ * permissions.
+ */
 function refusalIn(home: Home, name: string, first: GroupId): RefusalOfValues {
   return (caller, access) => {
     const refusal = authorizeValues(home.auth, caller, { name, rights: home.rightsIn(first) }, access)
     if (refusal?.code !== 'permission-denied' || home.spaces().some(({ part }) => part?.first === first)) return refusal
-    // Permissions are deleted with the space. `space-unknown` makes the client look for a recreated one.
+    // A deleted space has no permissions. Report `space-unknown` instead of a denial, so that the client looks for a
+    // recreated space.
     return failure('space-unknown', `the space ${name} was deleted`)
   }
 }

@@ -14,7 +14,7 @@ export function shardHistoryOf(
     if (part === undefined) return []
     const figures = served.figuresOf(space)
     const told = cuts.get(name)
-    // Events expire, but the catalogue always knows the parent shard.
+    // The split event may have expired from the history, so fall back to the parent shard recorded in the catalogue.
     const parent = spaces.find(({ number }) => number === part.cutFrom?.giver)?.name
     const cut = told === undefined ? parent && { from: parent } : { from: told.from, why: told.why, atMs: told.atMs }
     return [{ space: spaceNameOf(space), part: name, ...figures, ...(cut && { cut }) }]

@@ -39,7 +39,10 @@ function watchShard(
   open: (sink: Watching) => WatchStream,
 ): WatchStream {
   const watches = new Map<number, KeyInterval>()
-  /** Whether the client itself requested `onSynced`, which this wrapper also uses. */
+  /**
+   * Whether the client requested a progress notification. This wrapper also requests them, to learn when a watch has
+   * caught up.
+   */
   let isAsked = false
 
   const giftIn = (keys: KeyInterval): Handoff | undefined =>

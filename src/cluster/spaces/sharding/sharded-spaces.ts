@@ -61,7 +61,7 @@ export type ShardedSpacesContext = {
   readonly refuseNew: (name: string, copies: number) => Result<never> | undefined
 }
 
-/** Maximum wait for a linearizable read if a shard map is already known locally. */
+/** Maximum wait for a linearizable read of the catalogue when this server already knows the space's shards. */
 const FRESH_MS = 1_000
 
 export function createShardedSpaces(context: ShardedSpacesContext): ShardedSpaces {
@@ -101,7 +101,8 @@ export function createShardedSpaces(context: ShardedSpacesContext): ShardedSpace
     parts({ name, fresh }, by, deadlineMs, done) {
       const found = known(name, by)
       if (found.ok && !fresh) return done(found)
-      // The space or permission may be too new for the local catalogue, so a miss waits the full deadline.
+      // If the local lookup failed, wait the full deadline for a linearizable read: the space or permission may be too
+      // new for the local catalogue.
       const untilMs = found.ok ? Math.min(limit(deadlineMs), clock.monotonicMs() + FRESH_MS) : limit(deadlineMs)
       return home.linearizable(untilMs, (confirmed) => done(confirmed.ok || found.ok ? known(name, by) : confirmed))
     },

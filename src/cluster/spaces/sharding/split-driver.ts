@@ -14,15 +14,19 @@ import type { World } from '../../../platform/world/index.ts'
 
 /** A split is aborted after this long without progress. */
 const STUCK_MS = 600_000
-/** After this long, a parent whose writes outpace the child stops waiting for it to catch up. */
+/**
+ * If writes to the parent shard outpace copying to the child for this long, the split stops waiting for the child to
+ * catch up.
+ */
 const SLOW_MS = 60_000
-/** Initial retry delay, short because clients may be waiting for the keys. */
+/** Initial delay before retrying a failed split step. It is short because clients may be waiting for the moved keys. */
 const SOON_MS = 20
 /**
- * After the parent has released its keys, a leader without a local child replica transfers leadership after this long.
+ * Once the parent shard has released its keys, a leader with no local replica of the child transfers leadership after
+ * this long.
  */
 const WITHOUT_CHILD_MS = 10_000
-/** How long the parent keeps split-off keys for lagging watches. */
+/** How long the parent shard keeps split-off keys for lagging watches. */
 const RETAIN_MOVED_KEYS_MS = 600_000
 
 export type SplitDriverContext = {
@@ -43,7 +47,10 @@ export type SplitDriverContext = {
 type PendingSplit = { readonly heir: GroupId; readonly at: Uint8Array }
 type Progress = { readonly heir: GroupId; readonly at: SplitPosition | undefined; readonly sinceMs: number }
 
-/** Wake the task after each catalogue change, and each leader change of parent or child. */
+/**
+ * Starts the task that carries out a shard's splits. Wake it after each catalogue change, and each leader change of the
+ * parent or child shard.
+ */
 export function driveSplits({
   world,
   tasks,
@@ -62,12 +69,12 @@ export function driveSplits({
   let changesSinceMs: number | undefined
   let told = ''
 
-  /** Whether keys are unavailable: the parent has released them and the child is not open yet. */
+  /** Whether the moved keys are unavailable: the parent shard has released them and the child shard is not open yet. */
   const isPausing = (): boolean => replica.cuts.gifts.some(({ phase }) => phase === 'closed')
 
   /**
-   * The split in progress. Once keys are released, the parent's own log is authoritative, so the split finishes even
-   * while the home group has no quorum.
+   * The split in progress, if any. Once the parent shard has released its keys, its own log is authoritative, so the
+   * split finishes even while the home group has no quorum.
    */
   const pendingSplit = (): PendingSplit | undefined => {
     const gift = replica.cuts.gifts.find(({ phase }) => phase === 'closed')
@@ -94,7 +101,10 @@ export function driveSplits({
     })
   }
 
-  /** The released keys stay unavailable until a server with replicas of both shards leads the parent. */
+  /**
+   * Transfers the parent shard's leadership: its released keys stay unavailable until a server with replicas of both
+   * parent and child leads it.
+   */
   const leadElsewhere = (): void => {
     const next = replica.successor(new Set())
     if (next !== undefined) replica.transferLeadership(next, nowMs() + electionTimeoutMs, () => undefined)
@@ -116,7 +126,7 @@ export function driveSplits({
     })
   }
 
-  /** Logs each kind of step once, because a large shard takes thousands of pages. */
+  /** Logs each phase of a split only once, because copying a large shard takes thousands of pages. */
   const logStep = (child: GroupId, step: string): void => {
     if (told === `${child} ${step}`) return
     told = `${child} ${step}`
@@ -168,7 +178,8 @@ export function driveSplits({
     return ended(ok(), untilMs - nowMs())
   }
 
-  // Back off: a leaderless child rejects each step at once, and each reads many keys. Its next leader wakes the task.
+  // Back off after a failed split step: a leaderless child shard rejects each attempt at once, and each reads many
+  // keys. The child's next leader wakes the task.
   const pauses = { firstMs: SOON_MS, longestMs: electionTimeoutMs }
   return tasks.begin({ name: 'give-keys', everyMs: UNTIL_WOKEN, backoff: pauses, step: look })
 }
