@@ -5,14 +5,14 @@ import { usage } from './exit.ts'
 export const SINCE_HELP = 'in the last 30m, 1h or 2d, or after a time such as 2026-03-01T14:30'
 const DAY_MS = 86_400_000
 
-/** A timestamp without a zone is local time. */
+/** Parses the value of `--since`. A timestamp without a time zone is local time. */
 export function sinceOf(text: string): { readonly withinMs: number } | { readonly since: Date } {
   const days = /^(\d+)d$/.exec(text)
   // Reject a bare number: it could mean hours, as in etcd's flags, or a year.
   const withinMs = days === null ? (/^\d+$/.test(text) ? undefined : durationMs(text)) : Number(days[1]) * DAY_MS
   if (withinMs !== undefined) return { withinMs }
   const isTime = /^\d{4}-\d\d-\d\d([T ]\d\d:\d\d.*)?$/.test(text)
-  // JavaScript would parse a date without a time as UTC.
+  // Append midnight to a bare date, which JavaScript would otherwise parse as UTC rather than local time.
   const since = new Date(text.length === 10 ? `${text}T00:00` : text)
   if (isTime && since.getTime() >= 0) return { since }
   return usage(`--since needs a duration such as 30m, 1h or 2d, or a time such as 2026-03-01T14:30, not ${text}`)

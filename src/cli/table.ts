@@ -5,7 +5,7 @@ import { paint } from './output.ts'
 export type Column = {
   readonly title: string
   readonly right?: boolean
-  /** Columns with the highest number are left out first. Columns with 0 always stay. */
+  /** If the terminal is too narrow, columns with the highest number are dropped first. Columns with 0 always stay. */
   readonly leaveOut: number
 }
 export type Cell = { readonly text: string; readonly style?: Style }
@@ -34,7 +34,7 @@ export function table(output: Output, columns: readonly Column[], rows: readonly
   })
 }
 
-/** Returns the indices of the columns that fit. */
+/** Returns the indices of the columns that fit within the terminal's width, `limit`. */
 function fitting(columns: readonly Column[], widths: readonly number[], limit: number | undefined): number[] {
   let shown = columns.map((_, i) => i)
   if (limit === undefined) return shown

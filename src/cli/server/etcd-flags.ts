@@ -1,6 +1,6 @@
 /**
- * Translates etcd's flags into options of `skein server`, by their effect. A flag that controls access or data has
- * etcd's effect or is refused. etcd-flags.long.test.ts compares that with a real etcd.
+ * Translates etcd's flags into options of `skein server`. A flag that controls access or data either has the same
+ * effect as in etcd or is rejected. `etcd-flags.long.test.ts` checks this against a real etcd.
  */
 import type { AccessRules } from '../../cluster/member/index.ts'
 import { isHostName, isLoopback, parseAddress } from '../../platform/world/index.ts'
@@ -24,7 +24,7 @@ export type Translated = {
 
 type Values = EtcdSettings['values']
 
-/** To etcd an empty string means that the flag is not set. */
+/** Returns an etcd flag's value, treating an empty string as unset, as etcd does. */
 const textOf = (values: Values, flag: string): string | undefined => values.get(flag) || undefined
 const word = (option: string, value: string | bigint | undefined): readonly string[] =>
   value === undefined ? [] : [`--${option}=${value}`]
@@ -80,7 +80,7 @@ export function translate(words: readonly string[], variables: EtcdVariables): T
 }
 
 function checkCluster(values: Values): void {
-  // A member with several peer URLs is listed once for each.
+  // Count distinct member names: `--initial-cluster` lists a member once for each of its peer URLs.
   const names = new Set(
     values
       .get('initial-cluster')
@@ -93,12 +93,16 @@ function checkCluster(values: Values): void {
     invalid(values, 'initial-cluster-state', 'new or existing')
 }
 
-/** A CA alone makes etcd require client certificates. Source: `ServerConfig` in etcd's `transport/listener.go`. */
+/**
+ * Translates etcd's TLS flags. A trusted CA alone requires client certificates. Source: `ServerConfig` in etcd's
+ * `transport/listener.go`.
+ */
 function tlsWords(values: Values, hasTls: boolean): readonly string[] {
   const ca = hasTls ? textOf(values, 'trusted-ca-file') : undefined
   const [hosts, commonNames] = ['client-cert-allowed-hostname', 'client-cert-allowed-cn'].map((flag) => {
     const names = textOf(values, flag)
-    // etcd compares each name as it is. Skein would trim it, and OpenSSL takes a leading dot for any subdomain.
+    // Reject allowed names that would match more certificates than in etcd: Skein trims spaces, and OpenSSL reads a
+    // leading dot as any subdomain.
     const isWidened = names?.split(',').some((one) => one !== one.trim() || one.startsWith('.'))
     return isWidened === true ? invalid(values, flag, 'whole names with only commas between them') : names
   })
@@ -132,7 +136,7 @@ function corsOf(values: Values): string | undefined {
   return isWildcard ? invalid(values, 'cors', 'a list of origins, or * alone') : origins
 }
 
-/** Undefined if all hosts are allowed. */
+/** Parses etcd's `--host-whitelist`. Undefined if all hosts are allowed. */
 function hostWhitelistOf(values: Values): readonly string[] | undefined {
   const hosts = textOf(values, 'host-whitelist')?.split(',')
   if (hosts === undefined || hosts.includes('*')) return undefined
@@ -149,13 +153,16 @@ function authWords(values: Values): readonly string[] {
   const ttl = integerOf(values, 'auth-token-ttl')
   return [
     ...word('auth-token', values.get('auth-token')),
-    // 0 selects etcd's default, which is also Skein's.
+    // An `--auth-token-ttl` of 0 selects etcd's default, which is also Skein's.
     ...word('auth-token-ttl', ttl === 0n ? undefined : ttl),
     ...word('bcrypt-cost', integerOf(values, 'bcrypt-cost')),
   ]
 }
 
-/** Without the flag the server compacts at half its quota, as released versions do. Plain numbers are decimal here. */
+/**
+ * Translates `--auto-compaction-retention`; a bare number is decimal. If unset, Skein compacts at half its quota, as it
+ * always has.
+ */
 function retentionOf(values: Values): string | undefined {
   const flag = 'auto-compaction-retention'
   if (values.get(flag) === undefined) return undefined
@@ -168,7 +175,7 @@ function retentionOf(values: Values): string | undefined {
   return `${Math.ceil(retentionMs)}ms`
 }
 
-/** 0 selects the default, and a negative quota is none. */
+/** Translates `--quota-backend-bytes`: 0 selects the default, and a negative value disables the quota. */
 function quotaWords(values: Values): readonly string[] {
   const bytes = integerOf(values, 'quota-backend-bytes') ?? 0n
   if (bytes === 0n) return []

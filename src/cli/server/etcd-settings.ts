@@ -7,7 +7,7 @@ import type { OptionSpecs } from '../options.ts'
 import { flag, option } from '../options.ts'
 import { goBool } from './go-syntax.ts'
 
-/** Flags that have etcd's effect. */
+/** The etcd flags that `skein etcd` supports, with the same effect as in etcd. */
 export const ETCD_OPTIONS: OptionSpecs = {
   name: option('NAME', 'member name (default: default)'),
   'data-dir': option('DIR', 'data directory (default NAME.etcd)'),
@@ -66,10 +66,14 @@ const IGNORED = setOf(
 )
 
 const NO_DISCOVERY = { harmless: [''], why: 'a single server discovers no others' } as const
-// Bitnami's image creates the user root from this. If it were ignored, every client could read and write.
+// Bitnami's etcd image enables authentication from ETCD_ROOT_PASSWORD. Ignoring it would let every client read and
+// write.
 const NO_ROOT = { harmless: [''], why: 'begin without it, then: skein user add root, skein auth enable' } as const
 
-/** Flags whose effect Skein lacks. They are accepted with a `harmless` value only. */
+/**
+ * etcd flags that Skein does not implement. Each is rejected unless its value is `harmless`, meaning that it has no
+ * effect.
+ */
 const REFUSED: Readonly<Record<string, { readonly harmless: readonly string[]; readonly why: string }>> = {
   'config-file': { harmless: [''], why: 'give its settings as flags or variables' },
   discovery: NO_DISCOVERY,
@@ -83,7 +87,7 @@ const REFUSED: Readonly<Record<string, { readonly harmless: readonly string[]; r
   'root-password-file': NO_ROOT,
 }
 
-/** Booleans that control access or data. A value that Go cannot parse is an error. */
+/** etcd's boolean flags that control access or data. A value that Go's `ParseBool` would reject is an error. */
 const STRICT_BOOLEANS = setOf(
   'client-cert-auth enable-grpc-gateway peer-client-cert-auth peer-auto-tls force-new-cluster auto-tls',
 )
@@ -91,15 +95,18 @@ const TUNING_BOOLEANS = setOf(
   `initial-election-tick-advance socket-reuse-port socket-reuse-address strict-reconfig-check pre-vote enable-v2
   enable-pprof enable-log-rotation debug memory-mlock unsafe-no-fsync`,
 )
-/** For these a flag may override its variable, because they control neither access nor data. */
+/**
+ * Flags that may override their `ETCD_*` variable instead of conflicting with it, as they control neither access nor
+ * data.
+ */
 const OVERRIDABLE = setOf('name advertise-client-urls log-level initial-cluster initial-cluster-token')
 
 export type EtcdVariables = Readonly<Record<string, string | undefined>>
 
 export type EtcdSettings = {
-  /** By flag name. The value of a boolean that controls access or data is `true` or `false`. */
+  /** Flag values by flag name. Booleans that control access or data are normalised to `true` or `false`. */
   readonly values: ReadonlyMap<string, string>
-  /** The flags whose value comes from their variable. */
+  /** The flags that were set by an `ETCD_*` environment variable rather than on the command line. */
   readonly fromVariables: ReadonlySet<string>
   readonly warnings: readonly string[]
 }
@@ -134,7 +141,10 @@ export function readSettings(words: readonly string[], variables: EtcdVariables)
   }
 }
 
-/** As in etcd, an empty variable is unset, and an unknown one is no error: it may be meant for another program. */
+/**
+ * Reads the `ETCD_*` variables. As in etcd, an empty one is unset, and an unknown one is no error: another program may
+ * use it.
+ */
 function readVariables(variables: EtcdVariables): { known: Map<string, string>; unknown: string[] } {
   const known = new Map<string, string>()
   const unknown: string[] = []
@@ -148,7 +158,7 @@ function readVariables(variables: EtcdVariables): { known: Map<string, string>; 
   return { known, unknown }
 }
 
-/** A flag begins with one dash or two. If it is repeated, the last one counts. */
+/** Parses etcd's command line. A flag begins with one dash or two, and if it is repeated the last value wins. */
 function readFlags(words: readonly string[]): ReadonlyMap<string, string> {
   const flags = new Map<string, string>()
   for (let i = 0; i < words.length; i++) {
@@ -162,7 +172,10 @@ function readFlags(words: readonly string[]): ReadonlyMap<string, string> {
   return flags
 }
 
-/** The types of experimental flags are not listed. A boolean one must not swallow the next flag as its value. */
+/**
+ * Whether a flag takes the next argument as its value. An `--experimental-*` flag may be boolean, so it never takes
+ * another flag.
+ */
 function takesWord(name: string, next: string | undefined): boolean {
   if (isExperimental(name)) return next !== undefined && !/^--?[a-z]/.test(next)
   return !STRICT_BOOLEANS.has(name) && !TUNING_BOOLEANS.has(name)

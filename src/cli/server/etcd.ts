@@ -1,6 +1,6 @@
 /**
- * `skein etcd` runs one server with the flags and variables of an etcd, so that it can take the place of one in a
- * compose file.
+ * `skein etcd` runs one server configured by etcd's flags and `ETCD_*` variables, as a drop-in replacement in a compose
+ * file.
  */
 import { existsSync, readdirSync } from 'node:fs'
 import { join, resolve } from 'node:path'
@@ -22,19 +22,23 @@ export async function runEtcd(parsed: Parsed, output: Output): Promise<number> {
   const identity = await storedIdentity(dataDirectory)
   if (identity === undefined) refuseNewCluster(translated)
   for (const warning of warnings) output.progress(`skein etcd: ${warning}`)
-  // etcd ignores --initial-cluster-token once it has data.
+  // Use the stored cluster token on a restart, because etcd ignores `--initial-cluster-token` once it has data.
   const token = identity?.token === undefined ? [] : [`--cluster-token=${identity.token}`]
   return runServer(parseOptions('server', [...words, ...token], SERVER_OPTIONS), output, { isAlone: true, access })
 }
 
-/** Rejects an etcd data directory, with a migration hint. Converting it in place would prevent a rollback. */
+/**
+ * Rejects a data directory written by etcd, with a migration hint. Converting it in place would prevent a return to
+ * etcd.
+ */
 async function rejectEtcdDataDirectory({ name, dataDirectory, address, settings }: Translated): Promise<never> {
   const { values, fromVariables } = settings
-  // A path that begins with a dash would be taken for an option.
+  // Make a path that begins with a dash absolute, or the suggested command would read it as an option.
   const source = dataDirectory.startsWith('-') ? resolve(dataDirectory) : dataDirectory
-  // Restore inside the data directory, which in a container may be the only persistent volume.
+  // Suggest restoring into a subdirectory of etcd's data directory, which in a container may be the only persistent
+  // volume.
   const target = join(source, 'skein')
-  // Suggest the variable if it was used, because a flag that conflicts with its variable is rejected.
+  // Suggest ETCD_DATA_DIR if that named the directory, because a `--data-dir` flag that conflicts with it is rejected.
   const restart = `start this again with ${fromVariables.has('data-dir') ? 'ETCD_DATA_DIR=' : '--data-dir '}${quote(target)}`
   const message = `${dataDirectory} has the data of an etcd, which stays as it is`
   if ((await storedIdentity(target)) !== undefined)
@@ -44,7 +48,8 @@ async function rejectEtcdDataDirectory({ name, dataDirectory, address, settings 
     `--data ${quote(target)} --name ${quote(name)} --cluster ${quote(`${name}=${address}`)}`,
     ...(token === '' ? [] : [`--cluster-token=${quote(token)}`]),
   ].join(' ')
-  // Without the WAL in its usual place, a restore cannot check that the database has every write.
+  // With `--wal-dir`, suggest a snapshot: a restore from the data directory needs the WAL to check that no write is
+  // missing.
   const snapshot = join(source, 'snapshot.db')
   const hint = values.get('wal-dir')
     ? `Save a snapshot of that etcd (etcdctl snapshot save ${quote(snapshot)}), stop it, restore the snapshot, and ${restart}: ${commandLine(`restore ${quote(snapshot)} ${options}`)}`
@@ -52,7 +57,10 @@ async function rejectEtcdDataDirectory({ name, dataDirectory, address, settings 
   return refuse('data-mismatch', message, hint)
 }
 
-/** Refuses to bootstrap where etcd would refuse too. Otherwise an unmounted volume would look like data loss. */
+/**
+ * Refuses to bootstrap an empty data directory where etcd would too. Otherwise an unmounted volume would look like data
+ * loss.
+ */
 function refuseNewCluster({ dataDirectory, settings: { values } }: Translated): void {
   const empty = `${dataDirectory} has no data`
   if (values.get('initial-cluster-state') === 'existing')

@@ -1,6 +1,6 @@
 /**
- * Makes V8 collect garbage less often. V8 counts network buffers against the small heap, and would run a full GC every
- * 20 MB. That costs as much CPU time as all other work for objects, and stalls other requests.
+ * Makes V8 collect garbage less often. It counts network buffers against the small JavaScript heap, and would run a
+ * full GC every 20 MB. That doubles the CPU time of S3 transfers, and stalls other requests.
  */
 import { setFlagsFromString } from 'node:v8'
 
@@ -10,7 +10,9 @@ import { setFlagsFromString } from 'node:v8'
  */
 const GROWTH = 300
 
-/** Affects the whole process, so only a dedicated server process may call it. */
+/**
+ * Changes V8's heap growth for the whole process, so call it only in `skein server`, never in an embedding application.
+ */
 export function collectLessOften(): void {
   setFlagsFromString(`--heap-growing-percent=${GROWTH}`)
 }

@@ -3,7 +3,7 @@
 const TRUE: readonly string[] = ['1', 't', 'T', 'true', 'True', 'TRUE']
 const FALSE: readonly string[] = ['0', 'f', 'F', 'false', 'False', 'FALSE']
 
-/** `strconv.ParseBool`. */
+/** Parses a boolean as Go's `strconv.ParseBool` does. */
 export function goBool(text: string): boolean | undefined {
   if (TRUE.includes(text)) return true
   return FALSE.includes(text) ? false : undefined
@@ -11,7 +11,7 @@ export function goBool(text: string): boolean | undefined {
 
 const INTEGER = /^([+-]?)(0x(?:_?[\da-f])+|0b(?:_?[01])+|0o(?:_?[0-7])+|0(?:_?[0-7])*|[1-9](?:_?\d)*)$/i
 
-/** `strconv.ParseInt(text, 0, 64)`: a leading zero means octal. */
+/** Parses an integer as Go's `strconv.ParseInt(text, 0, 64)` does: a leading zero means octal. */
 export function goInt(text: string): bigint | undefined {
   const [, sign, digits] = INTEGER.exec(text) ?? []
   if (digits === undefined) return undefined
@@ -34,7 +34,7 @@ const TERM = String.raw`(\d+(?:\.\d*)?|\.\d+)(${Object.keys(UNITS_MS).join('|')}
 /** A Go duration is an int64 of nanoseconds. */
 const MAX_DURATION_MS = 2 ** 63 / 1e6
 
-/** `time.ParseDuration`, in milliseconds. */
+/** Parses a duration as Go's `time.ParseDuration` does, and returns milliseconds. */
 export function goDurationMs(text: string): number | undefined {
   if (!new RegExp(`^[+-]?(?:0|(?:${TERM})+)$`).test(text)) return undefined
   let sumMs = 0

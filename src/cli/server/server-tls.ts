@@ -44,7 +44,10 @@ export const TLS_OPTIONS: OptionSpecs = {
 /** OID of extendedKeyUsage's clientAuth (RFC 5280 section 4.2.1.12). */
 const CLIENT_AUTH = '1.3.6.1.5.5.7.3.2'
 
-/** `hasOthers` is true if the server has or may get peers, to which it presents its certificate as a client. */
+/**
+ * Builds the server's TLS options. `hasOthers` is true if it may have peers, to which it presents its certificate as a
+ * client.
+ */
 export function tlsOf(
   parsed: Parsed,
   { hasOthers }: { readonly hasOthers: boolean },
@@ -74,8 +77,8 @@ export function tlsOf(
 }
 
 /**
- * Returns paths and not the files' contents, because the server reads the files again when they are renewed. Each file
- * is also read here, so that an error names the option whose file cannot be read.
+ * Returns the paths of the TLS files rather than their contents, because the server reloads renewed files. Each file is
+ * read once here, so that an error can name the option whose file is unreadable.
  */
 function filesOf(parsed: Parsed): TlsOptions['files'] {
   const path = (name: string): string | undefined => {

@@ -78,9 +78,9 @@ export const SERVER_OPTIONS: OptionSpecs = {
   },
 }
 
-/** Settings that `skein etcd` passes besides flags. */
+/** Settings that `skein etcd` passes to the server directly, because `skein server` has no flags for them. */
 type EtcdModeOptions = {
-  /** A server that never gets peers generates its own cluster key, even on a public address. */
+  /** True if the server will never have peers. It then generates its own cluster key, even on a public address. */
   readonly isAlone?: boolean
   readonly access?: AccessRules
 }
@@ -102,7 +102,7 @@ export async function runServer(parsed: Parsed, output: Output, etcdMode: EtcdMo
   await makeDataDirectory(disk, options.dataDirectory).finally(() => disk.stop())
   const diagnostics = openLog(options, level as LogLevel, where)
   try {
-    // This is loaded only here, because the code of a server would slow down the start of all other commands.
+    // Imported lazily, because loading the server's code would slow down the start of every other command.
     const { serve } = await import('./serving.ts')
     return await serve(options, diagnostics, parsed.flag('supervised'), output)
   } catch (error) {
@@ -139,7 +139,9 @@ export function parseCluster(option: string, text: string): BootstrapMember[] {
   })
 }
 
-/** On a restart without `--cluster` and `--join`, takes what they said from the data directory. */
+/**
+ * On a restart without `--cluster` or `--join`, fills in those options from the identity stored in the data directory.
+ */
 async function withStoredCluster(parsed: Parsed): Promise<Parsed> {
   const name = parsed.text('name')
   if (name === undefined || parsed.text('cluster') !== undefined || parsed.text('join') !== undefined) return parsed
@@ -153,11 +155,12 @@ async function withStoredCluster(parsed: Parsed): Promise<Parsed> {
 function restartOptions(identity: Identity, name: string, listen?: string): Record<string, string | undefined> {
   const { bootstrap, joined, peers, token } = identity
   const address = identity.address || bootstrap.find(({ id }) => id === identity.member)?.address
-  // A server that never had a peer may still need to generate its cluster key, which only `--cluster` allows.
+  // Restart a server that never had a peer with `--cluster`: unlike `--join`, that lets it generate a missing cluster
+  // key.
   if (!joined && bootstrap.length === 1 && peers.size === 0)
     return { cluster: `${name}=${address}`, 'cluster-token': token }
-  // The addresses of --join are not contacted once the directory has an identity. As at its first start, a server that
-  // has joined advertises its --listen.
+  // Pass `--join` only as a formality: a server with a stored identity never contacts those addresses. A server that
+  // joined advertises its `--listen` address, as at its first start.
   const join = bootstrap.map((member) => member.address).join(',') || address
   return { join, advertise: joined && listen !== undefined && !isWildcard(listen) ? undefined : address }
 }
@@ -192,7 +195,8 @@ function serverOptions(parsed: Parsed, { isAlone = false, access }: EtcdModeOpti
   const cors = parsed.text('cors')
   const listen = parsed.text('listen') ?? own?.address ?? advertise ?? need('listen', '10.0.0.4:7701')
   const data = dataDirectory(parsed, `./skein-data/${name}`)
-  // A server on a public address is expected to get peers, so it needs an explicit shared key.
+  // `--cluster-key-file` is optional only for a single server on loopback, for `skein etcd`, or if the data directory
+  // has a key.
   const keepsKey = isAlone || (cluster.length === 1 && isLoopback(listen)) || existsSync(joinPath(data, 'cluster-key'))
   const keyFile = keepsKey ? parsed.text('cluster-key-file') : need('cluster-key-file', './cluster-key')
   return {
@@ -228,7 +232,10 @@ function listenSpaces(text: string): Readonly<Record<string, string>> {
   return Object.fromEntries(listed)
 }
 
-/** `cluster` is undefined for a server that joins, because it does not know the names of the members yet. */
+/**
+ * Parses `--dial`, and checks its names against `cluster`. A joining server passes none: it does not know the members
+ * yet.
+ */
 function dialOverrides(
   text: string,
   cluster: readonly BootstrapMember[] | undefined,

@@ -12,7 +12,10 @@ import type { Output } from '../output.ts'
 import { STOP_SIGNALS } from '../../ops/node/index.ts'
 import { collectLessOften } from './garbage.ts'
 
-/** Exit after this long even if shutdown is unfinished, to meet the supervisor's two-second guarantee. */
+/**
+ * Exit after this long even if graceful shutdown is unfinished: `skein up` promises to stop all servers within two
+ * seconds.
+ */
 const STOP_LIMIT_MS = 1_600
 
 export function serve(
@@ -75,7 +78,7 @@ export function serve(
   })
 }
 
-/** If a server cannot join because only one side uses TLS, the error says so. */
+/** Builds the error of a failed start. Adds a hint if joining failed because only one side uses TLS. */
 function notStarted(why: Failure, { join, tls }: ServerOptions): SkeinError {
   const error = new SkeinError(why)
   const hint = join && why.code === 'unreachable' ? tlsHint(shortReason(error), tls !== undefined) : undefined
@@ -84,7 +87,8 @@ function notStarted(why: Failure, { join, tls }: ServerOptions): SkeinError {
 
 /** Returns the stderr message for a server event, if it needs one. */
 function eventMessage(event: ServerEvent, options: ServerOptions, supervised: boolean): string | undefined {
-  // The supervisor always passes the initial member list, so a warning that it is outdated would only confuse.
+  // Under `skein up`, hide warnings: it always passes the initial member list, so one that this is outdated would only
+  // confuse.
   if (event.type === 'warning') return supervised ? undefined : event.message
   if (event.type !== 'peer-refused') return undefined
   const lost = afterLostDisk(event.reason, options.name, options.advertise ?? options.listen)

@@ -5,7 +5,10 @@ import type { Identity } from '../../cluster/member/index.ts'
 import { readIdentity } from '../../cluster/member/index.ts'
 import { withWorld } from '../client-session.ts'
 
-/** Resolves with undefined if no server has started on the directory, and nothing was restored into it. */
+/**
+ * Reads the server identity stored in a data directory. Undefined if no server has used it and nothing was restored
+ * into it.
+ */
 export function storedIdentity(directory: string): Promise<Identity | undefined> {
   return withWorld(async (_connect, world) => {
     const read = await new Promise<Result<Identity | undefined>>((done) => readIdentity(world, directory, done))

@@ -12,7 +12,7 @@ export interface Links {
   readonly all: BreakState['links']
   /** The `--dial` flag that routes this server's peer connections through the proxies. */
   optionOf(name: string): string
-  /** Throws `invalid-request` if there is no such link. */
+  /** Partitions, slows or heals the link between two servers. Throws `invalid-request` if there is no such link. */
   set(link: BreakLink, state: LinkState): void
   close(): Promise<void>
 }

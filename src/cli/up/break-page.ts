@@ -16,7 +16,7 @@ const MAX_BODY_BYTES = 65_536
 const TEXT = 'text/plain; charset=utf-8'
 
 export interface BreakPage {
-  /** The page's URL, with the secret in its fragment. */
+  /** The page's URL. Its fragment holds the random secret that authorises fault injection commands. */
   readonly url: string
   readonly origins: readonly string[]
   close(): void
@@ -26,7 +26,9 @@ export type BreakPageOptions = {
   readonly files: PageFiles
   /** The addresses of the servers, to which the page connects. */
   readonly servers: readonly string[]
-  /** Executes a command, or rejects with the reason. */
+  /**
+   * Executes a fault injection command, such as killing a server, and resolves with the new state of servers and links.
+   */
   readonly execute: (command: BreakCommand) => Promise<BreakState>
 }
 
@@ -100,7 +102,10 @@ async function handleCommand(
   }
 }
 
-/** Validates a request and returns its command. Throws `invalid-request` otherwise. */
+/**
+ * Validates a request from the fault injection page and returns its command. Throws `invalid-request` if it is
+ * malformed.
+ */
 function commandIn({ do: what, server, servers, link }: Readonly<Record<string, unknown>>): BreakCommand {
   const isNames = (value: unknown): value is string[] =>
     Array.isArray(value) && value.every((one) => typeof one === 'string')
@@ -115,7 +120,7 @@ function commandIn({ do: what, server, servers, link }: Readonly<Record<string, 
   return refuse('invalid-request', 'the page and this command do not understand each other: load the page again')
 }
 
-/** Constant-time comparison. */
+/** Compares a request's secret with the expected one in constant time. */
 function isSame(given: unknown, secret: string): boolean {
   const hash = (text: string): Buffer => createHash('sha256').update(text).digest()
   return typeof given === 'string' && timingSafeEqual(hash(given), hash(secret))

@@ -21,9 +21,12 @@ import { asOwner } from './root-auth.ts'
 import type { Supervisor } from '../../ops/node/supervisor/index.ts'
 
 export interface Breakable {
-  /** The page's URL, with the secret in its fragment. */
+  /** The URL of the fault injection page. Its fragment holds the secret that authorises commands. */
   readonly url: string
-  /** Extra command-line flags for this server. */
+  /**
+   * Extra flags for a server: they route its peer connections through the fault proxies, and allow the page's origin
+   * (CORS).
+   */
   optionsOf(name: string): readonly string[]
   /** Attaches the supervisor whose servers the page controls. */
   readonly control: (supervisor: Supervisor) => void
@@ -32,7 +35,9 @@ export interface Breakable {
   readonly close: () => Promise<void>
 }
 
-/** `faultMs` is how long faults last without a request. */
+/**
+ * Starts the fault injection page and its proxies. Faults heal by themselves `faultMs` after the page's last request.
+ */
 export async function openBreakable(
   servers: readonly { readonly name: string; readonly address: string }[],
   faultMs: number = BREAK_FAULT_MS,
@@ -47,7 +52,7 @@ export async function openBreakable(
     links: links.all,
     isReady,
   })
-  /** Restarts the timer that heals all faults. Called on every request. */
+  /** Restarts the timer that heals all links and resumes paused servers. Called on every request from the page. */
   const renew = (running: Supervisor): void => {
     clearTimeout(timer)
     timer = setTimeout(() => {

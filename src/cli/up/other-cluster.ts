@@ -16,8 +16,8 @@ import { commandLine } from '../command-name.ts'
 const STATUS_TIMEOUT_MS = 1_000
 
 /**
- * Throws `wrong-cluster` if another cluster answers. If a supervisor runs the directory, the ports belong to
- * its cluster.
+ * Throws `wrong-cluster` if another cluster answers at a local cluster's ports. Skipped while its `skein up` is
+ * running.
  */
 export async function rejectOtherCluster({ directory, addresses }: Endpoints, connect: () => Client): Promise<void> {
   const cluster = directory === undefined ? undefined : readClusterFile(directory)

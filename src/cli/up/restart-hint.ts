@@ -4,7 +4,7 @@ import type { ServerState } from '../../ops/health/index.ts'
 
 export type Process = { readonly name: string; readonly state: ServerState | undefined }
 
-/** Returns undefined if no server is known to be paused or down. */
+/** Suggests `skein resume` or `skein restart`. Undefined if no server is known to be paused or down. */
 export function restartHint(servers: readonly Process[], directory: string | undefined): string | undefined {
   const namesOf = (wanted: ServerState): string =>
     servers.flatMap(({ name, state }) => (state === wanted ? [name] : [])).join(' ')

@@ -46,7 +46,7 @@ import { asOwner } from './root-auth.ts'
 import { prove, welcome } from './welcome.ts'
 import { openNodeWorld, readPageFiles } from '../../platform/world/node/index.ts'
 
-/** `--breakable` has its own default directory, because it creates two demo spaces. */
+/** The default data directory of `skein up --breakable`. It is separate because that mode creates two demo spaces. */
 const BREAKABLE_DATA = './skein-breakable'
 
 export const UP_OPTIONS: OptionSpecs = {
@@ -65,7 +65,7 @@ export const UP_OPTIONS: OptionSpecs = {
 
 const NO_LEADER_NOTICE_MS = 5_000
 
-/** The script of this process. The servers run the same one. */
+/** The path of the `skein` executable's script, which the child servers run too. */
 export const SCRIPT: string = fileURLToPath(new URL('../main.js', import.meta.url))
 
 export async function up(parsed: Parsed, output: Output): Promise<number> {
@@ -94,7 +94,7 @@ export async function up(parsed: Parsed, output: Output): Promise<number> {
       )
     }
     const all = serversIn(cluster)
-    // This loads the lab for its proxies, which would make every other start slower.
+    // Imported lazily: the fault injection proxies load the test lab, which would slow down a plain `skein up`.
     if (isBreakable) breakable = await (await import('./break.ts')).openBreakable(all)
     const running = createSupervisor({
       script: SCRIPT,
@@ -114,7 +114,7 @@ export async function up(parsed: Parsed, output: Output): Promise<number> {
           output.progress(`${name} is down: ${how}. The others continue${next}`)
         }
       },
-      // Ctrl-C reaches the servers too, and one of them may report it before this process gets the signal.
+      // Ctrl-C also signals the child servers, and one may report its SIGINT before this process receives its own.
       onStopAsked: (name, why) => signals.ask(why === 'SIGINT' ? why : `${name} was told to stop, which stops all`),
       onLine: (line) => output.progress(line),
     })
@@ -128,7 +128,7 @@ export async function up(parsed: Parsed, output: Output): Promise<number> {
     const stopping = { isAsked: false }
     const whyStop = signals.asked.then((why) => {
       stopping.isAsked = true
-      // Servers that have started may have acknowledged writes, so the files of a new cluster must not be deleted.
+      // Keep a new cluster's files when it is stopped during startup: its servers may already have acknowledged writes.
       shouldUndo = false
       return why
     })
@@ -169,7 +169,7 @@ type Settings = {
   readonly isBreakable: boolean
 }
 
-/** Reads the options, and refuses wrong ones before anything starts. */
+/** Parses and validates the options of `skein up`, before any server starts. */
 function settingsOf(parsed: Parsed): Settings {
   if (parsed.positionals.length > 0) usage(`skein up takes options only, not ${JSON.stringify(parsed.positionals[0])}`)
   const isBreakable = parsed.flag('breakable')
@@ -185,7 +185,8 @@ function settingsOf(parsed: Parsed): Settings {
   if (!LOG_LEVELS.includes(logLevel))
     usage(`--log-level must be one of ${LOG_LEVELS.join(', ')}, not ${JSON.stringify(logLevel)}`)
 
-  // Validate the flags that are passed on, before every server fails on them.
+  // Validate the flags that are forwarded to the servers, so that a bad value gives one error instead of one per
+  // server.
   maintenanceOf(parsed)
   httpHostsOf(parsed)
   return { directory, servers, port, logLevel, isBreakable }
@@ -212,7 +213,7 @@ async function refuseToStartTwice(directory: string, error: unknown): Promise<ne
   )
 }
 
-/** Warns about each server that did not start. Throws if the rest are not a quorum. */
+/** Warns about each server that did not start. Throws if those that did start are not a quorum. */
 function reportNotStarted(
   supervisor: Supervisor,
   missing: readonly NotStarted[],
@@ -290,7 +291,7 @@ async function announce(
   })
 }
 
-/** Checks the ports before anything starts, because one clear error is better than those of five servers. */
+/** Checks that all servers' ports are free before starting any, to give one clear error instead of one per server. */
 async function requireFreePorts(cluster: ClusterDirectory, directory: string): Promise<void> {
   for (let i = 0; i < cluster.servers; i++) {
     const port = cluster.port + i

@@ -1,4 +1,7 @@
-/** What `npm start` shows: a value that is saved through one server and read through another, and what to try next. */
+/**
+ * `skein up --welcome` (`npm start`): writes a value through one server, reads it through another, and suggests next
+ * steps.
+ */
 import { text, utf8 } from '../../platform/base/index.ts'
 import type { Client, ClientOptions } from '../../client/index.ts'
 import { countCaughtUp } from '../cluster/wait-for-leader.ts'
@@ -11,42 +14,42 @@ import type { ServerView } from '../../ops/node/supervisor/index.ts'
 
 const KEY = 'User_Balance'
 const VALUE = '100'
-/** How long to wait for the value to reach every server, since one may lag briefly. */
+/** How long to wait for the example write to be persisted on every server, since a follower may lag briefly. */
 const AGREE_MS = 5_000
 const WARM_UP_READS = 20
 
 export type Proof = {
   readonly key: string
   readonly value: string
-  /** False if an earlier start has saved the value, so that this one only reads it. */
+  /** False if the example key existed from an earlier start, and so was only read. */
   readonly saved: boolean
   readonly through: string
   readonly readThrough: string
   readonly agreedBy: number
   readonly servers: number
   readonly quorum: number
-  /** The time that the write took, or the read if nothing was written. */
+  /** The latency of the example write, or of the read if the key already existed. */
   readonly tookMs: number
 }
 
 type Server = Pick<ServerView, 'name' | 'address'>
 
 /**
- * Saves the value if it does not exist yet, reads it through another server, and counts the servers that have it
- * on disk.
+ * Writes an example key if it is missing, reads it through another server, and counts the servers that have persisted
+ * it.
  */
 export async function prove(
   connect: (options: ClientOptions) => Client,
   servers: readonly Server[],
   leader: number,
-  /** The number of servers in the cluster, with those that did not start. */
+  /** The number of servers in the cluster, including those that did not start. */
   all: number,
 ): Promise<Proof> {
   const at = (offset: number): Server => servers[(leader + offset) % servers.length] as Server
   const [writer, reader] = [at(1), at(2)]
   const through = connect({ endpoints: [writer.address] })
   const other = connect({ endpoints: [reader.address] })
-  // These calls connect, and warm up both sides, so that only the write is measured afterwards.
+  // Open the connections and warm up client and server first, so that the measured latency is only that of the write.
   await other.status(reader.address)
   for (let i = 0; i < WARM_UP_READS; i++) await through.get(utf8(KEY))
 
@@ -79,7 +82,7 @@ export async function prove(
   }
 }
 
-/** Returns the lines that a new user sees after the line that begins with `ready`. */
+/** Formats the welcome message of `skein up --welcome`: the servers, the example write, and commands to try next. */
 export function welcome(
   output: Output,
   servers: readonly Server[],

@@ -1,4 +1,4 @@
-/** Decides whether access keys may be restored: that would reactivate keys revoked since the backup. */
+/** Decides whether S3 access keys may be restored from a backup, which would reactivate any key revoked since. */
 import type { Client } from '../../client/index.ts'
 import { ACCESS_KEYS } from './saved-objects.ts'
 import type { BackupContext } from './context.ts'
@@ -6,8 +6,8 @@ import { readListing } from './listing.ts'
 import type { SavedObjects } from './manifest.ts'
 
 /**
- * Resolves with true if the cluster's object storage is unused. An interrupted restore also qualifies: it leaves some
- * of the backup's keys but no visible bucket, because buckets open after the last key.
+ * Resolves with true if the cluster has no buckets, and no access keys except the backup's. An interrupted restore
+ * qualifies too, because buckets become visible only after the last access key is restored.
  */
 export async function mayRestoreAccessKeys(
   context: BackupContext,
@@ -17,7 +17,7 @@ export async function mayRestoreAccessKeys(
   if ((await buckets.list()).length > 0) return false
   const own = new Set((await accessKeys.list()).map(({ id }) => id))
   if (own.size === 0) return true
-  // Ignore damage here: the restore itself reports it.
+  // Ignore a damaged part of the backup's access key listing: the restore itself reports it.
   for await (const { name } of readListing(context, listings[0] ?? [], ACCESS_KEYS, () => {}))
     own.delete(name.slice(ACCESS_KEYS.length))
   return own.size === 0

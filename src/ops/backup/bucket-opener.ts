@@ -1,4 +1,7 @@
-/** Opens each bucket under restore as soon as its last object is restored. Objects arrive sorted by bucket. */
+/**
+ * Makes each restored bucket visible to clients as soon as its last object is restored. Objects arrive sorted by
+ * bucket.
+ */
 type Named = { readonly name: string }
 
 export interface BucketOpener {
@@ -6,7 +9,7 @@ export interface BucketOpener {
   begin(file: Named): Promise<void>
   /** Called when an object has been restored or skipped. */
   end(file: Named): Promise<void>
-  /** Opens all remaining buckets, after the last object. */
+  /** Makes all remaining buckets visible to clients. Call it after the last object is restored. */
   openAll(): Promise<void>
 }
 

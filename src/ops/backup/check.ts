@@ -23,18 +23,20 @@ export type CheckReport = {
   readonly moments: readonly string[]
   readonly chunks: number
   readonly damage: readonly Damage[]
-  /** Why the damage could not be recorded in the target, which may be read-only. */
+  /** Why the list of damaged data could not be written to the backup directory or bucket, which may be read-only. */
   readonly notRecorded?: string
 }
 
 const MAX_CONCURRENT = 4
 
-/** Checks all snapshots, or only the named one. Rejects with `not-found` if there is none. */
+/** Verifies all backup snapshots, or only the one named by `only`. Rejects with `not-found` if there is none. */
 export async function checkTarget(context: BackupContext, only?: string): Promise<CheckReport> {
   const all = (await readManifests(context)).filter(({ name }) => only === undefined || name === only)
   if (all.length === 0) throw only === undefined ? new SkeinError(NO_BACKUP) : noSuchSnapshot(only)
   const damage: Damage[] = []
-  /** Caches the result for each chunk or piece (undefined if intact), because snapshots share them. */
+  /**
+   * Verification results by stored file name (undefined if intact), cached because snapshots share most of their data.
+   */
   const known = new Map<string, string | undefined>()
   const toRecord = new Set<string>()
   let chunks = 0
@@ -67,7 +69,7 @@ export async function checkTarget(context: BackupContext, only?: string): Promis
       for (const { name, pieces } of spaces) await verifyPieces(moment, `the space ${name}`, pieces)
       const listings = files?.listings ?? []
       await verifyPieces(moment, 'the object metadata', Array.from(new Set(listings.flat().map(({ id }) => id))))
-      // Damaged listing pieces were reported above. Check the objects in the remaining ones.
+      // Verify the content of every object in the snapshot's listing. Damaged parts of the listing were reported above.
       await forEach(
         mergeObjects(context, listings, '', () => {}),
         MAX_CONCURRENT,
@@ -86,7 +88,8 @@ export async function checkTarget(context: BackupContext, only?: string): Promis
   }
   const moments = all.map(({ name }) => name)
   if (damage.length === 0) return { moments, chunks, damage }
-  // A check takes no lock, so a concurrent prune may have deleted a snapshot.
+  // Ignore damage in snapshots that no longer exist: verification takes no lock, so a concurrent prune may have deleted
+  // them.
   const left = new Set(await listSnapshots(context))
   const confirmed = damage.filter(({ moment }) => left.has(moment))
   if (!moments.some((name) => left.has(name))) throw noSuchSnapshot(moments.join(', '))
@@ -99,7 +102,10 @@ export async function checkTarget(context: BackupContext, only?: string): Promis
   }
 }
 
-/** Records damaged names in the target. Resolves with the error message if it is not writable. */
+/**
+ * Marks stored files as damaged, so that the next backup uploads them again. Resolves with the error message on
+ * failure.
+ */
 async function record({ target }: BackupContext, names: ReadonlySet<string>): Promise<string | undefined> {
   try {
     await forEach(names, MAX_CONCURRENT, async (name) => void (await target.put(DAMAGED + name, EMPTY)))
@@ -115,7 +121,10 @@ const NO_BACKUP = {
   hint: 'skein backup TARGET --all-spaces --files makes one.',
 } as const
 
-/** Errors specific to one stored item are findings. Others, such as an unreachable server, abort the check. */
+/**
+ * Returns the message of an error that concerns one stored file. Rethrows others, such as an outage, to abort
+ * verification.
+ */
 function reasonOf(error: unknown): string {
   if (error instanceof SkeinError && ['backup-damaged', 'data-newer', 'permission-denied'].includes(error.code))
     return error.message

@@ -1,6 +1,6 @@
 /**
- * Stores blobs in a backup in the servers' chunk format, with a checksum per block (`chunks/layout.ts`). Blobs are
- * immutable, so each chunk is uploaded once, unless a check finds it damaged.
+ * Stores object content (blobs) in a backup, in the servers' chunk format with a checksum per block. Blobs are
+ * immutable, so each chunk is uploaded once, unless `skein backup check` finds it damaged.
  */
 import { failure, SkeinError } from '../../platform/base/index.ts'
 import type { ChunkName } from '../../storage/blobs/index.ts'

@@ -21,7 +21,7 @@ export function stopwatch({ clock }: Pick<World, 'clock'>): () => number {
   return () => Math.max(clock.monotonicMs() - monotonicMs, clock.wallMs() - wallMs)
 }
 
-/** Whether an error is transient. */
+/** Whether an error may pass, so that a retry is worthwhile: a timeout, a lost connection or an unknown outcome. */
 export const isTransient = (error: unknown): boolean =>
   error instanceof SkeinError &&
   (error.retryable || ['outcome-unknown', 'timed-out', 'connection-lost', 'unreachable'].includes(error.code))
@@ -64,7 +64,10 @@ export async function forEach<T>(
   if (problem !== undefined) throw problem.error
 }
 
-/** Wraps `act` so that consecutive calls for the same name run sequentially. A failure skips and rejects the rest. */
+/**
+ * Wraps `act` so that consecutive items with the same name run one after another. If one fails, its successors reject
+ * unrun.
+ */
 export function sequentialByName<T extends { readonly name: string }>(
   act: (one: T) => Promise<void>,
 ): (one: T) => Promise<void> {

@@ -1,4 +1,7 @@
-/** Enforces the deadlines that `target.ts` guarantees, on top of any storage backend. */
+/**
+ * Adds a deadline to every call on a backup storage backend (directory or S3), as the interface in `target.ts`
+ * requires.
+ */
 import { failure, SkeinError } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { stopwatch } from './context.ts'
@@ -8,11 +11,10 @@ import { MAX_EFFECT_DELAY_MS } from './target.ts'
 /** The deadline after which a backend call must not take effect. */
 export type Deadline = {
   /**
-   * Throws if the deadline has passed. Call it just before the step that takes effect: the machine may have been
-   * suspended.
+   * Throws if the deadline has passed. Call it right before a write or delete: the machine may have been suspended
+   * meanwhile.
    */
   readonly check: () => void
-  /** Aborted at the deadline. */
   readonly signal: AbortSignal
 }
 

@@ -25,7 +25,8 @@ export async function emulateCreateIfAbsent(
   const passedMs = stopwatch(world)
   if ((await get(name, limit)) !== undefined) return false
   await replace(name, bytes, limit)
-  // A slow write breaks the timing assumption: it may have overwritten a claim that another command has confirmed.
+  // A write slower than `MAX_WRITE_MS` is unsafe: it may have overwritten an object that another client believes it
+  // created.
   if (passedMs() > MAX_WRITE_MS) throw new SkeinError(SLOW)
   await sleep(world, WAIT_MS)
   return equalBytes((await get(name, limit)) ?? EMPTY, bytes)

@@ -2,10 +2,10 @@
 export type Expiring = {
   readonly bucket: string
   readonly rule: string
-  /** Whether these are noncurrent versions. */
+  /** Whether the expiring objects are noncurrent versions. */
   readonly isOld: boolean
   readonly count: number
-  /** The key that expires first, and when. */
+  /** The key of the restored object that expires first, and its expiration time. */
   readonly firstKey: string
   readonly firstMs: number
 }

@@ -1,9 +1,9 @@
 /**
- * Lists the chunks and pieces in a backup target. Other programs may share its directories, so only names in Skein's
- * exact format count.
+ * Lists the content files (object chunks and content-addressed pieces) in a backup target. Other programs may share its
+ * directories, so only names in Skein's exact format count.
  *
- * A check records damaged names under `damaged/`, so that the next backup uploads them again. The damaged data is kept:
- * its intact blocks may be all that is left.
+ * `skein backup check` marks damaged files under `damaged/`, so that the next backup uploads them again. The damaged
+ * files are kept: their intact blocks may be all that is left.
  */
 import type { BackupContext } from './context.ts'
 
@@ -13,16 +13,16 @@ const CONTENT = /^(?:chunks\/[0-9a-f]{2}\/[0-9a-f]{32}-\d+|pieces\/([0-9a-f]{2})
 export const isContentName = (name: string): boolean => CONTENT.test(name)
 
 export interface Inventory {
-  /** The size of everything that is stored, damaged or not. */
+  /** The size of each stored file by name, including damaged ones. */
   readonly sizes: ReadonlyMap<string, number>
-  /** The names that a check has recorded as damaged. */
+  /** The stored files that `skein backup check` has marked as damaged. */
   readonly damaged: ReadonlySet<string>
-  /** Whether the name is stored with this size, and not recorded as damaged. */
+  /** Whether the backup target has a file of this name and size that is not marked as damaged. */
   has(name: string, sizeBytes: number): boolean
   put(name: string, bytes: Uint8Array): Promise<void>
 }
 
-/** Call this under the target's lock, or a prune may delete what it lists. */
+/** Lists the backup target's files under `prefix`. Hold the target's lock, or a concurrent prune may delete them. */
 export async function takeInventory({ target }: BackupContext, prefix: 'chunks/' | 'pieces/'): Promise<Inventory> {
   const stored = (await target.list(prefix)).filter(({ name }) => isContentName(name))
   const sizes = new Map(stored.map(({ name, sizeBytes }) => [name, sizeBytes]))
@@ -35,7 +35,8 @@ export async function takeInventory({ target }: BackupContext, prefix: 'chunks/'
     async put(name, bytes) {
       await target.put(name, bytes)
       sizes.set(name, bytes.length)
-      // In a versioned bucket, deleting a name that does not exist would leave a delete marker.
+      // Delete the damage mark only if there is one: in a versioned bucket, deleting a missing key leaves a delete
+      // marker.
       if (damaged.delete(name)) await target.delete(DAMAGED + name)
     },
   }

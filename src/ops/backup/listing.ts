@@ -1,6 +1,6 @@
 /**
- * Stores sorted records with content-defined chunking on their keys. A changed record then changes one piece, and the
- * others are deduplicated against earlier backups.
+ * Stores a backup's sorted object metadata in pieces, with content-defined chunking on the keys. A changed record then
+ * changes one piece, and the others are deduplicated against earlier backups.
  */
 import { EMPTY, fromLatin1, latin1, SkeinError } from '../../platform/base/index.ts'
 import type { MessageCodec } from '../../protocol/etcd/index.ts'
@@ -9,9 +9,9 @@ import type { BackupContext } from './context.ts'
 import type { Pieces } from './pieces.ts'
 import { getPiece } from './pieces.ts'
 
-/** A metadata record. `name` is Latin-1, one character per byte. */
+/** A key-value record of the object store's metadata. `name` is its key in Latin-1, one character per byte. */
 export type SavedRecord = { readonly name: string; readonly value: Uint8Array }
-/** A piece of a listing. `from` is the name of its first record. */
+/** One content-addressed piece of a metadata listing. `from` is its first key, and `id` its SHA-256. */
 export type ListedPiece = { readonly from: string; readonly id: string }
 export type Listing = readonly ListedPiece[]
 
@@ -26,7 +26,7 @@ const PAIRS: MessageCodec<{ readonly pairs: readonly Pair[] }> = message<{ reado
   { pairs: repeatedField(1, PAIR) },
 )
 
-/** On average one key in `ONE_OF` is a piece boundary, within these size limits. */
+/** A piece ends after one key in `ONE_OF` on average, chosen by its checksum, within the two size limits below. */
 const ONE_OF = 64
 const MIN_PIECE_BYTES = 65_536
 const MAX_PIECE_BYTES = 4_194_304
@@ -64,10 +64,13 @@ export function writeListing({ world }: Pick<BackupContext, 'world'>, pieces: Pi
   }
 }
 
-/** Called with a damaged piece's key range. Without this callback, reading rejects with `backup-damaged`. */
+/**
+ * Called with the key range of a damaged piece of a listing. Without this callback, `readListing` rejects with
+ * `backup-damaged`.
+ */
 export type OnDamage = (names: string, reason: string) => void
 
-/** Yields the records under a prefix, in order. */
+/** Yields the saved metadata records whose keys start with `prefix`, in key order. */
 export async function* readListing(
   context: BackupContext,
   listing: Listing,
@@ -77,7 +80,7 @@ export async function* readListing(
   const isBefore = (name: string): boolean => name < prefix && !name.startsWith(prefix)
   for (const [at, { from, id }] of listing.entries()) {
     const next = listing[at + 1]
-    // Skip this piece if the next one also starts before the prefix.
+    // If the next piece of the listing also starts before `prefix`, this piece cannot hold a matching key.
     if (next !== undefined && isBefore(next.from)) continue
     if (!isBefore(from) && !from.startsWith(prefix)) return
     const bytes = await getPiece(context, id).catch((error: unknown) => {

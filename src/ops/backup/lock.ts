@@ -16,11 +16,11 @@ const LOCKS = 'lock/'
 const RENEW_MS = 15_000
 /** A holder that has not renewed its lock for this long stops working. */
 const VALID_MS = 60_000
-/** A lock that stays unchanged this long is taken over. By then all of its holder's requests have timed out. */
+/** A lock file that is not renewed for this long is taken over. By then all of its holder's requests have timed out. */
 export const ABANDONED_MS = 180_000
-/** A lock last renewed this long ago is taken over without waiting. The margin covers clock skew. */
+/** A lock whose renewal timestamp is this old is taken over without watching it first. The margin covers clock skew. */
 const STALE_MS = 7_200_000
-/** How long a successful lock check is cached. */
+/** How long a successful check that the lock is still held is cached. */
 const FRESH_MS = 5_000
 
 type LockRecord = {
@@ -28,24 +28,27 @@ type LockRecord = {
   readonly renewedMs: number
   readonly isOver: boolean
   readonly id: string
-  /** From `Processes.self`. */
+  /**
+   * Identifies the holder's process (`Processes.self`), so that a command on the same machine can see that it has
+   * exited.
+   */
   readonly process: string | undefined
 }
 
 export interface TargetLock {
-  /** The lock's name in the target, and a random id stored in it. */
+  /** The name of the lock file in the backup target, and the random id stored in that file. */
   readonly name: string
   readonly id: string
-  /** Rejects if the lock is no longer held. Call it before each deletion. */
+  /** Rejects if the lock is no longer held. Call it before each deletion from the backup target. */
   check(): Promise<void>
-  /** Like `check`, but never cached. */
+  /** Rejects if the lock is no longer held. Unlike `check`, it always asks the backup target. */
   confirm(): Promise<void>
   release(): Promise<void>
 }
 
 /**
- * Rejects with `data-in-use` if another command holds the lock. `onWait` is called if it must wait to see whether the
- * holder is alive.
+ * Locks the backup target, or rejects with `data-in-use`. Calls `onWait` if it must wait to see whether a holder is
+ * alive.
  */
 export async function takeLock(
   { world, target }: BackupContext,
@@ -71,9 +74,10 @@ export async function takeLock(
   const before = await newest()
   if (before > 0) await waitForRelease({ world, target }, nameOf(before), onWait)
   const number = before + 1
-  // Delete all but the highest lock first, so that a full disk has space for a prune's lock.
+  // First delete all lock files but the highest-numbered, so that a prune can still write its lock on a full disk.
   for (const name of await locksIn(target)) if (name < nameOf(before)) await target.delete(name)
-  // List again: after a pause, this command may have recreated a number that others have passed and deleted.
+  // Check that ours is still the highest lock number: after a pause, we may have recreated one that was superseded and
+  // deleted.
   if (!(await write(number, false, 'new')) || (await newest()) !== number) throw inUse('another command has just begun')
 
   let sinceRenewal = stopwatch(world)
@@ -115,7 +119,7 @@ export async function takeLock(
   }
 }
 
-/** Deletes temporary files left by killed commands. Call this under the lock. */
+/** Deletes temporary files that killed commands left in the backup target. Hold the target's lock. */
 export async function removeUnfinished({ target }: BackupContext): Promise<void> {
   await target.removeUnfinished?.((name) => isContentName(name) || isManifestPath(name))
 }

@@ -12,7 +12,7 @@ const SUFFIX = '.json'
 
 export type SavedSpace = {
   readonly name: string
-  /** The ids of the pieces that make up the space's backup file. */
+  /** The SHA-256 ids of the content-addressed pieces that, concatenated, form the space's backup file. */
   readonly pieces: readonly string[]
   readonly sizeBytes: number
   readonly revision: number
@@ -32,17 +32,17 @@ export type SavedObjects = {
 
 export type Manifest = {
   readonly format: number
-  /** Orders a target's snapshots without relying on clocks. Absent in backups from before 0.5.0. */
+  /** The snapshot's position in creation order, independent of clocks. Absent in backups from before 0.5.0. */
   readonly sequence?: number
-  /** The id of the cluster in hexadecimal. */
+  /** The id of the cluster that was backed up, in hexadecimal. */
   readonly cluster: string
   /** The person or machine that made the backup. */
   readonly owner: string
-  /** When the first object listing completed. Every object that existed then is in the snapshot. */
+  /** When the backup finished its first listing of objects. Every object that existed then is in the snapshot. */
   readonly beganMs: number
   readonly endedMs: number
   readonly spaces: readonly SavedSpace[]
-  /** Absent if objects were not backed up. */
+  /** The snapshot's S3 objects. Absent if only spaces were backed up. */
   readonly files?: SavedObjects
 }
 
@@ -59,7 +59,7 @@ const pathOf = (name: string): string => `${MANIFESTS}${name}${SUFFIX}`
 /** Writes the manifest, and resolves with the snapshot's name. */
 export async function writeManifest({ target }: BackupContext, moment: Omit<Manifest, 'format'>): Promise<string> {
   const bytes = utf8(JSON.stringify({ format: FORMAT, ...moment }))
-  // Two backups can begin in the same second.
+  // Snapshots are named by their start time in seconds. If that name is taken, try the next second.
   for (let ms = moment.beganMs; ; ms += 1_000) {
     const name = snapshotName(ms)
     if (await target.put(pathOf(name), bytes, 'new')) return name
@@ -68,7 +68,7 @@ export async function writeManifest({ target }: BackupContext, moment: Omit<Mani
 
 export const deleteManifest = ({ target }: BackupContext, name: string): Promise<void> => target.delete(pathOf(name))
 
-/** A snapshot's manifest, or why it cannot be read. */
+/** A backup snapshot's name with its manifest (`moment`), or the error from reading the manifest. */
 export type ListedSnapshot =
   | { readonly name: string; readonly moment: Manifest; readonly problem?: undefined }
   | { readonly name: string; readonly moment?: undefined; readonly problem: SkeinError }
@@ -104,7 +104,7 @@ export async function readManifests(context: BackupContext): Promise<readonly Li
 export const listSnapshots = async (context: BackupContext): Promise<readonly string[]> =>
   (await readManifests(context)).map(({ name }) => name)
 
-/** Returns the next snapshot's sequence number. Call this under the lock. */
+/** Returns the sequence number for a new backup snapshot. Hold the backup target's lock. */
 export const nextSequence = async (context: BackupContext): Promise<number> =>
   (await readManifests(context)).reduce((highest, { moment }) => Math.max(highest, moment?.sequence ?? 0), 0) + 1
 
@@ -130,7 +130,10 @@ export async function readManifest({ target }: BackupContext, name: string): Pro
 
 const isPieceId = (id: string): boolean => /^[0-9a-f]{64}$/.test(id)
 
-/** Validates a manifest, because a bit flip often leaves valid JSON. Throws if an array is missing. */
+/**
+ * Validates a parsed manifest, because a bit flip often leaves valid JSON. Throws a TypeError if an array field is
+ * missing.
+ */
 function isWellFormed({ sequence = 0, beganMs, spaces, files }: Manifest): boolean {
   return (
     Number.isSafeInteger(sequence) &&

@@ -10,12 +10,15 @@ export const PIECE_BYTES = 8_388_608
 export const pieceName = (id: string): string => `${PIECES}${id.slice(0, 2)}/${id}`
 
 export interface Pieces {
-  /** Resolves with the id of the piece. */
+  /** Stores a piece unless the backup target already has it, and resolves with its id (its SHA-256). */
   put(bytes: Uint8Array): Promise<string>
   readonly sentBytes: number
 }
 
-/** Lists the existing pieces, so call this under the lock. */
+/**
+ * Opens the backup target's piece store. Hold the target's lock, or a prune may delete pieces that are assumed to
+ * exist.
+ */
 export async function openPieces(context: BackupContext): Promise<Pieces> {
   const { world } = context
   const inventory = await takeInventory(context, PIECES)

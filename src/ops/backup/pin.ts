@@ -1,4 +1,7 @@
-/** Pins all blobs against garbage collection during a backup or restore (`s3/backup-restore/pins.ts`). */
+/**
+ * Pins the cluster's object content (blobs) against garbage collection during a backup or restore. The pin is a renewed
+ * lease.
+ */
 import { failure, SkeinError } from '../../platform/base/index.ts'
 import type { ObjectBackupCalls } from '../../client/index.ts'
 import type { Timer } from '../../platform/world/index.ts'
@@ -8,16 +11,18 @@ import { randomId, isTransient, sleep } from './context.ts'
 /** The cluster expires a pin that is not renewed for this long. */
 const PIN_TTL_MS = 180_000
 const RENEW_MS = 20_000
-/** How long a renewal is trusted without asking again: each one is a Raft log entry. */
+/** How long after a renewal the pin is assumed to hold without renewing again: each renewal costs a Raft log entry. */
 const FRESH_MS = 30_000
 const PAUSE_MS = 1_000
 
 export interface Pin {
   readonly id: string
   readonly calls: ObjectBackupCalls
-  /** Rejects with `lease-lost` if the pin has expired, so that blobs may be gone. */
+  /** Rejects with `lease-lost` if the pin has expired, in which case blobs may have been garbage-collected. */
   check(): Promise<void>
-  /** Like `check`, but always renews. Resolves with a revision that includes all previously acknowledged uploads. */
+  /**
+   * Renews the pin now, or rejects. Resolves with a metadata revision that includes all uploads acknowledged so far.
+   */
   confirm(): Promise<number>
   end(): Promise<void>
 }
@@ -37,8 +42,8 @@ async function createPin(world: BackupContext['world'], calls: ObjectBackupCalls
 }
 
 /**
- * Resolves with undefined if the cluster has no object storage yet. Rejects with `unimplemented` until its upgrade is
- * finished.
+ * Pins all blobs. Resolves with undefined if the cluster has no object storage yet; rejects with `unimplemented`
+ * mid-upgrade.
  */
 export async function pinBlobs(
   { world }: Pick<BackupContext, 'world'>,
@@ -61,7 +66,7 @@ export async function pinBlobs(
         renewedMs = askedMs
         return revision
       } catch (error) {
-        // Keep retrying: a leaderless cluster expires no pins, and usually elects a leader soon.
+        // Keep retrying the renewal: a cluster without a leader expires no pins, and usually elects one soon.
         if (isOver || hasExpired || !isTransient(error) || clock.monotonicMs() - renewedMs > PIN_TTL_MS) throw error
         await sleep(world, PAUSE_MS)
       }
@@ -69,7 +74,7 @@ export async function pinBlobs(
   }
   const renewLater = (): void => {
     timer = clock.setTimer(RENEW_MS, () => {
-      // Ignore renewal errors: the final `confirm` before writing the manifest decides.
+      // Ignore a failed background renewal: the pin is confirmed once more before the backup's manifest is written.
       confirm()
         .catch(() => 0)
         .finally(() => {
@@ -88,7 +93,7 @@ export async function pinBlobs(
     async end() {
       isOver = true
       timer?.cancel()
-      // Best effort: the pin expires after some minutes anyway.
+      // Releasing the pin is best effort: it expires after a few minutes anyway.
       await calls.hold(id, 'end').catch(() => {})
     },
   }

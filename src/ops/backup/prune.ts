@@ -15,14 +15,14 @@ export type PruneReport = {
   readonly forgotten: readonly string[]
   readonly kept: readonly string[]
   readonly removedBytes: number
-  /** Kept snapshots too damaged to tell what they reference. No content is deleted while there are any. */
+  /** Retained snapshots too damaged to tell which data they reference. While there are any, no data is deleted. */
   readonly unreadable: readonly string[]
 }
 
 export type PruneOptions = {
   /** Delete snapshots that began before this time. */
   readonly beforeMs?: number
-  /** Delete this snapshot, regardless of its age. */
+  /** The name of one snapshot to delete, regardless of its age. */
   readonly moment?: string
   readonly owner: string
   readonly onWait?: () => void
@@ -32,7 +32,7 @@ export type PruneOptions = {
 export async function prune(context: BackupContext, options: PruneOptions): Promise<PruneReport> {
   const lock = await takeLock(context, options.owner, options.onWait)
   try {
-    // List snapshots only under the lock: a backup that completes during the wait needs its content too.
+    // List snapshots only once the lock is held, so that a backup that completed while we waited keeps its data.
     const all = await readManifests(context)
     const newer = all.find(({ problem }) => problem?.code === 'data-newer')
     if (newer?.problem !== undefined) throw newer.problem
@@ -47,8 +47,8 @@ export async function prune(context: BackupContext, options: PruneOptions): Prom
       await deleteManifest(context, name)
     }
     let removedBytes = 0
-    // With no snapshots all content looks unreferenced, but the manifests may just be missing from a copy of the
-    // target.
+    // If no snapshot remains, delete no data: all of it looks unreferenced, but this may be a copy that lacks only the
+    // manifests.
     if (kept.length > 0 && unreadable.length === 0)
       for (const inventory of [pieces, chunks]) removedBytes += await deleteUnused(context, lock, inventory, needed)
     return { forgotten: Array.from(forgotten), kept: kept.map(({ name }) => name), removedBytes, unreadable }
@@ -99,7 +99,7 @@ async function neededBy(context: BackupContext, kept: readonly ListedSnapshot[])
   return { needed, unreadable: Array.from(unreadable) }
 }
 
-/** Resolves with the number of deleted bytes. */
+/** Deletes the stored files that no retained snapshot references, and resolves with the number of bytes freed. */
 async function deleteUnused(
   { target }: BackupContext,
   lock: TargetLock,

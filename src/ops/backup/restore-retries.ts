@@ -1,7 +1,7 @@
 /**
- * Lets a restore survive the failure of a server. The client sends these calls at most once, because no session
- * deduplicates them. A restore may retry them: the servers recognise an object that it has already written, and create
- * buckets and access keys only if they are missing.
+ * Retries the RPCs that restore objects, buckets and access keys, so that a restore survives a server failure. The
+ * client itself never retries them, because no session deduplicates them. Here it is safe: servers recognise an object
+ * already restored, and create only missing buckets and keys.
  */
 import type { ObjectBackupCalls } from '../../client/index.ts'
 import { SkeinError } from '../../platform/base/index.ts'
@@ -17,7 +17,8 @@ export function withRestoreRetries({ world }: BackupContext, calls: ObjectBackup
       try {
         return await send(attempt > 1)
       } catch (error) {
-        // A retry may meet the election that the same failure has caused.
+        // Start retrying only after an unknown outcome. From then on retry any transient error: the failure may cause
+        // an election.
         const mayRetry =
           attempt === 1 ? error instanceof SkeinError && error.code === 'outcome-unknown' : isTransient(error)
         if (!mayRetry || attempt === ATTEMPTS) throw error
@@ -32,7 +33,7 @@ export function withRestoreRetries({ world }: BackupContext, calls: ObjectBackup
     restoreKey: (request) =>
       retrying(async (isRetry) => {
         const response = await calls.restoreKey(request)
-        // The retry finds the key that the first attempt has created.
+        // On a retry, report the access key as new even if it exists: the first attempt may have created it.
         return isRetry && response.missingUsers.length === 0 ? { ...response, isNew: true } : response
       }),
   }

@@ -27,11 +27,10 @@ export type RestoreOptions = {
   readonly start: string
   /** Treat `start` as an exact object name. */
   readonly isOne?: boolean
-  /** Overwrite existing objects. */
+  /** Whether objects that already exist in the cluster are overwritten. */
   readonly replaces?: boolean
-  /** Restore into this existing bucket instead. */
+  /** An existing bucket to restore the objects into, instead of their original bucket. */
   readonly to?: string
-  /** Also restore access keys. */
   readonly withKeys?: boolean
 }
 
@@ -45,7 +44,9 @@ export type RestoreReport = {
   /** Objects that are damaged in the backup, with the reason. */
   readonly damaged: readonly { readonly name: string; readonly reason: string }[]
   readonly buckets: readonly string[]
-  /** Buckets still hidden after an interrupted restore. Only restoring the whole bucket opens them. */
+  /**
+   * Buckets that an interrupted restore left hidden from clients. Only restoring the whole bucket makes them visible.
+   */
   readonly staysClosed: readonly string[]
   /** Users with grants in the backup who do not exist in this cluster. */
   readonly missingUsers: readonly string[]
@@ -71,7 +72,9 @@ export async function restoreObjects(
   const calls = withRestoreRetries(context, connection)
   const [listing = []] = saved.listings
   const missingUsers = new Set<string>()
-  /** Damaged listing pieces by key range, deduplicated because several readers hit each. */
+  /**
+   * Damaged parts of the backup's metadata listing, by key range. A map, because several passes report the same part.
+   */
   const lost = new Map<string, string>()
   const onDamage = (names: string, reason: string): void => void lost.set(names, reason)
   const [wanted = ''] = options.start.split('/', 1)
@@ -154,7 +157,8 @@ export async function restoreObjects(
           if (firstMs > 0) addExpiring(expiring, { bucket, rule, isOld: file.isOld, firstKey, firstMs })
         }
       } catch (error) {
-        // A bucket's record may be in a damaged piece. Skip its objects, and restore the other buckets.
+        // A bucket is missing if its metadata was in a damaged part of the backup. Skip its objects, and restore the
+        // other buckets.
         const isLeftOut = (code: string): boolean =>
           code === 'backup-damaged' || (code === 'not-found' && options.to === undefined && lost.size > 0)
         if (!(error instanceof SkeinError) || !isLeftOut(error.code)) throw error
@@ -176,7 +180,8 @@ async function requireInBackup(
   { start, isOne }: RestoreOptions,
 ): Promise<void> {
   if (start === '') return
-  // The name may be in a damaged piece. Let the restore proceed and report that damage.
+  // If the backup's listing is damaged, the requested object may be in that part: let the restore proceed and report
+  // the damage.
   let isDamaged = false
   const onDamage = (): void => void (isDamaged = true)
   const [bucket = ''] = start.split('/', 1)
@@ -184,7 +189,7 @@ async function requireInBackup(
   for await (const { name } of mergeBuckets(context, listings, bucket, onDamage)) hasBucket ||= name === bucket
   const key = shownName(start.slice(bucket.length + 1))
   if (hasBucket && key === '' && isOne !== true) return
-  // Names are sorted, so an exact match comes first.
+  // Objects are sorted by name, so the first one with the prefix is the exact match, if there is one.
   const first = await mergeObjects(context, listings, start, onDamage).next()
   if (isDamaged || (first.done !== true && (isOne !== true || first.value.name === start))) return
   const what = hasBucket
@@ -256,7 +261,8 @@ async function restoreObject(
     const response = await calls.restoreFile({ ...request, content: content.value, blobs: EMPTY })
     return { ...response, bytes: content.value.length }
   }
-  // Do a dry run first, to avoid uploading an object that already exists, as after an interrupted restore.
+  // First ask the server whether the object already exists, as after an interrupted restore, to avoid uploading its
+  // content.
   if (saved.isOld || !request.replaces) {
     const wanted = await calls.restoreFile({ ...request, content: EMPTY, blobs: EMPTY, asks: true })
     if (!wanted.isNew) return { isNew: false, isLeftOut: wanted.isLeftOut === true, bytes: 0 }
@@ -273,10 +279,12 @@ async function restoreObject(
   return { ...response, bytes: blobs.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0) }
 }
 
-/** The size of each streamed message. Servers accept at most 2 MiB. */
+/** The size of each gRPC message when streaming object content to a server, which accepts at most 2 MiB. */
 const MESSAGE_BYTES = 262_144
 
-/** Uploads a saved blob as a new one, restarting from the beginning after a transient failure. */
+/**
+ * Uploads a blob (object content) from the backup under a new id. A transient failure restarts the upload from byte 0.
+ */
 async function restoreBlob(context: BackupContext, hold: Pin, file: string, blob: StoredBlob): Promise<StoredBlob> {
   const content = async function* (): AsyncGenerator<Uint8Array> {
     for (const chunk of chunksOf(blob)) {
@@ -298,6 +306,6 @@ async function restoreBlob(context: BackupContext, hold: Pin, file: string, blob
 }
 const PAUSE_MS = 500
 
-/** Converts a name to its stored form: UTF-8 bytes as Latin-1 characters. */
+/** Converts a `BUCKET/KEY` name to the form used in backup listings: its UTF-8 bytes as Latin-1 characters. */
 export const storedName = (name: string): string => latin1(utf8(name))
 const shownName = (stored: string): string => text(fromLatin1(stored))

@@ -1,4 +1,6 @@
-/** The retention policy: which snapshots a prune may delete. All lists are in creation order. */
+/**
+ * The retention policy: which backup snapshots a prune may delete. All lists of snapshots here are in creation order.
+ */
 import type { SavedChunk } from './chunks.ts'
 import { chunksOf, getChunk } from './chunks.ts'
 import { blobsIn } from './saved-objects.ts'
@@ -13,8 +15,8 @@ import { getPiece } from './pieces.ts'
 const MAX_CLOCK_SKEW_MS = 86_400_000
 
 /**
- * Returns the snapshots older than `beforeMs`. Creation order overrides dates: any snapshot after a recent one is
- * recent, and one dated in the future is as old as its successor.
+ * Returns the backup snapshots older than `beforeMs`. Creation order overrides dates: one created after a recent
+ * snapshot counts as recent, and one dated in the future is as old as its successor.
  */
 export function expired(all: readonly ListedSnapshot[], beforeMs: number, nowMs: number): readonly ListedSnapshot[] {
   const isBefore = ({ name, moment }: ListedSnapshot, ms: number): boolean =>
@@ -31,8 +33,9 @@ const LISTING = 'listing'
 const spaceDamage = (name: string): string => `space ${name}`
 
 /**
- * Reads and verifies pieces and chunks. The chunks of `oldest`, the oldest snapshot that may be deleted, are most of the
- * data and are not read: keeping it would not repair them. Their sizes and the last check's records stand in.
+ * Finds a snapshot's damage by reading and verifying its data. Object chunks shared with `oldest`, the oldest deletable
+ * snapshot, are checked only by size and damage marks: they are most of the data, and keeping `oldest` would not repair
+ * them.
  */
 export async function damageFinder(
   context: BackupContext,
@@ -95,7 +98,8 @@ export async function irreplaceable(
       continue
     }
     const own = await findDamage(moment)
-    // Two damaged listings may each have what the other lacks.
+    // A snapshot with a damaged object listing supersedes no other: two damaged listings may each have objects that the
+    // other lacks.
     if (rivals.some(({ damage }) => damage.every((part) => part !== LISTING && own.has(part)))) continue
     names.add(name)
     newer.push({ hasFiles: moment.files !== undefined, damage: Array.from(own) })
@@ -103,7 +107,10 @@ export async function irreplaceable(
   return names
 }
 
-/** Whether a snapshot may be deleted by name. A damaged one may, if another can be restored instead. */
+/**
+ * Whether `skein backup forget --at` may delete a snapshot: if it is superseded, or is damaged and another can replace
+ * it.
+ */
 export async function mayDelete(
   all: readonly ListedSnapshot[],
   { name, moment }: ListedSnapshot,

@@ -49,7 +49,7 @@ export type S3Bucket = {
 }
 
 const ATTEMPTS = 7
-/** Fewer attempts until the server has responded once, so that a wrong address fails fast. */
+/** The attempts per request until the S3 server has responded once: fewer, so that a wrong address fails fast. */
 const FIRST_ATTEMPTS = 3
 const PAUSE_MS = 250
 const MAX_RETRY_AFTER_MS = 20_000
@@ -83,7 +83,8 @@ export function openBucket(given: S3Bucket): Backend {
     if (answer.status === 200) return true
     if (rejectsConditions(answer)) return undefined
     if (answer.status !== 412) throw errorFor(given, answer)
-    // The object may exist because of an earlier attempt whose response was lost.
+    // A 412 after a retry may be caused by our own first attempt, whose response was lost: compare the object's
+    // content.
     return answer.isRepeated && equalBytes((await get(name, limit)) ?? EMPTY, body)
   }
   /**
@@ -92,7 +93,8 @@ export function openBucket(given: S3Bucket): Backend {
    */
   const supportsConditions = async (limit: Deadline): Promise<boolean> => {
     const probe = (): Promise<boolean | undefined> => claim(PROBE, world.random.bytes(16), limit)
-    // The probe of an earlier command is reused, so a versioned bucket does not collect versions of it.
+    // The probe object is never deleted, so later commands reuse it and a versioned bucket does not collect versions of
+    // it.
     const first = await probe()
     const isKnown = (first === true ? await probe() : first) === false
     if (!isKnown) given.onWeak?.()

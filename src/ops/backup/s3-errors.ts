@@ -38,7 +38,10 @@ const TRANSIENT: ReadonlySet<string> = new Set([
 const BAD_CREDENTIALS: ReadonlySet<string> = new Set(['ExpiredToken', 'InvalidToken', 'TokenRefreshRequired'])
 const FULL = /Quota|StorageFull|InsufficientStorage|NotEnoughSpace/
 
-/** 409 means a conflict between conditional writes. 507 is not retried: a full disk does not clear within seconds. */
+/**
+ * Whether an S3 error is worth retrying. 409 (conflicting conditional writes) is; 507 is not, as a disk stays full for
+ * long.
+ */
 export function isRetryable(answer: S3Response): boolean {
   const { status } = answer
   if (status < 400 || status === 404) return false
@@ -50,7 +53,7 @@ export function isRetryable(answer: S3Response): boolean {
 export const isNoSuchKey = (answer: S3Response): boolean =>
   answer.status === 404 && (answer.body.length === 0 || parseError(answer).code === 'NoSuchKey')
 
-/** Whether the server rejects `If-None-Match` itself, rather than this one request. */
+/** Whether an error response means that the S3 server does not support `If-None-Match` on PutObject at all. */
 export const rejectsConditions = (answer: S3Response): boolean =>
   answer.status === 501 ||
   (answer.status === 400 && !isRetryable(answer) && !BAD_CREDENTIALS.has(parseError(answer).code))

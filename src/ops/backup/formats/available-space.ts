@@ -1,6 +1,6 @@
 /**
- * Backups of available spaces, in the same container format as those of strong spaces: the records of
- * `AvailableSpace.backup` keyed by sequence number, then the settings, then any non-root users.
+ * Backups of available (CRDT) spaces, in the same file format as those of strong spaces: the records of
+ * `AvailableSpace.backup` keyed by sequence number, then the space's settings, then any non-root users.
  */
 import type { Result } from '../../../platform/base/index.ts'
 import { concatBytes, EMPTY, equalBytes, LEVELS, SkeinError, startsWith, utf8 } from '../../../platform/base/index.ts'
@@ -21,7 +21,10 @@ import type { MissingValues } from './missing-values.ts'
 const SPACE = 0xffff
 
 const USERS = utf8('users')
-/** Settings are stored in a key after this prefix, with an empty value, which versions before 0.5.0 ignore. */
+/**
+ * The key prefix of the record with the space's settings. They are encoded in the key, so versions before 0.5.0 skip
+ * them.
+ */
 const SETTINGS = utf8('settings')
 
 export function settingsInAvailable({ key }: BackupPair): Result<readonly SpaceSettings[]> | undefined {
@@ -43,7 +46,8 @@ export async function* saveAvailableSpace(
   const { name, clusterId } = space
   const encoder = createBackupEncoder(checksums)
   const users = await usersOf(client, name)
-  // The higher feature level makes older versions reject the file instead of dropping its users.
+  // A backup with users declares a higher feature level, so that older versions reject it instead of dropping the
+  // users.
   const level = users.length === 0 ? LEVELS.available : LEVELS.rights
   const position = { index: 0, term: 0, revision: 0, compactedRevision: -1 }
   yield encoder.header({ clusterId, memberId: 0n, group: 0, space: SPACE, ...position, level })
@@ -69,7 +73,10 @@ export async function usersOf(client: Client, name: string): Promise<readonly Sp
   }
 }
 
-/** Returns the backup's users that this cluster lacks. With `missing`, writes only values absent from the space. */
+/**
+ * Restores backup records into an available space, filtered by `missing` if given. Returns saved users that this
+ * cluster lacks.
+ */
 export async function loadValues(
   client: Client,
   name: string,
@@ -88,7 +95,10 @@ export async function loadValues(
   return missingUsers
 }
 
-/** Grants the saved permissions, but keeps existing ones, which are newer. Returns the users that do not exist. */
+/**
+ * Restores a space's saved permissions, but keeps those that users already have. Returns saved users that no longer
+ * exist.
+ */
 export async function restorePermissions(client: Client, name: string, record: Uint8Array): Promise<readonly string[]> {
   const decoded = decodeSpaceUsersResponse(record)
   if (!decoded.ok) throw new SkeinError(decoded.error)

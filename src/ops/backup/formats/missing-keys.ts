@@ -2,10 +2,13 @@
 import type { Operation, WideSpace } from '../../../client/index.ts'
 
 export type SavedKey = { readonly key: Uint8Array; readonly value: Uint8Array; readonly lease?: bigint }
-/** The methods common to strong and sharded spaces. */
+/** The client methods that strong and sharded spaces have in common. */
 type KeySpace = Pick<WideSpace<Uint8Array>, 'get' | 'put' | 'op' | 'when' | 'txn'>
 
-/** A request is limited to 1.5 MiB and a compare repeats the key, so larger pairs use a plain get, then put. */
+/**
+ * Larger key-value pairs are restored by a get and a put: a put-if-absent transaction repeats the key, and is limited
+ * to 1.5 MiB.
+ */
 const MAX_BYTES = 1_400_000
 
 /** Calls `write` with a put-if-absent operation for each key. */

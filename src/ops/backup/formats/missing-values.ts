@@ -5,11 +5,14 @@ import { codecs } from '../../../client/index.ts'
 import type { AvailableChange } from '../../../protocol/wire/index.ts'
 import { decodeAvailableWatchResponse, encodeAvailableWatchResponse, VALUE_TYPE } from '../../../protocol/wire/index.ts'
 
-/** Drops the values that the space already has from a record. Returns undefined if none remain. */
+/** Removes from a backup record the values that already exist in the space. Returns undefined if none remain. */
 export type MissingValues = (record: Uint8Array) => Promise<Uint8Array | undefined>
 
 export function missingValuesOf(space: AvailableSpace): MissingValues {
-  /** A value that changed during the backup appears in several records, and the last must win. */
+  /**
+   * Values written by this restore, which may be overwritten: one that changed during the backup recurs in a later
+   * record.
+   */
   const restored = new Set<string>()
   return async (record) => {
     const decoded = decodeAvailableWatchResponse(record)
@@ -29,7 +32,7 @@ export function missingValuesOf(space: AvailableSpace): MissingValues {
 const nameOf = ({ type, map, name, element }: AvailableChange): string =>
   [String(type), ...[map, name, element].map((part) => toHex(part))].join('/')
 
-/** Reads must see writes acknowledged by any replica. */
+/** Read with zero staleness, to see writes acknowledged by any replica. */
 const ALL = { atMostStaleMs: 0 } as const
 
 async function exists(space: AvailableSpace, { type, map, name, element }: AvailableChange): Promise<boolean> {
@@ -39,7 +42,8 @@ async function exists(space: AvailableSpace, { type, map, name, element }: Avail
   try {
     return (await values.counter(name).get(ALL)) !== 0
   } catch (error) {
-    // A counter too large for a number exists too.
+    // Reading a counter fails with `invalid-request` if it exceeds the safe integer range, which still means that it
+    // exists.
     if (error instanceof SkeinError && error.code === 'invalid-request') return true
     throw error
   }

@@ -26,7 +26,7 @@ const GROUP = 1
 
 const RECORD = { parts: 0, key: 1, users: 2, settings: 3 } as const
 
-/** The minimum block size, which amortises block headers. */
+/** Keys are gathered into blocks of at least this size in the backup file, to amortise block headers. */
 const BLOCK_BYTES = 262_144
 /** Limits of one restore transaction. etcd's default limit is 128 operations. */
 const MAX_PUTS = 100
@@ -76,16 +76,19 @@ export async function* saveShardedSpace(
 const bytesOf = (client: Client, name: string): WideSpace<Uint8Array> =>
   client.space(name, { kind: 'wide' }).with({ codec: codecs.bytes })
 
-/** `missingUsers` are in the backup but not in this cluster. */
+/** `missingUsers` have permissions in the backup, but do not exist in the destination cluster. */
 export type ShardedRestoreResult = { readonly keys: number; readonly missingUsers: readonly string[] }
 
 export interface ShardedRestore {
-  /** Restores the next records, in file order. */
+  /** Restores the next records of the backup file. Call it in file order. */
   take(pairs: readonly BackupPair[]): Promise<void>
   readonly restored: ShardedRestoreResult
 }
 
-/** Creates the space unless it exists, then calls `onCreated`, which may throw. `copies` overrides the backup's. */
+/**
+ * Restores a sharded space: creates it if missing, then calls `onCreated`, which may throw. `copies` overrides the
+ * replication factor.
+ */
 export function createShardedRestore(
   client: Client,
   name: string,
@@ -138,7 +141,7 @@ export function createShardedRestore(
   }
 }
 
-/** Sorts the split keys, and thins them evenly if there are more shards than a new space may start with. */
+/** Sorts a backup's split keys, and drops some evenly if they make more shards than a new space may start with. */
 export function initialSplitKeys(cuts: readonly Uint8Array[]): readonly Uint8Array[] {
   const most = Math.min(cuts.length, MAX_INITIAL_SHARDS - 1)
   const place = (at: number): number => Math.floor((at * most) / cuts.length)
