@@ -175,7 +175,7 @@ function planRepair(
   return undefined
 }
 
-/** Whether the replica leaves only after its replacement has taken over (see `regroup.ts`). */
+/** Whether the replica leaves only after its replacement has taken over (see `spaces/reconfigure.ts`). */
 const waitsForSuccessor = ({ state, reason }: SpaceReplica): boolean =>
   state === 'leaving' && reason !== 'drained' && reason !== 'number'
 

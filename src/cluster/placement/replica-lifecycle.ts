@@ -4,9 +4,9 @@
  *
  * | replica of      | removed by                                 | condition                                                      |
  * | --------------- | ------------------------------------------ | -------------------------------------------------------------- |
- * | strong space    | its group's leader (spaces/regroup)        | the group has permanently removed its id                       |
+ * | strong space    | its group's leader (spaces/reconfigure)    | the group has permanently removed its id                       |
  * | available space | its own server (spaces/available-moves)    | the remaining replicas have acknowledged all its writes        |
- * | placement group | a remaining server (`settled`)             | enough remaining replicas ran anti-entropy since the last join |
+ * | placement group | a remaining server (placement-groups/)     | enough remaining replicas ran anti-entropy since the last join |
  */
 import type { MemberId } from '../../platform/base/index.ts'
 import type { ReplicaReason, SpaceReplica } from '../../protocol/wire/index.ts'
