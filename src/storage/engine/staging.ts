@@ -1,6 +1,6 @@
 /**
- * Stages a restore's pairs beside the live data, in bounded commits. The key range is first recorded as garbage in its
- * slot, so that a crash leaves nothing behind.
+ * Stages a restore's data beside the live data, in bounded commits. The key range is first recorded as garbage in its
+ * slot (LMDB database), so that a crash leaves nothing behind.
  */
 import { compareBytes, EMPTY, type Failure, failure, invariant } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
@@ -9,15 +9,15 @@ import { type RouteChanges, slotFor } from './route-changes.ts'
 import type { SlotRange } from './routes.ts'
 import { FIRST_DATA_SLOT, type Pair, type Store } from './store.ts'
 
-/** Size limits of one staging commit. */
+/** Size limits of one commit of restored key-value pairs. */
 const CHUNK_BYTES = 1024 * 1024
 const CHUNK_PAIRS = 4096
-/** `add` applies backpressure once this many chunks are not yet durable. */
+/** A restore signals backpressure once this many of its commits are not yet durable. */
 const MAX_CHUNKS = 2
 
 export type Staging = {
   readonly interval: Pick<SlotRange, 'start' | 'end'>
-  /** The key range and its assigned slot, or undefined if no slot was free. */
+  /** The key range being restored and the slot (LMDB database) it is staged in, or undefined if no slot was free. */
   readonly part: SlotRange | undefined
   readonly refusal: Failure | undefined
   readonly commit: (pairs: readonly Pair[], done: () => void) => void
@@ -25,9 +25,9 @@ export type Staging = {
   isEnded: boolean
   chunk: Pair[]
   chunkBytes: number
-  /** Full chunks waiting for the key range to be recorded as garbage. */
+  /** Restored data held back until its key range is durably marked as garbage, for cleanup after a crash. */
   unmarked: (readonly Pair[])[]
-  /** How many chunks are not durable yet. */
+  /** Number of the restore's commits that are not durable yet. */
   chunks: number
   last: Uint8Array
   drained: (() => void) | undefined
@@ -81,7 +81,7 @@ export function beginStaging(
   return staging
 }
 
-/** Stages a pair. Returns false if the caller should wait for `whenWritable`. */
+/** Buffers a restored key-value pair. Returns false for backpressure: wait for `whenWritable`. */
 export function stage(store: Store, staging: Staging, key: Uint8Array, value: Uint8Array): boolean {
   const { start, end } = staging.interval
   invariant(key.length > 0 && key.length <= store.maxKeyBytes, 'engine-key-size', () => `${key.length} bytes`)
@@ -94,7 +94,7 @@ export function stage(store: Store, staging: Staging, key: Uint8Array, value: Ui
   return staging.chunks < MAX_CHUNKS
 }
 
-/** Commits the buffered pairs. */
+/** Commits the restored key-value pairs buffered so far. */
 export function flushChunk(staging: Staging): void {
   const pairs = staging.chunk
   if (staging.part === undefined || pairs.length === 0) return
@@ -115,7 +115,7 @@ function commitChunk(staging: Staging, pairs: readonly Pair[]): void {
   })
 }
 
-/** Calls back when more pairs can be staged. */
+/** Calls back once the restore's backpressure has ended. */
 export function whenWritable(world: World, staging: Staging, callback: () => void): void {
   if (staging.chunks < MAX_CHUNKS) world.endOfTurn(callback)
   else staging.drained = callback

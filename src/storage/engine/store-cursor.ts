@@ -1,6 +1,6 @@
 /**
- * Store cursors. They fetch short runs of pairs and hold no transaction in between, so they pin no old pages. The first
- * run is one pair, enough for most reads; scans of keys or value prefixes start with long runs.
+ * Cursors over the on-disk store. They prefetch small batches and hold no transaction in between, so they pin no old
+ * pages. The first batch is one entry, enough for most reads; scans of keys or value prefixes start with large batches.
  */
 import { compareBytes } from '../../platform/base/index.ts'
 import type { MapCursor } from './ordered-map.ts'
@@ -11,10 +11,12 @@ import type { ScanOptions } from './types.ts'
 const FIRST_RUN = 1
 const MAX_RUN = 256
 const GROWTH = 8
-/** Maximum value bytes per run. Otherwise one step over large values could take an election timeout. */
+/**
+ * Maximum value bytes per prefetched batch. Otherwise one cursor step over large values could take an election timeout.
+ */
 const RUN_BYTES = 256 * 1024
 
-/** Opens a cursor over `parts`, which must be in key order and must not overlap. */
+/** Opens a cursor over several key ranges of the store, which must be in key order and must not overlap. */
 export function storeCursor(
   store: Store,
   parts: readonly SlotRange[],
@@ -65,7 +67,7 @@ class StoreCursor implements MapCursor<Uint8Array> {
     const current = this.run[this.at]
     if (current === undefined) return false
     if (++this.at < this.run.length) return this.inside()
-    // A short run is the last one, unless the byte limit cut it off.
+    // A prefetched batch that is shorter than requested is the last one, unless the byte limit ended it.
     if (this.run.length < this.length && !isLarge(this.run)) return false
     this.length = Math.min(MAX_RUN, this.length * GROWTH)
     return this.fetch(current.key, true)
@@ -80,7 +82,7 @@ class StoreCursor implements MapCursor<Uint8Array> {
 
   private first(): boolean {
     this.length = this.firstRun
-    // The range's end key is exclusive.
+    // A reverse scan starts just before the range's end key, which is exclusive.
     return this.reverse ? this.fetch(this.part.end, true) : this.fetch(this.part.start, false)
   }
 
@@ -145,7 +147,7 @@ class ConcatCursor implements MapCursor<Uint8Array> {
     return cursor.seek(key) || this.onward()
   }
 
-  /** Moves to the first pair of the next non-empty range. */
+  /** Moves to the first entry of the next non-empty key range. */
   private onward(): boolean {
     while (++this.at < this.cursors.length) {
       const { part } = this.cursors[this.at] as StoreCursor

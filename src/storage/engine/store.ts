@@ -1,26 +1,23 @@
 /**
- * The backing store of the layered engine: numbered slots of ordered pairs in one file. Commits are atomic and become
- * durable in order. Servers use LMDB; tests also use a fake.
+ * The backing store of the layered engine: numbered slots (LMDB databases) of ordered key-value pairs in one file.
+ * Commits are atomic and become durable in order. Servers use LMDB; tests also use a fake.
  */
 import type { Result } from '../../platform/base/index.ts'
 
 export type Pair = { readonly key: Uint8Array; readonly value: Uint8Array }
 
-/** The slot of the engine's own records. The other slots hold data. */
+/** The slot (LMDB database) that holds the engine's metadata. The other slots hold data. */
 export const META_SLOT = 0
 export const FIRST_DATA_SLOT = 1
 
 export type ReadOptions = {
-  /** Reads in descending order, from the last pair at or before `from`. */
+  /** Reads in descending key order, starting at the last key at or before `from`. */
   readonly reverse: boolean
-  /** Leaves out the pair at `from`. */
+  /** Skips the start key `from` itself. */
   readonly exclusive: boolean
   readonly limit: number
-  /**
-   * The caller needs no pair at or after this key when it reads in ascending order. The store may still return some.
-   */
+  /** Exclusive upper bound of an ascending read. Only a hint: the store may still return later keys. */
   readonly until?: Uint8Array
-  /** Leaves out the values. */
   readonly keysOnly?: boolean
   /** Values may be truncated to `HEAD_BYTES`. */
   readonly headsOnly?: boolean
@@ -37,19 +34,21 @@ export interface StoreView {
 export interface StoreTransaction {
   put(slot: number, key: Uint8Array, value: Uint8Array): void
   remove(slot: number, key: Uint8Array): void
-  /** Empties a slot. */
+  /** Deletes all keys in a slot (LMDB database). */
   clear(slot: number): void
 }
 
-/** Reads see at least every commit that has called back. The caller owns the returned bytes. */
+/**
+ * An ordered key-value store on disk. Reads see every commit that has called back. The caller owns the returned bytes.
+ */
 export interface Store {
   readonly maxKeyBytes: number
-  /** The number of slots, which are numbered from 0. */
+  /** Number of slots (LMDB databases), which are numbered from 0. */
   readonly slots: number
   get(slot: number, key: Uint8Array, view?: StoreView): Uint8Array | undefined
   /**
-   * Reads up to `limit` pairs from `from` on. There are fewer only at the end of the slot, before `until`, or because
-   * of `maxBytes`.
+   * Reads up to `limit` key-value pairs starting at `from`. Returns fewer only at the slot's end, at `until`, or
+   * because of `maxBytes`.
    */
   read(slot: number, from: Uint8Array, options: ReadOptions, view?: StoreView): Pair[]
   pin(): StoreView

@@ -21,40 +21,46 @@ export const HEAD_BYTES = 16
 
 export type ScanOptions = {
   readonly reverse?: boolean
-  /** The caller does not read values, which makes a scan of many keys faster. */
+  /** Returns keys without values, which makes a scan of many keys faster. */
   readonly keysOnly?: boolean
   /** Values may be truncated to `HEAD_BYTES`, and checksums are not verified. Faster if only prefixes are needed. */
   readonly headsOnly?: boolean
 }
 
 export interface EngineCursor {
-  /** Moves to the next pair. Returns false at the end. */
+  /** Moves to the next key-value pair. Returns false at the end of the scanned range. */
   next(): boolean
   /**
    * Moves to the first pair at or after `key` within the bounds, or at or before it with `reverse`. Returns false at
    * the end.
    */
   seek(key: Uint8Array): boolean
-  /** The current pair. Valid after `next` or `seek` returned true. */
+  /** The current key and value. Valid after `next` or `seek` returned true. */
   readonly key: Uint8Array
   readonly value: Uint8Array
   close(): void
 }
 
 export interface EngineWriter {
-  /** Stores a pair, which readers see at once. An engine on lmdb accepts keys of 1 to 1978 bytes: see `maxKeyBytes`. */
+  /**
+   * Stores a key-value pair, which readers see at once. The LMDB engine accepts keys of 1 to 1978 bytes: see
+   * `maxKeyBytes`.
+   */
   put(key: Uint8Array, value: Uint8Array): void
   /**
-   * Removes a pair. Call it also before a `put` that replaces a large value by a small one. Otherwise, in one commit,
-   * lmdb would give the small value the large one's pages.
+   * Deletes a key. Also call it before a `put` that replaces a large value with a small one. Otherwise, within one
+   * commit, LMDB would give the small value the large one's pages.
    */
   remove(key: Uint8Array): void
   /**
-   * A cheap delete for pairs that will not be read again. It keeps no tombstone in memory, so readers may see the pair
-   * until the batch is on disk. Batch order is preserved.
+   * A cheap delete for keys that will not be read again. It keeps no tombstone in memory, so readers may see the key
+   * until the batch is on disk. Write order is preserved.
    */
   discard(key: Uint8Array): void
-  /** Stores a progress marker for `discard`. It becomes visible only once all earlier discards have taken effect. */
+  /**
+   * Stores a key that records the progress of `discard` deletions. It becomes visible only once all earlier ones have
+   * taken effect.
+   */
   note(key: Uint8Array, value: Uint8Array): void
 }
 
@@ -68,9 +74,7 @@ export interface EngineSnapshot {
 export interface EngineRestore {
   /** Set if the restore was rejected because too many are open. Check before the first `add`. */
   readonly refusal: Failure | undefined
-  /**
-   * Adds a pair. Keys must be in strictly ascending order. If it returns false, wait for `onDrain` before you add more.
-   */
+  /** Stages a key-value pair; keys must be strictly ascending. Returns false for backpressure: wait for `onDrain`. */
   add(key: Uint8Array, value: Uint8Array): boolean
   onDrain(callback: () => void): void
   /** Replaces the key range with the added pairs and sets the group's applied index. Visible only once durable. */
@@ -79,7 +83,7 @@ export interface EngineRestore {
 }
 
 export interface Engine extends EngineReader {
-  /** The length of the longest key in bytes. */
+  /** Maximum key length in bytes. */
   readonly maxKeyBytes: number
   /**
    * Runs `write` at once. All its changes become durable together with the group's applied index, or none of them does.
@@ -89,11 +93,14 @@ export interface Engine extends EngineReader {
   applyBatch(group: GroupId, appliedIndex: LogIndex | (() => LogIndex), write: (writer: EngineWriter) => void): void
   /** The newest applied index of a group, from `applyBatch` or a restore. It is 0 for an unknown group. */
   appliedIndex(group: GroupId): LogIndex
-  /** The applied index that survives a crash. The log may be compacted up to it. */
+  /** The group's applied index that would survive a crash. Its Raft log may be compacted up to it. */
   durableIndex(group: GroupId): LogIndex
-  /** True while non-durable batches exceed their memory limit. Apply nothing until `onPressure(false)`. */
+  /**
+   * Backpressure: true while unflushed write batches exceed their memory limit. Apply nothing until
+   * `onPressure(false)`.
+   */
   readonly underPressure: boolean
-  /** Makes everything durable that was applied before. Several calls may share one commit. */
+  /** Makes all write batches applied so far durable. Several calls may share one commit. */
   checkpoint(done: (result: Result<void>) => void): void
   /**
    * Opens a point-in-time view, e.g. to send a snapshot. Fails with too-many-requests if too many are open. `max`
@@ -111,7 +118,7 @@ export interface Engine extends EngineReader {
    * too-many-requests, and errors of the disk. None of them changes anything.
    */
   defragment(done: (result: Result<void>) => void): void
-  /** Total size on disk and in memory. Cheap, unlike `stats`. */
+  /** The engine's total size on disk and in memory. Cheap, unlike `stats`. */
   sizeBytes(): number
   /** Size and checkpoint metrics. */
   stats(): {
@@ -120,7 +127,7 @@ export interface Engine extends EngineReader {
     readonly inUseBytes: number
     readonly overlayBytes: number
     readonly checkpoints: number
-    /** The duration of successful commits until they were on disk. */
+    /** Histogram of how long successful commits took to become durable. */
     readonly commitSeconds: HistogramReader
   }
   close(done: (result: Result<void>) => void): void
@@ -128,11 +135,11 @@ export interface Engine extends EngineReader {
 
 export type EngineOptions = {
   readonly directory: string
-  /** A checkpoint starts by itself when the batches that are not durable take this much memory. */
+  /** A checkpoint starts automatically once unflushed write batches take this much memory. */
   readonly checkpointBytes: number
-  /** A checkpoint also starts this long after the first batch that is not durable. */
+  /** Maximum delay between a write batch and the automatic checkpoint that flushes it. */
   readonly checkpointDelayMs: number
-  /** The memory for batches that are not durable at which `underPressure` becomes true. */
+  /** Memory use of unflushed write batches above which the engine signals backpressure (`underPressure`). */
   readonly maxOverlayBytes: number
   readonly onPressure: (underPressure: boolean) => void
   /** Called after each successful checkpoint, when durable indexes may have changed. */

@@ -35,7 +35,10 @@ export type MvccOperation =
   | { readonly type: 'put'; readonly request: PutRequest }
   | { readonly type: 'deleteRange'; readonly request: DeleteRangeRequest }
   | { readonly type: 'txn'; readonly request: TxnRequest }
-  /** A transaction that may contain Skein's `take` operation. `timeMs` is the cluster time, or 0 if not yet known. */
+  /**
+   * A transaction that may contain Skein's `take` (dequeue) operation. `timeMs` is the cluster time, or 0 if not yet
+   * known.
+   */
   | { readonly type: 'do'; readonly request: TxnRequest; readonly timeMs: number }
   | { readonly type: 'compact'; readonly request: CompactionRequest }
   | { readonly type: 'leaseGrant'; readonly request: LeaseGrantRequest }
@@ -54,8 +57,11 @@ type MirroredChanges = Extract<FollowEntry, { type: 'news' }>
 export type ApplyResponse = { readonly body: Uint8Array; readonly revision: number }
 
 export type StoreOptions = {
-  /** Called inside `apply`, in order, with the changes of each write that creates a revision. */
-  /** The engine holds part of a backup (loading.ts), so the store opens at revision 1. */
+  /** `onWritten` is called inside `apply`, in order, with the changes of each write that creates a revision. */
+  /**
+   * Whether a restore from backup is in progress (loading.ts). The store then opens at revision 1, which hides the
+   * loaded keys.
+   */
   readonly isLoading?: boolean
   readonly onWritten?: (changes: readonly WrittenChange[]) => void
   /** Called from inside `apply` with each change of a lease. */
@@ -81,7 +87,7 @@ export type StoreState = StoreContext & {
   compactedRevision: number
   /** Progress of removing compacted versions. */
   compaction: CompactionState
-  /** Undefined if an older version created the store and did not count its keys. */
+  /** Number of live keys; undefined if the store was created by an older version that did not count them. */
   keyCount: number | undefined
   addedBytes: number
   /** Revision of an incomplete write found when the store was opened. Cleared once it is rolled back. */
@@ -92,7 +98,10 @@ export type StoreState = StoreContext & {
   running: { readonly type: MvccOperation['type']; readonly work: Work<Result<ApplyResponse>> } | undefined
 }
 
-/** Returns undefined if the request is not finished. Then the next call must have the same operation. */
+/**
+ * Applies one time slice of a write request. Returns undefined if unfinished; the next call must then pass the same
+ * operation.
+ */
 export function applySlice(
   state: StoreState,
   operation: MvccOperation,
@@ -113,9 +122,7 @@ export function applySlice(
   return step.value
 }
 
-/**
- * Starts a request. Returns the result of a request that needs one turn, or the work of one that may need several.
- */
+/** Starts a write request. Returns its result at once, or a generator if it may need several time slices. */
 function start(state: StoreState, operation: MvccOperation): Result<ApplyResponse> | Work<Result<ApplyResponse>> {
   switch (operation.type) {
     case 'put':
@@ -190,15 +197,15 @@ function* change(state: StoreState, make: (write: Write) => Work<Result<Uint8Arr
 
 function* runTxnWithTake(state: StoreState, request: TxnRequest, timeMs: number): Work<Result<ApplyResponse>> {
   const { leases, queues } = state
-  // Leases granted for `take` outlive a failed transaction and simply expire.
+  // Grant the leases that dequeue (`take`) operations ask for. If the transaction then fails, they simply expire.
   for (const op of request.success) {
     if (op.type !== 'take' || op.take.ttl === 0 || leases.has(op.take.lease)) continue
     const granted = grant(state, { id: op.take.lease, ttl: BigInt(op.take.ttl) })
     if (!granted.ok) return granted
   }
   const alone = soleTake(request)
-  // Only a lone `take` backfills the queue index: in a larger transaction that would delay the other operations, so
-  // those see the queue as not ready.
+  // Only a transaction with nothing but a dequeue (`take`) backfills the queue index. In a larger one that would delay
+  // the other operations, so those see the queue as not ready.
   if (alone !== undefined && timeMs > 0) yield* queues.prepare(alone.queue, state.revision, () => sliceOf(state))
   const take = (write: Write, requested: TakeRequest): Result<Uint8Array> => takeJobs(write, queues, requested, timeMs)
   return yield* change(state, (write) => runTransaction(write, request, state, leases, take))
@@ -258,7 +265,7 @@ function* applyMirrored(state: StoreState, { revisions, granted, gone }: Mirrore
   }
   for (const id of gone) {
     if (!leases.has(id)) continue
-    // The upstream etcd's deletions of the lease's keys arrive as ordinary changes.
+    // Remove only the lease record: the upstream etcd's deletions of its keys arrive as ordinary changes.
     leases.remove(id, sliceOf(state).writer)
     state.options.onLease?.({ type: 'revoked', id })
   }
@@ -278,8 +285,8 @@ function compact(state: StoreState, requested: number): Result<ApplyResponse> {
   if (requested > state.revision) return err(revisionInFuture(requested, state.revision))
   state.compaction = { ...compaction, compacted: requested }
   state.compactedRevision = requested
-  // Use the removal progress stored in the engine, which may lag `compaction`: versions discarded since then may still
-  // be there, so the record must not claim they are gone.
+  // Keep the garbage collection progress stored in the engine, which may lag the one in memory: versions deleted since
+  // then may still be on disk, so the compaction record must not claim they are gone.
   writeCompaction(sliceOf(state).writer, space, { ...readCompaction(reader, space), compacted: requested })
   return ok({ body: EMPTY, revision: state.revision })
 }

@@ -13,12 +13,12 @@ export class CompactionNotices<Stream> {
     this.#compacted = compacted
   }
 
-  /** Whether any stream still awaits its compaction notice. */
+  /** Whether any watch stream has yet to be notified of the last compaction. */
   get isWaiting(): boolean {
     return this.#uninformed.size > 0
   }
 
-  /** Call once per turn with the current compacted revision and the streams that want compaction notices. */
+  /** Call once per turn with the current compacted revision and the watch streams that want compaction notices. */
   beginTurn(compacted: number, streams: Iterable<Stream>): void {
     if (compacted === this.#compacted) {
       if (this.#turnsOfGrace > 0) this.#turnsOfGrace--
@@ -34,7 +34,7 @@ export class CompactionNotices<Stream> {
     return this.#turnsOfGrace > 0 || compacted !== this.#compacted
   }
 
-  /** Notifies the synced streams of the compaction. The others are notified in a later turn. */
+  /** Notifies the synced watch streams of the compaction. Lagging ones are notified in a later turn. */
   notify(isSynced: (stream: Stream) => boolean, inform: (stream: Stream) => void): void {
     for (const stream of this.#uninformed) {
       if (!isSynced(stream)) continue

@@ -12,7 +12,7 @@ export type CompactionState = {
   readonly compacted: number
   readonly finished: number
   readonly target: number
-  /** Main and sub revision at which the current removal pass resumes. */
+  /** Main and sub revision at which garbage collection of compacted versions resumes. */
   readonly main: number
   readonly sub: number
 }
@@ -38,7 +38,10 @@ export function writeCompaction(writer: EngineWriter, space: SpaceId, state: Com
   writer.put(metaKey(space), encodeCompaction(state))
 }
 
-/** Records removal progress. The record becomes visible only after all earlier discards have taken effect. */
+/**
+ * Persists how far compacted versions have been removed. The record becomes visible only after those deletions have
+ * taken effect.
+ */
 export function noteCompaction(writer: EngineWriter, space: SpaceId, state: CompactionState): void {
   writer.note(metaKey(space), encodeCompaction(state))
 }

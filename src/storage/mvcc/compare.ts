@@ -9,7 +9,7 @@ import { COMPARE_RESULT, COMPARE_TARGET } from '../../protocol/etcd/index.ts'
 
 const ABSENT: KeyValue = { key: EMPTY, createRevision: 0, modRevision: 0, version: 0, value: EMPTY, lease: 0n }
 
-/** Whether the condition holds if no key exists in its range. */
+/** Whether a transaction's compare holds if no key exists in its range. */
 export function holdsForEmptyRange(compare: Compare): boolean {
   return compare.target !== COMPARE_TARGET.value && holds(compare, ABSENT)
 }
@@ -32,7 +32,7 @@ export function holds(compare: Compare, kv: KeyValue): boolean {
 }
 
 /**
- * Compares the pair with the condition's operand. An operand of another kind than the target counts as zero, as in
+ * Orders a key-value pair against a compare's operand. An operand of another type than the target counts as zero, as in
  * etcd.
  */
 function orderOf(compare: Compare, kv: KeyValue): number {

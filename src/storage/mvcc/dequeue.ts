@@ -16,14 +16,14 @@ import type { IndexedQueue, QueueIndex } from './queue-index.ts'
 import { encodedKeyValue, isTombstone, storedValue } from './version-encoding.ts'
 import type { Write } from './write.ts'
 
-/** The digits of a time in `due/TIME-ID`. */
+/** Number of zero-padded digits of the timestamp in a delayed job's key, `due/TIME-ID`. */
 const TIME_DIGITS = 15
 /** Retry delay for a delayed job whose id is in use by another job. */
 const ID_CONFLICT_DELAY_MS = 1_000
 
 const NOTHING = { isPreparing: false, waiting: 0, nextDueMs: 0, settings: EMPTY } as const
 
-/** Returns the `take` request if it is the transaction's only content. */
+/** Returns the dequeue (`take`) request if it is the transaction's only content. */
 export function soleTake({ compare, success, failure }: TxnRequest): TakeRequest | undefined {
   const [op] = success
   return compare.length === 0 && success.length === 1 && failure.length === 0 && op?.type === 'take'
@@ -31,7 +31,7 @@ export function soleTake({ compare, success, failure }: TxnRequest): TakeRequest
     : undefined
 }
 
-/** Returns the body of the response. `timeMs` is the cluster's time, or 0 if it has none yet. */
+/** Claims a queue's next jobs and returns the encoded response. `timeMs` is the cluster time, or 0 if not yet known. */
 export function takeJobs(write: Write, queues: QueueIndex, request: TakeRequest, timeMs: number): Result<Uint8Array> {
   const queue = queues.find(request.queue)
   if (queue === undefined || queue.restFrom !== undefined || timeMs === 0)
@@ -70,7 +70,7 @@ function keyOf({ prefix }: IndexedQueue, section: QueueSection, id: Uint8Array):
   return concatBytes([prefix, utf8(`${section}/`), id])
 }
 
-/** The key as this transaction has left it. Undefined if it does not exist. */
+/** A key's current version, including this transaction's changes. Undefined if the key does not exist. */
 function live(write: Write, key: Uint8Array): Uint8Array | undefined {
   const stored = keyFits(key) ? write.newest(key) : undefined
   return stored === undefined || isTombstone(stored) ? undefined : stored
@@ -110,7 +110,7 @@ function makeReady({ write, queue, timeMs }: TakeContext, item: Uint8Array): num
   if ([due, later, jobs].some((key) => !keyFits(key) || write.hasChanged(key))) return 0
   const waiting = live(write, later)
   if (waiting !== undefined && live(write, jobs) !== undefined) {
-    // Another job has the same id, so postpone this one.
+    // A ready job already has the same id, so postpone the delayed one.
     const again = dueKey(queue, timeMs + ID_CONFLICT_DELAY_MS, id)
     if (write.hasChanged(again)) return 0
     write.put({ ...PUT_DEFAULTS, key: again })
@@ -142,7 +142,7 @@ function choose(
     if (isFull) return ++waiting < MAX_WAITING_COUNTED
     const claims = keyOf(queue, 'claims', id)
     if (!keyFits(claims) || write.hasChanged(claims)) return true
-    // The `about/` key is shorter than the `claims/` key, so it is within the key size limit too.
+    // A job's `about/` key is shorter than its `claims/` key, so it is within the key size limit too.
     const newest = write.newest(keyOf(queue, 'about', id))
     if (write.hasMade(newest)) return true
     const about = newest === undefined || isTombstone(newest) ? undefined : newest
@@ -153,7 +153,7 @@ function choose(
       return true
     }
     const isSpare = chosen.length >= most
-    // A job that cannot be taken ends the selection, because no later job may be taken before it.
+    // Stop at the first job that cannot be claimed, to preserve queue order.
     isFull = (isSpare && about !== undefined) || (chosen.length > 0 && sizeBytes + job.length > MAX_TAKEN_BYTES)
     if (isFull) return ++waiting < MAX_WAITING_COUNTED
     chosen.push({ id, job, about })
@@ -189,8 +189,8 @@ function postpone({ write, queue }: TakeContext, id: Uint8Array, job: Uint8Array
 export const DEFAULT_JOB_METADATA = '{"attempts":10,"backoffMs":1000,"backoffFactor":2,"writes":0}'
 
 /**
- * Counts a lost worker's attempt if the job has no `about/ID` record yet, so that a poison job is eventually
- * dead-lettered while other jobs need no record. `claim` was just deleted with its lease.
+ * Counts the attempt of a worker whose lease ended, if the job has no `about/ID` record yet, so that a poison job is
+ * eventually dead-lettered while other jobs need no record. `claim` was just deleted with that lease.
  */
 export function countLostAttempt(write: Write, queues: QueueIndex, claim: Uint8Array): void {
   for (const { queue, id } of queues.claimedBy(claim)) {

@@ -14,7 +14,7 @@ import { versionAt } from './versions.ts'
 
 const DELETED = { createRevision: 0, modRevision: 0, version: 0, value: new Uint8Array(0), lease: 0n } as const
 
-/** All changes that have not been removed, in the order of their revisions. The space must have no unfinished write. */
+/** Yields the store's retained history as etcd records, in revision order. No write may be partly applied. */
 export function* exportedChanges(reader: EngineReader, space: SpaceId): Generator<BackupPair> {
   const cursor = reader.scan(revisionKey(space, 0, 0), revisionKey(space, Number.MAX_SAFE_INTEGER, 0))
   try {
@@ -31,7 +31,7 @@ export function* exportedChanges(reader: EngineReader, space: SpaceId): Generato
   }
 }
 
-/** Returns the record that an etcd has for this version of a key. */
+/** Encodes one version of a key as etcd stores it in its `key` bucket. */
 export function etcdRecord(key: Uint8Array, main: number, sub: number, stored: Uint8Array): BackupPair {
   const isDeletion = isTombstone(stored)
   const value = isDeletion ? KEY_VALUE.encode({ ...DELETED, key }) : encodedKeyValue(stored)

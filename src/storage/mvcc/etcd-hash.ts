@@ -17,7 +17,7 @@ import { revisionCompacted, revisionInFuture } from './revision-errors.ts'
 import { isTombstone, stepsOf, storedMain, storedSub } from './version-encoding.ts'
 import { liveVersion, versionAt } from './versions.ts'
 
-/** The hash fails after compactions have restarted it this many times. */
+/** The HashKV computation fails after compactions have restarted it this many times. */
 const MAX_RESTARTS = 3
 /** etcd seeds the hash with its bbolt bucket name. */
 const START = crc32c(utf8('key'))
@@ -25,11 +25,14 @@ const START = crc32c(utf8('key'))
 const isAt = (stored: Uint8Array | undefined, main: number, sub: number): stored is Uint8Array =>
   stored !== undefined && storedMain(stored) === main && storedSub(stored) === sub
 
-/** Starts the checksum at revision `asked`, or at the store's newest revision if `asked` is 0. */
+/** Starts computing etcd's HashKV at revision `asked`, or at the store's newest revision if `asked` is 0. */
 export function openEtcdHash(reader: EngineReader, space: SpaceId, store: RevisionView, asked: number): HashCursor {
   let main = asked > 0 ? asked : store.revision
   let compacted = store.compactedRevision
-  /** Two running hashes: `present` over the versions live at `main`, `left` over those live at `compacted`. */
+  /**
+   * Two running hashes: `present` over the versions live at the hashed revision, `left` over those live at the
+   * compacted one.
+   */
   let present = START
   let left = START
   let hasKeys = false
@@ -49,7 +52,8 @@ export function openEtcdHash(reader: EngineReader, space: SpaceId, store: Revisi
     const newest = isOld || !hasKeys ? liveVersion(reader, space, key, main) : undefined
     hasKeys ||= newest !== undefined
     const isNewest = isAt(newest, at, sub)
-    // Once a live key is found, the fallback hash `left` is not needed.
+    // Once a live key is found, the fallback hash for an empty keyspace is not needed, so other compacted versions can
+    // be skipped.
     if (isOld && !isNewest && hasKeys) return 1
     const stored = isNewest ? newest : versionAt(reader, space, key, at, sub)
     // Skip compacted versions and tombstones: each server removes them at its own pace.

@@ -25,12 +25,12 @@ import { encodeStored, encodeTombstone, isTombstone, storedLease } from './versi
 
 /** External sort of key-value pairs by key. */
 export interface PairSorter {
-  /** Copies the pair. Two pairs never have the same key. */
+  /** Adds a copy of the key-value pair to the sort. Keys are unique. */
   add(key: Uint8Array, value: Uint8Array): void
   sorted(): Generator<BackupPair>
 }
 
-/** A change of a key. `pair` is undefined if it was deleted. */
+/** One change from an etcd's history. `pair` is undefined for a deletion. */
 export type ImportedChange = {
   readonly main: number
   readonly sub: number
@@ -41,13 +41,18 @@ export type ImportedChange = {
 export interface Import {
   /** Adds the next change, in revision order. Returns false if the key is too long for a space. */
   add(change: ImportedChange): boolean
-  /** The record of the revision index, which the caller writes in the order of revisions, and before `rest`. */
+  /**
+   * Builds a change's revision index record. The caller writes these in revision order, before the records of `rest`.
+   */
   indexed(change: Pick<ImportedChange, 'main' | 'sub' | 'key'>, isDeletion: boolean): BackupPair
-  /** All versions, leases and counts, in the order of their records. Returns the number of keys. */
+  /** Yields the version, lease and count records in engine key order. Returns the number of live keys. */
   rest(): Generator<BackupPair, number>
 }
 
-/** The compaction record, first in a space. Old versions are already removed up to revision `finished`. */
+/**
+ * Builds an imported space's compaction record, which sorts first. Old versions are already removed up to revision
+ * `finished`.
+ */
 export function importedCompaction(space: SpaceId, compacted: number, finished: number): BackupPair {
   return compactionRecord(space, { compacted, finished, target: finished, main: 0, sub: 0 })
 }
@@ -72,7 +77,7 @@ export function createImport(
       let keys = 0
       let newest: Uint8Array = EMPTY
       for (const { key, value } of versions.sorted()) {
-        // The newest version comes first, and its record has no revision in its key.
+        // A key's versions sort newest first. The newest is stored under an engine key without a revision.
         const of = newestOfSuperseded(key)
         if (equalBytes(of, newest)) {
           yield { key, value }

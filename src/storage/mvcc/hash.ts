@@ -22,19 +22,19 @@ const MAX_RESTARTS = 3
 
 export type Checksum = (bytes: Uint8Array, seed?: number) => number
 
-/** `own` is the hash that members compare. `etcd` matches etcd's HashKV and is slower. */
+/** `own` is Skein's hash, which replicas compare to detect divergence. `etcd` matches etcd's HashKV and is slower. */
 export type HashKind = 'own' | 'etcd'
 
 export type KeysHash = {
   readonly hash: number
-  /** The checksum describes the state at this revision. */
+  /** The revision at which the keys were hashed. */
   readonly revision: number
   readonly compactedRevision: number
 }
 
 /** Limits a hash to the keys that a shard keeps after a split: each replica deletes the others at its own pace. */
 export type HashScope = {
-  /** Revisions up to this one can no longer be hashed. */
+  /** Revision of the last shard split; it and earlier ones can no longer be hashed. */
   readonly after: number
   /** Exclusive end of the hashed keys; empty means unbounded. */
   readonly end: Uint8Array
@@ -42,17 +42,17 @@ export type HashScope = {
 
 export interface HashCursor {
   /**
-   * Reads up to `maxRecords` records, at least one, and fewer if they are large. Returns true once the result is
-   * available.
+   * Hashes up to `maxRecords` records, at least one, and fewer if they are large. Returns true once the hash is
+   * complete.
    */
   step(maxRecords: number): boolean
-  /** The result; call it only after `step` has returned true. Failures: compacted, future-revision. */
+  /** The finished hash; call only after `step` has returned true. Failures: compacted, future-revision. */
   result(): Result<KeysHash>
 }
 
 /**
- * The last record that the checksum covers. `newest` is the record key of its key's newest version, and `isDone` says
- * that no older version of this key counts.
+ * The last key version that was hashed. `newest` is the engine key of that key's newest version; `isDone` means that
+ * its older versions are not hashed.
  */
 type HashPosition = {
   readonly newest: Uint8Array
@@ -62,8 +62,8 @@ type HashPosition = {
 }
 
 /**
- * Starts the checksum at revision `asked`, or at the store's newest revision if `asked` is 0. `scope` may change while
- * the checksum is being computed.
+ * Starts hashing the keys at revision `asked`, or at the newest revision if `asked` is 0. A shard split may change
+ * `scope` while the hash is being computed.
  */
 export function openHash(
   reader: EngineReader,
@@ -92,8 +92,8 @@ export function openHash(
   }
 
   /**
-   * The next slice starts here. Between slices a newer version may have superseded the last record, which moves it to
-   * another record key, so the position is computed from its revision.
+   * The engine key at which hashing resumes. Between time slices the last hashed version may have been superseded,
+   * which moves it to another engine key, so the position is computed from its revision.
    */
   const from = (): Uint8Array => {
     if (position === undefined) return versionsStart(space, EMPTY)
@@ -109,8 +109,8 @@ export function openHash(
     const cursor = reader.scan(from(), end.length === 0 ? versionsEnd(space) : versionsStart(space, end))
     let newest = position?.newest
     let found = cursor.next()
-    // The record was its key's newest version when the last slice read it, and has been superseded since. It must not
-    // count twice.
+    // Skip the version that the previous time slice hashed last, if it has since been superseded and moved here. It
+    // must not be hashed twice.
     if (found && newest !== undefined && isSuperseded(cursor.key, newest) && isAt(cursor.value)) found = cursor.next()
     let looked = 0
     while (found && looked < maxRecords) {
@@ -119,8 +119,8 @@ export function openHash(
       const of = newest
       const at = { main: storedMain(value), sub: storedSub(value) }
       if (at.main > main) {
-        // Newer than the hashed revision. The version may belong to an incomplete write and be rolled back, so the next
-        // slice must not resume from it.
+        // Skip versions newer than the hashed revision. One may belong to an incomplete write and be rolled back, so
+        // the next time slice must not resume from it.
         found = key === of ? cursor.seek(supersededFrom(of, main)) : cursor.next()
         if (found && isSuperseded(cursor.key, of)) continue
         position = { newest: of, main: at.main, sub: at.sub, isDone: true }

@@ -18,7 +18,7 @@ import { versionAt } from './versions.ts'
 const MAX_CHANGES = 1_000
 const MAX_BYTES = 1024 * 1024
 const MAX_SCANNED = 100_000
-/** Finding a version, its time and its user takes about as long as reading this many records of the index. */
+/** Cost of looking up a change's value, time and user, measured in revision index records scanned. */
 const SCAN_COST_PER_CHANGE = 10
 
 /** `nowMs` is the cluster time, reported for recent changes that the leader has not timestamped yet. */
@@ -38,7 +38,7 @@ export function openHistory(
   // Changes without a timestamp happened by `nowMs`, so none matches a future start time.
   const firstAsked = afterMs > nowMs ? revision + 1 : notes.firstAfter(afterMs)
   const asked = request.revision > 0 ? request.revision : firstAsked
-  // The first change of a space has revision 2.
+  // Whether compaction has removed the start of the requested history. A space's first change has revision 2.
   const isCut = request.revision === 0 && Math.max(asked, 2) < store.compactedRevision
   const changes: HistoryChange[] = []
   let next: Position | undefined = isCut ? { main: store.compactedRevision, sub: 0 } : { main: asked, sub: request.sub }

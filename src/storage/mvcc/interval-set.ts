@@ -1,7 +1,7 @@
 /** A set of key intervals with a membership test. Overlaps are merged lazily on lookup, so `add` stays cheap. */
 import { compareBytes } from '../../platform/base/index.ts'
 
-/** The interval `[start, end)`. It is empty if `end` is not above `start`. */
+/** A deleted key range `[start, end)`; empty if `end` is not above `start`. */
 export type Deletion = { readonly start: Uint8Array; readonly end: Uint8Array }
 
 export interface Deletions {

@@ -73,7 +73,7 @@ export function replicaPrefix(space: SpaceId): Uint8Array {
   return head(space, KIND.replica, HEAD_BYTES)
 }
 
-/** The interval of all records of these kinds, and of the kinds between them. */
+/** The engine key range of all record types from `first` to `last`, inclusive. */
 export function kindInterval(space: SpaceId, first: keyof typeof KIND, last: keyof typeof KIND): Interval {
   return { start: head(space, KIND[first], HEAD_BYTES), end: head(space, KIND[last] + 1, HEAD_BYTES) }
 }
@@ -88,25 +88,25 @@ export function recordKindOf(record: Uint8Array): keyof typeof KIND | undefined 
   return (Object.keys(KIND) as (keyof typeof KIND)[]).find((kind) => KIND[kind] === number)
 }
 
-/** Whether the record key of a version is that of the newest one, which ends with the user's key. */
+/** Whether an engine key is that of a key's newest version, which has no revision suffix. */
 export function isNewestKey(record: Uint8Array): boolean {
   let at = record.indexOf(0, HEAD_BYTES)
   while (at >= 0 && record[at + 1] === ESCAPE) at = record.indexOf(0, at + TERMINATOR_BYTES)
   return at === record.length - TERMINATOR_BYTES
 }
 
-/** Reads the user's key from the record key of its newest version. */
+/** Extracts the user's key from the engine key of its newest version. */
 export function userKeyOf(record: Uint8Array): Uint8Array {
   const escaped = record.subarray(HEAD_BYTES, record.length - TERMINATOR_BYTES)
   if (!escaped.includes(0)) return escaped
   return escaped.filter((_byte, at) => at === 0 || escaped[at - 1] !== 0 || escaped[at] !== ESCAPE)
 }
 
-/** The length of a key after escaping. */
+/** The length of a key after escaping, in which each zero byte takes two. */
 export function escapedLength(key: Uint8Array): number {
   let length = key.length
   if (length <= SHORT_KEY) {
-    // For short keys a plain loop is faster than calls of `indexOf`.
+    // For short keys, counting zero bytes in a plain loop is faster than calling `indexOf`.
     for (let i = 0; i < key.length; i++) if (key[i] === 0) length++
     return length
   }
@@ -119,7 +119,7 @@ export function keyFits(key: Uint8Array): boolean {
   return key.length * 2 <= MAX_KEY_BYTES || escapedLength(key) <= MAX_KEY_BYTES
 }
 
-/** The record key of a key's newest version. The user's key must fit (`keyFits`). */
+/** The engine key of a user key's newest version. The user key must be within the size limit (`keyFits`). */
 export function newestKey(space: SpaceId, key: Uint8Array): Uint8Array {
   const escaped = escapedLength(key)
   const record = head(space, KIND.version, HEAD_BYTES + escaped + TERMINATOR_BYTES)
@@ -127,7 +127,7 @@ export function newestKey(space: SpaceId, key: Uint8Array): Uint8Array {
   return record
 }
 
-/** The record key of a superseded version. `newest` is the record key of the same user key's newest version. */
+/** The engine key of a superseded version. `newest` is the engine key of the same user key's newest version. */
 export function supersededKey(newest: Uint8Array, main: number, sub: number): Uint8Array {
   const record = new Uint8Array(newest.length + REVISION_BYTES)
   record.set(newest)
@@ -135,7 +135,7 @@ export function supersededKey(newest: Uint8Array, main: number, sub: number): Ui
   return record
 }
 
-/** Derives the newest version's record key from that of a superseded version. */
+/** Derives the engine key of a user key's newest version from that of a superseded one. */
 export function newestOfSuperseded(record: Uint8Array): Uint8Array {
   return record.subarray(0, record.length - REVISION_BYTES)
 }
@@ -150,29 +150,29 @@ export function supersededSub(record: Uint8Array): number {
 }
 
 /**
- * The position of the newest superseded version that is not newer than `main`. `newest` is the record key of the newest
- * version.
+ * Seek position of a key's latest superseded version at or below revision `main`. `newest` is the engine key of its
+ * newest version.
  */
 export function supersededFrom(newest: Uint8Array, main: number): Uint8Array {
   return supersededKey(newest, main, 0xffff_ffff)
 }
 
-/** Seek position after all versions of a key. `newest` is the record key of its newest version. */
+/** Seek position after all versions of a key. `newest` is the engine key of its newest version. */
 export function versionsAfter(newest: Uint8Array): Uint8Array {
   const after = newest.slice()
   after[after.length - 1] = AFTER
   return after
 }
 
-/** Whether a record that follows a newest version's record is a superseded version of the same key. */
+/** Whether the engine key `record`, which sorts after `newest`, is a superseded version of the same user key. */
 export function isSuperseded(record: Uint8Array, newest: Uint8Array): boolean {
   if (record.length !== newest.length + REVISION_BYTES) return false
-  // The two record keys are neighbours in the engine, so differences are most likely near their ends.
+  // Compare from the end: the two engine keys are neighbours, so they most likely differ there.
   for (let i = newest.length - 1; i >= HEAD_BYTES; i--) if (record[i] !== newest[i]) return false
   return true
 }
 
-/** The position of the first version of all keys at or after `key`, which may be longer than a stored key can be. */
+/** Seek position of the first version of any key at or after `key`, which may exceed the key size limit. */
 export function versionsStart(space: SpaceId, key: Uint8Array): Uint8Array {
   if (keyFits(key)) return newestKey(space, key)
   // Truncate an overlong key to the longest that fits. No stored key sorts between the two.
@@ -184,7 +184,7 @@ export function versionsStart(space: SpaceId, key: Uint8Array): Uint8Array {
   return record
 }
 
-/** All versions of the keys at or after `key`. */
+/** The engine key range that holds all versions of the user keys at or after `key`. */
 export function versionsFrom(space: SpaceId, key: Uint8Array): Interval {
   return { start: versionsStart(space, key), end: versionsEnd(space) }
 }
@@ -243,10 +243,12 @@ export function leaseIdOf(record: Uint8Array): bigint {
   return view.getBigInt64(HEAD_BYTES)
 }
 
-/** Record key that attaches `key` to the lease. Without a key: the exclusive end of the lease's attachments. */
+/**
+ * Engine key that attaches `key` to a lease. If `key` is undefined, the exclusive end of that lease's attached keys.
+ */
 export function attachedKey(space: SpaceId, id: bigint, key: Uint8Array | undefined): Uint8Array {
   if (key === undefined) {
-    // The highest lease id has no successor, so its range ends at the next record kind.
+    // The highest lease id has no successor, so the range of its attached keys ends where the next record type begins.
     const next = BigInt.asUintN(64, id) + 1n
     if (next === 1n << 64n) return head(space, KIND.attached + 1, HEAD_BYTES)
     return attachedKey(space, next, new Uint8Array(0))
@@ -257,7 +259,7 @@ export function attachedKey(space: SpaceId, id: bigint, key: Uint8Array | undefi
   return record
 }
 
-/** Reads the user's key from the record key of an attachment. The result shares memory with `record`. */
+/** Extracts the user's key from the engine key that attaches it to a lease. The result shares memory with `record`. */
 export function attachedUserKey(record: Uint8Array): Uint8Array {
   return record.subarray(HEAD_BYTES + LEASE_BYTES)
 }
@@ -316,7 +318,7 @@ export function noteKey(space: SpaceId, kind: 'time' | 'user', main: number): Ui
   return record
 }
 
-/** Reads the revision from a key made by `noteKey`. */
+/** Extracts the revision from the engine key of a revision's timestamp or user record. */
 export function noteMain(record: Uint8Array): number {
   return readU53(record, HEAD_BYTES)
 }

@@ -23,8 +23,8 @@ import { attachedKey, attachedUserKey, holderKey, leaseCountKey, leaseIdOf, leas
 import { MAX_LEASES } from './limits.ts'
 
 /**
- * A lease with its times in seconds. `remaining` is the time that was left at the last checkpoint. 0 stands for the
- * whole `ttl`, as after a grant or a keep-alive.
+ * A lease, with times in seconds. `remaining` is the TTL left at the last checkpoint; 0 means the full `ttl`, as after
+ * a grant or a keep-alive.
  */
 export type Lease = { readonly id: bigint; readonly ttl: number; readonly remaining: number }
 
@@ -51,13 +51,14 @@ export interface Leases {
 /** Write access to leases. Call only inside the engine's `applyBatch`. */
 export interface StoredLeases extends Leases {
   /**
-   * An empty `holder` stands for a client without a name. Failures: lease-exists (ErrLeaseExist), too-many-requests.
+   * Stores a new lease. `holder` is the client's name, or empty. Failures: lease-exists (ErrLeaseExist),
+   * too-many-requests.
    */
   grant(
     lease: { readonly id: bigint; readonly ttl: number; readonly holder: string },
     writer: EngineWriter,
   ): Result<Lease>
-  /** Returns false if there is no such lease. */
+  /** Stores a lease's remaining TTL. Returns false if there is no such lease. */
   checkpoint(id: bigint, remaining: number, writer: EngineWriter): boolean
   /** Removes only the record of the lease. The caller must have detached the keys before. */
   remove(id: bigint, writer: EngineWriter): void
@@ -114,8 +115,8 @@ export function openLeases(reader: EngineReader, space: SpaceId): StoredLeases {
       let seen = 0
       while (seen < most && cursor.next()) {
         const key = attachedUserKey(cursor.key)
-        // The scan starts at the last visited key, which must not be visited twice. It is missing if it was detached in
-        // between.
+        // Skip the resume key `after`, which the previous call visited. It is absent if it has since been detached from
+        // the lease.
         if (seen === 0 && after !== undefined && compareBytes(key, after) === 0) continue
         seen++
         visit(key)

@@ -9,7 +9,7 @@
  */
 export const MAX_TXN_OPS: number = 128
 
-/** Conditions and operations of a transaction, including all nested ones. etcd has no such limit. */
+/** Maximum compares and operations in a transaction, including all nested ones. etcd has no such limit. */
 export const MAX_TOTAL_TXN_OPS: number = 2048
 
 /**
@@ -18,22 +18,25 @@ export const MAX_TOTAL_TXN_OPS: number = 2048
  */
 export const MAX_PAIRS_PER_WRITE: number = 1_000_000
 
-/** Maximum jobs that one `take` claims, and maximum delayed jobs that it promotes. */
+/** Maximum jobs that one dequeue (`take`) claims, and maximum delayed jobs that it makes ready. */
 export const MAX_TAKEN: number = 16
 
-/** Maximum total size of the jobs that one `take` claims, and of those it promotes. A single job may exceed it. */
+/**
+ * Maximum total size of the jobs that one dequeue claims, and of the delayed jobs it makes ready. A single job may
+ * exceed it.
+ */
 export const MAX_TAKEN_BYTES: number = 1024 * 1024
 
-/** A `take` response counts at most this many remaining unclaimed jobs. */
+/** A dequeue (`take`) response counts at most this many remaining unclaimed jobs. */
 export const MAX_WAITING_COUNTED: number = 20
 
-/** Bytes of one response, and of the pairs that are held while a range is sorted. */
+/** Maximum size of one response, and of the key-value pairs buffered to sort a range. */
 export const MAX_RESPONSE_BYTES: number = 64 * 1024 * 1024
 
 /** Maximum key-value pairs buffered to sort a range by anything but ascending key. */
 export const MAX_SORTED_PAIRS: number = 100_000
 
-/** Leases of a space. The leader needs about 200 bytes of memory for each. */
+/** Maximum leases per space. The leader needs about 200 bytes of memory for each. */
 export const MAX_LEASES: number = 1_000_000
 
 /** Maximum lease TTL in seconds (about 285 years), as in etcd. */
@@ -47,16 +50,19 @@ export const MAX_SLICE_BYTES: number = 1024 * 1024
 export const MAX_WATCHERS_PER_SLICE: number = 1_000
 
 /**
- * Events that one turn delivers, where an event for three watchers counts as three. The turn still completes the last
- * revision that it has begun.
+ * Maximum watch events delivered per turn, where an event for three watchers counts as three. A revision that was begun
+ * is still completed.
  */
 export const MAX_DELIVERIES_PER_TURN: number = 20_000
 
 /** After a compaction, removal of old versions waits at most this many turns for lagging watchers. */
 export const MAX_GRACE_TURNS: number = 200
 
-/** Maximum ids of compacted watchers that a stream remembers. An id is dropped when the client cancels it. */
+/**
+ * Maximum ids of watchers cancelled by compaction that a watch stream remembers. An id is dropped when the client
+ * cancels it too.
+ */
 export const MAX_COMPACTED_IDS: number = 1_000
 
-/** Watchers of one replica, on all its streams together. */
+/** Maximum watchers on one replica, across all watch streams. */
 export const MAX_WATCHERS: number = 200_000

@@ -48,16 +48,16 @@ export interface Loading {
   /** Whether the store has no history, lease or registered queue that would mix with the backup's. */
   isUnused(): boolean
   begin(writer: EngineWriter): void
-  /** `previous` is the key of the record before it, and `revision` that of the backup. */
+  /** Validates a backup record. `previous` is the key of the record before it, and `revision` the backup's revision. */
   isValid(record: BackupPair, previous: Uint8Array, revision: number): boolean
-  /** Stores a valid record, and returns what it adds to the counts. */
+  /** Stores a validated backup record with its index entries. Returns how many keys and leases it adds. */
   add(record: BackupPair, writer: EngineWriter): LoadedCounts
   finish(counts: LoadedCounts, compactedRevision: number | undefined, writer: EngineWriter): void
 }
 
 const LOADED: ReadonlySet<ReturnType<typeof recordKindOf>> = new Set(['version', 'lease', 'holder', 'time', 'user'])
 
-/** Whether a restore needs this record of a store. All others are derived. */
+/** Whether a restore must load this type of backup record. The others, such as indexes and counts, are derived. */
 export const isLoadedRecord = (key: Uint8Array): boolean => LOADED.has(recordKindOf(key))
 
 export function createLoading(state: StoreState): Loading {
@@ -69,13 +69,14 @@ export function createLoading(state: StoreState): Loading {
       state.leases.count === 0 &&
       !hasQueues(reader, space),
     begin(writer) {
-      // The leader notes the time of revision 1 in every new space, and that is later than the backup's times.
+      // Remove the timestamp that the leader gives revision 1 of every new space: it is later than the backup's
+      // timestamps.
       const note = noteKey(space, 'time', 1)
       if (reader.get(note) !== undefined) writer.remove(note)
     },
     isValid: (record, previous, revision) => isValid(space, record, previous, revision),
     add({ key, value }, writer) {
-      // The entry's buffer is much larger than one record, and the engine may keep what it is given.
+      // Copy the value: it is a view into a much larger log entry, which the engine would otherwise keep in memory.
       writer.put(key, value.slice())
       state.addedBytes += key.length + value.length
       const kind = recordKindOf(key)
@@ -135,6 +136,6 @@ function isValidVersion(space: SpaceId, { key, value }: BackupPair, previous: Ui
   const encoded = encodedKeyValue(value)
   const kv = decodeKeyValue(encoded)
   if (!kv.ok || kv.value.modRevision !== main || !equalBytes(kv.value.key, userKey)) return false
-  // Reads find fields by their position, so only the canonical encoding is safe.
+  // Require the canonical protobuf encoding of the KeyValue, because reads locate its fields by position.
   return equalBytes(encodeKeyValue(kv.value), encoded)
 }

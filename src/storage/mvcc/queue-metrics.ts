@@ -13,7 +13,7 @@ import { versionInterval, visitLive } from './versions.ts'
 
 export type QueueMetrics = {
   readonly name: string
-  /** Cluster time at which the next job became ready. Undefined if no job is waiting. */
+  /** Cluster time at which the queue's next job became ready. Undefined if no job is waiting. */
   readonly waitsSinceMs: number | undefined
   /** The next scheduled run of each repeating job. */
   readonly ticks: readonly { readonly name: string; readonly dueMs: number }[]
@@ -22,7 +22,7 @@ export type QueueMetrics = {
 /** Maximum queues reported, and maximum repeating jobs across all queues. */
 const MAX_QUEUES = 100
 const MAX_TICKS = 100
-/** Scan budget in records for schedule or worker keys; tombstones count too. */
+/** Maximum records scanned when reading job schedules or counting workers; tombstones count too. */
 const MAX_SCAN_STEPS = 1_000
 /** Key range where clients store each repeating job's next run time, in Unix milliseconds. */
 const NEXT = { from: utf8('next/'), to: utf8('next0') } as const
@@ -62,7 +62,7 @@ export function readQueueMetrics(
   })
 }
 
-/** Counts the clients whose workers have waited for a job of the queue lately, up to a thousand. */
+/** Counts the clients whose workers recently waited for a job from this queue, up to a thousand. */
 export function countWorkers(
   reader: EngineReader,
   space: SpaceId,

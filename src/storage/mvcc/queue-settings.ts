@@ -7,12 +7,12 @@ import { documentText, EMPTY } from '../../platform/base/index.ts'
 
 export type QueueSettings = {
   readonly isPaused: boolean
-  /** The settings as the clients wrote them. Empty if there are none. */
+  /** The queue's settings as the JSON that a client stored. Empty if there are none. */
   readonly written: Uint8Array
 }
 
 export const NO_SETTINGS: QueueSettings = { isPaused: false, written: EMPTY }
-/** Size limit for queue settings, which are sent with every `take` response. */
+/** Size limit for queue settings, which are sent with every dequeue (`take`) response. */
 const MAX_BYTES = 1_024
 
 export function readSettings(written: Uint8Array): QueueSettings {

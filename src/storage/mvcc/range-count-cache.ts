@@ -5,9 +5,9 @@
  */
 import { latin1 } from '../../platform/base/index.ts'
 
-/** Maximum cache entries. Each holds two keys, up to 4 kB. */
+/** Maximum cached range counts. Each entry holds the range's two keys, up to 4 kB. */
 const MAX_ENTRIES = 256
-/** Smaller counts are not cached: recounting is cheap. */
+/** Ranges with fewer keys than this are not cached: recounting them is cheap. */
 const MIN_CACHED_COUNT = 1_000
 
 export interface RangeCountCache {

@@ -28,7 +28,9 @@ export interface RangeCursor {
    */
   step(maxRecords: number): boolean
   sizeBytes(): number
-  /** The response without its header and the store's revision for it, after `step` has returned true. */
+  /**
+   * The encoded range response without its header, and the store's revision. Call only after `step` has returned true.
+   */
   result(): Result<{ readonly body: Uint8Array; readonly revision: number }>
 }
 
@@ -47,7 +49,7 @@ export function openRange(
   request: RangeRequest,
   counts: RangeCountCache,
 ): RangeCursor {
-  // Most reads concern a single key, which takes one lookup and no collector.
+  // Fast path: most reads are for a single key, which takes one lookup.
   if (request.rangeEnd.length === 0) return new PointCursor(reader, space, store, request)
   let revision = store.revision
   let main = request.revision > 0 ? request.revision : revision
@@ -56,7 +58,7 @@ export function openRange(
   let restarts = 0
   let isSettled = false
   let problem: Failure | undefined
-  /** The number of pairs so far, and the key at which the next page begins. */
+  /** Number of key-value pairs read so far, and the key at which the next page begins. */
   let taken = 0
   let nextPage: Uint8Array | undefined
   if (main > revision) problem = revisionInFuture(main, revision)
@@ -71,7 +73,8 @@ export function openRange(
   }
 
   /**
-   * Reads pairs into the collector. Returns the rest of the interval, or undefined if nothing is left to read or count.
+   * Reads key-value pairs for the range response. Returns the unread key range, or undefined if nothing is left to read
+   * or count.
    */
   const collect = ({ start, end }: Interval, budget: { left: number }): Interval | undefined => {
     let last: Uint8Array | undefined

@@ -49,20 +49,25 @@ export interface RangeTransfer {
     keys: TransferRange,
     from: ChangePosition,
   ): { readonly pairs: readonly SplitPair[]; readonly next: ChangePosition }
-  /** Stores pairs from the parent shard; an older version never replaces a newer one. Call inside `applyBatch`. */
+  /**
+   * Stores key versions from the parent shard; an older version never replaces a newer one. Call inside `applyBatch`.
+   */
   take(pairs: readonly SplitPair[], writer: EngineWriter): void
-  /** Continues from `revision`, the parent shard's last. Everything up to it counts as compacted. */
+  /** Starts the child shard's store at `revision`, the parent's last. Everything up to it counts as compacted. */
   open(revision: number, writer: EngineWriter): void
   /**
-   * Drops a transferred range, unchanged since `revision`, and compacts the whole store past that revision. The pairs
+   * Drops a key range handed to a child shard at `revision`, and compacts the whole store past that revision. The keys
    * are removed in the background, with old versions.
    */
   discard(keys: TransferRange, revision: number, writer: EngineWriter): void
   /** Resumes removing a dropped key range after the store is reopened. */
   resumeDiscard(keys: TransferRange): void
-  /** Whether pairs dropped by `discard` still await removal. */
+  /** Whether keys that were handed to a child shard and dropped still await removal from disk. */
   hasDiscarded(): boolean
-  /** Removes up to `maxRecords` records dropped by `discard`, at this replica's own pace. Returns true when done. */
+  /**
+   * Removes up to `maxRecords` records of key ranges handed to child shards, at this replica's own pace. Returns true
+   * when done.
+   */
   removeDiscarded(maxRecords: number, writer: EngineWriter): boolean
 }
 
@@ -145,7 +150,8 @@ export function createRangeTransfer(state: StoreState): RangeTransfer {
       const [first, ...others] = discarded
       if (first === undefined) return true
       const gone: Uint8Array[] = []
-      // Discarded records stay visible until they leave the disk, so the scan resumes rather than restarts.
+      // Deleted records stay visible until the deletion reaches the disk, so the scan resumes where it stopped rather
+      // than restarting.
       const cursor = reader.scan(first.start, first.end, { headsOnly: true })
       let isMore = cursor.next()
       for (let records = 0; isMore && records < Math.max(1, maxRecords); records++) {
@@ -171,7 +177,7 @@ function ingestPair(state: StoreState, { key, stored }: SplitPair, writer: Engin
     const [oldMain, oldSub] = [storedMain(before), storedSub(before)]
     if (oldMain > main || (oldMain === main && oldSub >= sub)) return
     writer.remove(revisionKey(space, oldMain, oldSub))
-    // The removal makes lmdb release the pages of a large value before a small one replaces it.
+    // Delete before the put, so that LMDB releases the pages of a large value that a small one replaces.
     writer.remove(record)
   }
   writer.put(record, stored)

@@ -21,18 +21,24 @@ import { STORED_HEADER_BYTES, storedLayout, storedValue } from './version-encodi
 type Entry = { readonly stored: Uint8Array; readonly by: number | Uint8Array; readonly place: number }
 
 export interface RangeCollector {
-  /** Adds the next pair in key order. Returns false if the range has failed. */
+  /** Adds the range's next key-value pair, in key order. Returns false if the response has exceeded a size limit. */
   add(stored: Uint8Array): boolean
-  /** Whether further pairs would only be counted, so that the caller can use `addCount` instead. */
+  /**
+   * Whether the response has all the key-value pairs it needs, so that the rest of the range only has to be counted
+   * (`addCount`).
+   */
   isFull(): boolean
   addCount(pairs: number): void
   count(): number
   sizeBytes(): number
   /**
-   * Sorts and encodes after the last pair, one pair for each step of the budget. Returns true once everything is done.
+   * After the last key-value pair is added, sorts and encodes them, one per unit of `budget`. Returns true when done.
    */
   settle(budget: { left: number }): boolean
-  /** Returns the response without its header, after `settle` has returned true. Failures: request-too-large. */
+  /**
+   * Returns the encoded range response without its header, after `settle` has returned true. Failures:
+   * request-too-large.
+   */
   finish(): Result<Uint8Array>
 }
 
@@ -56,7 +62,7 @@ export function createCollector(request: RangeRequest): RangeCollector {
 
   const sort = (stored: Uint8Array): void => {
     const by = sortedBy(sortTarget, stored, matched)
-    // The value is dropped if it is used neither for sorting nor in the answer.
+    // For a keys-only range, do not buffer the value unless it is the sort target.
     const held = keysOnly && sortTarget !== SORT_TARGET.value ? withoutValue(stored) : stored
     sortedBytes += held.length
     sorter?.add({ stored: held, by, place: matched })
@@ -136,7 +142,7 @@ function passes(request: RangeRequest, kv: KeyValueLayout): boolean {
   return kv.modRevision >= minModRevision && kv.createRevision >= minCreateRevision
 }
 
-/** Returns the sort order of entries, or undefined if they arrive in the right order. */
+/** Returns the comparator for a range's results, or undefined if key order is already the requested order. */
 function orderOf(sortOrder: number, sortTarget: number): ((a: Entry, b: Entry) => number) | undefined {
   const byKey = sortTarget === SORT_TARGET.key
   if (sortOrder === SORT_ORDER.none ? byKey : sortOrder === SORT_ORDER.ascend && byKey) return undefined
@@ -147,7 +153,7 @@ function orderOf(sortOrder: number, sortTarget: number): ((a: Entry, b: Entry) =
     case SORT_ORDER.descend:
       return (a, b) => compareEntries(b, a) || a.place - b.place
     default:
-      // For an unknown order etcd fetches everything and does not sort.
+      // For an unknown sort order, etcd fetches the whole range and does not sort.
       return undefined
   }
 }

@@ -17,7 +17,7 @@ import { Write } from './write.ts'
 
 const refuse = (): void => invariant(false, 'reads-only', 'a transaction that only reads has written')
 const READ_ONLY_WRITER: EngineWriter = { put: refuse, remove: refuse, discard: refuse, note: refuse }
-/** Only puts check leases, and a transaction that only reads has none. */
+/** A read-only transaction needs no lease lookup: only puts check leases. */
 const NO_LEASES = { has: (): boolean => false } as const
 
 export function openReadOnly(

@@ -33,7 +33,10 @@ export interface RevisionMetadata {
   noteTime(revision: number, timeMs: number, writer: EngineWriter): void
   /** Records `slice.user` as the author of a new revision. */
   made(revision: number, slice: Pick<Slice, 'writer' | 'user'>): void
-  /** Scans up to `maxRecords` time and user notes and removes those obsolete at `compacted`. Returns true when done. */
+  /**
+   * Scans up to `maxRecords` timestamp and user records and removes those obsolete at revision `compacted`. Returns
+   * true when done.
+   */
   forget(compacted: number, maxRecords: number, writer: EngineWriter): boolean
 }
 
@@ -44,7 +47,7 @@ const KINDS = ['time', 'user'] as const
 export function openRevisionMetadata(reader: EngineReader, space: SpaceId): RevisionMetadata {
   const end = Number.MAX_SAFE_INTEGER
 
-  /** The first time note at or after a revision. */
+  /** The first timestamp record at or after a revision. */
   const timeFrom = (revision: number): TimeNote | undefined => {
     const cursor = reader.scan(noteKey(space, 'time', revision), noteKey(space, 'time', end))
     const found = cursor.next() ? decodeTime(noteMain(cursor.key), cursor.value) : undefined
@@ -52,7 +55,7 @@ export function openRevisionMetadata(reader: EngineReader, space: SpaceId): Revi
     return found
   }
 
-  /** The last time or user note at or before a revision. */
+  /** The last timestamp or user record at or before a revision. */
   const lastUpTo = (kind: 'time' | 'user', revision: number): readonly [number, Uint8Array] | undefined => {
     const cursor = reader.scan(noteKey(space, kind, 0), noteKey(space, kind, revision + 1), { reverse: true })
     const found = cursor.next() ? ([noteMain(cursor.key), cursor.value] as const) : undefined
@@ -65,7 +68,7 @@ export function openRevisionMetadata(reader: EngineReader, space: SpaceId): Revi
   const last = lastUpTo('time', end - 1)
   let newest = last === undefined ? undefined : decodeTime(...last)
   let lastUser = userOf(end - 1)
-  /** Scan start for each kind of note, to skip removed notes that the engine still holds briefly. */
+  /** Scan start for timestamp and for user records, to skip removed ones that the engine still holds briefly. */
   const from = { time: 0, user: 0 }
 
   return {
@@ -111,10 +114,12 @@ export function openRevisionMetadata(reader: EngineReader, space: SpaceId): Revi
         })
         const found: Uint8Array[] = []
         let isMore = cursor.next()
-        // Read at least two notes even without budget: the last is kept, so fewer would make no progress.
+        // Read at least two timestamp or user records even without budget: the last is kept, so fewer would make no
+        // progress.
         for (; isMore && (left > 0 || found.length < 2); left--, isMore = cursor.next()) found.push(cursor.key)
         cursor.close()
-        // Keep the last note: it covers the compacted revision, or the next time slice re-examines it.
+        // Keep the last record found: it gives the compacted revision's time or user, or the next time slice
+        // re-examines it.
         const kept = found.pop()
         for (const key of found) writer.discard(key)
         if (kept !== undefined) from[kind] = noteMain(kept)

@@ -69,11 +69,11 @@ function rollBackChange(
   const newest = reader.get(record)
   const isIt = newest !== undefined && storedMain(newest) === main && storedSub(newest) === sub
   invariant(isIt, 'taken-back-is-newest', () => `${main}.${sub}`)
-  // Undefined if the key did not exist, or if its last version was a deletion that compaction has removed in the
-  // meantime.
+  // The key's version before the rolled-back write. Undefined if it did not exist, or was a tombstone that compaction
+  // has since removed.
   const before = supersededAt(reader, record, main)
   moveLease(writer, space, key, storedLease(newest), before === undefined ? 0n : storedLease(before))
-  // The removal makes lmdb release the pages of a large value before a small one replaces it: see
+  // Delete before the put, so that LMDB releases the pages of a large value that a small one replaces: see
   // `EngineWriter.remove`.
   writer.remove(record)
   if (before !== undefined) {

@@ -14,7 +14,7 @@ import { isTombstone, storedKeyValue, storedMain, storedSub } from './version-en
 
 export type SampledKey = {
   readonly key: Uint8Array
-  /** Estimated bytes of the range that this sample represents. */
+  /** Estimated bytes of the key range that this sampled key stands for. */
   readonly bytes: number
   /** The key's mod revision. */
   readonly revision: number
@@ -23,7 +23,7 @@ export type SampledKey = {
 }
 
 const MAX_DRAWS = 300
-/** Revisions of this age are sampled half as often as the newest. */
+/** Sampling favours recent writes: a revision this far behind the newest is sampled half as often. */
 const HALF_AGE = 10_000
 /** Read budget for one sample, so that large values do not stall the server. */
 const MAX_BYTES = 8 * 1024 * 1024
@@ -33,7 +33,7 @@ type Source = Pick<StoreState, 'reader' | 'space' | 'revision'>
 type UnsampledRange = { readonly from: number; readonly to: number }
 type Drawn = { readonly found: SampledKey | undefined; readonly factor: number }
 
-/** `fraction` returns random numbers from 0 up to, but without, 1. */
+/** Samples keys of a range, each weighted by the bytes it stands for. `fraction` returns random numbers in [0, 1). */
 export function sampleKeys(source: Source, keys: TransferRange, fraction: () => number): readonly SampledKey[] {
   const drawn: Drawn[] = []
   let unknown: readonly UnsampledRange[] = [{ from: 0, to: source.revision }]
@@ -43,7 +43,7 @@ export function sampleKeys(source: Source, keys: TransferRange, fraction: () => 
   while (unknown.length > 0 && drawn.length < MAX_DRAWS && readBytes < MAX_BYTES) {
     const whole = unknown.reduce((sum, one) => sum + chanceOf(one), 0)
     const { gap, at } = draw(unknown, chanceOf, fraction() * whole)
-    // Inverse of `chanceOf`: the gap's first `steps` revisions have cumulative weight `at`.
+    // Inverse of `chanceOf`: the first `steps` revisions of the unsampled range have cumulative weight `at`.
     const steps = Math.floor((source.revision + 1 + HALF_AGE - gap.from) * -Math.expm1(-at))
     const { before, main } = revisionsAround(source, gap, Math.min(gap.to, gap.from + steps))
     const rest = [
@@ -74,7 +74,10 @@ export function sampleWrites(
     .flatMap((main) => reader.get(revisionKey(space, main, 0))?.slice(1) ?? [])
 }
 
-/** Weighted choice: finds the gap at `position` in the cumulative weights, and the offset within it. */
+/**
+ * Weighted choice: finds the unsampled revision range at `position` in the cumulative weights, and the offset within
+ * it.
+ */
 function draw(
   unknown: readonly UnsampledRange[],
   chanceOf: (gap: UnsampledRange) => number,
@@ -86,13 +89,13 @@ function draw(
     if (at < chance) return { gap, at }
     at -= chance
   }
-  // Floating-point rounding can overshoot the last gap.
+  // Floating-point rounding can overshoot the total weight; fall back to the last revision range.
   return { gap: unknown.at(-1) as UnsampledRange, at: 0 }
 }
 
 /**
- * Each draw estimates the total: the bytes found before, plus the new record divided by its probability. The result is
- * the mean of these estimates, apportioned among the keys.
+ * Weights the sampled keys. Each draw estimates the total size: the bytes found before, plus the new record divided by
+ * its probability. The mean of these estimates is apportioned among the keys.
  */
 function weighed(drawn: readonly Drawn[], isAll: boolean): readonly SampledKey[] {
   return drawn.flatMap(({ found, factor }, at) => {
@@ -102,7 +105,10 @@ function weighed(drawn: readonly Drawn[], isAll: boolean): readonly SampledKey[]
   })
 }
 
-/** Within the gap, finds the first revision at or after `at` and the last one before it (`from - 1` if none). */
+/**
+ * Within an unsampled range, finds the first stored revision at or after `at` and the last one before it (`from - 1` if
+ * none).
+ */
 function revisionsAround(
   { reader, space }: Source,
   { from, to }: UnsampledRange,
@@ -117,7 +123,7 @@ function revisionsAround(
 }
 
 function firstIn(reader: EngineReader, start: Uint8Array, end: Uint8Array, reverse: boolean): Uint8Array | undefined {
-  // With `keysOnly` the engine would read 256 keys at once.
+  // Only one key is needed, so avoid `keysOnly`, with which the engine prefetches 256.
   const cursor = reader.scan(start, end, { reverse })
   const key = cursor.next() ? cursor.key.slice() : undefined
   cursor.close()
@@ -139,7 +145,7 @@ function keyOfRevision(
   const key = changed?.slice(1)
   if (changed === undefined || key === undefined || !isWithin(keys, key)) return undefined
   const newest = newestKey(space, key)
-  // Check the header first, to avoid reading a large value for a superseded revision.
+  // Check the version's revision header first, to avoid reading a large value if the sampled revision is superseded.
   const heads = reader.scan(newest, concatBytes([newest, new Uint8Array(1)]), { headsOnly: true })
   const isOld = !heads.next() || storedMain(heads.value) !== main
   heads.close()

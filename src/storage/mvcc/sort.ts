@@ -6,9 +6,9 @@
 
 export interface Sorter<T> {
   add(entry: T): void
-  /** Returns how many entries are held, at most the limit. */
+  /** Number of entries held for sorting, at most `limit`. */
   size(): number
-  /** Sorts one entry per step of the budget. Returns true when done. Do not call `add` afterwards. */
+  /** Continues sorting, one entry per unit of `budget`. Returns true when done. Do not call `add` afterwards. */
   settle(budget: { left: number }): boolean
   /** All entries in order, or the first `limit` of them. Valid after `settle` has returned true. */
   readonly sorted: readonly T[]

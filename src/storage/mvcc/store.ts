@@ -82,7 +82,7 @@ export interface MvccStore {
    * request-too-large.
    */
   read(request: ReadRequest): RangeCursor
-  /** Computes a checksum of the keys at `revision` in slices, or at the newest revision if it is 0: see hash.ts. */
+  /** Hashes the keys at `revision` (the newest if 0) in time slices, to compare replicas: see `hash.ts`. */
   hash(revision: number, checksum: Checksum, scope?: () => HashScope | undefined): HashCursor
   /** Computes the hash that etcd's HashKV returns for the same data: see `etcd-hash.ts`. */
   etcdHash(revision: number): HashCursor
@@ -91,7 +91,7 @@ export interface MvccStore {
   /** Bytes added by writes since the store was opened. Compaction does not reduce this counter. */
   readonly addedBytes: number
   /**
-   * Stores the number of keys if it has changed. Call it once at the end of each batch, which is cheaper than with each
+   * Persists the key count if it has changed. Call once at the end of each engine batch, which is cheaper than on each
    * write.
    */
   saveCount(writer: EngineWriter): void
@@ -108,7 +108,7 @@ export interface MvccStore {
   removeOldVersions(maxRecords: number, writer: EngineWriter): boolean
   /**
    * Visits the changes from revision `from` to `through`, oldest first, until `visit` returns false. Changes that
-   * compaction has removed are left out without a sign, so `from` must not be below `historyStart()`.
+   * compaction has removed are silently skipped, so `from` must not be below `historyStart()`.
    */
   visitChanges(from: number, through: number, visit: (change: Change) => boolean): void
   /** Estimates a range's size and key distribution by sampling. `fraction` returns random numbers in [0, 1). */
@@ -117,7 +117,7 @@ export interface MvccStore {
   sampleWrites(after: number, count: number, fraction: () => number): readonly Uint8Array[]
   /** Transfers key ranges between stores during a shard split. */
   readonly handover: RangeTransfer
-  /** Takes the records of a backup. */
+  /** Loads the records of a backup into this store. */
   readonly loading: Loading
   readonly leases: Leases
   /** When revisions were made, and by whom. */
@@ -132,7 +132,8 @@ export interface MvccStore {
 export function openStore(engine: EngineReader, space: SpaceId, options: StoreOptions = {}): MvccStore {
   const compaction = readCompaction(engine, space)
   const leftover = readUnfinished(engine, space)
-  // Compaction may have removed the newest revision, if that was a deletion.
+  // The store is at least at the compacted revision: compaction may have removed the newest revision, if that was a
+  // deletion.
   const stored = Math.max(1, newestRevision(engine, space, leftover), compaction.compacted)
   const newest = options.isLoading === true ? 1 : stored
   const state: StoreState = {
@@ -155,8 +156,8 @@ export function openStore(engine: EngineReader, space: SpaceId, options: StoreOp
   const counts = createRangeCountCache()
   const oldVersions = createVersionGc(engine, space)
   const handover = createRangeTransfer(state)
-  // Always save an empty store's count: a child shard without keys inherits its parent's revision, and would otherwise
-  // look uncounted on reopening.
+  // Always save an empty store's key count: a child shard without keys inherits its parent's revision, and would
+  // otherwise look uncounted on reopening.
   let savedCount = newest === 1 ? undefined : state.keyCount
   const saveCount = (writer: EngineWriter): void => {
     const { keyCount } = state
@@ -239,7 +240,7 @@ export function openStore(engine: EngineReader, space: SpaceId, options: StoreOp
   }
 }
 
-/** Reads the revisions of a state without opening a store on it, for example of a pinned view. */
+/** Reads a space's current and compacted revisions without opening its store, e.g. from an engine snapshot. */
 export function revisionsOf(
   engine: EngineReader,
   space: SpaceId,
@@ -249,7 +250,10 @@ export function revisionsOf(
   return { revision: Math.max(1, newest, compacted), compactedRevision: compacted }
 }
 
-/** Finds the newest revision in the engine. The revision `unfinished` is always the highest one and does not count. */
+/**
+ * Finds the newest revision in the engine, ignoring `unfinished`, that of a partly applied write, which is always the
+ * highest.
+ */
 function newestRevision(engine: EngineReader, space: SpaceId, unfinished: number | undefined): number {
   const end = revisionKey(space, unfinished ?? Number.MAX_SAFE_INTEGER, 0)
   const cursor = engine.scan(revisionKey(space, 0, 0), end, {

@@ -3,9 +3,10 @@ import type { EngineWriter } from '../engine/index.ts'
 
 /** The work budget and engine writer that a write gets in one turn. */
 export type Slice = {
-  /** Writes into the engine batch of this turn. */
   readonly writer: EngineWriter
-  /** Remaining budget: reading a record costs one step, changing a key `CHANGE_STEPS`. May go slightly negative. */
+  /**
+   * Work left in this time slice: reading a record costs 1, changing a key `CHANGE_STEPS`. May go slightly negative.
+   */
   left: number
   /** The user who requested the write. Absent for unauthenticated and internal writes. */
   user?: string | undefined
@@ -14,5 +15,5 @@ export type Slice = {
 /** Time-sliced work: each `yield` ends a slice. */
 export type Work<T> = Generator<undefined, T, undefined>
 
-/** A change is one lookup and three to six written records, which takes about as long as reading this many records. */
+/** Cost of changing one key, measured in record reads: it takes one lookup and three to six record writes. */
 export const CHANGE_STEPS = 10

@@ -36,7 +36,7 @@ type Decided = { readonly succeeded: boolean; readonly ops: readonly RequestOp[]
 /** Executes Skein's `take` operation, which claims queue jobs. */
 type Take = (write: Write, request: TakeRequest) => Result<Uint8Array>
 
-/** An etcd transaction never contains `take`: its decoder skips that field. */
+/** Rejects the dequeue operation `take`, which an etcd transaction never contains: its decoder skips that field. */
 const rejectTake: Take = () => err(failure('internal', 'a plain transaction hands out no jobs'))
 
 /** Runs a transaction and returns the body of its response. After a failure the caller must call `write.undo`. */

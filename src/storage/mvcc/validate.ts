@@ -21,29 +21,32 @@ import { MAX_LEASE_TTL, MAX_TAKEN, MAX_TOTAL_TXN_OPS, MAX_TXN_OPS } from './limi
 export type TxnLimits = { readonly maxTxnOps: number; readonly maxTotalTxnOps: number }
 const LIMITS: TxnLimits = { maxTxnOps: MAX_TXN_OPS, maxTotalTxnOps: MAX_TOTAL_TXN_OPS }
 
-/** Failures: invalid-request (ErrEmptyKey). */
+/** Validates a Range request. Failures: invalid-request (ErrEmptyKey). */
 export function validateRange(request: RangeRequest): Result<void> {
   return result(checkKey(request.key))
 }
 
-/** Failures: invalid-request (ErrEmptyKey, ErrValueProvided, ErrLeaseProvided, or a key that is too long). */
+/**
+ * Validates a Put request. Failures: invalid-request (ErrEmptyKey, ErrValueProvided, ErrLeaseProvided, or a key that is
+ * too long).
+ */
 export function validatePut(request: PutRequest): Result<void> {
   return result(checkPut(request))
 }
 
-/** Failures: invalid-request (ErrEmptyKey). */
+/** Validates a DeleteRange request. Failures: invalid-request (ErrEmptyKey). */
 export function validateDeleteRange(request: DeleteRangeRequest): Result<void> {
   return result(checkKey(request.key))
 }
 
-/** Accepts every request, as etcd does. An invalid revision is rejected at apply time. */
+/** Accepts every Compact request, as etcd does. An invalid revision is rejected at apply time. */
 export function validateCompact(_request: CompactionRequest): Result<void> {
   return ok()
 }
 
 /**
- * Failures: invalid-request (those of its operations, ErrTooManyOps, ErrDuplicateKey, ErrKeyNotFound for an operation
- * without a request).
+ * Validates a Txn request. Failures: invalid-request (those of its operations, ErrTooManyOps, ErrDuplicateKey,
+ * ErrKeyNotFound for an empty operation).
  */
 export function validateTxn(request: TxnRequest, limits: TxnLimits = LIMITS): Result<void> {
   const budget = { left: limits.maxTotalTxnOps }
@@ -122,7 +125,7 @@ function checkOp(op: RequestOp, maxOps: number, budget: { left: number }): Failu
     case 'take':
       return checkTake(op.take)
     case 'none':
-      // etcd answers an operation without a request with this error.
+      // etcd rejects an empty transaction operation with ErrKeyNotFound.
       return failure('invalid-request', 'an operation holds no request', { etcd: 'ErrKeyNotFound' })
     default:
       return op satisfies never

@@ -6,16 +6,18 @@ import { EMPTY, invariant, readU32, readU53, writeU32, writeU53 } from '../../pl
 import type { KeyValue, KeyValueLayout } from '../../protocol/etcd/index.ts'
 import { decodeKeyValue, encodeKeyValue, layoutOfKeyValue } from '../../protocol/etcd/index.ts'
 
-/** Bytes of the revision before the KeyValue. */
+/** Size of the main and sub revision that precede the KeyValue in a stored version. */
 export const STORED_HEADER_BYTES = 12
 
 /**
- * Each full block of this many bytes makes reading a version count as one more step, so that a turn does not read too
- * many large values.
+ * Reading a version costs one more unit of the time slice's budget per this many bytes, so that a turn does not read
+ * too many large values.
  */
 const BYTES_PER_STEP = 4096
 
-/** Encodes a pair. `sub` is the number of the change within its main revision, which is the pair's `modRevision`. */
+/**
+ * Encodes a key version for storage. `sub` is the change's index within its main revision, which is `kv.modRevision`.
+ */
 export function encodeStored(kv: KeyValue, sub: number): Uint8Array {
   const stored = encodeKeyValue(kv, STORED_HEADER_BYTES)
   writeRevision(stored, kv.modRevision, sub)
@@ -40,12 +42,12 @@ export function storedSub(stored: Uint8Array): number {
   return readU32(stored, 8)
 }
 
-/** Steps that reading this version takes from a slice. */
+/** How much of a time slice's work budget reading this stored version costs. */
 export function stepsOf(stored: Uint8Array): number {
   return 1 + Math.floor(stored.length / BYTES_PER_STEP)
 }
 
-/** The encoded KeyValue, which shares memory with `stored`. */
+/** The protobuf KeyValue inside a stored version, as a view without copying. */
 export function encodedKeyValue(stored: Uint8Array): Uint8Array {
   return stored.subarray(STORED_HEADER_BYTES)
 }
@@ -54,7 +56,7 @@ export function storedLayout(stored: Uint8Array): KeyValueLayout {
   return layoutOfKeyValue(stored, STORED_HEADER_BYTES)
 }
 
-/** Decodes the pair. The store has encoded it itself, so an error is a broken invariant. */
+/** Decodes a stored version's KeyValue. The store encoded it itself, so an error violates an invariant. */
 export function storedKeyValue(stored: Uint8Array): KeyValue {
   const decoded = decodeKeyValue(encodedKeyValue(stored))
   invariant(decoded.ok, 'stored-key-value-decodes', () => (decoded.ok ? '' : decoded.error.message))
@@ -72,8 +74,8 @@ export function storedValue(stored: Uint8Array): Uint8Array {
 }
 
 /**
- * The lease that the pair names, or 0. The lease is encoded behind the value, so a pair that ends with its value has
- * none.
+ * A stored version's lease id, or 0. The lease field is encoded after the value, so a KeyValue that ends with its value
+ * has none.
  */
 export function storedLease(stored: Uint8Array): bigint {
   if (isTombstone(stored) || storedLayout(stored).valueEnd === stored.length) return 0n

@@ -27,10 +27,13 @@ import {
 import { isTombstone, stepsOf, storedMain, storedSub } from './version-encoding.ts'
 import { supersededAt } from './versions.ts'
 
-/** Memory limit for a pass's cache of cleaned keys. An evicted key is looked up again. */
+/**
+ * Memory limit for the cache of keys that a garbage collection pass has already cleaned. An evicted key is looked up
+ * again.
+ */
 const MAX_CACHE_BYTES = 4 * 1024 * 1024
 const CACHE_ENTRY_BYTES = 200
-/** Finding a key takes about as long as reading this many records of a scan. */
+/** Cost of one key lookup, measured in records read by a sequential scan. */
 const LOOKUP_RECORDS = 4
 
 export interface VersionGc {
@@ -41,17 +44,19 @@ export interface VersionGc {
 type Revision = { readonly main: number; readonly sub: number }
 
 /**
- * Per-key state of a pass. `shown` is the version visible at the compacted revision; removal of older versions resumes
- * at record `rest`.
+ * Garbage collection state of one key. `shown` is the version visible at the compacted revision; removal of older
+ * versions resumes at engine key `rest`.
  */
 type KeyState = { shown: Revision | undefined; rest: Uint8Array | undefined }
 
 export function createVersionGc(reader: EngineReader, space: SpaceId): VersionGc {
-  /** Keys seen by the pass up to `passTarget`. Later writes do not invalidate these entries. */
+  /**
+   * Cache of the keys seen while collecting versions up to revision `passTarget`. Later writes do not invalidate it.
+   */
   const known = new Map<string, KeyState>()
   let knownBytes = 0
   let passTarget: number | undefined
-  /** Remaining record budget of the current time slice. */
+  /** Number of records that garbage collection may still read in this time slice. */
   let left = 0
   /** The cursor over the revision index and the change that it is at. The cursor stays open between slices. */
   let walk: EngineCursor | undefined
@@ -86,12 +91,13 @@ export function createVersionGc(reader: EngineReader, space: SpaceId): VersionGc
     target: number,
     writer: EngineWriter,
   ): Uint8Array | undefined => {
-    // Removed only after the cursor closes, because every write forces a cursor to seek again.
+    // Collect the obsolete records and delete them after the cursor closes, because every write forces a cursor to seek
+    // again.
     const hidden: Uint8Array[] = []
     const passed: Uint8Array[] = []
     const cursor = reader.scan(from, versionsAfter(record), { keysOnly: true })
     let isMore = cursor.next()
-    // At least one record is read even if the slice is used up, or a pass might never end.
+    // Read at least one record even if the time slice is used up, or garbage collection might never finish.
     for (let looked = 0; isMore && (looked === 0 || left > 0); looked++, left--, isMore = cursor.next()) {
       const of = cursor.key
       const main = supersededMain(of)
@@ -133,7 +139,10 @@ export function createVersionGc(reader: EngineReader, space: SpaceId): VersionGc
     return of
   }
 
-  /** Moves the cursor to the first change at or after `from`. Returns false if there is none up to the target. */
+  /**
+   * Moves the revision index cursor to the first change at or after `from`. Returns false if there is none up to
+   * revision `target`.
+   */
   const seekTo = (from: Revision, target: number): boolean => {
     // The cursor is usually still positioned from the previous time slice.
     if (walk !== undefined && isSame(at, from)) return true
@@ -164,7 +173,8 @@ export function createVersionGc(reader: EngineReader, space: SpaceId): VersionGc
       }
       passTarget = target
       left = maxRecords
-      // Removed after the scan, because every write forces a cursor to seek again.
+      // Collect obsolete revision index entries and delete them after the scan, because every write forces a cursor to
+      // seek again.
       const hidden: Uint8Array[] = []
       let isMore = seekTo(underWay ? state : { main: Math.max(0, state.finished), sub: 0 }, target)
       while (isMore && left > 0) {

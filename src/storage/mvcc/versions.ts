@@ -24,8 +24,8 @@ const STEPS_BEFORE_SEEK = 4
 const HEADS = { headsOnly: true } as const
 
 /**
- * Returns the interval of the records of `[key, rangeEnd)`. As in etcd, an end of one zero byte stands for no upper
- * bound.
+ * The engine key range that holds the versions of `[key, rangeEnd)`. As in etcd, an end of one zero byte means
+ * unbounded.
  */
 export function versionInterval(space: SpaceId, key: Uint8Array, rangeEnd: Uint8Array): Interval {
   const unbounded = rangeEnd.length === 1 && rangeEnd[0] === 0
@@ -35,7 +35,7 @@ export function versionInterval(space: SpaceId, key: Uint8Array, rangeEnd: Uint8
   }
 }
 
-/** Returns the stored version of `key` at `main`, or undefined if the key did not exist then. */
+/** Returns the stored version of `key` at revision `main`, or undefined if the key did not exist then. */
 export function liveVersion(
   reader: EngineReader,
   space: SpaceId,
@@ -50,8 +50,8 @@ export function liveVersion(
 }
 
 /**
- * Returns the newest superseded version that is not newer than `main`, which may be a deletion. `newest` is the record
- * key of the newest version.
+ * Returns a key's latest superseded version at or below revision `main`, possibly a tombstone. `newest` is the engine
+ * key of its newest version.
  */
 export function supersededAt(reader: EngineReader, newest: Uint8Array, main: number): Uint8Array | undefined {
   const cursor = reader.scan(supersededFrom(newest, main), versionsAfter(newest))
@@ -61,10 +61,10 @@ export function supersededAt(reader: EngineReader, newest: Uint8Array, main: num
 }
 
 /**
- * Visits the version that each key in `interval` has at `main`, in key order, until `visit` returns false or the steps
- * are used up. Reading a record takes one step, and more if it is large. At least one key is read, and the last one
- * completely. Returns the record from which to continue, or undefined if the interval has ended or `visit` has returned
- * false. The interval must begin between two keys.
+ * Visits the version that each key in `interval` has at revision `main`, in key order, until `visit` returns false or
+ * the work budget `steps` is used up. A record costs 1, or more if it is large. At least one key is read, and the last
+ * one completely. Returns the engine key to resume from, or undefined if the interval has ended or `visit` has returned
+ * false. The interval must not begin among one key's versions.
  */
 export function visitLive(
   reader: EngineReader,
@@ -76,7 +76,7 @@ export function visitLive(
   return visitWith(reader.scan(interval.start, interval.end), main, steps, visit)
 }
 
-/** Does the work of `visitLive` with a cursor over the interval, and closes it. */
+/** Visits each key's version at revision `main` like `visitLive`, but on a given cursor, which it closes. */
 function visitWith(
   cursor: EngineCursor,
   main: number,
@@ -113,7 +113,10 @@ function visitWith(
   return rest
 }
 
-/** Returns the version that was written at exactly this revision, or undefined if it has been removed. */
+/**
+ * Returns the version of `key` written at exactly this main and sub revision, or undefined if compaction has removed
+ * it.
+ */
 export function versionAt(
   reader: EngineReader,
   space: SpaceId,
@@ -128,8 +131,8 @@ export function versionAt(
 }
 
 /**
- * Counts the keys in `interval` that exist at `main`, without reading their values. Like `visitLive` it stops when the
- * steps are used up, and `rest` is the record from which to continue.
+ * Counts the keys in `interval` that exist at revision `main`, without reading their values. Stops when the work budget
+ * `steps` is used up; `rest` is the engine key to resume from.
  */
 export function countLive(
   reader: EngineReader,

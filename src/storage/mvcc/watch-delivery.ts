@@ -10,7 +10,7 @@ export function earlierValue({ store }: Hub, key: Uint8Array, main: number): Uin
   return main - 1 < store.compactedRevision ? undefined : store.valueAt(key, main - 1)
 }
 
-/** The events of a turn for each watcher that wants any. */
+/** The watch events to deliver in this turn, by watcher. */
 type Batches = Map<Watcher, WatchEvent[]>
 
 /** Adds the event to the batch of each watcher in the group that wants it, and returns how many do. */
@@ -47,7 +47,7 @@ export function deliverToSynced(hub: Hub): void {
   for (let i = 0; i < count; i++) hub.freshBytes -= (fresh[i] as WatchEvent).sizeBytes
   hub.fresh = count === fresh.length ? [] : fresh.slice(count)
   for (const [watcher, events] of batches) {
-    // A sink may cancel any watcher while handling events.
+    // Skip a watcher that was cancelled meanwhile: an event handler may cancel any watcher.
     if (watcher.state !== 'synced') continue
     const [oldest] = events
     if (watcher.stream.isBlocked) markUnsynced(hub, watcher, (oldest as WatchEvent).main)
@@ -100,10 +100,10 @@ export function deliverHistory(hub: Hub): void {
     if (watcher.state !== 'behind' || watcher.next > through) continue
     const events = batches.get(watcher)
     if (events !== undefined) {
-      // The watcher keeps its position and gets these events in a later slice.
+      // Under backpressure the watcher keeps its position and gets these events in a later time slice.
       if (watcher.stream.isBlocked) continue
       deliver(hub, watcher, events, through === revision ? revision : (events.at(-1) as WatchEvent).main)
-      // The sink may have cancelled the watcher while handling the events.
+      // The event handler may have cancelled this watcher.
       if ((watcher.state as Watcher['state']) !== 'behind') continue
     }
     hub.behind.delete(watcher)
@@ -116,7 +116,10 @@ export function deliverHistory(hub: Hub): void {
   }
 }
 
-/** Reads the changes from a revision on that these watchers want. `through` is the last revision that was read. */
+/**
+ * Reads the history from revision `from` and batches its events for these watchers. `through` is the last revision
+ * read.
+ */
 function readHistory(
   hub: Hub,
   watchers: readonly Watcher[],
