@@ -30,15 +30,15 @@ import { checkedParts, saveSpace } from './spaces.ts'
 import { claimTarget } from './target-owner.ts'
 
 export type BackupSource = {
-  /** The id of the cluster in hexadecimal. */
+  /** The id of the cluster being backed up, in hexadecimal. */
   readonly cluster: string
   readonly spaces: ReadonlyMap<string, SpaceSource>
-  /** Omitted if objects are not to be backed up. */
+  /** The RPCs that read the cluster's S3 objects. Omitted if only spaces are backed up. */
   readonly files?: ObjectBackupCalls
-  /** Identifies the lock holder to other commands. */
+  /** Who is making the backup (host and process), shown to other commands that find the backup target locked. */
   readonly owner: string
   readonly onWait?: () => void
-  /** `BUCKET/PREFIX` of an S3 target, in Latin-1. */
+  /** `BUCKET/PREFIX` of the destination if it is on S3, in Latin-1. Used to detect a backup into the cluster itself. */
   readonly s3Prefix?: string
 }
 
@@ -51,9 +51,9 @@ export type SaveReport = {
   readonly sentBytes: number
   /** Chunks that no server could supply. Their objects are incomplete in the snapshot. */
   readonly lostChunks: number
-  /** Why objects were not backed up although requested. */
+  /** Why S3 objects were left out of the backup although they were requested. */
   readonly lacksFiles?: Failure
-  /** The target is a bucket of the cluster that was backed up. */
+  /** True if the backup was written to a bucket of the very cluster that it backs up. */
   readonly isInsideCluster: boolean
 }
 
@@ -69,7 +69,7 @@ export async function saveCluster(context: BackupContext, input: BackupSource): 
     const { files } = input
     let lacksFiles: Failure | undefined
     hold = await (files && pinBlobs(context, files))?.catch((error: unknown) => {
-      // Back up the spaces anyway: an unfinished upgrade can last for days.
+      // Objects cannot be backed up during an unfinished upgrade, which may last for days: back up the spaces anyway.
       if (!(error instanceof SkeinError) || error.code !== 'unimplemented') throw error
       lacksFiles = error
       return undefined
@@ -109,7 +109,8 @@ export async function saveCluster(context: BackupContext, input: BackupSource): 
     }
     await lock.confirm()
     const name = await writeManifest(context, moment)
-    // Recheck the lock: a command that just took it over may have pruned data that the manifest references.
+    // Recheck the backup target's lock: a prune that just took it over may have deleted data that the new manifest
+    // references.
     await lock.confirm().catch(async (error: unknown) => {
       await deleteManifest(context, name)
       throw error
@@ -117,7 +118,7 @@ export async function saveCluster(context: BackupContext, input: BackupSource): 
     const sentBytes = sent.sentBytes + pieces.sentBytes
     return { name, moment, ...sent, sentBytes, isInsideCluster, ...(lacksFiles !== undefined && { lacksFiles }) }
   } catch (error) {
-    // If the lock was lost, report that instead: it may have caused this error.
+    // If the backup target's lock was lost, throw that error instead: a concurrent prune may have caused this failure.
     await lock.confirm()
     throw error
   } finally {
@@ -126,7 +127,10 @@ export async function saveCluster(context: BackupContext, input: BackupSource): 
   }
 }
 
-/** Whether the cluster stores the lock of this very backup. Unlike comparing addresses, this sees through proxies and aliases. */
+/**
+ * Detects a backup into the cluster itself by finding its own lock file among the cluster's objects. Unlike comparing
+ * addresses, this works through proxies and aliases.
+ */
 async function holdsLock(
   context: BackupContext,
   listing: Listing,
@@ -208,7 +212,7 @@ async function listingFrom(
 const MAX_CONCURRENT_CHUNKS = 4
 type Sent = { chunks: number; sentChunks: number; sentBytes: number; lostChunks: number }
 
-/** Uploads the chunks that the target lacks. */
+/** Uploads the chunks of object content that the backup target does not have yet. */
 async function saveContent(context: BackupContext, hold: Pin, listings: readonly Listing[], sent: Sent): Promise<void> {
   const inventory = await takeInventory(context, 'chunks/')
   const queued = new Set<string>()
@@ -235,7 +239,7 @@ async function saveContent(context: BackupContext, hold: Pin, listings: readonly
   })
 }
 
-/** Resolves with undefined if the chunk is lost on all servers, so that the rest can still be backed up. */
+/** Reads a chunk of object content from the cluster. Undefined if no server has it, so that the backup can continue. */
 async function readChunk(hold: Pin, { chunk: { blob }, from, to }: SavedChunk): Promise<Uint8Array[] | undefined> {
   const content: Uint8Array[] = []
   try {
@@ -248,7 +252,7 @@ async function readChunk(hold: Pin, { chunk: { blob }, from, to }: SavedChunk): 
     return content
   } catch (error) {
     if (!(error instanceof SkeinError) || (error.code !== 'not-found' && error.code !== 'data-corrupt')) throw error
-    // Make sure that the pin still holds: otherwise the blob may have been garbage-collected rather than lost.
+    // Confirm the pin against garbage collection: if it has expired, the blob may have been collected rather than lost.
     await hold.confirm()
     return undefined
   }

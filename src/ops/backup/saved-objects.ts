@@ -26,12 +26,15 @@ import { readListing } from './listing.ts'
 
 const HEADS = 'o/'
 const BUCKETS = 'b/'
-/** Buckets that were being restored when the backup was made. */
+/** The metadata key prefix of buckets that were being restored when the backup was made. */
 const RESTORING = 'e/'
 export const GRANTS = 'a/'
 export const ACCESS_KEYS = 'k/'
 
-/** The key prefixes that are backed up. Incomplete uploads and blob placement are meaningless in another cluster. */
+/**
+ * The key prefixes of the object metadata that is backed up. Incomplete uploads and blob placement are useless
+ * elsewhere.
+ */
 const SAVED: readonly string[] = [
   GRANTS,
   RULES,
@@ -49,14 +52,14 @@ const SAVED: readonly string[] = [
 
 export const isSaved = (name: string): boolean => SAVED.some((prefix) => name.startsWith(prefix))
 
-/** Returns the object's size if the record is the head of a current version, else undefined. */
+/** Returns the object's size if the metadata record describes a current object version, else undefined. */
 export function sizeIn({ name, value }: SavedRecord): number | undefined {
   if (!name.startsWith(HEADS)) return undefined
   const head = decodeObjectHead(value)
   return head.ok ? head.value.sizeBytes : 0
 }
 
-/** Yields every blob that a listing references. */
+/** Yields every blob (stored object content) that a backup's metadata listing references. */
 export async function* blobsIn(
   context: BackupContext,
   listing: Listing,
@@ -80,21 +83,21 @@ function hasBlobs(list: Uint8Array): boolean {
 
 /** An object version or delete marker in a backup. */
 export type SavedObject = {
-  /** `BUCKET/KEY`. */
+  /** The object's name, as `BUCKET/KEY`. */
   readonly name: string
   /** Whether the version is noncurrent. */
   readonly isOld: boolean
   readonly isMarker: boolean
-  /** The encoded head: size, ETag, date and headers. */
+  /** The version's encoded metadata: size, ETag, date and HTTP headers. */
   readonly head: Uint8Array
   /** Inline content or an encoded blob list. Undefined if it is missing from the backup. */
   readonly content: { readonly value: Uint8Array } | { readonly list: Uint8Array } | undefined
 }
 
-/** The damage reason for an object of which the backup has only the head. */
+/** The reason reported for an object whose metadata is in the backup but whose content is not. */
 export const LOST_CONTENT = 'its content is missing'
 
-/** A version's encoded head. `name` is its sort key, and `path` is `BUCKET/KEY`. */
+/** An object version's encoded metadata (`head`). `name` is its sort key, and `path` is `BUCKET/KEY`. */
 type SavedHead = { readonly name: string; readonly path: string; readonly head: Uint8Array; readonly isOld: boolean }
 
 /** Yields the object versions under a prefix such as `photos/2026/`, by key and then newest first. */
@@ -126,7 +129,8 @@ async function* objectsIn(
     const content = isNull ? ofNull : ofOthers
     const list = isMarker ? undefined : await content.list(names.list)
     const value = (isMarker ? undefined : await content.value(names.value)) ?? EMPTY
-    // An empty multipart upload leaves an empty blob list, which survives an inline overwrite.
+    // Ignore an empty blob list: an empty multipart upload leaves one behind, even after the object is overwritten
+    // inline.
     const isListed = list !== undefined && hasBlobs(list)
     const found = isListed ? { list } : value.length === sizeBytes ? { value } : undefined
     yield { place, name, isOld, isMarker, isNull, head: one.head, content: found }
@@ -167,13 +171,13 @@ function sortedLookup(records: AsyncGenerator<SavedRecord>): (name: string) => P
 type MergeState = {
   readonly name: string
   /**
-   * Whether the object was live in either listing. A saved space may then refer to it, so newer delete markers are
-   * dropped.
+   * Whether the object existed at the backup's start or end. Saved keys may then refer to it, so newer delete markers
+   * are dropped.
    */
   readonly isThere: boolean
-  /** Whether a newer delete marker was dropped. */
+  /** Whether the object's latest delete marker was dropped, so that the version below it becomes current again. */
   isRevived: boolean
-  /** Whether no version has been yielded yet. */
+  /** True until the first version of this object has been yielded. */
   isFirst: boolean
   hasNull: boolean
 }
@@ -201,16 +205,17 @@ export async function* mergeObjects(
       merge.isRevived = true
       continue
     }
-    // An object has at most one null version: keep the newest.
+    // S3 allows one version with the id `null` per object. If the merged listings have several, keep the newest.
     if (one.isNull && hasNull) continue
-    // Each listing has its own current version, but only the newest stays current.
+    // The listings from the backup's start and end may each have a current version of the object: only the newest stays
+    // current.
     yield { ...one, isOld: isFirst ? one.isOld && !isRevived : true }
     merge.isFirst = false
     merge.hasNull ||= one.isNull
   }
 }
 
-/** A bucket, and the listing that holds its grants. */
+/** A saved bucket's metadata, and the backup's metadata listing that holds its permissions. */
 export type SavedBucket = { readonly name: string; readonly record: Uint8Array; readonly listing: Listing }
 
 /** Merges the buckets of several listings, so that objects of a bucket deleted during the backup can be restored. */
@@ -222,7 +227,7 @@ export async function* mergeBuckets(
 ): AsyncGenerator<SavedBucket> {
   const places = listings.flatMap((listing) => [BUCKETS, RESTORING].map((prefix) => ({ listing, prefix })))
   const sources = places.map(({ listing, prefix }) => readListing(context, listing, prefix + start, onDamage))
-  // Merge by bucket name: the key changes if versioning is enabled during the backup.
+  // Merge by bucket name, not by metadata key: a bucket's key changes if versioning is enabled during the backup.
   for await (const { one, at } of mergeSorted(sources, ({ name }) => bucketNameOf(fromLatin1(name))))
     yield { name: bucketNameOf(fromLatin1(one.name)), record: one.value, listing: places[at]?.listing ?? [] }
 }

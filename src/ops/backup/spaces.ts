@@ -1,4 +1,4 @@
-/** Saves one space's backup file as pieces, verifying it as it streams. */
+/** Streams one space's backup file into the backup target as content-addressed pieces, verifying it on the way. */
 import { EMPTY, failure, SkeinError } from '../../platform/base/index.ts'
 import type { BackupHeader, BackupPair } from '../../protocol/wire/index.ts'
 import { createBackupDecoder } from '../../protocol/wire/index.ts'
@@ -6,13 +6,13 @@ import type { BackupContext } from './context.ts'
 import type { SavedSpace } from './manifest.ts'
 import { getPiece, inPieces, type Pieces } from './pieces.ts'
 
-/** A space that can be saved. */
+/** Where the backup of one space is read from. */
 export type SpaceSource = {
   /** Resolves with the lowest revision that the backup must include. */
   readonly least: () => Promise<number>
   /** Streams the space's backup file from the given server, or from any. */
   readonly parts: (server?: string) => AsyncIterable<Uint8Array>
-  /** Resolves with the servers to try if the first is stale. */
+  /** Resolves with the addresses of other servers to try if the first one's backup lacks recent writes. */
   readonly servers: () => Promise<readonly string[]>
 }
 

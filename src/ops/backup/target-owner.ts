@@ -10,7 +10,7 @@ export async function claimTarget({ target }: Pick<BackupContext, 'target'>, clu
   if (await target.put(NAME, own, 'new')) return
   const found = text((await target.get(NAME)) ?? own).trim()
   if (found === cluster) return
-  // A crash left the file empty (`ops/node/backup/directory-target.ts`).
+  // The file with the cluster id is empty if a crash interrupted its creation: write it again.
   if (found === '') return void (await target.put(NAME, own))
   const hint = 'Give each cluster a directory or a prefix of its own.'
   throw new SkeinError({
@@ -19,7 +19,7 @@ export async function claimTarget({ target }: Pick<BackupContext, 'target'>, clu
   })
 }
 
-/** Rejects if Skein has never written to the target. Snapshots suffice, even if the cluster id file is lost. */
+/** Rejects if the backup target has neither a cluster id file nor a snapshot, so that Skein has never written to it. */
 export async function requireTarget(context: BackupContext): Promise<void> {
   if ((await context.target.get(NAME)) !== undefined || (await listSnapshots(context)).length > 0) return
   throw new SkeinError({

@@ -5,7 +5,7 @@
  * safe to take over a paused command's lock. Other late puts are harmless.
  */
 export interface Target {
-  /** Resolves with undefined if the name does not exist. */
+  /** Reads a stored file. Resolves with undefined if there is none of that name. */
   get(name: string): Promise<Uint8Array | undefined>
   /**
    * Writes atomically and durably, replacing any earlier value. With `new` it is create-if-absent: it resolves with
@@ -14,18 +14,21 @@ export interface Target {
   put(name: string, bytes: Uint8Array, only?: 'new'): Promise<boolean>
   /** Lists all names under a prefix, in any order. */
   list(prefix: string): Promise<readonly Stored[]>
-  /** Deleting a missing name is not an error. */
+  /** Deletes a stored file. It is not an error if there is none of that name. */
   delete(name: string): Promise<void>
-  /** Deletes temporary files left by interrupted puts of names that match `isOwn`. Only the lock holder may call it. */
+  /**
+   * Deletes temporary files that interrupted puts left, for names that match `isOwn`. Call it only under the backup
+   * lock.
+   */
   readonly removeUnfinished?: (isOwn: (name: string) => boolean) => Promise<void>
   readonly processes?: Processes
 }
 
-/** Lets a target on a local file system prove that the holder of its lock has exited. */
+/** Lets a backup directory on a local file system prove that the process holding its lock has exited. */
 export interface Processes {
   /** Identifies this process, or returns undefined if other machines may write to the target too. */
   self(): string | undefined
-  /** True only if the process that `self` identified has certainly exited. */
+  /** True only if `process`, an identifier from `self`, has certainly exited. */
   hasExited(process: string): boolean
 }
 

@@ -1,6 +1,6 @@
 /**
- * Blocks the etcd's writes with an alarm during the cutover. A watchdog re-enables them if the cluster does not open,
- * even if this process dies.
+ * Blocks the source etcd's writes with an alarm during the cutover to Skein. A watchdog process re-enables them if the
+ * cutover does not complete, even if this process dies.
  */
 import { failure, SkeinError } from '../../platform/base/index.ts'
 import type { FollowState } from '../../protocol/wire/index.ts'
@@ -10,13 +10,16 @@ import { blockWrites, drawAlarm, unblockWrites } from './phases.ts'
 
 /** A handle to the watchdog process (`watchdog.ts`). */
 export type Watchdog = {
-  /** Why the watchdog no longer protects the cutover. Undefined while it is alive and within its deadline. */
+  /** Why the cutover must be aborted: the watchdog has exited or its deadline has passed. Otherwise undefined. */
   whyOver(): string | undefined
-  /** Signals the watchdog that `finish` is done, and waits for it to exit. */
+  /** Tells the watchdog that the cutover attempt is over, and waits for it to exit. */
   end(): Promise<void>
 }
 
-/** Calls `act`, which must open the cluster, while the etcd's writes are blocked. If it throws, they are re-enabled. */
+/**
+ * Runs `act`, which must complete the cutover to Skein, while etcd's writes are blocked. If it throws, they are
+ * re-enabled.
+ */
 export async function withWritesBlocked<T>(
   sides: Sides,
   startGuard: () => Promise<Watchdog>,
@@ -27,11 +30,11 @@ export async function withWritesBlocked<T>(
   const alarm = drawAlarm(sides)
   const watched = { ...sides, whyOver: () => guard.whyOver() }
   try {
-    // Catch up on the changes made while the watchdog started.
+    // Before blocking etcd's writes, replicate the changes that it accepted while the watchdog was starting.
     await follow(watched, ({ revision, etcd }) => revision >= etcd)
     return await act(watched, await blockWrites(watched, known, alarm))
   } catch (error) {
-    // The watchdog would re-enable writes too, but it may have been killed.
+    // Re-enable etcd's writes here after a failed cutover: the watchdog would do it too, but it may have been killed.
     const { phase } = await unblockWrites(sides, alarm)
     if (phase === 'open') throw error
     const cause = error instanceof SkeinError ? error : failure('internal', String(error))

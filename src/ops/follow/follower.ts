@@ -1,6 +1,6 @@
 /**
- * Replicates an etcd's changes into the cluster that will replace it (see `replica/etcd-mirror.ts`). The follower is
- * stateless: the cluster stores the position, so it can be restarted at any time, and running two is safe.
+ * Replicates a running etcd's changes into the Skein cluster that will replace it. This follower process is stateless:
+ * Skein stores the replication position, so it can be restarted at any time, and running two is safe.
  */
 import { failure, SkeinError } from '../../platform/base/index.ts'
 import type { Client, Watch } from '../../client/index.ts'
@@ -19,31 +19,35 @@ export type Follower = Sides & {
   readonly onProgress?: (at: Progress) => void
 }
 
-/** The cluster's revision, and the etcd's revision at the last poll. */
+/** The revision that Skein has replicated, and the source etcd's revision at the last poll. */
 export type Progress = { readonly revision: number; readonly etcd: number }
 
-/** Batch size, below the 2 MiB request limit. A revision is never split across batches. */
+/**
+ * The size limit of one batch of etcd changes sent to Skein, below the 2 MiB request limit. A revision is never split.
+ */
 const ENTRY_BYTES = 1_000_000
 const MAX_BATCH_REVISIONS = 2_000
 const MAX_BUFFERED_BYTES = 8_000_000
-/** Maximum number of entries sent between two polls of the etcd's revision and leases. */
+/** The most batches of changes sent to Skein between two polls of the source etcd's revision and leases. */
 const ENTRIES_PER_POLL = 20
 const LEASES_AT_ONCE = 50
 const POLL_MS = 200
-/** After this many idle polls, the follower sends the cluster a heartbeat. */
+/** After this many polls of etcd without a change, the follower sends Skein an empty batch as a heartbeat. */
 const HEARTBEAT_POLLS = 10
 const BUSY_MS = 1_000
 const IDLE_MS = 5
-/** After this many waits for expected watch events, the follower checks whether they were compacted. */
+/**
+ * If expected watch events have not arrived after this many `IDLE_MS` pauses, check whether etcd has compacted them.
+ */
 const STALLED_PAUSES = 1_000
 const CHANGE_BYTES = 32
 
 type Waiting = { readonly main: number; readonly changes: FollowedChange[]; sizeBytes: number }
 
 /**
- * Starts or resumes following, and returns the cluster's state. Throws if the snapshot cannot be from this etcd.
+ * Starts or resumes replicating etcd, and returns the migration state. Throws if Skein was not restored from this etcd.
  *
- * Waits for a `skein follow finish` that runs elsewhere. If that was interrupted, re-enables the etcd's writes.
+ * Waits for a `skein follow finish` that runs elsewhere. If that was interrupted, re-enables etcd's writes.
  */
 export async function beginToFollow(sides: Sides): Promise<FollowState> {
   const { etcd, skein, pause, onTrouble } = sides
@@ -69,7 +73,7 @@ export async function beginToFollow(sides: Sides): Promise<FollowState> {
   }
 }
 
-/** Replicates until `isEnough` returns true. It is called after each poll of the etcd. */
+/** Replicates etcd's changes into Skein until `isEnough`, which is called after each poll of etcd, returns true. */
 export async function follow(follower: Follower, isEnough: (at: Progress) => boolean): Promise<Progress> {
   const { etcd, skein, pause, onProgress } = follower
   const again = <T>(ask: () => Promise<T>): Promise<T> => retry(follower, ask)
@@ -119,13 +123,13 @@ export async function follow(follower: Follower, isEnough: (at: Progress) => boo
 }
 
 type WatchBuffer = {
-  /** The error that closed the watch, if any. */
+  /** The error that closed the watch on etcd, if any. */
   readonly problem: unknown
-  /** Takes the next revisions that fit into one entry. */
+  /** Removes and returns the oldest buffered revisions that fit into one batch for Skein. */
   take(): readonly FollowedRevision[]
 }
 
-/** Buffers the watch's events, so that revisions can be sent in batches. */
+/** Buffers the events of the watch on etcd, so that revisions can be sent to Skein in batches. */
 function bufferWatch(watch: Watch, pause: Follower['pause']): WatchBuffer {
   let waiting: Waiting[] = []
   let waitingBytes = 0
@@ -169,7 +173,8 @@ function bufferWatch(watch: Watch, pause: Follower['pause']): WatchBuffer {
 }
 
 /**
- * Diffs the lease sets, because etcd has no lease watch. A lease that expires meanwhile shows only as key deletions.
+ * Finds the leases granted and removed in etcd by polling, as it has no lease watch. One that comes and goes between
+ * polls shows only as key deletions.
  */
 async function changedLeases(
   etcd: Client,

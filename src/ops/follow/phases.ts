@@ -1,6 +1,6 @@
 /**
- * The phase transitions of an etcd migration. Each is a compare-and-swap through the cluster's log, which fences a
- * stalled process: it cannot open the cluster after another has re-enabled the etcd's writes.
+ * The phase transitions of a live migration from etcd. Each is a compare-and-swap in Skein's Raft log, which fences a
+ * stalled process: it cannot complete the cutover after another has re-enabled etcd's writes.
  */
 import { failure, SkeinError } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
@@ -16,16 +16,18 @@ export type Sides = {
   readonly draw: () => bigint
   /** Called every few seconds with the error while retries keep failing. */
   readonly onTrouble?: (why: string) => void
-  /** Checked before each attempt. Returns a reason to stop retrying, if there is one. */
+  /** Checked before each attempt of a request to etcd or Skein. Returns a reason to stop retrying, if there is one. */
   readonly whyOver?: () => string | undefined
 }
 
 const RETRY_MS = 500
 const ATTEMPTS_PER_REPORT = 6
 const UNCERTAIN: ReadonlySet<string> = new Set(['outcome-unknown', 'timed-out'])
-/** If the process that blocked the etcd's writes makes no transition for this long, they are re-enabled. */
+/** etcd's writes are re-enabled if the cutover that blocked them makes no progress for this long. */
 export const MAX_WRITE_BLOCK_MS = 30_000
-/** The alarms' member ids start with ASCII `skein`, to distinguish them from real corruption alarms. */
+/**
+ * The prefix of the fake member ids in our write-blocking etcd alarms: ASCII `skein`, unlike real corruption alarms.
+ */
 const ALARMS = 0x73_6b_65_69_6e_00_00_00n
 const DRAWN_BITS = 24
 
@@ -47,7 +49,9 @@ export async function retry<T>(
   }
 }
 
-/** Proposes a transition, conditional on the state `known`, and returns the new state. */
+/**
+ * Changes the migration's phase in Skein if its state is still `known` (compare-and-swap), and returns the new state.
+ */
 export async function transition(
   sides: Sides,
   known: FollowState,
@@ -58,11 +62,14 @@ export async function transition(
   return retry(sides, async () => sides.skein.maintenance.follow(entry))
 }
 
-/** Draws a fake member id for the write-blocking alarm. It is unique, so one attempt never disarms another's. */
+/**
+ * Generates a random fake member id for etcd's write-blocking alarm, so that one cutover attempt never disarms
+ * another's.
+ */
 export const drawAlarm = ({ draw }: Pick<Sides, 'draw'>): bigint => ALARMS | BigInt.asUintN(DRAWN_BITS, draw())
 
 /**
- * Blocks the etcd's writes with a CORRUPT alarm. Its id is first stored in the cluster, so it can always be disarmed.
+ * Blocks etcd's writes with a CORRUPT alarm. Its member id is first stored in Skein, so that it can always be disarmed.
  */
 export async function blockWrites(sides: Sides, known: FollowState, memberId: bigint): Promise<FollowState> {
   const { etcd } = sides
@@ -77,9 +84,9 @@ export async function blockWrites(sides: Sides, known: FollowState, memberId: bi
 }
 
 /**
- * Re-enables the etcd's writes unless the cluster is open, and returns the new state. Safe to run concurrently and to
- * interrupt. `own` is an alarm that the cluster may have forgotten, because it was disarmed before it was raised.
- * `disarmed` is the alarm that was found, or 0.
+ * Re-enables etcd's writes unless the cutover has completed, and returns the migration state. Safe to run concurrently
+ * and to interrupt. `own` is the caller's alarm id, which Skein no longer records if it was disarmed before being
+ * raised. `disarmed` is the recorded alarm id that was disarmed, or 0.
  */
 export async function unblockWrites(sides: Sides, own = 0n): Promise<FollowState & { readonly disarmed: bigint }> {
   const { etcd, skein } = sides
@@ -91,7 +98,8 @@ export async function unblockWrites(sides: Sides, own = 0n): Promise<FollowState
   for (;;) {
     const known = await retry(sides, async () => skein.maintenance.follow({ type: 'look' }))
     if (known.phase === 'open') return { ...known, disarmed }
-    // This transition fences the process that blocked the writes: it can no longer open the cluster.
+    // Changing the migration state first fences the process that blocked etcd's writes: it can no longer complete the
+    // cutover.
     const phase = known.phase === 'cancelled' ? 'cancelled' : 'following'
     const stopped = await unlessOvertaken(transition(sides, known, { phase }))
     if (stopped === undefined) continue
@@ -104,7 +112,9 @@ export async function unblockWrites(sides: Sides, own = 0n): Promise<FollowState
   }
 }
 
-/** Returns undefined if a concurrent transition won. */
+/**
+ * Awaits a phase transition of the migration. Returns undefined if it lost the compare-and-swap to a concurrent one.
+ */
 async function unlessOvertaken(taken: Promise<FollowState>): Promise<FollowState | undefined> {
   try {
     return await taken

@@ -18,13 +18,14 @@ export function gapsOfAvailableSpaces(
       served.set(group, services)
       return services
     })
-  // Sort by sequence number, because the server's clock may have been set back.
+  // Sort events by sequence number rather than time, because a server's clock may have been set back.
   for (const event of past.events.toSorted((one, other) => one.number - other.number)) {
     if (event.type !== 'serves' && event.type !== 'leaves' && event.type !== 'stuck') continue
     const { run, atMs } = event
     const endMs = runs.get(run)?.toMs ?? Infinity
     for (const services of servicesOf(event.spaces)) {
-      // Only a serving replica reports `stuck`, so assume that it served since its incarnation's first known event.
+      // Only a serving replica logs `stuck` (cannot persist writes), so assume that it served since its process's first
+      // known event.
       if (event.type === 'stuck' && !services.some((one) => one.run === run))
         services.push({
           run,
@@ -49,11 +50,14 @@ export function gapsOfAvailableSpaces(
   })
 }
 
-/** Returns since when a server's serving state is known. Earlier events were dropped, or predate their recording. */
+/**
+ * Returns the time from which the event history shows whether a server served a space. Earlier events are lost or
+ * unrecorded.
+ */
 function knownSinceMs(server: string, services: readonly Service[], runs: ReadonlyMap<string, Incarnation>): number {
   const own = [...runs].filter(([, run]) => run.server === server)
   const first = own.findIndex(([name]) => services.some(({ run }) => run === name))
-  // The downtime before its first serving incarnation is known too: it accepted no writes.
+  // Known time starts when the server's previous process exited: while it was down, it certainly accepted no writes.
   return own[first - 1]?.[1].toMs ?? own[first]?.[1].fromMs ?? Infinity
 }
 

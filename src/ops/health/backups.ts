@@ -6,16 +6,16 @@ import type { Finding } from './findings.ts'
 
 const LAST = 'skein_backup_last_success_timestamp_seconds'
 const DAY_S = 86_400
-/** Two days, to tolerate one failed nightly backup. */
+/** Warn if the last backup is older than this many days. Two, to tolerate one failed nightly backup. */
 const OLD_DAYS = 2
 
-/** Reports nothing for a cluster that was never backed up. */
+/** Warns if the last successful backup is too old. Reports nothing for a cluster that was never backed up. */
 export function examineBackups(
   scrapes: readonly (Scrape | undefined)[],
   line: Commands['line'],
   nowMs: number,
 ): readonly Finding[] {
-  // Take the maximum, because a partitioned server reports an older backup.
+  // Use the latest backup time that any server reports, because a partitioned server may not know of the newest backup.
   const lastS = Math.max(0, ...scrapes.map((metrics) => singleSample(metrics, LAST) ?? 0))
   const days = (nowMs / 1000 - lastS) / DAY_S
   if (lastS === 0 || days <= OLD_DAYS) return []

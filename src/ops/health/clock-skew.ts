@@ -22,7 +22,9 @@ export function readClock(metrics: Scrape | undefined, beganMs: number, endedMs:
   return { aheadMs: clock * 1000 - (beganMs + endedMs) / 2, errorMs: (endedMs - beganMs) / 2 }
 }
 
-/** `readings` parallels `servers`, with undefined for an unknown clock. */
+/**
+ * Reports clocks that differ from the majority. `readings[i]` is the offset of `servers[i]`, or undefined if unknown.
+ */
 export function examineClocks(
   servers: readonly string[],
   readings: readonly (ClockReading | undefined)[],

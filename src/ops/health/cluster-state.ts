@@ -5,32 +5,35 @@ import { DISK_FULL_TEXT } from '../../protocol/etcd/index.ts'
 /** The state of a server's process, as its supervisor reports it. */
 export type ServerState = 'down' | 'starting' | 'up' | 'paused' | 'stopping'
 
-/** The Raft term before the first election. */
+/** The Raft term of a server that has never seen an election. */
 const FIRST_TERM = 1
 
 export type ServerProbe = {
   readonly name: string
-  /** Undefined if the member list could not be fetched. */
+  /** The server's member id. Undefined if the member list could not be fetched. */
   readonly id?: bigint | undefined
-  /** The address that answered, or the member's own address if none did. */
+  /** The address at which the server responded, or its advertised address if it did not respond. */
   readonly address: string
   readonly status: StatusResponse | undefined
   readonly latencyMs: number
-  /** Why there is no status, in a few words. */
+  /** Why the status request to this server failed, in a few words. */
   readonly problem: string | undefined
   /** True if the status request only timed out, so the server may just be overloaded. */
   readonly isSilent?: boolean | undefined
   /** The state of the server's process, if a supervisor on this machine runs it. */
   readonly process: ServerState | undefined
-  /** False for a learner, or a joining member that has not caught up yet. */
+  /** Whether the member is a Raft voter. False for a learner, or a joining member that has not caught up yet. */
   readonly votes?: boolean | undefined
   /** True for a replaced member, which stays listed until its replicas have moved. */
   readonly leaves?: boolean | undefined
   /** True for a member that was added and has never started. */
   readonly isNew?: boolean | undefined
-  /** For a server unreachable from here (firewall, tunnel, port mapping), a peer that is connected to it. */
+  /**
+   * If this client cannot reach the server (firewall, tunnel, port mapping), the name of a peer that is connected to
+   * it.
+   */
   readonly seenBy?: string | undefined
-  /** The version of this server, as the server in `seenBy` reports it. */
+  /** The Skein version of an unreachable server, as reported by a peer that is connected to it. */
   readonly versionSeen?: string | undefined
 }
 
@@ -59,7 +62,10 @@ export function clusterStateOf(asked: readonly ServerProbe[]): ClusterState {
   }
 }
 
-/** Returns the leader named in the highest term, if it is running but unreachable from here. */
+/**
+ * Returns the index of the leader that the highest term's servers name, if it is running but this client cannot reach
+ * it.
+ */
 function unreachedLeader(asked: readonly ServerProbe[]): number | undefined {
   const highest = Math.max(0, ...asked.map(({ status }) => status?.raftTerm ?? 0))
   const named = new Set(asked.flatMap(({ status }) => (status?.raftTerm === highest ? [status.leader] : [])))
@@ -96,7 +102,7 @@ export function isFull({ status }: ServerProbe): boolean {
   return status?.errors.includes(DISK_FULL_TEXT) === true
 }
 
-/** The participating voters whose disks are full. */
+/** The voters that follow the leader (or can vote, if there is none) but whose disks are full. */
 export function fullVoters({ asked, takesPart }: ClusterState): readonly ServerProbe[] {
   return asked.filter((server, i) => isVoter(server) && takesPart[i] === true && isFull(server))
 }
@@ -110,7 +116,9 @@ export function isWritable(standing: ClusterState): boolean {
   return standing.leader !== undefined && storing(standing) >= majorityOf(votersIn(standing))
 }
 
-/** False during an election. True if there is no quorum, or if all running voters follow one leader. */
+/**
+ * False while an election is in progress. True if all running voters follow one leader, or too few run to elect one.
+ */
 export function isSettled(standing: ClusterState): boolean {
   const there = votersUp(standing)
   if (there < majorityOf(votersIn(standing))) return standing.leader === undefined

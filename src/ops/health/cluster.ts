@@ -12,9 +12,9 @@ import { type Probes, examineReachability, isClusterUnreachable, unreachableFind
 import { canFinishUpgrade, commonLevelIn, levelIn, versionsIn } from './versions.ts'
 
 export type LiveState = Probes & {
-  /** The metrics of the servers, in the order of `standing.asked`. */
+  /** Each server's scraped Prometheus metrics, in the order of the servers in `standing.asked`. */
   readonly scrapes: readonly (Scrape | undefined)[]
-  /** Clock offsets in the order of `standing.asked`. Undefined for servers before 0.3.0. */
+  /** Each server's clock offset, in the order of `standing.asked`. Undefined for servers before 0.3.0. */
   readonly clocks?: readonly (ClockReading | undefined)[]
 }
 
@@ -68,7 +68,7 @@ function missingLeader({ asked, leader }: ClusterState): Finding[] {
   ]
 }
 
-/** Reports full disks that leave no failure margin, or no quorum that can write. */
+/** Reports full disks if they leave too few writable voters for a quorum, or exactly a quorum with none to spare. */
 function withoutFailureMargin(standing: ClusterState): Finding[] {
   const { leader } = standing
   const full = fullVoters(standing).map(({ name }) => name)
@@ -164,7 +164,7 @@ function mixedVersions({ standing }: LiveState): Finding[] {
 
 function unfinishedUpgrade(live: LiveState): Finding[] {
   const { standing, commands } = live
-  // The upgrade cannot be finished while servers have no connection to each other.
+  // Do not suggest `skein upgrade finish` while some servers are disconnected from each other: it would fail.
   if (!canFinishUpgrade(standing) || brokenLinks(live).length > 0) return []
   return [
     {
@@ -197,7 +197,9 @@ function brokenLinks({ standing, scrapes }: LiveState): Finding[] {
   )
 }
 
-/** Reports current peer rejections. Servers before 0.3.0 only log them. */
+/**
+ * Reports servers that reject a peer's connections, from their metrics. Servers before 0.3.0 only log such rejections.
+ */
 function peerRejections({ standing, scrapes }: LiveState): Finding[] {
   return standing.asked.flatMap(({ name }, i) =>
     (scrapes[i]?.get('skein_peer_refused') ?? []).map(({ labels: { peer = '', code = '' } }) =>

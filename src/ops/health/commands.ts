@@ -1,4 +1,4 @@
-/** The commands that findings recommend. */
+/** How health findings phrase the `skein` commands that they recommend as fixes. */
 
 /** Caller-specific wording for fixes: how the CLI is invoked, and which endpoints were probed. */
 export type Commands = {

@@ -4,10 +4,10 @@ import type { Finding } from './findings.ts'
 import { gibibytes } from './findings.ts'
 
 const HOUR_MS = 3_600_000
-/** Minimum history for a forecast: one day is too little. */
+/** The least history of free disk space needed to forecast a full disk: one day is too little. */
 const MIN_HOURS = 48
 const WEEK_HOURS = 168
-/** Warn only within this horizon, which leaves enough time to get a larger disk. */
+/** Warn only about a disk that will be full within this many days, which leaves enough time to get a larger one. */
 const SOON_DAYS = 45
 
 export type Growth = { readonly server: string; readonly bytesPerDay: number; readonly fullInDays: number }
@@ -20,7 +20,7 @@ export function growthOf(answers: readonly EventHistoryResponse[]): readonly Gro
       .flatMap((free, hour) => (free === null ? [] : [{ hour, free }]))
     const [first, last] = [points[0], points.at(-1)]
     if (first === undefined || last === undefined || last.hour - first.hour < MIN_HOURS) return []
-    // A least-squares fit, so that a short spike changes little.
+    // Fit the trend of free space by least squares, so that a short spike barely changes the forecast.
     const mean = (of: (point: (typeof points)[number]) => number): number =>
       points.reduce((sum, point) => sum + of(point), 0) / points.length
     const [hour, free] = [mean((point) => point.hour), mean((point) => point.free)]

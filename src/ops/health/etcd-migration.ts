@@ -5,7 +5,7 @@ import type { Finding } from './findings.ts'
 import { formatDuration } from './format.ts'
 import type { ClusterState } from './cluster-state.ts'
 
-/** The follower counts as dead after this long without a heartbeat, which it sends every few seconds. */
+/** The `skein follow` process counts as dead after this long without a heartbeat, which it sends every few seconds. */
 const SILENT_MS = 30_000
 const DISARM = 'etcdctl --endpoints=ADDRESS alarm disarm'
 
@@ -44,7 +44,9 @@ export function aboutFollowing(standing: ClusterState, line: Commands['line']): 
   ]
 }
 
-/** Reports an etcd whose writes were left blocked, and a missing follower. */
+/**
+ * Reports a migration whose source etcd was left with writes blocked, or whose `skein follow` process is not running.
+ */
 export function examineFollowing(standing: ClusterState, line: Commands['line']): readonly Finding[] {
   const state = followingIn(standing)
   if (state === undefined) return []

@@ -8,14 +8,13 @@ import { groupSpaces } from './space-groups.ts'
 
 export type ClusterHistory = {
   readonly fromMs: number
-  /** The present time. */
+  /** The end of the history: the latest current time that any server reported. */
   readonly toMs: number
-  /** The names of all servers of the cluster. */
   readonly servers: readonly string[]
   /** The servers that did not return their event history. */
   readonly silent: readonly string[]
   readonly spaces: ReadonlyMap<number, HistorySpace>
-  /** Oldest first. */
+  /** The events of all servers, oldest first. */
   readonly events: readonly HistoryEvent[]
 }
 
@@ -23,29 +22,34 @@ export type ClusterHistory = {
 export type Downtime = {
   readonly server: string
   readonly fromMs: number
-  /** Undefined while ongoing. */
+  /** When the server came back. Undefined while it is still down. */
   readonly toMs: number | undefined
   readonly how: 'was killed' | 'was stopped' | 'stopped answering'
 }
 
 /** An interval, however short, in which a space could not acknowledge writes. */
 export type WriteGap = {
-  /** The group of spaces that share this gap. */
+  /**
+   * The spaces that rejected writes during this interval. They are grouped because their event histories are identical.
+   */
   readonly spaces: SpaceGroup
   readonly fromMs: number
-  /** Undefined while ongoing. */
+  /** When writes resumed. Undefined while the outage lasts. */
   readonly toMs: number | undefined
-  /** The leaders before and after the gap: the same server if it only stalled. Absent for available spaces. */
+  /**
+   * The leaders before and after the write outage: the same server if it only stalled. Absent for leaderless spaces.
+   */
   readonly before?: string
   readonly after?: string | undefined
   /**
-   * The cause, if a quota or corruption alarm blocked writes, or no replica of an available space could write to disk.
+   * Why writes failed, if known: a quota alarm, a corruption alarm, or no replica of an available space could write to
+   * disk.
    */
   readonly why?: 'quota' | 'damage' | 'disks' | undefined
 }
 
 export type Leadership = {
-  /** The first of `spaces`. */
+  /** The number of the first space in `spaces`. */
   readonly space: number
   /** The group of spaces that share this leadership history. */
   readonly spaces: SpaceGroup
@@ -54,7 +58,10 @@ export type Leadership = {
   readonly toMs: number
 }
 
-/** `reported` has each server's response by name, or undefined if it did not respond. */
+/**
+ * Merges the servers' event histories. `reported` maps each server's name to its response, or to undefined if it gave
+ * none.
+ */
 export function mergeHistories(
   reported: ReadonlyMap<string, EventHistoryResponse | undefined>,
   lengthMs: number,
@@ -81,7 +88,7 @@ export function mergeHistories(
 export type Incarnation = {
   readonly server: string
   readonly fromMs: number
-  /** The last sign of life. Undefined if the server still runs. */
+  /** When the server process was last known to be alive. Undefined if it is still running. */
   readonly toMs: number | undefined
   readonly wasStopped: boolean
 }
@@ -99,7 +106,10 @@ export function groupBy<Key, Value>(
   return groups
 }
 
-/** Sorts incarnations oldest first by the server's own counter, because its clock may have changed between them. */
+/**
+ * Sorts a server's incarnations (process lifetimes) by its restart counter, because its clock may have changed between
+ * them.
+ */
 function inOrder(
   runs: Iterable<readonly [string, readonly [HistoryEvent, ...HistoryEvent[]]]>,
 ): readonly [string, readonly [HistoryEvent, ...HistoryEvent[]]][] {
@@ -114,15 +124,15 @@ function inOrder(
 }
 
 /**
- * Whether an unresponsive server is really down, not just unreachable from here: every peer's last event about it must
- * be a disconnect.
+ * Whether an unresponsive server is really down, not just unreachable by this client: each peer must have last logged a
+ * disconnect.
  */
 function isGone({ events, servers, silent }: ClusterHistory, server: string): boolean {
   const witnesses = Array.from(groupBy(events, ({ by }) => by)).filter(
     ([by]) => servers.includes(by) && !silent.includes(by),
   )
   const last = witnesses.flatMap(([, reported]) => {
-    // Only the peer's current incarnation says anything about the present.
+    // Use only the events since the peer's latest restart: older ones say nothing about its current connections.
     const [, present] = inOrder(groupBy(reported, ({ run }) => run)).at(-1) ?? ['', []]
     return (
       present.findLast(({ type, ...event }) => isOfConnection(type) && 'server' in event && event.server === server) ??
@@ -150,22 +160,24 @@ function disconnectsIn(events: readonly HistoryEvent[]): readonly Disconnect[] {
   })
 }
 
-/** Returns all server incarnations, by incarnation id. */
+/**
+ * Reconstructs every incarnation (process lifetime) of every server from the event history, keyed by incarnation id.
+ */
 export function incarnationsOf(past: ClusterHistory): ReadonlyMap<string, Incarnation> {
   const { events, servers, silent } = past
   const runs = new Map<string, Incarnation>()
   const lost = groupBy(disconnectsIn(events), ({ server }) => server)
   for (const [server, own] of groupBy(events, ({ by }) => by)) {
     const reported = inOrder(groupBy(own, ({ run }) => run))
-    // A removed server is not in `servers`, because it is no longer queried.
+    // A server that was removed from the cluster is missing from `servers`. Treat it like one that did not respond.
     const isOver = (silent.includes(server) || !servers.includes(server)) && isGone(past, server)
     for (const [i, [run, [first, ...more]]] of reported.entries()) {
       const next = reported[i + 1]?.[1]
       const all = [first, ...more]
       const started = next?.find((event) => event.type === 'started')
       const nextMs = started?.atMs ?? next?.[0].atMs ?? Infinity
-      // An incarnation ends at its last sign of life: its own, or the latest that any peer saw. Connections made after
-      // its own last sign belong to a failed start, and are ignored.
+      // A server process ended at its last sign of life: its own last event or heartbeat, or a peer's last contact with
+      // it. Ignore peer connections made after that heartbeat: they belong to a failed restart.
       const aliveMs = started?.aliveMs ?? Infinity
       const heard = (lost.get(server) ?? []).flatMap(({ heardMs, connectedMs }) =>
         heardMs < nextMs && heardMs > first.atMs && connectedMs <= aliveMs ? [heardMs] : [],
@@ -200,11 +212,14 @@ type LeaderTerm = {
   readonly leader: string
   readonly term: number
   readonly fromMs: number
-  /** Until when the leader could commit. Undefined if no end was recorded. */
+  /** The last time at which this leader could commit writes. Undefined if the event history records no end. */
   endMs: number | undefined
   /** Intervals in which the leader kept its term but could not commit writes. */
   readonly stalls: { readonly fromMs: number; toMs?: number; readonly why: WriteGap['why'] }[]
-  /** True if the leader's version records no events, so that its followers reported this term. */
+  /**
+   * True if the leader runs an older version without an event history, so that this term is known only from its
+   * followers.
+   */
   readonly isOlder: boolean
 }
 
@@ -236,7 +251,10 @@ function leadsOf(
   return new Map(Array.from(spaces, ([space, leads]) => [space, inOrder(leads.values())]))
 }
 
-/** For a server without event history: when the last peer lost it. Undefined if it stayed up until `nextMs`. */
+/**
+ * For a server too old to record events, returns when its last peer lost the connection. Undefined if it stayed up
+ * until `nextMs`.
+ */
 function lostMs({ events }: ClusterHistory, server: string, fromMs: number, nextMs = Infinity): number | undefined {
   const about = events.flatMap((event) =>
     (event.type === 'away' || event.type === 'back') &&
@@ -251,7 +269,7 @@ function lostMs({ events }: ClusterHistory, server: string, fromMs: number, next
   return lost.length > 0 && lost.length === last.length ? Math.max(fromMs, ...lost) : undefined
 }
 
-/** Returns each space's leadership intervals and write gaps. */
+/** Returns, for each space, the intervals in which each server was leader, and those in which no write could commit. */
 export function leadershipsOf(
   past: ClusterHistory,
   runs: ReadonlyMap<string, Incarnation>,
@@ -266,7 +284,8 @@ export function leadershipsOf(
       reigns.push({ space: spaces[0], spaces, leader, fromMs, toMs })
       let outMs = endMs === undefined ? undefined : toMs
       for (const stall of stalls)
-        // A stalled leader may learn only later that it was deposed, so the gap starts at the stall.
+        // If a stalled leader was deposed, the write outage began with the stall, not when it learned of the new
+        // leader.
         if (stall.toMs === undefined || stall.toMs > (next?.fromMs ?? Infinity)) outMs = Math.min(stall.fromMs, toMs)
         else gaps.push({ spaces, ...stall, toMs: stall.toMs, before: leader, after: leader })
       const why = stalls.at(-1)?.fromMs === outMs ? stalls.at(-1)?.why : undefined

@@ -1,4 +1,4 @@
-/** Runs the health checks on API responses alone, as the console does. `skein doctor` also reads local files. */
+/** Runs the health checks that need only API responses, for the web console. `skein doctor` also reads local files. */
 import type { SpaceInfo } from '../../client/index.ts'
 import type { Member, StatusResponse } from '../../protocol/etcd/index.ts'
 import { addressOfUrl } from '../../platform/world/index.ts'
@@ -24,7 +24,9 @@ export type MemberResponse = {
   /** True if the request failed only by timing out. */
   readonly isSilent?: boolean | undefined
   readonly latencyMs?: number
-  /** For a member unreachable from here, a peer that is connected to it, which shows that it is running. */
+  /**
+   * If this client cannot reach the member, the name of a peer that is connected to it, which shows that it is running.
+   */
   readonly seenBy?: string | undefined
 }
 
@@ -41,12 +43,12 @@ export type ClusterResponses = {
 export type Health = {
   /** The leader, and which members follow it. */
   readonly standing: ClusterState
-  /** Errors first. Empty if the cluster is healthy. */
+  /** The problems found, errors before warnings. Empty if the cluster is healthy. */
   readonly findings: readonly Finding[]
   readonly margin: Margin
 }
 
-/** `nowMs` is Unix time in milliseconds. */
+/** Diagnoses a cluster from its members' status, spaces and metrics. `nowMs` is Unix time in milliseconds. */
 export function examineResponses(
   { members, answers, spaces, figures, commands }: ClusterResponses,
   nowMs: number,

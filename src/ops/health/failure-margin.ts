@@ -10,29 +10,32 @@ import { isFull, isUp, storing, votersIn } from './cluster-state.ts'
 export type GroupMargin = {
   /** The name of a space, or `placement group N`. */
   readonly group: string
-  /** Negative if the group is unavailable. */
+  /** How many more servers this Raft or placement group can lose. Negative if it is already unavailable. */
   readonly servers: number
 }
 
 export type Margin = GroupMargin & {
-  /** How many groups were examined. */
+  /** How many Raft groups and placement groups were examined. */
   readonly groups: number
-  /** False if some groups could not be examined, so that the margin may be lower. */
+  /** False if some Raft or placement groups could not be examined, so that the true failure margin may be lower. */
   readonly isComplete: boolean
 }
 
 export type MarginSources = {
   readonly standing: ClusterState
-  /** Undefined if they could not be listed. */
+  /** The cluster's spaces. Undefined if they could not be listed. */
   readonly spaces: readonly SpaceInfo[] | undefined
-  /** In the order of `standing.asked`. Only metrics cover object metadata and placement groups. */
+  /**
+   * Each server's metrics, in the order of `standing.asked`. They are the only source on object metadata and placement
+   * groups.
+   */
   readonly scrapes: readonly (Scrape | undefined)[]
 }
 
 const MARGIN = 'skein_failure_margin'
 const PLACEMENT_GROUP = 'placement group '
 
-/** Of equally weak groups, `default` is named. */
+/** Finds the group that can lose the fewest servers. On a tie it names the space `default`. */
 export function marginOf(sources: MarginSources): Margin {
   const { standing, spaces = [], scrapes } = sources
   const all = [
@@ -47,7 +50,7 @@ export function marginOf(sources: MarginSources): Margin {
   return { ...weakest, groups: all.length, isComplete: sources.spaces !== undefined && hasMetrics }
 }
 
-/** Names a group in a sentence. */
+/** Formats the name of a Raft or placement group for a message, as in `the space orders`. */
 export function describeGroup(group: string): string {
   if (group === OBJECT_METADATA_SPACE) return `object metadata (${OBJECT_METADATA_SPACE})`
   return group.startsWith(PLACEMENT_GROUP) ? `${group} of large objects` : `the space ${group}`
@@ -58,7 +61,8 @@ function marginOfSpace({ name, kind, copies }: SpaceInfo, { asked, leader, takes
   const usable = replicas.filter((replica) => {
     const at = asked.findIndex(({ id }) => id === replica.memberId)
     const server = asked[at]
-    // The survey is preferred, because the one server that listed the spaces may itself be partitioned.
+    // Prefer each server's own status to the space list's view of it: the server that listed the spaces may be
+    // partitioned.
     if (server === undefined) return replica.isAway !== true && replica.isFull !== true
     return (leader === undefined ? isUp(server) : takesPart[at] === true) && !isFull(server)
   })
@@ -75,7 +79,8 @@ function marginOfMetadata(sources: MarginSources): readonly GroupMargin[] {
     ({ space, placement_group: placement }) => space === OBJECT_METADATA_SPACE && !placement,
   )
   if (best !== undefined) return [{ group: OBJECT_METADATA_SPACE, servers: best.value }]
-  // Servers before 0.5.0 lack that metric, but each replica reports the size of its group.
+  // Servers before 0.5.0 lack `skein_failure_margin`, so derive it from the voter count that each metadata replica
+  // reports.
   const voters = ofMetadata(scrapes, 'skein_space_voters')
   if (voters.length === 0 || !areAllScraped(sources)) return []
   const replicas = Math.max(...voters)
@@ -88,13 +93,17 @@ function marginOfPlacement(scrapes: MarginSources['scrapes']): readonly GroupMar
   const best = bestView(scrapes, (labels) => labels['placement_group'] !== undefined)
   if (best === undefined) return []
   const has = (metric: string): boolean => scrapes.some((scrape) => (singleSample(scrape, metric) ?? 0) > 0)
-  // A blob is acknowledged on two of its three replicas, so a server that is catching up may not count yet.
+  // During a repair, count one server less: blobs are acknowledged on two of three replicas, so a lagging one may lack
+  // some.
   const isRepairing = has('skein_files_late_parts') || (has('skein_files_unchecked_shards') && has('skein_files_parts'))
   const servers = isRepairing && best.value > 0 ? best.value - 1 : best.value
   return [{ group: `${PLACEMENT_GROUP}${best.labels['placement_group']}`, servers }]
 }
 
-/** A partitioned server sees every group as lost, so the highest value counts. */
+/**
+ * Returns the highest failure margin that any server reports for a group, as a partitioned server sees every group as
+ * lost.
+ */
 function bestView(scrapes: MarginSources['scrapes'], is: (labels: Sample['labels']) => boolean): Sample | undefined {
   const views = scrapes.flatMap((scrape) => scrape?.get(MARGIN) ?? []).filter(({ labels }) => is(labels))
   return views.toSorted((one, other) => other.value - one.value)[0]
@@ -108,7 +117,9 @@ const ofMetadata = (scrapes: MarginSources['scrapes'], metric: string): readonly
 const areAllScraped = ({ standing, scrapes }: MarginSources): boolean =>
   standing.asked.every((server, i) => !isUp(server) || scrapes[i] !== undefined)
 
-/** Reports the unavailable groups that no list of spaces shows: object metadata and placement groups. */
+/**
+ * Reports an unavailable object metadata group or blob placement group, neither of which appears in the list of spaces.
+ */
 export function examineObjectGroups(sources: MarginSources): readonly Finding[] {
   const { standing, scrapes } = sources
   const down = standing.asked.filter((server) => !isUp(server)).map(({ name }) => name)

@@ -1,8 +1,8 @@
 /** A health finding: one problem, its evidence and a fix. */
 export type Finding = {
-  /** A stable name for programs. */
+  /** A stable identifier of the kind of problem, such as `disk-full`, for scripts. */
   readonly code: string
-  /** An error is something that is failing or is about to. Anything less is a warning. */
+  /** `error` if something is failing or about to fail, otherwise `warning`. */
   readonly severity: 'error' | 'warning'
   readonly server?: string
   /** The other server, if the problem is between two servers. */

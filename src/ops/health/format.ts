@@ -3,7 +3,7 @@
 /** A no-break space, which keeps a number with its unit. */
 const NO_BREAK_SPACE = '\u00a0'
 
-/** Says how long something took, in one unit: `485 ms`, `2.1 s`, `54 s`, `27 min`. */
+/** Formats a duration in one unit: `485 ms`, `2.1 s`, `54 s`, `27 min`. */
 export function formatDuration(ms: number): string {
   if (ms < 950) return `${Math.round(ms)}${NO_BREAK_SPACE}ms`
   if (ms < 9_950) return `${(ms / 1_000).toFixed(1)}${NO_BREAK_SPACE}s`

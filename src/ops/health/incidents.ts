@@ -8,14 +8,16 @@ import { formatList, formatDuration } from './format.ts'
 export type Outage = {
   readonly spaces: readonly string[]
   readonly fromMs: number
-  /** Undefined while ongoing. */
+  /** When writes resumed. Undefined while the outage lasts. */
   readonly toMs: number | undefined
-  /** The outage's gaps per group of spaces, whose start and end may differ slightly. */
+  /**
+   * The intervals without writes that make up this outage, one per group of spaces. Their bounds may differ slightly.
+   */
   readonly gaps: readonly WriteGap[]
 }
 export type Incident = {
   readonly atMs: number
-  /** Undefined while ongoing. */
+  /** When the incident ended. Undefined while it lasts. */
   readonly toMs: number | undefined
   readonly text: string
   /** Whether writes were unavailable during the incident. */
@@ -30,11 +32,13 @@ export type IncidentReport = {
   readonly runs: readonly Incarnation[]
 }
 
-/** A write gap shorter than this is a failover, not an outage. */
+/** An interval without writes that is shorter than this is reported as a failover, not as an outage. */
 const OUTAGE_MS = 1_000
-/** Gaps that start and end within this time of each other are merged into one incident. */
+/** Write outages of different spaces that start and end within this time of each other are merged into one incident. */
 const TOGETHER_MS = 1_000
-/** After a planned stop of all servers, this much extra downtime is allowed for startup and election. */
+/**
+ * After a planned stop of all servers, this much extra downtime for startup and election is not reported as an outage.
+ */
 const STARTING_MS = 5_000
 /** Servers stopped one after another within this interval count as a rolling restart. */
 const NEXT_RESTART_MS = 120_000
@@ -42,7 +46,7 @@ const NEXT_RESTART_MS = 120_000
 type Known = {
   readonly past: ClusterHistory
   readonly away: readonly Downtime[]
-  /** The server downtimes that an incident already mentions. */
+  /** The server downtimes already mentioned in an incident, which get no incident of their own. */
   readonly explained: Set<Downtime>
 }
 
@@ -79,23 +83,24 @@ export function incidentReportOf(past: ClusterHistory): IncidentReport {
 
 const isLong = ({ fromMs, toMs }: WriteGap, nowMs: number): boolean => (toMs ?? nowMs) - fromMs >= OUTAGE_MS
 
-/** True for a gap of an available space, which has no leader. */
+/** True if the write outage is of an available space, recognised by its having had no leader. */
 const isOfAvailableSpace = ({ before }: WriteGap): boolean => before === undefined
 
-/** Groups simultaneous gaps of different spaces. */
+/** Groups the write outages of different spaces that start and end at about the same time. */
 function joined(gaps: readonly WriteGap[], nowMs: number): readonly (readonly [WriteGap, ...WriteGap[]])[] {
   const groups: { readonly gaps: [WriteGap, ...WriteGap[]]; readonly spaces: Set<number> }[] = []
   const isNear = (one = Infinity, other = Infinity): boolean => one === other || Math.abs(one - other) < TOGETHER_MS
   for (const gap of gaps) {
     let at = groups.length - 1
-    // Gaps are sorted, so the search stops at the first older group. That matters with a thousand spaces.
+    // Outages are sorted by start, so search backwards and stop at the first that began too early. This matters with
+    // 1,000 spaces.
     for (; at >= 0; at--) {
       const {
         gaps: [first],
         spaces,
       } = groups[at] as (typeof groups)[number]
       if (!isNear(first.fromMs, gap.fromMs)) at = 0
-      // Two gaps of one space are never merged, however close they are.
+      // Two write outages of the same space are never merged, however close together they are.
       else if (
         isNear(first.toMs, gap.toMs) &&
         isLong(first, nowMs) === isLong(gap, nowMs) &&
@@ -155,7 +160,7 @@ function aboutGap(
   return { atMs: fromMs, toMs, text: `${what}${then}${gone.map(backAfter).join('')}`, isOutage }
 }
 
-/** Returns the largest set of servers that were down at the same time during the gap. */
+/** Returns the largest set of servers that were down at the same time during a write outage starting at `fromMs`. */
 function awayTogether(gone: readonly Downtime[], fromMs: number): readonly Downtime[] {
   const groups = gone.map((one) => {
     const atMs = Math.max(one.fromMs, fromMs)
@@ -164,7 +169,7 @@ function awayTogether(gone: readonly Downtime[], fromMs: number): readonly Downt
   return groups.reduce((most, group) => (group.length > most.length ? group : most), [])
 }
 
-/** Names the down servers that cost the quorum, or returns undefined if that was not the cause. */
+/** Names the down servers that caused an outage by loss of quorum, or returns undefined if the quorum was not lost. */
 function missingOf({ past }: Known, gaps: readonly WriteGap[], gone: readonly Downtime[]): string | undefined {
   const replicaSets = gaps.map(({ spaces: [first] }) => past.spaces.get(first)?.servers ?? past.servers)
   const absent = awayTogether(gone, Math.min(...gaps.map(({ fromMs }) => fromMs))).filter(({ server }) =>
@@ -180,7 +185,7 @@ function missingOf({ past }: Known, gaps: readonly WriteGap[], gone: readonly Do
   const [size = 0, ...otherSizes] = new Set(replicaSets.map(({ length }) => length))
   if (past.servers.length === 1) return `${formatList(names)} ${verb}`
   if (gaps.every(isOfAvailableSpace)) return `${formatList(names)} ${verb}, and there is no other replica`
-  // Spaces with different replication factors have different quorums, so omit the numbers.
+  // Omit "N of M are needed" if the affected spaces have different replication factors, and so different quorums.
   if (otherSizes.length > 0) return `${formatList(names)} ${verb}`
   if (size === 1) return `${formatList(names)} ${verb}, and there is no other replica`
   const what = size === past.servers.length ? 'servers' : 'replicas'
@@ -208,7 +213,7 @@ function whyOf(
   if (why !== undefined && gaps.every((gap) => gap.why === why)) return OUTAGE_CAUSES[why]
   const missing = missingOf(known, gaps, gone)
   if (missing !== undefined) return missing
-  // The replicas have moved since, so the servers that were down cannot be named.
+  // An available space is down only if all its replicas are. They have moved since, so the servers cannot be named.
   if (gaps.every(isOfAvailableSpace)) return 'no replica was running'
   const leaders = gone.filter(({ server }) => before.includes(server))
   if (leaders.length > 0) return leaders.map(({ server, how }) => `${server} led and ${how}`).join(', and ')
@@ -218,7 +223,7 @@ function whyOf(
       : [],
   )
   const led = `${formatList(before)} led and`
-  // A leader that recorded no events gives no more specific cause.
+  // If the former leader recorded no events (an older version), all that is known is that it stopped responding.
   if (before.every((name) => past.events.every(({ by }) => by !== name))) return `${led} stopped answering`
   if (before.some((name) => cut.includes(name)))
     return `${led} ${before.length > 1 ? 'were' : 'was'} partitioned from other servers`

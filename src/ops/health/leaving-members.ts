@@ -12,7 +12,10 @@ const isOn = (id: bigint, { name, copies }: SpaceInfo): boolean =>
 export const countReplicasOn = (id: bigint, spaces: readonly SpaceInfo[]): number =>
   spaces.filter((space) => isOn(id, space)).length
 
-/** Reports leaving members that need the operator. The others are removed once their replicas have moved. */
+/**
+ * Reports members whose removal is stuck until the operator acts. Other leaving members go once their replicas have
+ * moved.
+ */
 export function examineLeaving(
   asked: readonly ServerProbe[],
   spaces: readonly SpaceInfo[],

@@ -16,7 +16,10 @@ export function examineObjectStorage(read: Read): readonly Finding[] {
   return [...lost(read), ...underReplicated(read), ...withoutCapacity(read)]
 }
 
-/** Returns an evidence line `SERVER: METRIC VALUE` for each value above 0. */
+/**
+ * Returns a line `SERVER: METRIC VALUE` for each of the given metrics that is above 0 on a server, as a finding's
+ * evidence.
+ */
 function nonZeroSamples({ standing, scrapes }: Read, metrics: readonly string[]): readonly string[] {
   return standing.asked.flatMap(({ name }, i) =>
     metrics.flatMap((metric) => {

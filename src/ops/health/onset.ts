@@ -1,4 +1,4 @@
-/** Finds when each finding began, from the servers' event history and metrics. */
+/** Finds when each problem that `skein doctor` reports began, from the servers' event history and past metrics. */
 import type { EventHistoryResponse, HistoryMetric } from '../../protocol/wire/index.ts'
 import type { Finding } from './findings.ts'
 import type { ClusterHistory } from './event-history.ts'
@@ -7,7 +7,7 @@ import type { IncidentReport } from './incidents.ts'
 export type KnownHistory = {
   readonly past: ClusterHistory
   readonly story: IncidentReport
-  /** Each server's response, with per-minute metrics. */
+  /** Each server's event history response, which includes its metrics at one-minute resolution. */
   readonly answers: readonly EventHistoryResponse[]
   /** Returns the size of a server's disk in bytes. */
   readonly diskBytesOf: (server: string) => number | undefined
@@ -15,7 +15,7 @@ export type KnownHistory = {
 
 type SinceOf = (finding: Finding, known: KnownHistory) => number | undefined
 
-/** A recurring problem counts as continuous while its gaps are shorter than this. */
+/** When dating a problem's start, recurrences less than this far apart count as one continuous problem. */
 const PAUSE_MS = 3_600_000
 const SLOW_MS = 100
 const LOW_DISK = 0.1
@@ -31,7 +31,9 @@ const outage: SinceOf = ({ what }, { story }) =>
       toMs === undefined && (!/\bspace\b/i.test(what) || spaces.some((name) => what.split(/[^\w-]+/).includes(name))),
   )?.fromMs
 
-/** When the server lost its connection to `peer`, or to all peers. */
+/**
+ * Returns when the finding's server lost its connection to the finding's `peer`, or to its last peer if none is named.
+ */
 const disconnection: SinceOf = ({ server, peer }, { past }) => {
   const about = past.events.filter((event) => event.by === server && (event.type === 'away' || event.type === 'back'))
   const last = new Map(about.flatMap((event) => ('server' in event ? [[event.server, event] as const] : [])))
@@ -41,7 +43,7 @@ const disconnection: SinceOf = ({ server, peer }, { past }) => {
   return lost.length === 0 ? undefined : Math.max(...lost)
 }
 
-/** Returns a `SinceOf` that finds when a server's metric turned bad. */
+/** Returns a function that finds since when a server's metric `name` has kept meeting the condition `isBad`. */
 function metricOnset(name: HistoryMetric, isBad: (value: number, diskBytes: number) => boolean): SinceOf {
   return ({ server }, { answers, diskBytesOf }) => {
     const answer = answers.find((one) => one.name === server)

@@ -1,13 +1,16 @@
-/** Uses peers' connection metrics to find members that are running but unreachable from here. */
+/** Uses peers' connection metrics to find members that are running although this client cannot reach them. */
 import type { Scrape } from './prometheus.ts'
 import type { ServerProbe } from './cluster-state.ts'
 
-/** Returns whether it is still unknown if the server runs. */
+/** True if the server did not respond and no local supervisor knows the state of its process. */
 export function isInDoubt({ status, process }: ServerProbe): boolean {
   return status === undefined && process === undefined
 }
 
-/** Sets `seenBy` on unreachable members that a peer is connected to. `scrapes` parallels `asked`. */
+/**
+ * Sets `seenBy` on each unreachable member to a peer that is connected to it. `scrapes[i]` are the metrics of
+ * `asked[i]`.
+ */
 export function withPeerConnections(
   asked: readonly ServerProbe[],
   scrapes: readonly (Scrape | undefined)[],
@@ -23,7 +26,7 @@ export function withPeerConnections(
   })
 }
 
-/** Reads from the metrics of a server to which members it is connected. The metric has the same name as in etcd. */
+/** Returns the ids of the members that a server is connected to, from its metric `etcd_network_active_peers`. */
 function connectedPeers(metrics: Scrape): ReadonlySet<bigint> {
   const connections = metrics.get('etcd_network_active_peers') ?? []
   return new Set(

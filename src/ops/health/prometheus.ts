@@ -2,13 +2,13 @@
 
 export type Sample = { readonly labels: Readonly<Record<string, string>>; readonly value: number }
 
-/** The samples by name. A histogram has the names `name_bucket`, `name_sum` and `name_count`. */
+/** A server's Prometheus samples by metric name. A histogram appears as `name_bucket`, `name_sum` and `name_count`. */
 export type Scrape = ReadonlyMap<string, readonly Sample[]>
 
 const SAMPLE = /^([a-zA-Z_:][\w:]*)(?:\{(.*)\})? (\S+)/
 const LABEL = /([a-zA-Z_]\w*)="((?:[^"\\]|\\.)*)"/g
 
-/** Leaves out comments and other lines without a sample. */
+/** Parses a `/metrics` response. Skips comments and other lines without a sample. */
 export function parseMetrics(text: string): Scrape {
   const samples = new Map<string, Sample[]>()
   for (const line of text.split('\n')) {

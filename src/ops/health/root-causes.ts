@@ -3,7 +3,10 @@ import type { FailureCode } from '../../platform/base/index.ts'
 import { FAILURE_KINDS, tlsHintFor } from '../../platform/base/index.ts'
 import type { Finding } from './findings.ts'
 
-/** Wording per peer rejection code: `one` if a single server is at fault, `all` otherwise. */
+/**
+ * Wording for each reason why peers refuse each other's connections: `one` if a single server is at fault, `all`
+ * otherwise.
+ */
 const REJECTIONS: Readonly<Record<string, { readonly one: string; readonly all: string }>> = {
   'authentication-failed': { one: 'has another cluster key than', all: 'do not have the same cluster key' },
   'wrong-cluster': { one: 'belongs to another cluster than', all: 'belong to different clusters' },
@@ -48,7 +51,9 @@ export function rootCausesOf(findings: readonly Finding[]): readonly Finding[] {
   return withReasons([...refused.filter(({ code }) => !isMismatch(code, rest)), ...rest])
 }
 
-/** Merges peer rejections with the same code. If one server is in all of them, it is named as the cause. */
+/**
+ * Merges findings of refused peer connections that have the same error code. A server that is in all of them is blamed.
+ */
 function mergeRejections(refusals: readonly Finding[]): Finding {
   const named = refusals.filter(({ peer }) => peer !== undefined)
   const [first] = named.length > 0 ? named : refusals
@@ -69,7 +74,10 @@ function list(names: readonly string[]): string {
   return names.length < 2 ? names.join('') : `${names.slice(0, -1).join(', ')} and ${names.at(-1)}`
 }
 
-/** True if the finding is a consequence of a peer rejection, such as a missing link or a server without a leader. */
+/**
+ * True if a finding, such as a missing link or leader, is only a consequence of peers refusing each other's
+ * connections.
+ */
 function followsFrom(finding: Finding, refusals: readonly Finding[], causes: readonly Finding[]): boolean {
   const { code, server, peer } = finding
   if (code === 'mixed-versions') return causes.some((cause) => cause.code === 'version-mismatch')

@@ -27,7 +27,7 @@ export function examineMetrics(server: string, metrics: Scrape, nowMs: number): 
   ]
 }
 
-/** The name and the renewal advice for each kind of expiring TLS material. */
+/** The display name and renewal advice for a TLS certificate, CA or revocation list that is about to expire. */
 const EXPIRING: Readonly<Record<string, readonly [what: string, fix: string]>> = {
   certificate: ['TLS certificate', 'Issue a new one and replace its files: no restart is needed.'],
   authority: [
@@ -128,7 +128,8 @@ function frequentElections(server: string, metrics: Scrape, nowMs: number): Find
     })
   }
   const jumps = singleSample(metrics, 'skein_clock_jumps_total') ?? 0
-  // If the server exports its clock, check skew instead: the jump may have been a correction.
+  // Report wall clock jumps only if the server does not export its time for the clock skew check: a jump may be a
+  // correction.
   if (jumps > 0 && !metrics.has(WALL_CLOCK_METRIC)) {
     findings.push({
       code: 'clock-jumps',

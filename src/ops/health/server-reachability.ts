@@ -97,7 +97,7 @@ function newServers({ standing, commands }: Probes): Finding[] {
 
 function absentServers({ standing, commands }: Probes): Finding[] {
   const busy = slowServersIn(standing)
-  // A replaced member may be down without harm. `leaving-members.ts` reports what blocks its removal.
+  // Do not report a replaced member as down: that is harmless. `leaving-members.ts` reports what blocks its removal.
   const counted = standing.asked.filter(({ leaves }) => leaves !== true)
   return counted
     .filter(
@@ -131,7 +131,7 @@ function busyServers(standing: ClusterState): Finding[] {
   }))
 }
 
-/** Reports servers that run but cannot be reached from here, so that they cannot be examined. */
+/** Reports servers that are connected to a peer but that this client cannot reach, so that they cannot be examined. */
 function unreachedServers({ asked }: ClusterState): Finding[] {
   return asked
     .filter(({ status, seenBy, isSilent }) => status === undefined && seenBy !== undefined && isSilent !== true)

@@ -10,8 +10,8 @@ export function isTimeout(error: unknown): boolean {
 }
 
 /**
- * Returns the servers that timed out but seem to be running. If others respond, that takes confirmation from a
- * connected peer or the supervisor.
+ * Returns the servers that timed out but seem to be running. If any other server responds, a connected peer or the
+ * local supervisor must confirm that.
  */
 export function slowServersIn({ asked }: Pick<ClusterState, 'asked'>): readonly ServerProbe[] {
   const doesAnyAnswer = asked.some(({ status }) => status !== undefined)
@@ -23,6 +23,5 @@ export function slowServersIn({ asked }: Pick<ClusterState, 'asked'>): readonly 
   )
 }
 
-/** The advice for overloaded servers. */
 export const SLOW_SERVER_ADVICE =
   'Do not restart them: writes may still go through. Ask again, and check their CPU, their disks and the network.'

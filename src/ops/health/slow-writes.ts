@@ -22,7 +22,7 @@ export type SlowWrites = {
   readonly fix: string
 }
 
-/** Minimum count and fraction of slow writes for a finding. */
+/** Slow writes are reported only if there are at least this many, and they are at least this fraction of all writes. */
 const MIN_SLOW_WRITES = 20
 const MIN_SLOW_FRACTION = 0.01
 const SLOW_MS = 100
@@ -37,7 +37,10 @@ type Cause = {
 
 type Span = Pick<Outage, 'fromMs' | 'toMs'>
 
-/** Returns undefined if too few writes were slow. Ignores steps during an outage, which explains them already. */
+/**
+ * Summarises slow writes and their likely causes, or returns undefined if there were too few. Ignores periods of an
+ * outage.
+ */
 export function slowWritesIn(
   answers: readonly EventHistoryResponse[],
   range: StepRange,
@@ -84,7 +87,7 @@ export function slowWritesIn(
     say: () => 'The writes were large.',
     fix: 'Put large values into buckets, and only their names into keys.',
   })
-  // A cause must appear in at least a third of the slow steps, or it is a coincidence.
+  // Report a cause only if it coincides with at least a third of the time steps that had slow writes.
   const found = causes
     .map((cause) => ({ cause, at: steps.filter(cause.of) }))
     .filter(({ at }) => at.length * 3 >= steps.length)

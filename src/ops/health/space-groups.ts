@@ -7,7 +7,7 @@ import { numbersIn } from '../../protocol/wire/index.ts'
 /** A non-empty, sorted group of space numbers. */
 export type SpaceGroup = readonly [number, ...number[]]
 
-/** Maps each event's list of spaces to the groups in it. A group is either wholly in a list or not at all. */
+/** Maps each event's list of spaces to the groups of identical history in it. No group is only partly in a list. */
 export function groupSpaces(
   events: readonly HistoryEvent[],
   spaces: ReadonlyMap<number, HistorySpace>,
@@ -23,7 +23,7 @@ export function groupSpaces(
   const groups = new Map<string, { readonly places: readonly number[]; readonly numbers: [number, ...number[]] }>()
   for (const number of [...placesOf.keys()].toSorted((one, other) => one - other)) {
     const places = placesOf.get(number) ?? []
-    // The cause of an outage also depends on replica placement, so that is part of the key.
+    // Group spaces by their replicas' servers too, because the cause of an outage depends on replica placement.
     const key = `${places.join()} ${spaces.get(number)?.servers.join()}`
     const group = groups.get(key)
     if (group === undefined) groups.set(key, { places, numbers: [number] })

@@ -8,7 +8,7 @@ import type { Commands } from './commands.ts'
 const MAX_EVIDENCE = 5
 
 export function examineSpaces(all: readonly SpaceInfo[], commands: Pick<Commands, 'line'>): readonly Finding[] {
-  // The findings about the cluster cover the space `default`, which is on all members.
+  // Skip the space `default`: it has a replica on every member, so the cluster-level checks already cover it.
   const spaces = all.filter(({ name }) => name !== 'default')
   const leaderless = spaces.filter(
     (space) => space.kind !== 'available' && (space.leader === undefined || lacksQuorum(space)),

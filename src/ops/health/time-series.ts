@@ -1,4 +1,6 @@
-/** Merges the servers' metric time series. Step indexes are the same on all servers. */
+/**
+ * Merges the servers' metric time series. All servers number time steps alike: Unix time divided by the step length.
+ */
 import type { EventHistoryResponse, HistoryMetric } from '../../protocol/wire/index.ts'
 import { aggregateMetric, HISTORY_METRICS } from '../../protocol/wire/index.ts'
 
@@ -33,7 +35,8 @@ export function series(
 }
 
 /**
- * The per-second rate of a counter, summed over servers. Divides by recorded time, so responses must include `ranMs`.
+ * The per-second rate of a counter, summed over servers. It divides by each step's uptime, so fetch the metric `ranMs`
+ * too.
  */
 export function rate(
   answers: readonly EventHistoryResponse[],

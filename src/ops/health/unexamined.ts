@@ -1,4 +1,4 @@
-/** Findings for what could not be examined, so that missing data does not look healthy. */
+/** Warnings for metrics or spaces that the health check could not read, so that missing data does not look healthy. */
 import type { Scrape } from './prometheus.ts'
 import type { Finding } from './findings.ts'
 import type { ClusterState } from './cluster-state.ts'
@@ -16,7 +16,6 @@ export function unreadMetrics({ asked }: ClusterState, scrapes: readonly (Scrape
   }))
 }
 
-/** Reports that the spaces could not be listed. */
 export function unreadSpaces(problem: string): Finding {
   return {
     code: 'spaces-unread',

@@ -10,15 +10,15 @@ export type Uptime = {
   /** Downtime in milliseconds for each of the last 90 days, today last. Undefined if not recorded. */
   readonly days: readonly (number | undefined)[]
   readonly downMs: number
-  /** How much time was recorded. */
+  /** The time for which the space's availability is known, out of the last 90 days. */
   readonly watchedMs: number
-  /** Write availability over the recorded time, rounded down to the precision that the recorded seconds support. */
+  /** Write availability in percent of `watchedMs`, rounded down to as many digits as that many seconds justify. */
   readonly percent: number
 }
 
 /**
- * Returns uptime by space name. The responses must be fetched with `also=days&step=3600000&figures=ranMs`. A sharded
- * space counts as down while any of its shards is.
+ * Returns each space's availability. `answers` must be event histories fetched with
+ * `also=days&step=3600000&figures=ranMs`. A sharded space counts as down while any of its shards is.
  */
 export function uptimes(answers: readonly EventHistoryResponse[]): ReadonlyMap<string, Uptime> {
   const nowMs = Math.max(0, ...answers.map((answer) => answer.nowMs))
@@ -54,7 +54,8 @@ function uptimeOf(
   firstDay: number,
   ranMs: readonly number[],
 ): Uptime {
-  // Downtime counts as observed time, even if all servers were down.
+  // Each day's observed time is the time that any server ran plus the recorded downtime, during which all may have been
+  // down.
   const watched = downMs.map((ms, day) => (firstDay + day < since ? 0 : Math.min(DAY_MS, (ranMs[day] ?? 0) + ms)))
   const days = downMs.map((ms, day) => (watched[day] === 0 ? undefined : ms))
   const all = days.reduce<number>((sum, ms = 0) => sum + ms, 0)

@@ -27,10 +27,13 @@ export function commonLevelIn({ asked }: ClusterState): number {
 /** True if all servers respond and support a higher feature level than the cluster uses. */
 export function canFinishUpgrade(standing: ClusterState): boolean {
   const common = commonLevelIn(standing)
-  // Servers below this feature level cannot finish an upgrade.
+  // Servers that support less than `LEVELS.commands` do not implement `skein upgrade finish`.
   return common >= LEVELS.commands && levelIn(standing) < common
 }
 
-/** Whether a server is known to be too old for an event history. Silence alone says nothing about its version. */
+/**
+ * Whether a server reports a version too old to keep an event history. False if it did not respond: its version is
+ * unknown.
+ */
 export const keepsNoHistory = ({ status }: ServerProbe): boolean =>
   status !== undefined && (status.knownLevel ?? 0) < LEVELS.events

@@ -7,19 +7,19 @@ export type Translation =
   | { readonly type: 'unmovable'; readonly reason: string }
   | {
       readonly type: 'job'
-      /** JSON: `{ name, data }`. */
+      /** The Skein job's value: the BullMQ job's name and data, as the JSON `{ name, data }`. */
       readonly value: Uint8Array
-      /** Without the due time. */
+      /** The options for pushing the job in Skein, except its due time, which the caller adds. */
       readonly options: PushOptions
-      /** Whether the application chose the id, as opposed to BullMQ's counter. */
+      /** Whether the application chose the job's id, rather than BullMQ's counter. */
       readonly isIdChosen: boolean
-      /** Whether the priority is beyond Skein's range, and became its lowest. */
+      /** Whether the job's BullMQ priority was beyond Skein's range, and was clamped to Skein's lowest. */
       readonly isPriorityClamped: boolean
-      /** What Skein cannot represent. The job is moved only if this is empty, or the operator accepts it. */
+      /** The job's BullMQ features that Skein lacks. If there are any, the job is moved only with `--lossy`. */
       readonly losses: readonly string[]
     }
 
-/** The part of a job's `opts` that decides how it runs. */
+/** The fields of a BullMQ job's `opts` that affect how it runs. */
 type JobOpts = {
   readonly jobId?: string
   readonly priority?: number
@@ -39,14 +39,14 @@ export function translateJob(job: BullmqJob): Translation {
   }
   if (job.hasChildren || job.fields.has('parentKey') || job.fields.has('defa'))
     return { type: 'unmovable', reason: 'it is part of a flow, and Skein has no flows' }
-  // The data is copied as text: parsing would round the large integers of producers in other languages.
+  // Copy the job's JSON data as text: parsing it would round large integers written by producers in other languages.
   const data = strictText(job.fields.get('data') ?? utf8('')) ?? '\0'
   const opts = parseJson(field('opts') ?? '{}') as JobOpts | null | undefined
   if (data !== '' && parseJson(data) === undefined) return { type: 'unmovable', reason: 'its data is not JSON' }
   if (typeof opts !== 'object' || opts === null) return { type: 'unmovable', reason: 'its options are not JSON' }
 
   const losses: string[] = []
-  // changePriority() updates the field, and leaves `opts` as it was.
+  // Prefer the job hash's `priority` field: BullMQ's `changePriority()` updates that, but not `opts.priority`.
   const priority = Number(field('priority') ?? opts.priority ?? 0)
   const chosenId = chosenIdOf(job, opts, field('deid'), losses)
   if (chosenId !== undefined && priority !== 0)
@@ -67,14 +67,17 @@ export function translateJob(job: BullmqJob): Translation {
   }
 }
 
-/** An id in Skein deduplicates while its job exists, as BullMQ's simple mode does. So a deduplication id can become it. */
+/**
+ * Returns the job's custom id, or else its BullMQ deduplication id: a Skein job id also deduplicates while the job
+ * exists.
+ */
 function chosenIdOf(
   job: BullmqJob,
   opts: JobOpts,
   deduplicationId: string | undefined,
   losses: string[],
 ): string | undefined {
-  // BullMQ rejects custom ids that are integers.
+  // A numeric job id comes from BullMQ's counter, because BullMQ rejects custom ids that are integers.
   const isCustom = !/^\d+$/.test(job.id) && !job.fields.has('rjk')
   if (deduplicationId === undefined) return isCustom ? job.id : undefined
   const { ttl, replace, keepLastIfActive } = opts.de ?? {}
@@ -86,11 +89,11 @@ function chosenIdOf(
 }
 
 function retryOptions({ attempts = 1, backoff }: JobOpts, attemptsMade: number, losses: string[]): PushOptions {
-  // A pending job runs at least once more, for example after a manual retry.
+  // Give the job at least one attempt: a pending job may have used them all, for example before a manual retry.
   const left = Math.max(1, Math.ceil(attempts) - attemptsMade)
   const { type = 'fixed', delay = 0, jitter = 0 } = typeof backoff === 'number' ? { delay: backoff } : (backoff ?? {})
   const backoffFactor = type === 'exponential' ? 2 : 1
-  // Skein counts attempts from 1 again, so the backoff starts where BullMQ's has got to.
+  // Skein restarts the attempt count at 1, so scale the initial backoff by the attempts already made in BullMQ.
   const backoffMs = delay === 0 ? 0 : delay * backoffFactor ** attemptsMade
   if (left > 1) {
     if (type !== 'fixed' && type !== 'exponential') losses.push(`its custom backoff strategy ${JSON.stringify(type)}`)

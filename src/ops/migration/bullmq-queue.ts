@@ -12,19 +12,21 @@ import type { RedisConnection, RedisReply } from './types.ts'
 export const PENDING_STATES = ['paused', 'wait', 'prioritized', 'delayed'] as const
 export type BullmqState = (typeof PENDING_STATES)[number] | 'active' | 'waiting-children'
 
-/** Identifies what a job will do and when, to detect a change. */
+/**
+ * A digest of a BullMQ job's content, and its due time. Used to detect that the job changed while it was being moved.
+ */
 export type JobVersion = {
   readonly digest: string
-  /** 0 unless the job is delayed. */
+  /** When a delayed job is due, in Unix milliseconds. 0 for other jobs. */
   readonly dueMs: number
 }
 
 export type BullmqJob = JobVersion & {
   readonly id: string
-  /** The job's hash. */
+  /** The fields of the job's Redis hash. */
   readonly fields: ReadonlyMap<string, Uint8Array>
   readonly hasChildren: boolean
-  /** Whether this is the upcoming job of a scheduler, as opposed to an earlier one that awaits a retry. */
+  /** Whether this is a BullMQ job scheduler's next occurrence, as opposed to an earlier one that awaits a retry. */
   readonly isNextOfScheduler: boolean
   readonly isQueuePaused: boolean
 }
@@ -33,7 +35,9 @@ export type BullmqScheduler = { readonly key: string; readonly fields: ReadonlyM
 
 const PAGE = 500
 
-/** Every script gets the queue's `meta` key, which routes it in a Redis Cluster, and a job id. */
+/**
+ * The start of every Lua script. Each gets the queue's `meta` key, which routes it in a Redis Cluster, and a job id.
+ */
 const PRELUDE = `
 local meta, id = KEYS[1], ARGV[1]
 local base = string.sub(meta, 1, -5)
@@ -74,7 +78,10 @@ redis.call('XADD', base .. 'events', 'MAXLEN', '~', redis.call('HGET', meta, 'op
   'event', 'removed', 'jobId', id)
 return 1`
 
-/** Before version 6, resume() renames `paused` to `wait`, which would destroy jobs that were left in `wait`. */
+/**
+ * Pauses the queue. Before BullMQ 6 it also moves `wait` to `paused`: `resume()` renames that back, overwriting jobs in
+ * `wait`.
+ */
 const PAUSE = `${PRELUDE}
 local major = tonumber(string.match(redis.call('HGET', meta, 'version') or '', '^bullmq:(%d+)') or 0)
 if major < 6 and redis.call('EXISTS', base .. 'wait') == 1 then redis.call('RENAMENX', base .. 'wait', base .. 'paused') end
@@ -90,12 +97,15 @@ export class BullmqQueue {
     this.#base = `${prefix}:${name}:`
   }
 
-  /** Tells this queue from one of the same name on another server, in another database or under another prefix. */
+  /** Distinguishes this BullMQ queue from one of the same name on another Redis server, database or key prefix. */
   get address(): string {
     return `${this.#redis.address} ${this.#base}`
   }
 
-  /** Resolves with the queue's `meta` hash. Rejects with `not-found`, so that a wrong name is not an empty queue. */
+  /**
+   * Reads the queue's `meta` hash. Rejects with `not-found` if there is none, so that a wrong name does not look like
+   * an empty queue.
+   */
   async settings(): Promise<ReadonlyMap<string, string>> {
     const settings = await this.#hash('meta')
     if (settings.size > 0) return settings
@@ -111,7 +121,7 @@ export class BullmqQueue {
   /** Resolves with a page of job ids, oldest first. */
   async ids(state: BullmqState, offset: number): Promise<readonly string[]> {
     const key = this.#base + state
-    // Workers take from the tail of a list.
+    // Read Redis lists from the tail, where BullMQ's workers take the oldest job.
     const page =
       state === 'wait' || state === 'paused' || state === 'active'
         ? replyList(await this.#redis.call('LRANGE', key, -offset - PAGE, -offset - 1)).toReversed()
@@ -119,7 +129,7 @@ export class BullmqQueue {
     return page.map((id) => replyText(id) ?? '')
   }
 
-  /** Resolves with undefined if the job no longer exists. */
+  /** Reads a job from Redis. Resolves with undefined if it no longer exists. */
   async job(id: string): Promise<BullmqJob | undefined> {
     const [hash, digest, dueMs, children, isNext, isPaused] = replyList(await this.#run(READ, id))
     const fields = new Map(pairsOf(replyList(hash)).map(([name, value]) => [replyText(name) ?? '', replyBytes(value)]))

@@ -1,9 +1,9 @@
 /**
- * Makes moving a job idempotent. No transaction spans Redis and Skein, so a job is pushed together with a receipt, and
- * then removed from Redis. A run that finds the receipt after a crash only removes the job.
+ * Makes moving a BullMQ job to Skein idempotent. No transaction spans both, so a job is pushed together with a receipt
+ * key, and then removed from Redis. An import that finds the receipt after a crash only removes the job.
  *
- * Each run also writes a fencing key, which every write of the run checks. Without it one run could delete a receipt
- * that a concurrent one still needs.
+ * Each import also writes a fencing key, which all its writes check. Without it one import could delete a receipt that
+ * a concurrent one still needs.
  */
 import { failure, SkeinError } from '../../platform/base/index.ts'
 import type { Client, Comparison, Operation, View } from '../../client/index.ts'
@@ -11,7 +11,10 @@ import { codecs } from '../../client/index.ts'
 import type { BullmqJob, JobVersion } from './bullmq-queue.ts'
 import { replyText } from './common.ts'
 
-/** Version 0.4.0 wrote empty receipts. */
+/**
+ * The record in Skein that a BullMQ job was already pushed. All fields are optional, because 0.4.0 wrote empty
+ * receipts.
+ */
 export type Receipt = Partial<JobVersion> & { readonly source?: string }
 
 const FENCE = 'run'
@@ -21,7 +24,7 @@ export class Receipts {
   readonly #view: View<string>
   readonly #source: string
   #fenceRevision = 0
-  /** The receipt of a job that has left Redis. The next write deletes it. */
+  /** The key of a receipt whose job has been removed from Redis. The next transaction in Skein deletes it. */
   #spent: string | undefined
 
   constructor(client: Client, queue: string, source: string) {
@@ -30,34 +33,41 @@ export class Receipts {
     this.#source = source
   }
 
-  /** Fences off earlier runs. */
+  /** Rewrites the fencing key, so that all further writes of an earlier import into this queue fail. */
   async begin(): Promise<void> {
     this.#fenceRevision = (await this.#view.put(FENCE, '')).revision
   }
 
   async find(job: BullmqJob): Promise<Receipt | undefined> {
-    // A job that is added again with the same id and timestamp must not find the receipt of its predecessor.
+    // Delete a spent receipt first, or a BullMQ job re-added with the same id and timestamp would count as already
+    // moved.
     if (this.#spent === keyOf(job)) await this.#commit([], [])
     const entry = await this.#view.get(keyOf(job))
     return entry && parseReceipt(entry.value)
   }
 
-  /** Commits `push` with the job's receipt. Resolves with the job's id in Skein, or with undefined if that is in use. */
+  /**
+   * Pushes a job and writes its receipt in one transaction. Resolves with its Skein id, or undefined if that id is
+   * taken.
+   */
   async pushWithReceipt(job: BullmqJob, push: Operation<string>): Promise<string | undefined> {
-    // A push with an id that is in use does nothing. Its conditions must also hold back the receipt.
+    // A push with a taken job id is a no-op. Lift its condition to the whole transaction, so that no receipt is written
+    // either.
     const isIdFree = push.request.type === 'txn' ? push.request.txn.compare.map((compare) => ({ compare })) : []
     const receipt: Receipt = { source: this.#source, digest: job.digest, dueMs: job.dueMs }
     const results = await this.#commit(isIdFree, [push, this.#view.op.put(keyOf(job), JSON.stringify(receipt))])
     return results?.[0] as string | undefined
   }
 
-  /** Call this once the job has left Redis. */
+  /** Marks a job's receipt for deletion by the next transaction. Call it once the job has been removed from Redis. */
   async release(job: BullmqJob): Promise<void> {
     if (this.#spent !== undefined) await this.#commit([], [])
     this.#spent = keyOf(job)
   }
 
-  /** Deletes the fencing key and this source's receipts, except those of the jobs that are still in Redis. */
+  /**
+   * Deletes the import's fencing key and this BullMQ queue's receipts, except those of jobs that are still in Redis.
+   */
   async finish(isInRedis: (id: string) => Promise<boolean>): Promise<void> {
     await this.#commit([], [])
     for (const { key, value } of await this.#view.scan().all()) {
@@ -67,7 +77,10 @@ export class Receipts {
     await this.#commit([], [this.#view.op.delete(FENCE)])
   }
 
-  /** Resolves with the results of the operations, or with undefined if one of the conditions is false. */
+  /**
+   * Commits a transaction guarded by the fencing key. Resolves with its results, or undefined if one of `conditions` is
+   * false.
+   */
   async #commit(
     conditions: readonly Comparison[],
     operations: readonly Operation<unknown>[],
@@ -87,7 +100,10 @@ export class Receipts {
   }
 }
 
-/** The timestamp tells a job from a later one with the same custom id. */
+/**
+ * A receipt's key: the job's id and creation timestamp, which distinguishes it from a later job with the same custom
+ * id.
+ */
 function keyOf({ id, fields }: BullmqJob): string {
   return `${id}/${replyText(fields.get('timestamp')) ?? ''}`
 }
@@ -96,7 +112,10 @@ function parseReceipt(json: string): Receipt {
   return json === '' ? {} : (JSON.parse(json) as Receipt)
 }
 
-/** Whether the job is as it was when the receipt was written. BullMQ promotes due jobs even in a paused queue. */
+/**
+ * Whether a job is unchanged since it was pushed to Skein. Past due times count as equal: BullMQ promotes due jobs even
+ * when paused.
+ */
 export function matchesReceipt(
   job: JobVersion,
   { digest = job.digest, dueMs = job.dueMs }: Receipt,

@@ -1,8 +1,13 @@
-/** What the imports share: Skein's size limits, reading Redis replies, and naming keys in reports. */
+/**
+ * Helpers of the Redis and BullMQ imports: Skein's size limits, reading Redis replies, and formatting keys for reports.
+ */
 import { invariant, SkeinError, strictText, text, toHex } from '../../platform/base/index.ts'
 import type { RedisReply } from './types.ts'
 
-/** The servers' limits, for dry runs, which cannot ask. The request limit leaves room for the transaction around a value. */
+/**
+ * Skein's key and request size limits, so that a dry run can predict rejections. 512 bytes are left for the enclosing
+ * transaction.
+ */
 const MAX_KEY_BYTES = 1_900
 const MAX_REQUEST_BYTES = 1_572_864 - 512
 
@@ -15,14 +20,16 @@ export function sizeProblem(keyBytes: number, valueBytes: number): string | unde
   return undefined
 }
 
-/** Returns why the servers rejected one item. Rethrows errors that would hit the next item too. */
+/**
+ * Describes an error with which Skein rejected one key or job. Rethrows other errors, which would affect every item.
+ */
 export function rejectionOf(error: unknown): string {
   if (error instanceof SkeinError && (error.code === 'request-too-large' || error.code === 'invalid-request'))
     return `Skein rejects it: ${error.message}`
   throw error
 }
 
-/** A key as a report shows it: quoted, or in hex if it is not UTF-8. */
+/** Formats a key for a report: quoted, or in hex if it is not UTF-8. */
 export function displayKey(key: Uint8Array): string {
   const readable = strictText(key)
   return readable === undefined ? `0x${toHex(key)}` : JSON.stringify(readable)
@@ -38,7 +45,7 @@ export function replyBytes(reply: RedisReply | undefined): Uint8Array {
   return reply
 }
 
-/** Returns undefined for a nil reply. */
+/** Decodes a Redis string reply as text. Returns undefined for a nil reply. */
 export function replyText(reply: RedisReply | undefined): string | undefined {
   return reply === null || reply === undefined ? undefined : text(replyBytes(reply))
 }

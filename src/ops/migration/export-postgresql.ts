@@ -18,23 +18,25 @@ export type PostgresqlExport = {
   readonly client: Client
   readonly sql: SqlConnection
   readonly reporter: Reporter
-  /** The name of the client's space. */
+  /** The name of the Skein space whose keys are exported. */
   readonly space: string
   readonly prefix: string
   readonly schema: string | undefined
   readonly table: string
   /** `once` and `dry-run` return after one full comparison. `follow` runs until it fails, or `signal` is aborted. */
   readonly mode: 'follow' | 'once' | 'dry-run'
-  /** Allow deleting rows that this export may not have written. */
+  /** Allows replacing or deleting rows of the table that this export did not write (`--overwrite`). */
   readonly overwrite: boolean
   readonly signal: AbortSignal
-  /** Called whenever the table is known to match a revision, before the export follows the changes after it. */
+  /** Called each time the PostgreSQL table is known to match a revision, before watching for later changes. */
   readonly onSynced: (synced: Synced) => void
 }
 
 type State = PostgresqlExport & { readonly keys: View<Uint8Array>; readonly target: PostgresqlTable }
 
-/** If compaction overtakes this many scans in a row, the next one would not finish either. */
+/**
+ * Give up if this many full scans in a row fail because their revision is compacted: the next would not finish either.
+ */
 const MAX_ATTEMPTS = 3
 
 export async function exportPostgresql(given: PostgresqlExport): Promise<void> {
@@ -70,7 +72,7 @@ async function synchronize(state: State, mayResume: boolean): Promise<Checkpoint
     return checkpoint
   }
   if (!state.overwrite && checkpoint?.origin !== origin && (await target.fingerprint()).rows > 0) {
-    // The checkpoints of version 0.4.0 have only the cluster id.
+    // Parse the checkpoint's origin: cluster id, then space and prefix. Version 0.4.0 stored only the cluster id.
     const [, cluster, known = source] = /^(\S*)(?: (.*))?$/s.exec(checkpoint?.origin ?? '') ?? []
     if (checkpoint === undefined) refuseTable(state, 'has rows that no export has written')
     if (known !== source) refuseTable(state, `mirrors another space or prefix, ${known}`)
@@ -87,7 +89,10 @@ function refuseTable({ table }: State, reason: string): never {
   throw new SkeinError({ ...failure('already-exists', `the table ${JSON.stringify(table)} ${reason}`), hint })
 }
 
-/** Whether the table still matches the keys as they were at its checkpoint. Throws if that revision is gone. */
+/**
+ * Whether the table's row count and revision sum match Skein's keys at `revision`. Throws if that revision is
+ * compacted.
+ */
 async function isIntact({ keys, target }: State, revision: number): Promise<boolean> {
   let { rows, revisionSum } = await target.fingerprint()
   for await (const page of keys.scan({ revision, keysOnly: true }).pages()) {
@@ -112,7 +117,7 @@ async function compare(state: State, origin: string): Promise<Synced> {
 async function follow(state: State, { origin, revision: reached }: Checkpoint): Promise<void> {
   const { keys, target, signal } = state
   for await (const { revision, events } of keys.watch({ startRevision: reached + 1, signal })) {
-    // One upsert cannot change a row twice.
+    // Keep only the last event of each key: one PostgreSQL upsert cannot change the same row twice.
     const latest = [...new Map(events.map((event) => [displayKey(event.entry.keyBytes), event])).values()]
     const entries = (kind: string): Entry<Uint8Array>[] =>
       latest.filter(({ type }) => type === kind).map(({ entry }) => entry)
@@ -124,7 +129,10 @@ async function follow(state: State, { origin, revision: reached }: Checkpoint): 
   }
 }
 
-/** One bad entry must not stop the export. It is reported, and its row has a NULL value, or is missing if its key is bad. */
+/**
+ * Upserts keys as rows. One that PostgreSQL cannot store is reported, not fatal: a bad value becomes NULL, a bad key
+ * gets no row.
+ */
 async function write(state: State, entries: readonly Entry<Uint8Array>[], markSeen: boolean): Promise<number> {
   const { target, reporter, prefix } = state
   const report = (key: Uint8Array, reason: string): void => reporter.problem(`key ${displayKey(key)}`, reason)
@@ -154,7 +162,9 @@ function textKey({ prefix }: State, { keyBytes }: Entry<Uint8Array>): string | u
   return key?.includes('\0') === true ? undefined : key
 }
 
-/** Returns the value as JSON text, without a byte-order mark as `codecs.json()` reads it, or null if it is not JSON. */
+/**
+ * Decodes a value as JSON text, or returns null if it is not JSON. Strips a byte-order mark, as `codecs.json()` does.
+ */
 function jsonOf(bytes: Uint8Array): string | null {
   const json = strictText(bytes)?.replace(/^\uFEFF/, '') ?? ''
   try {
