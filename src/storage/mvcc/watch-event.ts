@@ -1,6 +1,6 @@
 /**
- * One change as watchers receive it. It is encoded at most twice, with and without the previous pair, no matter how
- * many watchers it has. The previous pair is read only if a watcher asks for it.
+ * One change as watchers receive it. It is encoded at most twice, with and without `prev_kv`, however many watchers it
+ * has. The previous value is read only if a watcher asks for it.
  */
 import { EMPTY } from '../../platform/base/index.ts'
 import { decodeKeyValue, encodeEventField, encodeKeyValue } from '../../protocol/etcd/index.ts'
@@ -8,13 +8,13 @@ import { decodeKeyValue, encodeEventField, encodeKeyValue } from '../../protocol
 export class WatchEvent {
   readonly main: number
   readonly key: Uint8Array
-  /** The encoded pair, or undefined if the key was deleted. */
+  /** The encoded KeyValue, or undefined if the key was deleted. */
   readonly kv: Uint8Array | undefined
   readonly #before: () => Uint8Array | undefined
   #plain: Uint8Array | undefined = undefined
   #withPrev: Uint8Array | undefined = undefined
 
-  /** `before` reads the encoded pair that this change replaced or deleted. */
+  /** `before` lazily reads the encoded KeyValue that this change replaced or deleted (`prev_kv`). */
   constructor(main: number, key: Uint8Array, kv: Uint8Array | undefined, before: () => Uint8Array | undefined) {
     this.main = main
     this.key = key
@@ -22,12 +22,12 @@ export class WatchEvent {
     this.#before = before
   }
 
-  /** The approximate size in memory and on the wire. */
+  /** The watch event's approximate size in memory and on the wire. */
   get sizeBytes(): number {
     return this.key.length + (this.kv?.length ?? 0) + 16
   }
 
-  /** The encoded WatchResponse field, tag included. Cached until `forget`. */
+  /** The event encoded as a protobuf field of WatchResponse, tag included. Cached until `forget`. */
   encoded(withPrev: boolean): Uint8Array {
     if (!withPrev) return (this.#plain ??= this.#encode(undefined))
     if (this.#withPrev === undefined) {
@@ -44,8 +44,8 @@ export class WatchEvent {
   }
 
   /**
-   * Whether the change created the key. etcd then sends no previous pair, even if the same transaction has deleted the
-   * key before.
+   * Whether the change created the key. etcd then sends no `prev_kv`, even if the same transaction deleted the key
+   * before.
    */
   #isCreation(): boolean {
     const pair = this.kv === undefined ? undefined : decodeKeyValue(this.kv)
@@ -57,7 +57,7 @@ export class WatchEvent {
   }
 }
 
-/** The pair that etcd sends for a deletion: it has only the key and the revision. */
+/** The KeyValue that etcd sends in a delete event: only the key and the mod revision. */
 function tombstone(key: Uint8Array, main: number): Uint8Array {
   return encodeKeyValue({ key, createRevision: 0, modRevision: main, version: 0, value: EMPTY, lease: 0n })
 }

@@ -33,11 +33,11 @@ import {
 /** Previous values above this size are not retained; they are re-read if a watcher wants `prev_kv`. */
 const MAX_KEPT_BYTES = 16_384
 
-/** etcd sends these texts in the response of the watch itself and not as a gRPC error. */
+/** etcd's messages for a rejected watch, which it sends in the watch response rather than as a gRPC error. */
 const EMPTY_RANGE = 'mvcc: watcher range is empty'
 const DUPLICATE_ID = 'mvcc: duplicate watch ID provided on the WatchStream'
 
-/** Creates the hub of a store. `wake` is called when events wait and `turn` should be called. */
+/** Creates the watch hub of a store. It calls `wake` when events are pending and its `turn` should run. */
 export function createWatchHub(store: MvccStore, wake: () => void): WatchHub {
   const hub: Hub = {
     store,
@@ -160,7 +160,7 @@ function record(hub: Hub, changes: readonly WrittenChange[]): void {
     fresh.push(event)
     hub.freshBytes += event.sizeBytes
   }
-  // Reading many events again from the store is cheaper than keeping them in memory.
+  // Drop a large backlog of watch events: re-reading them from the store is cheaper than keeping them in memory.
   if (fresh.length > MAX_CHANGES_PER_SLICE || hub.freshBytes > MAX_SLICE_BYTES) markAllUnsynced(hub)
 }
 
@@ -171,7 +171,8 @@ function pairBefore(
   earlier: () => Uint8Array | undefined,
 ): () => Uint8Array | undefined {
   if (before === undefined) return () => undefined
-  // The same transaction may have changed the key before. etcd sends the pair that was there before the transaction.
+  // Read `prev_kv` from the store if it is large, or if the same transaction changed the key before: etcd sends the
+  // pre-transaction value.
   if (before.length > MAX_KEPT_BYTES || storedMain(before) === main) return earlier
   return isTombstone(before) ? () => undefined : () => encodedKeyValue(before)
 }
@@ -202,7 +203,7 @@ function flushPending(hub: Hub): void {
   }
 }
 
-/** Whether all watchers of a stream have received everything. */
+/** Whether all watchers of a stream have received every event up to the store's revision. */
 function isSynced({ fresh }: Hub, stream: Stream): boolean {
   if (stream.isBlocked || fresh.length > 0) return false
   for (const { state } of stream.watchers.values()) if (state !== 'synced') return false

@@ -8,13 +8,13 @@ import type { WatchedRange } from './watch-group.ts'
 export type WatchSpec = WatchedRange & {
   /** The first revision to watch. 0 means from the next change on. */
   readonly startRevision: number
-  /** The id that the client wants. With 0 the hub chooses one. */
+  /** The watch id that the client requests; 0 lets the server assign one. */
   readonly watchId: number
   readonly noPut: boolean
   readonly noDelete: boolean
 }
 
-/** The receiver of events. One stream serves any number of watchers. */
+/** Receives the events of one watch stream, which serves any number of watchers. */
 export interface WatchSink {
   /**
    * Delivers at least one event: all changes up to `revision` that the watcher had not received. If it returns false,
@@ -22,8 +22,8 @@ export interface WatchSink {
    */
   onEvents(watchId: number, events: readonly WatchEvent[], revision: number): boolean
   /**
-   * Sends more of the already accepted events after `resume(true)`; returns like `onEvents`. Called from `turn`,
-   * because events may read the store.
+   * Sends more of the watch events that the sink accepted before backpressure; returns false if blocked again. Called
+   * from `WatchHub.turn`, because events may read the store.
    */
   onRest?(): boolean
   /**
@@ -43,13 +43,16 @@ export interface WatchSink {
 export interface WatchStream {
   /** Starts a watcher and returns its id. Failures: invalid-request with etcd's own text, too-many-requests. */
   create(spec: WatchSpec): Result<number>
-  /** Returns false if there is no watcher with this id. */
+  /** Cancels a watcher. Returns false if there is none with this id. */
   cancel(watchId: number): boolean
   /** Whether the watcher has received everything up to the store's revision. */
   isSynced(watchId: number): boolean
-  /** Requests `onSynced` for the moment at which all watchers of the stream have received everything. */
+  /** Requests an `onSynced` call for when all watchers of the stream have caught up to the store's revision. */
   whenSynced(): void
-  /** Lifts backpressure. With `hasRest`, the sink first flushes the events that it has already accepted. */
+  /**
+   * Ends backpressure on the watch stream. With `hasRest`, the sink first flushes the events that it has already
+   * accepted.
+   */
   resume(hasRest?: boolean): void
   close(): void
 }
@@ -60,16 +63,18 @@ export type WatchStats = {
   readonly streams: number
   /** Events that wait to be sent to synced watchers. */
   readonly pending: number
-  /** Events sent since the start. An event for three watchers counts as three. */
+  /** Watch events sent since startup. An event for three watchers counts as three. */
   readonly sent: number
-  /** Keys that were written and deleted since the start, watched or not. */
+  /** Keys put and deleted since startup, watched or not. */
   readonly puts: number
   readonly deletes: number
 }
 
 export interface WatchHub {
   open(sink: WatchSink): WatchStream
-  /** Collects the changes of a write. Call it for each write of the store, in order and before the next `turn`. */
+  /**
+   * Buffers a write's changes for watchers. Call it for each write of the store, in order and before the next `turn`.
+   */
   record(changes: readonly WrittenChange[]): void
   /** Switches to the store restored from a snapshot. Each watcher then gets its missed changes or a compacted error. */
   replaced(store: MvccStore): void
@@ -78,7 +83,7 @@ export interface WatchHub {
    * only on other keys. True for a bounded number of turns.
    */
   needsHistory(): boolean
-  /** Sends events and returns true if more wait. Do not call it while the store's state is being replaced. */
+  /** Delivers pending watch events; returns true if more remain. Must not be called during a snapshot install. */
   turn(): boolean
   stats(): WatchStats
 }

@@ -14,14 +14,17 @@ export type Watcher = {
   readonly range: WatchedRange
   readonly noPut: boolean
   readonly noDelete: boolean
-  /** The watcher began at a revision that was compacted already. */
+  /** Whether the watcher's start revision was already compacted when it was created. */
   readonly isLate: boolean
   /**
-   * The first revision that the watcher has not received. For a synced watcher this is a lower bound, because it has
-   * also received everything up to `Hub.told`.
+   * The first revision that the watcher has not received. For a synced watcher only a lower bound: it also has
+   * everything delivered to synced watchers (`Hub.told`).
    */
   next: number
-  /** `behind`: catching up from history. `held`: behind, and its stream is under backpressure. */
+  /**
+   * `behind`: the watcher is catching up from history. `held`: behind, and its stream is under backpressure. `over`:
+   * cancelled.
+   */
   state: 'synced' | 'behind' | 'held' | 'over'
 }
 
@@ -36,14 +39,14 @@ export type Stream = {
 }
 
 export type Hub = {
-  /** Replaced when a snapshot is installed. */
+  /** The watched MVCC store. Replaced when a snapshot is installed. */
   store: MvccStore
-  /** Called when events wait and `turn` should be called. */
+  /** Schedules the delivery of pending watch events (`WatchHub.turn`). */
   readonly wake: () => void
   readonly streams: Set<Stream>
-  /** Streams that wait for `onSynced`. */
+  /** Watch streams that asked to be notified (`onSynced`) once all their watchers have caught up. */
   readonly awaiting: Set<Stream>
-  /** Streams whose sinks still have accepted events to flush. */
+  /** Watch streams that were unblocked and must first flush the events they had already accepted. */
   readonly unfinished: Set<Stream>
   readonly compactionNotices: CompactionNotices<Stream>
   readonly synced: WatchGroup<Watcher>
@@ -54,7 +57,7 @@ export type Hub = {
   freshBytes: number
   /** Synced watchers have received everything up to this revision. */
   told: number
-  /** Counters for `WatchStats`. */
+  /** Watch metrics: current watchers, and events sent, puts and deletes since startup. */
   watchers: number
   sent: number
   puts: number

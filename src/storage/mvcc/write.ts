@@ -51,16 +51,16 @@ export class Write {
   readonly #maxPairs: number
   readonly #isLogged: boolean
   readonly #slice: () => Slice
-  /** The number of changes so far, and the changes themselves as long as all were made in one turn. */
+  /** Number of key changes in this write so far, and the changes themselves unless it spans several turns. */
   #count = 0
   #changes: WrittenChange[] | undefined = []
   #keysAdded = 0
   #addedBytes = 0
-  /** Whether the incomplete-write marker has been stored in the engine. */
+  /** Whether the marker that lets recovery roll back this write after a crash has been stored in the engine. */
   #isMarked = false
   #pairs = 0
   #responseBytes = 0
-  /** Collects the range that is being read. */
+  /** Builds the response of the range operation in progress. */
   #collector: RangeCollector | undefined
 
   /**
@@ -82,22 +82,23 @@ export class Write {
     return this.#count === 0 ? this.#before : this.#before + 1
   }
 
-  /** Net change in the number of keys. */
+  /** Net change in the number of live keys caused by this write. */
   get keysAdded(): number {
     return this.#keysAdded
   }
 
-  /** Bytes that this write adds to the engine. */
   get addedBytes(): number {
     return this.#addedBytes
   }
 
-  /** The changes in their order. Undefined if they took several turns; then they must be read from the store. */
+  /**
+   * This write's key changes, in order. Undefined if it spanned several turns; they must then be read from the store.
+   */
   get changes(): readonly WrittenChange[] | undefined {
     return this.#changes
   }
 
-  /** Bytes that the answers hold so far, including the range that is being read. */
+  /** Bytes buffered for this transaction's responses so far, including the range being read. */
   get heldBytes(): number {
     return this.#responseBytes + (this.#collector?.sizeBytes() ?? 0)
   }
@@ -107,7 +108,6 @@ export class Write {
     return this.#reader.get(newestKey(this.#space, key))
   }
 
-  /** Whether this write has changed the key. */
   hasChanged(key: Uint8Array): boolean {
     return this.hasMade(this.newest(key))
   }
@@ -122,7 +122,7 @@ export class Write {
     return liveVersion(this.#reader, this.#space, key, this.#before)
   }
 
-  /** Visits the pairs that a range had before this write, until `visit` returns false. */
+  /** Visits the key-value pairs that a range had before this write, until `visit` returns false. */
   visitEarlier(
     key: Uint8Array,
     rangeEnd: Uint8Array,
@@ -160,7 +160,7 @@ export class Write {
     return body
   }
 
-  /** Deletes one key and returns the response's body, which is that of a range. Failures: request-too-large. */
+  /** Deletes one key and returns the encoded DeleteRange response. Failures: request-too-large. */
   deleteKey({ key, prevKv }: Omit<DeleteRangeRequest, 'rangeEnd'>): Result<Uint8Array> {
     const stored = liveVersion(this.#reader, this.#space, key, this.#before + 1)
     if (stored === undefined) return this.response(encodeDeleteRangeBody(0, []))
@@ -200,7 +200,9 @@ export class Write {
     return this.response(encodeDeleteRangeBody(deleted, prevKvs))
   }
 
-  /** Deletes existing keys, as many as the slice allows but at least one. Returns how many it has deleted. */
+  /**
+   * Deletes the given existing keys, as many as the time slice allows but at least one. Returns how many it deleted.
+   */
   deleteKeys(keys: readonly Uint8Array[]): number {
     const slice = this.#slice()
     let deleted = 0
@@ -225,8 +227,8 @@ export class Write {
       return this.response(pointResponse(request, liveVersion(this.#reader, this.#space, request.key, main)))
     }
     const collector = (this.#collector = createCollector(request))
-    // Older servers read every range to its end. A replicated write must do the same, or it could stay below the pair
-    // limit that fails it there, and replicas would diverge.
+    // Older servers read every range to its end. A replicated write must do the same, or it could succeed here but
+    // exceed `MAX_PAIRS_PER_WRITE` there, and replicas would diverge.
     const stopsAtLimit = request.withoutCount === true && !this.#isLogged
     const take = (stored: Uint8Array): boolean => collector.add(stored) && !(stopsAtLimit && collector.isFull())
     const problem = yield* this.#visit(request.key, request.rangeEnd, main, take)
@@ -270,7 +272,7 @@ export class Write {
     record: Uint8Array,
     before: Uint8Array | undefined,
     stored: Uint8Array,
-    /** Undefined for a deletion. */
+    /** The key's lease id (0 for none), or undefined if the change is a deletion. */
     lease: bigint | undefined,
   ): void {
     const { writer } = this.#slice()
@@ -281,12 +283,12 @@ export class Write {
     this.#changes?.push({ main, key, stored, before })
     moveLease(writer, this.#space, key, before === undefined ? 0n : storedLease(before), lease ?? 0n)
     const value = revisionValue(key, lease === undefined)
-    // Keep the previous version under a superseded record key.
+    // Move the key's previous version to an engine key that includes its revision.
     const kept = before && supersededKey(record, storedMain(before), storedSub(before))
     if (before !== undefined && kept !== undefined) writer.put(kept, before)
     this.#addedBytes += (kept ?? record).length + stored.length + index.length + value.length
-    // If a small value replaced a large one in the same commit, lmdb would give it the large one's pages. The removal
-    // prevents that.
+    // Delete before the put: if a small value replaced a large one in the same commit, LMDB would give it the large
+    // one's pages.
     if (before !== undefined && isLarge(before) && stored.length < before.length / 2) writer.remove(record)
     writer.put(record, stored)
     writer.put(index, value)
@@ -299,8 +301,8 @@ export class Write {
   }
 
   /**
-   * Visits the pairs at the revision `main` until `visit` returns false. `each` is called at the end of each turn, the
-   * last one included.
+   * Visits a range's key-value pairs at revision `main` until `visit` returns false. `each` runs after every time
+   * slice, the last included.
    */
   *#visit(
     key: Uint8Array,
@@ -317,8 +319,8 @@ export class Write {
     }
     let { start, end } = versionInterval(this.#space, key, rangeEnd)
     for (;;) {
-      // Only visible pairs count. The number of old versions between them differs from replica to replica, and the
-      // result must not.
+      // Only visible keys count towards the write's read limit. The number of old versions between them differs across
+      // replicas, and the result must not.
       const look = (stored: Uint8Array): boolean => ++this.#pairs <= this.#maxPairs && visit(stored)
       const rest = visitLive(this.#reader, { start, end }, main, this.#slice(), look)
       each?.()

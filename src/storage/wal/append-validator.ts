@@ -41,7 +41,7 @@ export class AppendValidator {
     end.lastTerm = term
   }
 
-  /** Returns false if there is nothing to remove. */
+  /** Validates a compaction of a group's log and records its new start. Returns false if it would remove nothing. */
   compact(group: GroupId, base: LogBase): boolean {
     const end = this.ends.get(group)
     if (end === undefined || base.index <= end.base) return false

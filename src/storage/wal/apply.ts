@@ -3,7 +3,7 @@ import type { GroupId } from '../../platform/base/index.ts'
 import { GroupLog, type BatchPosition } from './group-log.ts'
 import type { LogRecord } from './records.ts'
 
-/** Applies the record. Returns a description of the problem if the record contradicts the state. */
+/** Applies a WAL record to the in-memory index. Returns a description of the problem if the record contradicts it. */
 export function applyRecord(
   groups: Map<GroupId, GroupLog>,
   record: LogRecord,

@@ -44,7 +44,10 @@ export class Cleaner {
     this.onReady = onReady
   }
 
-  /** Runs after each batch. Starts to read entries if the oldest segment should be cleaned. */
+  /**
+   * Starts reading the oldest segment's live entries for relocation, if there is enough garbage. Runs after each WAL
+   * batch.
+   */
   step(): void {
     if (this.isReading || this.isBroken || this.chunk.length > 0) return
     const oldest = this.segments.list[0]

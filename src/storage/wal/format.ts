@@ -110,7 +110,7 @@ export function decodeBatchHeader(
   }
 }
 
-/** The size of a batch on disk. */
+/** On-disk size of a WAL batch: header and payload, padded to whole sectors. */
 export function batchBytes(payloadBytes: number): number {
   return sectors(BATCH_HEADER_BYTES + payloadBytes)
 }

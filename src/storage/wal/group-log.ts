@@ -10,22 +10,22 @@ import type { LogBase, LogEntry, LogHardState, RecoveredGroup } from './types.ts
 export type Segment = {
   readonly number: number
   readonly salt: Uint8Array
-  /** The offset of the next batch. */
+  /** File offset at which the segment's next batch is written. */
   endBytes: number
-  /** The file's size. It is filled with zeros from `endBytes` on. */
+  /** The segment file's size. It is pre-filled with zeros from `endBytes` on. */
   fileBytes: number
-  /** An upper bound on the bytes of entry records that are still needed. */
+  /** Upper bound on the bytes of log entries in this segment that are still needed. */
   liveBytes: number
 }
 
-/** The position of a batch. */
+/** Where a WAL batch is stored: segment, offset and size. */
 export type BatchPosition = { readonly segment: Segment; readonly offset: number; readonly sizeBytes: number }
 
 /** An extent: consecutive entries of one group within one byte range of a segment. Keeps the index small. */
 export type Extent = {
   first: LogIndex
   last: LogIndex
-  /** Whether the cleaner relocated these entries here. */
+  /** Whether the WAL cleaner relocated this extent's entries from an older segment. */
   readonly isMoved: boolean
   readonly segment: Segment
   readonly offset: number
@@ -37,7 +37,10 @@ type TermRun = { readonly term: Term; readonly firstIndex: LogIndex }
 type StateRecord = LogRecord & { readonly type: 'state' }
 type EntriesRecord = LogRecord & { readonly type: 'entries' | 'moved' }
 
-/** Maximum size to which an extent grows across batches. Reading one entry may read the whole extent. */
+/**
+ * Maximum size to which an extent (an indexed run of entries) grows across batches. Reading one entry may read the
+ * whole extent.
+ */
 const MAX_EXTENT_BYTES = 64 * 1024
 
 export class GroupLog {
@@ -48,7 +51,7 @@ export class GroupLog {
   lastTerm: Term
   /** Counts truncations of the log's tail. A read in progress must restart when it changes. */
   truncations = 0
-  /** Sorted by index, without overlaps. */
+  /** Where the group's entries are on disk, sorted by log index, without overlaps. */
   extents: Extent[] = []
   private runs: TermRun[] = []
   private configs: LogEntry[] = []
@@ -61,7 +64,10 @@ export class GroupLog {
     this.lastTerm = base.term
   }
 
-  /** Rebuilds a group from a segment's state record. Its entries are compacted or in earlier segments. */
+  /**
+   * Rebuilds a group's log from the state record at the start of a segment. Its entries are compacted or in earlier
+   * segments.
+   */
   static resume({ group, base, hardState, lastIndex, lastTerm }: StateRecord): GroupLog {
     const resumed = new GroupLog(group, base)
     resumed.hardState = hardState
@@ -70,7 +76,7 @@ export class GroupLog {
     return resumed
   }
 
-  /** The records with which a new segment repeats this state. */
+  /** The records that repeat this group's log bounds and hard state at the start of a new segment. */
   state(): readonly LogRecord[] {
     const { group, base, hardState, lastIndex, lastTerm } = this
     const state: StateRecord = { type: 'state', group, base, hardState, lastIndex, lastTerm }
@@ -140,7 +146,7 @@ export class GroupLog {
     this.lastTerm = this.runs.at(-1)?.term ?? this.base.term
   }
 
-  /** Removes everything up to `base.index`, which must not be above the last entry. */
+  /** Drops the group's entries up to `base.index`, which must not exceed its last index. */
   compact(base: LogBase): void {
     const { index } = base
     if (index <= this.base.index) return
@@ -172,7 +178,8 @@ export class GroupLog {
       if (extent.last < first) left.push(extent)
       else if (extent.first > last) right.push(extent)
       else {
-        // The remainder of a partly replaced extent keeps its full size, since `liveBytes` is only an upper bound.
+        // What remains of a partly relocated extent still counts with its full size, since `liveBytes` is only an upper
+        // bound.
         if (extent.first < first) left.push({ ...extent, last: logIndex(first - 1) })
         if (extent.last > last) right.push({ ...extent, first: logIndex(last + 1) })
         const pieces = (extent.first < first ? 1 : 0) + (extent.last > last ? 1 : 0)
@@ -208,11 +215,11 @@ export class GroupLog {
       else high = middle - 1
     }
     const extent = this.extents[low]
-    // The extents cover all entries above the base.
+    // Entries at or below the log's compaction point count as absent, even if an extent still covers them.
     return extent !== undefined && index <= extent.last && index > this.base.index ? extent : undefined
   }
 
-  /** The first entry above the base that no extent covers, if any. */
+  /** The first uncompacted log entry that is in no segment, if any. */
   firstMissing(): LogIndex | undefined {
     let next = this.base.index + 1
     for (const extent of this.extents) {
@@ -228,7 +235,7 @@ export class GroupLog {
   }
 }
 
-/** Copies the data too, because it may share memory with a large buffer that would otherwise stay allocated. */
+/** Copies a log entry with its data, which may be a view into a large buffer that would otherwise stay allocated. */
 function copyOf(entry: LogEntry): LogEntry {
   return { ...entry, data: entry.data.slice() }
 }

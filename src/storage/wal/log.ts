@@ -18,26 +18,31 @@ import { Segments } from './segments.ts'
 import type { LogBase, LogEntry, LogOptions, LogWrite, WriteAheadLog } from './types.ts'
 import { type Outcome, Writer } from './writer.ts'
 
-/** The size limit of a batch, so that no sync takes too long. A single larger append is allowed. */
+/** Size limit of one group commit batch, so that no sync takes too long. A single larger append is allowed. */
 const MAX_BATCH_BYTES = 8 * 1024 * 1024
-/** The size limit of one append. */
 const MAX_APPEND_BYTES = 512 * 1024 * 1024
-/** The buffer for encoding is reused up to this size. That is safe because only one batch is written at a time. */
+/**
+ * The buffer for encoding WAL batches is reused up to this size. That is safe because only one batch is written at a
+ * time.
+ */
 const MAX_BUFFER_BYTES = 1024 * 1024
 
 /** Same buckets as etcd's WAL fsync duration metric. */
 const SYNC_BOUNDS = exponentialBounds(0.001, 2, 14)
 const ENTRY_BOUNDS = exponentialBounds(1, 2, 14)
 const BYTE_BOUNDS = exponentialBounds(4_096, 2, 12)
-/** Slower syncs log a warning. etcd uses the same threshold. */
+/** WAL syncs slower than this log a warning. etcd uses the same threshold. */
 const SLOW_SYNC_MS = 1_000
 
-/** The writes of one call. Items become durable in the order of calls. */
+/** One queued append, compaction or group removal. They become durable in call order. */
 type Item = {
   readonly records: readonly LogRecord[]
   readonly sizeBytes: number
   readonly done: () => void
-  /** Set for a compaction of this group. Compactions wait for the next batch, and may jump the queue on a full disk. */
+  /**
+   * The Raft group, if this queue item is a log compaction. Compactions wait for the next batch, and may jump the queue
+   * on a full disk.
+   */
   readonly compacts: GroupId | undefined
 }
 
@@ -51,7 +56,7 @@ export class Log implements WriteAheadLog {
   private readonly writer: Writer
   private readonly cleaner: Cleaner
   private queue: Item[] = []
-  /** The number of queued items that are not compactions, and thus trigger a write. */
+  /** Number of queued appends and group removals. Unlike compactions, they trigger a WAL write. */
   private urgent = 0
   /** Bytes of all writes that are not durable yet. */
   private waitingBytes = 0
@@ -60,13 +65,19 @@ export class Log implements WriteAheadLog {
   private full = false
   private retry: Timer | undefined
   private marker: Timer | undefined
-  /** When the WAL went idle with a sync marker pending. Undefined if none is pending or a batch is being written. */
+  /**
+   * When the WAL went idle with its last batch not yet recorded as synced. Undefined if there is none or a batch is
+   * being written.
+   */
   private idleSinceMs: number | undefined
   private closing: (() => void) | undefined
   private isClosed = false
   private nextBatch: number
   private syncedBatch: number
-  /** The highest batch recorded on disk as synced. A sync marker has no data to lose, so it covers itself. */
+  /**
+   * The highest batch that the WAL records on disk as synced. A sync marker (an empty batch) has no data to lose, so it
+   * covers itself.
+   */
   private recordedSynced: number
   private buffer: Uint8Array = new Uint8Array(16 * SECTOR_BYTES)
   private readonly extentCache: ExtentCache = { place: undefined, entries: [] }
@@ -111,10 +122,10 @@ export class Log implements WriteAheadLog {
 
   compact(group: GroupId, base: LogBase): void {
     if (this.closing !== undefined || !this.ends.compact(group, base)) return
-    // Drop the cached extent if it was compacted: a reader may have stopped halfway and will never finish it.
+    // Drop the read cache if its entries were compacted: a reader may have stopped halfway and will never finish them.
     if (this.extentCache.place !== undefined && this.extentCache.place.last <= base.index)
       clearExtentCache(this.extentCache)
-    // The newest compaction of a group replaces an earlier one that still waits, so their number is limited.
+    // A group's new log compaction replaces an earlier one that is still queued, which bounds their number.
     const stale = this.queue.findIndex((item) => item.compacts === group)
     if (stale >= 0) for (const { sizeBytes } of this.queue.splice(stale, 1)) this.waitingBytes -= sizeBytes
     this.enqueue([{ type: 'compacted', group, base }], group, () => {})
@@ -136,7 +147,8 @@ export class Log implements WriteAheadLog {
   private schedule(): void {
     if (this.busy || this.scheduled) return
     this.scheduled = true
-    // Wait one more turn, so that messages to followers go out first: their disks get the entries later than ours.
+    // Wait one more turn before writing, so that messages to followers go out first: their disks get the entries later
+    // than ours.
     this.world.endOfTurn(() =>
       this.world.endOfTurn(() => {
         this.scheduled = false
@@ -164,7 +176,10 @@ export class Log implements WriteAheadLog {
     this.marker ??= this.world.clock.setTimer(this.options.markerDelayMs, () => this.onMarker())
   }
 
-  /** The timer is not reset per batch: an occasional early firing is cheaper. */
+  /**
+   * Writes the sync marker once the WAL has been idle long enough. The timer is not reset per batch: firing early at
+   * times is cheaper.
+   */
   private onMarker(): void {
     this.marker = undefined
     if (this.idleSinceMs === undefined || this.busy || this.full || this.isClosed) return
@@ -185,8 +200,8 @@ export class Log implements WriteAheadLog {
       records.push(...item.records)
       payloadBytes += item.sizeBytes
     }
-    // If the disk was full, a marker is written even for empty items, because only a successful write shows that there
-    // is space again.
+    // Appends without records need no write, except after a full disk: only a successful write shows that there is
+    // space again.
     if (records.length === 0 && items.length > 0 && !this.full) return this.complete(items)
     const isSmall =
       moved.records.length === 0 && items.every((item) => item.compacts !== undefined || item.records.length === 0)
@@ -254,7 +269,8 @@ export class Log implements WriteAheadLog {
   }
 
   /**
-   * On a full disk, writes the compactions that may jump the queue into the reserve, so that segments can be deleted.
+   * On a full disk, writes log compactions ahead of the queue into the segment's reserved space, so that old segments
+   * can be deleted.
    */
   private compactEarly(then: () => void): void {
     const early = this.queue.filter((item, i) => this.mayOvertake(item, this.queue.slice(0, i)))
@@ -263,7 +279,8 @@ export class Log implements WriteAheadLog {
     const payloadBytes = early.reduce((sum, item) => sum + item.sizeBytes, 0)
     this.write(records, payloadBytes, true, (outcome) => {
       if (outcome === 'durable') {
-        // A newer compaction of the same group may have replaced one of them during the write.
+        // Count only the compactions still queued: a newer one of the same group may have replaced one during the
+        // write.
         for (const item of this.queue) if (early.includes(item)) this.waitingBytes -= item.sizeBytes
         this.queue = this.queue.filter((item) => !early.includes(item))
         this.trim()
@@ -272,7 +289,7 @@ export class Log implements WriteAheadLog {
     })
   }
 
-  /** Whether this compaction can safely be reordered before the `earlier` items. */
+  /** Whether a queued log compaction can safely be written before the `earlier` queued writes. */
   private mayOvertake({ records: [compaction] }: Item, earlier: readonly Item[]): boolean {
     if (compaction?.type !== 'compacted') return false
     const { group, base } = compaction
@@ -304,7 +321,7 @@ export class Log implements WriteAheadLog {
       if (outcome === 'durable') {
         let entries = 0
         for (const record of records) {
-          // `AppendValidator` has checked these records before they were written.
+          // Applying the records cannot fail: `AppendValidator` checked them before they were written.
           const wrong = applyRecord(this.groups, record, position)
           invariant(wrong === undefined, 'log-makes-sense', wrong)
           if (record.type === 'entries') entries += record.entries.length
@@ -411,7 +428,7 @@ export class Log implements WriteAheadLog {
     else this.schedule()
   }
 
-  /** Closes the log. Writes that still wait for a full disk were never acknowledged. */
+  /** Closes the WAL's files. Appends still blocked by a full disk are dropped; they were never acknowledged. */
   private finish(): void {
     this.isClosed = true
     this.marker?.cancel()

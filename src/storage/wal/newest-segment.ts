@@ -10,7 +10,10 @@ import { segmentName, segmentNumber } from './format.ts'
 
 const NAME = 'newest'
 const MAX_BYTES = 1_024
-/** The first segment to be recorded. Losing segment 1 leaves an empty WAL, which the server detects anyway. */
+/**
+ * The lowest segment number that is recorded in the `newest` file. Losing segment 1 leaves an empty WAL, which the
+ * server detects anyway.
+ */
 export const FIRST_RECORDED_SEGMENT = 2
 
 /** Durably records `number` as the newest segment. */

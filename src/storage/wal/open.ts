@@ -25,7 +25,7 @@ export function openLog(world: World, options: LogOptions, done: (result: Result
       const found = recovered.value
       removeUnfinished(world, directory, found, (removed) => {
         if (!removed.ok) return done(removed)
-        // The directory entries of the files may not be durable yet either.
+        // Sync the WAL directory: after a crash, the segments' directory entries may not be durable yet.
         disk.syncDirectory(directory, (synced) => {
           if (!synced.ok) return done(synced)
           const last = found.segments.at(-1)
@@ -71,7 +71,7 @@ function settleTail(world: World, file: DiskFile, found: RecoveredLog, done: Don
   const settle = (): void => {
     file.read(rewrite.offset, rewrite.sizeBytes, (read) => {
       if (!read.ok) return done(read)
-      // Verify the batch again, so that a read error is not written back to disk.
+      // Verify the last batch again before rewriting it, so that a read error is not written back to disk.
       const at = rewrite.offset === 0 ? SECTOR_BYTES : 0
       if (payloadAt(world, read.value, at, last.salt) === undefined)
         return done(

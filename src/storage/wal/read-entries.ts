@@ -1,4 +1,7 @@
-/** Reads entries from the segments. Each batch is checked again, because the disk may have been damaged since. */
+/**
+ * Reads log entries from WAL segments. Each batch's checksum is verified again, because the disk may have been
+ * corrupted since.
+ */
 import type { Done, GroupId, LogIndex } from '../../platform/base/index.ts'
 import { err, failure, logIndex, ok } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
@@ -9,7 +12,10 @@ import { decodeRecords } from './records.ts'
 import type { Segments } from './segments.ts'
 import type { LogEntry } from './types.ts'
 
-/** Reads one extent's entries in order. Some may since have been truncated, so the caller must filter. */
+/**
+ * Reads the entries of one extent (a byte range of a segment) in order. Some may since have been truncated, so the
+ * caller must filter.
+ */
 export function readExtent(
   world: World,
   segments: Segments,
@@ -67,13 +73,15 @@ export type ReadRequest = {
   readonly maxBytes: number
 }
 
-/** Larger extents are cached while they are read piecewise. They no longer grow, so the cache stays valid. */
+/**
+ * An extent (a run of entries on disk) above this size is cached while it is read piecewise. It no longer grows, so the
+ * cache stays valid.
+ */
 const LARGE_BYTES = 1024 * 1024
 
 /** Caches the last partly read large extent, which would otherwise be re-read and re-verified for each piece. */
 export type ExtentCache = { place: Extent | undefined; entries: readonly LogEntry[] }
 
-/** The parts of a log that a read uses. */
 type ReadSource = {
   readonly world: World
   readonly segments: Segments
@@ -109,7 +117,8 @@ export function readEntries(
       if (found.length > 0) return done(ok(found))
       return world.endOfTurn(() => done(err(failure('compacted', `entry ${from} of group ${group} is not in the log`))))
     }
-    // The extent may grow during the read; the new entries are not included.
+    // Fix the last index to read now: the extent may grow during the disk read, and the new entries would not be in the
+    // result.
     const last = Math.min(extent.last, through)
     const take: Done<readonly LogEntry[]> = (read) => {
       // The entries were compacted, truncated or relocated during the read, so the result may be stale. Read again.

@@ -57,12 +57,12 @@ function bodyBytes(record: LogRecord): number {
   }
 }
 
-/** The size of a record in a batch. */
+/** Encoded size of a WAL record, header included. */
 export function recordBytes(record: LogRecord): number {
   return RECORD_HEADER_BYTES + bodyBytes(record)
 }
 
-/** Writes `record` at `start` and returns the offset behind it. */
+/** Encodes a WAL record at offset `start` and returns its end offset. */
 export function writeRecord(bytes: Uint8Array, view: DataView, start: number, record: LogRecord): number {
   view.setUint8(start, TYPE[record.type])
   view.setUint32(start + 1, record.group, true)

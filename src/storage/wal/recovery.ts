@@ -24,20 +24,20 @@ import { type ScanEnd, scanSegment } from './scan.ts'
 
 export type RecoveredLog = {
   readonly groups: Map<GroupId, GroupLog>
-  /** Oldest first. */
+  /** The recovered WAL segments, oldest first. */
   readonly segments: Segment[]
   /** The number of the last valid batch, or 0 for an empty log. */
   readonly lastBatch: number
   /** Whether the last batch is a sync marker, which only records that earlier batches are durable. */
   readonly isMarked: boolean
   /**
-   * The position of the last valid batch. If it is the first one of its segment, the position includes the segment's
-   * header.
+   * Byte range of the last valid batch, which is rewritten and synced at startup. Includes the segment header if it is
+   * the segment's first batch.
    */
   readonly rewrite: { readonly offset: number; readonly sizeBytes: number } | undefined
   /** Whether the last segment has a torn tail to truncate. */
   readonly isTorn: boolean
-  /** The number of a segment after the last one that has no valid batch and must be removed. */
+  /** Number of a trailing segment whose creation was interrupted: it has no valid batch and must be removed. */
   readonly unfinished: number | undefined
   /** The newest segment according to the `newest` file, or 0. */
   readonly noted: number
@@ -63,7 +63,7 @@ class Recovery {
   private readonly noted: number
   private readonly done: Done<RecoveredLog>
   private readonly groups = new Map<GroupId, GroupLog>()
-  /** The salt of the segment that is being read. */
+  /** The random salt of the segment being read, which each of its batch headers must repeat. */
   private salt: Uint8Array = new Uint8Array(0)
   private readonly segments: Segment[] = []
   private lastBatch: number | undefined
@@ -112,7 +112,7 @@ class Recovery {
         return this.header(number, header, isLast)
       },
       batch: (header, payload, offset) => {
-        // The segment is added with its first valid batch, because only then it is known to belong to the log.
+        // Add the segment to the recovered WAL only with its first valid batch, which proves that it belongs there.
         segment ??= this.begin(number, offset)
         return this.batch(segment, header, payload, offset)
       },
@@ -174,7 +174,8 @@ class Recovery {
         if (isBefore) return this.refuse(before.number, before.offset, lost(end.witnessed))
         return this.refuse(end.number, hasHeader ? end.offset : 0, lost(end.witnessed))
       }
-      // An unfinished segment begins with the next batch, or with nothing.
+      // A segment whose creation was interrupted can only begin with the next batch number; an earlier one means
+      // corruption.
       if (end.numberThere !== undefined && end.numberThere <= chained)
         return this.refuse(end.number, end.offset, `it begins with batch ${end.numberThere}, after batch ${chained}`)
       if (!mayBeUnfinished)
@@ -187,7 +188,7 @@ class Recovery {
     this.world.endOfTurn(() => this.next())
   }
 
-  /** Applies the records. Returns a description of the problem if they contradict the state. */
+  /** Applies a batch's records to the in-memory index. Returns a description of the problem if they contradict it. */
   private apply(records: readonly LogRecord[], position: BatchPosition): string | undefined {
     for (const record of records) {
       const wrong = applyRecord(this.groups, record, position)

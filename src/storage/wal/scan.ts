@@ -14,11 +14,11 @@ const WINDOW_BYTES = 1024 * 1024
 export type ScanEnd = {
   readonly offset: number
   readonly fileBytes: number
-  /** The highest batch that any header from `offset` on records as synced, or -1. */
+  /** The highest batch number that any header after the valid batches records as synced, or -1. */
   readonly witnessed: number
-  /** The number of the batch at `offset`, if its header is valid. */
+  /** Batch number in the header that follows the last valid batch, if that header is intact. */
   readonly numberThere: number | undefined
-  /** Whether only zeros follow. */
+  /** Whether only zeros follow the segment's last valid batch. */
   readonly isClean: boolean
 }
 
@@ -93,7 +93,7 @@ class Scan {
     })
   }
 
-  /** Loads the file from `from` on into the window: at least `length` bytes, or up to the end of the file. */
+  /** Fills the read buffer with the segment file from offset `from` on: at least `length` bytes, or up to EOF. */
   private load(from: number, length: number, then: () => void): void {
     const has = from >= this.windowAt && from + length <= this.windowAt + this.window.length
     if (has) return then()
@@ -106,8 +106,8 @@ class Scan {
   }
 
   /**
-   * Returns the batch at `offset` if it is valid, or how many bytes the window must have to decide that, or undefined
-   * if there is no valid batch.
+   * Returns the batch at the scan offset if it is valid, the bytes that must be buffered to decide that, or undefined
+   * if it is invalid.
    */
   private look(): { header: BatchHeader; payload: Uint8Array } | { needs: number } | undefined {
     const { offset } = this
@@ -125,7 +125,7 @@ class Scan {
     return this.world.checksum(payload) === header.payloadCrc ? { header, payload } : undefined
   }
 
-  /** Handles all batches of the window, then loads the next one. */
+  /** Passes each valid batch in the read buffer to the handler, refilling the buffer as needed. */
   private walk(): void {
     for (;;) {
       const found = this.look()

@@ -17,9 +17,9 @@ type Reader = { file: DiskFile | undefined; users: number; isDeleted: boolean; w
 export class Segments {
   private readonly world: World
   private readonly directory: string
-  /** Sorted from the oldest to the newest. New batches are written to the last one. */
+  /** The WAL's segments, oldest first. New batches are written to the last one. */
   readonly list: Segment[]
-  /** Open files by number of their segment. The one that was used last is at the end. */
+  /** Open read handles by segment number, least recently used first. */
   private readonly readers = new Map<number, Reader>()
   private isRemoving = false
   private whenIdle: (() => void) | undefined
@@ -118,7 +118,7 @@ export class Segments {
     })
   }
 
-  /** Closes all files as soon as no read and no removal is running. */
+  /** Closes all segment read handles once no read or deletion is in progress. */
   close(done: () => void): void {
     this.whenIdle = done
     this.notifyIdle()

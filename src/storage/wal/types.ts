@@ -3,7 +3,8 @@ import type { HistogramReader } from '../../platform/base/index.ts'
 import type { GroupId, LogIndex, MemberId, Result, Term } from '../../platform/base/index.ts'
 
 /**
- * The same as raft's Entry. Neither folder imports the other; the compiler checks in the replica that both types fit.
+ * A Raft log entry, identical to the raft module's `Entry`. Neither module imports the other; the compiler checks in
+ * the replica that the types match.
  */
 export type LogEntry = {
   readonly index: LogIndex
@@ -19,10 +20,13 @@ export type LogHardState = {
   readonly promiseMs?: number
 }
 
-/** The beginning of a group's log. Everything up to `index` is in the engine. The log does not interpret `config`. */
+/**
+ * The compaction point of a group's log: everything up to `index` is in the engine. The WAL does not interpret
+ * `config`.
+ */
 export type LogBase = { readonly index: LogIndex; readonly term: Term; readonly config: Uint8Array }
 
-/** One group's part of a batch. It is applied in the order base, entries, hardState. */
+/** One Raft group's part of an atomic WAL append. Applied in the order base, entries, hardState. */
 export type LogWrite = {
   readonly group: GroupId
   /** Discards all entries of the group and restarts its log here, for a new group or a received snapshot. */
@@ -38,14 +42,14 @@ export type RecoveredGroup = {
   readonly base: LogBase
   readonly hardState: LogHardState
   readonly lastIndex: LogIndex
-  /** Runs of equal term above the base, oldest first. */
+  /** The first index of each term among the uncompacted entries, oldest first. */
   readonly termRuns: readonly { readonly term: Term; readonly firstIndex: LogIndex }[]
-  /** Entries of type 'config' above the base, oldest first. */
+  /** The uncompacted configuration entries, oldest first. */
   readonly configEntries: readonly LogEntry[]
 }
 
 export interface WriteAheadLog {
-  /** All groups in the log, as they were when it was opened. */
+  /** Each Raft group's state as recovered when the WAL was opened. */
   readonly recovered: readonly RecoveredGroup[]
   /**
    * Appends `writes` atomically and calls `done`, in call order, once they are durable. Appends during a sync share the
@@ -71,7 +75,7 @@ export interface WriteAheadLog {
    * marker. A segment is deleted once no group needs it.
    */
   compact(group: GroupId, base: LogBase): void
-  /** Removes a group and its entries. */
+  /** Durably removes a Raft group and its entries from the WAL. */
   removeGroup(group: GroupId, done: () => void): void
   /** Metrics. Counters start when the WAL is opened. */
   stats(): {
@@ -83,26 +87,26 @@ export interface WriteAheadLog {
     /** Bytes of appends that are not durable yet. */
     readonly waitingBytes: number
     readonly full: boolean
-    /** The time that writing and syncing a batch took. */
+    /** Histogram of the time to write and sync a WAL batch. */
     readonly syncSeconds: HistogramReader
-    /** The number of entries and the size of each batch. */
+    /** Histograms of entries and bytes per WAL batch. */
     readonly batchEntries: HistogramReader
     readonly batchBytes: HistogramReader
   }
   /**
-   * Completes all requested writes, unless the disk is full, then writes a last marker and closes the log. Nothing may
-   * be appended afterwards.
+   * Completes all requested writes, unless the disk is full, then writes a final sync marker and closes the WAL.
+   * Nothing may be appended afterwards.
    */
   close(done: () => void): void
 }
 
 export type LogOptions = {
   readonly directory: string
-  /** The size at which a segment is finished and a new one begins. */
+  /** Size at which the WAL rotates to a new segment file. */
   readonly segmentBytes: number
   /** How long an idle WAL waits before writing the marker that records its last batch as synced. */
   readonly markerDelayMs: number
-  /** Retry interval while the disk is full. */
+  /** Interval at which a WAL write is retried while the disk is full. */
   readonly fullRetryMs: number
   /** Called with true when the disk is full, and with false once the waiting batch is durable. */
   readonly onFull: (full: boolean) => void

@@ -40,8 +40,8 @@ export class Writer {
   }
 
   /**
-   * Appends a batch to `segment`. Only a `small` batch may use the reserve. After the outcome `full` the file is no
-   * longer than before, but the batch may be in the space that was there already. The next one replaces it.
+   * Appends a batch to `segment`. Only a `small` batch may use the space reserved for a full disk. After the outcome
+   * `full` the file has not grown, but the batch may remain in its preallocated space until the next one overwrites it.
    */
   append(segment: Segment, bytes: Uint8Array, small: boolean, done: (outcome: Outcome) => void): void {
     const file = this.file as DiskFile
@@ -68,8 +68,8 @@ export class Writer {
   }
 
   /**
-   * Returns the zeros to write behind a batch: up to the next multiple of the growth or to the segment's end, and at
-   * least the reserve.
+   * Returns the zeros to preallocate after a batch: up to the next growth step or the segment's end, and at least the
+   * space reserved for a full disk.
    */
   private zerosAfter(end: number): Uint8Array {
     const growth = this.zeros.length
@@ -78,10 +78,7 @@ export class Writer {
     return this.zeros.subarray(0, Math.min(growth, until - end))
   }
 
-  /**
-   * Creates the file of `segment` with `bytes`, which are the header and the first batch. Later batches are appended
-   * there.
-   */
+  /** Creates a new segment file from `bytes`, its header and first batch. Later batches are appended there. */
   rotate(path: string, segment: Segment, bytes: Uint8Array, done: (outcome: Outcome) => void): void {
     if (this.refused !== undefined)
       return this.truncateFailedBatch(this.refused, () => this.rotate(path, segment, bytes, done))
@@ -109,7 +106,7 @@ export class Writer {
             return old.close(() => done('durable'))
           }
           if (segment.number < FIRST_RECORDED_SEGMENT) return begin()
-          // Record the segment before using it, so that its loss is always detected.
+          // Record the new segment in the `newest` file before using it, so that its loss is always detected.
           return recordNewest(this.world, this.directory, segment.number, (noted) => {
             if (noted.ok) return begin()
             if (noted.error.code !== 'disk-full') return this.fail('log-note-failed', noted.error.message)
