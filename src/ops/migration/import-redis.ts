@@ -17,13 +17,13 @@ export type RedisImport = {
   readonly clock: MigrationClock
   readonly reporter: Reporter
   readonly prefix: string
-  /** Replaces `prefix` in Skein's keys. */
+  /** The key prefix in Skein, which replaces the Redis key's `prefix`. */
   readonly targetPrefix: string
   readonly encoding: RedisEncoding
   readonly dryRun: boolean
-  /** A key that has another value in Skein is a notice, and not a problem. */
+  /** If a key already has a different value in Skein, report a notice instead of a failure (`--keep-existing`). */
   readonly keepExisting: boolean
-  /** Accept that SCAN covers only one node of a Redis Cluster. */
+  /** Allows importing from one node of a Redis Cluster, although SCAN then misses the other nodes' keys. */
   readonly singleNode: boolean
 }
 
@@ -36,7 +36,10 @@ export type RedisResult = {
 type State = RedisImport & {
   readonly keys: View<Uint8Array>
   readonly result: RedisResult
-  /** Leases by the second in which they expire. A space has at most a million, so keys share them. */
+  /**
+   * Leases for keys with a TTL, by the second in which they expire. Keys share them, as a space has at most a million
+   * leases.
+   */
   readonly leases: Map<number, { readonly endMs: number; readonly lease: Promise<Lease> }>
 }
 
@@ -63,7 +66,7 @@ export async function importRedis(given: RedisImport): Promise<Readonly<RedisRes
   let cursor = '0'
   let isEmpty = true
   do {
-    // SCAN may return a key twice. The second time it counts as unchanged.
+    // SCAN may return a key twice, which is harmless: the second time Skein already has it, and it counts as unchanged.
     const [next, page] = replyList(await redis.call('SCAN', cursor, 'MATCH', pattern, 'COUNT', SCAN_COUNT))
     const keys = replyList(page).map(replyBytes)
     for (let i = 0; i < keys.length; i += CONCURRENCY)
@@ -77,11 +80,11 @@ export async function importRedis(given: RedisImport): Promise<Readonly<RedisRes
 
 async function isClusterNode(redis: RedisConnection): Promise<boolean> {
   try {
-    // Unlike INFO, HELLO is allowed to every user.
+    // Detect cluster mode with HELLO, which Redis ACLs allow to every user, unlike INFO.
     const hello = replyList(await redis.call('HELLO', 2)).map((part) => (part instanceof Uint8Array ? text(part) : ''))
     return hello[hello.indexOf('mode') + 1] === 'cluster'
   } catch (error) {
-    // Redis 5 has no HELLO.
+    // Redis 5 has no HELLO command: fall back to INFO.
     if (!(error instanceof RemoteError)) throw error
     return (replyText(await redis.call('INFO', 'cluster')) ?? '').includes('cluster_enabled:1')
   }
@@ -94,7 +97,10 @@ async function importKey(state: State, key: Uint8Array): Promise<void> {
   if (problem !== undefined) state.reporter.problem(`key ${displayKey(key)}`, problem)
 }
 
-/** Resolves with the reason if Skein does not have the value afterwards. */
+/**
+ * Creates a Redis key in Skein unless it exists. Resolves with the reason on failure, such as a different existing
+ * value.
+ */
 async function create(state: State, source: Uint8Array, value: Found): Promise<string | undefined> {
   const { client, keys, result } = state
   const key = concatBytes([utf8(state.targetPrefix), source.subarray(utf8(state.prefix).length)])
@@ -125,7 +131,7 @@ async function create(state: State, source: Uint8Array, value: Found): Promise<s
   return undefined
 }
 
-/** Resolves with a lease that expires at this time, or up to two seconds later. */
+/** Resolves with a lease that expires at `expiresMs` (Unix time), or up to two seconds later. */
 function leaseUntil({ client, clock, leases }: State, expiresMs: number): Promise<Lease> {
   const second = Math.floor(expiresMs / 1_000)
   const shared = [leases.get(second), leases.get(second + 1)].find((one) => one !== undefined && one.endMs >= expiresMs)
@@ -143,7 +149,10 @@ function isSame({ bytes, lease }: Entry<Uint8Array>, value: Found): boolean {
   return equalBytes(bytes, value.bytes) || (value.isHash && sortedFields(bytes) === sortedFields(value.bytes))
 }
 
-/** The order of a hash's fields changes when Redis restarts. */
+/**
+ * Serialises a Redis hash's JSON with sorted fields, for comparison: Redis may return them in another order after a
+ * restart.
+ */
 function sortedFields(json: Uint8Array): string | undefined {
   try {
     const value: unknown = JSON.parse(text(json))

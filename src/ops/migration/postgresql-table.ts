@@ -9,17 +9,20 @@ import { RemoteError } from './types.ts'
 export type Row = { readonly key: string; readonly json: string | null; readonly revision: number }
 export type Checkpoint = { readonly origin: string; readonly revision: number }
 
-/** Equal for a table and a key range that agree. It detects a table that was truncated, and a rewritten history. */
+/**
+ * Row count and sum of revisions, equal for a table and the keys it mirrors. Detects a truncated table or a restored
+ * cluster.
+ */
 export type Fingerprint = { readonly rows: number; readonly revisionSum: bigint }
 
 const CHECKPOINTS = 'copied'
 const SEEN = 'skein_seen_keys'
-/** Temporary tables and subqueries, which would hide a table of the same name. */
+/** Table names that the export rejects, because its own temporary tables and subqueries would shadow them. */
 const RESERVED: readonly string[] = [SEEN, 'skein_rows', 'skein_seen']
 /** PostgreSQL silently truncates longer identifiers. */
 const MAX_IDENTIFIER_BYTES = 63
 const COLUMNS = '(key text PRIMARY KEY, value jsonb, revision bigint NOT NULL)'
-/** The SQLSTATE classes "data exception" and "program limit exceeded": one row is at fault. */
+/** Matches the SQLSTATE classes "data exception" and "program limit exceeded", which one bad row can cause. */
 const BAD_ROW = /^(?:22|54)/
 
 export class PostgresqlTable {
@@ -42,7 +45,10 @@ export class PostgresqlTable {
     this.#dryRun = dryRun
   }
 
-  /** Takes the table's lock for this session, and creates what is missing. A dry run uses a temporary table for that. */
+  /**
+   * Takes an advisory lock on the table for this session, and creates it if missing. A dry run creates a temporary
+   * table instead.
+   */
   async open(onWait: () => void): Promise<void> {
     if (this.#dryRun) {
       if (await this.#exists(this.#table)) return
@@ -56,9 +62,9 @@ export class PostgresqlTable {
       await this.#sql.query('SELECT pg_advisory_lock(hashtext($1))', [this.#lockName])
     }
     await this.transaction(async () => {
-      // Exports of different tables would race to create the checkpoints.
+      // Serialise table creation, or exports to different tables would race to create the shared checkpoint table.
       await this.#sql.query('SELECT pg_advisory_xact_lock(hashtext($1))', [CHECKPOINTS])
-      // IF NOT EXISTS would need the privilege to create tables even if they exist.
+      // Avoid CREATE TABLE IF NOT EXISTS, which needs the privilege to create tables even if the table exists.
       if (!(await this.#exists(this.#table))) await this.#sql.query(`CREATE TABLE ${this.#table} ${COLUMNS}`)
       if (await this.#exists(this.#checkpoints)) return
       await this.#sql.query(
@@ -74,7 +80,7 @@ export class PostgresqlTable {
       await this.#sql.query('COMMIT')
       return result
     } catch (error) {
-      // If the connection is lost, the first error says more.
+      // Ignore a failed ROLLBACK, as after a lost connection: the original error is more informative.
       await this.#sql.query('ROLLBACK').catch(() => undefined)
       throw error
     }
@@ -104,12 +110,18 @@ export class PostgresqlTable {
     return { rows: Number(row?.['rows']), revisionSum: BigInt(String(row?.['sum'])) }
   }
 
-  /** Begins a full comparison, in a transaction. `upsert` with `markSeen` collects the keys that `deleteUnseen` spares. */
+  /**
+   * Starts a full sync, inside a transaction: creates the temporary table of keys seen in Skein, whose rows
+   * `deleteUnseen` keeps.
+   */
   async beginComparison(): Promise<void> {
     await this.#sql.query(`CREATE TEMPORARY TABLE ${SEEN} (key text) ON COMMIT DROP`)
   }
 
-  /** Writes the rows that differ, and resolves with their number. The caller retries or reports those in `onRejected`. */
+  /**
+   * Upserts the rows that differ from the table, and resolves with their count. Rows that PostgreSQL rejects go to
+   * `onRejected`.
+   */
   upsert(rows: readonly Row[], markSeen: boolean, onRejected: (row: Row, reason: string) => void): Promise<number> {
     const write = this.#dryRun
       ? `SELECT FROM skein_rows AS incoming LEFT JOIN ${this.#table} AS stored USING (key)
@@ -133,7 +145,7 @@ export class PostgresqlTable {
 
   async delete(keys: readonly string[]): Promise<void> {
     const statement = `DELETE FROM ${this.#table} WHERE key = ANY($1::text[])`
-    // A key that the database's encoding lacks has no row.
+    // Ignore keys that PostgreSQL rejects: one that the database's encoding cannot represent has no row to delete.
     await this.#bisect(
       keys,
       (some) => this.#count(statement, [some]),
@@ -141,7 +153,10 @@ export class PostgresqlTable {
     )
   }
 
-  /** Resolves with the number of rows whose keys the comparison has not seen. */
+  /**
+   * Deletes the rows whose keys the full sync did not find in Skein, and resolves with their count. A dry run only
+   * counts.
+   */
   async deleteUnseen(): Promise<number> {
     await this.#sql.query(`ANALYZE pg_temp.${SEEN}`)
     // NOT EXISTS is planned as an anti-join. NOT IN is quadratic once the keys exceed work_mem.
@@ -153,7 +168,10 @@ export class PostgresqlTable {
     )
   }
 
-  /** Runs a statement for a batch. If PostgreSQL rejects one of its items, the others are still written. */
+  /**
+   * Runs a statement on a batch. If PostgreSQL rejects it, bisects the batch to isolate the bad items and write the
+   * others.
+   */
   async #bisect<T>(
     items: readonly T[],
     run: (some: readonly T[]) => Promise<number>,

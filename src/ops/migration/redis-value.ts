@@ -5,8 +5,8 @@ import type { RedisConnection, RedisReply } from './types.ts'
 import { RemoteError } from './types.ts'
 
 /**
- * `text` and `base64` give JSON, and say how its strings are written. `raw` is `text`, except that a Redis string keeps
- * its bytes.
+ * `text` and `base64` store a Redis value as JSON, with its strings in UTF-8 or base64. `raw` is `text`, but stores a
+ * Redis string's bytes unchanged.
  */
 export const REDIS_ENCODINGS = ['text', 'raw', 'base64'] as const
 export type RedisEncoding = (typeof REDIS_ENCODINGS)[number]
@@ -31,7 +31,10 @@ const READERS: ReadonlyMap<string, Reader> = new Map<string, Reader>([
   ['zset', { length: 'ZCARD', read: ['ZRANGE', 0, -1, 'WITHSCORES'], toJson: scoredMembers }],
 ])
 
-/** No request holds more bytes or elements than this. Reading such a key would only block Redis. */
+/**
+ * Skip Redis keys with more bytes or elements than this: no Skein request could hold them, and reading them would block
+ * Redis.
+ */
 const MAX_LENGTH = 2 * 1024 * 1024
 const FIELDS_PER_CALL = 1_000
 
@@ -90,7 +93,10 @@ function partsOf(reply: RedisReply): readonly Uint8Array[] {
   return reply instanceof Uint8Array ? [reply] : replyList(reply).map(replyBytes)
 }
 
-/** JSON has no infinite numbers. `Number(score)` reads both forms. */
+/**
+ * Converts a sorted set to JSON. JSON has no infinity, so an infinite score becomes a string, which `Number(score)`
+ * also reads.
+ */
 function scoredMembers(strings: readonly string[], parts: readonly Uint8Array[]): unknown {
   return pairsOf(parts).map(([, bytes], i) => {
     const score = Number(text(bytes).replace('inf', 'Infinity'))
@@ -111,7 +117,7 @@ async function hasExpiringField(
     }
     return false
   } catch (error) {
-    // Fields cannot expire before Redis 7.4.
+    // Redis before 7.4 has no HPTTL, and its hash fields cannot expire.
     if (error instanceof RemoteError && /unknown command/i.test(error.message)) return false
     throw error
   }

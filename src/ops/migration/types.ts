@@ -6,7 +6,7 @@ export type RedisReply = Uint8Array | number | null | readonly RedisReply[]
 export interface RedisConnection {
   /** Host, port and database, without credentials. */
   readonly address: string
-  /** Concurrent calls are pipelined in order. Rejects with RemoteError for an error reply. */
+  /** Sends a Redis command. Concurrent calls are pipelined in order. Rejects with `RemoteError` for an error reply. */
   call(command: string, ...args: readonly (string | number | Uint8Array)[]): Promise<RedisReply>
 }
 
@@ -15,7 +15,7 @@ export interface SqlConnection {
   query(statement: string, values?: readonly unknown[]): Promise<readonly Readonly<Record<string, unknown>>[]>
 }
 
-/** The other store rejected a command. The connection is still usable. */
+/** Redis or PostgreSQL rejected a command. The connection is still usable. */
 export class RemoteError extends Error {
   /** PostgreSQL's SQLSTATE, or the first word of an error reply of Redis. */
   readonly code: string
@@ -32,8 +32,8 @@ export interface MigrationClock {
 }
 
 export interface Reporter {
-  /** A job or a key was not transferred, or not unchanged. The migration is incomplete. */
+  /** Reports a job or key that could not be transferred, or not faithfully. The migration then counts as incomplete. */
   problem(item: string, reason: string): void
-  /** Something that the operator should know, although the migration is complete. */
+  /** Reports something that the operator should know, but that does not make the migration incomplete. */
   notice(message: string): void
 }

@@ -12,7 +12,7 @@ export function commandName(): string {
 /** The directory of a cluster on this machine, unless `--data` names another one. */
 export const DEFAULT_DATA = './skein-data'
 
-/** Returns a command that a person can paste, for the cluster in `directory`. */
+/** Builds a `skein` command line for a hint, with `--data` if the cluster's `directory` is not the default. */
 export function commandLine(words: string, directory: string = DEFAULT_DATA): string {
   return `${commandName()} ${words}${directory === DEFAULT_DATA ? '' : ` --data ${quote(directory)}`}`
 }

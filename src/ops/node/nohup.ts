@@ -9,9 +9,7 @@ import { basename } from 'node:path'
 const ACCESS_MODE = 0b11
 const WRITE_ONLY = 0b01
 
-/**
- * Returns whether the command runs under GNU's nohup, which replaces the terminal with an input that cannot be read.
- */
+/** Detects GNU nohup, which replaces a terminal on stdin with a write-only file descriptor. */
 function hasUnreadableInput(): boolean {
   const [, flags = ''] = /^flags:\s+(\d+)$/m.exec(readProc('self/fdinfo/0')) ?? []
   return (Number.parseInt(flags, 8) & ACCESS_MODE) === WRITE_ONLY
@@ -20,11 +18,11 @@ function hasUnreadableInput(): boolean {
 /** True if the parent ignores SIGHUP, which a child would inherit, for example after `trap '' HUP` or under nohup. */
 function parentIgnoresHangup(): boolean {
   const [, ignored = ''] = /^SigIgn:\s+([0-9a-f]+)$/m.exec(readProc(`${process.ppid}/status`)) ?? []
-  // The lowest bit stands for signal 1, which is SIGHUP.
+  // In the `SigIgn` mask of /proc/PID/status, the lowest bit is signal 1, SIGHUP.
   return (Number.parseInt(ignored.slice(-1), 16) & 1) === 1
 }
 
-/** Returns an empty text on systems without /proc. */
+/** Reads a file under /proc. Returns an empty string if it cannot be read, as on systems without /proc. */
 function readProc(file: string): string {
   try {
     return readFileSync(`/proc/${file}`, 'latin1')
@@ -33,7 +31,8 @@ function readProc(file: string): string {
   }
 }
 
-// A shell sets `_` to the program that it starts. If that is nohup, this command inherits the variable from it.
+// A shell sets the environment variable `_` to the program that it starts, so under nohup this process inherits nohup's
+// path.
 const isNamed = basename(process.env['_'] ?? '') === 'nohup'
 
 /** True under nohup. Computed at startup, because the parent may exit later. */

@@ -4,9 +4,9 @@ import { OUTLIVES_TERMINAL } from './nohup.ts'
 const PARENT_CHECK_MS = 200
 
 export interface StopSignals {
-  /** Resolves with the first reason to stop. */
+  /** Resolves with the reason for the first stop request, such as `SIGINT`. */
   readonly asked: Promise<string>
-  /** Asks the command to stop for another reason than a signal. */
+  /** Requests a stop without a signal, which resolves `asked` with `why`. */
   ask(why: string): void
   release(): void
 }

@@ -9,7 +9,10 @@ export type Temporary = { readonly path: string; readonly remove: () => void }
 const paths = new Set<string>()
 let isListening = false
 
-/** Registers a path before it is created. `remove` deletes whatever is there, so call it after a rename too. */
+/**
+ * Registers a path for deletion on exit, before it is created. Call `remove` even after renaming the file, to
+ * unregister it.
+ */
 export function temporaryAt(path: string): Temporary {
   listen()
   paths.add(path)
@@ -34,10 +37,10 @@ export async function withTemporaryDirectory<T>(prefix: string, use: (directory:
 function remove(path: string): void {
   paths.delete(path)
   try {
-    // Retries, because a pending write or a child process may still add a file.
+    // Retry the deletion, because a pending write or a child process may still add a file to the directory.
     rmSync(path, { recursive: true, force: true, maxRetries: 3 })
   } catch (error) {
-    // A parent is a file, so the path was never created.
+    // ENOTDIR means that a parent of the path is a file, so the temporary file was never created.
     if ((error as NodeJS.ErrnoException).code !== 'ENOTDIR') throw error
   }
 }
@@ -52,20 +55,23 @@ function removeAll(): void {
   }
 }
 
-/** The listeners stay for good: Node.js drops a signal that is pending when its last listener is removed. */
+/**
+ * Installs the cleanup handlers, permanently: Node.js drops a signal that is pending when its last listener is removed.
+ */
 function listen(): void {
   if (isListening) return
   isListening = true
   process.on('exit', removeAll)
   for (const signal of STOP_SIGNALS) {
     const onSignal = (): void => {
-      // Another listener shuts down gracefully, and may need the files until then.
+      // If the signal has another listener, that one shuts down gracefully and may need the temporary files until exit.
       if (process.listenerCount(signal) > 1) return
       removeAll()
       process.off(signal, onSignal)
       process.kill(process.pid, signal)
     }
-    // Prepended, so that it runs while listeners added with `once` are still counted.
+    // Prepend this signal handler, so that it runs before other `once` listeners remove themselves and can still count
+    // them.
     process.prependListener(signal, onSignal)
   }
 }

@@ -1,10 +1,10 @@
-/** Explains why a command cannot write a file. */
+/** Converts file system write errors into `SkeinError`s with a hint for the user. */
 import { mkdirSync } from 'node:fs'
 import { refuse } from '../../platform/base/index.ts'
 
 /**
- * Throws disk-full, not-found, invalid-request or permission-denied, with the name of the file and the system's
- * message. `then` is added to the hint for a full disk, and says how to go on.
+ * Rethrows a file write error as `disk-full`, `not-found`, `invalid-request` or `permission-denied`, naming the path.
+ * `then` is appended to the hint for a full disk, to say how to continue.
  */
 export function unwritable(path: string, error: unknown, then = ''): never {
   const { code, message } = error as NodeJS.ErrnoException
@@ -23,8 +23,8 @@ export function unwritable(path: string, error: unknown, then = ''): never {
 }
 
 /**
- * Creates a directory for files that are written later, so that an error comes at once. Throws the errors
- * of `unwritable`.
+ * Creates an output directory up front, so that an unwritable path fails before any work is done. Throws as
+ * `unwritable` does.
  */
 export function makeDirectoryFor(path: string): void {
   try {

@@ -1,4 +1,4 @@
-/** Compares the history that a space still has with what a notary has signed. */
+/** Audits a space's uncompacted history against the changes that the notary (a transparency log) has signed. */
 import { equalBytes, SkeinError } from '../../platform/base/index.ts'
 import type { Client, WatchBatch } from '../../client/index.ts'
 import { hashOfChange } from '../proof/index.ts'
@@ -9,26 +9,29 @@ export type Audit = {
   /** The first and the last revision that were compared. Compacted changes cannot be compared any more. */
   readonly from: number
   readonly to: number
-  /** The number of changes that are equal to the signed ones. */
+  /** The number of changes in the space's history that match those signed in the notary's log. */
   readonly equal: number
-  /** The first differences, in order of revision. */
+  /** The first mismatches between the space's history and the notary's log, in order of revision. */
   readonly differences: readonly Difference[]
 }
 
 export type Difference = {
   readonly revision: number
-  /** The key that the space has changed at this revision. Left out if the space has no such change. */
+  /**
+   * The key whose change in the space does not match the notary's log. Absent if a signed change is missing from the
+   * space.
+   */
   readonly key?: Uint8Array
 }
 
-/** The largest number of differences that are reported. */
 const MAX_DIFFERENCES = 100
 
 export async function audit(client: Client, journal: Journal): Promise<Audit> {
-  // Capture the revision first: the notary may sign more during the audit.
+  // Capture the last signed revision first: the notary may sign more changes during the audit.
   const { revision: to, note } = journal
   const { header } = await client.range({ prefix: '', countOnly: true })
-  // A space that was rolled back lacks the later revisions, and a watch would wait for them.
+  // Compare only up to the space's current revision: if it was rolled back, a watch would wait forever for the later
+  // ones.
   const reached = Math.min(to, header?.revision ?? 0)
   let from = note.first
   for (;;) {
@@ -55,12 +58,12 @@ async function compare(
   }
   const signed = journal.between(from, to)
   let next = await signed.next()
-  /** Advances to this revision, reporting signed changes that the space lacks. */
+  /** Skips the signed changes before `revision`, and reports each as missing from the space's history. */
   const skipTo = async (revision: number): Promise<void> => {
     for (; next.done !== true && next.value.revision < revision; next = await signed.next())
       differ({ revision: next.value.revision })
   }
-  // Revision 1 is that of an empty space, and a watch would wait for its changes.
+  // Skip the comparison for a space at revision 1: it is empty, so a watch would wait forever for its first change.
   if (from <= reached && reached > 1)
     for await (const observed of changes(client, from, reached)) {
       await skipTo(observed.revision)
@@ -74,7 +77,7 @@ async function compare(
   return { from, to, equal, differences }
 }
 
-/** Yields the changes of the space from one revision up to another. */
+/** Yields the space's changes from revision `from` to `to` inclusive, as Merkle leaves. */
 async function* changes(client: Client, from: number, to: number): AsyncGenerator<Leaf & { readonly key: Uint8Array }> {
   const watched = client.watch({ prefix: '', startRevision: from })
   try {

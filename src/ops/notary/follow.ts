@@ -13,9 +13,9 @@ import type { Journal } from './tree-store.ts'
 import type { Leaf } from './leaves.ts'
 import { areEqual } from './leaves.ts'
 
-/** Backpressure: stop reading the watch when this many changes are unsigned. */
+/** Backpressure: stop reading the space's watch while this many changes are waiting to be signed. */
 const MAX_UNSIGNED = 10_000
-/** A full disk is tried again after this time. */
+/** The delay before retrying to write the notary's log when its disk is full. */
 const DISK_RETRY_MS = 1_000
 
 export type FollowOptions = {
@@ -29,9 +29,9 @@ export type FollowOptions = {
   readonly signal: AbortSignal
 }
 
-/** The oldest uncompacted revision. Call it before creating a tree, whose name includes its first revision. */
+/** Returns a space's oldest uncompacted revision. A new Merkle tree starts there, and has that revision in its name. */
 export async function oldestRevision(client: Client): Promise<number> {
-  // A new space has revision 1 and no change, so a watch would wait.
+  // A new space is at revision 1 and has no changes, so probing it with a watch would wait forever.
   if ((await revisionNow(client)) <= 1) return 1
   const watched = client.watch({ prefix: '', startRevision: 1 })
   try {
@@ -48,8 +48,9 @@ export async function oldestRevision(client: Client): Promise<number> {
 }
 
 /**
- * Follows the space until `signal` aborts. Rejects with `history-changed` once the tree is closed, or with a client or
- * disk error. After `wrong-cluster`, retry with a new client: the cluster may have been restored intact.
+ * Signs the space's changes until `signal` aborts. Rejects with `history-changed` once the log is closed because the
+ * history diverged, or with a client or disk error. After `wrong-cluster`, retry with a new client: the cluster may
+ * have been restored intact.
  */
 export async function follow(options: FollowOptions): Promise<void> {
   const { client, journal, signal } = options
@@ -138,7 +139,7 @@ function createWriter(
   let isWriting = false
   let failed: unknown
 
-  /** Adds leaves, and waits while the disk is full. */
+  /** Appends leaves to the Merkle tree and signs it, retrying while the disk is full. */
   const addAll = async (leaves: readonly Leaf[]): Promise<void> => {
     for (let isFull = false; ;) {
       const error = await journal.add(leaves).catch((thrown: unknown) => thrown ?? new Error('the disk failed'))
@@ -161,7 +162,8 @@ function createWriter(
       failed = error
       watched.close()
     } finally {
-      // No await may separate the last check of `waiting` from this line, or a change could be left unsigned.
+      // No `await` may come between finding the `waiting` queue empty and clearing `isWriting`, or a new change could
+      // stay unsigned.
       isWriting = false
     }
   }

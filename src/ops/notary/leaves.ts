@@ -1,6 +1,6 @@
 /**
- * The file of a tree's leaves. Each takes 40 bytes: the revision of the change and the leaf's hash. Leaves are read in
- * the blocks that the tree needs for its paths.
+ * The file of the notary's Merkle tree leaves, 40 bytes each: the change's revision and its hash. Leaves are read in
+ * blocks of 256, as needed for proofs.
  */
 import { equalBytes } from '../../platform/base/index.ts'
 import { BLOCK_LEAVES, HASH_BYTES } from '../proof/index.ts'
@@ -13,9 +13,9 @@ const LEAF_BYTES = REVISION_BYTES + HASH_BYTES
 export type Leaf = { readonly revision: number; readonly hash: Uint8Array }
 
 export interface Leaves {
-  /** Writes leaves behind the first `size` ones. They are durable when it resolves. */
+  /** Writes `leaves` after the first `size` leaves of the file, and resolves once they are fsynced. */
   write(size: number, leaves: readonly Leaf[]): Promise<void>
-  /** Returns the leaves of a block, or fewer if the file ends before. */
+  /** Reads the block of `BLOCK_LEAVES` leaves with this number. The file's last block may have fewer. */
   block(number: number): Promise<Leaf[]>
   close(): Promise<void>
 }
@@ -38,7 +38,7 @@ export function openLeaves(file: DiskFile): Leaves {
       const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
       return Array.from({ length: Math.floor(bytes.length / LEAF_BYTES) }, (_, i) => ({
         revision: Number(view.getBigUint64(i * LEAF_BYTES)),
-        // The disk may use its buffer again.
+        // Copy the hash, because the disk layer may reuse its read buffer.
         hash: bytes.slice(i * LEAF_BYTES + REVISION_BYTES, (i + 1) * LEAF_BYTES),
       }))
     },
@@ -46,7 +46,7 @@ export function openLeaves(file: DiskFile): Leaves {
   }
 }
 
-/** Compares two lists of changes of the same revisions. */
+/** Whether two lists of Merkle leaves have the same revisions and hashes, in the same order. */
 export function areEqual(some: readonly Leaf[], others: readonly Leaf[]): boolean {
   return (
     some.length === others.length &&

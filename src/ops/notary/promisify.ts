@@ -1,4 +1,4 @@
-/** Turns an operation of the disk into a promise, which rejects with its failure. */
+/** Promisifies a callback-style disk operation. A failure rejects with a `SkeinError`. */
 import { SkeinError } from '../../platform/base/index.ts'
 import type { Done } from '../../platform/base/index.ts'
 

@@ -26,12 +26,15 @@ const MAX_FILE_BYTES = 64 * 1024
 /** The contents of `tree.json`, written when the tree is created and when it is closed. */
 export type TreeMetadata = {
   readonly format: 1
-  /** The name of the tree. Its key has the same name. */
+  /** The name of the Merkle tree (the checkpoint's origin line), which is also the name of its signing key. */
   readonly origin: string
   readonly space: string
-  /** The tree has every change from this revision on. */
+  /** The first revision in the Merkle tree, which has every change of the space from there on. */
   readonly first: number
-  /** Why the tree was closed, if it was. */
+  /**
+   * Why the notary permanently stopped appending to the tree, such as a diverged history. Absent while it still
+   * appends.
+   */
   readonly ended?: string
 }
 
@@ -44,14 +47,20 @@ export interface Journal {
   readonly size: number
   /** The revision of the last signed change, or 0. */
   readonly revision: number
-  /** True after a disk error. The contents are then unknown, so the tree must be reopened. */
+  /**
+   * True after a disk error other than a full disk. The files' contents are then unknown, so the Merkle tree must be
+   * reopened.
+   */
   readonly failed: boolean
-  /** Adds the changes of whole revisions and signs the new root. After `disk-full`, add the same leaves again. */
+  /**
+   * Appends the leaves of whole revisions and signs the new Merkle root. After `disk-full`, call it again with the same
+   * leaves.
+   */
   add(leaves: readonly Leaf[]): Promise<void>
-  /** Returns the signed leaves from one revision up to another, including both. */
+  /** Yields the signed Merkle leaves whose revisions are from `from` to `to` inclusive. */
   between(from: number, to: number): AsyncGenerator<Leaf & { readonly index: number }>
   prove(index: number): Promise<string>
-  /** Returns a consistency proof from the tree of size `old`. */
+  /** Returns an RFC 6962 consistency proof from the earlier tree of `old` leaves to the current one. */
   extend(old: number): Promise<string>
   end(why: string): Promise<void>
   close(): Promise<void>
@@ -80,7 +89,7 @@ async function writeTreeMetadata(disk: Disk, directory: string, note: TreeMetada
   await promised<void>((done) => disk.replace(`${directory}/tree.json`, parts, done))
 }
 
-/** Creates an empty tree. A crash before this returns leaves no tree. */
+/** Creates the files of an empty Merkle tree. `tree.json` is written last, so a crash leaves no half-created tree. */
 export async function beginTree(disk: Disk, directory: string, note: TreeMetadata, by: Signer): Promise<void> {
   const file = await promised<DiskFile>((done) => disk.open(`${directory}/leaves`, { create: true }, done))
   await promised<void>((done) => file.truncate(0, done))
@@ -96,20 +105,23 @@ function signed(head: Parameters<typeof checkpointText>[0], { key, sign }: Signe
   return signedNote(text, key, sign(utf8(text)))
 }
 
-/** Opens a tree, read-only unless the signer `by` is given. */
+/**
+ * Opens a stored Merkle tree and checks it against its signed checkpoint. Read-only unless the signer `by` is given.
+ */
 export async function openJournal(disk: Disk, directory: string, begun: TreeMetadata, by?: Signer): Promise<Journal> {
   const path = `${directory}/checkpoint`
   let note = begun
   let checkpoint = strictText(await promised<Uint8Array>((done) => disk.readWhole(path, MAX_FILE_BYTES, done))) ?? ''
   const head = headOf(checkpoint)
   if (head?.origin !== note.origin) return damaged(`${path} is not the checkpoint of ${note.origin}`)
-  // Ed25519 gives the same signature each time, so this also finds a key that is not the tree's.
+  // Ed25519 is deterministic, so signing the stored checkpoint again verifies both it and that the key belongs to this
+  // tree.
   if (by !== undefined && signed(head, by) !== checkpoint)
     return damaged(`${path} was not signed with the key beside it`)
   const file = await promised<DiskFile>((done) => disk.open(`${directory}/leaves`, { create: false }, done))
   const leaves = openLeaves(file)
   const tree = createTree()
-  /** The first revision of each block, by which a revision is found. */
+  /** The first revision in each block of leaves: an index for finding a revision by binary search. */
   const firsts: number[] = []
   let last = 0
   let { size } = head
@@ -146,7 +158,7 @@ export async function openJournal(disk: Disk, directory: string, begun: TreeMeta
     async add(added) {
       if (by === undefined || failed || note.ended !== undefined) throw new Error(`the tree ${note.origin} cannot grow`)
       try {
-        // If the checkpoint could not be written the last time, the tree already has these leaves.
+        // On a retry after a failed checkpoint write, the tree already has these leaves: do not append them twice.
         if (tree.size === size) {
           await leaves.write(size, added)
           for (const leaf of added) grow(leaf)
@@ -196,7 +208,9 @@ function damaged(what: string): never {
   throw new SkeinError({ ...failure('data-mismatch', what), hint })
 }
 
-/** Returns the last block that begins before this revision, because its changes may begin there. */
+/**
+ * Returns the last block of leaves that starts before `revision`, because that revision's first changes may be in it.
+ */
 function blockBefore(firsts: readonly number[], revision: number): number {
   let [low, high] = [0, firsts.length]
   while (low < high) {
@@ -207,7 +221,7 @@ function blockBefore(firsts: readonly number[], revision: number): number {
   return Math.max(low - 1, 0)
 }
 
-/** Reads the blocks of these leaves. */
+/** Loads the blocks that contain the leaves at `indexes`, and returns a synchronous lookup of their leaf hashes. */
 async function leafReader(leaves: Leaves, indexes: readonly number[]): Promise<LeafAt> {
   const blocks = new Map<number, readonly Leaf[]>()
   for (const index of indexes) {

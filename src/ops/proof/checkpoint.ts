@@ -6,9 +6,9 @@ import type { NoteKey } from './signed-note.ts'
 import { readNote } from './signed-note.ts'
 
 export type Checkpoint = {
-  /** The name of the tree, which is also the name of its key. */
+  /** The name of the Merkle tree, which is also the name of the key that signs it. */
   readonly origin: string
-  /** The number of changes in the tree. */
+  /** The number of leaves in the Merkle tree, one per put or delete. */
   readonly size: number
   readonly root: Uint8Array
 }
@@ -17,7 +17,7 @@ export function checkpointText({ origin, size, root }: Checkpoint): string {
   return `${origin}\n${size}\n${toBase64(root)}\n`
 }
 
-/** Reads a signed checkpoint. Throws `proof-invalid` unless one of the keys has signed it. */
+/** Parses and verifies a signed checkpoint. Throws `proof-invalid` unless one of `keys` has signed it. */
 export async function readCheckpoint(note: string, keys: readonly NoteKey[]): Promise<Checkpoint> {
   const { text, key } = await readNote(note, keys)
   const head = headOf(text) ?? invalid('the signed text is no checkpoint')

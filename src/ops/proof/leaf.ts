@@ -10,9 +10,9 @@ import { leafHash } from './merkle.ts'
 /** A put or delete to prove. Strings are encoded as UTF-8. */
 export type Change = {
   readonly key: Uint8Array | string
-  /** The value that was written. It is left out for a deletion. */
+  /** The value that was put. Omit it to prove a deletion. */
   readonly value?: Uint8Array | string | undefined
-  /** The revision that the write returned. */
+  /** The revision of the put or delete, as its response reported it. */
   readonly revision: number
 }
 

@@ -13,7 +13,7 @@ export const HASH_BYTES = 32
 const LEAF: Readonly<Uint8Array> = Uint8Array.of(0)
 const NODE: Readonly<Uint8Array> = Uint8Array.of(1)
 
-/** Returns the root of the complete subtree number `index` among those with 2 to the power of `level` leaves. */
+/** Returns the hash of the `index`-th complete subtree of 2^`level` leaves. */
 export type Subtrees = (level: number, index: number) => Uint8Array
 
 export function leafHash(data: Uint8Array): Uint8Array {
@@ -31,7 +31,7 @@ function splitOf(size: number): number {
   return left
 }
 
-/** Returns the root over the leaves from `begin` up to `end`. */
+/** Returns the Merkle root of the leaves in `[begin, end)`. */
 function rootBetween(begin: number, end: number, subtrees: Subtrees): Uint8Array {
   const size = end - begin
   if (size === 1) return subtrees(0, begin)
@@ -76,12 +76,16 @@ export function consistencyPath(old: number, size: number, subtrees: Subtrees): 
       begin = middle
     }
   }
-  // Omit this hash if it is the old root, which the verifier already has.
+  // The proof ends with the subtree in which the old tree ends, unless that is the old root, which the verifier already
+  // has.
   if (begin > 0) path.push(rootBetween(begin, end, subtrees))
   return path.toReversed()
 }
 
-/** Returns the root to which the path leads from this leaf, or undefined if the path has the wrong length. */
+/**
+ * Computes the Merkle root implied by a leaf and its inclusion proof, or returns undefined if the proof's length is
+ * wrong.
+ */
 export function rootByInclusion(
   leaf: Uint8Array,
   index: number,

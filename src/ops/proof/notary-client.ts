@@ -73,6 +73,7 @@ async function answerOf(url: string, signal: AbortSignal | undefined): Promise<s
   const why = `the notary says: ${text.trim().slice(0, 300)}`
   if (status === 404) throw new SkeinError({ ...failure('not-found', why), hint: EXACTLY })
   if (status === 503) throw new SkeinError(failure('timed-out', why))
-  // 409 means that the notary's tree is smaller than one it signed earlier.
+  // HTTP 409 means that the notary's tree is now smaller than a checkpoint that it signed earlier, so its log was
+  // rolled back.
   return status === 409 ? invalid(why) : Promise.reject(new SkeinError(failure('protocol-error', `${why} (${status})`)))
 }

@@ -8,7 +8,7 @@ import { HASH_BYTES } from './merkle.ts'
 import { decodeCanonicalBase64, invalid } from './invalid.ts'
 
 const HEADER = 'c2sp.org/tlog-proof@v1'
-/** A path has at most one hash for each bit of the tree's size, and one more if it shows consistency. */
+/** The most hashes in a Merkle proof: one per bit of the tree's size, plus one for a consistency proof. */
 const MAX_HASHES = 64
 
 export type PathText = { readonly number: number; readonly path: readonly Uint8Array[]; readonly checkpoint: string }
@@ -23,7 +23,7 @@ export function extensionText({ number, path, checkpoint }: PathText): string {
 
 export function readInclusion(text: string): PathText {
   if (!text.startsWith(`${HEADER}\n`)) return invalid(`its first line is not ${HEADER}`)
-  // Skip the format's optional, unsigned `extra` line.
+  // Skip the optional `extra` line of c2sp.org/tlog-proof, which is not signed.
   return readPath(text.slice(HEADER.length + 1).replace(/^extra [A-Za-z0-9+/=]*\n/, ''), 'index')
 }
 

@@ -26,7 +26,7 @@ export function keyText({ name, id, publicKey }: NoteKey): string {
   return `${name}+${toHex(id)}+${toBase64(concatBytes([Uint8Array.of(ED25519), publicKey]))}`
 }
 
-/** Parses a key. Throws `proof-invalid` if it is malformed. */
+/** Parses a notary's public key from `NAME+ID+KEY`. Throws `proof-invalid` if it is malformed. */
 export function readKey(text: string): NoteKey {
   const [, name = '', id = '', encoded = ''] = /^([^\s+]+)\+([0-9a-f]{8})\+([A-Za-z0-9+/=]+)$/.exec(text.trim()) ?? []
   const bytes = decodeCanonicalBase64(encoded)
@@ -41,8 +41,8 @@ export function signedNote(text: string, { name, id }: NoteKey, signature: Uint8
 }
 
 /**
- * Returns the text of a note and the key that has signed it. Throws `proof-invalid` if none of the keys has, or if the
- * signature of one of them is wrong.
+ * Verifies a signed note, and returns its text and the key that signed it. Throws `proof-invalid` if none of `keys` has
+ * signed it, or if a signature by one of them is wrong.
  */
 export async function readNote(
   note: string,

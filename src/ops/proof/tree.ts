@@ -5,24 +5,29 @@
 import type { Subtrees } from './merkle.ts'
 import { consistencyPath, inclusionPath, nodeHash, rootOf } from './merkle.ts'
 
-/** Leaves are kept and read in blocks of this many. */
+/** Merkle leaves are stored and read in blocks of this many. */
 export const BLOCK_LEAVES = 256
 const BLOCK_LEVELS = 8
 
-/** Returns the hash of a leaf. The tree asks only for leaves in the blocks that a function names. */
+/**
+ * Returns the hash of the leaf at `index`. Each proof method of `HashTree` says which blocks of leaves it must cover.
+ */
 export type LeafAt = (index: number) => Uint8Array
 
 export interface HashTree {
   readonly size: number
-  /** Adds the hash of a leaf. */
+  /** Appends a leaf, given its hash. */
   add(leaf: Uint8Array): void
   root(): Uint8Array
   /**
-   * Returns the path of a leaf in the tree of the first `size` leaves, which may be smaller than the present one. Needs
-   * the leaves of the block that has `index`, and of the one in which the first `size` leaves end.
+   * Returns the inclusion proof of leaf `index` in the tree of the first `size` leaves, which may be an earlier state.
+   * `leafAt` must cover the blocks that contain leaves `index` and `size - 1`.
    */
   inclusionPath(index: number, size: number, leafAt: LeafAt): Uint8Array[]
-  /** Needs the leaves of the blocks in which the first `old` and the first `size` leaves end. */
+  /**
+   * Returns the consistency proof between two tree sizes. `leafAt` must cover the blocks that contain leaves `old - 1`
+   * and `size - 1`.
+   */
   consistencyPath(old: number, size: number, leafAt: LeafAt): Uint8Array[]
 }
 
@@ -40,7 +45,7 @@ export function createTree(): HashTree {
     }
     return hashOf
   }
-  /** Until a leaf opens the next block, `last` still has the whole previous block. */
+  /** Looks up a leaf in the newest block, `last`. A full block stays there until the next leaf is added. */
   const lastLeaf: LeafAt = (index) => last[index % BLOCK_LEAVES] as Uint8Array
 
   return {

@@ -1,9 +1,9 @@
 /**
- * This module's platform calls, the same in browsers and Node.js: Ed25519 verification and HTTP. A named exception in
- * `test/architecture/rules.ts`.
+ * The only platform calls of `skein/proof`, the same in browsers and Node.js: Ed25519 verification and HTTP. The
+ * architecture tests exempt this file from their ban on direct I/O.
  */
 
-/** Browsers have `crypto.subtle` only on pages that came by HTTPS or from this machine. */
+/** Verifies an Ed25519 signature with Web Crypto, which browsers provide only on pages from HTTPS or localhost. */
 export async function isSigned(publicKey: Uint8Array, text: Uint8Array, signature: Uint8Array): Promise<boolean> {
   const key = await crypto.subtle.importKey('raw', new Uint8Array(publicKey), 'Ed25519', false, ['verify'])
   return crypto.subtle.verify('Ed25519', key, new Uint8Array(signature), new Uint8Array(text))

@@ -1,4 +1,7 @@
-/** The manifest of an `--all-spaces` directory, which may also hold unrelated files and backups of deleted spaces. */
+/**
+ * The directory written by `skein backup --all-spaces`. A manifest lists its spaces, as it may also hold unrelated or
+ * old files.
+ */
 import {
   closeSync,
   existsSync,
@@ -16,10 +19,13 @@ import { refuse } from '../../../platform/base/index.ts'
 import { temporaryAt, unwritable } from '../index.ts'
 import { SUFFIX } from './backup-file.ts'
 
-/** Hidden, so that `DIR/*` in scripts still matches backup files only. */
+/** The manifest's name begins with a dot, so that `DIR/*` in scripts still matches only backup files. */
 const MANIFEST = '.skein-spaces.json'
 
-/** Call it before the spaces are saved, so that a restore notices what an interrupted backup lacks. */
+/**
+ * Writes the list of spaces. Call it before backing them up, so that a restore notices which an interrupted backup
+ * lacks.
+ */
 export function writeManifest(directory: string, spaces: readonly string[]): void {
   const path = join(directory, MANIFEST)
   const { path: unfinished, remove } = temporaryAt(`${path}.unfinished`)
@@ -39,7 +45,7 @@ export function writeManifest(directory: string, spaces: readonly string[]): voi
   }
 }
 
-/** Returns undefined for a backup of a version before 0.5.0, which has no manifest. */
+/** Reads the names of the backed-up spaces. Undefined for a backup from before 0.5.0, which has no manifest. */
 function readManifest(directory: string): readonly string[] | undefined {
   const path = join(directory, MANIFEST)
   if (!existsSync(path)) return undefined
@@ -48,21 +54,23 @@ function readManifest(directory: string): readonly string[] | undefined {
     const { spaces } = JSON.parse(json) as { readonly spaces: readonly unknown[] }
     if (spaces.every((name): name is string => typeof name === 'string' && isSpaceName(name))) return spaces.toSorted()
   } catch {
-    // Reported below.
+    // Invalid JSON is reported as a damaged manifest below.
   }
   return refuse('backup-damaged', `${path} is damaged`, `Delete it to restore every ${SUFFIX} file in the directory.`)
 }
 
 export type SpaceFile = { readonly name: string; readonly file: string }
 
-/** All spaces of the backup, `default` too. Empty if `path` is not such a directory. */
+/**
+ * Lists the backup file of every space, including `default`, in an `--all-spaces` directory. Empty for any other path.
+ */
 export function allSpaceFilesIn(path: string): readonly SpaceFile[] {
   if (statSync(path, { throwIfNoEntry: false })?.isDirectory() !== true) return []
   const names = readManifest(path) ?? namesIn(path).filter((name) => isSpaceName(name))
   return names.map((name) => ({ name, file: join(path, `${name}${SUFFIX}`) }))
 }
 
-/** Returns the file of this space if `path` is a directory with backups, and otherwise `path`. */
+/** Returns the backup file of the space `name` if `path` is a directory of backups, and otherwise `path` itself. */
 export function fileOfSpace(path: string, name: string): string {
   if (statSync(path, { throwIfNoEntry: false })?.isDirectory() !== true) return path
   const names = namesIn(path).filter((one) => isSpaceName(one))
@@ -78,8 +86,8 @@ function namesIn(directory: string): readonly string[] {
 }
 
 /**
- * Lists the files to restore, missing ones last, and warns of unlisted ones. Omits `default`, from which the new
- * cluster was created.
+ * Lists the spaces' backup files to restore, missing ones last, and warns of files not in the manifest. Omits
+ * `default`, from which the new cluster was created.
  */
 export function spaceFilesIn(directory: string, warn: (line: string) => void): readonly SpaceFile[] {
   const fileOf = (name: string): string => join(directory, `${name}${SUFFIX}`)

@@ -1,4 +1,4 @@
-/** A backup target in a directory, which may be on a shared file system. */
+/** Stores backups in a directory, which may be on a network file system. */
 import { randomBytes } from 'node:crypto'
 import type { Dirent } from 'node:fs'
 import { link, mkdir, open, readdir, readFile, rename, rm, stat } from 'node:fs/promises'
@@ -8,7 +8,7 @@ import { refuse } from '../../../platform/base/index.ts'
 import { temporaryAt, unwritable } from '../index.ts'
 import { processesAt } from './local-processes.ts'
 
-/** Temporary files: in progress, or left by a crash. */
+/** Matches the temporary file of a write that is in progress or was interrupted by a crash. */
 const UNFINISHED = /\.[0-9a-f]{16}\.new$/
 
 /** Tests replace `hardLink` to simulate file systems without hard links. */
@@ -37,7 +37,7 @@ export function openDirectory(root: string, hardLink: typeof link = link): Backe
     async list(prefix) {
       const found: Stored[] = []
       for await (const name of namesBelow(root, prefix.replace(/\/$/, ''))) {
-        // A concurrent command may have deleted the file.
+        // Skip a file that a concurrent backup or prune has deleted since the directory was read.
         const stats = UNFINISHED.test(name) ? undefined : await stat(pathOf(name)).catch(unlessMissing)
         if (stats !== undefined) found.push({ name, sizeBytes: stats.size })
       }
@@ -80,7 +80,7 @@ async function writeDurably(path: string, bytes: Uint8Array): Promise<void> {
   }
 }
 
-/** Publishes the file unless `path` exists. Only link(2) does that atomically. */
+/** Gives a finished temporary file the name `path`, unless that exists. Only link(2) does this atomically. */
 async function claim(unfinished: string, path: string, hardLink: typeof link): Promise<boolean> {
   try {
     await hardLink(unfinished, path)
@@ -116,7 +116,9 @@ async function syncDirectory(path: string): Promise<void> {
   }
 }
 
-/** Skein's subdirectories. Others, such as `lost+found`, may be unreadable or huge. */
+/**
+ * Matches the two-hex-digit subdirectories that Skein creates. Others, such as `lost+found`, may be unreadable or huge.
+ */
 const SUBDIRECTORY = /^[0-9a-f]{2}$/
 
 async function* namesBelow(root: string, name: string): AsyncGenerator<string> {

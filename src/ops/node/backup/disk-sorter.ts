@@ -4,11 +4,13 @@ import { join } from 'node:path'
 import type { PairSorter } from '../../../storage/mvcc/index.ts'
 import { unwritable } from '../index.ts'
 
-/** Each pair of a run: key length u32, value length u32, key, value. */
+/**
+ * The header of each pair in a sorted run on disk: key length (u32) and value length (u32). The key and value follow.
+ */
 const HEAD_BYTES = 8
 const RUN_BYTES = 24 * 1024 * 1024
 const WRITE_BYTES = 1024 * 1024
-/** The read-ahead budget, shared by all runs. */
+/** The total size of the read buffers during the merge, divided among all sorted runs. */
 const READ_BYTES = 16 * 1024 * 1024
 
 export type DiskSorter = PairSorter & { close(): void }
@@ -57,7 +59,10 @@ export function createDiskSorter(directory: string, runBytes: number = RUN_BYTES
     used = 0
   }
 
-  /** Buffers `needed` bytes, or returns false at the run's end. Never reuses a buffer: callers keep views of it. */
+  /**
+   * Buffers the next `needed` bytes of a sorted run, or returns false at its end. Allocates anew, as callers keep views
+   * of old buffers.
+   */
   const fill = (run: Run, needed: number, aheadBytes: number): boolean => {
     const left = run.bytes.length - run.from
     if (left >= needed) return true
@@ -97,7 +102,7 @@ export function createDiskSorter(directory: string, runBytes: number = RUN_BYTES
       const load = (run: Run): boolean =>
         fill(run, HEAD_BYTES, aheadBytes) &&
         fill(run, HEAD_BYTES + run.bytes.readUInt32LE(run.from) + run.bytes.readUInt32LE(run.from + 4), aheadBytes)
-      /** Unfinished runs, in descending order of their next key. */
+      /** The sorted runs that still have pairs to merge, in descending order of their next key. */
       const open: Run[] = []
       const place = (run: Run): void => {
         const key = headKey(run)

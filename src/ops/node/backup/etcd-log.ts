@@ -64,12 +64,12 @@ const CHANGE: MessageCodec<Change> = message<Change>(
   >[2],
 )
 
-/** A log entry's effect on the database: a write, a lease grant or revocation, or none. */
+/** The effect of an entry in etcd's WAL on its database: a write, a lease grant or revocation, or none. */
 type Effect = 'write' | { readonly lease: bigint; readonly isThere: boolean } | undefined
 
 /**
- * Returns the index of the first change after `applied` that the database lacks. etcd 3.4 does not advance its
- * consistent index for lease-only entries, so those are checked with `hasLease`.
+ * Returns the Raft index of the first change in etcd's WAL after `applied` that its database lacks. etcd 3.4 does not
+ * advance its consistent index for lease-only entries, so those are checked with `hasLease`.
  */
 export function firstMissing(
   directory: string,
@@ -103,7 +103,7 @@ export function firstMissing(
 
 function effectOf(data: Uint8Array): Effect {
   const change = valueOf(CHANGE.decode(data))
-  // Members publish their names as v2 requests, which change no keys.
+  // An entry that is not a v3 request changes no keys: etcd's members publish their names as v2 requests.
   if (change === undefined) return undefined
   const { leaseGrant, leaseRevoke, ...others } = change
   if (Object.values(others).some((one) => one !== undefined)) return 'write'

@@ -17,14 +17,16 @@ import { claimScratchPrefix } from './scratch-directory.ts'
 const DIGEST_BYTES = 32
 const READ_BYTES = 1024 * 1024
 const HEAD_BYTES = 64
-/** The conversion yields to the event loop this often, so that signals are handled. */
+/** Converting an etcd file yields to the event loop this often, so that Ctrl-C is handled. */
 const STEP_MS = 100
 const SAVE_HINT = 'Save a snapshot of that etcd, and name its file here: etcdctl snapshot save FILE'
 
 /** The summary of an etcd snapshot or data directory. */
 export type EtcdFileSummary = EtcdSummary & { readonly kind: 'snapshot' | 'data directory'; readonly sizeBytes: number }
 
-/** Calls `use` with `path`, or with a verified temporary conversion if `path` was written by etcd. */
+/**
+ * Calls `use` with the path of a Skein backup: `path` itself, or a verified temporary conversion if etcd wrote `path`.
+ */
 export async function withBackup<T>(
   path: string,
   use: (file: string, etcd?: EtcdFileSummary) => Promise<T>,
@@ -118,7 +120,7 @@ async function checkDigest(source: BoltSource): Promise<void> {
   if (!digest.digest().equals(source.read(sizeBytes, DIGEST_BYTES))) damaged('it was changed: its SHA-256 is wrong')
 }
 
-/** A killed etcd may have acknowledged writes that are only in its WAL. */
+/** Rejects an etcd data directory whose WAL has acknowledged writes that its database lacks, as after a kill. */
 function rejectUnappliedWal(dataDirectory: string, db: ReturnType<typeof openBolt>): void {
   const log = join(dataDirectory, 'member', 'wal')
   if (!existsSync(log)) damaged(`there is no ${log}, so the database may be incomplete`, SAVE_HINT)

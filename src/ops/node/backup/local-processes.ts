@@ -19,7 +19,10 @@ const LOCAL_FILE_SYSTEMS: ReadonlySet<number> = new Set([
   0x794c7630, // overlayfs
 ])
 
-/** Identifies processes as `BOOT_NAMESPACE_PID`, which can be part of a file name. `typeOf` is replaced in tests. */
+/**
+ * Identifies processes as `BOOT_NAMESPACE_PID` (boot id, PID namespace, pid), usable in file names. Tests replace
+ * `typeOf`.
+ */
 export function processesAt(directory: string, typeOf = (path: string): number => statfsSync(path).type): Processes {
   const scope = (): string | undefined => {
     try {

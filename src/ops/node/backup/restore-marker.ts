@@ -1,24 +1,24 @@
 /**
- * The marker key that a space holds while it is restored by value. It lets a repeated command resume, and distinguishes
- * a partly restored space from one in use.
+ * The marker key that a space holds while a backup is restored into it with ordinary puts. It lets a repeated `skein
+ * restore` resume, and distinguishes a partly restored space from one in use.
  */
 import { EMPTY, failure, refuse, SkeinError, text } from '../../../platform/base/index.ts'
 import type { Client, SpaceInfo } from '../../../client/index.ts'
 import { commandLine } from '../index.ts'
 import { count } from '../backup-files/index.ts'
 
-/** The slash is needed because sharded spaces require a partition key. */
+/** The marker key contains a slash because sharded spaces require a partition key prefix. */
 const MARKER_KEY = 'skein/restoring'
 
 export interface RestoreMarker {
   /**
-   * Sets the marker in an existing space, and resolves with true if a restore of the same backup is resumed. Rejects if
-   * the space is in use (`isInUse`) or holds part of another backup. `check` runs before any write.
+   * Writes the restore-in-progress key to a space, and resolves with true if an interrupted restore of the same backup
+   * resumes. Rejects if the space has live data (`isInUse`) or part of another backup. `check` runs before any write.
    */
   begin(check?: () => void): Promise<boolean>
-  /** Deletes the marker: the restore is complete. */
+  /** Deletes the restore-in-progress key, which marks the restore as complete. */
   end(): Promise<void>
-  /** Sets the marker again, if a step after `end` fails. */
+  /** Writes the restore-in-progress key again if a step after `end` fails, so that the restore can be resumed. */
   undoEnd(): Promise<void>
 }
 
@@ -62,7 +62,8 @@ export function restoreMarker(
     async begin(check) {
       const hint = `Choose another name, or ${deleteHint(name, connection)}`
       const found = await space.get().catch(async (error: unknown) => {
-        // Authentication is restored last, so a space that requires it when `default` does not is complete.
+        // A restore enables authentication last. So if this space requires it and `default` does not, it is fully
+        // restored and in use.
         const isRefused = error instanceof SkeinError && error.code === 'authentication-failed'
         if (!isRefused || name === 'default' || (await requiresAuth(client))) throw error
         throw inUse(`the space ${name} has logins already`, hint)
@@ -79,7 +80,7 @@ export function restoreMarker(
   }
 }
 
-/** With authentication enabled, even the status call may be rejected. */
+/** Whether a space has authentication enabled. A rejected status request counts as yes. */
 export async function requiresAuth({ users }: Client): Promise<boolean> {
   try {
     return (await users.status()).enabled

@@ -1,4 +1,4 @@
-/** Sends the records of a backup to a strong space, which keeps their revisions (replication/replica/spaces/restoring.ts). */
+/** Restores a strong space by sending it the raw records of a backup, which preserves revisions and history. */
 import { compareBytes, equalBytes, refuse, SkeinError, spaceId } from '../../../platform/base/index.ts'
 import type { Client } from '../../../client/index.ts'
 import { recordToRestore } from '../../../replication/replica/index.ts'
@@ -10,15 +10,20 @@ import { hasAuthEnabled } from './restore-users.ts'
 import type { SpaceBackup } from './space-backup.ts'
 import { readPairs } from './space-backup.ts'
 
-/** A larger record is sent alone, and still fits the message size limit. */
+/** The size limit of one batch of backup records. A larger record is sent alone, and still fits in one message. */
 const BATCH_BYTES = 256 * 1024
 
-/** Closes the space to clients, unless it is in use. Resolves with where to resume. */
+/**
+ * Starts a restore, which makes the space reject clients, unless it already has data. Resolves with where to resume.
+ */
 export function beginRestore(space: Client, { summary }: SpaceBackup): Promise<RestoreProgress> {
   return space.maintenance.restore({ type: 'begin', backup: summary.sha256, revision: summary.revision })
 }
 
-/** Sends the records after `begun.last`, opens the space, and resolves with its revision. */
+/**
+ * Sends the backup's records after the key `begun.last`, lets the space serve clients again, and resolves with its
+ * revision.
+ */
 export async function completeRestore(
   world: World,
   space: Client,
@@ -59,7 +64,8 @@ export async function completeRestore(
   try {
     return (await space.maintenance.restore({ type: 'finish', backup, after, compactedRevision })).revision
   } catch (error) {
-    // Only `finish` enables authentication during a restore, so this was a retry after a lost answer.
+    // Access denied here means success: only the restore's `finish` step enables authentication, so this was its retry
+    // after a lost response.
     if (isAccessDenied(error) && wasOpen && hasAuthEnabled(file.users)) return revision
     throw error
   }

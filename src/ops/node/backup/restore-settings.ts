@@ -13,14 +13,16 @@ export type Reporter = {
   progress(line: string): void
 }
 
-/** The settings of the shard that held `key`. An unsharded space has one entry, starting at the empty key. */
+/**
+ * Returns the saved settings of the shard that held `key`. An unsharded space has one entry, starting at the empty key.
+ */
 export function settingsAt(saved: readonly SpaceSettings[], key: Uint8Array): SpaceSettings | undefined {
   return saved.toSorted((a, b) => compareBytes(a.start, b.start)).findLast(({ start }) => compareBytes(start, key) <= 0)
 }
 
 /**
- * The space was created with the replication factor of its first shard, so only shards that had another one are
- * resized, and none if `keepsCopies`. A leader zone that the operator has set meanwhile stays.
+ * Restores each shard's replication factor and leader zone. The space was created with its first shard's factor, so
+ * only shards that differed are resized, and none if `keepsCopies`. Keeps a leader zone that is already set.
  */
 export async function restoreSettings(
   client: Client,
@@ -40,8 +42,9 @@ export async function restoreSettings(
 }
 
 /**
- * Runs `restoreObjects`, which creates the object metadata space, then applies that space's settings. Never lowers the
- * replication factor of an existing space. The default of three is skipped: five-server clusters raise it.
+ * Runs `restoreObjects`, which creates the object metadata space, then restores that space's replication factor and
+ * leader zone. Never lowers an existing factor. A saved factor of 3, the default, is skipped: five-server clusters
+ * raise it.
  */
 export async function withMetadataSettings<T>(
   client: Client,
@@ -68,7 +71,10 @@ export async function withMetadataSettings<T>(
   return restored
 }
 
-/** Only warns on failure: the new cluster may have different zones. */
+/**
+ * Restores a space's preferred leader zone. A failure is only a warning, because the new cluster may have different
+ * zones.
+ */
 async function restoreLeadZone(client: Client, group: SpaceInfo, zone: string, output: Reporter): Promise<void> {
   if (zone === '' || group.leadZone !== undefined) return
   await client.spaces.lead(group.name, zone).catch((error: unknown) => {

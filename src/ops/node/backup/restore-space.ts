@@ -1,6 +1,6 @@
 /**
- * Restores one space of a running cluster. A strong space keeps the revisions of its backup if it can; sharded and
- * available spaces are restored by value.
+ * Restores one space into a running cluster. A strong space keeps the revisions of its backup if possible; sharded and
+ * available spaces get only their values, through ordinary writes.
  */
 import { EMPTY, refuse, SkeinError, toHex } from '../../../platform/base/index.ts'
 import type { Client } from '../../../client/index.ts'
@@ -26,14 +26,14 @@ export type SpaceRestore = {
   readonly world: World
   readonly client: Client
   readonly output: Reporter
-  /** The space to fill, and the file as the operator named it. */
+  /** The name of the destination space, and the path of its backup file as the operator gave it. */
   readonly source: SpaceFile
   readonly file: SpaceBackup
-  /** Overrides the replication factors in `settings`. */
+  /** The replication factor from `--replicas`, which overrides the saved ones in `settings`. */
   readonly copies: number | undefined
   readonly settings: readonly SpaceSettings[]
   readonly bumpRevision: number
-  /** The options that make a suggested command reach this cluster. */
+  /** Connection options, such as `--endpoints`, to append to the commands that error hints suggest. */
   readonly connection?: string
 }
 
@@ -58,7 +58,10 @@ function ignoreExisting(error: unknown): void {
   if (!(error instanceof SkeinError) || error.code !== 'space-exists') throw error
 }
 
-/** Resolves with whether an interrupted restore is resumed. */
+/**
+ * Marks the space as being restored and applies its saved settings. Resolves with true if an interrupted restore
+ * resumes.
+ */
 async function beginByValue(restore: SpaceRestore, mark: RestoreMarker, check?: () => void): Promise<boolean> {
   const { source, output } = restore
   const isResumed = await mark.begin(check)
@@ -91,7 +94,8 @@ async function restoreAvailable(restore: SpaceRestore): Promise<void> {
   const { world, client, output, source, file } = restore
   const { name } = source
   const mark = markerFor(restore)
-  // If an existing space is of another kind, the servers reject the writes that follow.
+  // Create the available space unless it exists. If one of another kind has that name, the restore's writes are
+  // rejected.
   if (name !== 'default')
     await client.spaces.create(name, { ...copiesOf(restore), kind: 'available' }).catch(ignoreExisting)
   const isResumed = await beginByValue(restore, mark)
@@ -181,7 +185,10 @@ async function restoreWithRevisions(restore: SpaceRestore, space: Client, begun:
   return completeRestore(world, space, file, { begun, bumpRevision })
 }
 
-/** Writes the newest value of each key, the leases and the users, as a client. */
+/**
+ * Restores a strong space without its revisions: writes each key's latest value, the leases and the users as an
+ * ordinary client.
+ */
 async function restoreByValue(restore: SpaceRestore, space: Client, obstacle: Obstacle): Promise<undefined> {
   const { world, output, source, file } = restore
   const mark = markerFor(restore)
@@ -194,7 +201,8 @@ async function restoreByValue(restore: SpaceRestore, space: Client, obstacle: Ob
   output.progress(
     `warning: ${source.name} is restored by value, because ${obstacle.why}. Its revisions and versions start over: fencing tokens fall, and jobs lose their order and attempt counts. It accepts clients during the restore. ${obstacle.hint}`,
   )
-  // The file is read twice, because keys come before the leases that they need.
+  // Read the backup file once for leases and again for keys: it stores keys before the leases that they are attached
+  // to.
   await readPairs(world, file.path, async (pairs) => {
     for (const { key, value } of pairs) {
       const found = liveRecordOf(key, value)
@@ -213,7 +221,10 @@ async function restoreByValue(restore: SpaceRestore, space: Client, obstacle: Ob
   return undefined
 }
 
-/** An interrupted restore may have done everything but enable authentication, leaving the space open to anyone. */
+/**
+ * Throws if the backup has authentication enabled but the space does not: an interrupted restore may have left it
+ * unprotected.
+ */
 async function rejectIfAuthMissing(
   space: Client,
   { source: { name }, file, connection = '' }: SpaceRestore,
@@ -230,7 +241,7 @@ async function grant(space: Client, { id, ttl, remaining }: Lease): Promise<void
   try {
     await space.grantLease(remaining === 0 ? ttl : remaining, { id, keepAlive: false })
   } catch (error) {
-    // An earlier attempt to restore the file has already granted this lease.
+    // `lease-exists` is fine: an interrupted earlier restore has already granted the lease.
     if (!(error instanceof SkeinError) || error.code !== 'lease-exists') throw error
   }
 }

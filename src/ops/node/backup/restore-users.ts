@@ -9,10 +9,10 @@ export const hasAuthEnabled = (found: readonly UserOrRole[]): boolean =>
   found.some((one) => one.type === 'auth' && one.auth.isEnabled)
 
 /**
- * Keeps existing users and roles; a new space already has root if `default` has authentication enabled. A resumed
- * restore repeats the grants, which the interrupted one may have missed.
+ * Creates the backup's users and roles, but keeps existing ones; a new space already has root if `default` has
+ * authentication enabled. A resumed restore repeats the grants, which the interrupted one may have missed.
  *
- * Authentication is enabled last, right after the marker is deleted, because later calls would need credentials.
+ * Enables authentication last, after deleting the restore-in-progress key, because later calls would need credentials.
  */
 export async function restoreUsers(
   { users }: Client,
@@ -40,7 +40,8 @@ export async function restoreUsers(
   try {
     await users.enable()
   } catch (error) {
-    // Lets a repeated restore resume. If this fails too, that restore reports that authentication is off.
+    // Put the restore-in-progress key back, so that the restore can be resumed. If that fails too, the next attempt
+    // reports that authentication is off.
     await mark.undoEnd().catch(() => {})
     throw error
   }

@@ -1,4 +1,6 @@
-/** Temporary directories for the data of a backup. No handler runs after SIGKILL, so the next command cleans up. */
+/**
+ * Temporary directories for backup data during a restore. SIGKILL leaves them behind, so the next command removes them.
+ */
 import { lstatSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -7,7 +9,10 @@ import { processesAt } from './local-processes.ts'
 
 const OWNED = /^skein-restore-([\w-]+)-\w{6}$/
 
-/** Removes the directories of commands that have provably exited, and returns a prefix that identifies this one. */
+/**
+ * Removes temporary directories whose process has provably exited, and returns a name prefix that identifies this
+ * process.
+ */
 export function claimScratchPrefix(parent: string = tmpdir(), processes: Processes = processesAt(parent)): string {
   try {
     for (const name of readdirSync(parent)) {
@@ -17,7 +22,7 @@ export function claimScratchPrefix(parent: string = tmpdir(), processes: Process
         rmSync(path, { recursive: true, force: true })
     }
   } catch {
-    // The parent may not be listable, or another command is cleaning up. Neither stops this one.
+    // Cleanup is best effort: the temporary directory may be unreadable, or another command may be cleaning it too.
   }
   const self = processes.self()
   return self === undefined ? 'skein-restore-' : `skein-restore-${self}-`

@@ -25,19 +25,22 @@ import {
   settingsInSharded,
 } from '../../backup/formats/index.ts'
 
-/** The settings of spaces, by name. */
+/** The replication factor and leader zone of each space's shards, by space name. */
 export type Catalogue = ReadonlyMap<string, readonly SpaceSettings[]>
 
 export type SpaceBackup = {
   readonly path: string
   readonly summary: BackupSummary
   readonly kind: SpaceInfo['kind']
-  /** Only counted for strong spaces, as are `users`. */
+  /** The number of keys in the backup. Like `users`, it is collected only for strong spaces. */
   readonly keys: number
   readonly users: readonly UserOrRole[]
-  /** Undefined in backups of `default`, and of versions before 0.5.0. */
+  /**
+   * The space's replication factor and leader zone. Undefined for the space `default`, and in backups from before
+   * 0.5.0.
+   */
   readonly settings: readonly SpaceSettings[] | undefined
-  /** Empty except in a backup of `default`. */
+  /** The settings of all other spaces, which only the backup of the space `default` contains. Otherwise empty. */
   readonly catalogue: Catalogue
 }
 
@@ -46,7 +49,7 @@ const SETTINGS_IN = { strong: settingsIn, available: settingsInAvailable, wide: 
 const kindOf = (header: BackupHeader): SpaceInfo['kind'] =>
   isShardedBackup(header) ? 'wide' : isAvailableBackup(header) ? 'available' : 'strong'
 
-/** Reads the whole file, which verifies it. */
+/** Reads and verifies a space's whole backup file, and collects its kind, key count, users and settings. */
 export async function describeBackup(world: World, path: string): Promise<SpaceBackup> {
   const users: UserOrRole[] = []
   const catalogue = new Map<string, SpaceSettings[]>()
@@ -68,7 +71,7 @@ export async function describeBackup(world: World, path: string): Promise<SpaceB
   return { path, summary, kind: kindOf(summary), keys, users, settings, catalogue }
 }
 
-/** Empty unless `path` is a directory with a backup of `default`. */
+/** Reads all spaces' settings from `default.skein` in the backup directory `path`. Empty if there is no such file. */
 export async function catalogueIn(path: string): Promise<Catalogue> {
   const file = resolve(path, `default${SUFFIX}`)
   return existsSync(file) ? withDisk(async (world) => (await describeBackup(world, file)).catalogue) : new Map()
@@ -79,7 +82,10 @@ function unwrap<T>(result: Result<T> | undefined): T | undefined {
   return result?.value
 }
 
-/** Streams pages of records to `take`. If `take` throws, the file is drained and the error rethrown. */
+/**
+ * Streams a backup file's records to `take` in batches. If `take` throws, the rest is read and discarded, then the
+ * error rethrown.
+ */
 export async function readPairs(
   world: World,
   path: string,

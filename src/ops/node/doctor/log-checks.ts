@@ -5,22 +5,29 @@ import { isPeerRejection, peerRejection, seconds, WALL_CLOCK_METRIC } from '../.
 import type { Finding, Scrape } from '../../health/index.ts'
 import type { LogLine, ServerLog } from './read-logs.ts'
 
-/** Events that are normal when rare are reported from this count on. */
+/** Log events that are harmless when rare, such as a slow fsync, are reported once they occur this many times. */
 const OFTEN = 3
 const TERMS_PER_HOUR = 10
 const HOUR_MS = 3_600_000
 
-/** For a stopped server `nowMs` defaults to the end of its log. Slowness and elections count only in the last hour. */
+/**
+ * Diagnoses a server's log. Slowness and elections count only in the hour before `nowMs`, by default the last line's
+ * time.
+ */
 export function examineLog(log: ServerLog, nowMs: number = log.lines.at(-1)?.timeMs ?? 0): readonly Finding[] {
   const recent = { ...log, lines: log.lines.filter(({ timeMs }) => timeMs > nowMs - HOUR_MS) }
   return [...crashesOf(log), ...rejectedPeersOf(log), ...fullDiskOf(log), ...slownessOf(recent), ...electionsOf(recent)]
 }
 
-/** True if a running server's live metrics supersede this finding from its log. */
+/**
+ * True if a finding from a server's log can be dropped, because the server's current metrics show whether it still
+ * applies.
+ */
 export function isSupersededByMetrics({ code, peer }: Finding, metrics: Scrape): boolean {
   if (code === 'disk-full' || code === 'clock-jumps') return true
   if (!isPeerRejection(code)) return false
-  // Servers new enough to export clock metrics also export metrics on rejected peers.
+  // A server that exports its wall clock is new enough to export rejected peers too, so its log is not needed for
+  // those.
   if (metrics.has(WALL_CLOCK_METRIC)) return true
   const links = metrics.get('skein_link_up') ?? []
   return links.some(({ labels, value }) => labels['peer'] === peer && labels['lane'] === 'control' && value === 1)
@@ -84,7 +91,10 @@ function crashesOf(log: ServerLog): Finding[] {
   return findings
 }
 
-/** Returns the `serving` lines that follow an unclean shutdown: one with no stop or failure logged. */
+/**
+ * Returns the log lines of server starts (`serving`) that follow an unclean shutdown: one with no stop or failure
+ * logged.
+ */
 function uncleanRestarts({ lines }: ServerLog): LogLine[] {
   let isUp = false
   return lines.filter(({ event }) => {
@@ -96,7 +106,7 @@ function uncleanRestarts({ lines }: ServerLog): LogLine[] {
 }
 
 function fixOfFailure(line: LogLine): string {
-  // These WAL and engine invariants fail on disk I/O errors.
+  // Violations of these WAL and storage engine invariants are caused by disk I/O errors, not by bugs.
   if (/^log-(?:write|sync|segment|undo)-failed$|^engine-commits$/.test(textOf(line, 'invariant')))
     return `The disk failed. ${FAILURES['disk-failed'].hint}`
   if (textOf(line, 'invariant') === 'engine-value-sound') return FAILURES['engine-damaged'].hint
@@ -113,8 +123,8 @@ function rejectedPeersOf(log: ServerLog): Finding[] {
   for (const line of log.lines) {
     const peer = textOf(line, 'peer')
     if (line.event === 'peer-refused') newest.set(`${peer} ${textOf(line, 'code')}`, line)
-    // An inbound peer is rejected without a name, and retries every minute. So once any peer connects, forget the
-    // nameless rejections: a persistent one will recur.
+    // A rejected inbound connection is logged without the peer's name, and is retried every minute. So when any peer
+    // connects, drop the unnamed rejections: one that persists is logged again.
     else if (line.event === 'peer-up')
       for (const key of newest.keys()) if (key.startsWith(`${peer} `) || key.startsWith(' ')) newest.delete(key)
   }
@@ -206,7 +216,6 @@ function slowLoopOf(log: ServerLog): Finding[] {
   return findings
 }
 
-/** Reports frequent elections. */
 function electionsOf(log: ServerLog): Finding[] {
   const changes = named(log, 'raft-change')
   const terms = new Set(changes.map((line) => numberOf(line, 'term')))

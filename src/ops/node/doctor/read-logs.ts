@@ -14,7 +14,7 @@ export type ServerLog = { readonly server: string; readonly path: string; readon
 const NAME = 'server.log'
 /** Maximum bytes read from the end of each log file. Servers keep no more than this either. */
 const MAX_BYTES = 8 * 1024 * 1024
-/** Lines that are this much older than the newest one are left out. */
+/** Log lines that are more than this much older than the log's newest line are ignored. */
 const SPAN_MS = 24 * 60 * 60 * 1000
 
 /** Reads the log in the directory of a server, or the logs of all servers in the directory of a cluster. */
@@ -69,7 +69,7 @@ function readLine(line: string): LogLine | undefined {
     if (Number.isNaN(timeMs) || typeof level !== 'string' || typeof event !== 'string') return undefined
     return { timeMs, level, event, fields }
   } catch {
-    // The last line is truncated if the server was killed, and the first if only the file's tail was read.
+    // Skip a truncated log line: the last one if the server was killed, or the first if only the file's tail was read.
     return undefined
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Verifies that a cluster equals the etcd that it follows: keys and history (by HashKV), leases and their TTLs, users,
- * roles and passwords. The etcd must receive no writes meanwhile.
+ * Verifies before a cutover that Skein equals the etcd that it replicates: keys and history (by HashKV), leases and
+ * their TTLs, users, roles and passwords. etcd must receive no writes meanwhile.
  */
 import { closeSync, openSync, readSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
@@ -17,7 +17,10 @@ export type Side = { readonly client: Client; readonly endpoint: string }
 const DIGEST_BYTES = 32
 const SNAPSHOT_HINT = 'Begin again with a new snapshot of the etcd. Until then nothing has changed for its clients.'
 
-/** Compares HashKV at `revision` and returns the hash, or undefined if either side has compacted that revision. */
+/**
+ * Checks that etcd and Skein have the same HashKV at `revision`, and returns it. Undefined if either has compacted that
+ * revision.
+ */
 export async function compareKeys(
   etcd: Side,
   skein: Side,
@@ -26,7 +29,7 @@ export async function compareKeys(
 ): Promise<number | undefined> {
   const theirs = await hashAt(etcd, revision)
   if (theirs === undefined) return undefined
-  // HashKV depends on the compaction revision, so compact to the same one first.
+  // HashKV depends on the compaction revision, so first compact Skein to the same revision as etcd.
   if (theirs.compactRevision > compactedRevision)
     await skein.client.maintenance.follow({ type: 'compact', revision: theirs.compactRevision })
   const ours = await hashAt(skein, revision)
@@ -36,7 +39,10 @@ export async function compareKeys(
   return refuse('data-corrupt', `the keys are not equal: their checksum is ${numbers}`, SNAPSHOT_HINT)
 }
 
-/** HashKV rejects the compacted revision even if it is the newest. Revision 0 means the newest. */
+/**
+ * Fetches HashKV at `revision`. It rejects a compacted revision even if that is the latest, so then ask for revision 0
+ * (latest).
+ */
 async function hashAt({ client, endpoint }: Side, revision: number): Promise<HashKvResponse | undefined> {
   try {
     return await client.maintenance.hashKv(endpoint, revision)
@@ -47,14 +53,19 @@ async function hashAt({ client, endpoint }: Side, revision: number): Promise<Has
   }
 }
 
-/** Returns the number of leases, or undefined if they differ, as when one has expired since the last poll. */
+/**
+ * Returns the number of leases if etcd and Skein have the same ones. Undefined otherwise, as when one has just expired.
+ */
 export async function compareLeases(etcd: Client, { leases }: FollowState): Promise<number | undefined> {
   const nameOf = ({ id, ttl }: { readonly id: bigint; readonly ttl: number }): string => `${id.toString(16)} ${ttl}`
   const theirs = (await leaseTimes(etcd, await etcd.leases())).map(nameOf).toSorted()
   return theirs.join() === leases.map(nameOf).toSorted().join() ? theirs.length : undefined
 }
 
-/** Compares users and roles and returns the user count. Uses snapshots, the only source of password hashes. */
+/**
+ * Checks that etcd and Skein have the same users and roles, and returns the user count. Only snapshots expose password
+ * hashes.
+ */
 export async function compareUsers(etcd: Side, skein: Side): Promise<number> {
   const names = await Promise.all([etcd, skein].map(async ({ client }) => client.users.list()))
   const roles = await Promise.all([etcd, skein].map(async ({ client }) => client.users.roles.list()))

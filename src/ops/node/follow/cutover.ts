@@ -1,6 +1,6 @@
 /**
- * The cutover from etcd: compares both sides while the etcd receives no writes, then opens the cluster. Leases may
- * still expire there and delete keys, in which case the comparison is repeated.
+ * The cutover from etcd: compares it with Skein while it receives no writes, then lets Skein serve clients. Leases may
+ * still expire in etcd and delete keys, in which case the comparison is repeated.
  */
 import type { Side } from './comparison.ts'
 import { compareKeys, compareLeases, compareUsers } from './comparison.ts'
@@ -20,8 +20,8 @@ const ATTEMPTS = 60
 const PAUSE_MS = 500
 
 /**
- * Resolves once the cluster is open. Until then it is safe to interrupt and rerun. `known` is the cluster's state when
- * the etcd's writes were blocked.
+ * Resolves once Skein serves clients. Until then it is safe to interrupt and rerun. `known` is the migration's state
+ * when etcd's writes were blocked.
  */
 export async function cutOver(sides: Sides, etcd: Side, skein: Side, known: FollowState): Promise<Compared> {
   const { pause } = sides
@@ -29,13 +29,14 @@ export async function cutOver(sides: Sides, etcd: Side, skein: Side, known: Foll
   for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
     const { revision } = await follow(sides, (at) => at.revision >= at.etcd)
     const now = await retry(sides, async () => sides.skein.maintenance.follow({ type: 'look' }))
-    // Compare in parallel, because clients cannot write meanwhile.
+    // Compare keys, users and leases in parallel, to shorten the time in which clients cannot write to etcd.
     const [hash, users, leases] = await Promise.all([
       compareKeys(etcd, skein, revision, now),
       compareUsers(etcd, skein),
       compareLeases(sides.etcd, now),
     ])
-    // Stop accepting replicated changes. The cluster opens only if the etcd's revision has not advanced since.
+    // Make Skein stop accepting replicated changes. The cutover completes only if etcd's revision has not advanced
+    // since the comparison.
     last = await transition(sides, { ...last, revision }, { phase: 'equal' })
     const { header } = await retry(sides, async () => sides.etcd.range({ key: 'x', countOnly: true }))
     if (hash !== undefined && leases !== undefined && header?.revision === revision) {

@@ -1,4 +1,4 @@
-/** Builds the migration's dependencies (`Sides`) for a real Node.js process. */
+/** Bundles the etcd and Skein clients of a live migration with a real timer and random source. */
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Client } from '../../../client/index.ts'
 import type { World } from '../../../platform/world/index.ts'

@@ -11,7 +11,9 @@ import { hangupEnvironment } from '../index.ts'
 export type ChildEvents = {
   /** Called when the server is ready for clients. */
   onServing(): void
-  /** Called when the server was asked to stop. `why` is the name of the signal, or says that the pipe has closed. */
+  /**
+   * Called when the child server begins to stop. `why` is the signal's name, or says that its stdin pipe has closed.
+   */
   onStopping(why: unknown): void
   /** Called with each human-readable line of the server's stderr. */
   onLine(line: string): void
@@ -28,7 +30,10 @@ export type ChildEnd = {
 export interface Child {
   readonly pid: number | undefined
   signal(signal: NodeJS.Signals): void
-  /** Sends SIGSTOP. If this process dies while the server is paused, the server is woken, so that it can end. */
+  /**
+   * Sends SIGSTOP to the server. If the supervisor dies meanwhile, a helper shell sends SIGCONT, so that the server can
+   * exit.
+   */
   pause(): void
   resume(): void
 }
@@ -47,7 +52,7 @@ export function startChild(script: string, args: readonly string[], events: Chil
     events.onExit({ code, signal, error })
   }
   let guard: ChildProcess | undefined
-  /** Kills the guard shell, which could otherwise send SIGCONT to a reused pid. */
+  /** Kills the helper shell that would resume a paused server, which could otherwise send SIGCONT to a reused pid. */
   const dismiss = (): void => {
     guard?.kill('SIGKILL')
     guard = undefined
@@ -68,7 +73,7 @@ export function startChild(script: string, args: readonly string[], events: Chil
     error = new SkeinError(failure('internal', `a server could not be started: ${cause.message}`))
     if (child.pid === undefined) end(null, null)
   })
-  // `exit` is not used, because it may come before the last lines of output have been read.
+  // Wait for the child's `close` event rather than `exit`, which may fire before its last output has been read.
   child.on('close', end)
   return {
     pid: child.pid,

@@ -19,7 +19,7 @@ export const MAX_SERVERS = 15
 
 export type ClusterFile = {
   readonly servers: number
-  /** Server i listens on port + i - 1. */
+  /** The port of the first server, S1. The others use the following ports. */
   readonly port: number
   /** The cluster token, which distinguishes clusters with the same server names. */
   readonly token: string
@@ -27,7 +27,7 @@ export type ClusterFile = {
 
 export type ClusterDirectory = ClusterFile & {
   readonly keyFile: string
-  /** Whether the servers have been started before. */
+  /** True if the directory already held a cluster (a `cluster.json`) when it was opened. */
   readonly found: boolean
   /**
    * Durably writes the cluster key and `cluster.json`, which must precede any server start. `lostKey` is true if an
@@ -42,7 +42,10 @@ export type ClusterDirectory = ClusterFile & {
 const FILE = 'cluster.json'
 const KEY_FILE = 'cluster-key'
 const FORMAT = 1
-/** Leftovers of an interrupted first start or of the file system, which do not prevent creating a cluster. */
+/**
+ * Files that may be in a directory where a new cluster is created: leftovers of an interrupted first start, and
+ * `lost+found`.
+ */
 const OWN_NAMES: readonly string[] = [KEY_FILE, 'control.sock', LOST_AND_FOUND]
 
 export function serverName(index: number): string {
@@ -57,14 +60,14 @@ export function addressesOf(cluster: { readonly port: number; readonly servers: 
   return Array.from({ length: cluster.servers }, (_, i) => serverAddress(cluster, i))
 }
 
-/** Returns a first port to suggest if the ports of a cluster are taken. */
+/** Suggests another value for `--port`, for when the ports starting at `port` are taken. */
 export function otherPort(port: number): number {
   return port + (port < 60_000 ? 100 : -100)
 }
 
 /**
- * Returns undefined if the directory has no cluster. Throws `data-mismatch` or `data-newer` if the file cannot
- * be understood.
+ * Reads `cluster.json`, or returns undefined if there is none. Throws `data-mismatch` if it is invalid, or
+ * `data-newer`.
  */
 export function readClusterFile(directory: string): ClusterFile | undefined {
   const path = join(directory, FILE)
@@ -99,8 +102,8 @@ export function readClusterFile(directory: string): ClusterFile | undefined {
 }
 
 /**
- * Opens and locks the directory, and creates it if it does not exist. Throws `data-in-use`, `permission-denied`, and
- * `data-mismatch` if it has a cluster with another number of servers, or files that belong to no cluster.
+ * Creates a local cluster's directory if needed, and locks it. Throws `data-in-use`, `permission-denied`, or
+ * `data-mismatch` if it holds a cluster with another number of servers, or unrelated files.
  */
 export async function openClusterDirectory(
   world: World,
@@ -134,7 +137,7 @@ export async function openClusterDirectory(
     const keyFile = join(directory, KEY_FILE)
     let madeKey = false
     const save: ClusterDirectory['save'] = async () => {
-      // `replace` is durable, and creates files with mode 0600.
+      // `disk.replace` writes the cluster key durably, and with mode 0600.
       if (!existsSync(keyFile)) {
         await completed<void>((done) =>
           disk.replace(keyFile, [utf8(`${toHex(wanted.key ?? randomBytes(32))}\n`)], done),
@@ -149,13 +152,14 @@ export async function openClusterDirectory(
     }
     const undo = (): void => {
       if (before !== undefined) return
-      // `cluster.json` is deleted last, so that an interrupted undo leaves a cluster that can be started.
+      // Delete `cluster.json` last, so that an interrupted cleanup still leaves a cluster that can be started.
       for (let i = 0; i < cluster.servers; i++) rmSync(join(directory, serverName(i)), { recursive: true, force: true })
       if (madeKey) rmSync(keyFile, { force: true })
       rmSync(join(directory, FILE), { force: true })
     }
     const release = (): void => {
-      // This happens under the lock, so that no other process begins a cluster in the directory meanwhile.
+      // Remove a directory that we created before unlocking it, so that no other process creates a cluster in it
+      // meanwhile.
       if (!wasThere) removeIfUnused(directory)
       lock.release()
     }
@@ -166,7 +170,7 @@ export async function openClusterDirectory(
   }
 }
 
-/** Deletes the directory if it is empty but for the lock. */
+/** Deletes a cluster directory if it contains nothing but lock files. */
 function removeIfUnused(directory: string): void {
   try {
     const names = readdirSync(directory)
@@ -174,7 +178,7 @@ function removeIfUnused(directory: string): void {
     for (const name of names) rmSync(join(directory, name), { force: true })
     rmdirSync(directory)
   } catch {
-    // An empty directory does no harm: the next start uses it.
+    // Failing to remove the empty cluster directory is harmless: the next `skein up` uses it.
   }
 }
 

@@ -13,15 +13,17 @@ import type { ServerView } from './supervisor.ts'
 
 export type ControlCommand = 'kill' | 'pause' | 'resume' | 'restart' | 'list'
 export type ControlRequest = { readonly command: ControlCommand; readonly server?: string }
-/** The state of all servers after the command. */
+/** The supervisor's response to a control request: the state of all its server processes afterwards. */
 export type ControlAnswer = { readonly servers: readonly ServerView[] }
 
 const SOCKET = 'control.sock'
-/** Some Unix systems allow only 104 bytes for the path of a socket, with a zero at its end. */
+/** The longest Unix socket path that is portable: some systems allow only 104 bytes, including the terminating NUL. */
 const MAX_PATH_BYTES = 100
 const MAX_LINE_BYTES = 65_536
 const MAX_CONNECTIONS = 64
-/** The answer to a restart comes when the server is ready again, and a server with a long log needs time for that. */
+/**
+ * A long timeout: the supervisor answers `restart` only when the server is ready, which may mean replaying a long log.
+ */
 const RESPONSE_TIMEOUT_MS = 120_000
 
 export interface Control {
@@ -29,8 +31,8 @@ export interface Control {
 }
 
 /**
- * The caller must have locked the directory. So a socket that exists was left by a supervisor that died, and
- * is replaced.
+ * Listens on the control socket. The caller must hold the directory's lock, so an existing socket is stale and is
+ * replaced.
  */
 export async function openControl(
   directory: string,
@@ -79,7 +81,10 @@ async function answerTo(
   }
 }
 
-/** Throws `unreachable` if no supervisor listens, and the supervisor's own error if it refused the request. */
+/**
+ * Sends a request to the `skein up` of `directory`. Throws `unreachable` if none is running, or the error that it
+ * responds with.
+ */
 export async function sendControlRequest(directory: string, request: ControlRequest): Promise<ControlAnswer> {
   const line = await withShortPath(directory, (short) => exchange(short, `${JSON.stringify(request)}\n`)).catch(
     (error: NodeJS.ErrnoException) => {

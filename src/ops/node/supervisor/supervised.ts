@@ -13,13 +13,13 @@ export type Supervised = {
   readonly args: readonly string[]
   state: ServerState
   child: Child | undefined
-  /** True if the current process was asked to stop, so that its exit is expected. */
+  /** True if the server's process was asked to stop, so that its exit is not reported as a crash. */
   ordered: boolean
-  /** Callbacks for when the current process is ready, or exits before that. */
+  /** Callbacks for when the server's process is ready for clients, or has exited before that. */
   serving: ((error: SkeinError | undefined) => void)[]
-  /** Callbacks for when the current process exits. */
+  /** Callbacks for when the server's process exits. */
   gone: (() => void)[]
-  /** The tail of this server's command queue, which serialises its commands. */
+  /** A promise chain that runs this server's kill, pause, resume and restart commands one at a time. */
   queue: Promise<unknown>
 }
 
@@ -49,7 +49,7 @@ export function supervised(
   }
 }
 
-/** Starts the process, and resolves when it is ready. */
+/** Spawns a server's process, and resolves when it is ready for clients. */
 export async function startServer(slot: Supervised, script: string, events: SupervisedEvents): Promise<void> {
   slot.state = 'starting'
   slot.ordered = false
@@ -101,7 +101,7 @@ export async function stopServer(slot: Supervised, signal: NodeJS.Signals, limit
   slot.ordered = true
   slot.state = 'stopping'
   child.signal(signal)
-  // A stopped process handles the signal only after SIGCONT.
+  // A process paused by SIGSTOP handles SIGTERM only after SIGCONT.
   if (isPaused) child.resume()
   const timer = setTimeout(() => child.signal('SIGKILL'), limitMs)
   await gone

@@ -26,12 +26,12 @@ export type NotStarted = { readonly name: string; readonly error: SkeinError }
 type ServerOptions = {
   readonly name: string
   readonly address: string
-  /** Options of this server alone, as `--name=value`. */
+  /** Extra command-line options for this server only, as `--name=value`. */
   readonly more?: readonly string[]
 }
 
 export type SupervisorOptions = {
-  /** The script of the `skein` command. */
+  /** The path of the `skein` executable's script, which each child server runs. */
   readonly script: string
   readonly servers: readonly ServerOptions[]
   /** Addresses of a running cluster to join. If omitted, the servers bootstrap a new cluster. */
@@ -40,7 +40,7 @@ export type SupervisorOptions = {
   readonly keyFile: string
   readonly token: string
   readonly logLevel: string
-  /** Further options of each server, as `--name=value`. */
+  /** Extra command-line options for all servers, as `--name=value`. */
   readonly more: readonly string[]
   /** Called when a server exits unexpectedly. `isRemoved` means that it is no longer a member, and cannot restart. */
   onDown(name: string, how: string, isRemoved: boolean): void
@@ -52,22 +52,24 @@ export type SupervisorOptions = {
 
 export interface Supervisor {
   readonly servers: readonly ServerView[]
-  /** Starts all servers, waits until each is ready or has exited, and resolves with the failures. */
+  /** Starts all servers, waits until each is ready or has exited, and resolves with those that did not start. */
   startAll(): Promise<readonly NotStarted[]>
-  /** Sends SIGKILL. */
+  /** Sends SIGKILL to a server, and resolves when it has exited. */
   kill(name: string): Promise<void>
-  /** Sends SIGSTOP. The server keeps its connections, but answers nothing. */
+  /** Sends SIGSTOP to a server. Its connections stay open, but it responds to nothing. */
   pause(name: string): Promise<void>
   resume(name: string): Promise<void>
   /** Starts a server again. If it runs, it is stopped gracefully first. Resolves when it is ready. */
   restart(name: string): Promise<void>
-  /** Resolves when every process has exited. Idempotent. */
+  /** Stops all servers, and resolves when their processes have exited. Idempotent. */
   stop(): Promise<void>
 }
 
-/** Shorter than the default, because loopback latency is negligible. */
+/** The Raft election timeout of a local cluster: half the default, because loopback latency is negligible. */
 const ELECTION_TIMEOUT_MS = 500
-/** A server is killed after this long, to meet the two-second stop guarantee. */
+/**
+ * How long a server may take to stop before it gets SIGKILL: the supervisor promises to stop all within two seconds.
+ */
 const STOP_MS = 1_800
 
 export function createSupervisor(options: SupervisorOptions): Supervisor {
@@ -82,7 +84,8 @@ export function createSupervisor(options: SupervisorOptions): Supervisor {
       onStopAsked: (why) => options.onStopAsked(slot.name, why),
       onDown(how, { code, signal }) {
         if (stopping !== undefined) return
-        // A stop signal that the server had no time to report still stops the cluster.
+        // A server that exited on SIGTERM or SIGINT without reporting it first still counts as a request to stop the
+        // whole cluster.
         if (code === 0 || signal === 'SIGTERM' || signal === 'SIGINT') options.onStopAsked(slot.name, signal)
         else options.onDown(slot.name, how, code === EXIT_REMOVED)
       },
