@@ -128,9 +128,17 @@ function buildCommonJs(buildSync) {
 
 /** The `src/client` modules that operate queues, locks and counters. The console only inspects them and omits these. */
 const WORK = [
-  ...['await-job', 'claimed-job', 'push', 'repeat', 'session', 'take-jobs', 'time-limit', 'worker'].map(
-    (name) => `queue/${name}`,
-  ),
+  ...[
+    'await-job',
+    'claimed-job',
+    'push',
+    'repeat',
+    'retry-backoff',
+    'session',
+    'take-jobs',
+    'time-limit',
+    'worker',
+  ].map((name) => `queue/${name}`),
   ...['barrier', 'election', 'lock'].map((name) => `locks/${name}`),
   ...['cas-updates', 'counter', 'rate-limiter'].map((name) => `primitives/${name}`),
 ]

@@ -1,8 +1,8 @@
 /**
- * Completes, requeues or fails a claimed job. Each is one transaction fenced by the claim, so a worker that was paused
+ * Completes or requeues a claimed job. Each is one transaction fenced by the claim, so a worker that was paused
  * past its lease cannot affect a job that another worker now has.
  */
-import { failure, messageOf, SkeinError } from '../../platform/base/index.ts'
+import { failure, SkeinError } from '../../platform/base/index.ts'
 import type { Entry } from '../keys/entry.ts'
 import type { Lease } from '../lease-types.ts'
 import { stillExists } from '../locks/wait-queue.ts'
@@ -15,9 +15,6 @@ import type { JobMetadata, Records } from './key-layout.ts'
 import { keyIn, attemptsOf, DEFAULT_METADATA } from './key-layout.ts'
 import type { ClaimedJob, Session } from './session.ts'
 import { scheduleLeaseRelease } from './session-lease.ts'
-
-const MAX_BACKOFF_MS = 86_400_000
-const MAX_ERROR_LENGTH = 1_000
 
 export function claimedJobOf(session: Session, { job, about }: Taken, revision: number, lease: Lease): ClaimedJob {
   const { world, records, inHand, endings } = session
@@ -175,33 +172,6 @@ function requeueWithDelay(
     known === undefined ? { ...DEFAULT_METADATA, writes: 1, atMs } : { ...known, writes: known.writes + 2, atMs }
   const removal = [records.jobs.op.delete(id), records.claims.op.delete(id)]
   return [...removal, records.about.op.put(id, about), ...delayOperations(records, id, bytes, atMs)]
-}
-
-/** Fails the current attempt: schedules a retry with backoff, or dead-letters the job and resolves with true. */
-export async function fail(session: Session, hold: ClaimedJob, error: unknown): Promise<boolean> {
-  const { client, world, records } = session
-  const { jobs, claims, about, dead, why } = records
-  const { key: id, bytes } = hold.job
-  const known = hold.about?.value ?? DEFAULT_METADATA
-  // A claim made after all attempts are used up only serves to dead-letter the job, and does not count.
-  const tries = Math.min(attemptOf(hold), known.attempts)
-  const isDead = tries >= known.attempts
-  const failedMs = world.clock.wallMs()
-  const withError = { ...known, error: messageOf(error).slice(0, MAX_ERROR_LENGTH), failedMs }
-  const atMs = failedMs + Math.min(MAX_BACKOFF_MS, known.backoffMs * known.backoffFactor ** (tries - 1))
-  // Attempts are counted by the metadata key's version, so exclude this write of the retry time from the count.
-  const again = { ...withError, atMs, writes: hold.about === undefined ? 0 : known.writes + 1 }
-  const next = isDead
-    ? [about.op.delete(id), dead.op.put(id, bytes), why.op.put(id, { ...withError, tries })]
-    : [about.op.put(id, again), ...delayOperations(records, id, bytes, atMs)]
-  const { succeeded } = await client
-    .txn()
-    .if(hold.held)
-    .do(jobs.op.delete(id), claims.op.delete(id), ...next)
-    .commit()
-  hold.end(isDead ? 'the job has failed for the last time' : 'the job has failed, and is tried again later')
-  if (!succeeded) throw lost(hold.job.key)
-  return isDead
 }
 
 /** Delays a job again that a client with a fast clock made ready too early. Does not count as an attempt. */

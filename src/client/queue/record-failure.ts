@@ -3,7 +3,7 @@
  * lease is kept alive for other jobs, so without retries the job would stay claimed until the client exits.
  */
 import type { ClaimedJob, Session } from './session.ts'
-import { fail } from './claimed-job.ts'
+import { fail } from './retry-backoff.ts'
 import { backOff } from './session.ts'
 
 export type FailureCallbacks = {

@@ -1,0 +1,36 @@
+/** Handles a failed attempt at a job: a retry with exponential backoff, or the dead-letter queue after the last one. */
+import { messageOf } from '../../platform/base/index.ts'
+import { delayOperations } from './delayed-jobs.ts'
+import { DEFAULT_METADATA } from './key-layout.ts'
+import type { ClaimedJob, Session } from './session.ts'
+import { attemptOf, lost } from './claimed-job.ts'
+
+const MAX_BACKOFF_MS = 86_400_000
+const MAX_ERROR_LENGTH = 1_000
+
+/** Fails the current attempt: schedules a retry with backoff, or dead-letters the job and resolves with true. */
+export async function fail(session: Session, hold: ClaimedJob, error: unknown): Promise<boolean> {
+  const { client, world, records } = session
+  const { jobs, claims, about, dead, why } = records
+  const { key: id, bytes } = hold.job
+  const known = hold.about?.value ?? DEFAULT_METADATA
+  // A claim made after all attempts are used up only serves to dead-letter the job, and does not count.
+  const tries = Math.min(attemptOf(hold), known.attempts)
+  const isDead = tries >= known.attempts
+  const failedMs = world.clock.wallMs()
+  const withError = { ...known, error: messageOf(error).slice(0, MAX_ERROR_LENGTH), failedMs }
+  const atMs = failedMs + Math.min(MAX_BACKOFF_MS, known.backoffMs * known.backoffFactor ** (tries - 1))
+  // Attempts are counted by the metadata key's version, so exclude this write of the retry time from the count.
+  const again = { ...withError, atMs, writes: hold.about === undefined ? 0 : known.writes + 1 }
+  const next = isDead
+    ? [about.op.delete(id), dead.op.put(id, bytes), why.op.put(id, { ...withError, tries })]
+    : [about.op.put(id, again), ...delayOperations(records, id, bytes, atMs)]
+  const { succeeded } = await client
+    .txn()
+    .if(hold.held)
+    .do(jobs.op.delete(id), claims.op.delete(id), ...next)
+    .commit()
+  hold.end(isDead ? 'the job has failed for the last time' : 'the job has failed, and is tried again later')
+  if (!succeeded) throw lost(hold.job.key)
+  return isDead
+}
