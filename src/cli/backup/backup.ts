@@ -38,7 +38,7 @@ export async function backup(parsed: Parsed, output: Output, withClients: WithCl
   if (first === undefined || more.length > 0) usage('skein backup takes the name of a file, or status and a file')
   if (second !== undefined) {
     if (isAboutTarget(first)) {
-      const { useTarget } = await import('./kept-backups.ts')
+      const { useTarget } = await import('./snapshot-commands.ts')
       return useTarget(first, second, parsed, output)
     }
     if (isBucket(second)) usage('skein backup status takes a file: see skein backup list and check')
@@ -71,7 +71,7 @@ export async function backup(parsed: Parsed, output: Output, withClients: WithCl
   if (!isBucket(first)) warnInsideDataDirectory(first, output)
   if (parsed.flag('files')) {
     if (!isAll) usage('--files goes with --all-spaces, because objects and their metadata belong together')
-    const { saveWithObjects } = await import('./save-files.ts')
+    const { saveWithObjects } = await import('./backup-objects.ts')
     return saveWithObjects(parsed, output, first)
   }
   if (isBucket(first)) usage('backups in s3://BUCKET need --all-spaces --files')

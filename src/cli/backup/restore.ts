@@ -96,7 +96,7 @@ export async function restore(parsed: Parsed, output: Output): Promise<number> {
     const hasOthers = allSpaceFilesIn(file).some(({ name }) => name !== 'default')
     return createCluster(parsed, output, fileOfSpace(file, 'default'), hasOthers ? { place: file } : undefined)
   }
-  const { chooseSnapshot, restoreSavedObjects, withSavedSpaces } = await import('./restore-saved.ts')
+  const { chooseSnapshot, restoreSavedObjects, withSavedSpaces } = await import('./restore-objects.ts')
   const { targetAt } = await import('./targets.ts')
   const open = targetAt(file, parsed, output)
   // Choose the backup snapshot only once: the old cluster may still be writing newer ones to the same target.

@@ -9,7 +9,7 @@
  */
 export { checkElections } from './guarantees/election.ts'
 export { type Answer, type Call, createHistory, type HistoryRecorder, type Operation } from './history.ts'
-export { checkLinearizable } from './guarantees/linearizability.ts'
+export { checkLinearizable } from './guarantees/key-value.ts'
 export { checkHistory, type CheckHistoryOptions, type HistoryVerdict } from './jepsen/check.ts'
 export { type ModelName, MODELS } from './jepsen/validate-responses.ts'
 export { type Converted, convertHistory, type ConvertOptions } from './jepsen/convert.ts'
