@@ -57,12 +57,12 @@ type MirroredChanges = Extract<FollowEntry, { type: 'news' }>
 export type ApplyResponse = { readonly body: Uint8Array; readonly revision: number }
 
 export type StoreOptions = {
-  /** `onWritten` is called inside `apply`, in order, with the changes of each write that creates a revision. */
   /**
    * Whether a restore from backup is in progress (loading.ts). The store then opens at revision 1, which hides the
    * loaded keys.
    */
   readonly isLoading?: boolean
+  /** Called inside `apply`, in order, with the changes of each write that creates a revision. */
   readonly onWritten?: (changes: readonly WrittenChange[]) => void
   /** Called from inside `apply` with each change of a lease. */
   readonly onLease?: (change: LeaseChange) => void
