@@ -9,6 +9,8 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { parseSync } from 'oxc-parser'
 import { runHere } from '../../src/cli/cli.testkit.ts'
+import { CLIENT_OPTIONS } from '../../src/cli/client-session.ts'
+import { clusterOptions } from '../../src/cli/follow-up.ts'
 import type { Subcommand } from '../../src/cli/command.ts'
 import { COMMANDS as TABLE, withSubcommands } from '../../src/cli/commands.ts'
 import { commandsFor } from '../../src/cli/doctor/doctor-commands.ts'
@@ -69,7 +71,10 @@ function textsIn(path: string): readonly string[] {
 
 /** The subcommands of a command, if each of its forms begins with one. */
 function formsOf({ usage }: Subcommand): readonly string[] | undefined {
-  const firsts = usage.split(/ \| (?![^[]*\])/).map((form) => form.split(' ', 1)[0] ?? '')
+  const firsts = usage
+    .replaceAll(/\[(?:[^[\]]|\[[^\]]*\])*\]/g, '')
+    .split(' | ')
+    .map((form) => form.split(' ', 1)[0] ?? '')
   return firsts.every((word) => /^[a-z][a-z-]*$/.test(word)) ? firsts : undefined
 }
 
@@ -199,6 +204,11 @@ test('a suggested next step reaches the same cluster and space, whatever the nam
 })
 
 test('the advice of doctor names the servers that it was given', () => {
-  const commands = commandsFor({ addresses: ['[::1]:1', '[::1]:2'], from: 'option', directory: undefined }, false)
+  const endpoints = { addresses: ['[::1]:1', '[::1]:2'], from: 'option', directory: undefined } as const
+  const commands = commandsFor(
+    endpoints,
+    false,
+    clusterOptions(parseOptions('doctor', ['--endpoints', endpoints.addresses.join()], CLIENT_OPTIONS)),
+  )
   assert.deepEqual(wordsOf(commands.line('member remove S3')).slice(3), ['--endpoints', '[::1]:1,[::1]:2'])
 })

@@ -1,16 +1,16 @@
 /**
  * Functions fit a screen (CONTRIBUTING.md): at most 70 lines without the functions inside them, 150 with them, and at
- * most five positional arguments. Counted on the syntax tree, because text does not show where a function ends.
+ * most five positional arguments. Comment lines are free, so that no explanation is cut to fit. Counted on the syntax tree, because text does not show where a function ends.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { parseSync } from 'oxc-parser'
 import { isTest, readSources, repository, type Source } from './sources.ts'
 
-const MOST_LINES = 70
-const MOST_ARGUMENTS = 5
+const MAX_LINES = 70
+const MAX_ARGUMENTS = 5
 /** Including nested functions. A longer one hides a module: make it a state type with functions over it. */
-const MOST_IN_ALL = 150
+const MAX_IN_ALL = 150
 
 type Node = {
   readonly type: string
@@ -57,7 +57,8 @@ function functionsOf({ path, text }: Source): FoundFunction[] {
     const inner = Object.values(value).reduce((sum: number, each) => sum + visit(each, name), 0)
     if (!isFunction(value)) return inner
     const line = lineAt(value.start)
-    const spanned = lineAt(value.end) - line
+    const comments = text.slice(value.start, value.end).match(/^ *(?:\/\/|\/\*|\* |\*\/?$)/gm)?.length ?? 0
+    const spanned = lineAt(value.end) - line - comments
     found.push({ name, line, lines: spanned + 1 - inner, inAll: spanned + 1, parameters: value.params?.length ?? 0 })
     return spanned
   }
@@ -65,14 +66,14 @@ function functionsOf({ path, text }: Source): FoundFunction[] {
   return found
 }
 
-function breachesOf(source: Source, functions: readonly FoundFunction[] = functionsOf(source)): string[] {
-  const breaches: string[] = []
+function violationsOf(source: Source, functions: readonly FoundFunction[] = functionsOf(source)): string[] {
+  const violations: string[] = []
   for (const { line, lines, parameters } of functions) {
     const place = `${source.path}:${line}`
-    if (lines > MOST_LINES) breaches.push(`${place}: a function of ${lines} lines`)
-    if (parameters > MOST_ARGUMENTS) breaches.push(`${place}: ${parameters} arguments`)
+    if (lines > MAX_LINES) violations.push(`${place}: a function of ${lines} lines`)
+    if (parameters > MAX_ARGUMENTS) violations.push(`${place}: ${parameters} arguments`)
   }
-  return breaches
+  return violations
 }
 
 const PRODUCT: ReadonlyMap<Source, readonly FoundFunction[]> = new Map(
@@ -83,27 +84,27 @@ const PRODUCT: ReadonlyMap<Source, readonly FoundFunction[]> = new Map(
 
 test('functions have at most 70 lines of their own and five arguments', () => {
   assert.ok(PRODUCT.size > 400, 'the sources were found')
-  const breaches = Array.from(PRODUCT).flatMap(([source, functions]) => breachesOf(source, functions))
+  const violations = Array.from(PRODUCT).flatMap(([source, functions]) => violationsOf(source, functions))
   assert.equal(
-    breaches.length,
+    violations.length,
     0,
-    `\n${breaches.join('\n')}\nThe fix: split the function, or give it one argument with names.\n`,
+    `\n${violations.join('\n')}\nThe fix: split the function, or give it one argument with names.\n`,
   )
 })
 
 /** Returns the functions that are too long with their inner ones. */
-function roomsIn(sources: Iterable<readonly [Source, readonly FoundFunction[]]>): string[] {
+function oversizedIn(sources: Iterable<readonly [Source, readonly FoundFunction[]]>): string[] {
   return Array.from(sources).flatMap(([{ path }, functions]) =>
     functions
-      .filter(({ inAll }) => inAll > MOST_IN_ALL)
+      .filter(({ inAll }) => inAll > MAX_IN_ALL)
       .map(({ name, line, inAll }) => `${path}:${line}: ${name} has ${inAll} lines`),
   )
 }
 
 test('functions have at most 150 lines with those inside them', () => {
-  const breaches = roomsIn(PRODUCT)
+  const violations = oversizedIn(PRODUCT)
   const fix = 'The fix: give the state that the inner functions share a type, and make them functions over it.'
-  assert.equal(breaches.length, 0, `\n${breaches.join('\n')}\n${fix}\n`)
+  assert.equal(violations.length, 0, `\n${violations.join('\n')}\n${fix}\n`)
 })
 
 test('a function that is too long with its nested functions is reported by name', () => {
@@ -112,14 +113,14 @@ test('a function that is too long with its nested functions is reported by name'
     const one = { path: 'src/a.ts', text, code: text }
     return [one, functionsOf(one)]
   }
-  assert.deepEqual(roomsIn([source(145)]), [])
-  assert.deepEqual(roomsIn([source(146)]), ['src/a.ts:1: f has 151 lines'])
+  assert.deepEqual(oversizedIn([source(145)]), [])
+  assert.deepEqual(oversizedIn([source(146)]), ['src/a.ts:1: f has 151 lines'])
 })
 
 test('lines of inner functions do not count, and a long function with many arguments is found', () => {
   const lines = (count: number): string => 'x()\n'.repeat(count)
   const source = (text: string): Source => ({ path: 'src/a.ts', text, code: text })
-  assert.deepEqual(breachesOf(source(`function f() {\n${lines(40)}const g = () => {\n${lines(40)}}\n}`)), [])
-  assert.equal(breachesOf(source(`function f() {\n${lines(70)}}`)).length, 1)
-  assert.equal(breachesOf(source('const f = (a, b, c, d, e, f) => a')).length, 1)
+  assert.deepEqual(violationsOf(source(`function f() {\n${lines(40)}const g = () => {\n${lines(40)}}\n}`)), [])
+  assert.equal(violationsOf(source(`function f() {\n${lines(70)}}`)).length, 1)
+  assert.equal(violationsOf(source('const f = (a, b, c, d, e, f) => a')).length, 1)
 })

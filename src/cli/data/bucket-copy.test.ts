@@ -1,4 +1,4 @@
-/** Tests `skein bucket copy` against servers that hang or reject. `test/s3-parts.test.ts` uses real servers. */
+/** Tests `skein bucket copy` against servers that hang or reject. `test/s3-multipart.test.ts` uses real servers. */
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'

@@ -246,7 +246,10 @@ test('a bucket is restored hidden with all its grants, and opens once its object
       rights('films'),
       users.map((_, at) => (at === 0 ? 3 : 1)),
     )
-    assert.deepEqual([bucket({ bucket: 'photos' }), rights('photos'), service.space.under('e/')], ['gone', [], []])
+    assert.deepEqual(
+      [bucket({ bucket: 'photos' }), rights('photos'), service.space.under('e/')],
+      ['hasSameRules gone', [], []],
+    )
   }
 })
 

@@ -160,7 +160,7 @@ async function beginWithRevisions(restore: SpaceRestore, space: Client): Promise
   }
   const obstacle = {
     why: 'the upgrade of the cluster to 0.5.0 is not finished',
-    hint: `To keep the revisions, upgrade all servers and finish that before the restore: ${commandLine(`upgrade finish${connection}`)}`,
+    hint: `To keep the revisions, upgrade all servers and finish that before the restore: ${commandLine('upgrade finish') + connection}`,
   }
   if (!(await exists(client, name))) {
     rejectBump(restore, obstacle)

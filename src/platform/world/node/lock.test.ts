@@ -80,13 +80,13 @@ test('a server in another container is excluded, and the error names the holder'
  */
 const CONTENDER = `import fs from 'node:fs'
   const [, module, path, rounds] = process.argv
-  const { lockByNames } = await import(module)
+  const { lockBySocket } = await import(module)
   const file = path + '.holder'
   const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms))
   const isAlive = (pid) => { try { return pid > 0 && process.kill(pid, 0) } catch { return false } }
   const holder = () => Number(fs.readFileSync(file, 'utf8'))
   for (let held = 0; held < Number(rounds); ) {
-    const lock = await lockByNames(path)
+    const lock = await lockBySocket(path)
     if (lock === undefined) { await pause(Math.random() * 3); continue }
     if (isAlive(holder())) console.log('two at once')
     fs.writeFileSync(file, String(process.pid))
