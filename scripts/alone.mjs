@@ -8,10 +8,10 @@ const LOOK_MS = 200
 
 /** Locks `folder` and returns the release function. `root` is the checkout; `told` is called if it must wait. */
 export async function beAlone(root, folder, told = () => undefined) {
-  const lockByNames = await loadLock(root)
+  const lockBySocket = await loadLock(root)
   mkdirSync(folder, { recursive: true })
   for (let i = 0; ; i++) {
-    const lock = await lockByNames(folder)
+    const lock = await lockBySocket(folder)
     if (lock !== undefined) return lock.release
     if (i === 0) told()
     await setTimeout(LOOK_MS)
@@ -30,8 +30,8 @@ async function loadLock(root) {
     target: 'node20',
     logLevel: 'silent',
   })
-  const { lockByNames } = await import(
+  const { lockBySocket } = await import(
     `data:text/javascript;base64,${Buffer.from(outputFiles[0].text).toString('base64')}`
   )
-  return lockByNames
+  return lockBySocket
 }

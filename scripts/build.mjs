@@ -12,6 +12,8 @@ import { beAlone } from './alone.mjs'
 const root = fileURLToPath(new URL('..', import.meta.url))
 const dist = join(root, 'dist')
 const stamp = join(dist, '.built')
+/** The CommonJS bundle looks for the worker thread's entry point beside itself. */
+const THREAD_SHIM = join('src', 'server-thread.js')
 const tsc = join(root, 'node_modules', 'typescript', 'bin', 'tsc')
 
 /** Folders count too: their mtime changes when a file is added or removed. */
@@ -122,8 +124,7 @@ function buildCommonJs(buildSync) {
   writeFileSync(join(from, 'index.cjs'), "module.exports = require('./commonjs.cjs').skein\n")
   for (const name of ['client', 'edge', 'lab', 'proof'])
     writeFileSync(join(from, `${name}.cjs`), `module.exports = require('./commonjs.cjs').${name}\n`)
-  // The bundle looks for the worker thread's entry point beside itself.
-  writeFileSync(join(from, 'server-thread.js'), "import './server/embedded/server-thread.js'\n")
+  writeFileSync(join(dist, THREAD_SHIM), "import './server/embedded/server-thread.js'\n")
 }
 
 /** The `src/client` modules that operate queues, locks and counters. The console only inspects them and omits these. */
@@ -235,7 +236,7 @@ rmSync(stamp, { force: true })
 if (existsSync(dist)) {
   for (const file of readdirSync(dist, { recursive: true, encoding: 'utf8' })) {
     const source = file.replace(/\.(d\.ts|js\.map|js)$/, '.ts')
-    if (source !== file && !existsSync(join(root, source))) rmSync(join(dist, file))
+    if (source !== file && file !== THREAD_SHIM && !existsSync(join(root, source))) rmSync(join(dist, file))
   }
 }
 // Stamp with the start time, so that sources edited during the build count as changed.

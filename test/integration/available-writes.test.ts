@@ -38,7 +38,7 @@ test('values expire on all replicas, and a write reports its replica count', asy
   // Retry: a write waits only one second for other replicas, which a stalled machine can miss.
   await untilTrue('a write is on all copies', async () => {
     const { stdout } = await skein(['put', 'theme', 'dark', '--copies', '3', '--ttl', '60', ...at])
-    return stdout === 'OK on 3 copies\n'
+    return stdout === 'OK on 3 replicas\n'
   })
   assert.deepEqual(await first.register('theme').put('blue'), { copies: 1 })
   await new Promise<void>((resolve) => cluster.servers[2]?.running.stop(resolve))
