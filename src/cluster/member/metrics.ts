@@ -1,6 +1,6 @@
 /**
  * The member's metrics for `/metrics`. Those with an etcd equivalent use etcd's names, types and labels (checked by
- * `test/integration/metrics.test.ts`).
+ * `test/integration/metrics.long.test.ts`).
  */
 import type { MemberId, Metric } from '../../platform/base/index.ts'
 import { MAX_SUPPORTED_LEVEL, Metrics } from '../../platform/base/index.ts'

@@ -1,6 +1,6 @@
 /**
  * Classifies every gRPC method by what happens if it runs twice. Clients and forwarding servers both decide by this
- * table whether a call may go to a second server. `test/integration/call-effects.test.ts` fails for a method that is missing here.
+ * table whether a call may go to a second server. `test/integration/call-effects.long.test.ts` fails for a method that is missing here.
  */
 import { AUTHENTICATE_PATH, HEALTH_CHECK_PATH } from '../etcd/index.ts'
 import { AVAILABLE_PATHS } from './available-service.ts'

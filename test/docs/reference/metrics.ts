@@ -1,6 +1,6 @@
 /**
  * docs/reference/metrics.md, from the calls of `Metrics` in the source. A scrape would miss the metrics that appear only
- * in rare states. test/integration/metrics.test.ts checks the result against real servers.
+ * in rare states. test/integration/metrics.long.test.ts checks the result against real servers.
  */
 import assert from 'node:assert/strict'
 import type { CallExpression, Node } from 'oxc-parser'

@@ -148,7 +148,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/client/leases/leases.test.ts',
+      file: 'src/client/leases/leases.long.test.ts',
       name: 'validity counts from the request, however late the response',
     },
   },
@@ -206,7 +206,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/client/queue/job-queue.test.ts',
+      file: 'src/client/queue/job-queue.long.test.ts',
       name: 'a worker that lost its claim is notified, and cannot complete the job',
     },
   },
@@ -226,7 +226,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/client/queue/job-queue.test.ts',
+      file: 'src/client/queue/job-queue.long.test.ts',
       name: 'a claimed job goes to no other worker (client-side dispatch)',
     },
   },

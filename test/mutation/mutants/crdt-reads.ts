@@ -9,12 +9,12 @@ const WATCHES = {
 } as const
 const FRESHNESS = {
   test: {
-    file: 'src/replication/crdt/bounded-staleness.test.ts',
+    file: 'src/replication/crdt/bounded-staleness.long.test.ts',
     name: 'a replica that claims freshness has every earlier acknowledged write',
   },
 } as const
 const EXPIRY = {
-  test: { file: 'src/replication/crdt/expiry.test.ts', name: 'no value expires early, and every value expires' },
+  test: { file: 'src/replication/crdt/expiry.long.test.ts', name: 'no value expires early, and every value expires' },
 } as const
 
 export const CRDT_READ_MUTANTS: readonly Mutant[] = [
@@ -23,7 +23,7 @@ export const CRDT_READ_MUTANTS: readonly Mutant[] = [
     mistake: 'a client of an available space asks another server for each call',
     edits: [{ file: 'src/client/client.ts', text: 'staysAtServer: true', replacement: 'staysAtServer: false' }],
     test: {
-      file: 'src/client/rpc/replica-routing.test.ts',
+      file: 'src/client/rpc/replica-routing.long.test.ts',
       name: 'calls for an available space stick to one replica',
     },
   },
@@ -38,7 +38,7 @@ export const CRDT_READ_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/cluster/spaces/available-own-writes.test.ts',
+      file: 'src/cluster/spaces/available-own-writes.long.test.ts',
       name: 'a client’s last write wins after failover to a lagging server',
     },
   },
@@ -49,7 +49,7 @@ export const CRDT_READ_MUTANTS: readonly Mutant[] = [
       { file: 'src/cluster/spaces/available-replicas.ts', text: 'let open = copies.size', replacement: 'let open = 0' },
     ],
     test: {
-      file: 'src/cluster/spaces/available-own-writes.test.ts',
+      file: 'src/cluster/spaces/available-own-writes.long.test.ts',
       name: 'a client’s last write wins during a rolling restart',
     },
   },

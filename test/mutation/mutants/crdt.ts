@@ -3,7 +3,7 @@ import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
 const FOUND_BY = {
   test: {
-    file: 'src/replication/crdt/model.test.ts',
+    file: 'src/replication/crdt/model.long.test.ts',
     name: 'replicas match the model after any history, and converge',
   },
 } as const
@@ -154,7 +154,7 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/replication/crdt/model.test.ts',
+      file: 'src/replication/crdt/model.long.test.ts',
       name: 'a replica that replaces another on the same server catches up from its peers',
     },
   },
@@ -169,7 +169,7 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/replication/crdt/model.test.ts',
+      file: 'src/replication/crdt/model.long.test.ts',
       name: 'a replica keeps syncing with a peer that its catalogue did not list at first contact',
     },
   },
@@ -199,7 +199,7 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/cluster/spaces/available-faults.test.ts',
+      file: 'src/cluster/spaces/available-faults.long.test.ts',
       name: 'two starts from one disk image never reuse a dot',
     },
   },
@@ -243,7 +243,7 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/replication/crdt/model.test.ts',
+      file: 'src/replication/crdt/model.long.test.ts',
       name: 'a write that is not yet durable counts as missing on the peer',
     },
   },
@@ -258,7 +258,7 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/cluster/spaces/available-drain.test.ts',
+      file: 'src/cluster/spaces/available-drain.long.test.ts',
       name: 'a drained server replicates its isolated writes before deleting its replica',
     },
   },
@@ -273,7 +273,7 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/cluster/spaces/available-faults.test.ts',
+      file: 'src/cluster/spaces/available-faults.long.test.ts',
       name: 'a replica catches up after a long partition while writes continue',
     },
   },
@@ -288,7 +288,7 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/replication/crdt/full-sync.test.ts',
+      file: 'src/replication/crdt/full-sync.long.test.ts',
       name: 'a partition between distant replicas causes few full-state transfers',
     },
   },

@@ -3,14 +3,14 @@ import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
 const HISTORIES = {
   test: {
-    file: 'src/client/offline/device.test.ts',
+    file: 'src/client/offline/device.long.test.ts',
     name: 'writes apply exactly once despite message loss',
   },
 } as const
 
 const LOSSES = {
   test: {
-    file: 'src/client/offline/disk-loss.test.ts',
+    file: 'src/client/offline/disk-loss.long.test.ts',
     name: 'the client resends writes lost with a disk, unless they were reported as replicated',
   },
 } as const
@@ -194,6 +194,6 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
         replacement: 'store: surroundings.store',
       },
     ],
-    test: { file: 'src/client/offline/device.test.ts', name: 'slow commits cause no duplicates or lost writes' },
+    test: { file: 'src/client/offline/device.long.test.ts', name: 'slow commits cause no duplicates or lost writes' },
   },
 ]

@@ -41,7 +41,7 @@ export const NOTARY_MUTANTS: readonly Mutant[] = [
       { file: 'src/ops/notary/follow.ts', text: 'let isKnown = last === 0', replacement: 'let isKnown = true' },
     ],
     test: {
-      file: 'src/ops/notary/notary.test.ts',
+      file: 'src/ops/notary/notary.long.test.ts',
       name: 'a different last change, or a compaction past the notary, closes the tree',
     },
   },
@@ -56,7 +56,7 @@ export const NOTARY_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/ops/notary/notary.test.ts',
+      file: 'src/ops/notary/notary.long.test.ts',
       name: 'all signed changes survive a crash',
     },
   },

@@ -273,7 +273,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/objects/placement-groups/bit-flips.test.ts',
+      file: 'src/objects/placement-groups/bit-flips.long.test.ts',
       name: 'bits flipped in transit between servers are neither stored nor served',
     },
   },
@@ -349,7 +349,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/ops/backup/restore.test.ts',
+      file: 'src/ops/backup/restore.long.test.ts',
       name: 'an object that is written while it is being restored stays, with or without versioning',
     },
   },

@@ -71,7 +71,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/cluster/member/requests/jobs.test.ts',
+      file: 'src/cluster/member/requests/jobs.long.test.ts',
       name: 'a queue works before and after the upgrade is finished',
     },
   },

@@ -32,7 +32,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/cluster/member/groups/snapshots.test.ts',
+      file: 'src/cluster/member/groups/snapshots.long.test.ts',
       name: 'snapshot: a write that it contains and the follower resends is applied once',
     },
   },
@@ -106,7 +106,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/cluster/member/groups/snapshots.test.ts',
+      file: 'src/cluster/member/groups/snapshots.long.test.ts',
       name: 'a follower that is far behind gets a snapshot, once',
     },
   },
@@ -121,7 +121,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/cluster/member/groups/snapshots.test.ts',
+      file: 'src/cluster/member/groups/snapshots.long.test.ts',
       name: 'snapshot: the follower loses power after each disk operation',
     },
   },
@@ -171,7 +171,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/replication/replica/leases/lease-manager.test.ts',
+      file: 'src/replication/replica/leases/lease-manager.long.test.ts',
       name: 'a keep-alive is answered once leadership is confirmed, and not before',
     },
   },
@@ -215,7 +215,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/cluster/member/members/members.test.ts',
+      file: 'src/cluster/member/members/members.long.test.ts',
       name: 'one server grows to three and five, and shrinks to three again',
     },
   },

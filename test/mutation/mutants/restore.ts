@@ -3,7 +3,7 @@ import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
 const RESTORING = 'src/replication/replica/spaces/restoring.ts'
 const APPLIER = 'src/replication/replica/apply/applier.ts'
-const file = 'src/ops/node/backup/restore-revisions.test.ts'
+const file = 'src/ops/node/backup/restore-revisions.long.test.ts'
 const FAULTS = { file, name: 'a restored space equals its backup despite faults' } as const
 
 export const RESTORE_MUTANTS: readonly Mutant[] = [

@@ -95,7 +95,7 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/cluster/spaces/sharding/splits.test.ts',
+      file: 'src/cluster/spaces/sharding/splits.long.test.ts',
       name: 'a write retried after a split gets its original response',
     },
   },
@@ -181,7 +181,7 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/cluster/spaces/sharding/sharded-watches.test.ts',
+      file: 'src/cluster/spaces/sharding/sharded-watches.long.test.ts',
       name: 'a watch delivers the changes of all shards, and resumes from its token',
     },
   },
@@ -299,7 +299,7 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
     mistake: 'writes into a part that is being cut fail instead of waiting for the room',
     edits: [{ file: 'src/client/classify-error.ts', text: "  'part-full',\n", replacement: '' }],
     test: {
-      file: 'src/cluster/spaces/sharding/auto-split.test.ts',
+      file: 'src/cluster/spaces/sharding/auto-split.long.test.ts',
       name: 'writes that outpace a split wait for it',
     },
   },
@@ -314,7 +314,7 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/cluster/spaces/sharding/auto-split.test.ts',
+      file: 'src/cluster/spaces/sharding/auto-split.long.test.ts',
       name: 'a full partition key rejects only growing writes, and at once',
     },
   },

@@ -91,7 +91,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/cluster/member/groups/groups.test.ts',
+      file: 'src/cluster/member/groups/groups.long.test.ts',
       name: 'messages to or from an earlier replica do not reach the current one',
     },
   },
@@ -235,7 +235,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/cluster/spaces/spaces.test.ts',
+      file: 'src/cluster/spaces/spaces.long.test.ts',
       name: 'every server reports each space’s size and write rate',
     },
   },
@@ -250,7 +250,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/cluster/spaces/available-auth.test.ts',
+      file: 'src/cluster/spaces/available-auth.long.test.ts',
       name: 'users have the permissions that root grants on an available space, through any server',
     },
   },
@@ -265,7 +265,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/cluster/member/members/feature-levels.test.ts',
+      file: 'src/cluster/member/members/feature-levels.long.test.ts',
       name: 'a member that is down blocks no feature, even after all others have restarted',
     },
   },
@@ -280,7 +280,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: {
-      file: 'src/cluster/member/members/feature-levels.test.ts',
+      file: 'src/cluster/member/members/feature-levels.long.test.ts',
       name: 'a feature waits a bounded time for members that have not connected yet',
     },
   },

@@ -78,7 +78,7 @@ export const WAL_MUTANTS: readonly Mutant[] = [
           'if (!read.ok) return done(read)\n      const last = Math.min(extent.last, through)\n      for (const entry of read.value) {\n        if (entry.index < next || entry.index > last) continue',
       },
     ],
-    test: { file: 'src/storage/wal/log.test.ts', name: 'a read concurrent with an append finds every entry' },
+    test: { file: 'src/storage/wal/log.long.test.ts', name: 'a read concurrent with an append finds every entry' },
   },
   {
     name: 'checksum-ignored',
