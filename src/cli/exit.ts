@@ -6,6 +6,7 @@ import { commandName, EXIT_REMOVED } from '../ops/node/index.ts'
 export { refuse } from '../platform/base/index.ts'
 
 export const EXIT = {
+  /** Success. */
   ok: 0,
   /** The cluster or the operating system rejected the operation. */
   refused: 1,

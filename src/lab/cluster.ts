@@ -93,14 +93,8 @@ export function createSimCluster(
   const reach = createConnectivity(2 * electionTimeoutMs)
   const wasFull = (server: MemberId, withinMs: number): boolean =>
     servers.some(({ member, process }) => member?.id === server && process.disk.fullAtMs >= simulation.nowMs - withinMs)
-  const moves = createMoves({
-    tell: report,
-    reach,
-    wasFull,
-    replaceAfterMs,
-    electionTimeoutMs,
-    nowMs: () => simulation.nowMs,
-  })
+  const nowMs = (): number => simulation.nowMs
+  const moves = createMoves({ tell: report, reach, wasFull, replaceAfterMs, electionTimeoutMs, nowMs })
   const spaceInvariants = createSpaceInvariants(report, () => moves.spaces)
   const [moments, homeMoments] = [createFaultTriggers(), createFaultTriggers()]
   const holders = createServingReplicas()

@@ -27,7 +27,7 @@ export async function runFailoverDemo(
   connect: Connect,
   { chapter, say: tell }: Narrator,
 ): Promise<void> {
-  const servers = supervisor.servers
+  const { servers } = supervisor
   const addresses = servers.map((server) => server.address)
   const all = connect({ endpoints: addresses })
   const to = (server: ServerView): Client => connect({ endpoints: [server.address], timeoutMs: LIMIT_MS })
@@ -50,12 +50,10 @@ export async function runFailoverDemo(
 
   chapter('Five servers act as one.')
   const first = await leaderNow()
-  tell(`${servers.map((one) => one.name).join(', ')} run as separate processes. ${server(first).name} leads.`, {
-    leader: server(first).name,
-  })
-  const [writer, reader] = [server(first + 1), server(first + 2)]
+  const leader = server(first).name
+  tell(`${servers.map((one) => one.name).join(', ')} run as separate processes. ${leader} leads.`, { leader })
+  const [writer, reader, through] = [server(first + 1), server(first + 2), to(server(first + 1))]
   await all.status(writer.address)
-  const through = to(writer)
   await through.status(writer.address)
   const tookMs = await save(through, KEY, '100')
   await expectBalance(to(reader), '100', false)
