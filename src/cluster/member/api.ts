@@ -19,6 +19,7 @@ import { makesLarger } from './requests/write-growth.ts'
 import { createMaintenanceRequests } from './requests/maintenance-requests.ts'
 import type { MemberState } from './member.ts'
 import { createMemberRequests } from './members/member-requests.ts'
+import type { Metadata } from './metadata/metadata.ts'
 import { serverMetrics } from './metrics.ts'
 import { createShardQuota } from './storage/shard-quota.ts'
 import { createQuota, freesOf, type Quota, quotaOf } from './storage/quota.ts'
@@ -30,7 +31,7 @@ import type { StoredBytes } from './storage/stored-bytes.ts'
 import { createStoredBytes } from './storage/stored-bytes.ts'
 import { createTokens, TOKEN_TTL_MS } from './users/tokens.ts'
 import type { ServerStatus } from './types.ts'
-import type { Users } from './users/users.ts'
+import type { Users, UsersContext } from './users/users.ts'
 import { createUsers } from './users/users.ts'
 import { watchAs } from './users/user-watches.ts'
 
@@ -42,7 +43,7 @@ export type SpaceApi = Api & {
 }
 
 /** Creates the API of a space with a local replica. Membership requests go to the home group. */
-export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Replica): SpaceApi {
+export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Metadata): SpaceApi {
   const { world, options, settings, self, identity, directory, storage, links } = member
   const { electionTimeoutMs, heartbeatIntervalMs, requestTimeoutMs } = settings
   const { clusterId, replica, leaderless, isJoining } = copy
@@ -55,7 +56,7 @@ export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Rep
   const own = (): StoredBytes | undefined => (home.spaces().length === 0 ? undefined : stored)
   const upkeep = startAutoCompaction(member, copy, own)
   const quota = openQuota(member, copy, { stored, own }, upkeep.history)
-  const checkSession = createSessionCheck(storage.engine, replica, clusterId)
+  const checkSession = createSessionCheck(() => storage.engine.appliedIndex(replica.group), replica, clusterId)
   const status = (): ServerStatus => statusOf(member, copy)
   const requests: Requests = {
     clusterId,
@@ -139,7 +140,7 @@ export function createApi(member: MemberState, home: Replica, sizeBytes: ServedS
   )
 }
 
-function openUsers(member: MemberState, replica: Replica, generation: ClusterId): Users {
+function openUsers(member: MemberState, replica: UsersContext['replica'], generation: ClusterId): Users {
   const { world, options, settings, passwords, levels, jwt, identity, clocks } = member
   const own = createTokens(clocks.agreed, options.clusterKey, generation, options.authTokenTtlMs ?? TOKEN_TTL_MS)
   const space = generation === identity.current.cluster ? undefined : generation

@@ -2,7 +2,6 @@
 import type { MemberId } from '../../platform/base/index.ts'
 import { LEVELS } from '../../platform/base/index.ts'
 import { createLinks } from '../../replication/transport/index.ts'
-import type { Replica } from '../../replication/replica/index.ts'
 import { createTasks } from '../../platform/tasks/index.ts'
 import { createMemberClocks } from './members/clocks.ts'
 import { createGroups } from './groups/groups.ts'
@@ -13,6 +12,7 @@ import { createLeaderless } from './groups/leaderless.ts'
 import { createLevels, protocols } from './members/feature-levels.ts'
 import { LIMITS } from './limits.ts'
 import type { MemberContext, MemberState } from './member.ts'
+import type { Metadata } from './metadata/metadata.ts'
 import { createDirectory } from './members/directory.ts'
 import { linksHandlers } from './members/peer-events.ts'
 import { createEventExchange } from './history/event-exchange.ts'
@@ -50,7 +50,7 @@ export function createMember(context: MemberContext, first: Identity): MemberSta
   )
   const directory = createDirectory({ world, self, links, identity: () => identity.current, ...dialling(context) })
   const transport = createTransport(world, links, () => directory.peers)
-  const home = (): Replica | undefined => groups.get(HOME_GROUP)
+  const home = (): Metadata | undefined => groups.get(HOME_GROUP)
   const levels = createLevels({ self, links, identity, home, requestTimeoutMs, nowMs: () => world.clock.monotonicMs() })
   const tasks = createTasks(world)
   const clocks = createMemberClocks({ world, tasks, self, home, peers: () => directory.peers, levels, transport })
@@ -75,6 +75,7 @@ export function createMember(context: MemberContext, first: Identity): MemberSta
     tasks,
     ...remembered,
     groups,
+    metadata: home,
     publishing: publishAttributes({
       world,
       tasks,

@@ -11,6 +11,7 @@ import type { Leaderless } from './groups/leaderless.ts'
 import type { Levels } from './members/feature-levels.ts'
 import type { MemberListener } from './member-listener.ts'
 import type { Directory } from './members/directory.ts'
+import type { Metadata } from './metadata/metadata.ts'
 import type { Settings } from './options.ts'
 import type { Passwords } from './users/passwords.ts'
 import type { DailyDowntime } from './history/daily-downtime.ts'
@@ -57,6 +58,8 @@ export type MemberState = MemberContext & {
   /** Hourly job counts of the queues in spaces that this server has led. */
   readonly jobs: JobCounts
   readonly groups: Groups
+  /** The cluster's metadata. Undefined until it is recovered, and once the member has closed. */
+  readonly metadata: () => Metadata | undefined
   /** The task that publishes this server's name and addresses to the membership. */
   readonly publishing: Task
   readonly stopper: Stopper

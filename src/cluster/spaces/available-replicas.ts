@@ -6,10 +6,9 @@ import type { ClusterId, Failure, GroupId, MemberId, Result } from '../../platfo
 import { err, failure, ok, spaceId } from '../../platform/base/index.ts'
 import type { CrdtReplica, ReplicaLag } from '../../replication/crdt/index.ts'
 import { openCrdtReplica } from '../../replication/crdt/index.ts'
-import type { Replica } from '../../replication/replica/index.ts'
 import { authorizeValues, restoredInterval } from '../../replication/replica/index.ts'
 import type { ReplicaLagView, PeerFrame, SpaceRecord } from '../../protocol/wire/index.ts'
-import type { Directory, Groups, MemberContext, EventHistory, ServerTransport } from '../member/index.ts'
+import type { Directory, Groups, MemberContext, EventHistory, ServerTransport, Metadata } from '../member/index.ts'
 import { generationIdOf, LIMITS, quotaOf } from '../member/index.ts'
 import type { DeviceTokens } from './offline-tokens.ts'
 import { createDeviceTokens } from './offline-tokens.ts'
@@ -84,7 +83,7 @@ export type AvailableReplicasContext = Pick<MemberContext, 'world' | 'options' |
   readonly cluster: ClusterId
   readonly groups: Pick<Groups, 'recovered'>
   readonly transport: Pick<ServerTransport, 'of'>
-  readonly home: () => Replica | undefined
+  readonly home: () => Metadata | undefined
   readonly directory: Pick<Directory, 'nameOf'>
   readonly past: Pick<EventHistory, 'tellOfSpace'>
   /** The space's local size, or undefined until measured. */
@@ -117,9 +116,9 @@ export function createAvailableReplicas(context: AvailableReplicasContext): Avai
    * replacement.
    */
   const listed = (space: GroupId): SpaceRecord['copies'] => {
-    const replica = home()
-    const record = replica?.spaces().find(({ number }) => number === space)
-    return record?.copies.filter(({ server }) => replica?.status().membership.removed.has(server) !== true) ?? []
+    const metadata = home()
+    const record = metadata?.spaces().find(({ number }) => number === space)
+    return record?.copies.filter(({ server }) => metadata?.status().membership.removed.has(server) !== true) ?? []
   }
   const peersOf = (space: GroupId): readonly MemberId[] =>
     listed(space).flatMap(({ server }) => (server === self ? [] : [server]))
@@ -167,9 +166,9 @@ export function createAvailableReplicas(context: AvailableReplicasContext): Avai
           clusterId: generationIdOf(cluster, number),
           memberId: self,
           refusalOf(caller, access) {
-            const replica = home()
-            if (replica === undefined) return failure('stopping', 'this server is shutting down')
-            return authorizeValues(replica.auth, caller, { name, rights: replica.rightsIn(number) }, access)
+            const metadata = home()
+            if (metadata === undefined) return failure('stopping', 'this server is shutting down')
+            return authorizeValues(metadata.auth, caller, { name, rights: metadata.rightsIn(number) }, access)
           },
           write: copy.write,
           ...readsOf(copy),

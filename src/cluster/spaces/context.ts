@@ -1,6 +1,5 @@
 /** The context shared by the components of the spaces module. */
-import type { Replica } from '../../replication/replica/index.ts'
-import type { MemberState } from '../member/index.ts'
+import type { MemberState, Metadata } from '../member/index.ts'
 import type { AvailableReplicas } from './available-replicas.ts'
 import type { ReplicaLocations } from './replica-locations.ts'
 
@@ -10,5 +9,5 @@ export type SpacesContext = {
   /** The local replicas of available spaces. */
   readonly available: AvailableReplicas
   readonly member: MemberState
-  readonly home: Replica
+  readonly home: Metadata
 }

@@ -2,7 +2,7 @@
 import { spaceId } from '../../platform/base/index.ts'
 import type { Replica, ReplicaOptions } from '../../replication/replica/index.ts'
 import type { SpaceRecord } from '../../protocol/wire/index.ts'
-import type { MemberState } from '../member/index.ts'
+import type { MemberState, Metadata } from '../member/index.ts'
 import { replicaOptions } from '../member/index.ts'
 
 /**
@@ -22,7 +22,7 @@ export type AssignedReplica = { readonly space: SpaceRecord; readonly copy: Spac
 
 export function spaceGroupOptions(
   member: MemberState,
-  home: Replica,
+  home: Metadata,
   { space, copy }: AssignedReplica,
 ): ReplicaOptions {
   const { settings, identity } = member

@@ -1,9 +1,8 @@
 /** Sets a strong space's preferred leader zone. The catalogue stores it, and leader-rebalancer.ts moves the leader. */
 import type { Failure, Result } from '../../platform/base/index.ts'
 import { err, failure, ok } from '../../platform/base/index.ts'
-import type { Replica } from '../../replication/replica/index.ts'
 import type { ClientSession, LeadSpaceRequest, SpaceRecord, SpaceView } from '../../protocol/wire/index.ts'
-import type { Levels } from '../member/index.ts'
+import type { Levels, Metadata } from '../member/index.ts'
 import type { ChangeCatalogue } from './placement-requests.ts'
 import { shardRequiredError } from './placement-requests.ts'
 import type { ReplicaLocations } from './replica-locations.ts'
@@ -22,7 +21,7 @@ export interface SpaceZones {
 }
 
 export type SpaceZonesContext = {
-  readonly home: Pick<Replica, 'spaces' | 'linearizable'>
+  readonly home: Pick<Metadata, 'spaces' | 'linearizable'>
   readonly served: Pick<ReplicaLocations, 'siteOf' | 'hasSite'>
   readonly levels: Pick<Levels, 'need'>
   /** Caps a deadline by the server's request timeout. */

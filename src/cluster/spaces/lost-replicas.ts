@@ -4,7 +4,7 @@
  */
 import type { MemberId, Result } from '../../platform/base/index.ts'
 import { ok } from '../../platform/base/index.ts'
-import type { Replica } from '../../replication/replica/index.ts'
+import type { Metadata } from '../member/index.ts'
 import type { SpaceReplica, SpaceRecord } from '../../protocol/wire/index.ts'
 import { encodeSpaceChange } from '../../protocol/wire/index.ts'
 import type { World } from '../../platform/world/index.ts'
@@ -30,7 +30,7 @@ export function withoutLost(
 
 /** Removes a server's replicas of available spaces from the catalogue, except a space's last one. */
 export function removeLostReplicas(
-  { home, clock }: { readonly home: Replica; readonly clock: World['clock'] },
+  { home, clock }: { readonly home: Metadata; readonly clock: World['clock'] },
   server: MemberId,
   deadlineMs: number,
   done: (result: Result<void>) => void,

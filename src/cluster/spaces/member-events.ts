@@ -28,7 +28,7 @@ export type SpaceListener = MemberListener &
   }
 
 export function createSpaceListener(member: MemberState): SpaceListener {
-  const { world, self, settings, storage, identity, directory, transport, groups } = member
+  const { world, self, settings, storage, identity, directory, transport } = member
   let parts: ListenerComponents | undefined
   let isDiskFull = false
   let files: BlobLocations = { hasFiles: () => false, mayHaveFiles: () => false }
@@ -48,7 +48,7 @@ export function createSpaceListener(member: MemberState): SpaceListener {
   const available = createAvailableReplicas({
     ...member,
     cluster: identity.current.cluster,
-    home: () => groups.get(HOME_GROUP),
+    home: member.metadata,
     sizeOf: (space) => parts?.figures.sizeOf(space),
   })
   const stopListening = storage.listen({

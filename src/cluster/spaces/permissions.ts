@@ -1,11 +1,10 @@
 /** Grants and lists user permissions on available and sharded spaces. The catalogue stores them. */
 import type { Done, GroupId, Result } from '../../platform/base/index.ts'
 import { err, failure, ok } from '../../platform/base/index.ts'
-import type { Replica } from '../../replication/replica/index.ts'
 import { spaceNameOf } from '../../replication/replica/index.ts'
 import type { AllowRequest, ClientSession, SpaceUsersRequest, SpaceUserView } from '../../protocol/wire/index.ts'
 import { permissionToNumber, permissionFromNumber } from '../../protocol/wire/index.ts'
-import type { Levels } from '../member/index.ts'
+import type { Levels, Metadata } from '../member/index.ts'
 import type { ChangeCatalogue } from './placement-requests.ts'
 
 export interface SpacePermissionCalls {
@@ -27,7 +26,7 @@ export interface SpacePermissionCalls {
 }
 
 export type SpacePermissionsContext = {
-  readonly home: Pick<Replica, 'spaces' | 'rightsIn' | 'linearizable'>
+  readonly home: Pick<Metadata, 'spaces' | 'rightsIn' | 'linearizable'>
   readonly levels: Pick<Levels, 'need'>
   /** Caps a deadline by the server's request timeout. */
   readonly limit: (deadlineMs: number) => number

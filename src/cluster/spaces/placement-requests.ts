@@ -1,11 +1,10 @@
 /** Operator requests on replica placement: change the replication factor, move a replica, drain a server. */
 import type { Done, Failure, MemberId, Result } from '../../platform/base/index.ts'
 import { err, failure, memberId, ok } from '../../platform/base/index.ts'
-import type { Replica } from '../../replication/replica/index.ts'
 import { spaceNameOf } from '../../replication/replica/index.ts'
 import type { ClientSession, SpaceChange, SpaceReplica, SpaceRecord, SpaceView } from '../../protocol/wire/index.ts'
 import { encodeSpaceChange, MAX_REPLICATION_FACTOR } from '../../protocol/wire/index.ts'
-import type { MemberState } from '../member/index.ts'
+import type { MemberState, Metadata } from '../member/index.ts'
 import { removeLostReplicas } from './lost-replicas.ts'
 import { randomReplicaId, planRequestedMove } from '../placement/index.ts'
 import { isConnected } from './views.ts'
@@ -59,7 +58,7 @@ export function retryPlacement<T>(attempt: (done: Done<T>) => void, done: Done<T
 
 export type SpaceMovesContext = {
   readonly member: MemberState
-  readonly home: Replica
+  readonly home: Metadata
   readonly sites: () => readonly PlacementServer[]
   readonly change: ChangeCatalogue
   readonly list: (deadlineMs: number, done: Done<readonly SpaceView[]>) => void

@@ -8,6 +8,7 @@
 import type { MemberId } from '../../platform/base/index.ts'
 import { ok } from '../../platform/base/index.ts'
 import type { Membership, Replica } from '../../replication/replica/index.ts'
+import type { Metadata } from '../member/index.ts'
 import type { MemberChange, SpaceReplica, SpaceRecord } from '../../protocol/wire/index.ts'
 import { encodeMemberChange, encodeSpaceChange } from '../../protocol/wire/index.ts'
 import type { StepDone, Task, Tasks } from '../../platform/tasks/index.ts'
@@ -70,7 +71,7 @@ export type ReconfigureContext = {
   /** The local replica's id. */
   readonly self: MemberId
   readonly electionTimeoutMs: number
-  readonly home: Replica
+  readonly home: Metadata
   readonly replica: Replica
   readonly nameOf: (server: MemberId) => string
   /** Returns the space's record in the catalogue, or undefined once the space is deleted. */

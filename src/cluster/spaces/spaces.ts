@@ -30,7 +30,7 @@ import {
 import type { Address } from '../../platform/world/index.ts'
 import type { AvailableReplica } from './available-replicas.ts'
 import type { ReplicaReconciler } from './replica-reconciler.ts'
-import { createSessionCheck, issueToken, generationIdOf, isNewCluster } from '../member/index.ts'
+import { createSessionCheck, issueToken, generationIdOf, HOME_GROUP, isNewCluster } from '../member/index.ts'
 import type { ReplicaRebalancer } from './replica-rebalancer.ts'
 import { randomReplicaId, placeNew, planMoves } from '../placement/index.ts'
 import type { ChangeCatalogue, SpaceMoves } from './placement-requests.ts'
@@ -199,7 +199,7 @@ export function createSpaces(
   const { world, self, settings, directory, identity, clocks, options } = member
   const limit = (deadlineMs: number): number =>
     Math.min(deadlineMs, world.clock.monotonicMs() + settings.requestTimeoutMs)
-  const checkSession = createSessionCheck(member.storage.engine, home, identity.current.cluster)
+  const checkSession = createSessionCheck(() => home.status().appliedIndex, home, identity.current.cluster)
 
   const change: ChangeCatalogue = (asked, session, deadlineMs, done) => {
     const bytes = encodeSpaceChange(asked)
@@ -256,15 +256,16 @@ export function createSpaces(
     expected: mover.expected,
     announcePorts: served.announcePorts,
     metrics() {
-      const here = home.spaces().flatMap(({ name, number }) => {
-        const replica = copies.get(number) === undefined ? undefined : member.groups.get(number)
+      const here = [{ name: 'default', number: HOME_GROUP }, ...home.spaces()].flatMap(({ name, number }) => {
+        const isServed = number === HOME_GROUP || copies.get(number) !== undefined
+        const replica = isServed ? member.groups.get(number) : undefined
         return replica === undefined ? [] : [{ name, replica }]
       })
       const figures = home.spaces().flatMap(({ name, number }) => {
         const writes = available.figuresOf(number)?.writes
         return writes === undefined ? [] : [{ name, writes, distances: available.distances(number) }]
       })
-      return [...spaceMetrics([{ name: 'default', replica: home }, ...here]), ...availableMetrics(figures)]
+      return [...spaceMetrics(here), ...availableMetrics(figures)]
     },
     vouchFor(user, name) {
       const space = spaceOf(name)

@@ -1,9 +1,8 @@
 /** Maps the users of `default` to the numeric ids that access keys and bucket permissions refer to. */
 import type { Result } from '../../platform/base/index.ts'
 import { err, failure, ok } from '../../platform/base/index.ts'
-import type { Replica } from '../../replication/replica/index.ts'
 import { authorizeRoot } from '../../replication/replica/index.ts'
-import type { Levels } from '../member/index.ts'
+import type { Levels, Metadata } from '../member/index.ts'
 import { encodeSpaceChange } from '../../protocol/wire/index.ts'
 
 /**
@@ -24,7 +23,7 @@ export interface NumberedUsers {
 }
 
 export type NumberedUsersContext = {
-  readonly home: Pick<Replica, 'auth' | 'userNumbers' | 'linearizable' | 'propose'>
+  readonly home: Pick<Metadata, 'auth' | 'userNumbers' | 'linearizable' | 'propose'>
   readonly levels: Pick<Levels, 'need'>
   /** Caps a deadline by the server's request timeout. */
   readonly limit: (deadlineMs: number) => number

@@ -8,11 +8,11 @@ import type { CountedJobs } from './job-counts.ts'
 
 /** Yields queues one at a time, because counting workers is slow. Yields undefined for a space without queues. */
 export function* queuesOf(member: MemberState): Generator<QueueHistory | undefined, void, void> {
-  const { groups, jobs } = member
+  const { metadata, jobs } = member
   const counted = new Map<number, CountedJobs[]>()
   for (const one of jobs.told()) counted.set(one.space, [...(counted.get(one.space) ?? []), one])
   yield* queuesIn(member, HOME_GROUP, 'default', counted.get(HOME_GROUP) ?? [])
-  for (const space of groups.get(HOME_GROUP)?.spaces() ?? [])
+  for (const space of metadata()?.spaces() ?? [])
     yield* queuesIn(member, space.number, spaceNameOf(space), counted.get(space.number) ?? [])
 }
 

@@ -71,7 +71,7 @@ const nameIn = ({ settings, directory, self }: MemberState, id: MemberId): strin
   id === self ? settings.name : directory.nameOf(id)
 
 function spacesOf(member: MemberState): readonly (readonly [number, HistorySpace])[] {
-  const home = member.groups.get(HOME_GROUP)
+  const home = member.metadata()
   const nameOf = (id: MemberId): string => nameIn(member, id)
   const all: [number, HistorySpace][] = [
     [HOME_GROUP, { name: 'default', servers: home?.status().config.voters.map(nameOf) ?? [] }],

@@ -4,10 +4,11 @@
  */
 import type { MemberId } from '../../../platform/base/index.ts'
 import { LEVELS } from '../../../platform/base/index.ts'
-import type { Clocks, Replica } from '../../../replication/replica/index.ts'
+import type { Clocks } from '../../../replication/replica/index.ts'
 import { medianOf } from '../../../replication/replica/index.ts'
 import type { StepDone, Tasks } from '../../../platform/tasks/index.ts'
 import type { World } from '../../../platform/world/index.ts'
+import type { Metadata } from '../metadata/metadata.ts'
 import type { Levels } from './feature-levels.ts'
 import type { ServerTransport } from '../groups/transport.ts'
 
@@ -33,7 +34,7 @@ export type ClocksContext = {
   readonly world: Pick<World, 'clock'>
   readonly tasks: Tasks
   readonly self: MemberId
-  readonly home: () => Pick<Replica, 'status'> | undefined
+  readonly home: () => Pick<Metadata, 'status'> | undefined
   readonly peers: () => readonly MemberId[]
   readonly levels: Pick<Levels, 'current'>
   readonly transport: Pick<ServerTransport, 'send'>

@@ -4,9 +4,9 @@
  */
 import type { MemberId, Result } from '../../../platform/base/index.ts'
 import { err, failure, ok } from '../../../platform/base/index.ts'
-import type { Replica } from '../../../replication/replica/index.ts'
 import { isRemovalRejected } from '../../../replication/replica/index.ts'
 import { encodeSpaceChange, OBJECT_METADATA_SPACE } from '../../../protocol/wire/index.ts'
+import type { Metadata } from '../metadata/metadata.ts'
 import type { MemberState } from '../member.ts'
 
 /** Interval for checking whether a draining member still has replicas. */
@@ -26,7 +26,7 @@ const ifLost = (name: string, id: MemberId): string =>
  */
 export function drainMember(
   { world, settings, directory, links, self, listener }: MemberState,
-  home: Replica,
+  home: Metadata,
   id: MemberId,
   deadlineMs: number,
   done: (result: Result<Drained>) => void,

@@ -17,7 +17,8 @@ import {
 } from '../../../platform/base/index.ts'
 import type { Links, LinksOptions } from '../../../replication/transport/index.ts'
 import type { IdentityStore } from './identity-store.ts'
-import type { GroupLevels, Membership, Replica } from '../../../replication/replica/index.ts'
+import type { GroupLevels, Membership } from '../../../replication/replica/index.ts'
+import type { Metadata } from '../metadata/metadata.ts'
 import { encodeMemberChange } from '../../../protocol/wire/index.ts'
 
 export interface Levels {
@@ -46,7 +47,7 @@ export type LevelsContext = {
   readonly self: MemberId
   readonly links: Pick<Links, 'requireProtocol'>
   readonly identity: Pick<IdentityStore, 'current' | 'change'>
-  readonly home: () => Replica | undefined
+  readonly home: () => Metadata | undefined
   readonly requestTimeoutMs: number
   readonly nowMs: () => number
 }

@@ -1,12 +1,12 @@
 /** Membership requests: list, change, and leader transfer. */
 import type { FailureCode } from '../../../platform/base/index.ts'
 import { err, failure, memberId, ok } from '../../../platform/base/index.ts'
-import type { Replica } from '../../../replication/replica/index.ts'
 import { encodeMemberListResponse } from '../../../protocol/etcd/index.ts'
 import type { MemberChange } from '../../../protocol/wire/index.ts'
 import { encodeMemberChange } from '../../../protocol/wire/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import { drainMember } from './drain.ts'
+import type { Metadata } from '../metadata/metadata.ts'
 import type { MemberState } from '../member.ts'
 import type { MemberChangeRequest, Requests } from '../requests.ts'
 import { createSessionCheck } from '../requests/session-check.ts'
@@ -19,16 +19,16 @@ export type MemberRequests = Pick<Requests, 'members' | 'changeMembers' | 'moveL
 /** Membership is cluster-wide. `moveLeader` applies to the group of the given space's replica. */
 export function createMemberRequests(
   member: MemberState,
-  home: Replica,
+  home: Metadata,
   { replica, copyAt }: Pick<ServedSpace, 'replica' | 'copyAt'>,
 ): MemberRequests {
   const { world, settings, directory } = member
   const limit = (deadlineMs: number): number =>
     Math.min(deadlineMs, world.clock.monotonicMs() + settings.requestTimeoutMs)
-  const checkSession = createSessionCheck(member.storage.engine, home, member.identity.current.cluster)
+  const checkSession = createSessionCheck(() => home.status().appliedIndex, home, member.identity.current.cluster)
   return {
     members(isLinearizable, deadlineMs, done) {
-      const answer = (): void => done(ok({ members: directory.list(), revision: home.store.revision }))
+      const answer = (): void => done(ok({ members: directory.list(), revision: home.status().revision }))
       if (!isLinearizable) return answer()
       home.linearizable(deadlineMs, (confirmed) => (confirmed.ok ? answer() : done(confirmed)))
     },
@@ -63,7 +63,7 @@ export function createMemberRequests(
             home.status().membership.removed.has(ask.id)
           ) {
             const body = encodeMemberListResponse({ members: directory.list() })
-            return done(ok({ body, revision: home.store.revision }))
+            return done(ok({ body, revision: home.status().revision }))
           }
           // The removal definitely failed, so cancel the drain.
           if (!result.ok && !UNCERTAIN.has(result.error.code)) cleared.value.undo()

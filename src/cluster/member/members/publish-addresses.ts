@@ -5,10 +5,11 @@
  */
 import type { MemberId } from '../../../platform/base/index.ts'
 import { equalBytes, ok } from '../../../platform/base/index.ts'
-import type { MemberView, Replica } from '../../../replication/replica/index.ts'
+import type { MemberView } from '../../../replication/replica/index.ts'
 import { encodeMemberChange } from '../../../protocol/wire/index.ts'
 import type { StepDone, Task, Tasks } from '../../../platform/tasks/index.ts'
 import { UNTIL_WOKEN } from '../../../platform/tasks/index.ts'
+import type { Metadata } from '../metadata/metadata.ts'
 import type { World } from '../../../platform/world/index.ts'
 
 /** Delay before rechecking that the membership has this server's published name and addresses. */
@@ -30,7 +31,7 @@ export type PublishingContext = {
   readonly card: MemberAttributes
   /** Returns this server's entry in the membership. */
   readonly own: () => MemberView | undefined
-  readonly home: () => Pick<Replica, 'propose'> | undefined
+  readonly home: () => Pick<Metadata, 'propose'> | undefined
   readonly requestTimeoutMs: number
   /** Called once the membership has this server's new address. */
   readonly onAddressKnown: () => void

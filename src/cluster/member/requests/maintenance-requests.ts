@@ -1,7 +1,6 @@
 /** Maintenance requests: disk usage, defragmentation, backups, hashes, readiness and feature levels. */
 import { err, LEVELS, NEWEST_FEATURE, ok } from '../../../platform/base/index.ts'
 import { openBackup, openEtcdSnapshot, settingsOf } from '../../../replication/replica/index.ts'
-import { HOME_GROUP } from '../groups/home-group.ts'
 import type { MemberState } from '../member.ts'
 import type { Readiness } from '../members/readiness.ts'
 import type { Requests } from '../requests.ts'
@@ -28,7 +27,7 @@ export type MaintenanceRequests = Pick<
 >
 
 export function createMaintenanceRequests(
-  { world, settings, storage, self, levels, groups }: MemberState,
+  { world, settings, storage, self, levels, metadata }: MemberState,
   { clusterId, space: number, replica }: ServedSpace,
   readiness: Readiness,
 ): MaintenanceRequests {
@@ -68,8 +67,7 @@ export function createMaintenanceRequests(
           // Reject a backup while the space is being restored: the partial data would look like a complete backup.
           const refusal = replica.refusalOfClients()
           if (refusal?.code === 'restoring') return done(err(refusal))
-          const listed = groups
-            .get(HOME_GROUP)
+          const listed = metadata()
             ?.spaces()
             .find((one) => one.number === replica.group)
           return done(

@@ -5,7 +5,6 @@
  */
 import type { ClusterId, Failure } from '../../../platform/base/index.ts'
 import { failure } from '../../../platform/base/index.ts'
-import type { Engine } from '../../../storage/engine/index.ts'
 import type { Replica } from '../../../replication/replica/index.ts'
 import { generationInSessionId, positionInSessionId } from '../../../protocol/wire/index.ts'
 import type { ClientSession } from '../../../protocol/wire/index.ts'
@@ -17,8 +16,8 @@ export type SessionCheck = (
 ) => void
 
 export function createSessionCheck(
-  engine: Pick<Engine, 'appliedIndex'>,
-  replica: Pick<Replica, 'group' | 'linearizable'>,
+  appliedIndex: () => number,
+  replica: Pick<Replica, 'linearizable'>,
   generation: ClusterId,
 ): SessionCheck {
   return (session, deadlineMs, done) => {
@@ -27,7 +26,7 @@ export function createSessionCheck(
     if (named !== generation)
       return done(stale('it was opened in another space, or in an earlier one of the same name'))
     const position = positionInSessionId(session.id) ?? 0
-    const isReached = (): boolean => position <= engine.appliedIndex(replica.group)
+    const isReached = (): boolean => position <= appliedIndex()
     if (isReached()) return done(undefined)
     // The session's log index is not applied here yet. It may come from a server that is further ahead, so catch up
     // before rejecting it.

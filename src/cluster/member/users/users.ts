@@ -2,13 +2,14 @@
  * Authentication and authorization for one space. Every request carries credentials, and only `callerOf` reads them.
  */
 import type { Failure, Result } from '../../../platform/base/index.ts'
-import { err, failure, ok, utf8 } from '../../../platform/base/index.ts'
+import { err, failure, invariant, ok, utf8 } from '../../../platform/base/index.ts'
 import type { Answer, Auth, Replica } from '../../../replication/replica/index.ts'
 import { NO_USER_NAMED, authorizeLeaseUse, authorizeRead, authorizeRoot } from '../../../replication/replica/index.ts'
 import type { AuthChange, ClientSession, CommandUser } from '../../../protocol/wire/index.ts'
 import type { RangeRequest, TxnRequest } from '../../../protocol/etcd/index.ts'
 import { encodeAuthChange, FORWARDED_METADATA } from '../../../protocol/wire/index.ts'
 import type { Levels } from '../members/feature-levels.ts'
+import type { Metadata } from '../metadata/metadata.ts'
 import type { Passwords } from './passwords.ts'
 import type { Holder, Tokens } from './tokens.ts'
 
@@ -62,7 +63,8 @@ export interface Users {
 }
 
 export type UsersContext = {
-  readonly replica: Pick<Replica, 'auth' | 'store' | 'linearizable' | 'propose' | 'status'>
+  /** The space's replica, or the cluster's metadata, which has the users of `default` but not its leases. */
+  readonly replica: Pick<Metadata, 'auth' | 'linearizable' | 'propose' | 'status'> & Partial<Pick<Replica, 'store'>>
   readonly tokens: Tokens
   readonly passwords: Passwords
   readonly levels: Pick<Levels, 'need'>
@@ -128,10 +130,11 @@ export function createUsers({ replica, tokens, passwords, levels, limit }: Users
       : ok({ name, passwordRevision: now, revision: issuedAt })
   }
 
-  const state = (): { readonly auth: Auth; readonly leases: Replica['store']['leases'] } => ({
-    auth: replica.auth,
-    leases: replica.store.leases,
-  })
+  const state = (): { readonly auth: Auth; readonly leases: Replica['store']['leases'] } => {
+    const { auth, store } = replica
+    invariant(store !== undefined, 'keys-authorized-at-replica', 'only a replica can authorize access to its keys')
+    return { auth, leases: store.leases }
+  }
   /** Wraps a permission check with caller lookup. Allows everything while auth is disabled. */
   const asking =
     <Rest extends readonly unknown[]>(check: (caller: Caller | undefined, ...rest: Rest) => Failure | undefined) =>

@@ -4,9 +4,8 @@
  */
 import type { Failure, GroupId } from '../../../platform/base/index.ts'
 import { EMPTY, failure } from '../../../platform/base/index.ts'
-import type { Replica } from '../../../replication/replica/index.ts'
 import { authorizeValues, spaceNameOf } from '../../../replication/replica/index.ts'
-import type { Credentials, Users } from '../../member/index.ts'
+import type { Credentials, Users, Metadata } from '../../member/index.ts'
 import type { SpaceRecord, SpaceView } from '../../../protocol/wire/index.ts'
 import type { RefusalOfValues } from '../available-auth.ts'
 import { createValueUsers } from '../available-auth.ts'
@@ -14,7 +13,7 @@ import { createValueUsers } from '../available-auth.ts'
 /** The sharded space's name and permission check, which a shard's gRPC services need. */
 export type ShardAuth = { readonly space: string; readonly refusalOf: RefusalOfValues }
 
-type Home = Pick<Replica, 'spaces' | 'auth' | 'rightsIn'>
+type Home = Pick<Metadata, 'spaces' | 'auth' | 'rightsIn'>
 
 /** Returns the permission check for a shard, or undefined if the catalogue record is not a shard. */
 export function shardAuthOf(home: Home, record: SpaceRecord | undefined): ShardAuth | undefined {
@@ -45,7 +44,7 @@ export interface ShardMapAccess {
 }
 
 export function createShardMapAccess(
-  home: Pick<Replica, 'spaces' | 'auth' | 'rightsIn' | 'status'>,
+  home: Pick<Metadata, 'spaces' | 'auth' | 'rightsIn' | 'status'>,
   users: Pick<Users, 'callerOf' | 'refusalOfLogin'>,
 ): ShardMapAccess {
   const isCutOff = (): boolean => home.status().leader === undefined

@@ -1,9 +1,8 @@
 /** Creates sharded spaces and lists their shards. Each shard is a Raft group, like a strong space. */
 import type { Done, Failure, MemberId, Result } from '../../../platform/base/index.ts'
 import { compareBytes, err, failure, firstVersionWith, LEVELS, ok, text } from '../../../platform/base/index.ts'
-import type { Replica } from '../../../replication/replica/index.ts'
 import { isOpenShard, spaceNameOf } from '../../../replication/replica/index.ts'
-import type { Credentials, Levels } from '../../member/index.ts'
+import type { Credentials, Levels, Metadata } from '../../member/index.ts'
 import type {
   ClientSession,
   CreateShardedRequest,
@@ -47,7 +46,7 @@ export interface ShardedSpaces {
 }
 
 export type ShardedSpacesContext = {
-  readonly home: Pick<Replica, 'spaces' | 'linearizable'>
+  readonly home: Pick<Metadata, 'spaces' | 'linearizable'>
   readonly clock: Pick<World['clock'], 'monotonicMs'>
   readonly readers: Pick<ShardMapAccess, 'refusal'>
   readonly levels: Pick<Levels, 'need'>

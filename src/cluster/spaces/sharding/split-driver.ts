@@ -5,6 +5,7 @@
 import type { GroupId } from '../../../platform/base/index.ts'
 import { equalBytes, ok, whenAll } from '../../../platform/base/index.ts'
 import type { SplitStep, Replica } from '../../../replication/replica/index.ts'
+import type { Metadata } from '../../member/index.ts'
 import { nextSplitSteps } from '../../../replication/replica/index.ts'
 import type { SplitPosition } from '../../../protocol/wire/index.ts'
 import { encodeSplitEntry, encodeSpaceChange } from '../../../protocol/wire/index.ts'
@@ -37,7 +38,7 @@ export type SplitDriverContext = {
   readonly onCut: (child: GroupId) => void
   /** Overrides `RETAIN_MOVED_KEYS_MS`. */
   readonly keptMs: number | undefined
-  readonly home: Pick<Replica, 'spaces' | 'propose'>
+  readonly home: Pick<Metadata, 'spaces' | 'propose'>
   /** The local replica of the parent shard. */
   readonly replica: Replica
   /** The serving local replica of another group, if any. */

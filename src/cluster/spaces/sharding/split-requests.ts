@@ -1,9 +1,8 @@
 /** Handles shard split requests. The shard's leader carries out the split (split-driver.ts). */
 import type { MemberId } from '../../../platform/base/index.ts'
 import { compareBytes, err, failure } from '../../../platform/base/index.ts'
-import type { Replica } from '../../../replication/replica/index.ts'
 import { isOpenShard, spaceNameOf } from '../../../replication/replica/index.ts'
-import type { Levels } from '../../member/index.ts'
+import type { Levels, Metadata } from '../../member/index.ts'
 import type {
   ClientSession,
   SplitReason,
@@ -30,7 +29,7 @@ export interface ShardSplits {
 }
 
 export type ShardSplitsContext = {
-  readonly home: Pick<Replica, 'spaces' | 'linearizable'>
+  readonly home: Pick<Metadata, 'spaces' | 'linearizable'>
   readonly levels: Pick<Levels, 'need'>
   readonly limit: (deadlineMs: number) => number
   readonly change: ChangeCatalogue
