@@ -67,6 +67,9 @@ const ROUTES: Readonly<Record<string, string>> = {
 const CLIENT_STREAMING: readonly string[] = ['watch', 'lease/keepalive']
 const SERVER_STREAMING: readonly string[] = [...CLIENT_STREAMING, 'maintenance/snapshot', 'election/observe']
 
+/** The gateway is a gRPC client of etcd's kind, which decides the format of a snapshot (`snapshot.ts`). */
+const GATEWAY_METADATA = new Map([['user-agent', 'grpc-gateway']])
+
 const BY_PATH: ReadonlyMap<string, GatewayRoute> = new Map(
   Object.entries(ROUTES).map(([path, line]) => [path, routeOf(path, line)]),
 )
@@ -77,6 +80,7 @@ function routeOf(path: string, line: string): GatewayRoute {
     path: method.includes('.') ? `/${method}` : `/etcdserverpb.${method}`,
     isClientStreaming: CLIENT_STREAMING.includes(path),
     isServerStreaming: SERVER_STREAMING.includes(path),
+    metadata: GATEWAY_METADATA,
     toMessage(json) {
       const value = parseJson(json)
       return value === undefined ? err(NOT_JSON) : messageFromJson(request, value)

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { failure } from '../../platform/base/index.ts'
+import { gatewayRoute } from './gateway.ts'
 import { createSnapshotService } from './snapshot.ts'
 
 const OLDER = failure('unimplemented', 'not every server knows it')
@@ -31,4 +32,10 @@ test("etcd's clients get etcd's format, and Skein's get what they ask for", () =
 test('all clients get Skein’s format until the upgrade is finished', () => {
   assert.equal(formatFor({ 'user-agent': 'grpc-go/1.26.0' }, { isUpgraded: false }), 'skein')
   assert.match(formatFor({ 'skein-backup': 'etcd' }, { isUpgraded: false }), /not every server knows it/)
+})
+
+test('the JSON gateway gets what etcd’s gRPC clients get', () => {
+  const metadata = Object.fromEntries(gatewayRoute('/v3/maintenance/snapshot')?.metadata ?? [])
+  assert.equal(formatFor(metadata), 'etcd')
+  assert.equal(formatFor(metadata, { isUpgraded: false }), 'skein')
 })

@@ -250,7 +250,8 @@ describe('the gateway answers as etcd’s', { skip: missing('etcd') }, () => {
     const snapshot = await fetch(`http://${skein.endpoints[0]}/v3/maintenance/snapshot`, { method: 'POST', body: '{}' })
     const lines = (await snapshot.text()).trim().split('\n')
     const parts = lines.map((line) => (JSON.parse(line) as { result: { blob?: string } }).result.blob ?? '')
-    assert.ok(Buffer.concat(parts.map((part) => Buffer.from(part, 'base64'))).length > 100)
+    const file = Buffer.concat(parts.map((part) => Buffer.from(part, 'base64')))
+    assert.equal(file.readUInt32LE(16), 0xed_0c_da_ed, 'the magic number of bbolt')
     for (const [method, path] of [
       ['OPTIONS', '/v3/kv/range'],
       ['OPTIONS', '/health'],

@@ -72,7 +72,7 @@ export function createMaintenanceRequests(
             .find((one) => one.number === replica.group)
           return done(
             format === 'etcd'
-              ? openEtcdSnapshot(world, engine, number)
+              ? openEtcdSnapshot(world, engine, number, self)
               : openBackup(
                   world,
                   engine,

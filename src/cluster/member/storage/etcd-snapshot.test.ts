@@ -3,7 +3,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { compareBytes, concatBytes, crc32, toHex } from '../../../platform/base/index.ts'
+import { compareBytes, concatBytes, crc32, text, toHex } from '../../../platform/base/index.ts'
 import type { Client } from '../../../client/index.ts'
 import { codecs, connectClient } from '../../../client/index.ts'
 import { createSimCluster, createSimulation } from '../../../lab/index.ts'
@@ -33,8 +33,11 @@ function recordsIn(backup: Uint8Array): readonly string[] {
   return records
 }
 
+const boltIn = (file: Uint8Array): ReturnType<typeof openBolt> =>
+  openBolt({ sizeBytes: file.length - 32, read: (at, length) => file.slice(at, at + length) })
+
 function fromEtcd(file: Uint8Array): Uint8Array {
-  const db = openBolt({ sizeBytes: file.length - 32, read: (at, length) => file.slice(at, at + length) })
+  const db = boltIn(file)
   const sorter = (): Parameters<typeof backupOfEtcd>[1]['versions'] => {
     const pairs: BackupPair[] = []
     return {
@@ -62,6 +65,27 @@ test('records survive a round trip through etcd’s snapshot format', async () =
     await client.writeMany([op.put('a', '1'), op.put('b', '2')])
     const backup = recordsIn(await received(client, 'skein'))
     assert.deepEqual(recordsIn(fromEtcd(await received(client, 'etcd'))), backup)
+    client.close()
+  })
+})
+
+test('a snapshot has the Raft state from which etcd 3.6 tells the storage version', async () => {
+  const simulation = createSimulation({ seed: 1, yieldMacrotask })
+  const { endpoints } = createSimCluster(simulation, 1)
+  await simulation.runAsync(async () => {
+    await simulation.sleep(3_000)
+    const client = connectClient(simulation.process('client').world, { endpoints })
+    await client.put('a', 'b')
+    await client.compact(2)
+    const pairs = boltIn(await received(client, 'etcd')).pairs('meta')
+    const meta = new Map(Array.from(pairs, ({ key, value }) => [text(key), value.slice()]))
+    assert.deepEqual(
+      [...meta.keys()],
+      ['confState', 'consistent_index', 'finishedCompactRev', 'scheduledCompactRev', 'term'],
+    )
+    const { members } = await client.memberList()
+    assert.equal(text(meta.get('confState') as Uint8Array), `{"voters":[${members[0]?.id}],"auto_leave":false}`)
+    assert.equal(toHex(meta.get('term') as Uint8Array), '0000000000000001')
     client.close()
   })
 })

@@ -4,7 +4,7 @@
  *
  * The engine snapshot is read twice, because the file starts with its page count.
  */
-import type { Result, SpaceId } from '../../../platform/base/index.ts'
+import type { MemberId, Result, SpaceId } from '../../../platform/base/index.ts'
 import { EMPTY, err, ok, utf8, writeU53 } from '../../../platform/base/index.ts'
 import type { Engine, EngineReader } from '../../../storage/engine/index.ts'
 import { exportedChanges, exportedLeases, revisionsOf } from '../../../storage/mvcc/index.ts'
@@ -25,7 +25,7 @@ import type { Backup } from './backup.ts'
  * Opens a space's export in etcd's snapshot format. Fails with `too-many-requests` if too many engine snapshots are
  * open.
  */
-export function openEtcdSnapshot(world: World, engine: Engine, space: SpaceId): Result<Backup> {
+export function openEtcdSnapshot(world: World, engine: Engine, space: SpaceId, self: MemberId): Result<Backup> {
   const opened = engine.openSnapshot()
   if (!opened.ok) return err(opened.error)
   const snapshot = opened.value
@@ -40,7 +40,7 @@ export function openEtcdSnapshot(world: World, engine: Engine, space: SpaceId): 
     lease: () => exportedLeases(reader, space),
     members: () => [],
     members_removed: () => [],
-    meta: () => metaOf(reader, space),
+    meta: () => metaOf(reader, space, self),
   }
   const parts = writeBolt(
     world,
@@ -61,18 +61,26 @@ export function openEtcdSnapshot(world: World, engine: Engine, space: SpaceId): 
   })
 }
 
-/** Placeholder `consistent_index`: etcd's restore starts a new log but requires the field. */
-const FIRST_INDEX = 1
+/**
+ * The bucket `meta`, in key order. Its Raft state is that of a new single-member cluster: etcd's restore starts a new
+ * log, but requires `consistent_index`, and etcd 3.6 tells the storage version from `confState` and `term`.
+ */
+function metaOf(reader: EngineReader, space: SpaceId, self: MemberId): readonly BackupPair[] {
+  return [
+    { key: utf8('confState'), value: utf8(`{"voters":[${self}],"auto_leave":false}`) },
+    { key: utf8('consistent_index'), value: number(1) },
+    ...compactionOf(reader, space),
+    { key: utf8('term'), value: number(1) },
+  ]
+}
 
-function metaOf(reader: EngineReader, space: SpaceId): readonly BackupPair[] {
-  const position = { key: utf8('consistent_index'), value: number(FIRST_INDEX) }
+function compactionOf(reader: EngineReader, space: SpaceId): readonly BackupPair[] {
   const { compactedRevision: main } = revisionsOf(reader, space)
-  if (main < 0) return [position]
+  if (main < 0) return []
   // Mark the compaction as finished even if old versions remain; etcd removes them in its next one. If etcd 3.4 or
   // older had to finish it and no newer change were left, it would start at a lower revision.
   const compacted = encodeRevision({ main, sub: 0, isDeletion: false })
   return [
-    position,
     { key: utf8('finishedCompactRev'), value: compacted },
     { key: utf8('scheduledCompactRev'), value: compacted },
   ]
