@@ -35,6 +35,8 @@ export type OpenWatches = {
   /** Flow control: true while the client is not reading responses. The server then stops reading its requests. */
   isBlocked: boolean
   unsent: Unsent | undefined
+  /** True while a requested progress notification waits for the start revision of a watch. */
+  isProgressDeferred: boolean
   isOver: boolean
 }
 
@@ -44,6 +46,11 @@ type Watch = {
   readonly prevKv: boolean
   readonly fragment: boolean
   readonly progressNotify: boolean
+  /**
+   * The lowest revision that a progress notification may report. Clients resume after the reported revision, so a lower
+   * one would move a watch that starts in this server's future back in time.
+   */
+  readonly minProgress: number
   /** Pre-encoded prefix of this watch's event responses. */
   readonly head: Uint8Array
   /** True if the watch had no events since the last progress interval, so it gets the next progress notification. */
@@ -90,13 +97,13 @@ export function openWatches(
       },
       onCompaction: () => sendProgressToAll(open),
       onCompacted(watchId, compactRevision) {
-        open.watches.delete(watchId)
+        forget(open, watchId)
         // As in etcd, the response that cancels a compacted watch has no header revision and no cancel reason.
         sendControl(open, 0, { watchId, canceled: true, compactRevision })
       },
-      onSynced: (revision) => sendControl(open, revision, { watchId: NO_WATCH }),
+      onSynced: (revision) => answerProgressRequest(open, revision),
       onMoved(watchId, cancelReason) {
-        open.watches.delete(watchId)
+        forget(open, watchId)
         sendControl(open, revisionOf(open), { watchId, canceled: true, cancelReason })
       },
       onRights: (refusal) => cancelForbidden(open, refusal),
@@ -107,6 +114,7 @@ export function openWatches(
     onOver,
     isBlocked: false,
     unsent: undefined,
+    isProgressDeferred: false,
     isOver: false,
   }
   return open
@@ -179,7 +187,23 @@ export function sendProgressToAll(open: OpenWatches): void {
 }
 
 function sendProgress(open: OpenWatches, watchId: number): void {
-  if (open.source.isSynced(watchId) && !open.isBlocked) sendControl(open, revisionOf(open), { watchId })
+  const revision = revisionOf(open)
+  if (revision < (open.watches.get(watchId)?.minProgress ?? 0)) return
+  if (open.source.isSynced(watchId) && !open.isBlocked) sendControl(open, revision, { watchId })
+}
+
+/** Clients apply the answer to every watch of the stream, so it waits for the one that starts last. */
+function answerProgressRequest(open: OpenWatches, revision: number): void {
+  let minRevision = 0
+  for (const { minProgress } of open.watches.values()) minRevision = Math.max(minRevision, minProgress)
+  open.isProgressDeferred = revision < minRevision
+  if (open.isProgressDeferred) open.source.whenSynced(minRevision)
+  else sendControl(open, revision, { watchId: NO_WATCH })
+}
+
+function forget(open: OpenWatches, watchId: number): void {
+  open.watches.delete(watchId)
+  if (open.isProgressDeferred) open.source.whenSynced()
 }
 
 function revisionOf({ requests }: OpenWatches): number {
@@ -206,7 +230,8 @@ function create(open: OpenWatches, request: WatchCreateRequest): void {
   if (!created.ok) return refuse(reasonOf(created.error))
   const watchId = created.value
   const head = encodeWatchHead({ watchId })
-  open.watches.set(watchId, { key, rangeEnd, prevKv, fragment, progressNotify, head, isDue: progressNotify })
+  const [minProgress, isDue] = [startRevision - 1, progressNotify]
+  open.watches.set(watchId, { key, rangeEnd, prevKv, fragment, progressNotify, minProgress, head, isDue })
   return sendControl(open, revision, { watchId, created: true })
 }
 
@@ -217,7 +242,7 @@ function cancel(open: OpenWatches, watchId: number): void {
   }
   // As in etcd, cancelling an unknown watch gets no response.
   if (!open.source.cancel(watchId)) return
-  open.watches.delete(watchId)
+  forget(open, watchId)
   sendControl(open, revisionOf(open), { watchId, canceled: true })
 }
 
@@ -226,7 +251,7 @@ function cancelForbidden(open: OpenWatches, refusal: (watch: Watch) => Failure |
   for (const [watchId, watch] of Array.from(open.watches)) {
     const why = refusal(watch)
     if (why === undefined) continue
-    open.watches.delete(watchId)
+    forget(open, watchId)
     if (open.unsent?.watchId === watchId) open.unsent = undefined
     open.source.cancel(watchId)
     sendControl(open, revisionOf(open), { watchId, canceled: true, cancelReason: reasonOf(why) })
@@ -269,7 +294,7 @@ function sendEvents(
     open.unsent = { watchId, head, revision, next: fragmentsOf(events, prevKv, emptyBytes), isCancelled: false }
     return sendRest(open)
   }
-  open.watches.delete(watchId)
+  forget(open, watchId)
   open.source.cancel(watchId)
   const cancelReason = `skein: the events of revision ${revision} have more than ${MAX_RESPONSE_BYTES} bytes, which is the most for a response: watch with fragments`
   return sendControl(open, revision, { watchId, canceled: true, cancelReason })

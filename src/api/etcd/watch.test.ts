@@ -20,7 +20,8 @@ function open() {
   const store = openStore(engine, spaceId(1), { onWritten: (changes) => hub.record(changes) })
   const hub = createWatchHub(store, () => undefined)
   const endings: (() => void)[] = []
-  const clock = { setTimer: () => ({ cancel() {} }) }
+  const timers: (() => void)[] = []
+  const clock = { setTimer: (_ms: number, act: () => void) => (timers.push(act), { cancel() {} }) }
   const world = { clock, random: { fraction: () => 0 }, endOfTurn: (act: () => void) => void endings.push(act) }
   const requests = {
     clusterId: 1n,
@@ -76,7 +77,12 @@ function open() {
     stream.onWritable()
     turn()
   }
-  return { store, service, stream, sent, state, apply, put, create, next }
+  const passInterval = (): void => timers.shift()?.()
+  const requestProgress = (): void => {
+    stream.onMessage(encodeWatchRequest({ type: 'progress' }))
+    turn()
+  }
+  return { store, service, stream, sent, state, apply, put, create, next, passInterval, requestProgress }
 }
 
 const deletion: MvccOperation = {
@@ -169,4 +175,51 @@ test('idle watches get progress after a compaction, even if blocked at the time,
     [1, 0, 4],
   ])
   assert.ok(state.isOver)
+})
+
+const progressIn = (sent: WatchResponse[]): unknown =>
+  sent
+    .splice(0)
+    .flatMap(({ watchId, created, canceled, header }) => (created || canceled ? [] : [[watchId, header?.revision]]))
+
+test('a watch that starts in the future gets no periodic, compaction or shutdown progress until then', () => {
+  const { store, service, sent, apply, put, create, passInterval } = open()
+  create('k', { startRevision: 4 })
+  create('k', {})
+  create('k', { startRevision: 100 })
+  put('a')
+  passInterval()
+  apply({ type: 'compact', request: { revision: store.revision, physical: false } })
+  assert.deepEqual(progressIn(sent), [
+    [1, 2],
+    [1, 2],
+  ])
+  put('a')
+  passInterval()
+  assert.deepEqual(progressIn(sent), [
+    [0, 3],
+    [1, 3],
+  ])
+  service.stop()
+  assert.deepEqual(progressIn(sent), [
+    [0, 3],
+    [1, 3],
+  ])
+})
+
+test('requested progress waits until every watch of the stream has started or is cancelled', () => {
+  const { stream, sent, put, create, next, requestProgress } = open()
+  create('k', {})
+  create('k', { startRevision: 4 })
+  requestProgress()
+  put('a')
+  assert.deepEqual(progressIn(sent), [])
+  put('a')
+  assert.deepEqual(progressIn(sent), [[-1, 3]])
+  create('k', { startRevision: 100 })
+  requestProgress()
+  assert.deepEqual(progressIn(sent), [])
+  stream.onMessage(encodeWatchRequest({ type: 'cancel', cancel: { watchId: 2 } }))
+  next()
+  assert.deepEqual(progressIn(sent), [[-1, 3]])
 })

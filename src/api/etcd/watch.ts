@@ -7,7 +7,8 @@
  * caught up; (3) for a slow client the server stops reading, buffers one batch of events (values stay in the store) and
  * later catches up from history; (4) a stream with the metadata `hasleader` closes when the leader is lost; (5) watches
  * with `progressNotify` are notified after each compaction and before shutdown, so idle ones can resume on another
- * server. Limit: a watch whose unfragmented response would exceed `MAX_RESPONSE_BYTES` is cancelled. Source: etcd 3.4
+ * server; (6) no progress notification lets a client resume before its start revision. Limit: a watch whose
+ * unfragmented response would exceed `MAX_RESPONSE_BYTES` is cancelled. Source: etcd 3.4
  * `etcdserver/api/v3rpc/watch.go`, `interceptor.go`.
  */
 import type { Failure } from '../../platform/base/index.ts'

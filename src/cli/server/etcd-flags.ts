@@ -8,6 +8,7 @@ import { usage } from '../exit.ts'
 import type { EtcdSettings, EtcdVariables } from './etcd-settings.ts'
 import { readSettings } from './etcd-settings.ts'
 import { goDurationMs, goInt } from './go-syntax.ts'
+import { MIN_WATCH_PROGRESS_MS } from './server-maintenance.ts'
 
 export type Translated = {
   readonly name: string
@@ -62,6 +63,7 @@ export function translate(words: readonly string[], variables: EtcdVariables): T
       ...word('auto-compaction-mode', values.get('auto-compaction-mode')),
       ...word('auto-compaction-retention', retentionOf(values)),
       ...quotaWords(values),
+      ...word('watch-progress-notify-interval', progressIntervalOf(values)),
     ],
     access: {
       ignoresCommonNames: values.get('client-cert-auth') !== 'true',
@@ -173,6 +175,16 @@ function retentionOf(values: Values): string | undefined {
   if (values.get('auto-compaction-mode') === 'revision') return invalid(values, flag, 'a number of revisions')
   if (retentionMs === undefined || retentionMs < 1) return invalid(values, flag, 'a time like 10m or 1h30m, or hours')
   return `${Math.ceil(retentionMs)}ms`
+}
+
+/** As in etcd, an interval of 0 or less selects the default, and one that is too short is raised. */
+function progressIntervalOf(values: Values): string | undefined {
+  const flag = ['watch-progress-notify-interval', 'experimental-watch-progress-notify-interval'].find((one) =>
+    values.has(one),
+  )
+  if (flag === undefined) return undefined
+  const intervalMs = goDurationMs(values.get(flag) ?? '') ?? invalid(values, flag, 'a time like 5s or 10m')
+  return intervalMs > 0 ? `${Math.max(MIN_WATCH_PROGRESS_MS, Math.ceil(intervalMs))}ms` : undefined
 }
 
 /** Translates `--quota-backend-bytes`: 0 selects the default, and a negative value disables the quota. */

@@ -31,6 +31,14 @@ export const ETCD_OPTIONS: OptionSpecs = {
     'N',
     'history to retain: a duration, a number of hours, or a number of revisions; 0 keeps all (default: compact at half the quota)',
   ),
+  'watch-progress-notify-interval': option(
+    'DURATION',
+    'interval of progress notifications to idle watches (default 10m)',
+  ),
+  'experimental-watch-progress-notify-interval': option(
+    'DURATION',
+    'the same, by its name before etcd 3.6 (default 10m)',
+  ),
   'auth-token': option('KIND', 'type of auth token: simple or jwt,… (default simple)'),
   'auth-token-ttl': option('SECONDS', 'idle time after which an auth token expires (default 300)'),
   'bcrypt-cost': option('COST', 'bcrypt cost of password hashes (default 10)'),
@@ -59,7 +67,7 @@ const IGNORED = setOf(
   socket-reuse-address raft-read-timeout raft-write-timeout strict-reconfig-check pre-vote enable-v2 v2-deprecation
   enable-pprof metrics listen-metrics-urls listen-client-http-urls logger log-outputs log-format log-package-levels log-rotation-config-json
   enable-log-rotation debug feature-gates bootstrap-defrag-threshold-megabytes compaction-batch-limit compaction-sleep-interval
-  corrupt-check-time compact-hash-check-time watch-progress-notify-interval warning-apply-duration warning-unary-request-duration
+  corrupt-check-time compact-hash-check-time warning-apply-duration warning-unary-request-duration
   downgrade-check-time max-learners memory-mlock snapshot-catchup-entries peer-cert-file peer-key-file peer-client-cert-auth
   peer-trusted-ca-file peer-cert-allowed-cn peer-cert-allowed-hostname peer-crl-file peer-auto-tls self-signed-cert-validity
   client-cert-file client-key-file peer-client-cert-file peer-client-key-file unsafe-no-fsync`,
@@ -99,7 +107,10 @@ const TUNING_BOOLEANS = setOf(
  * Flags that may override their `ETCD_*` variable instead of conflicting with it, as they control neither access nor
  * data.
  */
-const OVERRIDABLE = setOf('name advertise-client-urls log-level initial-cluster initial-cluster-token')
+const OVERRIDABLE = setOf(
+  `name advertise-client-urls log-level initial-cluster initial-cluster-token watch-progress-notify-interval
+  experimental-watch-progress-notify-interval`,
+)
 
 export type EtcdVariables = Readonly<Record<string, string | undefined>>
 
@@ -111,7 +122,7 @@ export type EtcdSettings = {
   readonly warnings: readonly string[]
 }
 
-const isExperimental = (name: string): boolean => name.startsWith('experimental-')
+const isExperimental = (name: string): boolean => name.startsWith('experimental-') && !Object.hasOwn(ETCD_OPTIONS, name)
 const isIgnored = (name: string): boolean => IGNORED.has(name) || isExperimental(name)
 const isKnown = (name: string): boolean =>
   Object.hasOwn(ETCD_OPTIONS, name) || Object.hasOwn(REFUSED, name) || isIgnored(name)

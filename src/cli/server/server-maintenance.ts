@@ -1,10 +1,13 @@
-/** Server options for quota, auto-compaction, corruption checks and auth tokens. Most use etcd's flag names. */
+/** Server options for quota, compaction, watches, corruption checks and auth tokens. Most use etcd's flag names. */
 import type { ServerOptions } from '../../cluster/member/index.ts'
 import { jwtOf } from './auth-token.ts'
 import { durationMs } from '../duration.ts'
 import { usage } from '../exit.ts'
 import type { OptionSpecs, Parsed } from '../options.ts'
 import { option } from '../options.ts'
+
+/** The shortest interval of progress notifications, as in etcd. */
+export const MIN_WATCH_PROGRESS_MS = 100
 
 export const MAINTENANCE_OPTIONS: OptionSpecs = {
   'quota-bytes': option(
@@ -18,6 +21,10 @@ export const MAINTENANCE_OPTIONS: OptionSpecs = {
   'auto-compaction-retention': option(
     'N',
     'history to retain: a duration such as 1h30m, a number of hours, or a number of revisions; 0 keeps all (default: compact at half the quota)',
+  ),
+  'watch-progress-notify-interval': option(
+    'DURATION',
+    'interval of progress notifications to idle watches that ask for them, at least 100ms (default 10m)',
   ),
   'corrupt-check-interval': option(
     'DURATION',
@@ -37,7 +44,14 @@ export const MAINTENANCE_OPTIONS: OptionSpecs = {
 
 type Maintenance = Pick<
   ServerOptions,
-  'quotaBytes' | 'autoCompaction' | 'corruptCheckMs' | 'replaceAfterMs' | 'authTokenTtlMs' | 'bcryptCost' | 'jwt'
+  | 'quotaBytes'
+  | 'autoCompaction'
+  | 'corruptCheckMs'
+  | 'replaceAfterMs'
+  | 'authTokenTtlMs'
+  | 'bcryptCost'
+  | 'jwt'
+  | 'tuning'
 >
 
 export function maintenanceOf(parsed: Parsed): Maintenance {
@@ -58,7 +72,17 @@ export function maintenanceOf(parsed: Parsed): Maintenance {
     ...(corruptCheckMs > 0 && { corruptCheckMs }),
     ...(quotaBytes !== undefined && { quotaBytes }),
     ...(autoCompaction !== undefined && { autoCompaction }),
+    ...watchProgressOf(parsed.text('watch-progress-notify-interval')),
   }
+}
+
+function watchProgressOf(text: string | undefined): Pick<ServerOptions, 'tuning'> {
+  if (text === undefined) return {}
+  // A bare number would mean hours.
+  const watchProgressMs = /^\d+$/.test(text) ? undefined : durationMs(text)
+  if (watchProgressMs === undefined || watchProgressMs < MIN_WATCH_PROGRESS_MS)
+    usage(`--watch-progress-notify-interval must be a time like 5s or 10m, at least 100ms, not ${JSON.stringify(text)}`)
+  return { tuning: { watchProgressMs } }
 }
 
 function replaceAfterOf(text: string | undefined): number | undefined {

@@ -43,7 +43,7 @@ export function createWatchHub(store: MvccStore, wake: () => void): WatchHub {
     store,
     wake,
     streams: new Set(),
-    awaiting: new Set(),
+    awaiting: new Map(),
     unfinished: new Set(),
     compactionNotices: new CompactionNotices(store.compactedRevision),
     synced: new WatchGroup(),
@@ -92,8 +92,8 @@ function open(hub: Hub, sink: WatchSink): WatchStream {
       const watcher = stream.watchers.get(watchId)
       return watcher !== undefined && isCaughtUp(hub, watcher)
     },
-    whenSynced() {
-      hub.awaiting.add(stream)
+    whenSynced(minRevision = 0) {
+      hub.awaiting.set(stream, Math.min(minRevision, hub.awaiting.get(stream) ?? minRevision))
       hub.wake()
     },
     resume(hasRest = false) {
@@ -184,8 +184,8 @@ function turn(hub: Hub): boolean {
   if (hub.fresh.length > 0) deliverToSynced(hub)
   else hub.told = store.revision
   if (hub.behind.size > 0) deliverHistory(hub)
-  for (const stream of hub.awaiting) {
-    if (!isSynced(hub, stream)) continue
+  for (const [stream, minRevision] of hub.awaiting) {
+    if (store.revision < minRevision || !isSynced(hub, stream)) continue
     hub.awaiting.delete(stream)
     stream.sink.onSynced(store.revision)
   }

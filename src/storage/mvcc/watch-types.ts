@@ -47,8 +47,11 @@ export interface WatchStream {
   cancel(watchId: number): boolean
   /** Whether the watcher has received everything up to the store's revision. */
   isSynced(watchId: number): boolean
-  /** Requests an `onSynced` call for when all watchers of the stream have caught up to the store's revision. */
-  whenSynced(): void
+  /**
+   * Requests an `onSynced` call for when all watchers of the stream have caught up to the store's revision, and that is
+   * at least `minRevision`. Pending requests merge into the one that is due first.
+   */
+  whenSynced(minRevision?: number): void
   /**
    * Ends backpressure on the watch stream. With `hasRest`, the sink first flushes the events that it has already
    * accepted.

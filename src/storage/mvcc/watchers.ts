@@ -44,8 +44,8 @@ export type Hub = {
   /** Schedules the delivery of pending watch events (`WatchHub.turn`). */
   readonly wake: () => void
   readonly streams: Set<Stream>
-  /** Watch streams that asked to be notified (`onSynced`) once all their watchers have caught up. */
-  readonly awaiting: Set<Stream>
+  /** Watch streams that asked to be notified (`onSynced`) once they have caught up, and from which revision on. */
+  readonly awaiting: Map<Stream, number>
   /** Watch streams that were unblocked and must first flush the events they had already accepted. */
   readonly unfinished: Set<Stream>
   readonly compactionNotices: CompactionNotices<Stream>

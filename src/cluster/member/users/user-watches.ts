@@ -27,7 +27,7 @@ export function watchAs(
     },
     cancel: (watchId) => stream.cancel(watchId),
     isSynced: (watchId) => stream.isSynced(watchId),
-    whenSynced: () => stream.whenSynced(),
+    whenSynced: (minRevision) => stream.whenSynced(minRevision),
     resume: (hasRest) => stream.resume(hasRest),
     close() {
       stopListening()

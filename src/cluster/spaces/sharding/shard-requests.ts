@@ -73,8 +73,10 @@ function watchShard(
       sink.onCompacted(watchId, revision)
     },
     onSynced(revision) {
-      if (isAsked) sink.onSynced(revision)
+      // Reset first: the sink may ask again.
+      const wasAsked = isAsked
       isAsked = false
+      if (wasAsked) sink.onSynced(revision)
       look()
     },
     onRights: (refusal) => sink.onRights(refusal),
@@ -99,9 +101,9 @@ function watchShard(
       return stream.cancel(watchId)
     },
     isSynced: (watchId) => stream.isSynced(watchId),
-    whenSynced() {
+    whenSynced(minRevision) {
       isAsked = true
-      stream.whenSynced()
+      stream.whenSynced(minRevision)
     },
     resume: (hasRest) => stream.resume(hasRest),
     close() {
