@@ -6,14 +6,12 @@ import { createHook } from 'node:async_hooks'
 import type { Guest } from './guest.ts'
 import { IMMEDIATE_MS, type PresentClock, SimulatedTimeout } from './timeout.ts'
 
-/**
- * Private fields of Node.js's `Timeout` objects. They are unchanged since Node.js 11, and other tools also rely on
- * them.
- */
+/** Private fields of Node.js's `Timeout` objects. Other tools also rely on them. */
 export type RealTimeout = {
-  _onTimeout: ((this: void, ...args: readonly unknown[]) => void) | null
+  /** Null once the timer is cleared; undefined since Node.js 24. */
+  _onTimeout: ((this: void, ...args: readonly unknown[]) => void) | null | undefined
   _idleTimeout: number
-  readonly _timerArgs?: readonly unknown[]
+  _timerArgs?: readonly unknown[] | undefined
   readonly _repeat: number | null
   readonly unref: () => unknown
   refresh: () => unknown
@@ -43,23 +41,28 @@ export interface CapturedTimers {
 export function interceptCapturedTimers(inside: () => Guest | undefined, clock: PresentClock): CapturedTimers {
   const { clearTimeout } = globalThis
   const clear = (timer: RealTimeout): void => clearTimeout(timer as NodeJS.Timeout & RealTimeout)
+  /** Clears the real timer, but keeps its callback and arguments, because `refresh` may restart it. */
+  const disarm = (timer: RealTimeout): void => {
+    const { _onTimeout: run, _timerArgs: args } = timer
+    clear(timer)
+    timer._onTimeout = run
+    timer._timerArgs = args
+  }
   const standIns = new WeakMap<object, SimulatedTimeout>()
   const moved = new Set<RealTimeout>()
 
   const move = (timer: RealTimeout, delayMs: number): void => {
     const { _onTimeout: run, _timerArgs: args = [], _repeat: repeat } = timer
-    if (run === null || OF_NODE_ITSELF.has(run.name)) return
+    if (!run || OF_NODE_ITSELF.has(run.name)) return
     timer._idleTimeout = NEVER_MS
     timer.unref()
     moved.add(timer)
     const act = (standIn: SimulatedTimeout): void => {
       // The timer was cleared through a captured `clearTimeout`.
-      if (timer._onTimeout === null) return void standIn.close()
+      if (!timer._onTimeout) return void standIn.close()
       if (repeat === null) {
-        clear(timer)
+        disarm(timer)
         moved.delete(timer)
-        // Restore the timer's callback after clearing it, because `refresh` may restart the timer.
-        timer._onTimeout = run
       }
       Reflect.apply(run, timer, args)
     }
@@ -94,9 +97,8 @@ export function interceptCapturedTimers(inside: () => Guest | undefined, clock: 
   return {
     prototype: Object.getPrototypeOf(timer) as object,
     move(one) {
-      const { _onTimeout: run, _idleTimeout: delayMs } = one
-      clear(one)
-      one._onTimeout = run
+      const delayMs = one._idleTimeout
+      disarm(one)
       move(one, delayMs)
     },
     clear: (one) => void standIns.get(one)?.close(),
