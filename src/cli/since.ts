@@ -1,12 +1,12 @@
-/** Parses `--since`: a duration such as `30m` or `2d`, or a timestamp. */
+/** Parses `--since` and `--to`: a duration such as `30m` or `2d`, or a timestamp. */
 import { durationMs } from './duration.ts'
 import { usage } from './exit.ts'
 
 export const SINCE_HELP = 'in the last 30m, 1h or 2d, or after a time such as 2026-03-01T14:30'
 const DAY_MS = 86_400_000
 
-/** Parses the value of `--since`. A timestamp without a time zone is local time. */
-export function sinceOf(text: string): { readonly withinMs: number } | { readonly since: Date } {
+/** Parses the value of an option. A timestamp without a time zone is local time. */
+export function sinceOf(text: string, name = 'since'): { readonly withinMs: number } | { readonly since: Date } {
   const days = /^(\d+)d$/.exec(text)
   // Reject a bare number: it could mean hours, as in etcd's flags, or a year.
   const withinMs = days === null ? (/^\d+$/.test(text) ? undefined : durationMs(text)) : Number(days[1]) * DAY_MS
@@ -15,5 +15,5 @@ export function sinceOf(text: string): { readonly withinMs: number } | { readonl
   // Append midnight to a bare date, which JavaScript would otherwise parse as UTC rather than local time.
   const since = new Date(text.length === 10 ? `${text}T00:00` : text)
   if (isTime && since.getTime() >= 0) return { since }
-  return usage(`--since needs a duration such as 30m, 1h or 2d, or a time such as 2026-03-01T14:30, not ${text}`)
+  return usage(`--${name} needs a duration such as 30m, 1h or 2d, or a time such as 2026-03-01T14:30, not ${text}`)
 }

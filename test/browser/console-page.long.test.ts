@@ -105,9 +105,9 @@ describe('the console', { skip: missing('chromium') }, () => {
     const tab = await opened('#history/default/album%2F')
     const { page } = tab
     await page.locator('summary', { hasText: 'deleted' }).first().click()
-    await page.getByRole('button', { name: 'Put back everything here' }).click()
-    await page.getByRole('button', { name: 'Put back 3 keys' }).click()
-    await shows(page, '3 of 3 keys are back')
+    await page.getByRole('button', { name: 'Revert everything here' }).click()
+    await page.getByRole('button', { name: 'Revert 3 keys' }).click()
+    await shows(page, 'Reverted 3 keys')
     const { kvs } = await client.range({ prefix: 'album/' })
     assert.deepEqual(
       kvs.map(({ key, value }) => `${text(key)}=${text(value)}`),
@@ -125,11 +125,11 @@ describe('the console', { skip: missing('chromium') }, () => {
     const tab = await opened('#history/default/rooms%2F')
     const { page } = tab
     await page.locator('summary', { hasText: 'deleted' }).first().click()
-    await page.getByRole('button', { name: 'Put back everything here' }).click()
-    await page.getByRole('button', { name: 'Put back 1 key' }).waitFor()
+    await page.getByRole('button', { name: 'Revert everything here' }).click()
+    await page.getByRole('button', { name: 'Revert 1 key' }).waitFor()
     await page.getByLabel('Also 1 key with a lease').check()
-    await page.getByRole('button', { name: 'Put back 2 keys' }).click()
-    await shows(page, '2 of 2 keys are back')
+    await page.getByRole('button', { name: 'Revert 2 keys' }).click()
+    await shows(page, 'Reverted 2 keys')
     const { kvs } = await client.range({ prefix: 'rooms/' })
     assert.deepEqual(
       kvs.map(({ value, lease }) => [text(value), lease]),
@@ -148,7 +148,7 @@ describe('the console', { skip: missing('chromium') }, () => {
     const tab = await opened('#history/default/twice%2F')
     const { page } = tab
     await page.locator('summary', { hasText: 'created' }).click()
-    const buttons = page.getByRole('button', { name: /^Put back (?:this|everything)/ })
+    const buttons = page.getByRole('button', { name: /^Revert (?:to this|everything)/ })
     await buttons.nth(1).waitFor()
     await buttons.evaluateAll((all) => {
       for (const one of all) (one as unknown as { click(): void }).click()

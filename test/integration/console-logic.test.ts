@@ -37,19 +37,15 @@ type Parts = {
   hrefOf(route: Route): string
   readRoute(hash: string): Route
   readKeyHistory(
-    client: { readonly history: (asked: { readonly withinMs: number }) => AsyncIterable<{ readonly kv: KeyValue }> },
+    client: {
+      readonly history: (asked: { readonly newestFirst: boolean }) => AsyncIterable<{ readonly kv: KeyValue }>
+    },
     asked: { readonly prefix: Uint8Array; readonly isKey: boolean; readonly most: number },
     signal: AbortSignal,
   ): Promise<{ readonly changes: readonly { readonly kv: KeyValue }[]; readonly hasMore: boolean }>
   commandOf(parts: { readonly words: readonly string[]; readonly keys: readonly Uint8Array[] }): string | undefined
   adviceIn(text: string): { readonly advice: string; readonly command?: string }
   saveCommand(space: string, key: Uint8Array, value: Uint8Array, base: undefined): string | undefined
-  planRestore(
-    client: {
-      readonly scan: (asked: { readonly revision?: number }) => { pages(): AsyncIterable<readonly KeyValue[]> }
-    },
-    asked: { readonly prefix: Uint8Array; readonly isKey: boolean; readonly revision: number },
-  ): Promise<{ readonly changes: readonly unknown[]; readonly leased: readonly { readonly key: Uint8Array }[] }>
 }
 
 let parts: Parts
@@ -64,7 +60,6 @@ before(async () => {
     'route.ts',
     'command.tsx',
     'compare-and-swap.ts',
-    'restore.ts',
   ]
   const { outputFiles } = await build({
     stdin: {
@@ -153,78 +148,18 @@ test('an object whose path browsers would normalise is not downloaded, and a com
     )
 })
 
-test('expired locks and job claims are not restored, because nothing would release them', async () => {
-  const names = ['mails/claims/7', 'orders/1f', 'visits/ann']
-  const others = { value: utf8('x'), createRevision: 1, modRevision: 1, version: 1, lease: 0x1fn }
-  const then = names.map((name): KeyValue => Object.assign({ key: utf8(name) }, others))
-  const client = {
-    scan: ({ revision }: { readonly revision?: number }) => ({
-      async *pages() {
-        yield revision === undefined ? [] : then
-      },
-    }),
-  }
-  const plan = await parts.planRestore(client, { prefix: utf8(''), isKey: false, revision: 1 })
-  assert.deepEqual([plan.changes, plan.leased.map(({ key }) => text(key))], [[], ['visits/ann']])
-})
-
-test('the newest changes are found without reading an hour of a busy store', async () => {
-  const newest = 3_600_000
+test('the history page reads no more changes than it shows', async () => {
   const others = { key: utf8('a'), value: new Uint8Array(), createRevision: 1, version: 1, lease: 0n }
-  for (const everyMs of [1, 10, 1_000, 60_000]) {
-    let read = 0
-    const client = {
-      /** One change each `everyMs`, with its time as its revision. */
-      async *history({ withinMs }: { readonly withinMs: number }) {
-        const oldest = withinMs === 0 ? 0 : Math.max(0, newest - withinMs)
-        const first = (Math.floor(oldest / everyMs) + 1) * everyMs
-        for (let modRevision = first; modRevision <= newest; modRevision += everyMs) {
-          read++
-          yield { kv: { ...others, modRevision } }
-        }
-      },
-    }
-    const asked = { prefix: utf8(''), isKey: false, most: 20 }
-    const { changes, hasMore } = await parts.readKeyHistory(client, asked, new AbortController().signal)
-    const expected = Array.from({ length: 20 }, (_, i) => newest - i * everyMs)
-    assert.deepEqual([changes.map(({ kv }) => kv.modRevision), hasMore], [expected, true])
-    assert.ok(read <= 4_000, `${read} changes were read, one each ${everyMs} ms`)
-  }
-})
-
-test('the newest of many changes that came at once are found without reading all of them', async () => {
-  const others = { key: utf8('a'), value: new Uint8Array(), createRevision: 1, version: 1, lease: 0n }
-  const [count, ageMs, everyMs] = [100_000, 1_800_000, 2]
   let read = 0
   const client = {
-    /** The last change was made half an hour ago. */
-    async *history({ withinMs }: { readonly withinMs: number }) {
-      const known = withinMs === 0 ? count : Math.min(count, Math.max(0, Math.floor((withinMs - ageMs) / everyMs)))
-      for (let modRevision = count - known + 1; modRevision <= count; modRevision++) {
-        read++
-        yield { kv: { ...others, modRevision } }
-      }
+    async *history({ newestFirst }: { readonly newestFirst: boolean }) {
+      assert.ok(newestFirst)
+      for (; read < 100_000; read++) yield { kv: { ...others, modRevision: 100_000 - read } }
     },
   }
-  const asked = { prefix: utf8(''), isKey: false, most: 100 }
+  const asked = { prefix: utf8(''), isKey: false, most: 20 }
   const { changes, hasMore } = await parts.readKeyHistory(client, asked, new AbortController().signal)
-  assert.deepEqual([changes.length, changes[0]?.kv.modRevision, hasMore], [100, count, true])
-  assert.ok(read < count / 3, `${read} changes were read`)
-})
-
-test('simultaneous changes are found although they age during the search', async () => {
-  const others = { key: utf8('a'), value: new Uint8Array(), createRevision: 1, version: 1, lease: 0n }
-  const [count, atMs] = [5_000, performance.now() - 30_000]
-  const client = {
-    async *history({ withinMs }: { readonly withinMs: number }) {
-      await new Promise((resolve) => setTimeout(resolve, 60))
-      if (withinMs > 0 && performance.now() - withinMs >= atMs) return
-      for (let modRevision = 1; modRevision <= count; modRevision++) yield { kv: { ...others, modRevision } }
-    },
-  }
-  const asked = { prefix: utf8(''), isKey: false, most: 100 }
-  const { changes, hasMore } = await parts.readKeyHistory(client, asked, new AbortController().signal)
-  assert.deepEqual([changes.length, changes[0]?.kv.modRevision, hasMore], [100, count, true])
+  assert.deepEqual([changes.length, changes[0]?.kv.modRevision, hasMore, read], [20, 100_000, true, 20])
 })
 
 test('reformatted JSON keeps its strings and numbers', () => {

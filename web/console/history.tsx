@@ -1,7 +1,7 @@
-/** The revision history of a key or prefix, newest first, including deletions. Any revision can be restored. */
+/** The revision history of a key or prefix, newest first, including deletions. Keys can be reverted to any revision. */
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
-import type { PastChange } from '../../src/client/index.ts'
+import type { PastChange, UndoneKey } from '../../src/client/index.ts'
 import { Action } from './action.tsx'
 import { Command } from './command.tsx'
 import { Formatted } from './formatted-value.tsx'
@@ -10,12 +10,13 @@ import { useClient, usePage } from './page.tsx'
 import { type KeyHistory, readKeyHistory } from './key-history.ts'
 import { usePoll } from './poll.ts'
 import { READ_MS } from './stale-reads.ts'
-import { type Change, planRestore, restore } from './restore.ts'
 import { PollResult } from './poll-result.tsx'
 import { count, formatTimestamp } from './units.ts'
 
 const FIRST = 100
 const EVERY_MS = 5_000
+const UNDO_MS = 10_000
+const MAX_LISTED_KEYS = 20
 
 export function History(): JSX.Element {
   const { space, place, item } = usePage().route
@@ -94,13 +95,13 @@ function Opened({ change: { type, kv }, name, isKey, onDone }: RowProps): JSX.El
     <>
       {isDeletion ? <Before name={key} revision={modRevision - 1} /> : <Formatted bytes={kv.value} />}
       <div class="actions">
-        <RestoreButton name={key} isKey revision={isDeletion ? modRevision - 1 : modRevision} onDone={onDone}>
-          Put back this value
-        </RestoreButton>
+        <RevertButton name={key} isKey revision={isDeletion ? modRevision - 1 : modRevision} onDone={onDone}>
+          Revert to this value
+        </RevertButton>
         {!isKey && (
-          <RestoreButton name={name} isKey={false} revision={modRevision - 1} onDone={onDone}>
-            Put back everything here as before this change
-          </RestoreButton>
+          <RevertButton name={name} isKey={false} revision={modRevision - 1} onDone={onDone}>
+            Revert everything here to before this change
+          </RevertButton>
         )}
       </div>
     </>
@@ -121,46 +122,55 @@ function Before({ name, revision }: { readonly name: Uint8Array; readonly revisi
   )
 }
 
-type RestoreButtonProps = {
+type RevertButtonProps = {
   readonly name: Uint8Array
   readonly isKey: boolean
-  /** The revision to restore. */
+  /** The revision to revert to. */
   readonly revision: number
   readonly onDone: () => void
   readonly children: string
 }
 
-function RestoreButton({ name, isKey, revision, onDone, children }: RestoreButtonProps): JSX.Element {
+function RevertButton({ name, isKey, revision, onDone, children }: RevertButtonProps): JSX.Element {
   const { ask, route } = usePage()
   const client = useClient()
   const [done, setDone] = useState('')
   const run = async (): Promise<void> => {
-    const { changes, leased, hasJobs } = await planRestore(client, { prefix: name, isKey, revision })
-    if (changes.length + leased.length === 0) return setDone('There is nothing to put back. Expired locks stay free.')
-    let wanted = changes
-    const many = (number: number): string => `Put back ${count(number, 'key')}`
+    const range = { ...(isKey ? { key: name } : { prefix: name }), revision, timeoutMs: UNDO_MS }
+    const listed: UndoneKey[] = []
+    const onKey = (one: UndoneKey): void => {
+      if (one.outcome === 'reverted' && listed.length < MAX_LISTED_KEYS) listed.push(one)
+    }
+    const { reverted, leased, hasJobs, untilRevision } = await client.undo({ ...range, dryRun: true, onKey })
+    if (reverted + leased === 0) return setDone('There is nothing to revert. Expired locks stay free.')
+    let includeLeased = false
+    const many = (number: number): string => `Revert ${count(number, 'key')}`
     const isAgreed = await ask({
-      title: `${many(changes.length)} as of revision ${revision}?`,
-      action: many(changes.length),
-      count: changes.length,
+      title: `${many(reverted)} to revision ${revision}?`,
+      action: many(reverted),
+      count: reverted,
       name: name.length === 0 ? route.space : escapeBytes(name),
-      detail: <Changes changes={changes} hasJobs={hasJobs} />,
-      ...(leased.length > 0 && {
+      detail: <Changes listed={listed} total={reverted} hasJobs={hasJobs} />,
+      ...(leased > 0 && {
         more: {
-          label: `Also ${count(leased.length, 'key')} with a lease, then or now. They may belong to a lock or a worker, and an old lease does not come back.`,
-          action: many(changes.length + leased.length),
-          count: changes.length + leased.length,
-          choose: (isTicked) => (wanted = isTicked ? [...changes, ...leased] : changes),
+          label: `Also ${count(leased, 'key')} with a lease, then or now. They may belong to a lock or a worker, and an old lease does not come back.`,
+          action: many(reverted + leased),
+          count: reverted + leased,
+          choose: (isTicked) => (includeLeased = isTicked),
         },
       }),
     })
-    if (!isAgreed || wanted.length === 0) return
-    await restore(client, wanted, (number) => setDone(`${number} of ${count(wanted.length, 'key')} are back.`))
+    if (!isAgreed) return
+    setDone('Reverting…')
+    const result = await client.undo({ ...range, untilRevision, includeLeased }).finally(() => setDone(''))
+    const changed = result.conflicts.slice(0, MAX_LISTED_KEYS).map((key) => escapeBytes(key))
+    const left = `${count(result.conflicts.length, 'key')} changed meanwhile, left alone: ${changed.join(', ')}`
+    setDone(`Reverted ${count(result.reverted, 'key')}. ${changed.length > 0 ? left : ''}`)
     onDone()
   }
   return (
     <>
-      <Action does="put back" at={name} run={run}>
+      <Action does="revert" at={name} run={run}>
         {children}
       </Action>
       {done !== '' && <p role="status">{done}</p>}
@@ -168,24 +178,23 @@ function RestoreButton({ name, isKey, revision, onDone, children }: RestoreButto
   )
 }
 
-const MAX_LISTED_KEYS = 20
+type ChangesProps = { readonly listed: readonly UndoneKey[]; readonly total: number; readonly hasJobs: boolean }
 
-type ChangesProps = { readonly changes: readonly Change[]; readonly hasJobs: boolean }
-
-function Changes({ changes, hasJobs }: ChangesProps): JSX.Element {
+function Changes({ listed, total, hasJobs }: ChangesProps): JSX.Element {
   return (
     <>
-      {hasJobs && <p class="problem">These keys belong to a queue: jobs that are finished would be done again.</p>}
+      {hasJobs && <p class="problem">These keys belong to a queue: completed jobs would run again.</p>}
       <ul class="changes">
-        {changes.slice(0, MAX_LISTED_KEYS).map(({ key, old, now }) => (
+        {listed.map(({ key, action }) => (
           <li key={key.join()}>
-            <span class="what">{old === undefined ? 'delete' : now === undefined ? 'create' : 'change'}</span>
+            <span class="what">{action}</span>
             <bdi>{escapeBytes(key)}</bdi>
           </li>
         ))}
       </ul>
-      {changes.length > MAX_LISTED_KEYS && <p>And {count(changes.length - MAX_LISTED_KEYS, 'more key')}.</p>}
-      {changes.length > 128 && <p>They are put back in several steps, so others can see some of them earlier.</p>}
+      {total > listed.length && (
+        <p>And {count(total - listed.length, 'more key')}. Other clients may see some reverted before the rest.</p>
+      )}
     </>
   )
 }

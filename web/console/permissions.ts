@@ -6,7 +6,7 @@ import type { Cluster } from './cluster.ts'
 export const REQUIRED_PERMISSIONS = {
   'save a value': 'write',
   'delete a key': 'write',
-  'put back': 'write',
+  revert: 'write',
   'retry a job': 'write',
   'forget a job': 'write',
   'pause a queue': 'write',

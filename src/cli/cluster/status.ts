@@ -32,6 +32,7 @@ import type { Output, Style } from '../output.ts'
 import { paint } from '../output.ts'
 import type { ClusterState, Margin, ServerProbe, ServerState } from '../../ops/health/index.ts'
 import { incidentJson, incidentLine, ongoingIncidents } from './status-history.ts'
+import { retentionLines, surveyRetention } from './status-retention.ts'
 import { plainSpace, spaceLines, surveySpaces } from './status-spaces.ts'
 import { taskLines } from './status-tasks.ts'
 import type { Cell, Column, Row } from '../table.ts'
@@ -50,6 +51,7 @@ export async function showStatus(session: CommandSession, output: Output): Promi
   const margin = marginOf({ standing, spaces: surveyed.problem === undefined ? spaces : undefined, scrapes })
   const isWhole = isWritable(standing) && storing(standing) === votersIn(standing)
   const lasting = isWhole ? [] : await ongoingIncidents(session, standing)
+  const retention = isWritable(standing) ? await surveyRetention(session, spaces) : []
   if (output.json)
     output.object({
       ...plain(standing),
@@ -58,6 +60,7 @@ export async function showStatus(session: CommandSession, output: Output): Promi
       ...(lasting.length > 0 && { lasting: lasting.map(incidentJson) }),
       ...(zones.size > 0 && { zones: Object.fromEntries(zones) }),
       ...(spaces.length > 0 && { spaces: spaces.map((space) => plainSpace(space, distances)) }),
+      ...(retention.length > 0 && { history: retention }),
     })
   else {
     for (const line of render(standing, output, endpoints, { speaksTls: options.tls !== undefined, margin }))
@@ -68,6 +71,7 @@ export async function showStatus(session: CommandSession, output: Output): Promi
     const { problem, ...known } = surveyed
     const told = standing.asked.some(({ status }) => status !== undefined) && problem !== undefined
     for (const line of spaceLines(told ? surveyed : known, output)) output.print(line)
+    for (const line of retentionLines(retention, Date.now())) output.print(line)
     for (const line of taskLines(standing, output)) output.print(line)
   }
   return isWritable(standing) ? EXIT.ok : EXIT.unreachable

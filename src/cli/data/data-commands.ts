@@ -6,6 +6,7 @@ import { elect, ELECT_OPTIONS, lock, LOCK_OPTIONS } from './lock-and-elect.ts'
 import { usage } from '../exit.ts'
 import { del, DEL_OPTIONS, get, GET_OPTIONS, put, PUT_OPTIONS, txn } from './kv.ts'
 import { log, LOG_OPTIONS } from './log.ts'
+import { refuseUndo, undo, UNDO_OPTIONS } from './undo.ts'
 import { lease, LEASE_OPTIONS } from './lease.ts'
 import { queue, QUEUE_OPTIONS } from './queue.ts'
 import { deleteRegister, getRegister, putRegister, value, VALUE_OPTIONS } from './crdt-value.ts'
@@ -112,6 +113,27 @@ export const DATA_COMMANDS: readonly Command[] = [
     ],
     examples: ['log --since 1h --prefix config/', 'log config/port', 'log --since 2026-03-01T14:30 --json'],
     run: (parsed, output) => withSpace(parsed, (client) => log(client, parsed, output)),
+  },
+  {
+    name: 'undo',
+    group: 'data',
+    summary: 'revert keys to an earlier time or revision (point-in-time recovery)',
+    usage: 'KEY [END] --to TIME | KEY [END] --to-rev REVISION',
+    options: { ...UNDO_OPTIONS, ...DATA_OPTIONS },
+    details: [
+      'Reverts the changes that skein log --since TIME lists, and prints each key: deleted keys return, and newer keys are deleted. It needs a strong space, and history that reaches back that far (see skein status).',
+      'It is not atomic. A key that changes meanwhile is left alone and printed as a conflict, and the command then exits with 1.',
+    ],
+    examples: [
+      'undo --prefix config/ --to 10m --dry-run',
+      'undo --prefix config/ --to 10m',
+      'undo config/port --to-rev 17',
+    ],
+    run: (parsed, output) =>
+      withSpace(parsed, (client) => undo(client, parsed, output), {
+        available: () => refuseUndo('available'),
+        wide: () => refuseUndo('sharded'),
+      }),
   },
   {
     name: 'value',

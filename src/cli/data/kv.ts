@@ -152,7 +152,7 @@ export async function txn(client: Client, parsed: Parsed, output: Output): Promi
 export function rangeOf(command: string, parsed: Parsed): { key: Uint8Array; rangeEnd: Uint8Array } {
   const [key, end, ...rest] = parsed.positionals
   if (key === undefined || rest.length > 0) usage(`usage: ${commandName()} ${command} KEY [END]`)
-  if (command === 'del') checkDeletion(parsed)
+  if (command === 'del' || command === 'undo') checkWrittenRange(command, parsed)
   const prefix = parsed.flag('prefix')
   const fromKey = parsed.flag('from-key')
   if ([prefix, fromKey, end !== undefined].filter(Boolean).length > 1) {
@@ -165,13 +165,13 @@ export function rangeOf(command: string, parsed: Parsed): { key: Uint8Array; ran
   return { key: bytes, rangeEnd: end === undefined ? EMPTY : keyOf(end, parsed) }
 }
 
-/** Rejects typos that would make `skein del` delete the wrong keys. */
-function checkDeletion(parsed: Parsed): void {
+/** Rejects typos that would make a command delete or overwrite the wrong keys. */
+function checkWrittenRange(command: string, parsed: Parsed): void {
   const { positionals, literals } = parsed
   // Without this check, the misspelt `skein del --from_key a` would delete the key range from "--from_key" to "a".
   const misspelt = positionals.slice(0, positionals.length - literals).find((word) => /^(?:--|[–—])\p{L}/u.test(word))
   if (positionals.length > 1 && misspelt !== undefined)
-    usage(`skein del has no option ${misspelt}; write -- before a KEY or END that looks like one`)
+    usage(`skein ${command} has no option ${misspelt}; write -- before a KEY or END that looks like one`)
   if (parsed.text('space') === '') usage('--space must not be empty; for the space default, write: --space default')
 }
 

@@ -14,6 +14,8 @@ export type HistoryOptions = Keys &
     readonly since?: Date
     /** Reads only changes from the last this many milliseconds, by the servers' clocks. */
     readonly withinMs?: number
+    /** Lists the newest change first. Needs servers of 0.5.0. */
+    readonly newestFirst?: boolean
   }
 
 export type PastChange = {
@@ -29,34 +31,30 @@ export type PastChange = {
   readonly user: string | undefined
 }
 
-/** Yields changes, oldest first. `timeoutMs` applies per page. */
+/** How far back a space's history reaches. */
+export type HistoryBounds = {
+  /** The oldest revision that can be read. */
+  readonly oldestRevision: number
+  /** The earliest time that `undo` can return to, in Unix milliseconds. Undefined until the leader has logged one. */
+  readonly oldestMs: number | undefined
+  readonly newestRevision: number
+}
+
+/** Yields changes, by default oldest first. `timeoutMs` applies per page. */
 export interface History extends AsyncIterable<PastChange> {
   /** Whether compaction has removed the oldest requested changes. Undefined before the first page. */
   readonly isCut: boolean | undefined
 }
 
 export function createHistory(call: Call, options: HistoryOptions): History {
-  checkTypes(options)
-  const { since, withinMs = 0 } = options
-  const afterMs = since?.getTime() ?? 0
-  if (!(afterMs >= 0 && withinMs >= 0))
-    throw new SkeinError(failure('invalid-request', 'since must be a time after 1970, and withinMs at least 0'))
-  const isAll = options.key === undefined && options.prefix === undefined
-  const keys = keysOf(isAll ? { prefix: '' } : options)
+  const first = firstRequest(options)
   let isCut: boolean | undefined
 
-  const ask = (request: HistoryRequest): Promise<HistoryResponse> =>
-    call(
-      { path: HISTORY_PATH, message: encodeHistoryRequest(request), writes: false, decode: decodeHistoryResponse },
-      options,
-    )
-
   async function* changes(): AsyncGenerator<PastChange, void, undefined> {
-    const about = { ...keys, afterMs: Math.floor(afterMs), withinMs: Math.ceil(withinMs) }
     let position = { revision: 0, sub: 0 }
     do {
-      const page = await ask({ ...about, ...position })
-      isCut ??= page.isCut
+      const page = await readPage(call, { ...first, ...position }, options)
+      isCut = isCut === true || page.isCut
       yield* page.changes.map(pastChange)
       position = { revision: page.nextRevision, sub: page.nextSub }
     } while (position.revision > 0)
@@ -68,6 +66,43 @@ export function createHistory(call: Call, options: HistoryOptions): History {
     },
     [Symbol.asyncIterator]: changes,
   }
+}
+
+/** Also finds the last revision made by the time in `options`, from the index of timestamps. 0 means too long ago. */
+export async function readBounds(
+  call: Call,
+  options: HistoryOptions,
+): Promise<HistoryBounds & { readonly revisionThen: number }> {
+  const page = await readPage(call, { ...firstRequest(options), boundsOnly: true }, options)
+  const { revisionThen, oldestRevision, oldestMs, newestRevision } = page
+  return { revisionThen, oldestRevision, oldestMs: oldestMs === 0 ? undefined : oldestMs, newestRevision }
+}
+
+function firstRequest(options: HistoryOptions): HistoryRequest {
+  checkTypes(options)
+  const { since, withinMs = 0 } = options
+  const afterMs = since?.getTime() ?? 0
+  if (!(afterMs >= 0 && withinMs >= 0))
+    throw new SkeinError(failure('invalid-request', 'since must be a time after 1970, and withinMs at least 0'))
+  const isAll = options.key === undefined && options.prefix === undefined
+  return {
+    ...keysOf(isAll ? { prefix: '' } : options),
+    revision: 0,
+    sub: 0,
+    afterMs: Math.floor(afterMs),
+    withinMs: Math.ceil(withinMs),
+    newestFirst: options.newestFirst === true,
+    boundsOnly: false,
+  }
+}
+
+async function readPage(call: Call, request: HistoryRequest, options: CallOptions): Promise<HistoryResponse> {
+  const message = encodeHistoryRequest(request)
+  const page = await call({ path: HISTORY_PATH, message, writes: false, decode: decodeHistoryResponse }, options)
+  // An older server ignores these fields instead of rejecting them.
+  if ((request.newestFirst || request.boundsOnly) && page.oldestRevision === 0)
+    throw new SkeinError(failure('unimplemented', 'the server cannot search its history: install 0.5.0 or newer'))
+  return page
 }
 
 function pastChange({ kv, isDeletion, timeMs, user }: HistoryChange): PastChange {

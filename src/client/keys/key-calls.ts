@@ -21,11 +21,12 @@ import type { Call } from '../rpc/calls.ts'
 import { leaseId } from '../lease-types.ts'
 import { checkDeletedRange } from './deleted-range.ts'
 import { writeMany } from './bulk.ts'
-import { createHistory } from './history.ts'
+import { createHistory, readBounds } from './history.ts'
 import { createScan } from './scan.ts'
 import type { KeyLeases } from './touch.ts'
 import { touch } from './touch.ts'
 import { createTransaction } from './transaction.ts'
+import { undo } from './undo.ts'
 import type { KeyCalls } from './key-types.ts'
 import type { CallOptions, WriteAnswer } from '../types.ts'
 import { encodeWritableName } from '../well-formed-names.ts'
@@ -52,6 +53,11 @@ export function createKeyCalls(call: Call, leases: KeyLeases, clientOf: () => Ke
     scan: ({ key, rangeEnd, prefix, ...options }) =>
       createScan(range, keysOf({ key, rangeEnd, prefix }), options, (kv) => kv),
     history: (options = {}) => createHistory(call, options),
+    async historyBounds(options = {}) {
+      const { oldestRevision, oldestMs, newestRevision } = await readBounds(call, options)
+      return { oldestRevision, oldestMs, newestRevision }
+    },
+    undo: async (options) => undo(call, clientOf(), options),
     async put(key, value, options) {
       const { ttlSeconds, ...others } = options ?? {}
       if (ttlSeconds !== undefined)

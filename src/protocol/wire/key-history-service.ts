@@ -29,6 +29,10 @@ export type HistoryRequest = {
   readonly afterMs: number
   /** Only changes in this many most recent milliseconds, by the servers' clocks. 0 means no limit. */
   readonly withinMs: number
+  /** Lists the changes in reverse. Servers before 0.5.0 ignore this and `boundsOnly`, and send no `oldestRevision`. */
+  readonly newestFirst: boolean
+  /** Lists no changes, and only reports the revisions and the time. */
+  readonly boundsOnly: boolean
 }
 
 export type HistoryChange = {
@@ -48,11 +52,28 @@ export type HistoryResponse = {
   readonly nextSub: number
   /** Whether some requested changes are missing because of compaction. */
   readonly isCut: boolean
+  /** The last revision made by the requested time. 0 if that time is before `oldestMs`. */
+  readonly revisionThen: number
+  /** The oldest revision that can be read. */
+  readonly oldestRevision: number
+  /** The earliest time whose revision is known and can be read, in Unix milliseconds. 0 if there is none yet. */
+  readonly oldestMs: number
+  /** The space's current revision. */
+  readonly newestRevision: number
 }
 
 const REQUEST: MessageCodec<HistoryRequest> = message<HistoryRequest>(
   'HistoryRequest',
-  () => ({ key: EMPTY, rangeEnd: EMPTY, revision: 0, sub: 0, afterMs: 0, withinMs: 0 }),
+  () => ({
+    key: EMPTY,
+    rangeEnd: EMPTY,
+    revision: 0,
+    sub: 0,
+    afterMs: 0,
+    withinMs: 0,
+    newestFirst: false,
+    boundsOnly: false,
+  }),
   {
     key: bytesField(1),
     rangeEnd: bytesField(2),
@@ -60,6 +81,8 @@ const REQUEST: MessageCodec<HistoryRequest> = message<HistoryRequest>(
     sub: uint64Field(4),
     afterMs: uint64Field(5),
     withinMs: uint64Field(6),
+    newestFirst: boolField(7),
+    boundsOnly: boolField(8),
   },
 )
 
@@ -82,12 +105,25 @@ const CHANGE: MessageCodec<HistoryChange> = message<HistoryChange>(
 /** Field 1 is etcd's response header, which the server prepends. */
 const RESPONSE: MessageCodec<HistoryResponse> = message<HistoryResponse>(
   'HistoryResponse',
-  () => ({ changes: [], nextRevision: 0, nextSub: 0, isCut: false }),
+  () => ({
+    changes: [],
+    nextRevision: 0,
+    nextSub: 0,
+    isCut: false,
+    revisionThen: 0,
+    oldestRevision: 0,
+    oldestMs: 0,
+    newestRevision: 0,
+  }),
   {
     changes: repeatedField(2, CHANGE),
     nextRevision: uint64Field(3),
     nextSub: uint64Field(4),
     isCut: boolField(5),
+    revisionThen: uint64Field(6),
+    oldestRevision: uint64Field(7),
+    oldestMs: uint64Field(8),
+    newestRevision: uint64Field(9),
   },
 )
 

@@ -11,7 +11,16 @@ import type { MvccStore } from './index.ts'
 import { openStore } from './index.ts'
 
 const ALL = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) }
-const QUERY: HistoryQuery = { ...ALL, revision: 0, sub: 0, afterMs: 0, withinMs: 0, nowMs: 90_000 }
+const QUERY: HistoryQuery = {
+  ...ALL,
+  revision: 0,
+  sub: 0,
+  afterMs: 0,
+  withinMs: 0,
+  newestFirst: false,
+  boundsOnly: false,
+  nowMs: 90_000,
+}
 
 /**
  * Writes `a/0`, `b/1`, `a/2`, … at one a millisecond, notes the time after every tenth, and deletes all of `a/` at
@@ -70,6 +79,32 @@ test('every change is returned once and in order, for any page and slice size', 
   }
 })
 
+test('newest first lists the same changes in reverse, for any page and slice size', () => {
+  const store = filled(2_500)
+  for (const query of [QUERY, { ...QUERY, afterMs: 1_500 }, { ...QUERY, key: utf8('a/4'), rangeEnd: EMPTY }])
+    for (const maxRecords of [1, 7, 10_000])
+      assert.deepEqual(whole(store, { ...query, newestFirst: true }, maxRecords), whole(store, query, 250).toReversed())
+})
+
+test('a time’s revision comes from the index, and is unknown before the first timestamp', () => {
+  const store = filled(100)
+  const at = (afterMs: number): readonly number[] => {
+    const cursor = store.read({ ...QUERY, afterMs, boundsOnly: true })
+    assert.ok(cursor.step(1))
+    const { changes, revisionThen, oldestMs, newestRevision } = page(store, { ...QUERY, afterMs, boundsOnly: true }, 1)
+    assert.deepEqual([changes, oldestMs, newestRevision], [[], 1_000, 102])
+    return [afterMs, revisionThen]
+  }
+  for (const [afterMs = 0, revision] of [
+    [999, 0],
+    [1_000, 1],
+    [1_009, 1],
+    [1_010, 11],
+    [1_100, 101],
+  ])
+    assert.deepEqual(at(afterMs), [afterMs, revision])
+})
+
 test('history filters by key, range and start time', () => {
   const store = filled(100)
   const values = (query: Partial<HistoryQuery>): string[] =>
@@ -104,6 +139,8 @@ test('a history response reports that compacted changes are missing', () => {
   store.apply({ type: 'compact', request: { revision: 3, physical: false } }, writer)
   const { changes, isCut } = page(store, QUERY, 9)
   assert.deepEqual([changes.map(({ kv }) => text(kv.value)), isCut], [['2', '3'], true])
+  const reversed = page(store, { ...QUERY, newestFirst: true }, 9)
+  assert.deepEqual([reversed.changes, reversed.isCut], [changes.toReversed(), true])
   assert.equal(begun.step(9), true)
   const result = begun.result()
   assert.equal(result.ok ? 'ok' : result.error.code, 'compacted')

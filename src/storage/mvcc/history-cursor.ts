@@ -5,7 +5,7 @@
 import type { Failure, Result, SpaceId } from '../../platform/base/index.ts'
 import { compareBytes, EMPTY, err, invariant, ok } from '../../platform/base/index.ts'
 import type { EngineReader } from '../engine/index.ts'
-import type { HistoryChange, HistoryRequest } from '../../protocol/wire/index.ts'
+import type { HistoryChange, HistoryRequest, HistoryResponse } from '../../protocol/wire/index.ts'
 import { encodeHistoryResponse } from '../../protocol/wire/index.ts'
 import { revisionKey, revisionMain, revisionSub } from './key-layout.ts'
 import type { RangeCursor, RevisionView } from './range-cursor.ts'
@@ -24,12 +24,13 @@ const SCAN_COST_PER_CHANGE = 10
 /** `nowMs` is the cluster time, reported for recent changes that the leader has not timestamped yet. */
 export type HistoryQuery = HistoryRequest & { readonly nowMs: number }
 
+type TimedStore = RevisionView & { readonly notes: Pick<RevisionMetadata, 'timeOf' | 'userOf' | 'firstAfter'> }
 type Position = { readonly main: number; readonly sub: number }
 
 export function openHistory(
   reader: EngineReader,
   space: SpaceId,
-  store: RevisionView & { readonly notes: Pick<RevisionMetadata, 'timeOf' | 'userOf' | 'firstAfter'> },
+  store: TimedStore,
   request: HistoryQuery,
 ): RangeCursor {
   const { notes, revision } = store
@@ -37,11 +38,18 @@ export function openHistory(
   const afterMs = Math.max(request.afterMs, request.withinMs === 0 ? 0 : nowMs - request.withinMs)
   // Changes without a timestamp happened by `nowMs`, so none matches a future start time.
   const firstAsked = afterMs > nowMs ? revision + 1 : notes.firstAfter(afterMs)
-  const asked = request.revision > 0 ? request.revision : firstAsked
+  const { newestFirst } = request
+  const isFirstPage = request.revision === 0
   // Whether compaction has removed the start of the requested history. A space's first change has revision 2.
-  const isCut = request.revision === 0 && Math.max(asked, 2) < store.compactedRevision
+  const isCut = (isFirstPage || newestFirst) && Math.max(firstAsked, 2) < store.compactedRevision
+  const lowest = isCut ? store.compactedRevision : firstAsked
+  const bounds = boundsOf(store, afterMs, firstAsked)
   const changes: HistoryChange[] = []
-  let next: Position | undefined = isCut ? { main: store.compactedRevision, sub: 0 } : { main: asked, sub: request.sub }
+  const start = isFirstPage
+    ? { main: newestFirst ? revision + 1 : lowest, sub: 0 }
+    : { main: request.revision, sub: request.sub }
+  /** Where the scan continues: at this position, or just before it if the newest come first. */
+  let next: Position | undefined = request.boundsOnly ? undefined : start
   let scanned = 0
   let sizeBytes = 0
   let problem: Failure | undefined
@@ -69,7 +77,10 @@ export function openHistory(
 
   /** Scans changes until the response is full or the time slice is used up. Returns the resume position. */
   const visit = ({ main, sub }: Position, maxScanned: number): Position | undefined => {
-    const cursor = reader.scan(revisionKey(space, main, sub), revisionKey(space, revision + 1, 0))
+    const position = revisionKey(space, main, sub)
+    const cursor = newestFirst
+      ? reader.scan(revisionKey(space, Math.min(lowest, main), 0), position, { reverse: true })
+      : reader.scan(position, revisionKey(space, revision + 1, 0))
     const until = scanned + maxScanned
     let isMore = cursor.next()
     while (isMore && scanned < until && !isFull()) {
@@ -78,7 +89,9 @@ export function openHistory(
       if (isInRange(key)) add(key, { main: revisionMain(cursor.key), sub: revisionSub(cursor.key) })
       isMore = cursor.next()
     }
-    const rest = isMore ? { main: revisionMain(cursor.key), sub: revisionSub(cursor.key) } : undefined
+    const rest = isMore
+      ? { main: revisionMain(cursor.key), sub: revisionSub(cursor.key) + Number(newestFirst) }
+      : undefined
     cursor.close()
     return rest
   }
@@ -86,7 +99,7 @@ export function openHistory(
   return {
     sizeBytes: () => sizeBytes,
     step(maxRecords) {
-      if (next !== undefined && next.main < store.compactedRevision)
+      if (next !== undefined && !newestFirst && next.main < store.compactedRevision)
         problem ??= revisionCompacted(next.main, store.compactedRevision)
       if (problem !== undefined || next === undefined || isFull()) return true
       next = visit(next, maxRecords)
@@ -95,10 +108,23 @@ export function openHistory(
     result(): Result<{ readonly body: Uint8Array; readonly revision: number }> {
       if (problem !== undefined) return err(problem)
       invariant(next === undefined || isFull(), 'history-finished')
-      const body = encodeHistoryResponse({ changes, nextRevision: next?.main ?? 0, nextSub: next?.sub ?? 0, isCut })
+      const position = { nextRevision: next?.main ?? 0, nextSub: next?.sub ?? 0 }
+      const body = encodeHistoryResponse({ changes, ...position, isCut, ...bounds })
       return ok({ body, revision })
     },
   }
+}
+
+function boundsOf(
+  { notes, revision, compactedRevision }: TimedStore,
+  afterMs: number,
+  firstAfter: number,
+): Pick<HistoryResponse, 'revisionThen' | 'oldestRevision' | 'oldestMs' | 'newestRevision'> {
+  const oldestRevision = Math.max(1, compactedRevision)
+  const oldestMs = notes.timeOf(oldestRevision)?.timeMs ?? 0
+  // Before the oldest timestamp, the index cannot tell which revisions had been made.
+  const isKnown = oldestMs > 0 && afterMs >= oldestMs
+  return { revisionThen: isKnown ? firstAfter - 1 : 0, oldestRevision, oldestMs, newestRevision: revision }
 }
 
 const DELETED = { value: EMPTY, createRevision: 0, version: 0, lease: 0n } as const

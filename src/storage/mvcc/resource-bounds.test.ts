@@ -27,7 +27,17 @@ import { WatchGroup } from './watch-group.ts'
 
 const SPACE = spaceId(0)
 const ALL = { start: EMPTY, end: EMPTY }
-const HISTORY = { key: utf8('a'), rangeEnd: utf8('z'), revision: 0, sub: 0, afterMs: 0, withinMs: 0, nowMs: 9 }
+const HISTORY = {
+  key: utf8('a'),
+  rangeEnd: utf8('z'),
+  revision: 0,
+  sub: 0,
+  afterMs: 0,
+  withinMs: 0,
+  newestFirst: false,
+  boundsOnly: false,
+  nowMs: 9,
+}
 
 const taking = (queue: string): MvccOperation => {
   const take = { queue: utf8(queue), lease: 7n, mark: 'm', most: 1, spare: 0, ttl: 60 }

@@ -1,0 +1,38 @@
+/** The line of `skein status` on how far back each strong space's history reaches, and so `skein undo`. */
+import type { HistoryBounds, SpaceInfo } from '../../client/index.ts'
+import { formatDuration } from '../../ops/health/index.ts'
+import type { CommandSession } from '../client-session.ts'
+
+const REQUEST_TIMEOUT_MS = 1_000
+/** Each space costs a connection, so only the first few are asked. */
+const MAX_SPACES = 8
+
+export type Retention = HistoryBounds & { readonly space: string }
+
+/** Omits spaces that do not answer: an etcd, an older server, a space without a leader or without permission. */
+export async function surveyRetention(
+  { connect, options, endpoints }: CommandSession,
+  spaces: readonly SpaceInfo[],
+): Promise<readonly Retention[]> {
+  const client = connect({ ...options, endpoints: endpoints.addresses })
+  const strong = spaces.filter(
+    ({ name, kind, part, leader }) =>
+      kind === 'strong' && part === undefined && leader !== undefined && !name.startsWith('.'),
+  )
+  const found = await Promise.allSettled(
+    ['default', ...strong.map(({ name }) => name)].slice(0, MAX_SPACES).map(async (space) => {
+      const chosen = space === 'default' ? client : client.space(space)
+      return { space, ...(await chosen.historyBounds({ timeoutMs: REQUEST_TIMEOUT_MS })) }
+    }),
+  )
+  return found.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []))
+}
+
+export function retentionLines(retention: readonly Retention[], nowMs: number): readonly string[] {
+  const reaches = retention.flatMap(({ space, oldestMs, oldestRevision }) =>
+    oldestMs === undefined
+      ? []
+      : [`${formatDuration(Math.max(0, nowMs - oldestMs))} in ${space} (revision ${oldestRevision})`],
+  )
+  return reaches.length === 0 ? [] : [`History reaches back ${reaches.join(', ')}.`]
+}

@@ -1,0 +1,112 @@
+import assert from 'node:assert/strict'
+import { text } from '../../platform/base/index.ts'
+import type { Client, UndoneKey, UndoOptions } from '../index.ts'
+import { codecs } from '../index.ts'
+import { clusterTest } from '../simulated.testkit.ts'
+
+async function contents(client: Client, prefix: string, revision?: number): Promise<Record<string, string>> {
+  const kvs = await client.scan({ prefix, ...(revision !== undefined && { revision }) }).all()
+  return Object.fromEntries(kvs.map(({ key, value }) => [text(key), text(value)]))
+}
+const line = ({ key, action, outcome }: UndoneKey): string => `${outcome} ${action} ${text(key)}`
+
+clusterTest('undo reverts a prefix to a time, after a dry run that writes nothing', async (scene) => {
+  const [client] = scene.clients
+  for (const name of ['a', 'b', 'same']) await client.put(`config/${name}`, 'old')
+  await scene.simulation.sleep(10_000)
+  await client.delete('config/a')
+  for (const key of ['config/b', 'config/c', 'config/same', 'other']) await client.put(key, 'new')
+  const { revision } = await client.put('config/same', 'old')
+
+  const planned: string[] = []
+  const onKey = (one: UndoneKey): void => void planned.push(line(one))
+  const plan = await client.undo({ prefix: 'config/', withinMs: 5_000, dryRun: true, onKey })
+  assert.deepEqual(planned, ['reverted create config/a', 'reverted change config/b', 'reverted delete config/c'])
+  assert.equal((await client.historyBounds()).newestRevision, revision)
+
+  const result = await client.undo({ prefix: 'config/', withinMs: 5_000 })
+  assert.deepEqual(result, plan)
+  assert.deepEqual(await contents(client, ''), {
+    'config/a': 'old',
+    'config/b': 'old',
+    'config/same': 'old',
+    other: 'new',
+  })
+  await client.undo({ prefix: 'config/', revision: result.revisionBefore })
+  assert.deepEqual(await contents(client, ''), await contents(client, '', revision))
+})
+
+clusterTest('undo reports each key that is written meanwhile, and overwrites none', async (scene) => {
+  const [client, writer] = scene.clients
+  const names = Array.from({ length: 600 }, (_, i) => `k/${1_000 + i}`)
+  const { op } = client.with({ codec: codecs.text })
+  const { revision } = await client.writeMany(names.filter((_, i) => i % 3 > 0).map((key) => op.put(key, 'old')))
+  const bad = await client.writeMany(names.map((key, i) => (i % 3 === 1 ? op.delete(key) : op.put(key, 'bad'))))
+
+  let isDone = false
+  const undoing = client.undo({ prefix: 'k/', revision, untilRevision: bad.revision }).finally(() => (isDone = true))
+  const written = new Set<string>()
+  for (let i = 0; !isDone; i++) {
+    const some = [0, 1, 2].map((j) => names[(i * 211 + j * 199) % names.length] ?? assert.fail())
+    await writer.writeMany(some.map((key) => op.put(key, 'fixed')))
+    for (const key of some) written.add(key)
+  }
+  const { reverted, conflicts } = await undoing
+  assert.ok(conflicts.length > 0 && conflicts.length < written.size, 'writes came before and after their key’s turn')
+  assert.ok(conflicts.every((key) => written.has(text(key))))
+  assert.equal(reverted + conflicts.length, names.length)
+  const fixed = Object.fromEntries(Array.from(written, (key) => [key, 'fixed']))
+  assert.deepEqual(await contents(client, 'k/'), { ...(await contents(client, 'k/', revision)), ...fixed })
+})
+
+clusterTest('undo splits large values over several transactions', async ({ clients: [client] }) => {
+  let revision = 0
+  for (const key of ['a', 'b', 'c']) ({ revision } = await client.put(key, key.repeat(600_000)))
+  await client.deleteRange({ prefix: '' })
+  assert.equal((await client.undo({ prefix: '', revision })).reverted, 3)
+  assert.equal((await client.get('c'))?.value.length, 600_000)
+})
+
+clusterTest('undo skips leased keys unless asked, and never brings back a lock or a claim', async (scene) => {
+  const [client] = scene.clients
+  const { id } = await client.grantLease(600)
+  await client.put('mails/claims/7', 'x', { lease: id })
+  await client.put(`orders/${id.toString(16)}`, '', { lease: id })
+  const { revision } = await client.put('visits/ann', 'x', { lease: id })
+  await client.revokeLease(id)
+  const skipped = await client.undo({ prefix: '', revision })
+  assert.deepEqual([skipped.reverted, skipped.leased, await contents(client, '')], [0, 1, {}])
+  await client.undo({ prefix: '', revision, includeLeased: true })
+  assert.deepEqual(await contents(client, ''), { 'visits/ann': 'x' })
+})
+
+clusterTest('undo refuses what it cannot do exactly, and writes nothing', async (scene) => {
+  const [client] = scene.clients
+  await client.put('a', '1')
+  await scene.simulation.sleep(5_000)
+  const { revision } = await client.put('a', '2')
+  await scene.simulation.sleep(5_000)
+  // Older than the space: reverting would delete every key.
+  await assert.rejects(client.undo({ prefix: '', withinMs: 3_600_000 }), { code: 'compacted' })
+  const invalid = [
+    undefined,
+    { revision: 2 },
+    { prefix: undefined, revision: 2 },
+    { prefix: '' },
+    { prefix: '', revision: 2, withinMs: 1_000 },
+    { prefix: '', revision: 2, dryrun: true },
+    { prefix: '', revision: 2, dryRun: 'true' },
+    { prefix: '', revision: 0 },
+    { prefix: '', revision: revision + 1 },
+    { prefix: '', revision: 3, untilRevision: 2 },
+    { prefix: '', withinMs: 0 },
+    { prefix: '', since: new Date(Number.NaN) },
+  ]
+  for (const options of invalid)
+    await assert.rejects(client.undo(options as UndoOptions), { code: 'invalid-request' }, JSON.stringify(options))
+  await client.compact(revision)
+  assert.equal((await client.historyBounds()).oldestRevision, revision)
+  for (const target of [{ revision: revision - 1 }, { withinMs: 7_000 }])
+    await assert.rejects(client.undo({ prefix: '', ...target }), /reaches back only to .* or revision 3/)
+  assert.equal((await client.historyBounds()).newestRevision, revision)
+})
