@@ -6,7 +6,7 @@
  * is admitted as a guest, and can catch this server up.
  */
 import type { Failure, MemberId } from '../../../platform/base/index.ts'
-import { failure } from '../../../platform/base/index.ts'
+import { failure, memberId, memoize } from '../../../platform/base/index.ts'
 import type { Links, Peer } from '../../../replication/transport/index.ts'
 import type { Membership, MemberView } from '../../../replication/replica/index.ts'
 import { memberMessage } from '../../../replication/replica/index.ts'
@@ -20,6 +20,8 @@ import { replaceMemberHint } from './identity.ts'
 const MAX_GUESTS = 8
 /** How long a removed member stays connected, so that it learns of its removal. */
 const REMOVED_LINGER_MS = 1_000
+
+const membersById = memoize(({ members }: Membership) => new Map(members.map((view) => [view.id, view])))
 
 export interface Directory {
   /** Updates the directory. Call with each newly applied membership. */
@@ -75,7 +77,8 @@ export function createDirectory({
   /** Removed members that stay connected until they learn of their removal. */
   let parting: readonly Peer[] = []
   let names = new Map<MemberId, string>()
-  let peers: readonly Peer[] = []
+  let peers: ReadonlyMap<MemberId, Peer> = new Map()
+  let peerIds: readonly MemberId[] = []
 
   /** Fallback addresses of a member, from the startup options and the bootstrap list. */
   const knownAddresses = (id: MemberId, name: string): readonly Address[] => [
@@ -127,9 +130,10 @@ export function createDirectory({
     const added = guests
       .filter((id) => now.every((peer) => peer.id !== id))
       .map((id): Peer => ({ id, address: undefined, instance: identity().peers.get(id) }))
-    const all = [...now, ...added]
-    const gone = peers.filter(({ id }) => membership.removed.has(id) && all.every((peer) => peer.id !== id))
+    const all = new Map([...now, ...added].map((peer) => [peer.id, peer]))
+    const gone = [...peers.values()].filter(({ id }) => membership.removed.has(id) && !all.has(id))
     peers = all
+    peerIds = [...all.keys()]
     if (gone.length > 0) part(gone)
   }
 
@@ -144,7 +148,7 @@ export function createDirectory({
 
   const setPeers = (): void => {
     compute()
-    links.setPeers([...peers, ...parting], membership.removed)
+    links.setPeers([...peers.values(), ...parting], membership.removed)
   }
 
   return {
@@ -153,16 +157,16 @@ export function createDirectory({
       setPeers()
     },
     get peers() {
-      return peers.map(({ id }) => id)
+      return peerIds
     },
     get names() {
       return names
     },
     // Falls back to the bootstrap list, because the leader may be known before any membership is applied locally.
     nameOf: (id) => names.get(id) ?? identity().bootstrap.find((first) => first.id === id)?.name ?? id.toString(16),
-    addressOf: (id) => peers.find((peer) => peer.id === id)?.address,
+    addressOf: (id) => peers.get(id)?.address,
     get own() {
-      return membership.members.find(({ id }) => id === self)
+      return membersById(membership).get(self)
     },
     list() {
       const url = (address: Address): string => `${scheme}://${address}`
@@ -188,14 +192,14 @@ export function createDirectory({
       })
     },
     mayBeAt(address, id) {
-      const view = membership.members.find((member) => member.id === id)
+      const view = id === undefined ? undefined : membersById(membership).get(memberId(id))
       const first = identity().bootstrap.filter((member) => member.id === id)
       // Accept any address for an unknown member: it may have joined after the last membership change applied locally.
       if (view === undefined && first.length === 0) return true
       const urls = view?.peerUrls ?? []
       return urls.some((url) => addressOfUrl(url) === address) || first.some((member) => member.address === address)
     },
-    knows: (id) => membership.removed.has(id) || membership.members.some((member) => member.id === id),
+    knows: (id) => membership.removed.has(id) || membersById(membership).has(id),
     admitGuest(id) {
       if (membership.removed.has(id) || id === self) return false
       guests = [...guests.filter((one) => one !== id), id].slice(-MAX_GUESTS)

@@ -65,13 +65,14 @@ export function createMembers(space: SpaceId): Members {
   const settle = (config: Config): void => {
     members.records = records
     members.removed = removed
+    const successors = new Map([...records].filter(([, { replaces }]) => replaces !== undefined))
     members.membership = {
       members: [...records]
         .map(([id, record]): MemberView =>
           Object.assign({}, record, {
             id,
             role: roleOf(id, record, config),
-            leaves: isLeaving(id, { records }, config),
+            leaves: record.leaves || isLeaving(id, { records: successors }, config),
           }),
         )
         .sort(byAddress),
