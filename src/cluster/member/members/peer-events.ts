@@ -5,7 +5,15 @@ import type { LinksHandlers } from '../../../replication/transport/index.ts'
 import type { MemberState } from '../member.ts'
 import { leave } from './removal.ts'
 
+/**
+ * A first connection is an event only for a server with at most this many peers. Such events grow with the square of
+ * the cluster's size, and would evict all others. In a small cluster they tell one broken link from a server that is down.
+ */
+const MAX_PEERS_WITH_FIRST_EVENTS = 8
+
 export function linksHandlers(member: () => MemberState): LinksHandlers {
+  /** Peers whose disconnect is the last event about them. */
+  const away = new Set<MemberId>()
   return {
     onFrame(from, _lane, bytes) {
       const { transport, stopper, groups, levels, listener, clocks, pastExchange } = member()
@@ -31,7 +39,8 @@ export function linksHandlers(member: () => MemberState): LinksHandlers {
       if (lane !== 'control') return
       clocks.onUp(peer)
       pastExchange.onUp(peer, protocol)
-      past.record({ type: 'back', server: directory.nameOf(peer) })
+      if (away.delete(peer) || directory.peers.length <= MAX_PEERS_WITH_FIRST_EVENTS)
+        past.record({ type: 'back', server: directory.nameOf(peer) })
     },
     onDown(peer, lane, reason, heardMs) {
       const { world, directory, groups, listener, past, pastExchange } = member()
@@ -40,6 +49,7 @@ export function linksHandlers(member: () => MemberState): LinksHandlers {
       listener().onDown(peer, lane)
       if (lane !== 'control') return
       pastExchange.onDown(peer)
+      away.add(peer)
       past.record({ type: 'away', server: directory.nameOf(peer), sinceMs: heardMs })
     },
     onDrain(peer, lane) {
