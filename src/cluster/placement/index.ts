@@ -7,7 +7,7 @@
  * catalogue, or knows how a move is executed.
  */
 export type { AddressedServer, PlacementServer } from './server-selection.ts'
-export { randomReplicaId, placeNew } from './server-selection.ts'
+export { createPlacer, randomReplicaId, placeNew } from './server-selection.ts'
 export type { LeaderTransfer, LedSpace } from './leader-balancing.ts'
 export { planLeaderTransfer } from './leader-balancing.ts'
 export { markCaughtUp } from './replica-lifecycle.ts'

@@ -54,11 +54,17 @@ function planZoneTransfer(led: SpacesByLeader, spaces: readonly LedSpace[]): Lea
  */
 function planBalance(led: SpacesByLeader): LeaderTransfer | undefined {
   const fullestFirst = [...led.keys()].sort((a, b) => countOf(led, b) - countOf(led, a) || (a < b ? -1 : 1))
+  const fewest = Math.min(...fullestFirst.map((server) => countOf(led, server)))
+  // A server that offered no transfer to a fuller one offers none later, so each is searched once.
+  const searched = new Set<MemberId>()
   for (const fullest of fullestFirst) {
     const most = countOf(led, fullest) - 2
+    if (most < fewest) break
     const reached = new Set([fullest])
     // Breadth-first search: a Set iterates in insertion order, even while it grows.
     for (const from of reached) {
+      if (searched.has(from)) continue
+      searched.add(from)
       let best: LeaderTransfer | undefined
       for (const space of led.get(from) ?? []) {
         for (const to of candidatesOf(space)) {

@@ -1,11 +1,19 @@
 /** Plans replica repair and rebalancing (moves, additions, removals) as pure functions. */
 import type { MemberId } from '../../platform/base/index.ts'
-import { MIN_SAFE_REPLICAS } from '../../platform/base/index.ts'
+import { MIN_SAFE_REPLICAS, memoize } from '../../platform/base/index.ts'
 import { splittingShards } from '../../replication/replica/index.ts'
 import type { ReplicaReason, SpaceReplica, SpaceRecord } from '../../protocol/wire/index.ts'
 import { MAX_LISTED_REPLICAS } from '../../protocol/wire/index.ts'
 import type { PlacementServer } from './server-selection.ts'
-import { chooseServerFor, compareIds, failureDomainOverlap, canHostReplica } from './server-selection.ts'
+import {
+  chooseServerFor,
+  compareIds,
+  failureDomainOverlap,
+  canHostReplica,
+  leastOverlap,
+  siteOf,
+  sitesOf,
+} from './server-selection.ts'
 import type { ReplicaList } from './replica-lifecycle.ts'
 import { addJoining, markLeaving, moveReplica } from './replica-lifecycle.ts'
 import type { Loads, Capacity } from './server-load.ts'
@@ -91,14 +99,22 @@ export function planMoves(context: PlacementContext, most: number): readonly Pla
     if (isMoving(copies) && !isMoving(space.copies)) moves++
     loads.replace(space.number, space.copies, copies)
   }
+  const settled: SpaceRecord[] = []
   for (const space of spaces) {
     if (plans.size === most) break
-    const copies = context.isLed(space) ? planRepair(space, context, loads, canStartMove) : undefined
+    if (!context.isLed(space)) continue
+    const copies = planRepair(space, context, loads, canStartMove)
     if (copies !== undefined) add({ space, copies })
+    else if (space.copies.every(({ state }) => state === 'stays')) settled.push(space)
   }
+  const spreading = spreadMoves(context, settled, loads)
+  const unplannedOn = (server: MemberId): readonly SpaceRecord[] =>
+    (spacesByServer(settled).get(server) ?? []).filter((space) => !plans.has(space))
   while (plans.size < most && canStartMove('balance')) {
-    const left = { ...context, spaces: spaces.filter((space) => !plans.has(space) && context.isLed(space)) }
-    const next = planSpread(left, loads) ?? planFullDiskMove(left, loads) ?? planBalance(left, loads)
+    const next =
+      spreading.next().value ??
+      planFullDiskMove(context, unplannedOn, loads) ??
+      planBalance(context, unplannedOn, loads)
     if (next === undefined) break
     add(next)
   }
@@ -148,9 +164,9 @@ function planRepair(
     // An unreachable server may return, so its replica waits for a replacement. A drained replica leaves even without
     // one, and the space stays under-replicated until a server is available.
     const mustGo = reason === 'drained' || isBlockingDrain(copy, space, context)
+    if (!mustGo || !canStartMove(reason)) continue
     const fewest = minRemainingReplicas(copy, reason, space, context)
-    if (mustGo && canStartMove(reason) && staying.length > fewest && !isServerExpected(space, context, loads))
-      return markLeaving(copies, copy, reason)
+    if (staying.length > fewest && !isServerExpected(space, context, loads)) return markLeaving(copies, copy, reason)
   }
   if (staying.length < wanted) {
     const to = better('number')
@@ -162,8 +178,7 @@ function planRepair(
       return markLeaving(copies, unpaired, 'number')
   }
   if (staying.length > wanted) {
-    const isSilent = ({ server }: SpaceReplica): boolean =>
-      sites.some((site) => site.server === server && site.awayMs > 0)
+    const isSilent = ({ server }: SpaceReplica): boolean => (siteOf(sites, server)?.awayMs ?? 0) > 0
     const rank = (copy: SpaceReplica): number =>
       (evictionReason(copy, context) === undefined ? 0 : 4e6) +
       (isSilent(copy) ? 2e6 : 0) +
@@ -208,7 +223,7 @@ function minRemainingReplicas(
   { sites, capacity: room }: PlacementContext,
 ): number {
   const sources = copy.state === 'joining' ? copies.filter(({ state }) => state === 'leaving') : [copy]
-  if (!sources.some(({ server }) => sites.some((site) => site.server === server && site.awayMs === 0))) return 1
+  if (!sources.some(({ server }) => siteOf(sites, server)?.awayMs === 0)) return 1
   if (reason !== 'drained') return MIN_SAFE_REPLICAS
   // Count unreachable servers too: they may be healthy and only partitioned from this one.
   const eligible = sites.filter(({ isDrained }) => !isDrained).length
@@ -225,7 +240,7 @@ function isBlockingDrain(
   { sites }: PlacementContext,
 ): boolean {
   const isAwaited = copies.some((copy) => copy.state === 'leaving' && copy.reason === 'drained')
-  const site = sites.find((one) => one.server === server)
+  const site = siteOf(sites, server)
   return state === 'joining' && isAwaited && (site?.isFull === true || (site?.awayMs ?? 0) >= RESTART_MS)
 }
 
@@ -233,48 +248,69 @@ function evictionReason(
   { id, server, state }: SpaceReplica,
   { sites, replaceAfterMs, ageMs }: PlacementContext,
 ): 'drained' | 'away' | 'full' | undefined {
-  const site = sites.find((one) => one.server === server)
+  const site = siteOf(sites, server)
   if (site === undefined || site.isDrained) return 'drained'
   const limitMs = state === 'joining' ? Math.min(JOINING_AWAY_MS, replaceAfterMs) : replaceAfterMs
   if (site.awayMs > limitMs) return 'away'
   return state === 'joining' && site.isFull && ageMs(id) > limitMs ? 'full' : undefined
 }
 
-/** Moves one replica out of a zone or machine that it shares with others of its space, if a better server exists. */
-function planSpread({ sites, spaces, drawId }: PlacementContext, loads: Loads): Plan | undefined {
+/** The spaces with a replica on the server that have a leader, no move in progress and none planned. */
+type SpacesOn = (server: MemberId) => readonly SpaceRecord[]
+
+const spacesByServer = memoize((spaces: readonly SpaceRecord[]) => {
+  const found = new Map<MemberId, SpaceRecord[]>()
+  for (const space of spaces)
+    for (const { server } of space.copies) {
+      const known = found.get(server)
+      if (known === undefined) found.set(server, [space])
+      else known.push(space)
+    }
+  return found
+})
+
+/** Moves replicas out of a zone or machine that they share with others of their space, if a better server exists. */
+function* spreadMoves(
+  { sites, drawId }: PlacementContext,
+  settled: readonly SpaceRecord[],
+  loads: Loads,
+): Generator<Plan, undefined> {
   // Fast path: most clusters configure no failure domains.
-  if (sites.every(({ zone, machine }) => zone === '' && machine === '')) return undefined
-  for (const space of spaces) {
-    if (space.copies.some(({ state }) => state !== 'stays')) continue
-    for (const old of space.copies) {
-      const site = sites.find(({ server }) => server === old.server)
+  if (sites.every(({ zone, machine }) => zone === '' && machine === '')) return
+  for (const space of settled) {
+    const holders = sitesOf(sites, space.copies)
+    for (const site of holders) {
+      const others = holders.filter((one) => one !== site)
+      const overlap = failureDomainOverlap(site, others)
+      if (overlap === 0 || overlap <= leastOverlap(sites, others)) continue
+      const old = replicaOn(space, site.server)
       const staying = space.copies.filter((copy) => copy !== old)
-      const others = sites.filter(({ server }) => staying.some((copy) => copy.server === server))
       const better = chooseServerFor(space, staying, { sites }, loads)
-      const next = sites.find(({ server }) => server === better)
-      if (
-        site === undefined ||
-        next === undefined ||
-        failureDomainOverlap(next, others) >= failureDomainOverlap(site, others)
-      )
-        continue
+      const next = better === undefined ? undefined : siteOf(sites, better)
+      if (next === undefined || failureDomainOverlap(next, others) >= overlap) continue
       // Do not move the replica to a server that has not reported its zone yet: it would wrongly look like a separate
       // failure domain.
       if (next.zone === '' && site.zone !== '') continue
-      return { space, copies: moveReplica(space.copies, old, next.server, 'apart', drawId) }
+      yield { space, copies: moveReplica(space.copies, old, next.server, 'apart', drawId) }
+      break
     }
   }
-  return undefined
 }
 
+const replicaOn = ({ copies }: SpaceRecord, server: MemberId): SpaceReplica =>
+  copies.find((copy) => copy.server === server) as SpaceReplica
+
 /** Moves one replica off a full disk, if another server is known to have capacity. */
-function planFullDiskMove({ sites, spaces, capacity: room, drawId }: PlacementContext, loads: Loads): Plan | undefined {
+function planFullDiskMove(
+  { sites, capacity: room, drawId }: PlacementContext,
+  spacesOn: SpacesOn,
+  loads: Loads,
+): Plan | undefined {
   if (room === undefined) return undefined
   for (const full of sites) {
     if (!full.isFull || full.isDrained || full.awayMs > 0 || loads.leaving(full.server) >= MAX_FULL_DISK_MOVES) continue
-    for (const space of spaces) {
-      const old = space.copies.find(({ server }) => server === full.server)
-      if (old === undefined || space.copies.some(({ state }) => state !== 'stays')) continue
+    for (const space of spacesOn(full.server)) {
+      const old = replicaOn(space, full.server)
       const staying = space.copies.filter((copy) => copy !== old)
       const next = chooseServerFor(space, staying, { sites }, loads)
       if (next === undefined || !loads.fits(next, space.number, HEADROOM_FACTOR)) continue
@@ -287,30 +323,50 @@ function planFullDiskMove({ sites, spaces, capacity: room, drawId }: PlacementCo
 /**
  * Moves one replica from the server with the most replicas to the one with the fewest. Their actual load is not known.
  */
-function planBalance({ sites, spaces, ageMs, drawId }: PlacementContext, loads: Loads): Plan | undefined {
-  const load = loads.of
-  const eligible = sites.filter(({ awayMs, isDrained }) => awayMs === 0 && !isDrained)
-  const byLoad = [...eligible].sort((a, b) => load(a.server) - load(b.server) || compareIds(a.server, b.server))
-  const settled = spaces.filter(({ copies }) => copies.every(({ state }) => state === 'stays'))
-  const mayMove = ({ id, reason }: SpaceReplica): boolean => reason !== 'balance' || ageMs(id) > REBALANCE_COOLDOWN_MS
+function planBalance(context: PlacementContext, spacesOn: SpacesOn, loads: Loads): Plan | undefined {
+  const byLoad = context.sites
+    .filter(({ awayMs, isDrained }) => awayMs === 0 && !isDrained)
+    .map((site) => ({ site, load: loads.of(site.server) }))
+    .sort((a, b) => a.load - b.load || compareIds(a.site.server, b.site.server))
   for (const full of byLoad.toReversed()) {
-    for (const empty of byLoad) {
-      if (load(full.server) < IMBALANCE * (load(empty.server) + 1)) break
+    // With zones of unequal size, most pairs of servers fail for the target's zone alone, so check each zone once.
+    const byZone = new Map<string, readonly Movable[]>()
+    for (const { site: empty, load } of byLoad) {
+      if (full.load < IMBALANCE * (load + 1)) break
       if (empty.isFull) continue
-      for (const space of settled) {
-        const old = space.copies.find(({ server }) => server === full.server)
-        if (old === undefined || !mayMove(old) || space.copies.some(({ server }) => server === empty.server)) continue
-        if (!loads.fits(empty.server, space.number, HEADROOM_FACTOR)) continue
-        const others = sites.filter((site) =>
-          space.copies.some(({ server }) => server === site.server && server !== full.server),
-        )
-        if (failureDomainOverlap(empty, others) > failureDomainOverlap(full, others)) continue
-        // Keep the last replica in the preferred leader zone, or the space could not be led from there.
-        const inZone = ({ zone }: PlacementServer): boolean => zone === space.leadZone
-        if (inZone(full) && ![...others, empty].some(inZone)) continue
-        return { space, copies: moveReplica(space.copies, old, empty.server, 'balance', drawId) }
+      let movable = byZone.get(empty.zone)
+      if (movable === undefined)
+        byZone.set(empty.zone, (movable = movableToZone(context, spacesOn(full.site.server), full.site, empty.zone)))
+      for (const { space, old, others } of movable) {
+        if (others.includes(empty) || !loads.fits(empty.server, space.number, HEADROOM_FACTOR)) continue
+        if (failureDomainOverlap(empty, others) > failureDomainOverlap(full.site, others)) continue
+        return { space, copies: moveReplica(space.copies, old, empty.server, 'balance', context.drawId) }
       }
     }
   }
   return undefined
+}
+
+/** A replica that may be rebalanced, with the servers of its space's other replicas. */
+type Movable = { readonly space: SpaceRecord; readonly old: SpaceReplica; readonly others: readonly PlacementServer[] }
+
+function movableToZone(
+  { sites, ageMs }: PlacementContext,
+  spaces: readonly SpaceRecord[],
+  from: PlacementServer,
+  zone: string,
+): readonly Movable[] {
+  const target = { ...from, zone, machine: '' }
+  const movable: Movable[] = []
+  for (const space of spaces) {
+    const old = replicaOn(space, from.server)
+    if (old.reason === 'balance' && ageMs(old.id) <= REBALANCE_COOLDOWN_MS) continue
+    const others = sitesOf(sites, space.copies).filter((site) => site !== from)
+    if (failureDomainOverlap(target, others) > failureDomainOverlap(from, others)) continue
+    // Keep the last replica in the preferred leader zone, or the space could not be led from there.
+    const { leadZone } = space
+    if (from.zone === leadZone && zone !== leadZone && !others.some((site) => site.zone === leadZone)) continue
+    movable.push({ space, old, others })
+  }
+  return movable
 }

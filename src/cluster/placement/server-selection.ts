@@ -3,7 +3,7 @@
  * with the fewest replicas.
  */
 import type { MemberId } from '../../platform/base/index.ts'
-import { memberId } from '../../platform/base/index.ts'
+import { memberId, memoize } from '../../platform/base/index.ts'
 import type { SpaceRecord } from '../../protocol/wire/index.ts'
 import { MAX_LISTED_REPLICAS } from '../../protocol/wire/index.ts'
 import type { Address, World } from '../../platform/world/index.ts'
@@ -29,7 +29,7 @@ export type PlacementServer = {
 /** A server and its address, if it has announced one. */
 export type AddressedServer = PlacementServer & { readonly address: Address | undefined }
 
-type Load = Loads['of']
+const MACHINE_WEIGHT = MAX_LISTED_REPLICAS + 1
 
 /** Draws a random non-zero 64-bit replica id, so that ids are effectively unique. */
 export function randomReplicaId({ random }: Pick<World, 'random'>): MemberId {
@@ -46,17 +46,84 @@ export function placeNew(
   sites: readonly PlacementServer[],
   spaces: readonly Pick<SpaceRecord, 'copies'>[],
 ): readonly MemberId[] {
-  const { copies, firsts } = countReplicas(spaces)
-  const chosen: PlacementServer[] = []
-  while (chosen.length < wanted) {
-    const eligible = sites.filter((site) => !site.isDrained && !chosen.includes(site))
-    const best = [...eligible].sort((a, b) => penalty(a) - penalty(b) || compare(a, b, chosen, copies))[0]
-    if (best === undefined) break
-    chosen.push(best)
+  return createPlacer(sites, spaces)(wanted)
+}
+
+/** Like `placeNew` for many spaces in a row: each call counts the replicas that earlier calls placed. */
+export function createPlacer(
+  sites: readonly PlacementServer[],
+  spaces: readonly Pick<SpaceRecord, 'copies'>[],
+): (wanted: number) => readonly MemberId[] {
+  const counts = new Map(
+    sites.filter(({ isDrained }) => !isDrained).map((site) => [site.server, { site, replicas: 0, firsts: 0 }]),
+  )
+  for (const { copies } of spaces)
+    for (const copy of copies) {
+      const count = counts.get(copy.server)
+      if (count !== undefined && copy.state !== 'leaving') count.replicas++
+      if (count !== undefined && copy === copies[0]) count.firsts++
+    }
+  const candidates = [...counts.values()]
+  return (wanted) => {
+    const chosen: typeof candidates = []
+    while (chosen.length < wanted) {
+      const others = chosen.map(({ site }) => site)
+      const best = minBy(
+        candidates.filter((one) => !chosen.includes(one)),
+        (a, b) =>
+          penalty(a.site) - penalty(b.site) ||
+          failureDomainOverlap(a.site, others) - failureDomainOverlap(b.site, others) ||
+          a.replicas - b.replicas ||
+          compareIds(a.site.server, b.site.server),
+      )
+      if (best === undefined) break
+      chosen.push(best)
+    }
+    chosen.sort(
+      (a, b) => penalty(a.site) - penalty(b.site) || a.firsts - b.firsts || compareIds(a.site.server, b.site.server),
+    )
+    for (const one of chosen) one.replicas++
+    if (chosen[0] !== undefined) chosen[0].firsts++
+    return chosen.map(({ site }) => site.server)
   }
-  return chosen
-    .sort((a, b) => penalty(a) - penalty(b) || firsts(a.server) - firsts(b.server) || compareIds(a.server, b.server))
-    .map(({ server }) => server)
+}
+
+function minBy<T>(all: readonly T[], compare: (a: T, b: T) => number): T | undefined {
+  return all.length === 0 ? undefined : all.reduce((best, one) => (compare(one, best) < 0 ? one : best))
+}
+
+const sitesById = memoize((sites: readonly PlacementServer[]) => new Map(sites.map((site) => [site.server, site])))
+
+export const siteOf = (sites: readonly PlacementServer[], server: MemberId): PlacementServer | undefined =>
+  sitesById(sites).get(server)
+
+/** The servers of these replicas, without those that have left the cluster. */
+export const sitesOf = (sites: readonly PlacementServer[], copies: ReplicaList): readonly PlacementServer[] =>
+  copies.map(({ server }) => siteOf(sites, server)).filter((site) => site !== undefined)
+
+/** The servers that can take a new replica now. */
+const openSites = memoize((sites: readonly PlacementServer[]) =>
+  sites.filter(({ awayMs, isDrained, isFull }) => awayMs === 0 && !isDrained && !isFull),
+)
+
+const openDomains = memoize((sites: readonly PlacementServer[]) => ({
+  zone: [...new Set(openSites(sites).map(({ zone }) => zone))],
+  machine: [...new Set(openSites(sites).map(({ machine }) => machine))],
+}))
+
+/**
+ * A lower bound of `failureDomainOverlap` over the servers that can take a replica. It spares a search of all servers
+ * for each space, if there are fewer zones or machines than replicas.
+ */
+export function leastOverlap(sites: readonly PlacementServer[], others: readonly PlacementServer[]): number {
+  const least = (domain: 'zone' | 'machine'): number => {
+    const names = openDomains(sites)[domain]
+    if (names.length > others.length) return 0
+    let fewest = others.length
+    for (const name of names) fewest = Math.min(fewest, countIn(others, domain, name))
+    return fewest
+  }
+  return least('machine') * MACHINE_WEIGHT + least('zone')
 }
 
 /** Placement penalty: an unreachable or full server is chosen last, both for a replica and as initial leader. */
@@ -76,27 +143,19 @@ export function chooseServerFor(
   { sites, mayReturn = false }: { readonly sites: readonly PlacementServer[]; readonly mayReturn?: boolean },
   loads: Loads,
 ): MemberId | undefined {
-  const others = sites.filter(({ server }) => staying.some((copy) => copy.server === server))
+  const others = sitesOf(sites, staying)
   const hasData = (server: MemberId): boolean =>
     copies.some((copy) => copy.server === server && copy.state === 'leaving' && copy.reason !== 'full')
-  const eligible = sites.filter(
-    ({ server, awayMs, isDrained, isFull }) =>
-      awayMs === 0 &&
-      !isDrained &&
-      !isFull &&
-      canHostReplica(server, copies, mayReturn) &&
-      (hasData(server) || loads.fits(server, number)),
-  )
-  const work: Load = (server) => (hasData(server) ? 0 : loads.of(server))
-  return [...eligible].sort((a, b) => compare(a, b, others, work))[0]?.server
-}
-
-function compare(a: PlacementServer, b: PlacementServer, others: readonly PlacementServer[], load: Load): number {
-  return (
-    failureDomainOverlap(a, others) - failureDomainOverlap(b, others) ||
-    load(a.server) - load(b.server) ||
-    compareIds(a.server, b.server)
-  )
+  const candidates = openSites(sites)
+    .filter(
+      ({ server }) => canHostReplica(server, copies, mayReturn) && (hasData(server) || loads.fits(server, number)),
+    )
+    .map((site) => ({
+      server: site.server,
+      overlap: failureDomainOverlap(site, others),
+      work: hasData(site.server) ? 0 : loads.of(site.server),
+    }))
+  return minBy(candidates, (a, b) => a.overlap - b.overlap || a.work - b.work || compareIds(a.server, b.server))?.server
 }
 
 /**
@@ -104,28 +163,13 @@ function compare(a: PlacementServer, b: PlacementServer, others: readonly Placem
  * shared zones.
  */
 export function failureDomainOverlap(site: PlacementServer, others: readonly PlacementServer[]): number {
-  const inZone = others.filter(({ zone }) => zone !== '' && zone === site.zone).length
-  const onMachine = others.filter(({ machine }) => machine !== '' && machine === site.machine).length
-  return onMachine * (MAX_LISTED_REPLICAS + 1) + inZone
+  return countIn(others, 'machine', site.machine) * MACHINE_WEIGHT + countIn(others, 'zone', site.zone)
 }
 
-/**
- * Counts each server's non-leaving replicas and initial leaderships. Avoids temporary arrays, as it runs once for each
- * of 256 placement groups.
- */
-function countReplicas(spaces: readonly Pick<SpaceRecord, 'copies'>[]): {
-  readonly copies: Load
-  readonly firsts: Load
-} {
-  const counts = new Map<MemberId, { copies: number; firsts: number }>()
-  for (const { copies } of spaces)
-    for (const copy of copies) {
-      let count = counts.get(copy.server)
-      if (count === undefined) counts.set(copy.server, (count = { copies: 0, firsts: 0 }))
-      if (copy.state !== 'leaving') count.copies++
-      if (copy === copies[0]) count.firsts++
-    }
-  return { copies: (server) => counts.get(server)?.copies ?? 0, firsts: (server) => counts.get(server)?.firsts ?? 0 }
+function countIn(sites: readonly PlacementServer[], domain: 'zone' | 'machine', name: string): number {
+  let count = 0
+  if (name !== '') for (const site of sites) if (site[domain] === name) count++
+  return count
 }
 
 export const compareIds = (a: MemberId, b: MemberId): number => (a < b ? -1 : a > b ? 1 : 0)

@@ -201,8 +201,8 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/placement/plan.ts',
-        text: 'load(full.server) < IMBALANCE * (load(empty.server) + 1)',
-        replacement: 'load(full.server) < load(empty.server)',
+        text: 'full.load < IMBALANCE * (load + 1)',
+        replacement: 'full.load < load',
       },
     ],
     scenario: 'spaces',
