@@ -6,7 +6,7 @@ import type { ClusterId, Failure, GroupId, MemberId, Result } from '../../platfo
 import { err, failure, ok, spaceId } from '../../platform/base/index.ts'
 import type { CrdtReplica, ReplicaLag } from '../../replication/crdt/index.ts'
 import { openCrdtReplica } from '../../replication/crdt/index.ts'
-import { authorizeValues, restoredInterval } from '../../replication/replica/index.ts'
+import { authorizeValues, restoredInterval, spaceNumbered } from '../../replication/replica/index.ts'
 import type { ReplicaLagView, PeerFrame, SpaceRecord } from '../../protocol/wire/index.ts'
 import type { Directory, Groups, MemberContext, EventHistory, ServerTransport, Metadata } from '../member/index.ts'
 import { generationIdOf, LIMITS, quotaOf } from '../member/index.ts'
@@ -117,7 +117,7 @@ export function createAvailableReplicas(context: AvailableReplicasContext): Avai
    */
   const listed = (space: GroupId): SpaceRecord['copies'] => {
     const metadata = home()
-    const record = metadata?.spaces().find(({ number }) => number === space)
+    const record = metadata && spaceNumbered(metadata.spaces(), space)
     return record?.copies.filter(({ server }) => metadata?.status().membership.removed.has(server) !== true) ?? []
   }
   const peersOf = (space: GroupId): readonly MemberId[] =>

@@ -7,6 +7,7 @@
  * cooldown has passed.
  */
 import type { GroupId, MemberId } from '../../platform/base/index.ts'
+import { spaceNumbered } from '../../replication/replica/index.ts'
 import type { SpaceReplica } from '../../protocol/wire/index.ts'
 import type { StepDone } from '../../platform/tasks/index.ts'
 import type { SpacesContext } from './context.ts'
@@ -24,19 +25,19 @@ export function rebalanceLeaders({ member, home, served }: SpacesContext): void 
   const { electionTimeoutMs, heartbeatIntervalMs } = settings
   const upSinceMs = new Map<MemberId, number>()
   const handedOver: { readonly space: GroupId; readonly to: MemberId; readonly atMs: number }[] = []
+  /** The inputs of the last plan, if it gave this server nothing to do. Planning reads every space. */
+  let idleWith: readonly unknown[] = []
 
   /** Returns the servers that have been reachable for a while. */
   const steady = (nowMs: number): readonly MemberId[] => {
-    const up = [self, ...directory.peers.filter((peer) => links.isUp(peer, 'control'))]
-    for (const id of upSinceMs.keys()) if (!up.includes(id)) upSinceMs.delete(id)
+    const up = new Set([self, ...directory.peers.filter((peer) => links.isUp(peer, 'control'))])
+    for (const id of upSinceMs.keys()) if (!up.has(id)) upSinceMs.delete(id)
     for (const id of up) if (!upSinceMs.has(id)) upSinceMs.set(id, nowMs)
-    return up.filter((id) => nowMs - (upSinceMs.get(id) ?? nowMs) >= electionTimeoutMs * STEADY_TIMEOUTS)
+    return [...up].filter((id) => nowMs - (upSinceMs.get(id) ?? nowMs) >= electionTimeoutMs * STEADY_TIMEOUTS)
   }
 
-  const ledSpaces = (nowMs: number): readonly LedSpace[] => {
-    while (handedOver[0] !== undefined && nowMs - handedOver[0].atMs >= electionTimeoutMs * PAUSE_TIMEOUTS)
-      handedOver.shift()
-    return home.spaces().flatMap((space) => {
+  const ledSpaces = (): readonly LedSpace[] =>
+    home.spaces().flatMap((space) => {
       const leader = served.leaderOf(space)
       if (leader === undefined) return []
       const isAtRest = space.copies.every(({ state }) => state === 'stays')
@@ -48,10 +49,9 @@ export function rebalanceLeaders({ member, home, served }: SpacesContext): void 
       const wished = leadZone === undefined ? undefined : copies.filter(isWished).map(({ server }) => server)
       return [{ space: space.number, leader, others: isAtRest ? others : [], wished }]
     })
-  }
 
   const handOver = ({ space, to, why }: LeaderTransfer, ended: StepDone): void => {
-    const record = home.spaces().find(({ number }) => number === space)
+    const record = spaceNumbered(home.spaces(), space)
     const copy = record?.copies.find(({ server }) => server === to)
     const replica = groups.get(space)
     if (record === undefined || copy === undefined || replica?.status().role !== 'leader') return ended()
@@ -67,9 +67,14 @@ export function rebalanceLeaders({ member, home, served }: SpacesContext): void 
 
   const step = (ended: StepDone): void => {
     const nowMs = world.clock.monotonicMs()
-    const next = planLeaderTransfer(steady(nowMs), ledSpaces(nowMs))
-    if (next?.from === self) handOver(next, ended)
-    else ended()
+    while (handedOver[0] !== undefined && nowMs - handedOver[0].atMs >= electionTimeoutMs * PAUSE_TIMEOUTS)
+      handedOver.shift()
+    const servers = steady(nowMs)
+    const inputs = [home.spaces(), served.version(), handedOver.length, ...servers]
+    if (inputs.length === idleWith.length && inputs.every((one, at) => one === idleWith[at])) return ended()
+    const next = planLeaderTransfer(servers, ledSpaces())
+    idleWith = next?.from === self ? [] : inputs
+    return next?.from === self ? handOver(next, ended) : ended()
   }
   tasks.begin({ name: 'spread-leaders', everyMs: electionTimeoutMs, step })
 }

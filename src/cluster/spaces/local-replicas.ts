@@ -5,12 +5,13 @@
 import type { ClusterId, GroupId, MemberId } from '../../platform/base/index.ts'
 import { spaceId, term } from '../../platform/base/index.ts'
 import type { Replica } from '../../replication/replica/index.ts'
-import { spaceNameOf } from '../../replication/replica/index.ts'
+import { spaceNameOf, spaceNumbered } from '../../replication/replica/index.ts'
 import type { ServedReplica, SpaceRecord } from '../../protocol/wire/index.ts'
 import type { Task } from '../../platform/tasks/index.ts'
 import type {
   ReplicaAddresses,
   GroupEnvironment,
+  HostedReplicas,
   Leaderless,
   Requests,
   SpaceApi,
@@ -53,6 +54,7 @@ export interface LocalReplicas {
 
 export type LocalReplicasContext = {
   readonly keeping: SpacesContext
+  readonly held: HostedReplicas
   readonly figures: Pick<SpaceStatsTracker, 'of'>
   /** Called when a replica stops serving, so that its streams can be closed. */
   readonly onEnd: (requests: Requests) => void
@@ -75,7 +77,7 @@ type KnownGroup = { readonly leaderless: Leaderless; readonly addresses: Replica
 
 const NONE: ReadonlySet<MemberId> = new Set()
 
-export function createLocalReplicas({ keeping, figures: kept, onEnd }: LocalReplicasContext): LocalReplicas {
+export function createLocalReplicas({ keeping, held, figures: kept, onEnd }: LocalReplicasContext): LocalReplicas {
   const { member, home, available, served } = keeping
   const { world, groups, settings, identity } = member
   const locals = new Map<GroupId, Local>()
@@ -130,7 +132,11 @@ export function createLocalReplicas({ keeping, figures: kept, onEnd }: LocalRepl
       const local = locals.get(space)
       return local?.isVoter === true ? local.api.requests : undefined
     },
-    served: () => home.spaces().flatMap((space) => servedOf(space) ?? []),
+    served: () =>
+      held.list.flatMap(({ space }) => {
+        const record = spaceNumbered(home.spaces(), space)
+        return (record && servedOf(record)) ?? []
+      }),
     environmentOf({ number, name, part }) {
       const { addresses, leaderless } = knownGroup(number)
       return {
@@ -194,7 +200,7 @@ export function createLocalReplicas({ keeping, figures: kept, onEnd }: LocalRepl
         home,
         replica,
         nameOf: member.directory.nameOf,
-        space: () => home.spaces().find((one) => one.number === number),
+        space: () => spaceNumbered(home.spaces(), number),
       })
       locals.set(number, { api, regrouping, giving, isVoter: false })
       followVote(number)
@@ -233,7 +239,7 @@ function startSplitTask(keeping: SpacesContext, name: string, replica: Replica):
 
 /** Records a completed split and its reason in the event history. */
 function recordSplit({ member, home }: SpacesContext, from: string, heir: GroupId): void {
-  const record = home.spaces().find(({ number }) => number === heir)
+  const record = spaceNumbered(home.spaces(), heir)
   const reason = record?.copies[0]?.reason
   const why = reason === 'size' || reason === 'end' || reason === 'load' ? reason : 'asked'
   if (record !== undefined) member.past.record({ type: 'cut', part: record.name, from, why })

@@ -2,17 +2,14 @@
  * Replica and leader locations, as peers announce them. Calls are routed by these, because the catalogue goes stale
  * when the home group loses its quorum while other spaces keep working.
  *
- * Each server sends its full list on connect and after each change. A peer's list is dropped on disconnect.
+ * Each server sends its full list on connect and whenever it differs from the last one sent. A peer's list is dropped on disconnect.
  */
 import type { GroupId, MemberId } from '../../platform/base/index.ts'
-import type {
-  PeerFrame,
-  ServedReplica,
-  ServerSite,
-  SpaceStats,
-  SpacePort,
-  SpaceRecord,
-} from '../../protocol/wire/index.ts'
+import { EMPTY, equalBytes, concatBytes } from '../../platform/base/index.ts'
+import type { PeerFrame, ServerSite, SpaceStats, SpacePort, SpaceRecord } from '../../protocol/wire/index.ts'
+import { encodePeerFrame } from '../../protocol/wire/index.ts'
+import type { Announcements } from './announcements.ts'
+import { createAnnouncements } from './announcements.ts'
 import type { Timer, World } from '../../platform/world/index.ts'
 
 /**
@@ -50,6 +47,8 @@ export interface ReplicaLocations {
   hasSite(member: MemberId): boolean
   /** Whether the member's last announcement reported a full disk. */
   isFull(member: MemberId): boolean
+  /** A counter that grows whenever a leader or a member's zone changes. */
+  version(): number
   close(): void
 }
 
@@ -84,7 +83,7 @@ export function createReplicaLocations({
   peers,
   send,
 }: ReplicaLocationsContext): ReplicaLocations {
-  const byPeer = new Map<MemberId, readonly ServedReplica[]>()
+  const announced = createAnnouncements(self)
   const ports = new Map<MemberId, readonly SpacePort[]>()
   const sites = new Map<MemberId, ServerSite>()
   const full = new Set<MemberId>()
@@ -93,6 +92,11 @@ export function createReplicaLocations({
   const fullFolders = new Map<MemberId, readonly GroupId[]>()
   let timer: Timer | undefined
   let isClosed = false
+  let isOwnStale = true
+  let siteChanges = 0
+  /** The last frame, encoded, and the peers that have it. */
+  let last: Uint8Array = EMPTY
+  const informed = new Set<MemberId>()
 
   const announce = (to: readonly MemberId[]): void => {
     if (isClosed || !isAllowed()) return
@@ -105,13 +109,20 @@ export function createReplicaLocations({
       figures: own.figures(),
       fullFolders: fullFolders.get(self) ?? [],
     }
+    const encoded = concatBytes(encodePeerFrame(frame))
+    if (!equalBytes(encoded, last)) informed.clear()
+    last = encoded
     let isLost = false
-    for (const peer of to) isLost = send(peer, frame) === 'full' || isLost
+    for (const peer of to) {
+      const outcome = informed.has(peer) ? 'sent' : send(peer, frame)
+      if (outcome === 'sent') informed.add(peer)
+      isLost ||= outcome === 'full'
+    }
     // A peer's full send queue dropped the announcement, so schedule another.
     if (isLost) changed()
   }
   const changed = (): void => {
-    known = undefined
+    isOwnStale = true
     if (isClosed) return
     timer ??= world.clock.setTimer(GATHER_MS, () => {
       timer = undefined
@@ -119,17 +130,16 @@ export function createReplicaLocations({
     })
   }
 
-  /** Cache of the servers and leader of each space's newest generation, rebuilt lazily after a change. */
-  let known: ReadonlyMap<string, Holders> | undefined
-  const all = (): ReadonlyMap<string, Holders> => {
-    known ??= gather([[self, own.copies()], ...byPeer])
-    return known
+  const all = (): Announcements => {
+    if (isOwnStale) announced.set(self, own.copies())
+    isOwnStale = false
+    return announced
   }
 
   return {
     changed,
-    announcePorts(announced) {
-      ownPorts = announced
+    announcePorts(listening) {
+      ownPorts = listening
       changed()
     },
     setFullFolders(parts) {
@@ -138,73 +148,47 @@ export function createReplicaLocations({
     },
     hasFullFolder: (part) => Array.from(fullFolders.values()).some((parts) => parts.includes(part)),
     heard(from, news) {
-      known = undefined
-      fullFolders.set(from, news.fullFolders)
-      byPeer.set(from, news.copies)
+      if (news.fullFolders.length === 0) fullFolders.delete(from)
+      else fullFolders.set(from, news.fullFolders)
+      announced.set(from, news.copies)
       ports.set(from, news.ports)
+      if (sites.get(from)?.zone !== news.site.zone) siteChanges++
       sites.set(from, news.site)
       homeFigures.set(from, news.figures)
       if (news.isFull) full.add(from)
       else full.delete(from)
     },
-    onUp: (peer) => announce([peer]),
+    onUp(peer) {
+      informed.delete(peer)
+      announce([peer])
+    },
     onDown(peer) {
-      known = undefined
-      byPeer.delete(peer)
+      informed.delete(peer)
+      announced.set(peer, [])
       fullFolders.delete(peer)
     },
-    holdersOf: (name) => all().get(name)?.servers ?? [],
+    holdersOf: (name) => all().of(name)?.servers ?? [],
     leaderOf({ number, name }) {
-      const holders = all().get(name)
+      const holders = all().of(name)
       return holders?.space === number ? holders.leader : undefined
     },
     figuresOf({ number, name }) {
-      const holders = all().get(name)
+      const holders = all().of(name)
       return holders?.space === number ? holders.figures : undefined
     },
     homeFiguresOf: (member) => (member === self ? own.figures() : homeFigures.get(member)),
     get names() {
-      return Array.from(all().keys())
+      return all().names()
     },
     portOf: (member, name) =>
       (member === self ? ownPorts : ports.get(member))?.find((port) => port.name === name)?.address,
     siteOf: (member) => (member === self ? own.site : sites.get(member)) ?? NOWHERE,
     hasSite: (member) => member === self || sites.has(member),
     isFull: (member) => (member === self ? own.isFull() : full.has(member)),
+    version: () => all().leaderChanges() + siteChanges,
     close() {
       isClosed = true
       timer?.cancel()
     },
   }
-}
-
-type Holders = {
-  readonly space: ServedReplica['space']
-  readonly servers: readonly MemberId[]
-  readonly leader: MemberId | undefined
-  readonly term: number
-  readonly figures: SpaceStats | undefined
-}
-
-function gather(served: Iterable<readonly [server: MemberId, copies: readonly ServedReplica[]]>): Map<string, Holders> {
-  const found = new Map<string, Holders>()
-  for (const [server, copies] of served) {
-    for (const { space, name, leader, term, figures } of copies) {
-      const before = found.get(name)
-      if (before !== undefined && before.space > space) continue
-      const same = before?.space === space ? before : undefined
-      // Trust the leader announced with the highest Raft term, because a partitioned server still reports an old
-      // leader.
-      const isNewer = leader !== undefined && (same?.leader === undefined || term > same.term)
-      const leads = isNewer || same === undefined ? { leader, term } : { leader: same.leader, term: same.term }
-      const servers = [...(same?.servers ?? []), server]
-      found.set(name, { space, servers, ...leads, figures: same?.figures ?? figures })
-    }
-  }
-  for (const [name, holders] of found) {
-    const { servers, leader } = holders
-    const ordered = [...servers.filter((one) => one === leader), ...servers.filter((one) => one !== leader)]
-    found.set(name, { ...holders, servers: ordered })
-  }
-  return found
 }

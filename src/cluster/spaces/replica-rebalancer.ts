@@ -6,13 +6,14 @@
  * timers, which only delays moves.
  */
 import type { MemberId } from '../../platform/base/index.ts'
-import { ok, whenAll } from '../../platform/base/index.ts'
+import { ok, whenAll, memoize } from '../../platform/base/index.ts'
 import type { MemberView } from '../../replication/replica/index.ts'
-import type { SpaceChange } from '../../protocol/wire/index.ts'
+import type { SpaceChange, SpaceRecord } from '../../protocol/wire/index.ts'
 import { encodeSpaceChange } from '../../protocol/wire/index.ts'
 import type { StepDone } from '../../platform/tasks/index.ts'
 import { UNTIL_WOKEN } from '../../platform/tasks/index.ts'
 import { createPeerDowntime } from './peer-downtime.ts'
+import { createReplicaAges } from './replica-ages.ts'
 import type { SpacesContext } from './context.ts'
 import type { PlacementContext, Plan, PlacementServer } from '../placement/index.ts'
 import { randomReplicaId, planMoves } from '../placement/index.ts'
@@ -34,6 +35,10 @@ export interface ReplicaRebalancer {
   expected(): number
 }
 
+const holdersIn = memoize(
+  (spaces: readonly SpaceRecord[]) => new Set(spaces.flatMap(({ copies }) => copies.map(({ server }) => server))),
+)
+
 const placing = ({ space: { number, version, wanted }, copies }: Plan): SpaceChange => ({
   type: 'place',
   number,
@@ -48,18 +53,18 @@ export function createReplicaRebalancer({ member, home, served }: SpacesContext)
   const nowMs = (): number => world.clock.monotonicMs()
   const isUp = (id: MemberId): boolean => id === self || links.isUp(id, 'control')
   const absences = createPeerDowntime(nowMs, isUp, electionTimeoutMs)
-  const listedMs = new Map<MemberId, number>()
+  const ages = createReplicaAges(nowMs)
 
   const sites = (): readonly PlacementServer[] => {
     const { members } = home.status().membership
     const replaced = new Set(members.map(({ replaces }) => replaces))
     const voters = members.filter(({ role }) => role === 'voter')
     const drained = home.drained()
-    const holders = new Set(home.spaces().flatMap(({ copies }) => copies.map(({ server }) => server)))
+    const holders = (): ReadonlySet<MemberId> => holdersIn(home.spaces())
     // Place no replicas on members that have never started, and may never. Joining members are skipped too: they have
     // no catalogue yet.
     const hasStarted = ({ id, instance }: MemberView): boolean =>
-      isUp(id) || instance !== undefined || absences.knows(id) || holders.has(id)
+      isUp(id) || instance !== undefined || absences.knows(id) || holders().has(id)
     // Whether a joining member replaces the only voter. That voter stays until its replicas have moved, so the
     // replacement must be able to take them.
     const isSuccessor = ({ role, replaces }: MemberView): boolean =>
@@ -83,23 +88,16 @@ export function createReplicaRebalancer({ member, home, served }: SpacesContext)
     return members.filter(({ id, role }) => role !== 'leaving' && !replaced.has(id) && !drained.has(id)).length
   }
 
-  const measure = (): void => {
-    const now = nowMs()
-    absences.look(sites().map(({ server }) => server))
-    const listed = new Set(home.spaces().flatMap(({ copies }) => copies.map(({ id }) => id)))
-    for (const id of listed) if (!listedMs.has(id)) listedMs.set(id, now)
-    for (const id of listedMs.keys()) if (!listed.has(id)) listedMs.delete(id)
-  }
-
   const step = (ended: StepDone): void => {
     if (home.spaces().length === 0) return ended(ok(), UNTIL_WOKEN)
-    measure()
+    absences.look(sites().map(({ server }) => server))
+    ages.look(home.spaces())
     if (home.status().role !== 'leader') return ended()
     const context: PlacementContext = {
       sites: sites(),
       spaces: home.spaces(),
       replaceAfterMs,
-      ageMs: (copy) => nowMs() - (listedMs.get(copy) ?? nowMs()),
+      ageMs: ages.ageMs,
       isLed: (space) => space.kind === 'available' || served.leaderOf(space) !== undefined,
       drawId: () => randomReplicaId(world),
     }

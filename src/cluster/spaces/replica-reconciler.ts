@@ -9,12 +9,13 @@
  * its peers have them.
  */
 import type { GroupId, Result } from '../../platform/base/index.ts'
+import { spaceNumbered, spacesOn } from '../../replication/replica/index.ts'
 import { spaceId } from '../../platform/base/index.ts'
 import type { Replica } from '../../replication/replica/index.ts'
 import type { ServedReplica, SpaceRecord } from '../../protocol/wire/index.ts'
 import type { Timer } from '../../platform/world/index.ts'
 import { isHandedOver } from './available-moves.ts'
-import type { HostedReplicas, HostedReplica, Requests } from '../member/index.ts'
+import type { HostedReplica, Requests } from '../member/index.ts'
 import type { SpacesContext } from './context.ts'
 import type { LocalReplicas, LocalReplicasContext } from './local-replicas.ts'
 import { createLocalReplicas } from './local-replicas.ts'
@@ -34,9 +35,7 @@ export interface ReplicaReconciler {
   close(): void
 }
 
-export type ReconcilerContext = LocalReplicasContext & { readonly held: HostedReplicas }
-
-type ReconcilerState = ReconcilerContext & {
+type ReconcilerState = LocalReplicasContext & {
   readonly locals: LocalReplicas
   /** The spaces whose local replica is being opened or deleted. */
   readonly busy: Set<GroupId>
@@ -45,7 +44,7 @@ type ReconcilerState = ReconcilerContext & {
   retry: Timer | undefined
 }
 
-export function createReplicaReconciler(context: ReconcilerContext): ReplicaReconciler {
+export function createReplicaReconciler(context: LocalReplicasContext): ReplicaReconciler {
   const locals = createLocalReplicas(context)
   const reconciler: ReconcilerState = {
     ...context,
@@ -70,7 +69,7 @@ export function createReplicaReconciler(context: ReconcilerContext): ReplicaReco
 /** The replicas that the catalogue assigns to this server. */
 function wantedHere({ home, member }: SpacesContext): ReadonlyMap<GroupId, AssignedReplica> {
   const wanted = new Map<GroupId, AssignedReplica>()
-  for (const space of home.spaces()) {
+  for (const space of spacesOn(home.spaces(), member.self)) {
     const copy = space.copies.findLast(({ server }) => server === member.self)?.id
     if (copy !== undefined) wanted.set(space.number, { space, copy })
   }
@@ -129,7 +128,7 @@ function applyCatalogue(reconciler: ReconcilerState): void {
   for (const one of held.list) {
     const now = wanted.get(one.space)
     if (busy.has(one.space) || (!one.isLeaving && now?.copy === one.copy)) continue
-    const space = one.isLeaving ? undefined : keeping.home.spaces().find(({ number }) => number === one.space)
+    const space = one.isLeaving ? undefined : spaceNumbered(keeping.home.spaces(), one.space)
     if (space?.kind !== 'available') deleteReplica(reconciler, one)
     else if (now === undefined) handOver(reconciler, one, space)
     else adopt(reconciler, now)

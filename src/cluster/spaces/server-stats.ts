@@ -3,6 +3,7 @@
  * make the result older, not costlier.
  */
 import type { GroupId, HistogramReader } from '../../platform/base/index.ts'
+import { spacesOn } from '../../replication/replica/index.ts'
 import { HOME_GROUP } from '../member/index.ts'
 import type { SpacesContext } from './context.ts'
 
@@ -43,7 +44,7 @@ export function createServerStats({
   }
 
   return () => {
-    if (left.length === 0) left = [HOME_GROUP, ...home.spaces().map(({ number }) => number)]
+    if (left.length === 0) left = [HOME_GROUP, ...spacesOn(home.spaces(), member.self).map(({ number }) => number)]
     for (const group of left.splice(0, MAX_REPLICAS_PER_CALL)) look(group)
     if (left.length === 0) {
       known = round

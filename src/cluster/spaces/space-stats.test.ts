@@ -9,6 +9,9 @@ import type { SpacesContext } from './context.ts'
 
 const PART = groupId(3)
 
+const SELF = 1n
+const SPACES = [{ number: PART, copies: [{ server: SELF }] }]
+
 test('keys received in a shard split do not count as client writes', () => {
   const simulation = createSimulation({ seed: 1 })
   const { world } = simulation.process('S1')
@@ -27,12 +30,13 @@ test('keys received in a shard split do not count as client writes', () => {
   const tasks = createTasks(world)
   const figures = createSpaceStatsTracker({
     member: {
+      self: SELF,
       world,
       tasks,
       groups: { get: (group: number) => (group === PART ? replica : undefined) },
       storage: { engine: { scan: () => empty } },
     },
-    home: { spaces: () => [{ number: PART }] },
+    home: { spaces: () => SPACES },
     available: { figuresOf: () => undefined },
     served: { changed: () => undefined },
   } as unknown as SpacesContext)
@@ -54,8 +58,13 @@ test('the write rate can be encoded after a peer has raised the version vector b
   let writes = 0
   const tasks = createTasks(world)
   const figures = createSpaceStatsTracker({
-    member: { world, tasks, storage: { engine: { scan: () => ({ next: () => false, close: () => undefined }) } } },
-    home: { spaces: () => [{ number: PART }] },
+    member: {
+      self: SELF,
+      world,
+      tasks,
+      storage: { engine: { scan: () => ({ next: () => false, close: () => undefined }) } },
+    },
+    home: { spaces: () => SPACES },
     available: { figuresOf: () => ({ writes, grownBytes: 0 }) },
     served: { changed: () => undefined },
   } as unknown as SpacesContext)

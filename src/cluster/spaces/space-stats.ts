@@ -6,6 +6,7 @@
  * one at a time.
  */
 import type { GroupId } from '../../platform/base/index.ts'
+import { spacesOn } from '../../replication/replica/index.ts'
 import { ok, spaceId } from '../../platform/base/index.ts'
 import type { SpaceStats } from '../../protocol/wire/index.ts'
 import type { StepDone } from '../../platform/tasks/index.ts'
@@ -131,7 +132,7 @@ export function createSpaceStatsTracker({ member, home, available, served }: Spa
     if (home.spaces().length === 0) return ended()
     const nowMs = world.clock.monotonicMs()
     let isNotable = false
-    const spaces = [HOME_GROUP, ...home.spaces().map(({ number }) => number)]
+    const spaces = [HOME_GROUP, ...spacesOn(home.spaces(), member.self).map(({ number }) => number)]
     for (const space of measured.keys()) if (!spaces.includes(space)) measured.delete(space)
     for (const space of spaces) {
       const reading = read(space)

@@ -10,7 +10,7 @@ import {
   DEFAULT_REPLICAS,
   METADATA_REPLICAS,
 } from '../../platform/base/index.ts'
-import { spaceNameOf } from '../../replication/replica/index.ts'
+import { spaceNameOf, spaceNamed, shardsOfSpace, spacesOn } from '../../replication/replica/index.ts'
 import type {
   ClientSession,
   DrainedView,
@@ -231,7 +231,7 @@ export function createSpaces(
     retryPlacement(attempt, done)
   }
 
-  const spaceOf = (name: string): SpaceRecord | undefined => home.spaces().find((one) => one.name === name)
+  const spaceOf = (name: string): SpaceRecord | undefined => spaceNamed(home.spaces(), name)
   const readers = createShardMapAccess(home, users)
   const list: Spaces['list'] = ({ serializable, parts }, by, deadlineMs, done) => {
     const listed = (): Result<readonly SpaceView[]> => {
@@ -256,12 +256,13 @@ export function createSpaces(
     expected: mover.expected,
     announcePorts: served.announcePorts,
     metrics() {
-      const here = [{ name: 'default', number: HOME_GROUP }, ...home.spaces()].flatMap(({ name, number }) => {
+      const local = spacesOn(home.spaces(), self)
+      const here = [{ name: 'default', number: HOME_GROUP }, ...local].flatMap(({ name, number }) => {
         const isServed = number === HOME_GROUP || copies.get(number) !== undefined
         const replica = isServed ? member.groups.get(number) : undefined
         return replica === undefined ? [] : [{ name, replica }]
       })
-      const figures = home.spaces().flatMap(({ name, number }) => {
+      const figures = local.flatMap(({ name, number }) => {
         const writes = available.figuresOf(number)?.writes
         return writes === undefined ? [] : [{ name, writes, distances: available.distances(number) }]
       })
@@ -283,7 +284,7 @@ export function createSpaces(
       )
     },
     createObjectMetadataSpace(deadlineMs, done) {
-      if (home.spaces().some(({ name }) => name === OBJECT_METADATA_SPACE)) return done(ok())
+      if (spaceOf(OBJECT_METADATA_SPACE) !== undefined) return done(ok())
       return member.levels.need('files', deadlineMs, (allowed) => {
         if (!allowed.ok) return done(allowed)
         const replicas = mover.expected() >= METADATA_REPLICAS ? METADATA_REPLICAS : DEFAULT_REPLICAS
@@ -347,13 +348,13 @@ function locate(
   isHomeSilent: boolean,
 ): Location {
   const spaces = home.spaces()
-  const space = spaces.find((one) => one.name === name)
+  const space = spaceNamed(spaces, name)
   const requests = space === undefined ? undefined : copies.get(space.number)
   if (requests !== undefined) {
     const part = shardAuthOf(home, space)
     return { type: 'here', requests, ...(part && { part }) }
   }
-  if (space === undefined && spaces.some((one) => spaceNameOf(one) === name)) return { type: 'wide' }
+  if (space === undefined && shardsOfSpace(spaces, name).length > 0) return { type: 'wide' }
   const copy = space === undefined ? undefined : available.get(space.number)
   if (copy !== undefined) return { type: 'available', copy }
   const serving = served.holdersOf(name)

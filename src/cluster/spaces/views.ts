@@ -2,7 +2,7 @@
 import type { MemberId } from '../../platform/base/index.ts'
 import { EMPTY, memberId } from '../../platform/base/index.ts'
 import { generationIdOf } from '../member/index.ts'
-import { keysOfShard } from '../../replication/replica/index.ts'
+import { keysOfShard, spaceNumbered } from '../../replication/replica/index.ts'
 import type {
   SplitReason,
   Handoff,
@@ -56,7 +56,7 @@ function keysIn({ home }: SpacesContext, part: SpaceRecord['part']): Pick<SpaceV
 function parentShardOf({ home }: SpacesContext, part: SpaceRecord['part']): string {
   if (part?.cutFrom === undefined || part.cutFrom.isOpen) return ''
   const { giver } = part.cutFrom
-  return home.spaces().find(({ number }) => number === giver)?.name ?? ''
+  return spaceNumbered(home.spaces(), giver)?.name ?? ''
 }
 
 /** The reason for a shard's ongoing split, or why a large shard cannot split. */
@@ -72,7 +72,7 @@ const AUTO_SPLIT_REASONS: ReadonlySet<string> = new Set<SplitReason>(['size', 'e
 export function movedTo(keeping: SpacesContext, space: string, gift: Handoff): ShardRedirect {
   const { home, member, served } = keeping
   const { heir, start, end, revision } = gift
-  const record = home.spaces().find(({ number }) => number === heir)
+  const record = spaceNumbered(home.spaces(), heir)
   if (record !== undefined) return { part: viewOf(keeping, record), revision }
   const name = shardNameOf(space, heir)
   const part: SpaceView = {

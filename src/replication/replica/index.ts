@@ -19,7 +19,16 @@ export { bytesOf, chooseSplitPoint, chooseLoadSplitPoint } from './spaces/split-
 export { MAX_CONCURRENT_SPLITS } from './spaces/catalogue-splits.ts'
 export { recordToRestore } from './spaces/restoring.ts'
 export { catalogueRecordIn, settingsIn, settingsOf } from './snapshots/settings.ts'
-export { isOpenShard, keysOfShard, splittingShards, spaceNameOf } from './spaces/space-records.ts'
+export {
+  isOpenShard,
+  keysOfShard,
+  shardsOfSpace,
+  splittingShards,
+  spaceNamed,
+  spaceNameOf,
+  spaceNumbered,
+  spacesOn,
+} from './spaces/space-records.ts'
 export { authorizeLeaseUse, authorizeRead, authorizeRoot, authorizeValues } from './auth/authorization.ts'
 export type { Auth } from './auth/auth.ts'
 export { NO_USER_NAMED, unknownRole, unknownUser } from './auth/auth-changes.ts'

@@ -40,6 +40,7 @@ function asked({ spaces = [RECORD], cuts = {}, fails = false, bytes = 2_000, ala
   const settings = { electionTimeoutMs: 1_000, requestTimeoutMs: 5_000 }
   const tasks = createTasks(world)
   const member = {
+    self: COPY.server,
     world,
     tasks,
     settings,

@@ -14,6 +14,7 @@ import {
   MAX_CONCURRENT_SPLITS,
   splittingShards,
   spaceNameOf,
+  spacesOn,
 } from '../../../replication/replica/index.ts'
 import { quotaOf } from '../../member/index.ts'
 import { ALARM_TYPE } from '../../../protocol/etcd/index.ts'
@@ -58,7 +59,7 @@ export function startAutoSplit(keeping: SpacesContext, cuts: Pick<ShardSplits, '
   const known = new Map<GroupId, SplitState>()
   const full = new Set<GroupId>()
 
-  const setFull = (part: SpaceRecord, isFull: boolean): void => {
+  const setFull = (part: Pick<SpaceRecord, 'number' | 'name'>, isFull: boolean): void => {
     if (full.has(part.number) === isFull) return
     if (isFull) {
       full.add(part.number)
@@ -130,9 +131,9 @@ export function startAutoSplit(keeping: SpacesContext, cuts: Pick<ShardSplits, '
   }
 
   const look = (ended: StepDone): void => {
-    const spaces = home.spaces()
+    const spaces = spacesOn(home.spaces(), member.self)
     const led = new Set<GroupId>()
-    const inCuts = splittingShards(spaces)
+    const inCuts = splittingShards(home.spaces())
     const hasRoom = inCuts.size < 2 * MAX_CONCURRENT_SPLITS
     let next = hasRoom ? undefined : ended
     for (const part of spaces) {
@@ -158,7 +159,7 @@ export function startAutoSplit(keeping: SpacesContext, cuts: Pick<ShardSplits, '
       known.delete(number)
       busy.forget(number)
     }
-    for (const part of spaces) if (!led.has(part.number)) setFull(part, false)
+    for (const number of full) if (!led.has(number)) setFull({ number, name: '' }, false)
     return next === undefined ? ended() : next()
   }
   // The auto-split task retries at a fixed interval, because each shard has its own backoff.

@@ -4,7 +4,7 @@
  */
 import type { Failure, GroupId } from '../../../platform/base/index.ts'
 import { EMPTY, failure } from '../../../platform/base/index.ts'
-import { authorizeValues, spaceNameOf } from '../../../replication/replica/index.ts'
+import { authorizeValues, spaceNameOf, shardsOfSpace } from '../../../replication/replica/index.ts'
 import type { Credentials, Users, Metadata } from '../../member/index.ts'
 import type { SpaceRecord, SpaceView } from '../../../protocol/wire/index.ts'
 import type { RefusalOfValues } from '../available-auth.ts'
@@ -57,10 +57,7 @@ export function createShardMapAccess(
     withoutSecrets(views, by) {
       const names = new Set(views.map(({ partOf }) => partOf).filter((name) => name !== ''))
       const secret = new Set(
-        Array.from(names).filter((name) => {
-          const parts = home.spaces().filter((one) => one.part !== undefined && spaceNameOf(one) === name)
-          return refusal(parts, by) !== undefined
-        }),
+        Array.from(names).filter((name) => refusal(shardsOfSpace(home.spaces(), name), by) !== undefined),
       )
       return views.map((view) => (secret.has(view.partOf) ? { ...view, partStart: EMPTY, partEnd: EMPTY } : view))
     },

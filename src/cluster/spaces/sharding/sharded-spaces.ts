@@ -1,7 +1,7 @@
 /** Creates sharded spaces and lists their shards. Each shard is a Raft group, like a strong space. */
 import type { Done, Failure, MemberId, Result } from '../../../platform/base/index.ts'
 import { compareBytes, err, failure, firstVersionWith, LEVELS, ok, text } from '../../../platform/base/index.ts'
-import { isOpenShard, spaceNameOf } from '../../../replication/replica/index.ts'
+import { isOpenShard, shardsOfSpace } from '../../../replication/replica/index.ts'
 import type { Credentials, Levels, Metadata } from '../../member/index.ts'
 import type {
   ClientSession,
@@ -23,7 +23,7 @@ import type { World } from '../../../platform/world/index.ts'
 import type { ChangeCatalogue } from '../placement-requests.ts'
 import { retryPlacement } from '../placement-requests.ts'
 import type { PlacementServer } from '../../placement/index.ts'
-import { placeNew } from '../../placement/index.ts'
+import { createPlacer } from '../../placement/index.ts'
 import { notShardedError } from './split-requests.ts'
 import type { ShardMapAccess } from './shard-auth.ts'
 
@@ -66,8 +66,7 @@ const FRESH_MS = 1_000
 export function createShardedSpaces(context: ShardedSpacesContext): ShardedSpaces {
   const { home, levels, limit, change, viewOf, readers, clock } = context
 
-  const recordsOf = (name: string): readonly SpaceRecord[] =>
-    home.spaces().filter((one) => isOpenShard(one) && spaceNameOf(one) === name)
+  const recordsOf = (name: string): readonly SpaceRecord[] => shardsOfSpace(home.spaces(), name).filter(isOpenShard)
   const viewsOf = (parts: readonly SpaceRecord[]): readonly SpaceView[] =>
     parts.map(viewOf).sort((a, b) => compareBytes(a.partStart, b.partStart))
   const known = (name: string, by: Credentials): Result<readonly SpaceView[]> => {
@@ -123,8 +122,9 @@ function place(
   cuts: readonly Uint8Array[],
 ): Result<readonly NewShard[]> {
   const parts: NewShard[] = []
+  const placeNext = createPlacer(sites(), home.spaces())
   for (const bounds of boundsBetween(cuts)) {
-    const copies = placeNew(wanted, sites(), [...home.spaces(), ...parts]).map((server): SpaceReplica => ({
+    const copies = placeNext(wanted).map((server): SpaceReplica => ({
       id: drawCopyId(),
       server,
       state: 'stays',

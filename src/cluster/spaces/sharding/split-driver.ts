@@ -6,7 +6,7 @@ import type { GroupId } from '../../../platform/base/index.ts'
 import { equalBytes, ok, whenAll } from '../../../platform/base/index.ts'
 import type { SplitStep, Replica } from '../../../replication/replica/index.ts'
 import type { Metadata } from '../../member/index.ts'
-import { nextSplitSteps } from '../../../replication/replica/index.ts'
+import { nextSplitSteps, splittingShards } from '../../../replication/replica/index.ts'
 import type { SplitPosition } from '../../../protocol/wire/index.ts'
 import { encodeSplitEntry, encodeSpaceChange } from '../../../protocol/wire/index.ts'
 import type { StepDone, Task, Tasks } from '../../../platform/tasks/index.ts'
@@ -80,6 +80,7 @@ export function driveSplits({
   const pendingSplit = (): PendingSplit | undefined => {
     const gift = replica.cuts.gifts.find(({ phase }) => phase === 'closed')
     if (gift !== undefined) return { heir: gift.heir, at: gift.start }
+    if (!splittingShards(home.spaces()).has(number)) return undefined
     const record = home.spaces().find(({ part }) => part?.cutFrom?.giver === number && !part.cutFrom.isOpen)
     return record?.part && { heir: record.number, at: record.part.start }
   }

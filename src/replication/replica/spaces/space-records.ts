@@ -1,8 +1,8 @@
 /**
  * Maps spaces to their catalogue records (one per shard for a sharded space), and enforces the limits on their number.
  */
-import type { Failure, GroupId } from '../../../platform/base/index.ts'
-import { compareBytes, EMPTY, failure, groupId } from '../../../platform/base/index.ts'
+import type { Failure, GroupId, MemberId } from '../../../platform/base/index.ts'
+import { compareBytes, EMPTY, failure, groupId, memoize } from '../../../platform/base/index.ts'
 import type { NewShard, ShardBounds, SpaceRecord } from '../../../protocol/wire/index.ts'
 import { shardNameOf, shardedSpaceNameOf } from '../../../protocol/wire/index.ts'
 
@@ -70,22 +70,71 @@ export function newShardRecords(name: string, first: GroupId, parts: readonly Ne
 export const isOpenShard = ({ part }: Pick<SpaceRecord, 'part'>): boolean =>
   part !== undefined && part.cutFrom?.isOpen !== false
 
+/*
+ * Lookups for calls and periodic tasks. The catalogue's list is immutable, so each index is built at most once per
+ * change, and only if it is used.
+ */
+
+type Spaces = readonly SpaceRecord[]
+type Shard = NonNullable<SpaceRecord['part']>
+
+const byName = memoize((spaces: Spaces) => new Map(spaces.map((one) => [one.name, one])))
+const byNumber = memoize((spaces: Spaces) => new Map(spaces.map((one) => [one.number, one])))
+const byServer = memoize((_: Spaces) => new Map<MemberId, Spaces>())
+const shardsBySpace = memoize((spaces: Spaces) => {
+  const found = new Map<GroupId, SpaceRecord[]>()
+  for (const one of spaces) {
+    if (one.part === undefined) continue
+    const shards = found.get(one.part.first)
+    if (shards === undefined) found.set(one.part.first, [one])
+    else shards.push(one)
+  }
+  return found
+})
+const shardsByName = memoize(
+  (spaces: Spaces) =>
+    new Map(Array.from(shardsBySpace(spaces).values(), (all) => [spaceNameOf(all[0] as SpaceRecord), all])),
+)
+const openStartsOf = memoize((shards: Spaces) =>
+  shards.flatMap((one) => (one.part !== undefined && isOpenShard(one) ? [one.part.start] : [])).sort(compareBytes),
+)
+const NONE: Spaces = []
+
+/** The record of an unsharded space or of one shard. */
+export const spaceNamed = (spaces: Spaces, name: string): SpaceRecord | undefined => byName(spaces).get(name)
+
+export const spaceNumbered = (spaces: Spaces, number: GroupId): SpaceRecord | undefined => byNumber(spaces).get(number)
+
+/** A sharded space's shards in the order of their creation, including children of splits in progress. */
+export const shardsOfSpace = (spaces: Spaces, name: string): Spaces => shardsByName(spaces).get(name) ?? NONE
+
+/** The spaces and shards that list a replica on the server. */
+export function spacesOn(spaces: Spaces, server: MemberId): Spaces {
+  const known = byServer(spaces)
+  const found = known.get(server) ?? spaces.filter(({ copies }) => copies.some((copy) => copy.server === server))
+  known.set(server, found)
+  return found
+}
+
 /**
  * A shard's current key range according to the catalogue. Splits take only the tail, so it ends where the next serving
  * shard starts.
  */
-export function keysOfShard(spaces: readonly SpaceRecord[], part: NonNullable<SpaceRecord['part']>): ShardBounds {
-  let { end } = part
-  for (const other of spaces) {
-    if (other.part?.first !== part.first || !isOpenShard(other)) continue
-    const { start } = other.part
-    if (compareBytes(start, part.start) > 0 && (end.length === 0 || compareBytes(start, end) < 0)) end = start
+export function keysOfShard(spaces: Spaces, { first, start, end }: Shard): ShardBounds {
+  const starts = openStartsOf(shardsBySpace(spaces).get(first) ?? NONE)
+  let [low, high] = [0, starts.length]
+  while (low < high) {
+    const middle = (low + high) >>> 1
+    if (compareBytes(starts[middle] as Uint8Array, start) <= 0) low = middle + 1
+    else high = middle
   }
-  return { start: part.start, end: end.length === 0 ? EMPTY : end }
+  const next = starts[low]
+  if (next !== undefined && (end.length === 0 || compareBytes(next, end) < 0)) return { start, end: next }
+  return { start, end: end.length === 0 ? EMPTY : end }
 }
 
 /** The parent and child shards of splits in progress. Their replicas must not move. */
-export function splittingShards(spaces: readonly SpaceRecord[]): ReadonlySet<GroupId> {
+export const splittingShards: (spaces: Spaces) => ReadonlySet<GroupId> = memoize((spaces: Spaces) => {
   const found = new Set<GroupId>()
   for (const { number, part } of spaces) {
     if (part?.cutFrom === undefined || part.cutFrom.isOpen) continue
@@ -93,4 +142,4 @@ export function splittingShards(spaces: readonly SpaceRecord[]): ReadonlySet<Gro
     found.add(part.cutFrom.giver)
   }
   return found
-}
+})
