@@ -68,3 +68,24 @@ test('followers that granted a leader lease wait it out, and campaign right afte
   group.settle(2)
   assert.equal(roleOf(group, 1), 'leader')
 })
+
+test('a leader that reconnects sends a heartbeat at once, which cancels the early election', () => {
+  const group = ledBySecond()
+  lose(group, 1, 3, 4)
+  group.step(2, { type: 'reachable', to: group.at(1).raft.status().id })
+  group.settle()
+  assert.ok(waitOf(group, 1) >= 1_000)
+  assert.equal(Math.round(waitOf(group, 3)), 110)
+})
+
+test('followers of a release without fast failover ignore the early election, and vote after their timeout', () => {
+  const group = ledBySecond()
+  const { term } = group.at(2).raft.status()
+  lose(group, 1)
+  group.pass(11, 1)
+  group.settle(2)
+  assert.deepEqual([roleOf(group, 1), group.at(1).raft.status().term], ['preCandidate', term])
+  group.pass(waitOf(group, 1) + 1, 1)
+  group.settle(2)
+  assert.equal(roleOf(group, 1), 'leader')
+})

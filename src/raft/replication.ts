@@ -200,3 +200,9 @@ export function onUnreachable(core: Core, to: MemberId): void {
   const peer = core.progress.get(to)
   if (peer?.state === 'replicate') becomeProbe(peer)
 }
+
+/** A follower that lost its connection is about to campaign (`onLeaderLost`). The regular heartbeat may come too late. */
+export function onReachable(core: Core, to: MemberId): void {
+  const peer = core.progress.get(to)
+  if (peer !== undefined && core.reads !== undefined) sendHeartbeats(core, core.reads, [peer])
+}

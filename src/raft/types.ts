@@ -184,6 +184,8 @@ export type RaftInput =
   | { readonly type: 'clientsWait'; readonly at: MemberId; readonly untilMs: number }
   /** The transport has lost messages to this peer. The core probes it instead of pipelining appends. */
   | { readonly type: 'unreachable'; readonly to: MemberId }
+  /** The transport has a new connection to this peer. A leader sends it a heartbeat at once. */
+  | { readonly type: 'reachable'; readonly to: MemberId }
 
 export type Role = 'follower' | 'preCandidate' | 'candidate' | 'leader'
 

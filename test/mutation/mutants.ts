@@ -3,6 +3,7 @@ import type { Mutant } from '../../src/cli/lab/mutants.ts'
 import { APPLICATION_MUTANTS } from './mutants/application.ts'
 import { CRDT_MUTANTS } from './mutants/crdt.ts'
 import { CLIENT_MUTANTS } from './mutants/client.ts'
+import { FAILOVER_MUTANTS } from './mutants/failover.ts'
 import { LEASE_READ_MUTANTS } from './mutants/lease-reads.ts'
 import { CRDT_REPLICA_MUTANTS } from './mutants/crdt-replicas.ts'
 import { DEVICE_MUTANTS } from './mutants/devices.ts'
@@ -27,6 +28,7 @@ import { SHARDING_MUTANTS } from './mutants/sharding.ts'
 export const MUTANTS: readonly Mutant[] = [
   ...RAFT_MUTANTS,
   ...LEASE_READ_MUTANTS,
+  ...FAILOVER_MUTANTS,
   ...WAL_MUTANTS,
   ...REPLICA_MUTANTS,
   ...RARE_MUTANTS,

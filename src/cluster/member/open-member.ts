@@ -254,7 +254,7 @@ function homeGroupEvents(member: MemberState): GroupEvents {
   return {
     observer: options.witness,
     onChange({ role, leader, term }) {
-      leaderless.changed(leader)
+      leaderless.changed(leader, term)
       if (leader !== undefined && isServing()) publishing.wake()
       listener().onLeader()
       if (role === 'leader') raiseInitialLevel(member)

@@ -5,13 +5,9 @@ import type { SpaceRecord } from '../../protocol/wire/index.ts'
 import type { MemberState, Metadata } from '../member/index.ts'
 import { replicaOptions } from '../member/index.ts'
 
-/**
- * Spaces use longer timeouts than the home group. Timers are aligned to a grid, so that heartbeats share one frame. A
- * lost connection to the leader shortens the election timeout.
- */
+/** Spaces use longer timeouts than the home group. Timers are aligned to a grid, so that heartbeats share one frame. */
 const TIMEOUT_FACTOR = 2
 const TIMER_GRID = 1 / 5
-const LEADER_LOST_STEP = 1 / 2
 /** Heartbeats per election timeout in a space's Raft group. Five is the allowed minimum. */
 const HEARTBEATS = 5
 /** Initial backoff between a new space's first Raft election attempts, in heartbeat intervals. It doubles each time. */
@@ -44,7 +40,6 @@ export function spaceGroupOptions(
     ...(part && { bounds: part, isHeir: part.cutFrom !== undefined }),
     raft: { ...common.raft, electionTimeoutMs, heartbeatIntervalMs, alignHeartbeats: true },
     timerGridMs: heartbeatIntervalMs * TIMER_GRID,
-    leaderLostStepMs: settings.electionTimeoutMs * LEADER_LOST_STEP,
   }
 }
 

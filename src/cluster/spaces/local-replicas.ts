@@ -147,7 +147,7 @@ export function createLocalReplicas({ keeping, held, figures: kept, onEnd }: Loc
           locals.get(number)?.regrouping.wake()
         },
         onChange({ role, leader, term: newTerm }) {
-          leaderless.changed(leader)
+          leaderless.changed(leader, newTerm)
           locals.get(number)?.api.onLeader()
           served.changed()
           locals.get(number)?.regrouping.wake()

@@ -66,6 +66,7 @@ export function onFrame(replica: ReplicaState, from: MemberId, frame: PeerFrame)
 export function onPeerUp(replica: ReplicaState, peer: MemberId, lane: 'control' | 'bulk'): void {
   if (lane !== 'control') return
   senderUp(replica.snapshotReceiver, peer)
+  if (replica.role === 'leader') step(replica, { type: 'reachable', to: peer })
   if (peer !== replica.leader) return
   // Resend forwarded requests: any that the leader had not read from the old connection are lost.
   replica.proposals.rewind()

@@ -2,15 +2,15 @@
  * Counts leader changes, and notifies listeners after several election timeouts without a leader, so that watches can
  * fail over.
  */
-import type { MemberId } from '../../../platform/base/index.ts'
+import type { MemberId, Term } from '../../../platform/base/index.ts'
 import type { Timer, World } from '../../../platform/world/index.ts'
 
 /** Election timeouts without a leader before listeners are notified, as in etcd. */
 const GRACE = 3
 
 export interface Leaderless {
-  changed(leader: MemberId | undefined): void
-  /** Leader changes seen. As in etcd, failed elections do not count. */
+  changed(leader: MemberId | undefined, term: Term): void
+  /** Leader changes seen. Failed elections do not count, nor does finding the same term's leader again. */
   readonly changes: number
   /** Calls `lost` whenever the leader has been unknown for too long. Returns an unsubscribe function. */
   on(lost: () => void): () => void
@@ -20,16 +20,16 @@ export interface Leaderless {
 export function createLeaderless(world: World, electionTimeoutMs: number): Leaderless {
   const listeners = new Set<() => void>()
   let timer: Timer | undefined
-  let known: MemberId | undefined
+  let countedTerm: Term | undefined
   let changes = 0
   return {
     get changes() {
       return changes
     },
-    changed(leader) {
-      if (leader !== undefined && leader !== known) changes++
-      known = leader
+    changed(leader, term) {
       if (leader !== undefined) {
+        if (term !== countedTerm) changes++
+        countedTerm = term
         timer?.cancel()
         timer = undefined
         return

@@ -5,6 +5,13 @@ import type { MemberContext } from '../member.ts'
 
 type Group = Pick<ReplicaOptions, 'group' | 'space' | 'self' | 'incarnation' | 'bootstrap' | 'rootPasswordHash'>
 
+/**
+ * The stagger between followers' elections after the leader's connection closes, in election timeouts. It must exceed
+ * a round trip plus an fsync, or the next follower would campaign too and split the vote. Operators size the election
+ * timeout for both.
+ */
+const LEADER_LOST_STEP = 1 / 2
+
 export function replicaOptions(
   { options, settings }: Pick<MemberContext, 'options' | 'settings'>,
   of: Group,
@@ -15,6 +22,7 @@ export function replicaOptions(
     ...of,
     raft: { electionTimeoutMs, heartbeatIntervalMs, ...LIMITS.raft },
     spareCopyDelayMs,
+    leaderLostStepMs: electionTimeoutMs * LEADER_LOST_STEP,
     ...LIMITS.replica,
     keepEntries: tuning?.keepEntries ?? LIMITS.replica.keepEntries,
     maxHeldLogBytes: tuning?.maxHeldLogBytes ?? LIMITS.replica.maxHeldLogBytes,
