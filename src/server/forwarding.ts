@@ -9,20 +9,15 @@ import { toStatus } from '../api/etcd/index.ts'
 import type { Call } from '../api/listener/index.ts'
 import type { GrpcStatus, Metadata } from '../protocol/http/index.ts'
 import { EMPTY } from '../platform/base/index.ts'
-import { CALL_EFFECTS, FORWARDED_METADATA } from '../protocol/wire/index.ts'
+import { CALL_EFFECTS, FORWARDED_METADATA, RELAY_METADATA } from '../protocol/wire/index.ts'
 import { GRPC_STATUS } from '../protocol/http/index.ts'
 import type { Address } from '../platform/world/index.ts'
+import { RANGE_STREAM_PATH } from '../protocol/etcd/index.ts'
 import type { Pool } from './connection-pool.ts'
+import { relayRange } from './range-relay.ts'
+import type { ForwardCallbacks } from './stream-route.ts'
 
-/** Callbacks of a forwarded stream. */
-export type ForwardCallbacks = {
-  readonly onMessage: (message: Uint8Array) => void
-  /** Called when the stream is writable again after `send` returned false. */
-  readonly onWritable: () => void
-  /** Called if the target server has no replica or is unreachable, and has sent no response. */
-  readonly onElsewhere: () => void
-  readonly onEnd: (status: GrpcStatus) => void
-}
+const RANGE_PATH = '/etcdserverpb.KV/Range'
 
 type ForwardedCall = { readonly path: string; readonly metadata: Metadata; readonly untilMs: number }
 
@@ -44,9 +39,10 @@ export interface Forwarder {
 export function createForwarder(pool: Pool): Forwarder {
   const marked = (metadata: Metadata): Metadata => new Map([...metadata, [FORWARDED_METADATA, '1']])
 
-  return {
+  const forwarder: Forwarder = {
     unary({ path, servers, message, call, metadata: given, untilMs }, onNoReplica) {
-      const metadata = marked(given)
+      const mayRelay = path === RANGE_PATH && call.respondInSlices !== undefined
+      const metadata = marked(mayRelay ? new Map([...given, [RELAY_METADATA, '1']]) : given)
       const effect = CALL_EFFECTS.get(path)
       const isRead = effect === 'read'
       const isRepeatable = isRead || (effect === 'session' && call.metadata.has('skein-session'))
@@ -67,6 +63,16 @@ export function createForwarder(pool: Pool): Forwarder {
           // error.
           if (codeOf(ended) === 'stale') open ??= status
           if (isElsewhere(ended)) return ask(at + 1)
+          if (mayRelay && codeOf(ended) === 'request-too-large') {
+            const asked = { path: RANGE_STREAM_PATH, server, metadata, untilMs }
+            return relayRange({
+              call,
+              message,
+              open: (opened, ends) => forwarder.stream(asked, opened, ends),
+              refusal: status,
+              onElsewhere: () => ask(at + 1),
+            })
+          }
           if (outcome === 'unknown' && !isRead) open ??= toStatus(lost(server, status))
           if (outcome === 'unknown' && isRepeatable) return ask(at + 1)
           return status.code === GRPC_STATUS.ok ? call.respond([ended.message ?? EMPTY]) : call.fail(open ?? status)
@@ -100,6 +106,7 @@ export function createForwarder(pool: Pool): Forwarder {
     },
     close: pool.close,
   }
+  return forwarder
 }
 
 const codeOf = ({ status }: CallResult): string | undefined => status.metadata?.get('skein-code')

@@ -4,14 +4,14 @@
  */
 import { failure } from '../platform/base/index.ts'
 import { toStatus } from '../api/etcd/index.ts'
-import { decodeTxnRequest, isReadOnlyTxn } from '../protocol/etcd/index.ts'
+import { decodeTxnRequest, isReadOnlyTxn, RANGE_STREAM_PATH } from '../protocol/etcd/index.ts'
 import type { Call, StreamCall, StreamHandler } from '../api/listener/index.ts'
 import type { Server } from '../cluster/spaces/index.ts'
 import { AVAILABLE_PATHS, FORWARDED_METADATA } from '../protocol/wire/index.ts'
 import type { Address } from '../platform/world/index.ts'
 
 const TXN = '/etcdserverpb.KV/Txn'
-const READS: ReadonlySet<string> = new Set(['/etcdserverpb.KV/Range', AVAILABLE_PATHS.read])
+const READS: ReadonlySet<string> = new Set(['/etcdserverpb.KV/Range', RANGE_STREAM_PATH, AVAILABLE_PATHS.read])
 const WATCHES: ReadonlySet<string> = new Set(['/etcdserverpb.Watch/Watch', AVAILABLE_PATHS.watch])
 
 const FAR_BEHIND = failure(

@@ -8,13 +8,23 @@ import type { OpenStream } from '../client/index.ts'
 import { toStatus } from '../api/etcd/index.ts'
 import type { StreamCall, StreamHandler, StreamHandlers } from '../api/listener/index.ts'
 import type { Address, World } from '../platform/world/index.ts'
-import type { ForwardCallbacks } from './forwarding.ts'
+import type { GrpcStatus } from '../protocol/http/index.ts'
 
 /** Retry interval while a new space's replicas start up. */
 export const PAUSE_MS = 25
 /** Limits on the client's messages and bytes that are buffered until a server with a replica responds. */
 const MAX_BUFFERED = 64
 const MAX_BUFFERED_BYTES = 262_144
+
+/** Callbacks of a forwarded stream. */
+export type ForwardCallbacks = {
+  readonly onMessage: (message: Uint8Array) => void
+  /** Called when the stream is writable again after `send` returned false. */
+  readonly onWritable: () => void
+  /** Called if the target server has no replica or is unreachable, and has sent no response. */
+  readonly onElsewhere: () => void
+  readonly onEnd: (status: GrpcStatus) => void
+}
 
 export type StreamPlace =
   | { readonly type: 'here'; readonly serve: StreamHandler }

@@ -28,7 +28,7 @@ const each = (
 ): readonly (readonly [string, readonly Caller[]])[] => calls.split(' ').map((call) => [`/${service}${call}`, who])
 
 const WHO: ReadonlyMap<string, readonly Caller[]> = new Map([
-  ...each('etcdserverpb.KV/', ALL, 'Range Put DeleteRange Txn'),
+  ...each('etcdserverpb.KV/', ALL, 'Range RangeStream Put DeleteRange Txn'),
   ...each('skein.v1.Store/', ALL, 'Do AwaitJob History'),
   ...each('etcdserverpb.Watch/', ALL, 'Watch'),
   ...each('etcdserverpb.Lease/', ALL, 'LeaseRevoke LeaseKeepAlive'),

@@ -40,7 +40,7 @@ const REQUIRED_ACCESS: ReadonlyMap<string, RequiredAccess> = new Map<string, Req
   [HEALTH_CHECK_PATH, 'anybody'],
   [DESCRIBE_PATH, 'anybody'],
   [PROVE_KEY_PATH, 'anybody'],
-  ...each('/etcdserverpb.KV/', 'keys', ['Range', 'Put', 'DeleteRange', 'Txn']),
+  ...each('/etcdserverpb.KV/', 'keys', ['Range', 'RangeStream', 'Put', 'DeleteRange', 'Txn']),
   [DO_PATH, 'keys'],
   [HISTORY_PATH, 'keys'],
   ['/etcdserverpb.KV/Compact', 'root'],

@@ -12,7 +12,7 @@ import { failure } from '../../platform/base/index.ts'
 import type { Credentials, Requests } from '../../cluster/member/index.ts'
 import type { Services, StreamHandler, UnaryHandler } from '../listener/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import { HEALTH_CHECK_PATH } from '../../protocol/etcd/index.ts'
+import { HEALTH_CHECK_PATH, RANGE_STREAM_PATH } from '../../protocol/etcd/index.ts'
 import { authHandlers } from './auth.ts'
 import { rejectCall } from './call.ts'
 import { clusterHandlers } from './cluster.ts'
@@ -29,6 +29,7 @@ import { httpAnswers, isProbe } from './http.ts'
 import { kvHandlers } from './kv.ts'
 import { createKeepAliveService, leaseHandlers } from './lease.ts'
 import { maintenanceHandlers } from './maintenance.ts'
+import { rangeStreamHandler } from './range.ts'
 import { skeinHandlers } from './skein-server.ts'
 import type { OpenBackups } from './snapshot.ts'
 import { createSnapshotService } from './snapshot.ts'
@@ -82,6 +83,7 @@ export function etcdServices(
   const keepAlive = createKeepAliveService(world, requests)
   const streaming = new Map<string, StreamHandler>(
     Object.entries({
+      [RANGE_STREAM_PATH]: rangeStreamHandler(requests),
       '/etcdserverpb.Watch/Watch': watch.handler,
       '/etcdserverpb.Lease/LeaseKeepAlive': keepAlive.handler,
       '/etcdserverpb.Maintenance/Snapshot': snapshots.handler,

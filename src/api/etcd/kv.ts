@@ -22,9 +22,10 @@ import {
   isSerializable,
   isReadOnlyTxn,
 } from '../../protocol/etcd/index.ts'
-import { DO_PATH, TRUST_CLOCKS_METADATA } from '../../protocol/wire/index.ts'
+import { DO_PATH } from '../../protocol/wire/index.ts'
 import { answer, rejectCall, sessionOf } from './call.ts'
 import { costOfPut, costOfTxn, costsNothing } from './quota-cost.ts'
+import { readOf, serveRange } from './range.ts'
 
 /**
  * Backpressure: larger write responses wait until the client has read earlier ones, unless `MAX_HELD_BYTES` are already
@@ -87,26 +88,12 @@ export function kvHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler
     else answer()
   }
 
-  const read = (call: Call, request: RangeRequest | TxnRequest, serializable: boolean): void =>
-    requests.read(
-      {
-        by: call,
-        request,
-        serializable,
-        trustsClocks: call.metadata.has(TRUST_CLOCKS_METADATA),
-        deadlineMs: call.deadlineMs,
-        client: call.client,
-        cancelled: () => call.cancelled,
-        hasRoom: (callback) => call.hasRoom(callback),
-      },
-      (result) => answer(requests, call, result),
-    )
-
-  const range: Use<RangeRequest> = (request, _bytes, call) => read(call, request, request.serializable)
+  const range: Use<RangeRequest> = (request, _bytes, call) => serveRange(requests, request, call)
 
   const writeTxn = writing('txn', costOfTxn)
   const txn: Use<TxnRequest> = (request, bytes, call) => {
-    if (isReadOnlyTxn(request)) read(call, request, isSerializable(request))
+    if (isReadOnlyTxn(request))
+      requests.read(readOf(call, request, isSerializable(request)), (result) => answer(requests, call, result))
     else writeTxn(request, bytes, call)
   }
 

@@ -9,6 +9,7 @@ import {
   decodePutRequest,
   decodeTxnRequest,
   isReadOnlyTxn,
+  RANGE_STREAM_PATH,
 } from '../../protocol/etcd/index.ts'
 import type { Call, StreamHandler, UnaryHandler } from '../listener/index.ts'
 import type { Credentials } from '../../cluster/member/index.ts'
@@ -99,7 +100,7 @@ export function shardServices(services: ShardServices, access: ShardAccess): Sha
     ),
     streaming: new Map(
       Array.from(services.streaming).flatMap(([path, handler]) =>
-        path === WATCH ? [[path, guardedWatch(access, handler)] as const] : [],
+        path === WATCH || path === RANGE_STREAM_PATH ? [[path, guardedReadStream(access, handler)] as const] : [],
       ),
     ),
   }
@@ -131,15 +132,16 @@ function refusalOf(users: ValueUsers, needed: readonly Access[], call: Call): Fa
   return undefined
 }
 
-/** Rechecks read permission before each watch response, because it can be revoked. */
-function guardedWatch(access: ShardAccess, handler: StreamHandler): StreamHandler {
+/** Rechecks read permission before each response of a watch or range stream, because it can be revoked. */
+function guardedReadStream(access: ShardAccess, handler: StreamHandler): StreamHandler {
   const { users } = access
   return (call) => {
     // Resolve the auth token now: it may expire before the client sends its watch request.
     users.reading(call)
     let refusalNow: (() => Failure | undefined) | undefined
     let isOver = false
-    /** Watch requests buffered while authorization is pending. */
+    let isHalfClosed = false
+    /** Requests buffered while authorization is pending. */
     let early: Uint8Array[] | undefined
     const end = (why: Failure): void => {
       if (isOver) return
@@ -156,6 +158,8 @@ function guardedWatch(access: ShardAccess, handler: StreamHandler): StreamHandle
       metadata: call.metadata,
       commonName: call.commonName,
       deadlineMs: call.deadlineMs,
+      client: call.client,
+      hasRoom: call.hasRoom?.bind(call),
       get cancelled() {
         return call.cancelled
       },
@@ -177,6 +181,10 @@ function guardedWatch(access: ShardAccess, handler: StreamHandler): StreamHandle
     }
     return {
       ...handlers,
+      onHalfClose() {
+        if (early === undefined) handlers.onHalfClose()
+        else isHalfClosed = true
+      },
       onMessage(message) {
         if (isOver) return undefined
         if (early !== undefined) {
@@ -191,6 +199,7 @@ function guardedWatch(access: ShardAccess, handler: StreamHandler): StreamHandle
           if (isPaused) call.resume()
           if (refusal !== undefined) return end(refusal)
           for (const one of messages) if (!isOver) handlers.onMessage(one)
+          if (isHalfClosed && !isOver) handlers.onHalfClose()
         })
         isPaused = early !== undefined
         if (isPaused) call.pause()

@@ -36,6 +36,11 @@ class OverriddenCall implements Call {
     return this.#call.client
   }
 
+  /** Absent if `respond` is overridden, which needs the whole message. */
+  get respondInSlices(): Call['respondInSlices'] {
+    return this.#changes.respond === undefined ? this.#call.respondInSlices?.bind(this.#call) : undefined
+  }
+
   respond(parts: readonly Uint8Array[]): void {
     const { respond } = this.#changes
     if (respond === undefined) this.#call.respond(parts)
@@ -59,6 +64,8 @@ export function overrideStream(call: StreamCall, metadata: Metadata): StreamCall
     metadata,
     commonName: call.commonName,
     deadlineMs: call.deadlineMs,
+    client: call.client,
+    hasRoom: call.hasRoom?.bind(call),
     get cancelled() {
       return call.cancelled
     },

@@ -1,5 +1,6 @@
 /** Writes JSON gateway responses. A stream is sent as newline-delimited JSON. */
-import { concatBytes, utf8 } from '../../platform/base/index.ts'
+import type { Result } from '../../platform/base/index.ts'
+import { concatBytes, EMPTY, utf8 } from '../../platform/base/index.ts'
 import type { GrpcStatus } from '../../protocol/http/index.ts'
 import { GRPC_STATUS, httpReason, httpStatusOf } from '../../protocol/http/index.ts'
 import { jsonString } from '../../protocol/etcd/index.ts'
@@ -29,6 +30,8 @@ export function createGatewayResponse(
   let next: (() => void) | undefined
   /** The buffered response of a unary call whose handler is implemented as a stream. */
   let only: readonly Uint8Array[] | undefined
+  /** Converts a unary response that is written in slices. */
+  let sliced: ReturnType<GatewayRoute['toJson']> | undefined
 
   const reply = (status: number, json: string): void => {
     answer.isOver = true
@@ -64,6 +67,15 @@ export function createGatewayResponse(
     end()
   }
 
+  /** The HTTP status is already sent, so a failure can only break the connection. */
+  const endSliced = (rest: Result<string | undefined> | undefined): void => {
+    if (answer.isOver) return undefined
+    answer.isOver = true
+    if (rest?.ok !== true) return out.abort()
+    out.write(utf8(rest.value ?? ''))
+    return out.end()
+  }
+
   const answer: GatewayResponse = {
     isOver: false,
     fail({ code, message }) {
@@ -86,8 +98,20 @@ export function createGatewayResponse(
       out.write(utf8(first.value ?? ''))
       return writeOn(json, second.value)
     },
+    beginMessage() {
+      sliced = route.toJson(EMPTY)
+      begin(200)
+    },
+    writeMessage(_id, parts) {
+      const json = sliced?.append(concatBytes(parts))
+      if (answer.isOver) return true
+      if (json?.ok === true) return out.write(utf8(json.value))
+      endSliced(undefined)
+      return true
+    },
     finish(_id, status) {
-      if (route.isServerStreaming) endStream(status)
+      if (sliced !== undefined) endSliced(status.code === GRPC_STATUS.ok ? sliced.next(PART_CHARACTERS) : undefined)
+      else if (route.isServerStreaming) endStream(status)
       else if (status.code === GRPC_STATUS.ok && only !== undefined) answer.respond(0, only)
       else answer.fail(status)
     },

@@ -26,6 +26,7 @@ export type {
   PortOptions,
   PortStats,
   Services,
+  SlicedResponse,
   StreamCall,
   StreamHandler,
   StreamHandlers,

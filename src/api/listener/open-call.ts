@@ -10,10 +10,13 @@ import { FORWARDED_METADATA } from '../../protocol/wire/index.ts'
 import type { CallStats } from './call-stats.ts'
 import type { MethodCounters } from './method-counters.ts'
 import type { Method } from './methods.ts'
-import type { Call, StreamCall, StreamHandler, StreamHandlers, UnaryHandler } from './types.ts'
+import type { Call, SlicedResponse, StreamCall, StreamHandler, StreamHandlers, UnaryHandler } from './types.ts'
 
 /** The part of a gRPC connection through which a call sends its response. */
-export type CallOutput = Pick<GrpcServerConnection, 'respond' | 'sendParts' | 'finish' | 'pause' | 'resume'>
+export type CallOutput = Pick<
+  GrpcServerConnection,
+  'respond' | 'beginMessage' | 'writeMessage' | 'sendParts' | 'finish' | 'pause' | 'resume'
+>
 
 /** What a gRPC call needs from the client session that carries it. */
 export interface CallHost {
@@ -69,6 +72,14 @@ class CallBase {
     return this.isOver || (this.deadlineMs !== Number.POSITIVE_INFINITY && this.host.nowMs() > this.deadlineMs)
   }
 
+  get client(): object {
+    return this.host
+  }
+
+  hasRoom(callback: () => void): boolean {
+    return !this.isOpen || this.host.hasRoom(callback)
+  }
+
   protected get isOpen(): boolean {
     return !this.isOver
   }
@@ -90,6 +101,8 @@ export class OpenUnary extends CallBase implements Call, OpenCall {
   private readonly work: CallStats | undefined
   private readonly arrivedMs: number
   private message: Uint8Array | undefined = undefined
+  /** Resumes a response that is written in slices. */
+  private resume: (() => void) | undefined = undefined
 
   constructor(
     host: CallHost,
@@ -110,6 +123,7 @@ export class OpenUnary extends CallBase implements Call, OpenCall {
     this.counters.seconds.observe(tookMs / 1000)
     // A forwarded call is counted by the server that forwarded it.
     if (this.work !== undefined && !this.metadata.has(FORWARDED_METADATA)) this.work.ended(code, tookMs)
+    this.resume?.()
     return true
   }
 
@@ -119,16 +133,26 @@ export class OpenUnary extends CallBase implements Call, OpenCall {
     this.host.machine.respond(this.id, parts)
   }
 
+  respondInSlices(sizeBytes: number, onWritable: () => void): SlicedResponse {
+    const { id, host } = this
+    this.resume = onWritable
+    if (this.isOpen) host.machine.beginMessage(id, sizeBytes)
+    return {
+      write: (parts) => {
+        if (!this.isOpen) return true
+        host.mark()
+        return host.machine.writeMessage(id, parts)
+      },
+      end: () => {
+        if (!this.close(GRPC_STATUS.ok)) return
+        this.counters.sent++
+        host.machine.finish(id, { code: GRPC_STATUS.ok, message: '' })
+      },
+    }
+  }
+
   fail(status: GrpcStatus): void {
     if (this.close(status.code, status.message)) this.host.machine.finish(this.id, status)
-  }
-
-  get client(): object {
-    return this.host
-  }
-
-  hasRoom(callback: () => void): boolean {
-    return !this.isOpen || this.host.hasRoom(callback)
   }
 
   onMessage(message: Uint8Array): void {
@@ -148,7 +172,7 @@ export class OpenUnary extends CallBase implements Call, OpenCall {
   }
 
   onWritable(): void {
-    // A unary response is a single message, so there is nothing to resume.
+    this.resume?.()
   }
 
   onCancel(): void {

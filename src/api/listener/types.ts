@@ -35,6 +35,18 @@ export interface Call extends CallContext {
    * has or is gone; then call `hasRoom` again.
    */
   hasRoom(callback: () => void): boolean
+  /**
+   * Instead of `respond`, starts a response message of `sizeBytes` that is too large to hold. `fail` still aborts it.
+   * `onWritable` is called when backpressure ends, and when the call does. Absent for calls within the process.
+   */
+  readonly respondInSlices?: ((sizeBytes: number, onWritable: () => void) => SlicedResponse) | undefined
+}
+
+export interface SlicedResponse {
+  /** Writes further bytes. Each part must consist of whole protobuf fields. Returns false under backpressure. */
+  write(parts: readonly Uint8Array[]): boolean
+  /** Completes the call, once all bytes are written. */
+  end(): void
 }
 
 /**
@@ -44,6 +56,9 @@ export type UnaryHandler = (message: Uint8Array, call: Call) => void
 
 /** A bidirectional streaming call, such as a watch. After it completes, all methods are no-ops. */
 export interface StreamCall extends CallContext {
+  /** As in `Call`. Absent for calls within the process. */
+  readonly client?: Call['client'] | undefined
+  readonly hasRoom?: Call['hasRoom'] | undefined
   /**
    * Sends a message on the stream; its bytes must not change afterwards. Returns false under backpressure: then wait
    * for `onWritable`.
@@ -94,7 +109,7 @@ export type GatewayRoute = {
   readonly isForPages?: boolean
   /** Converts a JSON request body to its protobuf encoding. */
   readonly toMessage: (json: string) => Result<Uint8Array>
-  readonly toJson: (message: Uint8Array) => Pick<JsonWriter, 'next'>
+  readonly toJson: (message: Uint8Array) => Pick<JsonWriter, 'next' | 'append'>
 }
 
 /** The web console, an ordinary client that connects by WebSocket. Its requests always get the Host check. */

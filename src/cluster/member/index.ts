@@ -14,7 +14,7 @@ export type { Caller, Credentials, AuthView, Users } from './users/users.ts'
 export { isRootToken, rootToken, issueToken } from './users/tokens.ts'
 // Re-exported: permission checks and their errors are defined in `replication/replica`.
 export { authorizeRoot, unknownRole, unknownUser } from '../../replication/replica/index.ts'
-export type { MemberChangeRequest, Requests, Watching, WriteKind } from './requests.ts'
+export type { MemberChangeRequest, RangeSink, Read, Requests, Watching, WriteKind } from './requests.ts'
 export type { Answer, Backup } from '../../replication/replica/index.ts'
 export type { BackupSummary } from './storage/restore.ts'
 export { readBackup, restoreServer } from './storage/restore.ts'

@@ -9,6 +9,7 @@ import type {
   Backup,
   HashKind,
   KeysHash,
+  RangeSlice,
   ReadRequest,
   WatchSink,
   WatchStream,
@@ -61,6 +62,17 @@ export type Read = {
   readonly cancelled: () => boolean
   /** Whether the connection can take another response. If not, `callback` runs once it can. */
   readonly hasRoom: (callback: () => void) => boolean
+  /** If set, a large range in key order is written here in slices, and the read's result has only the rest. */
+  readonly sink?: RangeSink | undefined
+}
+
+export interface RangeSink {
+  /** Whether the size of the whole response must be known before its first slice. */
+  readonly needsSize: boolean
+  /** Returns false under backpressure. */
+  write(slice: RangeSlice): boolean
+  /** Calls back once, when the client has read the slices or has gone. */
+  whenWritable(callback: () => void): void
 }
 
 /** The callbacks of a watch stream. */

@@ -197,6 +197,7 @@ export type {
   LeaseTimeToLiveResponse,
 } from './etcd-lease-types.ts'
 export { RangeBody } from './range-body.ts'
+export { decodeRangeStreamResponse, RANGE_STREAM_PATH, rangeStreamParts } from './range-stream.ts'
 export { ETCD_ERRORS } from './etcd-errors.ts'
 export {
   type BackgroundTask,

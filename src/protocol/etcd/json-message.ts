@@ -157,6 +157,15 @@ export class JsonWriter {
     this.#reader = new ProtobufReader(bytes)
   }
 
+  /** Converts further whole fields of a message that arrives in slices. `next` then returns the end of the JSON. */
+  append(fields: Uint8Array): Result<string> {
+    const reader = new ProtobufReader(fields)
+    let text = this.#hasBegun ? '' : '{'
+    this.#hasBegun = true
+    while (reader.more()) text += nextField(reader, this.#message, this.#progress)
+    return reader.problem === undefined ? ok(text) : err(reader.problem)
+  }
+
   /** Returns the next chunk of JSON, of about `characters` characters, or undefined after the end. */
   next(characters: number): Result<string | undefined> {
     if (this.#isOver) return ok(undefined)

@@ -14,19 +14,49 @@ const MAX_CHUNK_BYTES = 1024 * 1024
 const SHORT_COPY = 48
 
 export class RangeBody {
-  readonly #full: Uint8Array[] = []
+  #full: Uint8Array[] = []
   #fullBytes = 0
   #chunk: Uint8Array | undefined
   #at = 0
+  #isMeasuring = false
+  #skippedBytes = 0
 
+  /** The bytes held in memory. */
   get sizeBytes(): number {
     return this.#fullBytes + this.#at
+  }
+
+  /** The size of the KeyValues that `measureOnly` has dropped or kept out. */
+  get skippedBytes(): number {
+    return this.#skippedBytes
+  }
+
+  /** Drops the KeyValues added so far, and only counts the size of further ones. */
+  measureOnly(): void {
+    this.#isMeasuring = true
+    this.#skippedBytes += this.sizeBytes
+    this.take()
+  }
+
+  /** Removes and returns the KeyValues added so far. Each part consists of whole fields. */
+  take(): readonly Uint8Array[] {
+    const parts = this.#full
+    if (this.#chunk !== undefined && this.#at > 0) parts.push(this.#chunk.subarray(0, this.#at))
+    this.#full = []
+    this.#chunk = undefined
+    this.#fullBytes = this.#at = 0
+    return parts
   }
 
   /** Appends the encoded KeyValue `source[from, end)`, omitting the bytes `[cutFrom, cutEnd)`. */
   add(source: Uint8Array, from: number, end: number, cutFrom: number = end, cutEnd: number = end): void {
     const length = end - from - (cutEnd - cutFrom)
-    const chunk = this.#room(1 + varintSize(length) + length)
+    const fieldBytes = 1 + varintSize(length) + length
+    if (this.#isMeasuring) {
+      this.#skippedBytes += fieldBytes
+      return
+    }
+    const chunk = this.#room(fieldBytes)
     chunk[this.#at] = KVS_TAG
     const at = writeVarint(chunk, this.#at + 1, length)
     copy(chunk, at, source, from, cutFrom)

@@ -148,7 +148,9 @@ function createHttp2Handlers(
     },
     onTrailers(stream, block) {
       const call = stream.state as ClientCall
-      if (call.reader.isWhole) return finish(stream, readStatus(block.headers, 200), 'answered')
+      const status = readStatus(block.headers, 200)
+      // A server that fails while it writes a large message says why.
+      if (call.reader.isWhole || status.code !== GRPC_STATUS.ok) return finish(stream, status, 'answered')
       finish(stream, { code: GRPC_STATUS.internal, message: 'the answer ends in the middle of a message' }, 'unknown')
     },
     onData(stream, bytes, start, end, ends) {

@@ -3,7 +3,8 @@ import { test } from 'node:test'
 import fc from 'fast-check'
 import { concatBytes, toHex } from '../../platform/base/index.ts'
 import { decodeGrpcMessage, encodeGrpcMessage, formatTimeout, isMetadata, MessageReader } from './grpc-message.ts'
-import { parseTimeout, prefixed } from './grpc-message.ts'
+import { parseTimeout } from './grpc-message.ts'
+import { prefixed } from './grpc.testkit.ts'
 import { SEED } from '../../platform/base/property-seed.testkit.ts'
 
 const RUNS = { seed: SEED, numRuns: 200 }

@@ -5,8 +5,10 @@ import { MAX_FRAME_BYTES } from './http2-constants.ts'
 
 export const PREFIX_BYTES = 5
 
-/** Prepends gRPC's five-byte length prefix to a message. */
-export const prefixed = (message: Uint8Array): Uint8Array => prefixedStart(message, message.length)
+/** Returns the length prefix of a message of `sizeBytes`. */
+export function prefixOf(sizeBytes: number): Uint8Array {
+  return Uint8Array.of(0, sizeBytes >>> 24, sizeBytes >>> 16, sizeBytes >>> 8, sizeBytes)
+}
 
 /**
  * Returns gRPC's length prefix (compressed flag u8, always 0, and length u32) and the first `count` bytes of the

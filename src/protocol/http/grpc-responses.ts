@@ -4,7 +4,7 @@
  */
 import { concatBytes } from '../../platform/base/index.ts'
 import type { MessageReader } from './grpc-message.ts'
-import { encodeGrpcMessage, PREFIX_BYTES, prefixed } from './grpc-message.ts'
+import { encodeGrpcMessage, PREFIX_BYTES, prefixOf } from './grpc-message.ts'
 import type { RequestKind } from './grpc-request.ts'
 import type { GrpcLimits, GrpcServerHandlers, GrpcStatus, HttpExchange, HttpReply } from './grpc-types.ts'
 import { GRPC_STATUS } from './grpc-types.ts'
@@ -30,6 +30,8 @@ export class ServerCall {
   readonly isHead: boolean
   readonly reader: MessageReader
   headSent = false
+  /** Bytes that `beginMessage` has announced and `writeMessage` has not supplied yet. */
+  owedBytes = 0
   /** Sends the plain HTTP response, which is deferred until the request ends. */
   answer: (() => void) | undefined = undefined
   /** Reads the body of a plain HTTP request, if a service has accepted the request. */
@@ -78,6 +80,8 @@ export function finish(on: ResponseContext, id: number, status: GrpcStatus, fiel
   if (open === undefined) return
   const { stream, call } = open
   const { sender } = on.connection
+  // The client cannot use a partial message, and if it has stalled, the trailers would wait behind the queued bytes.
+  if (call.owedBytes > 0) sender.discard(stream)
   const trailers: Header[] = [['grpc-status', String(status.code)], ...fields]
   if (status.message !== '') trailers.push(['grpc-message', encodeGrpcMessage(status.message)])
   for (const [name, value] of status.metadata ?? []) trailers.push([name, value])
@@ -138,7 +142,25 @@ export function sendParts(on: ResponseContext, id: number, parts: readonly Uint8
   const { stream, call } = open
   sendHead(on, stream, call)
   if (writeAtOnce(on, stream, parts) || isOverfull(on, stream, PREFIX_BYTES + lengthOf(parts))) return true
-  return on.connection.sender.data(stream, prefixed(joined(parts)))
+  return on.connection.sender.data(stream, framed(parts))
+}
+
+export function beginMessage(on: ResponseContext, id: number, sizeBytes: number): void {
+  const open = openCall(on, id)
+  if (open === undefined) return
+  sendHead(on, open.stream, open.call)
+  open.call.owedBytes = sizeBytes
+  on.connection.sender.data(open.stream, prefixOf(sizeBytes))
+}
+
+export function writeMessage(on: ResponseContext, id: number, parts: readonly Uint8Array[]): boolean {
+  const open = openCall(on, id)
+  const sizeBytes = lengthOf(parts)
+  if (open === undefined || isOverfull(on, open.stream, sizeBytes)) return true
+  open.call.owedBytes -= sizeBytes
+  let hasRoom = true
+  for (const part of parts) hasRoom = on.connection.sender.data(open.stream, part)
+  return hasRoom
 }
 
 /** Sends a unary response and completes the call. */
@@ -151,7 +173,7 @@ export function respond(on: ResponseContext, id: number, parts: readonly Uint8Ar
   if (writeAtOnce(on, stream, parts)) sender.headers(stream, OK_TRAILERS, true)
   else if (isOverfull(on, stream, PREFIX_BYTES + lengthOf(parts))) return
   else {
-    sender.data(stream, prefixed(joined(parts)))
+    sender.data(stream, framed(parts))
     sender.end(stream, OK_TRAILERS)
   }
   end(on, stream, call)
@@ -223,6 +245,6 @@ function lengthOf(parts: readonly Uint8Array[]): number {
   return length
 }
 
-function joined(parts: readonly Uint8Array[]): Uint8Array {
-  return parts.length === 1 ? (parts[0] as Uint8Array) : concatBytes(parts)
+function framed(parts: readonly Uint8Array[]): Uint8Array {
+  return concatBytes([prefixOf(lengthOf(parts)), ...parts])
 }

@@ -8,6 +8,7 @@ import type { ResponseContext } from './grpc-responses.ts'
 import {
   abortHttp,
   beginHttp,
+  beginMessage,
   cancelled,
   continueHttp,
   endHttp,
@@ -18,6 +19,7 @@ import {
   sendParts,
   ServerCall,
   writeHttp,
+  writeMessage,
 } from './grpc-responses.ts'
 import { http2LimitsOf, reassemblyBudgetOf } from './grpc-limits.ts'
 import { MessageReader } from './grpc-message.ts'
@@ -83,6 +85,14 @@ class GrpcServer implements GrpcServerConnection {
 
   respond(id: number, parts: readonly Uint8Array[]): void {
     respond(this.#answering, id, parts)
+  }
+
+  beginMessage(id: number, sizeBytes: number): void {
+    beginMessage(this.#answering, id, sizeBytes)
+  }
+
+  writeMessage(id: number, parts: readonly Uint8Array[]): boolean {
+    return writeMessage(this.#answering, id, parts)
   }
 
   finish(id: number, status: GrpcStatus): void {

@@ -168,6 +168,10 @@ export interface GrpcServerConnection extends GrpcConnection {
    * faster than `sendMessage` and `finish`.
    */
   respond(id: number, parts: readonly Uint8Array[]): void
+  /** Starts a message of `sizeBytes`, which `writeMessage` supplies. `finish` with an error may cut it short. */
+  beginMessage(id: number, sizeBytes: number): void
+  /** Writes further bytes of the begun message, which must not be modified afterwards. Returns false on backpressure. */
+  writeMessage(id: number, parts: readonly Uint8Array[]): boolean
   /** Answers a request that `onHttp` has reported. An answer to HEAD is sent without its body. */
   respondHttp(id: number, reply: HttpReply): void
   /** Sends `100 Continue`. */

@@ -1,7 +1,10 @@
 /** A gRPC client and server whose state machines are connected directly, for tests. */
 import { createGrpcClient } from './grpc-client.ts'
+import { prefixedStart } from './grpc-message.ts'
 import { createGrpcServer } from './grpc-server.ts'
 import type { GrpcClientConnection, GrpcLimits, GrpcServerConnection, GrpcServerHandlers } from './grpc-types.ts'
+
+export const prefixed = (message: Uint8Array): Uint8Array => prefixedStart(message, message.length)
 
 export const LIMITS: GrpcLimits = {
   maxMessageBytes: 1 << 20,

@@ -30,7 +30,7 @@ const etcd = (service: string, methods: string): readonly string[] =>
 
 const METHODS: Readonly<Record<CallEffect, readonly string[]>> = {
   read: [
-    ...etcd('KV', 'Range'),
+    ...etcd('KV', 'Range RangeStream'),
     ...etcd('Watch', 'Watch'),
     ...etcd('Lease', 'LeaseTimeToLive LeaseLeases'),
     ...etcd('Cluster', 'MemberList'),

@@ -47,6 +47,11 @@ export const SPACE_METADATA = 'skein-space'
  * it.
  */
 export const FORWARDED_METADATA = 'skein-passed-on'
+/**
+ * gRPC metadata of a forwarding server that relays large ranges in slices. Range then refuses a large response, and
+ * RangeStream starts with its size. Older servers ignore it.
+ */
+export const RELAY_METADATA = 'skein-relay'
 /** gRPC metadata that marks an object metadata write that frees storage, and so may use the quota's reserve. */
 export const FREES_METADATA = 'skein-frees'
 /** gRPC metadata that requests a lease read. Older servers ignore it and serve an ordinary read. */

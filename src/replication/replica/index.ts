@@ -58,4 +58,13 @@ export type {
 } from './types.ts'
 export type { WriteAvailabilityEvent } from './maintenance/write-availability.ts'
 // Re-exported mvcc types that a server passes between the store and its callers.
-export type { HashKind, JobOutcomes, KeysHash, ReadRequest, WatchSink, WatchStream } from '../../storage/mvcc/index.ts'
+export type {
+  HashKind,
+  JobOutcomes,
+  KeysHash,
+  RangeSlice,
+  ReadRequest,
+  SlicedRange,
+  WatchSink,
+  WatchStream,
+} from '../../storage/mvcc/index.ts'

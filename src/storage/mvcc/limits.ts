@@ -30,7 +30,10 @@ export const MAX_TAKEN_BYTES: number = 1024 * 1024
 /** A dequeue (`take`) response counts at most this many remaining unclaimed jobs. */
 export const MAX_WAITING_COUNTED: number = 20
 
-/** Maximum size of one response, and of the key-value pairs buffered to sort a range. */
+/** Maximum size of a Range response that is sent in slices. As in etcd, it is that of a protobuf message. */
+export const MAX_RANGE_BYTES: number = 2 * 1024 * 1024 * 1024
+
+/** Maximum size of any other response, and of the key-value pairs buffered to sort a range. */
 export const MAX_RESPONSE_BYTES: number = 64 * 1024 * 1024
 
 /** Maximum key-value pairs buffered to sort a range by anything but ascending key. */

@@ -6,7 +6,7 @@
 import type { Failure, Result, SpaceId } from '../../platform/base/index.ts'
 import { concatBytes, err, invariant, ok } from '../../platform/base/index.ts'
 import type { EngineReader } from '../engine/index.ts'
-import type { RangeRequest } from '../../protocol/etcd/index.ts'
+import type { RangeBody, RangeRequest } from '../../protocol/etcd/index.ts'
 import { SORT_ORDER, SORT_TARGET } from '../../protocol/etcd/index.ts'
 import type { Interval } from './key-layout.ts'
 import { newestKey, versionsAfter } from './key-layout.ts'
@@ -42,19 +42,20 @@ function isInKeyOrder({ sortOrder, sortTarget }: RangeRequest): boolean {
   return sortOrder === SORT_ORDER.none && sortTarget === SORT_TARGET.key
 }
 
+/** `body` receives the key-value pairs, if given. The request must then name a revision, so that it never restarts. */
 export function openRange(
-  reader: EngineReader,
-  space: SpaceId,
+  { reader, space }: { readonly reader: EngineReader; readonly space: SpaceId },
   store: RevisionView,
   request: RangeRequest,
   counts: RangeCountCache,
+  body?: RangeBody,
 ): RangeCursor {
   // Fast path: most reads are for a single key, which takes one lookup.
   if (request.rangeEnd.length === 0) return new PointCursor(reader, space, store, request)
   let revision = store.revision
   let main = request.revision > 0 ? request.revision : revision
   let interval: Interval | undefined
-  let collector = createCollector(request)
+  let collector = createCollector(request, body)
   let restarts = 0
   let isSettled = false
   let problem: Failure | undefined
@@ -128,8 +129,8 @@ export function openRange(
     result() {
       invariant(problem !== undefined || isSettled, 'range-finished')
       if (problem !== undefined) return err(problem)
-      const body = collector.finish()
-      return body.ok ? ok({ body: body.value, revision }) : body
+      const encoded = collector.finish()
+      return encoded.ok ? ok({ body: encoded.value, revision }) : encoded
     },
   }
 }

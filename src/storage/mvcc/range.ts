@@ -42,7 +42,7 @@ export interface RangeCollector {
   finish(): Result<Uint8Array>
 }
 
-export function createCollector(request: RangeRequest): RangeCollector {
+export function createCollector(request: RangeRequest, body: RangeBody = new RangeBody()): RangeCollector {
   const { limit, sortOrder, sortTarget, countOnly, keysOnly } = request
   const filtered = isFiltered(request)
   const wanted = limit > 0 ? limit : Number.POSITIVE_INFINITY
@@ -54,7 +54,6 @@ export function createCollector(request: RangeRequest): RangeCollector {
   /** Number of sorted pairs already encoded into the response. */
   let answered = 0
   let problem: Failure | undefined
-  const body = new RangeBody()
   const dropped = (entry: Entry): void => {
     sortedBytes -= entry.stored.length
   }
@@ -109,6 +108,11 @@ export function createCollector(request: RangeRequest): RangeCollector {
       return problem === undefined ? ok(body.finish(matched > wanted, count)) : err(problem)
     },
   }
+}
+
+/** Whether the response to a range can be sent in slices: it has several keys, and needs no sorting. */
+export function isSliceable({ rangeEnd, sortOrder, sortTarget }: RangeRequest): boolean {
+  return rangeEnd.length > 0 && orderOf(sortOrder, sortTarget) === undefined
 }
 
 /** Makes the response's body for a range of one key. */

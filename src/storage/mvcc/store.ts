@@ -26,10 +26,13 @@ import { createVersionGc } from './version-gc.ts'
 import { QueueIndex } from './queue-index.ts'
 import type { RangeCursor } from './range-cursor.ts'
 import { openRange } from './range-cursor.ts'
+import { isSliceable } from './range.ts'
 import type { RevisionMetadata } from './revision-metadata.ts'
 import { openRevisionMetadata } from './revision-metadata.ts'
 import type { SampledKey } from './sample.ts'
 import { sampleKeys, sampleWrites } from './sample.ts'
+import type { Pins, SlicedRange } from './sliced-range.ts'
+import { hasPinnedVersions, SlicedRangeCursor } from './sliced-range.ts'
 import type { Slice } from './time-slice.ts'
 import { encodedKeyValue, isTombstone } from './version-encoding.ts'
 import { openReadOnly } from './read-only-txn.ts'
@@ -82,6 +85,10 @@ export interface MvccStore {
    * request-too-large.
    */
   read(request: ReadRequest): RangeCursor
+  /** Reads a range in slices, unless it needs sorting. With `needsSize`, they carry the whole response's size. */
+  readSliced(request: RangeRequest, needsSize: boolean): SlicedRange | undefined
+  /** Whether the next `removeOldVersions` would fail a sliced range that reads a compacted revision. */
+  hasPinnedVersions(): boolean
   /** Hashes the keys at `revision` (the newest if 0) in time slices, to compare replicas: see `hash.ts`. */
   hash(revision: number, checksum: Checksum, scope?: () => HashScope | undefined): HashCursor
   /** Computes the hash that etcd's HashKV returns for the same data: see `etcd-hash.ts`. */
@@ -154,6 +161,7 @@ export function openStore(engine: EngineReader, space: SpaceId, options: StoreOp
   }
   const { leases, notes, queues } = state
   const counts = createRangeCountCache()
+  const pins: Pins = new Map()
   const oldVersions = createVersionGc(engine, space)
   const handover = createRangeTransfer(state)
   // Always save an empty store's key count: a child shard without keys inherits its parent's revision, and would
@@ -207,8 +215,11 @@ export function openStore(engine: EngineReader, space: SpaceId, options: StoreOp
     read(request) {
       if ('compare' in request) return openReadOnly(engine, space, state, request)
       if ('nowMs' in request) return openHistory(engine, space, state, request)
-      return openRange(engine, space, state, request, counts)
+      return openRange(state, state, request, counts)
     },
+    readSliced: (request, needsSize) =>
+      isSliceable(request) ? new SlicedRangeCursor(state, request, needsSize, { counts, pins }) : undefined,
+    hasPinnedVersions: () => hasPinnedVersions(state, pins),
     hash: (asked, checksum, scope) => openHash(engine, space, state, { asked, scope }, checksum),
     etcdHash: (asked) => openEtcdHash(engine, space, state, asked),
     removeOldVersions(maxRecords, writer) {

@@ -4,7 +4,36 @@ import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 const HUB = 'src/storage/mvcc/watch-hub.ts'
 const DELIVERY = 'src/storage/mvcc/watch-delivery.ts'
 
+const LARGE_RANGES = 'src/cluster/spaces/large-ranges.long.test.ts'
+
 export const STORE_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'range-not-pinned',
+    mistake: 'garbage collection does not wait for a range that is being sent',
+    edits: [
+      {
+        file: 'src/replication/replica/maintenance/version-gc-scheduler.ts',
+        text: 'nowMs() - pinnedSinceMs < MAX_PIN_MS',
+        replacement: 'nowMs() - pinnedSinceMs > MAX_PIN_MS',
+      },
+    ],
+    test: { file: LARGE_RANGES, name: 'a large range shows one revision through writes and a compaction' },
+  },
+  {
+    name: 'range-reads-removed-versions',
+    mistake: 'a sliced range continues after its versions were removed, and omits keys',
+    edits: [
+      {
+        file: 'src/storage/mvcc/sliced-range.ts',
+        text: 'return this.#store.compaction.target',
+        replacement: 'return Math.min(0, this.#store.compaction.target)',
+      },
+    ],
+    test: {
+      file: 'src/storage/mvcc/sliced-range.test.ts',
+      name: 'a sliced range survives a compaction, but not the removal of its versions',
+    },
+  },
   {
     name: 'stale-read-as-linearizable',
     mistake: 'a linearizable read is answered from this server’s state as it is',

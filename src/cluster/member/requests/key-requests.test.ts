@@ -36,6 +36,7 @@ function scene(requestTimeoutMs = 1_000_000): {
   let atEnd: (() => void)[] = []
   const looksOf = new Map<Read['request'], number>()
   const storeOf = (): Source['store'] => ({
+    readSliced: () => assert.fail('no read has a sink here'),
     read(request) {
       const looks = looksOf.get(request) ?? 0
       let left = looks

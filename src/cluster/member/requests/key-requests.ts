@@ -21,7 +21,7 @@ export interface KeyRequests {
 }
 
 export type Source = Pick<Replica, 'propose' | 'linearizable' | 'bounds' | 'cuts'> & {
-  readonly store: Pick<Replica['store'], 'read'>
+  readonly store: Pick<Replica['store'], 'read' | 'readSliced'>
   readonly watches: Pick<Replica['watches'], 'open'>
 }
 

@@ -3,14 +3,15 @@
  *
  * All reads share one slice per turn. New reads run first, then long ones round-robin, at least one per turn. Memory is
  * bounded: a read waits while its client has unread responses, each client runs one long read at a time, and if partial
- * results grow too large, only the largest proceeds.
+ * results grow too large, only the largest proceeds. A read with a sink holds one slice of its response at a time, and
+ * waits until the client has read it.
  */
 import type { Result } from '../../../platform/base/index.ts'
 import { err, failure } from '../../../platform/base/index.ts'
-import type { Answer, Replica } from '../../../replication/replica/index.ts'
+import type { Answer, Replica, SlicedRange } from '../../../replication/replica/index.ts'
 import { checkReadInShard } from '../../../replication/replica/index.ts'
 import type { World } from '../../../platform/world/index.ts'
-import type { Read } from '../requests.ts'
+import type { RangeSink, Read } from '../requests.ts'
 import type { Users } from '../users/users.ts'
 
 /** Time budget for all reads of a turn, and the records read between clock checks. */
@@ -28,8 +29,14 @@ const MAX_READS = 65_536
  * `MAX_RESPONSE_BYTES`.
  */
 const MAX_HELD_BYTES = 268_435_456
+/** A sliced range fails if its client takes longer than this to read one slice. */
+const MAX_STALL_MS = 30_000
+/** Sliced ranges of one client that may run beside its long read. Their slices fit the connection's output limit. */
+const MAX_STREAMING = 16
 
-export type ReadSource = Pick<Replica, 'bounds' | 'cuts'> & { readonly store: Pick<Replica['store'], 'read'> }
+export type ReadSource = Pick<Replica, 'bounds' | 'cuts'> & {
+  readonly store: Pick<Replica['store'], 'read' | 'readSliced'>
+}
 
 type OpenRead = {
   readonly read: Read
@@ -41,6 +48,12 @@ type OpenRead = {
   isLong: boolean
   store: ReadSource['store']
   cursor: ReturnType<ReadSource['store']['read']>
+  /** The same cursor, if the response may go to the read's sink. */
+  sliced: SlicedRange | undefined
+  /** True once a slice was written. The read can then no longer restart. */
+  hasWritten: boolean
+  /** True once the read has made way for its client's next long read, because it waited for the client. */
+  isStreaming: boolean
   heldBytes: number
 }
 
@@ -63,6 +76,8 @@ export type KeyReads = KeyReadsContext & {
   parked: number
   /** Per client, the long reads queued behind its running one. */
   readonly later: Map<object, OpenRead[]>
+  /** Per client, the number of reads with `isStreaming`. */
+  readonly streaming: Map<object, number>
   heldBytes: number
   /** When this turn's first read started, if any, and how many read steps the turn has left. */
   sinceMs: number | undefined
@@ -80,6 +95,7 @@ export function createKeyReads(context: KeyReadsContext): KeyReads {
     begun: [],
     parked: 0,
     later: new Map(),
+    streaming: new Map(),
     heldBytes: 0,
     sinceMs: undefined,
     looksLeft: STEPS_PER_SLICE,
@@ -103,8 +119,33 @@ export function startKeyRead(
   if (refusal !== undefined) return done(err(refusal))
   reads.ranges++
   const { store } = reads.source
-  const cursor = store.read(read.request)
-  return beginInTime(reads, { read, done, deadlineMs, isLong: false, store, cursor, heldBytes: 0 })
+  const sliced = openSliced(store, read)
+  const cursor = sliced ?? store.read(read.request)
+  return beginInTime(reads, {
+    read,
+    done,
+    deadlineMs,
+    isLong: false,
+    store,
+    cursor,
+    sliced,
+    hasWritten: false,
+    isStreaming: false,
+    heldBytes: 0,
+  })
+}
+
+function openSliced(store: ReadSource['store'], { request, sink }: Read): SlicedRange | undefined {
+  if (sink === undefined || 'compare' in request || 'nowMs' in request) return undefined
+  return store.readSliced(request, sink.needsSize)
+}
+
+/** Discards the partial result, and opens the read again on the current store. */
+function restart(reads: KeyReads, job: OpenRead): void {
+  job.sliced?.close()
+  job.store = reads.source.store
+  job.sliced = openSliced(job.store, job.read)
+  job.cursor = job.sliced ?? job.store.read(job.read.request)
 }
 
 /** The number of queued and running reads. */
@@ -146,16 +187,61 @@ function begin(reads: KeyReads, job: OpenRead): void {
 
 /** Reads the next batch of records for a request, and requeues the request if it is unfinished. */
 function advance(reads: KeyReads, job: OpenRead): void {
-  const { read } = job
+  const { sink } = job.read
   const result = stepRead(reads, job)
-  hold(reads, job, result === undefined ? job.cursor.sizeBytes() : 0)
-  if (result === undefined) return requeue(reads, job)
+  if (result !== undefined) return finish(reads, job, result)
+  const isBlocked = sink !== undefined && job.isLong && !writeSlice(job, sink) && !job.read.cancelled()
+  hold(reads, job, job.cursor.sizeBytes())
+  return isBlocked ? waitForClient(reads, job, sink) : requeue(reads, job)
+}
+
+/** Writes the next slice, if one is ready. Returns false under backpressure. */
+function writeSlice(job: OpenRead, sink: RangeSink): boolean {
+  const slice = job.sliced?.take()
+  if (slice === undefined) return true
+  job.hasWritten = true
+  return sink.write(slice)
+}
+
+/** Parks a read until its client has read the last slice. One slow stream must not delay the connection's others. */
+function waitForClient(reads: KeyReads, job: OpenRead, sink: RangeSink): void {
+  const { client } = job.read
+  const streaming = reads.streaming.get(client) ?? 0
+  if (!job.isStreaming && streaming < MAX_STREAMING) {
+    job.isStreaming = true
+    reads.streaming.set(client, streaming + 1)
+    startNextLongRead(reads, client)
+  }
+  reads.parked++
+  let isWaiting = true
+  const stall = reads.world.clock.setTimer(MAX_STALL_MS, () => {
+    isWaiting = false
+    reads.parked--
+    finish(reads, job, err(failure('timed-out', `the client has not read the range for ${MAX_STALL_MS} ms`)))
+    hasTime(reads)
+  })
+  sink.whenWritable(() => {
+    if (!isWaiting) return
+    stall.cancel()
+    reads.parked--
+    reads.begun.push(job)
+    hasTime(reads)
+  })
+}
+
+function finish(reads: KeyReads, job: OpenRead, result: Result<Answer>): void {
+  const { read } = job
+  hold(reads, job, 0)
+  job.sliced?.close()
   // Check read permission again at the end, as it may have been revoked. A denial takes precedence over any other
   // error.
   const refusal = reads.users.refusalOfRead(read.by, read.request)
   job.done(refusal === undefined ? result : err(refusal))
-  if (job.isLong) startNextLongRead(reads, read.client)
-  return undefined
+  if (job.isStreaming) {
+    const others = (reads.streaming.get(read.client) ?? 1) - 1
+    if (others === 0) reads.streaming.delete(read.client)
+    else reads.streaming.set(read.client, others)
+  } else if (job.isLong) startNextLongRead(reads, read.client)
 }
 
 /** Reads the next `RECORDS_PER_STEP` records. Returns the response, or undefined if more remain. */
@@ -167,13 +253,18 @@ function stepRead(reads: KeyReads, job: OpenRead): Result<Answer> | undefined {
   const misplaced = bounds === undefined ? undefined : checkReadInShard({ bounds, cuts }, job.read.request)
   if (misplaced !== undefined) return err(misplaced)
   if (store !== job.store) {
-    // A Raft snapshot replaced the store: restart the read.
-    job.store = store
-    job.cursor = store.read(job.read.request)
+    if (job.hasWritten) return err(failure('stale', 'a Raft snapshot replaced this replica during the read'))
+    restart(reads, job)
   }
   reads.looksLeft--
+  if (job.sliced !== undefined && job.isLong) {
+    // Slices leave before the final permission check.
+    const refusal = reads.users.refusalOfRead(job.read.by, job.read.request)
+    if (refusal !== undefined) return err(refusal)
+  }
   if (job.cursor.step(RECORDS_PER_STEP)) return job.cursor.result()
-  if (reads.world.clock.monotonicMs() <= job.deadlineMs) return undefined
+  // A large range takes as long as its client allows.
+  if (reads.world.clock.monotonicMs() <= job.deadlineMs || job.sliced?.isLarge() === true) return undefined
   return err(failure('timed-out', 'the range was not read before the deadline: ask for less, with a limit'))
 }
 
@@ -185,7 +276,7 @@ function hold(reads: KeyReads, job: OpenRead, heldBytes: number): void {
 function requeue(reads: KeyReads, job: OpenRead): void {
   const { client } = job.read
   const others = reads.later.get(client)
-  if (others === undefined) {
+  if (others === undefined && !job.isStreaming) {
     reads.later.set(client, [])
     job.isLong = true
   }
@@ -193,7 +284,7 @@ function requeue(reads: KeyReads, job: OpenRead): void {
   // The client already has a long read running. Discard this one's partial result, so that it holds no memory while it
   // waits.
   hold(reads, job, 0)
-  job.cursor = job.store.read(job.read.request)
+  restart(reads, job)
   reads.parked++
   others?.push(job)
   return undefined

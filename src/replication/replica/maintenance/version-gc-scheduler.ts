@@ -27,6 +27,9 @@ const MAX_PAUSE_MS = 25
  * wait.
  */
 const SLICES_OF_ENTRIES = 8
+/** How long garbage collection waits for ranges that began before a compaction. A slow client must not fill the disk. */
+const MAX_PIN_MS = 60_000
+const PIN_POLL_MS = 100
 
 export type VersionGcContext = {
   readonly world: World
@@ -65,7 +68,22 @@ export function createVersionGcScheduler(context: VersionGcContext): VersionGcSc
   let slicesOfEntries = 0
   let writtenMs = Number.NEGATIVE_INFINITY
   let rest: Timer | undefined
+  let pinnedSinceMs: number | undefined
   let isClosed = false
+
+  const restFor = (delayMs: number): void => {
+    rest = world.clock.setTimer(delayMs, () => {
+      rest = undefined
+      wake()
+    })
+  }
+
+  const waitsForRanges = (): boolean => {
+    pinnedSinceMs = store().hasPinnedVersions() ? (pinnedSinceMs ?? nowMs()) : undefined
+    if (pinnedSinceMs !== undefined && nowMs() - pinnedSinceMs < MAX_PIN_MS) return true
+    pinnedSinceMs = undefined
+    return false
+  }
 
   const tell = (): void => {
     if (waiting.length === 0) return
@@ -94,6 +112,7 @@ export function createVersionGcScheduler(context: VersionGcContext): VersionGcSc
     slice() {
       if (!store().hasOldVersions() || rest !== undefined || isHeld()) return
       if (isNeeded()) return wake()
+      if (waitsForRanges()) return restFor(PIN_POLL_MS)
       slicesOfEntries = 0
       const startMs = nowMs()
       engine.applyBatch(group, appliedIndex, (writer) => {
@@ -103,11 +122,7 @@ export function createVersionGcScheduler(context: VersionGcContext): VersionGcSc
       if (!store().hasOldVersions()) return
       const endMs = nowMs()
       if (endMs - writtenMs > CLIENTS_WRITE_MS) return wake()
-      const restMs = Math.min(MAX_PAUSE_MS, Math.max(1, (endMs - startMs) * PAUSE_FACTOR))
-      rest = world.clock.setTimer(restMs, () => {
-        rest = undefined
-        wake()
-      })
+      restFor(Math.min(MAX_PAUSE_MS, Math.max(1, (endMs - startMs) * PAUSE_FACTOR)))
     },
     whenRemoved(revision, callback) {
       if (isClosed) return callback()
