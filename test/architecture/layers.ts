@@ -92,6 +92,7 @@ export const MODULES: Readonly<Record<string, readonly string[] | 'any'>> = {
     'ops/backup',
     'ops/backup/formats',
     'ops/node/backup-files',
+    'ops/node/supervisor',
     'cluster/member',
     'replication/replica',
     'storage/mvcc',

@@ -6,9 +6,9 @@ import type { Output } from '../output.ts'
 import { S3_OPTIONS } from './s3-settings.ts'
 
 /** The location of a backup that holds more than the space `default`. `at` selects one of its snapshots. */
-export type Rest = { readonly place: string; readonly at?: string }
+type Rest = { readonly place: string; readonly at?: string }
 
-export type NewCluster = {
+type NewCluster = {
   readonly addresses: readonly string[]
   /** The cluster's directory, if `skein up` runs it. */
   readonly directory?: string

@@ -1,20 +1,10 @@
-/** `skein restore` from a backup target written by `skein backup TARGET --all-spaces --files`. */
-import { createWriteStream, openSync, rmSync } from 'node:fs'
-import { join } from 'node:path'
-import { Readable } from 'node:stream'
-import { pipeline } from 'node:stream/promises'
+/** `skein restore TARGET --bucket NAME`, and the summary of restored objects. */
 import { formatSize } from '../../ops/health/index.ts'
-import type { Manifest, RestoreOptions, RestoreReport, SavedObjects } from '../../ops/backup/index.ts'
-import {
-  isDamage,
-  mayRestoreAccessKeys,
-  readManifests,
-  readSpace,
-  restoreObjects,
-  storedName,
-} from '../../ops/backup/index.ts'
+import type { RestoreOptions, SavedObjects } from '../../ops/backup/index.ts'
+import { restoreObjects, storedName } from '../../ops/backup/index.ts'
+import type { ObjectBackupCalls } from '../../client/index.ts'
 import { connectObjectBackup } from '../../client/index.ts'
-import type { SpaceSettings } from '../../protocol/wire/index.ts'
+import type { CommandSession } from '../client-session.ts'
 import { withClient } from '../client-session.ts'
 import { requireBucket } from '../data/require-bucket.ts'
 import { EXIT, refuse, usage } from '../exit.ts'
@@ -22,129 +12,40 @@ import { commandLine } from '../command-name.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 import { inOneLine } from '../printable.ts'
-import { temporaryDirectory } from '../../ops/node/index.ts'
-import { count, SUFFIX, withDisk } from '../../ops/node/backup-files/index.ts'
-import { claimScratchPrefix, withMetadataSettings } from '../../ops/node/backup/index.ts'
-import type { OpenTarget } from './targets.ts'
+import { count } from '../../ops/node/backup-files/index.ts'
+import type { RestoredObjects } from '../../ops/node/backup/index.ts'
+import type { Snapshot } from './restore-source.ts'
 
-export type Chosen = { readonly name: string; readonly moment: Manifest }
-type From = { readonly open: OpenTarget; readonly chosen: Chosen; readonly output: Output }
-
-/**
- * Selects the backup snapshot named by `--at`, or the newest. Throws if objects are wanted and only older ones have
- * them.
- */
-export function chooseSnapshot(parsed: Parsed, output: Output, open: OpenTarget): Promise<Chosen> {
-  return withDisk(async (world) => {
-    const context = { world, target: open(world) }
-    const all = await readManifests(context)
-    const wanted = parsed.text('at')
-    const found = all.findLast(({ name }) => name.startsWith(wanted ?? ''))
-    if (found === undefined) {
-      if (wanted === undefined) return refuse('not-found', 'there is no backup yet')
-      return refuse('not-found', `there is no snapshot ${wanted}`, 'See all: skein backup list TARGET')
-    }
-    const { name, moment, problem } = found
-    if (problem !== undefined) {
-      const other = all.findLast((one) => one.moment !== undefined)
-      if (other === undefined || !isDamage(problem)) throw problem
-      refuse(problem.code, problem.message, `The newest that can be read: --at ${other.name}`)
-    }
-    const laterDated = wanted === undefined ? all.findLast((one) => one.name > name) : undefined
-    if (laterDated !== undefined)
-      output.progress(
-        `warning: ${name} was made last, although ${laterDated.name} has a later date: a clock was wrong, or a version before 0.5.0 made that one. --at chooses it.`,
-      )
-    const wantsFiles = parsed.flag('all-spaces') || ['bucket', 'up-data'].some((one) => parsed.text(one) !== undefined)
-    if (wanted === undefined && wantsFiles && moment.files === undefined)
-      for (const earlier of all.toReversed())
-        if (earlier.moment?.files !== undefined)
-          refuse(
-            'not-found',
-            `the newest snapshot, ${name}, has no objects`,
-            `The newest with objects: --at ${earlier.name}. To restore without objects: --at ${name}.`,
-          )
-    return { name, moment }
+export async function restoreBucket(parsed: Parsed, output: Output, { context, moment }: Snapshot): Promise<number> {
+  const wish = restoreOptionsOf(parsed)
+  const objects = moment.files ?? refuse('not-found', 'this snapshot has no objects', 'Choose another one with --at.')
+  return withClient(parsed, async (client, session) => {
+    // Check now that the destination bucket exists: a restore with no objects to write would not notice a wrong name.
+    if (wish.to !== undefined) await requireBucket(client, wish.to)
+    const report = await withObjectCalls(session, async (calls) => restoreObjects(context, calls, objects, wish))
+    return printObjects(output, { report, withKeys: false })
   })
 }
 
-/**
- * Downloads the selected spaces' backups to a temporary directory and calls `use` with it. If several spaces are
- * selected, a damaged backup is reported and skipped.
- */
-export async function withSavedSpaces(
-  { open, chosen, output }: From,
-  which: (name: string) => boolean,
-  use: (directory: string) => Promise<number>,
-): Promise<number> {
-  const spaces = chosen.moment.spaces.filter(({ name }) => which(name))
-  if (spaces.length === 0)
-    refuse(
-      'not-found',
-      `the backup ${chosen.name} has no such space`,
-      `It has: ${chosen.moment.spaces.map(({ name }) => name).join(', ')}`,
-    )
-  const { path: directory, remove } = temporaryDirectory(claimScratchPrefix())
+export async function withObjectCalls<T>(
+  { world, endpoints, options }: CommandSession,
+  use: (calls: ObjectBackupCalls) => Promise<T>,
+): Promise<T> {
+  const calls = connectObjectBackup(world, { ...options, endpoints: endpoints.addresses })
   try {
-    const damaged: string[] = []
-    await withDisk(async (world) => {
-      const context = { world, target: open(world) }
-      for (const space of spaces) {
-        const file = join(directory, `${space.name}${SUFFIX}`)
-        await pipeline(
-          Readable.from(readSpace(context, space)),
-          createWriteStream(file, { fd: openSync(file, 'w', 0o600) }),
-        ).catch((error: unknown) => {
-          if (spaces.length === 1 || !isDamage(error)) throw error
-          rmSync(file)
-          damaged.push(space.name)
-          output.progress(`${space.name} was not restored: ${error.message}`)
-        })
-      }
-    })
-    const code = damaged.length < spaces.length ? await use(directory) : EXIT.ok
-    return code === EXIT.ok && damaged.length > 0 ? EXIT.refused : code
+    return await use(calls)
   } finally {
-    remove()
+    calls.close()
   }
 }
 
-/** Restores objects into a running cluster: all of them and the access keys, unless `--bucket` is given. */
-export async function restoreSavedObjects(
-  parsed: Parsed,
-  output: Output,
-  { open, chosen }: From,
-  metadata?: SpaceSettings,
-): Promise<number> {
-  const wish = restoreOptionsOf(parsed)
-  return withClient(parsed, async (client, { world, endpoints, options }) => {
-    const context = { world, target: open(world) }
-    const { files } = chosen.moment
-    if (files === undefined) {
-      if (wish.start !== '') refuse('not-found', 'this snapshot has no objects', 'Choose another one with --at.')
-      if (!output.json) output.print('No objects were restored: this snapshot has none.')
-      return EXIT.withoutFiles
-    }
-    // Check now that the destination bucket exists: a restore with no objects to write would not notice a wrong name.
-    if (wish.to !== undefined) await requireBucket(client, wish.to)
-    const isWhole = wish.start === ''
-    const withKeys = isWhole && (await mayRestoreAccessKeys(context, files, client))
-    const calls = connectObjectBackup(world, { ...options, endpoints: endpoints.addresses })
-    try {
-      const report = await withMetadataSettings(client, metadata, output, async () =>
-        restoreObjects(context, calls, files, { ...wish, withKeys }),
-      )
-      printRestored(output, report, { files, isWhole, withKeys })
-      return report.damaged.length === 0 && !report.wasDeleted ? EXIT.ok : EXIT.refused
-    } finally {
-      calls.close()
-    }
-  })
+export function printNoObjects(output: Output): number {
+  if (!output.json) output.print('No objects were restored: this snapshot has none.')
+  return EXIT.withoutFiles
 }
 
 function restoreOptionsOf(parsed: Parsed): RestoreOptions {
-  const [bucket, prefix, file, to] = ['bucket', 'prefix', 'file', 'to'].map((name) => parsed.text(name))
-  if (bucket === undefined) return { start: '', replaces: parsed.flag('force') }
+  const [bucket = '', prefix, file, to] = ['bucket', 'prefix', 'file', 'to'].map((name) => parsed.text(name))
   if (prefix !== undefined && file !== undefined) usage('give either --prefix or --file, not both')
   return {
     start: storedName(`${bucket}/${prefix ?? file ?? ''}`),
@@ -157,11 +58,16 @@ function restoreOptionsOf(parsed: Parsed): RestoreOptions {
 /** The largest time that a `Date` can hold. An object's expiration time under a lifecycle rule can be later. */
 const LAST_DATE_MS = 8.64e15
 
-type About = { readonly files: SavedObjects; readonly isWhole: boolean; readonly withKeys: boolean }
+/** Prints the summary and returns the exit code. `whole` is given if all of a snapshot's objects were restored. */
+export function printObjects(output: Output, restored: RestoredObjects, whole?: SavedObjects): number {
+  const { report } = restored
+  if (output.json) output.object(report)
+  else describeObjects(output, restored, whole)
+  return report.damaged.length === 0 && !report.wasDeleted ? EXIT.ok : EXIT.refused
+}
 
-function printRestored(output: Output, report: RestoreReport, { files: saved, isWhole, withKeys }: About): void {
+function describeObjects(output: Output, { report, withKeys }: RestoredObjects, whole: SavedObjects | undefined): void {
   const { files, bytes, kept, lackOldVersions, damaged, buckets, staysClosed, missingUsers, accessKeys } = report
-  if (output.json) return output.object(report)
   const where = buckets.length === 0 ? '' : ` in ${buckets.join(', ')}`
   output.print(`${count(files, 'file')} with ${formatSize(bytes)} ${files === 1 ? 'is' : 'are'} back${where}`)
   if (report.wasDeleted)
@@ -180,7 +86,7 @@ function printRestored(output: Output, report: RestoreReport, { files: saved, is
     output.print(
       `  The lifecycle rules of ${report.withoutRules.join(', ')} were not restored: an existing bucket keeps its own, and servers before 0.5.0 cannot restore them.`,
     )
-  if (isWhole && buckets.length > 0 && saved.withRules !== true)
+  if (whole !== undefined && buckets.length > 0 && whole.withRules !== true)
     output.print('  Backups of versions before 0.5.0 have no lifecycle rules. If the buckets had any, set them again.')
   if (kept.length > 0)
     output.print(`  ${count(kept.length, 'file')} existed and stayed as they are. --force replaces them.`)
@@ -200,6 +106,6 @@ function printRestored(output: Output, report: RestoreReport, { files: saved, is
     output.print(
       `  ${count(accessKeys.length, 'access key')} open files again if this cluster has the key of the old one`,
     )
-  else if (isWhole && !withKeys)
+  else if (whole !== undefined && !withKeys)
     output.print('  Access keys were left out, because the cluster had files or keys already.')
 }

@@ -3,6 +3,7 @@ import type { SpaceSource } from '../../ops/backup/index.ts'
 import { SkeinError } from '../../platform/base/index.ts'
 import type { Client, SpaceInfo } from '../../client/index.ts'
 import { nodeChecksums } from '../../platform/world/node/index.ts'
+import { NO_QUORUM_HINT } from '../../ops/node/backup-files/index.ts'
 import { addressesFromHere } from '../cluster/survey.ts'
 import { findEndpoints } from '../endpoints.ts'
 import { refuse, usage } from '../exit.ts'
@@ -61,6 +62,3 @@ async function revisionNow(client: Client): Promise<number> {
     return refuse('no-leader', error.message, NO_QUORUM_HINT)
   }
 }
-
-export const NO_QUORUM_HINT =
-  'Use servers that have a leader. If the quorum is lost for good, add --serializable to save what this server has.'

@@ -1,6 +1,4 @@
 /** Reads the backup of one space, and collects what a restore needs before its first write. */
-import { existsSync } from 'node:fs'
-import { resolve } from 'node:path'
 import type { Result } from '../../../platform/base/index.ts'
 import { SkeinError } from '../../../platform/base/index.ts'
 import type { SpaceInfo } from '../../../client/index.ts'
@@ -17,7 +15,6 @@ import type { BackupSummary } from '../../../cluster/member/index.ts'
 import { readBackup } from '../../../cluster/member/index.ts'
 import type { BackupHeader, BackupPair, SpaceSettings } from '../../../protocol/wire/index.ts'
 import type { World } from '../../../platform/world/index.ts'
-import { SUFFIX, withDisk } from '../backup-files/index.ts'
 import {
   isAvailableBackup,
   isShardedBackup,
@@ -69,12 +66,6 @@ export async function describeBackup(world: World, path: string): Promise<SpaceB
     }
   })
   return { path, summary, kind: kindOf(summary), keys, users, settings, catalogue }
-}
-
-/** Reads all spaces' settings from `default.skein` in the backup directory `path`. Empty if there is no such file. */
-export async function catalogueIn(path: string): Promise<Catalogue> {
-  const file = resolve(path, `default${SUFFIX}`)
-  return existsSync(file) ? withDisk(async (world) => (await describeBackup(world, file)).catalogue) : new Map()
 }
 
 function unwrap<T>(result: Result<T> | undefined): T | undefined {

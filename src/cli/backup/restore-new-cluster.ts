@@ -1,0 +1,90 @@
+/** `skein restore FILE --up-data DIR` and `--data DIR`: creates the data directories of a new cluster. */
+import { resolve } from 'node:path'
+import type { BackupSummary } from '../../cluster/member/index.ts'
+import { allSpaceFilesIn, count, summaryOf } from '../../ops/node/backup-files/index.ts'
+import { describeBackup, restoreDataDirectory, restoreLocalCluster } from '../../ops/node/backup/index.ts'
+import type { World } from '../../platform/world/index.ts'
+import { commandLine } from '../command-name.ts'
+import { EXIT, usage } from '../exit.ts'
+import type { Parsed } from '../options.ts'
+import type { Output } from '../output.ts'
+import { parseCluster, readClusterKey } from '../server/server.ts'
+import { printEtcdSummary, printSummary } from './print-summary.ts'
+import { adviseBump, adviseRest, adviseStart } from './restore-advice.ts'
+import type { RestoreSource } from './restore-source.ts'
+import { bumpOf } from './restore-source.ts'
+
+type Created = {
+  readonly directory: string
+  /** What was created, such as `3 servers`. */
+  readonly what: string
+  readonly summary: BackupSummary
+  readonly addresses: readonly string[]
+}
+type Create = (file: string) => Promise<Created>
+
+export async function createCluster(
+  world: World,
+  parsed: Parsed,
+  output: Output,
+  { place, saved, snapshot }: RestoreSource,
+): Promise<number> {
+  const upData = parsed.text('up-data')
+  const create = upData === undefined ? oneServer(world, parsed) : localCluster(world, parsed, upData)
+  const hasRest = snapshot !== undefined || allSpaceFilesIn(place).some(({ name }) => name !== 'default')
+  return saved.withFile('default', async (file, etcd) => {
+    const { directory, what, summary, addresses } = await create(file)
+    const how = `made: ${what} of a new cluster`
+    if (etcd === undefined) printSummary(output, directory, summary, how)
+    else printEtcdSummary(output, directory, how, etcd, summary)
+    if (output.json) return EXIT.ok
+    if (upData === undefined) adviseStart(parsed, output)
+    else output.print(`start it with: ${commandLine('up', upData)}`)
+    if (bumpOf(parsed) === 0) adviseBump(output)
+    if (!hasRest) return EXIT.ok
+    const { users } = await describeBackup(world, file)
+    const hasAuth = users.some((one) => one.type === 'auth' && one.auth.isEnabled)
+    const cluster = { addresses, level: summary.level, hasAuth, ...(upData !== undefined && { directory }) }
+    adviseRest(parsed, output, { place, ...(snapshot && { at: snapshot.name }) }, cluster)
+    return EXIT.ok
+  })
+}
+
+function oneServer(world: World, parsed: Parsed): Create {
+  if (parsed.text('cluster-key-file') !== undefined)
+    usage('--cluster-key-file goes with --up-data; skein server takes it as well')
+  const need = (name: string): string => parsed.text(name) ?? usage(`skein restore needs --${name}, or --up-data DIR`)
+  const directory = need('data')
+  const clusterToken = parsed.text('cluster-token')
+  const options = {
+    dataDirectory: resolve(directory),
+    name: need('name'),
+    cluster: parseCluster('cluster', need('cluster')),
+    ...(clusterToken !== undefined && { clusterToken }),
+    bumpRevision: bumpOf(parsed),
+    follows: parsed.flag('follow'),
+  }
+  const addresses = options.cluster.map(({ address }) => address)
+  return async (file) => {
+    const summary = await restoreDataDirectory(world, { ...options, file })
+    return { directory, what: options.name, summary, addresses }
+  }
+}
+
+function localCluster(world: World, parsed: Parsed, directory: string): Create {
+  for (const name of ['data', 'name', 'cluster', 'cluster-token'])
+    if (parsed.text(name) !== undefined) usage(`--${name} cannot be used with --up-data`)
+  const keyFile = parsed.text('cluster-key-file')
+  const wanted = {
+    servers: parsed.number('servers', 1, 15),
+    port: parsed.number('port', 1, 65_535),
+    key: keyFile === undefined ? undefined : readClusterKey(keyFile),
+  }
+  const options = { bumpRevision: bumpOf(parsed), follows: parsed.flag('follow') }
+  return async (file) => {
+    // Verify the backup before creating anything: a wrong file is the most common error.
+    await summaryOf(file)
+    const { summary, addresses } = await restoreLocalCluster(world, directory, wanted, { ...options, file })
+    return { directory, what: count(addresses.length, 'server'), summary, addresses }
+  }
+}

@@ -1,0 +1,48 @@
+/** Selects the snapshot that a restore reads. */
+import { refuse } from '../../platform/base/index.ts'
+import type { BackupContext } from './context.ts'
+import { isDamage } from './context.ts'
+import type { Manifest } from './manifest.ts'
+import { noSuchSnapshot, readManifests } from './manifest.ts'
+
+export type ChosenSnapshot = { readonly name: string; readonly moment: Manifest }
+
+export type SnapshotChoice = {
+  /** A snapshot's name, or a prefix of it. Undefined for the newest. */
+  readonly at: string | undefined
+  /** Rejects the newest snapshot if only older ones have objects. */
+  readonly needsObjects: boolean
+  readonly warn: (line: string) => void
+}
+
+export async function chooseSnapshot(
+  context: BackupContext,
+  { at, needsObjects, warn }: SnapshotChoice,
+): Promise<ChosenSnapshot> {
+  const all = await readManifests(context)
+  const found = all.findLast(({ name }) => name.startsWith(at ?? ''))
+  if (found === undefined) {
+    if (at !== undefined) throw noSuchSnapshot(at)
+    return refuse('not-found', 'there is no backup yet')
+  }
+  const { name, moment, problem } = found
+  if (problem !== undefined) {
+    const other = all.findLast((one) => one.moment !== undefined)
+    if (other === undefined || !isDamage(problem)) throw problem
+    refuse(problem.code, problem.message, `The newest that can be read: --at ${other.name}`)
+  }
+  if (at !== undefined) return { name, moment }
+  const laterDated = all.findLast((one) => one.name > name)
+  if (laterDated !== undefined)
+    warn(
+      `warning: ${name} was made last, although ${laterDated.name} has a later date: a clock was wrong, or a version before 0.5.0 made that one. --at chooses it.`,
+    )
+  const withObjects = all.findLast((one) => one.moment?.files !== undefined)
+  if (needsObjects && moment.files === undefined && withObjects !== undefined)
+    refuse(
+      'not-found',
+      `the newest snapshot, ${name}, has no objects`,
+      `The newest with objects: --at ${withObjects.name}. To restore without objects: --at ${name}.`,
+    )
+  return { name, moment }
+}

@@ -1,0 +1,137 @@
+/** Saves one space to a file, which is renamed into place only when it is complete, verified and fsynced. */
+import { closeSync, fsyncSync, lstatSync, mkdirSync, openSync, renameSync, writeFileSync } from 'node:fs'
+import { dirname, join, resolve } from 'node:path'
+import type { BackupSummary } from '../../../cluster/member/index.ts'
+import { refuse, SkeinError } from '../../../platform/base/index.ts'
+import type { SpaceSource } from '../../backup/index.ts'
+import { NO_QUORUM_HINT, SUFFIX, summaryOf, writeManifest } from '../backup-files/index.ts'
+import { temporaryAt, unwritable } from '../index.ts'
+import type { EtcdFileSummary } from './etcd-source.ts'
+import { withBackup } from './etcd-source.ts'
+
+export type SaveFileOptions = {
+  readonly replaces: boolean
+  /** Rejects a backup that is not in etcd's format. */
+  readonly isForEtcd: boolean
+}
+
+export type VerifiedFile =
+  | { readonly type: 'skein'; readonly summary: BackupSummary }
+  | { readonly type: 'etcd'; readonly summary: EtcdFileSummary }
+
+/** Reads a whole backup or etcd snapshot, which verifies its checksums. */
+export async function verifyFile(path: string): Promise<VerifiedFile> {
+  return withBackup(path, async (file, etcd) =>
+    etcd === undefined ? { type: 'skein', summary: await summaryOf(file) } : { type: 'etcd', summary: etcd },
+  )
+}
+
+export function rejectExisting(file: string, { replaces }: SaveFileOptions): void {
+  if (replaces || lstatSync(file, { throwIfNoEntry: false }) === undefined) return
+  refuse('already-exists', `${file} exists already`, 'Choose another name, or replace it with --force.')
+}
+
+const WHY_NOT_ETCD =
+  'Available and sharded spaces have no revisions: save them without --as. Older servers must be upgraded first: skein upgrade finish'
+
+export async function saveFile(source: SpaceSource, file: string, options: SaveFileOptions): Promise<VerifiedFile> {
+  const least = await source.least()
+  const path = resolve(file)
+  const { path: unfinished, remove } = temporaryAt(`${path}.unfinished`)
+  try {
+    const saved = await receiveSince(least, source, async (parts) => {
+      await write(parts, path, unfinished)
+      return verifyFile(unfinished)
+    })
+    if (options.isForEtcd && saved.type !== 'etcd')
+      refuse('unimplemented', `${file} was not written, because no etcd could take it`, WHY_NOT_ETCD)
+    // The backup lacks committed writes: the server that sent it was partitioned from the quorum.
+    if (saved.summary.revision < least)
+      refuse(
+        'no-leader',
+        `the backup ends at revision ${saved.summary.revision}, but revision ${least} was written before it`,
+        NO_QUORUM_HINT,
+      )
+    // Check again: another program may have created the destination file during the download.
+    rejectExisting(file, options)
+    onDisk(path, () => renameSync(unfinished, path))
+    syncDirectory(dirname(path))
+    return saved
+  } finally {
+    remove()
+  }
+}
+
+const UNAVAILABLE: ReadonlySet<string> = new Set(['unreachable', 'no-leader', 'connection-lost'])
+
+/**
+ * Downloads a backup at revision `least` or later. Tries the other servers if the first one lags, for example because
+ * it is partitioned or its disk is full.
+ */
+async function receiveSince(
+  least: number,
+  source: SpaceSource,
+  receive: (parts: AsyncIterable<Uint8Array>) => Promise<VerifiedFile>,
+): Promise<VerifiedFile> {
+  const first = await receive(source.parts())
+  if (first.summary.revision >= least) return first
+  for (const server of await source.servers()) {
+    try {
+      const other = await receive(source.parts(server))
+      if (other.summary.revision >= least) return other
+    } catch (error) {
+      if (!(error instanceof SkeinError) || !UNAVAILABLE.has(error.code)) throw error
+    }
+  }
+  return first
+}
+
+async function write(parts: AsyncIterable<Uint8Array>, path: string, unfinished: string): Promise<void> {
+  const file = onDisk(path, () => openSync(unfinished, 'w', 0o600))
+  try {
+    for await (const bytes of parts) onDisk(path, () => writeFileSync(file, bytes))
+    onDisk(path, () => fsyncSync(file))
+  } finally {
+    closeSync(file)
+  }
+}
+
+function onDisk<T>(path: string, act: () => T): T {
+  try {
+    return act()
+  } catch (error) {
+    return unwritable(path, error)
+  }
+}
+
+function syncDirectory(path: string): void {
+  const directory = openSync(path, 'r')
+  try {
+    fsyncSync(directory)
+  } finally {
+    closeSync(directory)
+  }
+}
+
+/** Saves each space to a file in `directory`. A space without a quorum does not block the others, but fails the call. */
+export async function saveDirectory(
+  sources: ReadonlyMap<string, SpaceSource>,
+  directory: string,
+  options: SaveFileOptions,
+  report: (file: string, result: VerifiedFile | SkeinError) => void,
+): Promise<void> {
+  mkdirSync(directory, { recursive: true })
+  const fileOf = (name: string): string => join(directory, `${name}${SUFFIX}`)
+  for (const name of sources.keys()) rejectExisting(fileOf(name), options)
+  writeManifest(directory, Array.from(sources.keys()))
+  let firstError: SkeinError | undefined
+  for (const [name, source] of sources) {
+    const result = await saveFile(source, fileOf(name), options).catch((error: unknown) => {
+      if (!(error instanceof SkeinError) || error.code !== 'no-leader') throw error
+      firstError ??= error
+      return error
+    })
+    report(fileOf(name), result)
+  }
+  if (firstError !== undefined) throw firstError
+}

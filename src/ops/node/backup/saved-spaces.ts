@@ -1,0 +1,61 @@
+/** One interface to the spaces of every kind of backup: a file, a directory of files, or a snapshot of a target. */
+import { createWriteStream, existsSync, openSync, statSync } from 'node:fs'
+import { join, resolve } from 'node:path'
+import { pipeline } from 'node:stream/promises'
+import { refuse } from '../../../platform/base/index.ts'
+import type { BackupContext, ChosenSnapshot } from '../../backup/index.ts'
+import { readSpace } from '../../backup/index.ts'
+import { fileOfSpace, requireFile, spaceFilesIn, SUFFIX } from '../backup-files/index.ts'
+import { withTemporaryDirectory } from '../index.ts'
+import type { EtcdFileSummary } from './etcd-source.ts'
+import { withBackup } from './etcd-source.ts'
+import { claimScratchPrefix } from './scratch-directory.ts'
+
+type UseFile<T> = (file: string, etcd?: EtcdFileSummary) => Promise<T>
+
+export interface SavedSpaces {
+  /** The names of the saved spaces except `default`. */
+  others(warn: (line: string) => void): readonly string[]
+  /** Whether the backup has a separate file for the space. */
+  has(name: string): boolean
+  /** Where the space's backup is, for messages. */
+  placeOf(name: string): string
+  /** Calls `use` with the path of a space's backup in Skein's format. It may be deleted afterwards. */
+  withFile<T>(name: string, use: UseFile<T>): Promise<T>
+}
+
+/** `path` is a directory of `skein backup --all-spaces`, or one backup, which then serves for a space of any name. */
+export function spacesInFiles(path: string): SavedSpaces {
+  requireFile(path)
+  const fileOf = (name: string): string => join(path, `${name}${SUFFIX}`)
+  return {
+    others: (warn) => spaceFilesIn(path, warn).map(({ name }) => name),
+    has: (name) => existsSync(fileOf(name)),
+    placeOf: (name) => (statSync(path).isDirectory() && !existsSync(join(path, 'member')) ? fileOf(name) : path),
+    withFile: async (name, use) => withBackup(resolve(fileOfSpace(path, name)), use),
+  }
+}
+
+export function spacesInSnapshot(context: BackupContext, { name: snapshot, moment }: ChosenSnapshot): SavedSpaces {
+  const names = moment.spaces.map(({ name }) => name)
+  return {
+    others: () => names.filter((name) => name !== 'default').toSorted(),
+    has: (name) => names.includes(name),
+    placeOf: () => `the snapshot ${snapshot}`,
+    async withFile(name, use) {
+      const space =
+        moment.spaces.find((one) => one.name === name) ??
+        refuse('not-found', `the backup ${snapshot} has no such space`, `It has: ${names.join(', ')}`)
+      return withScratchFile(name, readSpace(context, space), use)
+    },
+  }
+}
+
+/** Writes a backup to a private temporary file, because a restore reads it several times. */
+async function withScratchFile<T>(name: string, parts: AsyncIterable<Uint8Array>, use: UseFile<T>): Promise<T> {
+  return withTemporaryDirectory(claimScratchPrefix(), async (directory) => {
+    const file = join(directory, `${name}${SUFFIX}`)
+    await pipeline(parts, createWriteStream(file, { fd: openSync(file, 'w', 0o600) }))
+    return use(file)
+  })
+}
