@@ -29,7 +29,7 @@ const TABLE: readonly Command[] = [
   {
     name: 'keygen',
     group: 'cluster',
-    summary: 'generate a cluster key, the shared secret that authenticates members',
+    summary: 'generate a key that authenticates a cluster’s members, or encrypts backups',
     usage: 'FILE',
     options: {},
     examples: ['keygen cluster-key'],

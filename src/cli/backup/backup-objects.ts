@@ -14,11 +14,11 @@ import { sourcesOf } from './sources.ts'
 import { targetAt } from './targets.ts'
 
 export async function saveWithObjects(parsed: Parsed, output: Output, place: string): Promise<number> {
-  const open = targetAt(place, parsed, output)
+  const open = await targetAt(place, parsed, output)
   const s3 = isBucket(place) ? settingsOf(place, parsed) : undefined
   const inS3 = s3 && { s3Prefix: storedName(`${s3.bucket}/${s3.prefix}`) }
   return withClient(parsed, async (client, { world, endpoints, options }) => {
-    const target = open(world)
+    const target = await open(world)
     const found = await client.spaces.list()
     const cluster = (found.find(({ name }) => name === 'default')?.clusterId ?? 0n).toString(16)
     const files = connectObjectBackup(world, { ...options, endpoints: endpoints.addresses })

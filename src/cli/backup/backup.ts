@@ -4,7 +4,8 @@ import type { Client } from '../../client/index.ts'
 import { allSpaceFilesIn, requireFile } from '../../ops/node/backup-files/index.ts'
 import { printSummary, printEtcdSummary } from './print-summary.ts'
 import { warnInsideDataDirectory } from './data-directory-warning.ts'
-import type { VerifiedFile } from '../../ops/node/backup/index.ts'
+import type { FileKey, VerifiedFile } from '../../ops/node/backup/index.ts'
+import { cipherOf, ENCRYPTION_OPTION } from './encryption-key.ts'
 import { isTarget } from './known-target.ts'
 import { isBucket, S3_OPTIONS } from './s3-settings.ts'
 import { isForEtcd, sourcesOf, stateOf } from './sources.ts'
@@ -22,6 +23,7 @@ export const BACKUP_OPTIONS: OptionSpecs = {
   at: option('SNAPSHOT', 'forget, check: only this snapshot, as named by backup list (default: all for check)'),
   'keep-days': option('DAYS', 'forget: prune older snapshots, except the newest one (required without --at)'),
   as: option('etcd', 'write an etcd snapshot, with everything that etcd can represent (default: Skein’s format)'),
+  ...ENCRYPTION_OPTION,
   ...S3_OPTIONS,
   force: flag('replace an existing file once the new backup is complete'),
   serializable: flag('back up one server’s local state, which may lack the latest writes; works without a quorum'),
@@ -38,10 +40,12 @@ export async function backup(parsed: Parsed, output: Output, withClients: WithCl
     }
     if (isBucket(second)) usage('skein backup status takes a file: see skein backup list and check')
     if (first !== 'status') usage(`skein backup takes one file, not also ${JSON.stringify(second)}`)
-    return showStatus(second, output)
+    return showStatus(second, parsed, output)
   }
   if (isAll && parsed.text('space') !== undefined) usage('give either --space or --all-spaces, not both')
   if (isForEtcd(parsed) && isAll) usage('--as etcd saves one space: name it with --space')
+  if (isForEtcd(parsed) && parsed.text('encryption-key-file') !== undefined)
+    usage('etcd cannot read an encrypted snapshot: give either --as etcd or --encryption-key-file')
   if (!isBucket(first)) warnInsideDataDirectory(first, output)
   if (parsed.flag('files')) {
     if (!isAll) usage('--files goes with --all-spaces, because objects and their metadata belong together')
@@ -54,7 +58,7 @@ export async function backup(parsed: Parsed, output: Output, withClients: WithCl
 
 async function saveToFiles(path: string, parsed: Parsed, output: Output, withClients: WithClients): Promise<number> {
   const { rejectExisting, saveDirectory, saveFile } = await import('../../ops/node/backup/index.ts')
-  const options = { replaces: parsed.flag('force'), isForEtcd: isForEtcd(parsed) }
+  const options = { replaces: parsed.flag('force'), isForEtcd: isForEtcd(parsed), cipher: await cipherOf(parsed) }
   const printSaved = (file: string, saved: VerifiedFile): number =>
     saved.type === 'etcd'
       ? printEtcdSummary(output, file, 'written for etcd', saved.summary)
@@ -78,21 +82,23 @@ async function saveToFiles(path: string, parsed: Parsed, output: Output, withCli
 }
 
 /** `skein backup status`: verifies a backup file, or all files of an `--all-spaces` directory. */
-async function showStatus(place: string, output: Output): Promise<number> {
+async function showStatus(place: string, parsed: Parsed, output: Output): Promise<number> {
   if (isTarget(place)) usage(`${place} holds many backups. Verify them: ${commandLine(`backup check ${quote(place)}`)}`)
   requireFile(place)
-  const { verifyFile } = await import('../../ops/node/backup/index.ts')
-  const verify = async (path: string): Promise<number> => {
+  const { keysOfDirectory, verifyFile } = await import('../../ops/node/backup/index.ts')
+  const cipher = await cipherOf(parsed)
+  const verify = async (path: string, key: FileKey): Promise<number> => {
     requireFile(path)
-    const { type, summary } = await verifyFile(path)
+    const { type, summary } = await verifyFile(path, key)
     if (type === 'skein') return printSummary(output, path, summary, 'is whole')
     return printEtcdSummary(output, path, `is whole: a ${summary.kind} of etcd ${summary.version}`, summary)
   }
   const files = allSpaceFilesIn(place)
-  if (files.length === 0) return verify(place)
+  if (files.length === 0) return verify(place, { cipher })
+  const keyOf = keysOfDirectory(place, cipher)
   let code: number = EXIT.ok
-  for (const { file } of files)
-    await verify(file).catch((error: unknown) => {
+  for (const { name, file } of files)
+    await verify(file, keyOf(name)).catch((error: unknown) => {
       if (!(error instanceof SkeinError) || !['backup-damaged', 'not-found'].includes(error.code)) throw error
       if (output.json) output.object({ file, problem: error.message })
       else output.progress(error.message)

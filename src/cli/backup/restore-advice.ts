@@ -38,7 +38,7 @@ export function adviseRest(parsed: Parsed, output: Output, { place, at }: Rest, 
   }
   const options = [
     ...(at === undefined ? [] : ['--at', at]),
-    ...given(parsed, ['bump-revision', ...Object.keys(S3_OPTIONS)]),
+    ...given(parsed, ['bump-revision', 'encryption-key-file', ...Object.keys(S3_OPTIONS)]),
   ]
   output.print(
     `once it runs, bring back the rest: ${line('restore', place, '--all-spaces', ...options, ...connection)}`,

@@ -6,6 +6,7 @@ import { spacesInFiles, spacesInSnapshot } from '../../ops/node/backup/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
+import { cipherOf } from './encryption-key.ts'
 import { isTarget } from './known-target.ts'
 import { targetAt } from './targets.ts'
 
@@ -19,8 +20,9 @@ export type RestoreSource = {
 }
 
 export async function openSource(world: World, place: string, parsed: Parsed, output: Output): Promise<RestoreSource> {
-  if (!isTarget(place)) return { place, saved: spacesInFiles(place) }
-  const context = { world, target: targetAt(place, parsed, output)(world) }
+  if (!isTarget(place)) return { place, saved: spacesInFiles(place, await cipherOf(parsed)) }
+  const open = await targetAt(place, parsed, output)
+  const context = { world, target: await open(world) }
   // Choose the snapshot only once: the old cluster may still be writing newer ones to the same target.
   const chosen = await chooseSnapshot(context, {
     at: parsed.text('at'),

@@ -5,6 +5,7 @@ import { usage } from '../exit.ts'
 import type { OptionSpecs, Parsed } from '../options.ts'
 import { flag, formerly, option } from '../options.ts'
 import type { Output } from '../output.ts'
+import { ENCRYPTION_OPTION } from './encryption-key.ts'
 import { checkSelection } from './known-target.ts'
 import { S3_OPTIONS } from './s3-settings.ts'
 
@@ -29,6 +30,7 @@ export const RESTORE_OPTIONS: OptionSpecs = {
   'up-data': option('DIR', 'create a whole local cluster, for skein up --data DIR (default: none)'),
   servers: option('N', 'with --up-data: number of servers (default 5)'),
   port: option('PORT', 'with --up-data: port of the first server; the others use the following ports (default 7701)'),
+  ...ENCRYPTION_OPTION,
   ...S3_OPTIONS,
   at: option(
     'SNAPSHOT',

@@ -15,15 +15,15 @@ import { targetAt } from './targets.ts'
 
 const DAY_MS = 86_400_000
 
-export function useTarget(
+export async function useTarget(
   what: 'list' | 'check' | 'forget',
   place: string,
   parsed: Parsed,
   output: Output,
 ): Promise<number> {
-  const open = targetAt(place, parsed, output)
+  const open = await targetAt(place, parsed, output)
   return withDisk(async (world) => {
-    const context = { world, target: open(world) }
+    const context = { world, target: await open(world) }
     await requireTarget(context)
     if (what === 'list') return list(context, output)
     return what === 'check' ? check(context, parsed, output) : pruneSnapshots(context, parsed, output)

@@ -1,18 +1,26 @@
 /** Opens a backup target: a directory or an S3 bucket. */
 import type { Target } from '../../ops/backup/index.ts'
-import { openBucket, withDeadlines } from '../../ops/backup/index.ts'
+import { openBucket, withDeadlines, withEncryption } from '../../ops/backup/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 import { openDirectory, s3Sender } from '../../ops/node/backup/index.ts'
+import { cipherOf } from './encryption-key.ts'
 import { isBucket, settingsOf } from './s3-settings.ts'
 
-export type OpenTarget = (world: World) => Target
+type OpenTarget = (world: World) => Promise<Target>
 
 /**
- * Returns a function that opens the directory or s3:// URL `place`. Throws if S3's endpoint or credentials are missing.
+ * Returns a function that opens the directory or s3:// URL `place`. Rejects if S3's endpoint or credentials are missing,
+ * or the key file is unusable.
  */
-export function targetAt(place: string, parsed: Parsed, output: Output): OpenTarget {
+export async function targetAt(place: string, parsed: Parsed, output: Output): Promise<OpenTarget> {
+  const open = storageAt(place, parsed, output)
+  const cipher = await cipherOf(parsed)
+  return async (world) => withEncryption(place, open(world), cipher)
+}
+
+function storageAt(place: string, parsed: Parsed, output: Output): (world: World) => Target {
   if (!isBucket(place)) return (world) => withDeadlines(world, openDirectory(place))
   const { url, ca, ...settings } = settingsOf(place, parsed)
   const onWeak = (): void =>

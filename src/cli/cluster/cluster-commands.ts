@@ -212,6 +212,7 @@ export const CLUSTER_COMMANDS: readonly Command[] = [
       'backup status verifies a backup or an etcd snapshot, and describes its contents.',
       '--files adds objects, buckets, permissions and access keys. DIR then holds many incremental snapshots, and may be s3://BUCKET/PREFIX.',
       'backup list shows the snapshots in such a DIR, check reads and verifies them, and forget prunes old ones.',
+      '--encryption-key-file encrypts and authenticates any of these. Every command that reads the backup then needs that key.',
       '--as etcd writes a snapshot for etcdctl snapshot restore.',
     ],
     examples: [
@@ -219,6 +220,7 @@ export const CLUSTER_COMMANDS: readonly Command[] = [
       'backup monday --all-spaces',
       'backup /mnt/backup --all-spaces --files',
       'backup s3://backups/skein --all-spaces --files --endpoint-url https://minio:9000',
+      'backup /mnt/backup --all-spaces --files --encryption-key-file backup-key',
       'backup forget /mnt/backup --keep-days 14',
       'backup status monday.skein',
     ],

@@ -1,4 +1,4 @@
-/** `skein keygen FILE` creates the cluster key: the shared secret with which members authenticate each other. */
+/** `skein keygen FILE` creates a cluster key, with which members authenticate each other, or a key for backups. */
 import { randomBytes } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { EXIT, refuse, usage } from '../exit.ts'
@@ -22,6 +22,9 @@ export function keygen(parsed: Parsed, output: Output): number {
     refuse('permission-denied', `${path} cannot be written: ${message}`)
   }
   if (output.json) output.object({ event: 'key-made', path })
-  else output.print(`${path} has a new cluster key. Copy it to every server, and keep it secret.`)
+  else
+    output.print(
+      `${path} has a new key. Keep it secret. Copy a cluster key to every server, and keep a backup key apart from the backups.`,
+    )
   return EXIT.ok
 }

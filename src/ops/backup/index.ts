@@ -4,7 +4,8 @@
  *
  * Guarantees: (1) a listed snapshot is complete, even if commands are interrupted or concurrent; (2) backups are
  * incremental and resumable; (3) corruption is detected before it reaches a restored object; (4) a backup holds no
- * secret that authenticates servers or clients. Never: does disk or network I/O itself, so that it runs in the
+ * secret that authenticates servers or clients; (5) an encrypted backup is authenticated, and reveals sizes and times but
+ * no content. Never: does disk or network I/O itself, so that it runs in the
  * simulator. Source: restic's design, for content addressing and locks.
  */
 export type { BackupContext } from './context.ts'
@@ -14,6 +15,8 @@ export type { Manifest, SavedObjects } from './manifest.ts'
 export type { ChosenSnapshot } from './choose-snapshot.ts'
 export { chooseSnapshot } from './choose-snapshot.ts'
 export { checkTarget } from './check.ts'
+export type { Cipher } from './encrypted-target.ts'
+export { requireKey, withEncryption } from './encrypted-target.ts'
 export { prune } from './prune.ts'
 export { requireTarget } from './target-owner.ts'
 export { mayRestoreAccessKeys } from './access-keys.ts'
@@ -22,7 +25,7 @@ export { restoreObjects, storedName } from './restore.ts'
 export type { BackupSource, SaveReport } from './save.ts'
 export { saveCluster } from './save.ts'
 export type { SpaceSource } from './spaces.ts'
-export { readSpace } from './spaces.ts'
+export { checkedParts, readSpace } from './spaces.ts'
 export type { Processes, Stored, Target } from './target.ts'
 export type { Deadline, Backend } from './deadlines.ts'
 export { withDeadlines } from './deadlines.ts'

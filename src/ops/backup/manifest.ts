@@ -7,7 +7,9 @@ import { forEach } from './context.ts'
 import type { Listing } from './listing.ts'
 
 const FORMAT = 1
-const MANIFESTS = 'moments/'
+/** The format of the envelope around an encrypted manifest. */
+export const ENCRYPTED_FORMAT = 2
+export const MANIFESTS: string = 'moments/'
 const SUFFIX = '.json'
 
 export type SavedSpace = {
@@ -111,6 +113,13 @@ export const nextSequence = async (context: BackupContext): Promise<number> =>
 export const noSuchSnapshot = (name: string): SkeinError =>
   new SkeinError({ ...failure('not-found', `there is no snapshot ${name}`), hint: 'See all: skein backup list TARGET' })
 
+/** The error for a manifest that is encrypted differently than the rest of its target. */
+export const foreignSnapshot = (path: string, how: string): SkeinError =>
+  new SkeinError({
+    ...failure('backup-damaged', `${path} ${how}, unlike the other snapshots`, { isForeign: true }),
+    hint: 'It was copied from elsewhere, or changed. Move it away, or delete it: skein backup forget TARGET --at SNAPSHOT',
+  })
+
 export async function readManifest({ target }: BackupContext, name: string): Promise<Manifest> {
   const bytes = await target.get(pathOf(name))
   if (bytes === undefined) throw noSuchSnapshot(name)
@@ -122,6 +131,7 @@ export async function readManifest({ target }: BackupContext, name: string): Pro
   } catch {
     throw damaged()
   }
+  if (moment.format === ENCRYPTED_FORMAT) throw foreignSnapshot(pathOf(name), 'is encrypted')
   if (!(moment.format > FORMAT)) throw damaged()
   throw new SkeinError(
     failure('data-newer', `the snapshot ${name} has format ${moment.format}; this version knows ${FORMAT}`),

@@ -1,4 +1,4 @@
-/** Content-addressed storage: pieces are named by their SHA-256, so unchanged data is deduplicated across backups. */
+/** Content-addressed storage: pieces are named by their hash, so unchanged data is deduplicated across backups. */
 import { concatBytes, failure, SkeinError } from '../../platform/base/index.ts'
 import type { BackupContext } from './context.ts'
 import { digestOf } from './context.ts'
@@ -9,8 +9,11 @@ export const PIECE_BYTES = 8_388_608
 
 export const pieceName = (id: string): string => `${PIECES}${id.slice(0, 2)}/${id}`
 
+const idOf = ({ world, target }: BackupContext, bytes: Uint8Array): string =>
+  target.pieceId?.(bytes) ?? digestOf(world, bytes)
+
 export interface Pieces {
-  /** Stores a piece unless the backup target already has it, and resolves with its id (its SHA-256). */
+  /** Stores a piece unless the backup target already has it, and resolves with its id. */
   put(bytes: Uint8Array): Promise<string>
   readonly sentBytes: number
 }
@@ -20,12 +23,11 @@ export interface Pieces {
  * exist.
  */
 export async function openPieces(context: BackupContext): Promise<Pieces> {
-  const { world } = context
   const inventory = await takeInventory(context, PIECES)
   let sentBytes = 0
   return {
     async put(bytes) {
-      const id = digestOf(world, bytes)
+      const id = idOf(context, bytes)
       const name = pieceName(id)
       if (inventory.has(name, bytes.length)) return id
       await inventory.put(name, bytes)
@@ -38,9 +40,9 @@ export async function openPieces(context: BackupContext): Promise<Pieces> {
   }
 }
 
-export async function getPiece({ world, target }: BackupContext, id: string): Promise<Uint8Array> {
-  const bytes = await target.get(pieceName(id))
-  if (bytes !== undefined && digestOf(world, bytes) === id) return bytes
+export async function getPiece(context: BackupContext, id: string): Promise<Uint8Array> {
+  const bytes = await context.target.get(pieceName(id))
+  if (bytes !== undefined && idOf(context, bytes) === id) return bytes
   const why = bytes === undefined ? 'is missing' : 'is damaged'
   const hint = 'skein backup check TARGET finds everything that is damaged, and the next backup sends it again.'
   throw new SkeinError({ ...failure('backup-damaged', `the backup is not whole: ${pieceName(id)} ${why}`), hint })

@@ -36,6 +36,10 @@ export async function prune(context: BackupContext, options: PruneOptions): Prom
     const all = await readManifests(context)
     const newer = all.find(({ problem }) => problem?.code === 'data-newer')
     if (newer?.problem !== undefined) throw newer.problem
+    // A snapshot with another key is not damaged, so retention must not delete it or its content.
+    const foreign = all.filter(({ problem }) => problem?.details['isForeign'] === true)
+    if (foreign[0]?.problem !== undefined && !foreign.some(({ name }) => name === options.moment))
+      throw foreign[0].problem
     await removeUnfinished(context)
     const chunks = await takeInventory(context, 'chunks/')
     const pieces = await takeInventory(context, 'pieces/')

@@ -1,6 +1,6 @@
 /** Streams one space's backup file into the backup target as content-addressed pieces, verifying it on the way. */
 import { EMPTY, failure, SkeinError } from '../../platform/base/index.ts'
-import type { BackupHeader, BackupPair } from '../../protocol/wire/index.ts'
+import type { BackupHeader, BackupPair, BackupTrailer } from '../../protocol/wire/index.ts'
 import { createBackupDecoder } from '../../protocol/wire/index.ts'
 import type { BackupContext } from './context.ts'
 import type { SavedSpace } from './manifest.ts'
@@ -18,12 +18,12 @@ export type SpaceSource = {
 
 type DecodeHooks = { readonly onPairs?: (pairs: readonly BackupPair[]) => void }
 
-/** Passes a backup file through while verifying it, and returns its header. Rejects if it is incomplete or corrupt. */
+/** Passes a backup file through while verifying it, and returns its summary. Rejects if it is incomplete or corrupt. */
 export async function* checkedParts(
-  { world }: Pick<BackupContext, 'world'>,
+  { world }: { readonly world: Parameters<typeof createBackupDecoder>[0] },
   parts: AsyncIterable<Uint8Array>,
   { onPairs = () => {} }: DecodeHooks = {},
-): AsyncGenerator<Uint8Array, BackupHeader> {
+): AsyncGenerator<Uint8Array, BackupHeader & BackupTrailer> {
   let header: BackupHeader | undefined
   const decoder = createBackupDecoder(world, { onHeader: (found) => void (header = found), onPairs })
   for await (const bytes of parts) {
@@ -34,7 +34,7 @@ export async function* checkedParts(
   const end = decoder.finish()
   if (!end.ok) throw new SkeinError(end.error)
   if (header === undefined) throw new SkeinError(failure('backup-damaged', 'the backup has no header'))
-  return header
+  return { ...header, ...end.value }
 }
 
 /**

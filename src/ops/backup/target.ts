@@ -22,6 +22,8 @@ export interface Target {
    */
   readonly removeUnfinished?: (isOwn: (name: string) => boolean) => Promise<void>
   readonly processes?: Processes
+  /** Names a piece by its content, in 64 hex digits. The default is its SHA-256. */
+  readonly pieceId?: (bytes: Uint8Array) => string
 }
 
 /** Lets a backup directory on a local file system prove that the process holding its lock has exited. */

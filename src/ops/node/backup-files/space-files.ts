@@ -22,17 +22,23 @@ import { SUFFIX } from './backup-file.ts'
 /** The manifest's name begins with a dot, so that `DIR/*` in scripts still matches only backup files. */
 const MANIFEST = '.skein-spaces.json'
 
+type Manifest = {
+  readonly spaces: readonly string[]
+  /** If the files are encrypted: the key's id, and a random id of this backup. */
+  readonly encryption?: { readonly key: string; readonly backup: string }
+}
+
 /**
  * Writes the list of spaces. Call it before backing them up, so that a restore notices which an interrupted backup
  * lacks.
  */
-export function writeManifest(directory: string, spaces: readonly string[]): void {
+export function writeManifest(directory: string, manifest: Manifest): void {
   const path = join(directory, MANIFEST)
   const { path: unfinished, remove } = temporaryAt(`${path}.unfinished`)
   try {
     const file = openSync(unfinished, 'w', 0o600)
     try {
-      writeFileSync(file, `${JSON.stringify({ spaces })}\n`)
+      writeFileSync(file, `${JSON.stringify(manifest)}\n`)
       fsyncSync(file)
     } finally {
       closeSync(file)
@@ -45,14 +51,15 @@ export function writeManifest(directory: string, spaces: readonly string[]): voi
   }
 }
 
-/** Reads the names of the backed-up spaces. Undefined for a backup from before 0.5.0, which has no manifest. */
-function readManifest(directory: string): readonly string[] | undefined {
+/** Undefined for a backup from before 0.5.0, which has no manifest. */
+export function readManifest(directory: string): Manifest | undefined {
   const path = join(directory, MANIFEST)
   if (!existsSync(path)) return undefined
   const json = readFileSync(path, 'utf8')
   try {
-    const { spaces } = JSON.parse(json) as { readonly spaces: readonly unknown[] }
-    if (spaces.every((name): name is string => typeof name === 'string' && isSpaceName(name))) return spaces.toSorted()
+    const manifest = JSON.parse(json) as Manifest
+    if (manifest.spaces.every((name) => typeof name === 'string' && isSpaceName(name)))
+      return { ...manifest, spaces: manifest.spaces.toSorted() }
   } catch {
     // Invalid JSON is reported as a damaged manifest below.
   }
@@ -66,7 +73,7 @@ export type SpaceFile = { readonly name: string; readonly file: string }
  */
 export function allSpaceFilesIn(path: string): readonly SpaceFile[] {
   if (statSync(path, { throwIfNoEntry: false })?.isDirectory() !== true) return []
-  const names = readManifest(path) ?? namesIn(path).filter((name) => isSpaceName(name))
+  const names = readManifest(path)?.spaces ?? namesIn(path).filter((name) => isSpaceName(name))
   return names.map((name) => ({ name, file: join(path, `${name}${SUFFIX}`) }))
 }
 
@@ -95,7 +102,7 @@ export function spaceFilesIn(directory: string, warn: (line: string) => void): r
     refuse('not-found', `${directory} is one file, and --all-spaces takes a directory`, 'Restore it with --space NAME.')
   const found = namesIn(directory)
   const isPresent = (name: string): boolean => statSync(fileOf(name), { throwIfNoEntry: false })?.isFile() === true
-  const spaces = readManifest(directory) ?? found.filter((name) => isSpaceName(name) && isPresent(name))
+  const spaces = readManifest(directory)?.spaces ?? found.filter((name) => isSpaceName(name) && isPresent(name))
   if (!spaces.some(isPresent))
     refuse('not-found', `${directory} has no backups`, 'Name a directory that skein backup --all-spaces has written.')
   for (const name of found)

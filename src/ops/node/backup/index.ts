@@ -4,8 +4,13 @@
  * Guarantees: (1) an interrupted restore resumes; (2) a restore keeps what clients have written. Never: is imported
  * statically by a command, because it loads the server.
  */
+export { createCipher } from './cipher.ts'
+export type { FileCipher } from './cipher.ts'
 export { openDirectory } from './directory-target.ts'
 export type { EtcdFileSummary } from './etcd-source.ts'
+export { keysOfDirectory } from './encrypted-files.ts'
+export type { FileKey } from './encrypted-files.ts'
+export { parseKeyFile } from './key-file.ts'
 export { restoreDataDirectory, restoreLocalCluster } from './new-cluster.ts'
 export { catalogueReader, restoreAllObjects, restoreSavedSpace, tryRestoreSpace } from './restore-spaces.ts'
 export type { ObjectsSource, RestoredObjects, SpacesRestore } from './restore-spaces.ts'

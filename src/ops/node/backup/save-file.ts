@@ -1,15 +1,20 @@
 /** Saves one space to a file, which is renamed into place only when it is complete, verified and fsynced. */
+import { randomUUID } from 'node:crypto'
 import { closeSync, fsyncSync, lstatSync, mkdirSync, openSync, renameSync, writeFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import type { BackupSummary } from '../../../cluster/member/index.ts'
 import { refuse, SkeinError } from '../../../platform/base/index.ts'
+import { nodeChecksums } from '../../../platform/world/node/index.ts'
+import { checkedParts } from '../../backup/index.ts'
 import type { SpaceSource } from '../../backup/index.ts'
 import { NO_QUORUM_HINT, SUFFIX, summaryOf, writeManifest } from '../backup-files/index.ts'
 import { temporaryAt, unwritable } from '../index.ts'
+import type { FileKey } from './encrypted-files.ts'
+import { decrypted, keysOfDirectory } from './encrypted-files.ts'
 import type { EtcdFileSummary } from './etcd-source.ts'
 import { withBackup } from './etcd-source.ts'
 
-export type SaveFileOptions = {
+export type SaveFileOptions = FileKey & {
   readonly replaces: boolean
   /** Rejects a backup that is not in etcd's format. */
   readonly isForEtcd: boolean
@@ -20,7 +25,15 @@ export type VerifiedFile =
   | { readonly type: 'etcd'; readonly summary: EtcdFileSummary }
 
 /** Reads a whole backup or etcd snapshot, which verifies its checksums. */
-export async function verifyFile(path: string): Promise<VerifiedFile> {
+export async function verifyFile(path: string, key: FileKey): Promise<VerifiedFile> {
+  const plaintext = decrypted(path, key)
+  if (plaintext !== undefined) {
+    const parts = checkedParts({ world: nodeChecksums }, plaintext)
+    for (;;) {
+      const part = await parts.next()
+      if (part.done === true) return { type: 'skein', summary: part.value }
+    }
+  }
   return withBackup(path, async (file, etcd) =>
     etcd === undefined ? { type: 'skein', summary: await summaryOf(file) } : { type: 'etcd', summary: etcd },
   )
@@ -40,8 +53,8 @@ export async function saveFile(source: SpaceSource, file: string, options: SaveF
   const { path: unfinished, remove } = temporaryAt(`${path}.unfinished`)
   try {
     const saved = await receiveSince(least, source, async (parts) => {
-      await write(parts, path, unfinished)
-      return verifyFile(unfinished)
+      await write(options.cipher?.encrypt(parts, options.label ?? '') ?? parts, path, unfinished)
+      return verifyFile(unfinished, options)
     })
     if (options.isForEtcd && saved.type !== 'etcd')
       refuse('unimplemented', `${file} was not written, because no etcd could take it`, WHY_NOT_ETCD)
@@ -123,10 +136,13 @@ export async function saveDirectory(
   mkdirSync(directory, { recursive: true })
   const fileOf = (name: string): string => join(directory, `${name}${SUFFIX}`)
   for (const name of sources.keys()) rejectExisting(fileOf(name), options)
-  writeManifest(directory, Array.from(sources.keys()))
+  const { cipher } = options
+  const encryption = cipher && { encryption: { key: cipher.keyId, backup: randomUUID() } }
+  writeManifest(directory, { spaces: Array.from(sources.keys()), ...encryption })
+  const keyOf = keysOfDirectory(directory, cipher)
   let firstError: SkeinError | undefined
   for (const [name, source] of sources) {
-    const result = await saveFile(source, fileOf(name), options).catch((error: unknown) => {
+    const result = await saveFile(source, fileOf(name), { ...options, ...keyOf(name) }).catch((error: unknown) => {
       if (!(error instanceof SkeinError) || error.code !== 'no-leader') throw error
       firstError ??= error
       return error

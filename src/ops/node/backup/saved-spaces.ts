@@ -1,12 +1,14 @@
 /** One interface to the spaces of every kind of backup: a file, a directory of files, or a snapshot of a target. */
-import { createWriteStream, existsSync, openSync, statSync } from 'node:fs'
+import { createWriteStream, existsSync, openSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { refuse } from '../../../platform/base/index.ts'
 import type { BackupContext, ChosenSnapshot } from '../../backup/index.ts'
 import { readSpace } from '../../backup/index.ts'
-import { fileOfSpace, requireFile, spaceFilesIn, SUFFIX } from '../backup-files/index.ts'
+import { allSpaceFilesIn, fileOfSpace, requireFile, spaceFilesIn, SUFFIX } from '../backup-files/index.ts'
 import { withTemporaryDirectory } from '../index.ts'
+import type { FileCipher } from './cipher.ts'
+import { decrypted, keysOfDirectory } from './encrypted-files.ts'
 import type { EtcdFileSummary } from './etcd-source.ts'
 import { withBackup } from './etcd-source.ts'
 import { claimScratchPrefix } from './scratch-directory.ts'
@@ -25,14 +27,19 @@ export interface SavedSpaces {
 }
 
 /** `path` is a directory of `skein backup --all-spaces`, or one backup, which then serves for a space of any name. */
-export function spacesInFiles(path: string): SavedSpaces {
+export function spacesInFiles(path: string, cipher: FileCipher | undefined): SavedSpaces {
   requireFile(path)
+  const keyOf = keysOfDirectory(path, cipher)
   const fileOf = (name: string): string => join(path, `${name}${SUFFIX}`)
   return {
     others: (warn) => spaceFilesIn(path, warn).map(({ name }) => name),
     has: (name) => existsSync(fileOf(name)),
-    placeOf: (name) => (statSync(path).isDirectory() && !existsSync(join(path, 'member')) ? fileOf(name) : path),
-    withFile: async (name, use) => withBackup(resolve(fileOfSpace(path, name)), use),
+    placeOf: (name) => (allSpaceFilesIn(path).length > 0 ? fileOf(name) : path),
+    async withFile(name, use) {
+      const file = resolve(fileOfSpace(path, name))
+      const plaintext = decrypted(file, file === resolve(path) ? { cipher } : keyOf(name))
+      return plaintext === undefined ? withBackup(file, use) : withScratchFile(plaintext, use)
+    },
   }
 }
 
@@ -46,15 +53,15 @@ export function spacesInSnapshot(context: BackupContext, { name: snapshot, momen
       const space =
         moment.spaces.find((one) => one.name === name) ??
         refuse('not-found', `the backup ${snapshot} has no such space`, `It has: ${names.join(', ')}`)
-      return withScratchFile(name, readSpace(context, space), use)
+      return withScratchFile(readSpace(context, space), use)
     },
   }
 }
 
 /** Writes a backup to a private temporary file, because a restore reads it several times. */
-async function withScratchFile<T>(name: string, parts: AsyncIterable<Uint8Array>, use: UseFile<T>): Promise<T> {
+async function withScratchFile<T>(parts: AsyncIterable<Uint8Array>, use: UseFile<T>): Promise<T> {
   return withTemporaryDirectory(claimScratchPrefix(), async (directory) => {
-    const file = join(directory, `${name}${SUFFIX}`)
+    const file = join(directory, `backup${SUFFIX}`)
     await pipeline(parts, createWriteStream(file, { fd: openSync(file, 'w', 0o600) }))
     return use(file)
   })

@@ -1,0 +1,16 @@
+/** The option `--encryption-key-file` of `skein backup` and `skein restore`. */
+import type { FileCipher } from '../../ops/node/backup/index.ts'
+import { readOptionBytes } from '../client-session.ts'
+import type { OptionSpecs, Parsed } from '../options.ts'
+import { option } from '../options.ts'
+
+export const ENCRYPTION_OPTION: OptionSpecs = {
+  'encryption-key-file': option('FILE', 'key of an encrypted backup, as written by skein keygen (default: none)'),
+}
+
+export async function cipherOf(parsed: Parsed): Promise<FileCipher | undefined> {
+  const path = parsed.text('encryption-key-file')
+  if (path === undefined) return undefined
+  const { createCipher, parseKeyFile } = await import('../../ops/node/backup/index.ts')
+  return createCipher(parseKeyFile(path, readOptionBytes(path, '--encryption-key-file')))
+}

@@ -1,0 +1,32 @@
+/** Reads the key of encrypted backups, in the forms in which tools and editors save 32 random bytes. */
+import { isUtf8 } from 'node:buffer'
+import { refuse } from '../../../platform/base/index.ts'
+import { fileText } from '../../../platform/world/node/index.ts'
+import { commandLine } from '../index.ts'
+
+const KEY_BYTES = 32
+const HEX = /^(?:0x)?([0-9a-f]{64})$/i
+const BASE64 = /^[\w+/-]{43}=?$/
+
+/** Accepts hex or base64, in any text encoding and with any white space, or the raw bytes. Rejects a passphrase. */
+export function parseKeyFile(path: string, bytes: Uint8Array): Uint8Array {
+  const written = fileText(bytes)
+  const hex = HEX.exec(written.replaceAll(/\s/g, ''))?.[1]
+  if (hex !== undefined) return Buffer.from(hex, 'hex')
+  // Only base64 of 32 bytes survives the round trip: it leaves the last two bits zero.
+  const base64 = written.trim().replace(/=$/, '').replaceAll('+', '-').replaceAll('/', '_')
+  const decoded = Buffer.from(base64, 'base64url')
+  if (BASE64.test(written.trim()) && decoded.toString('base64url') === base64) return decoded
+  if (bytes.length === KEY_BYTES && !isText(bytes)) return bytes
+  return refuse(
+    'invalid-request',
+    `${path} must have a key of 32 random bytes, as 64 hex digits, in base64 or raw${bytes.length === 0 ? ', but is empty' : ''}`,
+    `A passphrase is not accepted. For new backups, create a key with ${commandLine('keygen backup-key')}`,
+  )
+}
+
+/** Whether the bytes are UTF-8, or Latin letters in UTF-16. Fewer than one random key in ten million is. */
+function isText(bytes: Uint8Array): boolean {
+  const isUtf16 = bytes.filter((byte) => byte === 0).length >= KEY_BYTES / 2 - 1
+  return isUtf16 || isUtf8(bytes)
+}
