@@ -44,7 +44,7 @@ async function story(
     assert.equal((await s3('PUT', `/photos/${name}`, { body: name === 'cat' ? LARGE : name })).status, 200)
   const first = await run('backup', place, '--all-spaces', '--files', ...at)
   assert.equal(first.code, 0, first.stderr)
-  assert.match(first.stdout, /default, and 2 files with 8\.6 MiB\n {2}sent 2 of 2 chunks/)
+  assert.match(first.stdout, /default, and 2 objects with 8\.6 MiB\n {2}sent 2 of 2 chunks/)
   assert.equal((await s3('DELETE', '/photos/cat')).status, 204)
   assert.match((await run('backup', place, '--all-spaces', '--files', ...at)).stdout, /sent 0 of 0 chunks/)
   const listed = await run('backup', 'list', place)
@@ -52,7 +52,7 @@ async function story(
   const [, moment = ''] = /\n(\S+)/.exec(listed.stdout) ?? []
   assert.match((await run('backup', 'check', place)).stdout, /2 snapshots and 2 chunks are intact/)
   const restored = await run('restore', place, '--bucket', 'photos', '--at', moment, ...at)
-  assert.match(restored.stdout, /1 file with 8\.6 MiB is back/, restored.stderr)
+  assert.match(restored.stdout, /1 object with 8\.6 MiB is back/, restored.stderr)
   assert.deepEqual((await s3('GET', '/photos/cat')).bytes, LARGE)
   const forgotten = await run('backup', 'forget', place, '--keep-days', '0')
   assert.match(forgotten.stdout, /1 snapshot forgotten, 1 kept, 8\.\d MiB freed/, forgotten.stderr)

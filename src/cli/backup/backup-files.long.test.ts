@@ -52,7 +52,7 @@ test('corruption in a backup is detected, never restored, and repaired by the ne
     assert.match(found.stdout, /photos\/cat: chunks\/.* (?:is damaged|has \d+ of \d+ bytes|is missing)/)
     const restored = await skein(['restore', target, '--bucket', 'photos', '--force', ...at])
     assert.equal(restored.code, 1)
-    assert.match(restored.stdout, /1 file with 5 B is back in photos\n.*not have whole: 1\n.*photos\/cat/)
+    assert.match(restored.stdout, /1 object with 5 B is back in photos\n.*damaged in the backup: 1\n.*photos\/cat/)
     assert.match((await skein(save)).stdout, /sent 1 of 1 chunk/)
     assert.equal((await skein(check)).code, 0)
   }
@@ -60,10 +60,10 @@ test('corruption in a backup is detected, never restored, and repaired by the ne
   // Restore a single object; existing objects are kept.
   assert.equal((await s3('DELETE', '/photos/cat')).status, 204)
   const one = await skein(['restore', target, '--bucket', 'photos', '--file', 'cat', ...at])
-  assert.match(one.stdout, /1 file with 195 KiB is back/, one.stderr)
+  assert.match(one.stdout, /1 object with 195 KiB is back/, one.stderr)
   assert.deepEqual((await s3('GET', '/photos/cat')).bytes, LARGE.subarray(0, 200_000))
   assert.equal((await s3('PUT', '/photos/note', { body: 'newer' })).status, 200)
-  assert.match((await skein(['restore', target, '--bucket', 'photos', ...at])).stdout, /2 files existed and stayed/)
+  assert.match((await skein(['restore', target, '--bucket', 'photos', ...at])).stdout, /2 objects existed and stayed/)
   assert.equal((await s3('GET', '/photos/note')).body, 'newer')
 
   assert.equal((await skein(['backup', 'list', target])).stdout.trim().split('\n').length, 5)
@@ -134,7 +134,7 @@ test('a cluster is restored with its objects, permissions and working access key
   const save = ['backup', target, '--all-spaces', '--files', '--endpoints', endpoints.join(), ...AS_ROOT]
   const saved = await skein(save)
   assert.equal(saved.code, 0, saved.stderr)
-  assert.match(saved.stdout, /default, and 5 files with 13\.6 MiB\n {2}sent 4 of 4 chunks, 13\.7 MiB/)
+  assert.match(saved.stdout, /default, and 5 objects with 13\.6 MiB\n {2}sent 4 of 4 chunks, 13\.7 MiB/)
   assert.match((await skein(save)).stdout, /sent 0 of 4 chunks/)
   const refused = await skein([...save.slice(0, -2), '--user', 'ann:secret'])
   assert.equal(refused.code, 1, 'only root may read all files')
@@ -168,7 +168,7 @@ test('a cluster is restored with its objects, permissions and working access key
   const fresh = again.ready.servers.map(({ address }) => address)
   const filled = await skein(['restore', target, '--all-spaces', '--endpoints', fresh.join(), ...AS_ROOT])
   assert.equal(filled.code, 0, filled.stderr)
-  assert.match(filled.stdout, /5 files with 13\.6 MiB are back in closed, photos\n.*\n?.*access keys open files again/)
+  assert.match(filled.stdout, /5 objects with 13\.6 MiB are back in closed, photos\n.*\n?.*access keys restored/)
 
   // Dates, ETags, metadata and access keys are unchanged.
   const [at = ''] = fresh

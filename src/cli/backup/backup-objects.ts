@@ -63,12 +63,12 @@ function printReport(
       lostChunks,
       ...(lacksFiles !== undefined && { lacksFiles: lacksFiles.message }),
     })
-  const what = files === undefined ? '' : `, and ${count(files.count, 'file')} with ${formatSize(files.bytes)}`
+  const what = files === undefined ? '' : `, and ${count(files.count, 'object')} with ${formatSize(files.bytes)}`
   output.print(`${name}: ${spaces.join(', ')}${what}`)
   output.print(`  sent ${sentChunks} of ${count(chunks, 'chunk')}, ${formatSize(sentBytes)}`)
   if (lostChunks > 0)
     output.print(
-      `  No server could give ${count(lostChunks, 'chunk')}. skein backup check names the files that need them.`,
+      `  No server could give ${count(lostChunks, 'chunk')}. skein backup check names the objects that need them.`,
     )
-  if (lacksFiles !== undefined) output.print(`  The files are not in it: ${lacksFiles.message}`)
+  if (lacksFiles !== undefined) output.print(`  The objects are not in it: ${lacksFiles.message}`)
 }

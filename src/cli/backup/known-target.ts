@@ -23,7 +23,7 @@ export function checkSelection(parsed: Parsed, place: string): void {
   if (ofTarget !== undefined && !isTarget(place))
     refuse(
       'not-found',
-      `${place} has no backups with files, so --${ofTarget} selects nothing`,
+      `${place} has no backups with objects, so --${ofTarget} selects nothing`,
       'skein backup TARGET --all-spaces --files makes them.',
     )
 }

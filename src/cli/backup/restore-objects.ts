@@ -69,7 +69,7 @@ export function printObjects(output: Output, restored: RestoredObjects, whole?: 
 function describeObjects(output: Output, { report, withKeys }: RestoredObjects, whole: SavedObjects | undefined): void {
   const { files, bytes, kept, lackOldVersions, damaged, buckets, staysClosed, missingUsers, accessKeys } = report
   const where = buckets.length === 0 ? '' : ` in ${buckets.join(', ')}`
-  output.print(`${count(files, 'file')} with ${formatSize(bytes)} ${files === 1 ? 'is' : 'are'} back${where}`)
+  output.print(`${count(files, 'object')} with ${formatSize(bytes)} ${files === 1 ? 'is' : 'are'} back${where}`)
   if (report.wasDeleted)
     output.print('  The object was already deleted when this backup was made. Choose an earlier one with --at.')
   for (const { bucket, rule, isOld, count: number, firstKey, firstMs } of report.expiring) {
@@ -89,23 +89,23 @@ function describeObjects(output: Output, { report, withKeys }: RestoredObjects, 
   if (whole !== undefined && buckets.length > 0 && whole.withRules !== true)
     output.print('  Backups of versions before 0.5.0 have no lifecycle rules. If the buckets had any, set them again.')
   if (kept.length > 0)
-    output.print(`  ${count(kept.length, 'file')} existed and stayed as they are. --force replaces them.`)
+    output.print(`  ${count(kept.length, 'object')} existed and stayed as they are. --force replaces them.`)
   if (lackOldVersions.length > 0)
     output.print(
-      `  ${count(lackOldVersions.length, 'file')} came without some old versions: the bucket keeps none, or has others in their place`,
+      `  ${count(lackOldVersions.length, 'object')} came without some old versions: the bucket keeps none, or has others in their place`,
     )
-  if (damaged.length > 0) output.print(`  Files that the backup does not have whole: ${damaged.length}`)
+  if (damaged.length > 0) output.print(`  Objects that are damaged in the backup: ${damaged.length}`)
   for (const { name, reason } of damaged) output.print(`    ${inOneLine(name)}: ${inOneLine(reason)}`)
   for (const bucket of staysClosed)
     output.print(
-      `  ${bucket} stays closed: an interrupted restore has brought back only some of its files. Restore the whole bucket, or open it as it is: ${commandLine(`bucket open ${bucket}`)}`,
+      `  ${bucket} stays closed: an interrupted restore has brought back only some of its objects. Restore the whole bucket, or open it as it is: ${commandLine(`bucket open ${bucket}`)}`,
     )
   if (missingUsers.length > 0)
     output.print(`  These users of the backup do not exist in this cluster: ${missingUsers.join(', ')}`)
   if (accessKeys.length > 0)
     output.print(
-      `  ${count(accessKeys.length, 'access key')} open files again if this cluster has the key of the old one`,
+      `  ${count(accessKeys.length, 'access key')} restored; they work only with the old cluster’s key`,
     )
   else if (whole !== undefined && !withKeys)
-    output.print('  Access keys were left out, because the cluster had files or keys already.')
+    output.print('  Access keys were left out, because the cluster had buckets or access keys already.')
 }

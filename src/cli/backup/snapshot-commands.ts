@@ -66,7 +66,7 @@ async function list(context: BackupContext, output: Output): Promise<number> {
   }))
   const columns = [
     { title: 'SNAPSHOT', leaveOut: 0 },
-    { title: 'FILES', leaveOut: 0 },
+    { title: 'OBJECTS', leaveOut: 0 },
     { title: 'SPACES', leaveOut: 1 },
   ]
   for (const line of table(output, columns, rows)) output.print(line)
