@@ -318,6 +318,22 @@ tests:
             exp_annotations:
               summary: 'p99 latency of PutObject is 7.96s at skein.'
               action: 'See the disks, the event loops and the load of its servers. What happened: `skein status --since 15m`.'
+  # Three clusters without a backup at first: one expects none, and one makes its first after 20 hours.
+  - interval: 1m
+    input_series:
+      - { series: 'skein_backup_expected{job="never-saved", instance="a"}', values: '1x1700' }
+      - { series: 'skein_backup_expected{job="scratch", instance="b"}', values: '0x1700' }
+      - { series: 'skein_backup_expected{job="saved", instance="c"}', values: '1x1700' }
+      - { series: 'skein_backup_last_success_timestamp_seconds{job="saved", instance="d"}', values: '_x1200 72000x500' }
+    alert_rule_test:
+      - { eval_time: 25h, alertname: SkeinBackupMissing, exp_alerts: [] }
+      - eval_time: 27h
+        alertname: SkeinBackupMissing
+        exp_alerts:
+          - exp_labels: { severity: warning, job: never-saved }
+            exp_annotations:
+              summary: 'No backup of never-saved has ever succeeded.'
+              action: 'See why `skein backup TARGET --all-spaces --files` does not run, or fails. What happened: `skein status --since 15m`.'
   # Backups were made after 1 and 25 hours, and then no more. One server was cut off, and knows the first one only.
   - interval: 1h
     input_series:

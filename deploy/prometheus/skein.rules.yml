@@ -144,7 +144,14 @@ groups:
         annotations:
           summary: 'The disk of {{ $labels.instance }} has returned corrupt object data, which is repaired from other replicas.'
           action: 'Check the disk for errors, and replace it if this recurs. What happened: `skein status --since 15m`.'
-      # A cluster that was never backed up may need no backups.
+      # A cluster may need no backups, so this fires only if a server has --expect-backups.
+      - alert: SkeinBackupMissing
+        expr: max by (namespace, job) (skein_backup_expected) == 1 unless max by (namespace, job) (skein_backup_last_success_timestamp_seconds)
+        for: 26h
+        labels: { severity: warning }
+        annotations:
+          summary: 'No backup of {{ $labels.job }} has ever succeeded.'
+          action: 'See why `skein backup TARGET --all-spaces --files` does not run, or fails. What happened: `skein status --since 15m`.'
       - alert: SkeinBackupOld
         expr: time() - max by (namespace, job) (skein_backup_last_success_timestamp_seconds) > 2 * 86400
         labels: { severity: warning }

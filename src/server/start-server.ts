@@ -96,6 +96,7 @@ export function startServer(
           addPort(metrics, stats)
           addValidities(metrics, stats.validities, world.clock.wallMs())
         }
+        metrics.gauge('skein_backup_expected', '1 if the server has --expect-backups.', options.expectBackups ? 1 : 0)
         addStorage(metrics, files.figures(), server.spaces.margins())
         if (now !== undefined) addVitals(metrics, now)
         return [...server.requests.metrics(), ...server.spaces.metrics(), ...metrics.list]

@@ -52,6 +52,7 @@ export const SERVER_OPTIONS: OptionSpecs = {
   insecure: flag('allow a non-loopback address without TLS'),
   cors: option('ORIGIN,…', 'allowed CORS origins; * allows all, as in etcd (default: none)'),
   ...HOST_OPTIONS,
+  'expect-backups': flag('make doctor, the console and an alert warn if no backup with --files has ever succeeded'),
   console: flag('serve the console to everyone, even without authentication or mTLS'),
   ...TLS_OPTIONS,
   dial: option(
@@ -210,6 +211,7 @@ function serverOptions(parsed: Parsed, { isAlone = false, access }: EtcdModeOpti
     ...(cors !== undefined && { cors: cors.split(',').map((origin) => origin.trim()) }),
     ...httpHostsOf(parsed),
     ...(access !== undefined && { access }),
+    ...(parsed.flag('expect-backups') && { expectBackups: true }),
     ...(parsed.flag('console') && { console: true }),
     ...(advertise !== undefined && { advertise }),
     ...(zone !== undefined && { zone }),

@@ -104,6 +104,8 @@ export type ServerOptions = {
   readonly access?: AccessRules
   /** Serves the web console to everyone. By default a non-loopback server serves it only with auth or mTLS enabled. */
   readonly console?: boolean
+  /** Reports it as a problem if no backup with `--files` has ever succeeded. Default: false. */
+  readonly expectBackups?: boolean
   /** Memory and disk limits. The defaults assume a dedicated machine. */
   readonly tuning?: Partial<Tuning>
   /** Addresses to dial instead of the advertised ones, by member name. For proxies. Default: none. */

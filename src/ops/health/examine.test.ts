@@ -88,6 +88,16 @@ test('warns about a stale backup if the cluster was ever backed up', () => {
   assert.deepEqual(codes(9, 3.5), ['backup-old: The last full backup is 3 days old.'])
 })
 
+test('warns that no backup has succeeded only if a server expects backups', () => {
+  const codes = (...texts: readonly string[]): readonly string[] => {
+    const figures = new Map(MEMBERS.map(({ id }, at) => [id, parseMetrics(texts[at] ?? '')]))
+    return examine([1, 2, 3], { figures }).findings.map(({ code }) => code)
+  }
+  assert.deepEqual(codes('skein_backup_expected 0\n'), [])
+  assert.deepEqual(codes('skein_backup_expected 1\n'), ['backup-missing'])
+  assert.deepEqual(codes('skein_backup_expected 1\n', 'skein_backup_last_success_timestamp_seconds 1\n'), [])
+})
+
 test('a server that a peer reaches is not reported as down', () => {
   const figures = new Map([
     [1n, parseMetrics('etcd_network_active_peers{Remote="3"} 1\n')],

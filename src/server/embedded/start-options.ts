@@ -38,6 +38,7 @@ const START: OptionNames<StartOptions> = {
   httpHosts: true,
   access: true,
   console: true,
+  expectBackups: true,
   tuning: true,
   dialOverrides: true,
   beginsAsOlder: true,

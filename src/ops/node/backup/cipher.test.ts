@@ -63,9 +63,10 @@ test('a file is bound to its name and key', () => {
 })
 
 test('the stored format stays readable', () => {
-  const stored = 'GOLDEN'
+  const stored =
+    'U0tFSU5FTkMBbD8GK+AeDfVmvk57+GD6O1ZAYP4rn6RW0O/OiGzhFQCeWaUUIq/BK4KjU3/w285+7DXWntw6GJ7m8X2C81OlU/mqlssL486Jg20CneW6wZ+Blqt1YDpdQmC+suGODg=='
   assert.equal(Buffer.from(cipher.open('name', Buffer.from(stored, 'base64'))).toString(), 'secret')
-  assert.equal(cipher.digest(Buffer.from('secret')), 'DIGEST')
+  assert.equal(cipher.digest(Buffer.from('secret')), 'e55b176b356b415b555e94aeac3d4c2ecd1ea66601376819a3dc45bf4fa1bd55')
 })
 
 test('a key file is read as tools and editors save it', () => {
