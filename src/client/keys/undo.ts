@@ -8,52 +8,10 @@ import { isWaiterKey } from '../../protocol/wire/index.ts'
 import { keysOf } from '../bytes.ts'
 import { codecs } from '../codec.ts'
 import type { Call } from '../rpc/calls.ts'
-import type { CallOptions, Keys } from '../types.ts'
 import { readBounds } from './history.ts'
 import type { KeyCalls } from './key-types.ts'
 import { when } from './transaction.ts'
-
-/** Needs `key` or `prefix`, and one of `since`, `withinMs` and `revision`. `timeoutMs` applies to each request. */
-export type UndoOptions = Keys &
-  CallOptions & {
-    /** Undoes the changes after this time: those that `history` lists for it. */
-    readonly since?: Date
-    /** Undoes the changes of the last this many milliseconds, by the servers' clocks. */
-    readonly withinMs?: number
-    /** Undoes the changes after this revision. */
-    readonly revision?: number
-    /** Keys that changed after this revision keep their values. Default: the revision at which the undo starts. */
-    readonly untilRevision?: number
-    /** Reports what would be reverted, and writes nothing. */
-    readonly dryRun?: boolean
-    /** Also reverts keys that had or have a lease. A key keeps its current lease; an expired one does not return. */
-    readonly includeLeased?: boolean
-    /** Called for each key that differs, once its outcome is known. */
-    readonly onKey?: (key: UndoneKey) => void
-  }
-
-export type UndoneKey = {
-  readonly key: Uint8Array
-  /** What reverting the key takes. */
-  readonly action: 'create' | 'change' | 'delete'
-  /** `conflict`: the key changed after `untilRevision`. `leased`: skipped without `includeLeased`. */
-  readonly outcome: 'reverted' | 'conflict' | 'leased'
-}
-
-export type UndoResult = {
-  /** The revision that the keys were reverted to. */
-  readonly revision: number
-  readonly untilRevision: number
-  /** The revision at which the undo started. Undoing to it reverses the undo. */
-  readonly revisionBefore: number
-  readonly reverted: number
-  /** The keys that were left alone, because they changed after `untilRevision`. */
-  readonly conflicts: readonly Uint8Array[]
-  /** The number of keys that were skipped because of a lease. */
-  readonly leased: number
-  /** Whether reverted keys look like a queue's, whose completed jobs would then run again. */
-  readonly hasJobs: boolean
-}
+import type { UndoneKey, UndoOptions, UndoResult } from './undo-types.ts'
 
 /** A key's state at the two revisions. Undefined means that it did not exist. */
 type Difference = { readonly key: Uint8Array; readonly old: KeyValue | undefined; readonly now: KeyValue | undefined }
@@ -152,7 +110,9 @@ async function revisionsOf(
   const { revisionThen, oldestRevision, oldestMs, newestRevision } = await readBounds(call, options)
   const { revision = revisionThen, untilRevision = newestRevision } = options
   if (revision < oldestRevision) {
-    const time = oldestMs === undefined ? '' : `${new Date(oldestMs).toISOString()}, or `
+    // Swedish formats times as ISO 8601 does. Rounding up makes the printed time a valid target.
+    const utc = new Intl.DateTimeFormat('sv', { timeZone: 'UTC', dateStyle: 'short', timeStyle: 'medium' })
+    const time = oldestMs === undefined ? '' : `${utc.format(oldestMs + 999).replace(' ', 'T')}Z, or `
     const message = `nothing was reverted: the history reaches back only to ${time}revision ${oldestRevision}`
     const hint = 'Choose a later point, or restore a backup into another space.'
     throw new SkeinError({ ...failure('compacted', message), hint })
