@@ -66,7 +66,11 @@ export function spaceHandlers(spaces: Spaces): ReadonlyMap<string, UnaryHandler>
   const parts: UnaryHandler = (bytes, call) => {
     const request = decodeShardsRequest(bytes)
     if (!request.ok) return rejectCall(call, request.error)
-    return spaces.parts(request.value, call, call.deadlineMs, respondSpaces(call))
+    return spaces.parts(request.value, call, call.deadlineMs, (result) =>
+      result.ok
+        ? call.respond([encodeSpacesResponse({ ...result.value, drained: [] })])
+        : rejectCall(call, result.error),
+    )
   }
 
   const users: UnaryHandler = (bytes, call) => {

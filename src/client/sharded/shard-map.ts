@@ -2,7 +2,7 @@
  * The client's cached shard map: each shard's key range and replicas. It is fetched from any server, refreshed every
  * few seconds while in use, and refetched when a shard rejects a key.
  */
-import { compareBytes, EMPTY, failure, SkeinError } from '../../platform/base/index.ts'
+import { compareBytes, EMPTY, failure, SkeinError, memoize } from '../../platform/base/index.ts'
 import type { ShardBounds, SpaceView } from '../../protocol/wire/index.ts'
 import { decodeSpacesResponse, encodeShardsRequest, SPACE_PATHS } from '../../protocol/wire/index.ts'
 import type { Calls } from '../rpc/calls.ts'
@@ -34,12 +34,16 @@ export interface ShardMap {
 
 type ChildShard = { readonly parent: string; readonly part: Shard }
 
+const byName = memoize((shards: readonly Shard[]) => new Map(shards.map((shard) => [shard.name, shard])))
+
 const REFRESH_INTERVAL_MS = 3_000
 /** The timeout for identifying a server. Shorter than `REFRESH_INTERVAL_MS`, so that handshakes do not overlap. */
 const TIMEOUT_MS = 2_000
 
 export function createShardMap({ world, connections, balancer, call }: Calls, space: string): ShardMap {
   let known: readonly Shard[] | undefined
+  /** The servers' last shard map, without children learned from redirects. */
+  let listed: { readonly shards: readonly Shard[]; readonly fingerprint: number } = { shards: [], fingerprint: 0 }
   let asking: Promise<readonly Shard[]> | undefined
   /** True if the shard map may be stale, so the next fetch must ask the servers for an up-to-date one. */
   let isStale = false
@@ -54,10 +58,16 @@ export function createShardMap({ world, connections, balancer, call }: Calls, sp
   const ask = async (options: CallOptions | undefined): Promise<readonly Shard[]> => {
     const fresh = isStale
     isStale = false
-    const message = encodeShardsRequest({ name: space, fresh })
+    const before = listed
+    // After a shard has rejected a key, do not trust a hash.
+    const fingerprint = known === undefined ? 0 : before.fingerprint
+    const message = encodeShardsRequest({ name: space, fresh, fingerprint })
     const rpc = { path: SPACE_PATHS.parts, message, writes: false, decode: decodeSpacesResponse }
     try {
-      known = withChildren(shardsOf((await call(rpc, options)).spaces), children)
+      const response = await call(rpc, options)
+      const isUnchanged = fingerprint !== 0 && response.fingerprint === fingerprint
+      listed = isUnchanged ? before : { shards: shardsOf(response.spaces), fingerprint: response.fingerprint ?? 0 }
+      known = withChildren(listed.shards, children)
     } catch (error) {
       isStale ||= fresh
       throw error
@@ -118,10 +128,8 @@ export function createShardMap({ world, connections, balancer, call }: Calls, sp
     }
   }
 
-  const rolesIn = (name: string): readonly Role[] => {
-    const part = known?.find((one) => one.name === name)
-    return members.map((member) => roleOf(part, member))
-  }
+  const shardNamed = (name: string): Shard | undefined => known && byName(known).get(name)
+  const rolesIn = (name: string): readonly Role[] => members.map((member) => roleOf(shardNamed(name), member))
 
   return {
     all,
@@ -130,7 +138,7 @@ export function createShardMap({ world, connections, balancer, call }: Calls, sp
       return parts[indexOfKey(parts, key)] ?? nothing(space)
     },
     invalidate(part) {
-      if (known?.includes(part) !== true) return
+      if (shardNamed(part.name) !== part) return
       known = undefined
       isStale = true
       roles.clear()

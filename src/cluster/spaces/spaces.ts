@@ -319,6 +319,7 @@ export function createSpaces(
     ...createShardSplits({ home, levels: member.levels, limit, change, drawCopyId: () => randomReplicaId(world) }),
     ...createShardedSpaces({
       home,
+      served,
       clock: world.clock,
       readers,
       levels: member.levels,

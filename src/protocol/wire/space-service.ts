@@ -142,12 +142,16 @@ export type ShardsRequest = {
   readonly name: string
   /** The client's shard map is stale, so the server must get a newer one from a leader. */
   readonly fresh: boolean
+  /** The `fingerprint` of the client's shard map. If it still matches, the response lists no shards. */
+  readonly fingerprint?: number
 }
 /** The response of the Spaces RPCs: the created, changed or deleted space, or all spaces. */
 export type SpacesResponse = {
   readonly spaces: readonly SpaceView[]
   /** The drained members. Set only by `List` and `Drain`. */
   readonly drained: readonly DrainedView[]
+  /** A non-zero hash of the shards' bounds, leaders and replicas. Set only by `Parts`, and not by older versions. */
+  readonly fingerprint?: number
 }
 export type DrainedView = { readonly memberId: bigint; readonly name: string }
 
@@ -281,12 +285,13 @@ const LIST: MessageCodec<ListSpacesRequest> = message<ListSpacesRequest>(
 const SHARDS: MessageCodec<ShardsRequest> = message<ShardsRequest>('PartsRequest', () => ({ name: '', fresh: false }), {
   name: stringField(1),
   fresh: boolField(2),
+  fingerprint: uint64Field(3),
 })
 
 const SPACES: MessageCodec<SpacesResponse> = message<SpacesResponse>(
   'SpacesResponse',
   () => ({ spaces: [], drained: [] }),
-  { spaces: repeatedField(2, SPACE), drained: repeatedField(3, DRAINED) },
+  { spaces: repeatedField(2, SPACE), drained: repeatedField(3, DRAINED), fingerprint: uint64Field(4) },
 )
 
 export const decodeCreateSpaceRequest: MessageCodec<CreateSpaceRequest>['decode'] = CREATE.decode

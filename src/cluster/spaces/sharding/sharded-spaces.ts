@@ -1,6 +1,17 @@
 /** Creates sharded spaces and lists their shards. Each shard is a Raft group, like a strong space. */
 import type { Done, Failure, MemberId, Result } from '../../../platform/base/index.ts'
-import { compareBytes, err, failure, firstVersionWith, LEVELS, ok, text } from '../../../platform/base/index.ts'
+import {
+  compareBytes,
+  err,
+  failure,
+  firstVersionWith,
+  LEVELS,
+  ok,
+  text,
+  crc32,
+  memoize,
+  utf8,
+} from '../../../platform/base/index.ts'
 import { isOpenShard, shardsOfSpace } from '../../../replication/replica/index.ts'
 import type { Credentials, Levels, Metadata } from '../../member/index.ts'
 import type {
@@ -10,6 +21,7 @@ import type {
   ShardsRequest,
   SpaceReplica,
   SpaceRecord,
+  SpacesResponse,
   SpaceView,
 } from '../../../protocol/wire/index.ts'
 import {
@@ -24,6 +36,7 @@ import type { ChangeCatalogue } from '../placement-requests.ts'
 import { retryPlacement } from '../placement-requests.ts'
 import type { PlacementServer } from '../../placement/index.ts'
 import { createPlacer } from '../../placement/index.ts'
+import type { ReplicaLocations } from '../replica-locations.ts'
 import { notShardedError } from './split-requests.ts'
 import type { ShardMapAccess } from './shard-auth.ts'
 
@@ -42,11 +55,12 @@ export interface ShardedSpaces {
    * Lists a space's shards in key order. A `fresh` request falls back to the local catalogue if no leader is reachable,
    * as shards work without the home group. Errors: space-unknown, space-kind, permission-denied, and those of a read.
    */
-  parts(ask: ShardsRequest, by: Credentials, deadlineMs: number, done: Done<readonly SpaceView[]>): void
+  parts(ask: ShardsRequest, by: Credentials, deadlineMs: number, done: Done<Omit<SpacesResponse, 'drained'>>): void
 }
 
 export type ShardedSpacesContext = {
   readonly home: Pick<Metadata, 'spaces' | 'linearizable'>
+  readonly served: Pick<ReplicaLocations, 'leaderOf' | 'version'>
   readonly clock: Pick<World['clock'], 'monotonicMs'>
   readonly readers: Pick<ShardMapAccess, 'refusal'>
   readonly levels: Pick<Levels, 'need'>
@@ -64,18 +78,25 @@ export type ShardedSpacesContext = {
 const FRESH_MS = 1_000
 
 export function createShardedSpaces(context: ShardedSpacesContext): ShardedSpaces {
-  const { home, levels, limit, change, viewOf, readers, clock } = context
+  const { home, levels, limit, change, viewOf, readers, clock, served } = context
 
   const recordsOf = (name: string): readonly SpaceRecord[] => shardsOfSpace(home.spaces(), name).filter(isOpenShard)
   const viewsOf = (parts: readonly SpaceRecord[]): readonly SpaceView[] =>
     parts.map(viewOf).sort((a, b) => compareBytes(a.partStart, b.partStart))
-  const known = (name: string, by: Credentials): Result<readonly SpaceView[]> => {
-    const parts = recordsOf(name)
-    if (parts.length > 0) {
-      const refusal = readers.refusal(parts, by)
-      return refusal === undefined ? ok(viewsOf(parts)) : err(refusal)
-    }
-    return err(notShardedError(name, home.spaces()))
+  const refusalOf = (name: string, by: Credentials): Failure | undefined => {
+    const shards = shardsOfSpace(home.spaces(), name)
+    return shards.length === 0 ? notShardedError(name, home.spaces()) : readers.refusal(shards, by)
+  }
+  /** Every active client polls the shard map, so its fingerprint is computed only after a change. */
+  const cacheOf = memoize((_: readonly SpaceRecord[]) => ({ version: -1, fingerprint: 0 }))
+  const known = (ask: ShardsRequest, by: Credentials): Result<Omit<SpacesResponse, 'drained'>> => {
+    const refusal = refusalOf(ask.name, by)
+    if (refusal !== undefined) return err(refusal)
+    const cache = cacheOf(shardsOfSpace(home.spaces(), ask.name))
+    if (cache.version !== served.version()) cache.fingerprint = fingerprintOf(recordsOf(ask.name), served)
+    cache.version = served.version()
+    const { fingerprint } = cache
+    return ok({ spaces: fingerprint === ask.fingerprint ? [] : viewsOf(recordsOf(ask.name)), fingerprint })
   }
 
   return {
@@ -96,15 +117,24 @@ export function createShardedSpaces(context: ShardedSpacesContext): ShardedSpace
         return retryPlacement(attempt, done)
       })
     },
-    parts({ name, fresh }, by, deadlineMs, done) {
-      const found = known(name, by)
-      if (found.ok && !fresh) return done(found)
+    parts(ask, by, deadlineMs, done) {
+      const isKnown = refusalOf(ask.name, by) === undefined
+      if (isKnown && !ask.fresh) return done(known(ask, by))
       // If the local lookup failed, wait the full deadline for a linearizable read: the space or permission may be too
       // new for the local catalogue.
-      const untilMs = found.ok ? Math.min(limit(deadlineMs), clock.monotonicMs() + FRESH_MS) : limit(deadlineMs)
-      return home.linearizable(untilMs, (confirmed) => done(confirmed.ok || found.ok ? known(name, by) : confirmed))
+      const untilMs = isKnown ? Math.min(limit(deadlineMs), clock.monotonicMs() + FRESH_MS) : limit(deadlineMs)
+      return home.linearizable(untilMs, (confirmed) => done(confirmed.ok || isKnown ? known(ask, by) : confirmed))
     },
   }
+}
+
+/**
+ * Hashes what clients route by. Bounds follow from the set of open shards, and a record's version covers its replicas.
+ * Replica ids are random, which tells apart clusters with equal histories.
+ */
+function fingerprintOf(shards: readonly SpaceRecord[], served: ShardedSpacesContext['served']): number {
+  const lines = shards.map((one) => `${one.number} ${one.founders[0]} ${one.version} ${served.leaderOf(one)}`)
+  return crc32(utf8(lines.join())) + 1
 }
 
 export function shardedSpaceError(name: string): Failure {
