@@ -177,6 +177,7 @@ async function buildConsole(build) {
       modules.map((name) => [join(root, 'src', 'client', `${name}.ts`), join(root, 'web', 'console', `${stand}.ts`)])
     const stands = new Map([
       ...standFor('no-sharding', 'sharded/sharded-space'),
+      ...standFor('no-direct-routing', 'rpc/direct-routing'),
       ...standFor('no-option-table', 'option-table'),
       ...(onlyLooks ? standFor('no-work', ...WORK) : []),
     ])

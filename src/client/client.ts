@@ -109,6 +109,7 @@ export function connectClient(world: World, options: ClientOptions): Client {
       watches.close()
       leases.close()
       calls.asker.close()
+      calls.direct?.close()
     },
     [Symbol.asyncDispose]() {
       client.close()

@@ -272,6 +272,7 @@ const CLIENT_OPTIONS: OptionNames<ClientOptions> = {
   auth: true,
   resendWrites: true,
   hedgeReads: true,
+  dialLeaders: true,
   onCall: true,
   name: true,
   metadata: true,

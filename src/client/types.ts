@@ -33,6 +33,11 @@ export type ClientOptions = {
    */
   readonly hedgeReads?: HedgeOptions
   /**
+   * Dials the leader of a space or shard that no endpoint has a replica of, and uses the endpoints while it cannot be
+   * reached. Turn it off if all calls must pass a proxy. Default: true.
+   */
+  readonly dialLeaders?: boolean
+  /**
    * Called after every unary call (not watches or keep-alives), for metrics and logs. Default: none.
    *
    * ```ts

@@ -1,15 +1,17 @@
 /**
  * A pool of gRPC connections to other servers. Concurrent calls per connection are limited and streams are long-lived,
- * so a connection is added when all are busy, and kept.
+ * so a connection is added when all are busy. Idle ones close, or a server would end up connected to all others.
  *
  * Without TLS, connections use checksums once every server supports them. Older connections close when idle.
  */
 import type { ServerConnection } from '../client/index.ts'
 import { createServerConnection } from '../client/index.ts'
 import { withChecksummedDials } from '../api/listener/index.ts'
-import type { Address, TlsOptions, World } from '../platform/world/index.ts'
+import type { Address, Timer, TlsOptions, World } from '../platform/world/index.ts'
 
 const DIAL_MS = 2_000
+/** A connection closes after one to two such intervals without a call. */
+const IDLE_MS = 60_000
 /** Maximum concurrent calls per pooled connection, below the receiving server's `LIMITS.grpc.maxConcurrentCalls`. */
 const MAX_CALLS = 1_000
 
@@ -25,21 +27,36 @@ export interface Pool {
   close(): void
 }
 
-type Counted = { readonly connection: ServerConnection; readonly hasSums: boolean; calls: number }
+type Counted = { readonly connection: ServerConnection; readonly hasSums: boolean; calls: number; isUsed: boolean }
 
 export function createPool(world: World, tls: TlsOptions | undefined, knowsSums: () => boolean): Pool {
   const servers = new Map<Address, Counted[]>()
   const summed = withChecksummedDials(world)
   let areSumsKnown = false
+  let isClosed = false
   /**
    * Whether new connections should use checksums. Support is cached, because the cluster feature level never decreases.
    */
   const wantsSums = (): boolean => tls === undefined && (areSumsKnown ||= knowsSums())
 
+  let sweep: Timer | undefined
+  const closeIdle = (): void => {
+    for (const [address, known] of servers) {
+      const kept = known.filter(({ isUsed, calls }) => isUsed || calls > 0)
+      for (const one of known) {
+        if (!kept.includes(one)) one.connection.close()
+        one.isUsed = one.calls > 0
+      }
+      if (kept.length === 0) servers.delete(address)
+      else servers.set(address, kept)
+    }
+    sweep = servers.size === 0 ? undefined : world.clock.setTimer(IDLE_MS, closeIdle)
+  }
+
   const connect = (address: Address, others: Counted[]): Counted => {
     const hasSums = wantsSums()
     const connection = createServerConnection(hasSums ? summed : world, address, tls, DIAL_MS)
-    const added = { connection, hasSums, calls: 0 }
+    const added = { connection, hasSums, calls: 0, isUsed: true }
     others.push(added)
     return added
   }
@@ -55,9 +72,13 @@ export function createPool(world: World, tls: TlsOptions | undefined, knowsSums:
       servers.set(address, known)
       const counted = known.find((one) => one.hasSums === hasSums && one.calls < MAX_CALLS) ?? connect(address, known)
       counted.calls++
+      counted.isUsed = true
+      if (!isClosed) sweep ??= world.clock.setTimer(IDLE_MS, closeIdle)
       return { connection: counted.connection, release: () => void counted.calls-- }
     },
     close() {
+      isClosed = true
+      sweep?.cancel()
       for (const { connection } of Array.from(servers.values()).flat()) connection.close()
     },
   }

@@ -19,6 +19,7 @@ import {
   FORWARDED_METADATA,
   PROVE_KEY_PATH,
   RESTORE_PATH,
+  shardedSpaceNameOf,
   SPACE_METADATA,
 } from '../../protocol/wire/index.ts'
 import { rejectCall } from './call.ts'
@@ -30,11 +31,17 @@ export function skeinHandlers(requests: Requests, clockMs: () => number): Readon
     const { appliedIndex, leader, isLearner } = requests.status()
     // Every server has a replica of the space `default`, so Describe omits the routing hints `isHere` and `leads` for
     // it.
-    if (!call.metadata.has(SPACE_METADATA))
-      return call.respond([encodeDescribeResponse({ clusterId, memberId, appliedIndex, wallMs })])
+    const { processId, address } = requests.contact
+    const space = call.metadata.get(SPACE_METADATA)
+    if (space === undefined)
+      return call.respond([encodeDescribeResponse({ clusterId, memberId, appliedIndex, wallMs, processId })])
     const isHere = !call.metadata.has(FORWARDED_METADATA) && leader !== undefined && !isLearner
     const leads = leader === memberId
-    return call.respond([encodeDescribeResponse({ clusterId, memberId, appliedIndex, isHere, leads, wallMs })])
+    // Like `MemberList`, reveal an address only to users. Shards have the users of `default`.
+    const users = shardedSpaceNameOf(space) === undefined ? requests.users : requests.clusterUsers
+    const direct = call.metadata.has(FORWARDED_METADATA) && users.refusal('user', call) === undefined ? { address } : {}
+    const described = { clusterId, memberId, appliedIndex, isHere, leads, wallMs, processId, ...direct }
+    return call.respond([encodeDescribeResponse(described)])
   }
   const proveKey: UnaryHandler = (bytes, call) => {
     const request = decodeProveKeyRequest(bytes)

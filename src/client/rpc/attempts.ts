@@ -10,6 +10,7 @@ import type { AttemptOutcome } from './balancer.ts'
 import { cancelled, CLOSED } from './cancellation.ts'
 import type { WriteTracker } from './write-tracker.ts'
 import type { CallResult, ServerIdentity, ServerConnection } from './connection.ts'
+import type { DirectServer } from './direct-connections.ts'
 import type { Verdict } from '../classify-error.ts'
 import { classifyFailure } from '../classify-error.ts'
 
@@ -24,6 +25,8 @@ const IN_FLIGHT_GRACE_MS = 500
 const BACKOFF = { firstMs: 10, longestMs: 500 } as const
 /** How often a write gets a new deduplication session, after the cluster evicted its own, before it fails. */
 const MAX_NEW_SESSIONS = 3
+/** The server index of an attempt on a direct connection. It precedes the rounds over the endpoints. */
+const DIRECT = -1
 export const ENDED = 'the call was cancelled by its AbortSignal'
 
 /** An event in a call's life cycle. `serverIndex` is the server's index in `InvokerDependencies.connections`. */
@@ -60,6 +63,7 @@ type RunningCall = {
   readonly isClosed: () => boolean
   readonly events: Queue<Event>
   readonly askedMs: number
+  direct: DirectServer | undefined
   /** In-flight attempts, by server index. */
   readonly running: Map<number, Attempt>
   /** The indexes of the servers that the call has tried since its last backoff. */
@@ -100,6 +104,7 @@ export async function runAttempts(
     isClosed,
     events: createQueue(),
     askedMs: world.clock.monotonicMs(),
+    direct: undefined,
     running: new Map(),
     tried: new Set(),
     hopeless: 0,
@@ -119,7 +124,8 @@ export async function runAttempts(
     if (isClosed()) return fail(call, CLOSED)
     // The caller's signal may have been aborted while the auth token was being fetched.
     if (signal?.aborted === true) throw cancelled('the call', signal)
-    const first = parts.firstServer?.first(writes, trustsClocks)
+    call.direct = parts.firstServer?.direct?.()
+    const first = call.direct === undefined ? parts.firstServer?.first(writes, trustsClocks) : DIRECT
     if (first === undefined) startAnother(call)
     else start(call, first)
     const hedgeMs = writes ? undefined : parts.hedging.delayMs()
@@ -146,7 +152,8 @@ function afterEvent(call: RunningCall, event: Event): Uint8Array | undefined {
     case 'ended':
       return afterEnd(call, event.place, event.end)
     case 'silent':
-      parts.balancer.failed(event.place)
+      if (event.place === DIRECT) call.direct?.failed()
+      else parts.balancer.failed(event.place)
       return suspect(call, event.place, 'is silent')
     case 'slow':
       noteSearch(call, event.place, event.searching)
@@ -197,12 +204,12 @@ function afterFailure(call: RunningCall, serverIndex: number, { error, again, is
   if (error.code === 'session-stale' && claim.open === undefined && call.newSessions++ < MAX_NEW_SESSIONS) {
     // The cluster has evicted the write's deduplication session. Nothing was written, so retrying in a new one is safe.
     claim.renew()
-    parts.connections[serverIndex]?.forgetIntroduction()
+    connectionOf(call, serverIndex).forgetIntroduction()
     start(call, serverIndex)
     return undefined
   }
   call.last = error
-  call.hopeless = isHopeless ? call.hopeless + 1 : 0
+  call.hopeless = isHopeless && serverIndex !== DIRECT ? call.hopeless + 1 : 0
   if (error.code !== 'unreachable') call.refusal = isHopeless ? error : undefined
   const isLost = claim.open !== undefined && !claim.isRepeatable
   // Do not fail fast on `no-leader` at first: servers that have just reconnected need time to elect one.
@@ -242,7 +249,7 @@ function suspect(call: RunningCall, serverIndex: number, why: string): undefined
   if (attempt === undefined || attempt.isSuspect || call.refused !== undefined) return
   if (asking.writes && !claim.isRepeatable) return
   attempt.isSuspect = true
-  const address = parts.connections[serverIndex]?.address ?? ''
+  const address = connectionOf(call, serverIndex).address
   if (asking.writes) claim.isUnderWay(serverIndex, failure('outcome-unknown', `${address} ${why}`))
   if (!isLive(call) && tried.size < parts.connections.length) retry(call, 'elsewhere', true)
 }
@@ -251,7 +258,7 @@ function suspect(call: RunningCall, serverIndex: number, why: string): undefined
  * Records that a server finds no replica of the space, so that a lost space is not reported as an unreachable cluster.
  */
 function noteSearch(call: RunningCall, serverIndex: number, searching: CallResult | undefined): void {
-  const address = call.parts.connections[serverIndex]?.address ?? ''
+  const address = connectionOf(call, serverIndex).address
   if (searching !== undefined) call.search = { serverIndex, error: classifyFailure(address, searching, false).error }
   else if (call.search?.serverIndex === serverIndex) call.search = undefined
 }
@@ -260,7 +267,8 @@ function noteSearch(call: RunningCall, serverIndex: number, searching: CallResul
 function afterSlowness(call: RunningCall, serverIndex: number): undefined {
   const { parts, asking, claim, running, tried } = call
   const attempt = running.get(serverIndex)
-  if (attempt === undefined || attempt.isSuspect || call.refused !== undefined || parts.connections.length === 1) return
+  if (attempt === undefined || attempt.isSuspect || call.refused !== undefined || isOnlyServer(call, serverIndex))
+    return
   if (attempt.withdraw() && asking.writes) claim.mayHaveEffect(failure('outcome-unknown', 'it was withdrawn'))
   settle(call, serverIndex, 'failed')
   if (tried.size >= parts.connections.length) tried.clear()
@@ -274,12 +282,21 @@ function afterAbort(call: RunningCall): never {
   return fail(call, failure('cancelled', ENDED))
 }
 
+const connectionOf = ({ parts, direct }: RunningCall, serverIndex: number): ServerConnection =>
+  (serverIndex === DIRECT ? direct?.connection : parts.connections[serverIndex]) as ServerConnection
+
+const isOnlyServer = ({ parts }: RunningCall, serverIndex: number): boolean =>
+  parts.connections.length === 1 && serverIndex !== DIRECT
+
 function start(call: RunningCall, serverIndex: number): void {
   const { parts, asking, events } = call
-  const connection = parts.connections[serverIndex] as ServerConnection
+  const connection = connectionOf(call, serverIndex)
   const beganMs = call.world.clock.monotonicMs()
-  call.tried.add(serverIndex)
-  parts.balancer.began(serverIndex)
+  if (serverIndex === DIRECT) call.direct?.began()
+  else {
+    call.tried.add(serverIndex)
+    parts.balancer.began(serverIndex)
+  }
   const withdraw = connection.call(
     {
       path: asking.path,
@@ -292,7 +309,7 @@ function start(call: RunningCall, serverIndex: number): void {
     (ended) => events.push({ type: 'ended', place: serverIndex, end: endOf(connection, asking, ended) }),
   )
   call.running.set(serverIndex, { withdraw, beganMs, isSuspect: false })
-  if (parts.connections.length === 1) return
+  if (isOnlyServer(call, serverIndex)) return
   call.late?.cancel()
   call.late = call.world.clock.setTimer(LATE_AFTER_MS, () => events.push({ type: 'late' }))
 }
@@ -341,10 +358,12 @@ function isLive({ running }: RunningCall): boolean {
   return false
 }
 
-function settle({ world, parts, running }: RunningCall, serverIndex: number, fate: AttemptOutcome): void {
+function settle({ world, parts, running, direct }: RunningCall, serverIndex: number, fate: AttemptOutcome): void {
   const attempt = running.get(serverIndex)
   running.delete(serverIndex)
-  if (attempt !== undefined) parts.balancer.ended(serverIndex, fate, world.clock.monotonicMs() - attempt.beganMs)
+  if (attempt === undefined) return
+  if (serverIndex === DIRECT) direct?.ended(fate)
+  else parts.balancer.ended(serverIndex, fate, world.clock.monotonicMs() - attempt.beganMs)
 }
 
 function withdrawAll(call: RunningCall, fate: AttemptOutcome): void {

@@ -14,11 +14,13 @@ import { createInvoker } from './retry-policy.ts'
 import type { Balancer, Probe } from './balancer.ts'
 import { createBalancer } from './balancer.ts'
 import { createBudget } from './retry-budget.ts'
-import type { ServerConnection } from './connection.ts'
+import type { DialledConnection, ServerConnection } from './connection.ts'
 import { createServerConnection } from './connection.ts'
 import { createReplicaRouting } from './replica-routing.ts'
 import type { Credentials } from './credentials.ts'
 import { createCredentials } from './credentials.ts'
+import type { DirectRouting } from './direct-routing.ts'
+import { createDirectRouting } from './direct-routing.ts'
 import { checkedEndpoint } from './endpoints.ts'
 import { classifyFailure } from '../classify-error.ts'
 import type { StreamServers } from './failover-stream.ts'
@@ -61,6 +63,8 @@ export interface Calls {
   readonly balancer: Balancer
   /** The routing policy for a call's first attempt; undefined if any server will do. */
   readonly firstServer: FirstServer | undefined
+  /** Undefined if the client uses only its endpoints. */
+  readonly direct: DirectRouting | undefined
   readonly resendWrites: boolean
   readonly credentials: Credentials
   readonly asker: Invoker
@@ -103,7 +107,7 @@ export function createCalls(world: World, options: CallsOptions): Calls {
   const signals = createSignals()
   const cluster = createKnownCluster(world.clock)
   const base = metadataOf(options)
-  const connect = (address: Address): ServerConnection =>
+  const connect = (address: Address): DialledConnection =>
     createServerConnection(world, address, options.tls, DIAL_TIMEOUT_MS, base.get(SPACE_METADATA))
   const newConnections = (): readonly ServerConnection[] =>
     options.endpoints.map((endpoint) => connect(checkedEndpoint(endpoint)))
@@ -116,7 +120,8 @@ export function createCalls(world: World, options: CallsOptions): Calls {
   )
   const balancer = createBalancer(world, connections.length, probeOf(world, connections))
   const { resendWrites = true } = options
-  const firstServer = routingPolicyOf(world, { connections, balancer, metadata: base, resendWrites }, options)
+  const direct = options.dialLeaders === false ? undefined : createDirectRouting(world, credentials, connect)
+  const firstServer = routingPolicyOf(world, { connections, balancer, metadata: base, resendWrites, direct }, options)
   const shared = {
     credentials,
     balancer,
@@ -155,6 +160,7 @@ export function createCalls(world: World, options: CallsOptions): Calls {
     connections,
     balancer,
     firstServer,
+    direct,
     resendWrites,
     credentials,
     asker,
@@ -190,14 +196,16 @@ export function createCalls(world: World, options: CallsOptions): Calls {
 /** Chooses the routing policy for a call's first attempt; undefined if any server will do. */
 function routingPolicyOf(
   world: World,
-  parts: RolesDependencies & { readonly resendWrites: boolean },
+  parts: RolesDependencies & Pick<Calls, 'resendWrites' | 'direct'>,
   { staysAtServer }: CallsOptions,
 ): FirstServer | undefined {
-  if (parts.connections.length < 2) return undefined
+  const hasChoice = parts.connections.length > 1
   const space = parts.metadata.get(SPACE_METADATA) ?? 'default'
-  if (space === 'default') return createLeaderRouting(world, parts)
-  const copies = createReplicaRouting(world, { ...parts, roles: createRoles(world, parts) })
-  return staysAtServer === true ? createStickyRouting(world, parts.balancer, copies) : copies
+  if (space === 'default') return hasChoice ? createLeaderRouting(world, parts) : undefined
+  const roles = createRoles(world, parts)
+  const copies = hasChoice ? createReplicaRouting(world, { ...parts, roles }) : undefined
+  if (staysAtServer === true) return copies && createStickyRouting(world, parts.balancer, copies)
+  return parts.direct?.over(copies, { ...parts, roles }) ?? copies
 }
 
 /**

@@ -56,6 +56,11 @@ export interface ServerConnection {
   close(): void
 }
 
+export interface DialledConnection extends ServerConnection {
+  /** The server's identity if a call would be sent without waiting, otherwise undefined. Never dials. */
+  ready(): ServerIdentity
+}
+
 /** The limit on calls queued for a connection; further ones are rejected. */
 const MAX_WAITING = 16_384
 /** How often a call that the server never processed is transparently resent, each time on a new connection. */
@@ -78,7 +83,7 @@ export function createServerConnection(
   dialTimeoutMs: number,
   /** The space that the connection's calls address, which the handshake asks the server about. */
   space?: string,
-): ServerConnection {
+): DialledConnection {
   const metadata: Metadata = new Map(space === undefined ? [] : [[SPACE_METADATA, space]])
   const endpoint: Endpoint = {
     world,
@@ -96,6 +101,7 @@ export function createServerConnection(
     address,
     call: (asked, done) => call(endpoint, asked, done),
     stream: (asked, opened, handlers) => stream(endpoint, asked, opened, handlers),
+    ready: () => (endpoint.state.type === 'ready' && endpoint.waiting.length === 0 ? endpoint.state.server : undefined),
     meet: (deadlineMs, done) => identify(endpoint, deadlineMs, done),
     forgetIntroduction() {
       if (endpoint.state.type === 'ready') startHandshake(endpoint, endpoint.state.transport, endpoint.state.server)

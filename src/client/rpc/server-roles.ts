@@ -8,7 +8,7 @@ import { GRPC_STATUS } from '../../protocol/http/index.ts'
 import type { Metadata } from '../../protocol/http/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import type { Balancer } from './balancer.ts'
-import type { CallResult, ServerConnection } from './connection.ts'
+import type { ServerConnection, ServerIdentity } from './connection.ts'
 
 /** A server's role in a space; undefined if it has not responded or is not Skein. */
 export type Role = 'leads' | 'follows' | 'none' | undefined
@@ -23,6 +23,8 @@ export type RolesDependencies = {
 export interface Roles {
   /** Each server's last known role in the space, by connection index. */
   readonly known: readonly Role[]
+  /** The member id of the space's leader, if known. */
+  leader(): bigint | undefined
   /** Polls all healthy servers for their roles if a refresh is due, and returns whether it did. */
   ask(): boolean
 }
@@ -33,10 +35,12 @@ const TIMEOUT_MS = 2_000
 
 export function createRoles(world: World, { connections, balancer, metadata }: RolesDependencies): Roles {
   const known: Role[] = connections.map(() => undefined)
+  let leader: bigint | undefined
   let dueMs: number | undefined
 
   return {
     known,
+    leader: () => leader,
     ask() {
       const nowMs = world.clock.monotonicMs()
       // Do not poll server roles on the client's first call, so that a one-shot program need not connect to every
@@ -49,25 +53,33 @@ export function createRoles(world: World, { connections, balancer, metadata }: R
       for (const [serverIndex, connection] of connections.entries()) {
         if (healthy[serverIndex] !== true) known[serverIndex] = undefined
         else
-          connection.call(
-            {
-              path: DESCRIBE_PATH,
-              message: EMPTY,
-              // Do not poll an etcd server: it does not implement Skein's Describe RPC.
-              metadata: (server) => (server === undefined ? undefined : metadata),
-              deadlineMs: nowMs + TIMEOUT_MS,
-            },
-            (ended) => void (known[serverIndex] = roleOf(ended)),
-          )
+          describe(connection, metadata, nowMs + TIMEOUT_MS, (server) => {
+            known[serverIndex] = roleOf(server)
+            if (server?.leads === true) leader = server.memberId
+          })
       }
       return true
     },
   }
 }
 
-function roleOf({ status, message }: CallResult): Role {
-  const answer = status.code === GRPC_STATUS.ok ? decodeDescribeResponse(message ?? EMPTY) : undefined
-  if (answer?.ok !== true) return undefined
-  if (answer.value.isHere !== true) return 'none'
-  return answer.value.leads === true ? 'leads' : 'follows'
+/** Calls `Describe`, which a server without a replica of the space forwards to the leader. */
+export function describe(
+  connection: ServerConnection,
+  metadata: Metadata,
+  deadlineMs: number,
+  done: (server: ServerIdentity) => void,
+): void {
+  // Do not ask an etcd server: it does not implement Describe.
+  const forSkein = (server: ServerIdentity): Metadata | undefined => server && metadata
+  connection.call({ path: DESCRIBE_PATH, message: EMPTY, metadata: forSkein, deadlineMs }, ({ status, message }) => {
+    const answer = status.code === GRPC_STATUS.ok ? decodeDescribeResponse(message ?? EMPTY) : undefined
+    done(answer?.ok === true ? answer.value : undefined)
+  })
+}
+
+function roleOf(server: ServerIdentity): Role {
+  if (server === undefined) return undefined
+  if (server.isHere !== true) return 'none'
+  return server.leads === true ? 'leads' : 'follows'
 }

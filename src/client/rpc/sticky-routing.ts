@@ -6,6 +6,7 @@
  */
 import type { World } from '../../platform/world/index.ts'
 import type { Balancer } from './balancer.ts'
+import type { DirectServer } from './direct-connections.ts'
 import type { ReplicaRouting } from './replica-routing.ts'
 
 /** A routing policy for a call's first attempt. */
@@ -14,6 +15,8 @@ export interface FirstServer {
    * Returns the index of the server to try first, or undefined for no preference. `trustsClocks` marks a lease read.
    */
   first(writes: boolean, trustsClocks?: boolean): number | undefined
+  /** A connection that bypasses the endpoints. If there is one, it is tried instead of `first`. */
+  direct?(): DirectServer | undefined
   /** Records that this server answered a call that had no other responsive attempt in flight. */
   answered?(serverIndex: number): void
 }

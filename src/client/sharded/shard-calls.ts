@@ -19,10 +19,12 @@ type KnownShard = { server: DescribeResponse | undefined }
 
 export function callsOfShard(calls: Calls, name: string, roles: Roles): Calls {
   const introduction: KnownShard = { server: undefined }
-  const connections = calls.connections.map((connection) => connectionTo(connection, name, introduction))
+  const address = (shared: ServerConnection): ServerConnection => connectionTo(shared, name, introduction)
+  const connections = calls.connections.map(address)
   const { world, balancer, resendWrites } = calls
-  const copies = createReplicaRouting(world, { connections, balancer, resendWrites, roles })
-  return calls.over(connections, connections.length < 2 ? undefined : copies)
+  const copies =
+    connections.length < 2 ? undefined : createReplicaRouting(world, { connections, balancer, resendWrites, roles })
+  return calls.over(connections, calls.direct?.over(copies, { connections, balancer, roles, address }) ?? copies)
 }
 
 /** Wraps a shared connection so that its calls are addressed to one shard. */

@@ -156,6 +156,7 @@ export function createShardMap({ world, connections, balancer, call }: Calls, sp
           roles.set(name, found)
           return found
         },
+        leader: () => shardNamed(name)?.leader || undefined,
         ask: refreshIfDue,
       }
     },

@@ -1,6 +1,6 @@
 /** Constructs and closes the components of a member. */
 import type { MemberId } from '../../platform/base/index.ts'
-import { LEVELS } from '../../platform/base/index.ts'
+import { LEVELS, toHex } from '../../platform/base/index.ts'
 import { createLinks } from '../../replication/transport/index.ts'
 import { createTasks } from '../../platform/tasks/index.ts'
 import { createMemberClocks } from './members/clocks.ts'
@@ -65,6 +65,7 @@ export function createMember(context: MemberContext, first: Identity): MemberSta
   const member: MemberState = {
     ...context,
     self,
+    processId: BigInt(`0x${toHex(world.random.bytes(8))}`),
     identity,
     links,
     acceptPeer: accept,

@@ -40,6 +40,8 @@ export type MemberContext = {
 
 export type MemberState = MemberContext & {
   readonly self: MemberId
+  /** Random for each start. Cluster and member ids are derived from names, so two clusters may share them. */
+  readonly processId: bigint
   readonly identity: IdentityStore
   /** The other members: addresses, names and instance ids. */
   readonly directory: Directory

@@ -100,6 +100,8 @@ export type MemberChangeRequest =
 export interface Requests {
   readonly clusterId: ClusterId
   readonly memberId: MemberId
+  /** Where clients can dial this server, and the id by which they recognise its process. */
+  readonly contact: { readonly address: string; readonly processId: bigint }
   /** Returns proof, for a joining server's nonce of `KEY_NONCE_BYTES`, that this server has the cluster key. */
   proveKey(nonce: Uint8Array): Uint8Array
   write(write: Write, done: (result: Result<Answer>) => void): void

@@ -5,7 +5,7 @@
  */
 import { latin1 } from '../../platform/base/index.ts'
 import type { MessageCodec } from '../etcd/index.ts'
-import { bigUint64Field, boolField, message, uint64Field } from '../etcd/index.ts'
+import { bigUint64Field, boolField, message, stringField, uint64Field } from '../etcd/index.ts'
 
 export const DESCRIBE_PATH = '/skein.v1.Server/Describe'
 
@@ -26,6 +26,10 @@ export type DescribeResponse = {
   readonly leads?: boolean
   /** The server's clock in Unix milliseconds. Older versions omit it. */
   readonly wallMs?: number
+  /** A random id of the responding process. Older versions omit it. */
+  readonly processId?: bigint
+  /** The responding server's address, if the call was forwarded to it and the caller is authenticated. */
+  readonly address?: string
 }
 
 const DESCRIBE_RESPONSE: MessageCodec<DescribeResponse> = message<DescribeResponse>(
@@ -38,6 +42,8 @@ const DESCRIBE_RESPONSE: MessageCodec<DescribeResponse> = message<DescribeRespon
     isHere: boolField(4),
     leads: boolField(5),
     wallMs: uint64Field(6),
+    processId: bigUint64Field(15),
+    address: stringField(16),
   },
 )
 

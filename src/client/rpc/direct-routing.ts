@@ -1,0 +1,67 @@
+/**
+ * Sends unary calls straight to the leader of a space or shard if no endpoint has a replica. An endpoint would forward
+ * them to that same server, so only the extra hop disappears, and a few endpoints can serve a large cluster. Retries and
+ * streams use the endpoints.
+ */
+import type { Address, World } from '../../platform/world/index.ts'
+import type { DialledConnection, ServerConnection } from './connection.ts'
+import type { Credentials } from './credentials.ts'
+import type { DirectServer, Introduce } from './direct-connections.ts'
+import { createDirectConnections } from './direct-connections.ts'
+import type { Roles, RolesDependencies } from './server-roles.ts'
+import { describe } from './server-roles.ts'
+import type { FirstServer } from './sticky-routing.ts'
+
+/** One Raft group, as seen through the endpoints. */
+type Group = Pick<RolesDependencies, 'connections' | 'balancer'> & {
+  readonly roles: Roles
+  /** Addresses a shared connection's calls to this group. */
+  readonly address?: (shared: ServerConnection) => ServerConnection
+}
+
+export interface DirectRouting {
+  /** Adds direct connections to a group's routing policy among the endpoints. */
+  over(endpoints: FirstServer | undefined, group: Group): FirstServer
+  close(): void
+}
+
+/** A short-lived program would spend more on connecting than it saves. */
+const DIAL_AFTER_CALLS = 50
+const INTRODUCE_MS = 2_000
+const NONE: ReadonlySet<number> = new Set()
+
+export function createDirectRouting(
+  world: World,
+  credentials: Pick<Credentials, 'metadata'>,
+  connect: (address: Address) => DialledConnection,
+): DirectRouting | undefined {
+  const pool = createDirectConnections(world, connect)
+  let calls = 0
+
+  return {
+    over(endpoints, { connections, balancer, roles, address = (shared) => shared }) {
+      let last: { readonly shared: DirectServer; readonly addressed: DirectServer } | undefined
+      const introduce: Introduce = (done) => {
+        const endpoint = connections[balancer.pick(NONE) ?? 0]
+        if (endpoint === undefined || credentials.metadata === undefined) return done(undefined)
+        return describe(endpoint, credentials.metadata, world.clock.monotonicMs() + INTRODUCE_MS, done)
+      }
+      return {
+        first: (writes, trustsClocks) => endpoints?.first(writes, trustsClocks),
+        direct() {
+          if (calls++ < DIAL_AFTER_CALLS) return undefined
+          roles.ask()
+          const { known } = roles
+          if (!known.includes('none') || known.includes('leads') || known.includes('follows')) return undefined
+          const leader = roles.leader()
+          const shared = leader === undefined ? undefined : pool.to(leader, introduce)
+          if (shared === undefined) return undefined
+          if (last?.shared !== shared)
+            last = { shared, addressed: { ...shared, connection: address(shared.connection) } }
+          return last.addressed
+        },
+      }
+    },
+    close: pool.close,
+  }
+}
