@@ -67,6 +67,7 @@ function begin() {
       close() {},
     }),
     all: () => [0],
+    isElsewhere: () => false,
     deletions: () => stage.deleted,
     onBegin() {},
     onCompared: (_shard, { blobs, bytes, late, lost, mended }) =>

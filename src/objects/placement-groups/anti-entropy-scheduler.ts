@@ -28,6 +28,8 @@ export type SchedulerContext = AntiEntropyContext & {
   readonly chunks: ChunkStore
   /** Returns all placement groups, for the daily pass. */
   readonly all: () => readonly number[]
+  /** Whether the placement map lists the group without this server. */
+  readonly isElsewhere: (shard: number) => boolean
   /**
    * Counts blob deletions in the placement group. A repair that races a deletion leaves an orphaned chunk, and needs
    * another pass.

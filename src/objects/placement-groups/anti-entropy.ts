@@ -50,13 +50,15 @@ export const EMPTY_GROUP: Omit<AntiEntropyResult, 'copies'> = {
 }
 
 export function reconcileGroup(
-  context: AntiEntropyContext & RepairLimit,
+  context: AntiEntropyContext & RepairLimit & { readonly isElsewhere: (shard: number) => boolean },
   chunks: ChunkStore,
   shard: number,
   done: Done<AntiEntropyResult>,
 ): void {
   chunks.list(shard, (listed) => {
     if (!listed.ok) return done(listed)
+    // Nothing to delete or fetch. If the placement map is stale, its update starts another pass.
+    if (listed.value.length === 0 && context.isElsewhere(shard)) return done(ok({ copies: [], ...EMPTY_GROUP }))
     return readGroup(context, shard, (read) => {
       if (!read.ok) return done(read)
       const { blobs, isHere, pages } = read.value

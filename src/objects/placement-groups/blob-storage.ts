@@ -19,17 +19,20 @@ import type { RebalancerContext } from './rebalancer.ts'
 import { rebalanceGroups } from './rebalancer.ts'
 import { createClosableClock } from './closable-clock.ts'
 import { readReplicas } from './blob-reader.ts'
+import type { BlobWatches } from './blob-watches.ts'
+import { watchBlobs } from './blob-watches.ts'
 import { createBlobs } from './blobs.ts'
 import type { PeersContext } from './peer-client.ts'
 import { createPeers } from './peer-client.ts'
 import type { ChunkServices } from './peer-handlers.ts'
 import { chunkServices } from './peer-handlers.ts'
 import { createCapacityTracker } from './capacity.ts'
+import type { PlacementMap } from './placement-map.ts'
 import { createPlacementMap } from './placement-map.ts'
 import type { GroupScanContext } from './group-scan.ts'
 import { repairSources } from './read-sources.ts'
 import type { InspectBlobs, MetadataSpaceContext, PrefixWatcher } from '../metadata/index.ts'
-import { BLOB_RECORDS, createMetadataSpace, createBlobLeases } from '../metadata/index.ts'
+import { createMetadataSpace, createBlobLeases } from '../metadata/index.ts'
 
 /** How often a server checks whether the object metadata space has been created. */
 const POLL_MS = 5_000
@@ -80,16 +83,26 @@ export function createBlobStorage(given: BlobStorageContext): BlobStorage {
   const peers = createPeers(context)
   let chunks: ChunkStore | undefined
   let reconciler: Reconciler | undefined
+  let watches: BlobWatches | undefined
   let waiting: ((chunks: ChunkStore | undefined) => void)[] = []
   let isClosed = false
   const ends: (() => void)[] = []
 
-  const map = createPlacementMap({
+  const map: PlacementMap = createPlacementMap({
     ...context,
     files,
-    onChange: (shard, before) => reconciler?.onShard(shard, before),
-    onNew: ({ number }) => reconciler?.begin(number),
-    onLoad: () => reconciler?.compareAll(),
+    onChange(shard, before) {
+      watches?.update([shard])
+      reconciler?.onShard(shard, before)
+    },
+    onNew(shard) {
+      watches?.update([shard])
+      reconciler?.begin(shard.number)
+    },
+    onLoad() {
+      watches?.update(map.all())
+      reconciler?.compareAll()
+    },
   })
   const readAnywhere =
     (here: ChunkStore): Blobs['read'] =>
@@ -126,10 +139,9 @@ export function createBlobStorage(given: BlobStorageContext): BlobStorage {
         ]
         ends.push(reconciler.close, ...working.map(({ end }) => end))
         map.start()
-        // The watch lists only one blob record at first, because each anti-entropy pass lists its placement group's
-        // records itself.
-        const { onBlob, compareAll } = reconciler
-        ends.push(files.follow({ prefix: BLOB_RECORDS, limit: 1, onRead: compareAll, onChange: onBlob }))
+        watches = watchBlobs({ self, files, map, expected: context.expected, reconciler })
+        watches.update(map.all())
+        ends.push(watches.close)
         ends.push(...followers.map(files.follow))
       }
       const waiters = waiting

@@ -48,6 +48,8 @@ export interface Reconciler {
   begin(shard: number): void
   /** Called when a placement group's replica set changes. */
   onShard(shard: PlacementGroup, before: PlacementGroupRecord): void
+  /** Runs anti-entropy on one placement group, because watch events may have been missed. */
+  compare(shard: number): void
   /** Runs anti-entropy on all placement groups, because watch events may have been missed. */
   compareAll(): void
   /** Verifies a local blob that is suspected to be corrupt, and repairs its bad chunks. */
@@ -101,6 +103,7 @@ export function createReconciler(given: ReconcilerContext): Reconciler {
   const antiEntropy = createAntiEntropyScheduler({
     ...context,
     all: () => map.all().map(({ number }) => number),
+    isElsewhere: (number) => map.get(number) !== undefined && !isHere(map.get(number)),
     deletions: deletions.countOf,
     onBegin: tallies.begin,
     onCompared(number, compared) {
@@ -194,6 +197,7 @@ export function createReconciler(given: ReconcilerContext): Reconciler {
       // be complete.
       if (needsAntiEntropy(shard, before, self) && !reportComplete(shard.number)) compare(shard.number)
     },
+    compare,
     compareAll() {
       for (const { number } of map.all()) compare(number)
     },
