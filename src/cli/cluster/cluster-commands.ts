@@ -14,6 +14,7 @@ import { space, SPACE_OPTIONS } from './space.ts'
 import { showHistory } from './status-history.ts'
 import { SINCE_HELP } from '../since.ts'
 import { showStatus } from './status.ts'
+import { ALL_OPTION } from './survey.ts'
 import { auth, role, ROLE_OPTIONS, user, USER_OPTIONS } from './users.ts'
 import { upgrade, UPGRADE_OPTIONS } from '../up/upgrade.ts'
 
@@ -22,9 +23,10 @@ export const CLUSTER_COMMANDS: readonly Command[] = [
     name: 'status',
     group: 'cluster',
     summary: 'show each server’s health, role and replication progress',
-    usage: '[--since TIME] [--endpoints HOST:PORT,…]',
+    usage: '[--since TIME] [--all] [--endpoints HOST:PORT,…]',
     options: {
       ...CLIENT_OPTIONS,
+      ...ALL_OPTION,
       since: option('TIME', `show the event history instead: events ${SINCE_HELP} (default: the current status)`),
     },
     details: [
@@ -35,7 +37,8 @@ export const CLUSTER_COMMANDS: readonly Command[] = [
     run: (parsed, output) =>
       withSession(parsed, (session) => {
         const since = parsed.text('since')
-        return since === undefined ? showStatus(session, output) : showHistory(session, output, since)
+        const all = parsed.flag('all')
+        return since === undefined ? showStatus(session, output, all) : showHistory(session, output, since, all)
       }),
   },
   {

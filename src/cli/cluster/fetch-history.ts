@@ -4,6 +4,7 @@ import type { ServerProbe, ClusterHistory } from '../../ops/health/index.ts'
 import { mergeHistories } from '../../ops/health/index.ts'
 import { EVENT_HISTORY_PATH, type EventHistoryResponse, type HistoryMetric } from '../../protocol/wire/index.ts'
 import type { CommandSession } from '../client-session.ts'
+import { fanOut } from './fan-out.ts'
 
 const REQUEST_TIMEOUT_MS = 2_000
 const MAX_RESPONSE_BYTES = 4 * 1024 * 1024
@@ -31,7 +32,7 @@ export async function fetchHistory(
     const text = await httpGetText(world, { address, path: `${EVENT_HISTORY_PATH}${query}`, ...about })
     return text === undefined ? undefined : (JSON.parse(text) as EventHistoryResponse)
   }
-  const responses = await Promise.all(asked.map(async ({ name, address }) => [name, await ask(address)] as const))
+  const responses = await fanOut(asked, async ({ name, address }) => [name, await ask(address)] as const)
   return {
     past: mergeHistories(new Map(responses), lengthMs),
     answers: responses.flatMap(([, answer]) => answer ?? []),

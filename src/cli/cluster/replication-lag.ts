@@ -1,6 +1,7 @@
 /** Fetches the replication lag of available spaces, for `skein status` and `skein space list`. */
 import type { Client, CopyDistance, SpaceInfo } from '../../client/index.ts'
 import { spanText } from '../duration.ts'
+import { fanOut } from './fan-out.ts'
 
 export type LagBySpace = ReadonlyMap<string, readonly CopyDistance[]>
 
@@ -10,15 +11,13 @@ const CONCURRENCY = 16
 /** Returns the lag of each replica of each available space. Omits spaces with no reachable replica. */
 export async function fetchLag(client: Client, spaces: readonly SpaceInfo[]): Promise<LagBySpace> {
   const found = new Map<string, readonly CopyDistance[]>()
-  const left = spaces.flatMap(({ name, kind }) => (kind === 'available' ? [name] : []))
-  const ask = async (): Promise<void> => {
-    for (let name = left.shift(); name !== undefined; name = left.shift()) {
-      const space = client.space(name, { kind: 'available' })
-      const copies = await space.distance({ timeoutMs: REQUEST_TIMEOUT_MS }).catch((): undefined => undefined)
-      if (copies !== undefined) found.set(name, copies)
-    }
+  const names = spaces.flatMap(({ name, kind }) => (kind === 'available' ? [name] : []))
+  const ask = async (name: string): Promise<void> => {
+    const space = client.space(name, { kind: 'available' })
+    const copies = await space.distance({ timeoutMs: REQUEST_TIMEOUT_MS }).catch((): undefined => undefined)
+    if (copies !== undefined) found.set(name, copies)
   }
-  await Promise.all(Array.from({ length: CONCURRENCY }, ask))
+  await fanOut(names, ask, CONCURRENCY)
   return found
 }
 

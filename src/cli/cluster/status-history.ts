@@ -21,9 +21,14 @@ const HOUR_MS = 60 * MINUTE_MS
 /** How long servers keep their metrics at one-minute resolution. */
 const MINUTE_RETENTION_MS = 48 * HOUR_MS
 
-export async function showHistory(session: CommandSession, output: Output, since: string): Promise<number> {
+export async function showHistory(
+  session: CommandSession,
+  output: Output,
+  since: string,
+  asksAll = false,
+): Promise<number> {
   const from = sinceOf(since)
-  const { standing } = await surveyCluster(session)
+  const { standing } = await surveyCluster(session, asksAll)
   const lengthMs = 'withinMs' in from ? from.withinMs : Math.max(0, Date.now() - from.since.getTime())
   const stepMs = lengthMs > MINUTE_RETENTION_MS ? HOUR_MS : MINUTE_MS
   const figures = { stepMs, names: SLOW_WRITE_METRICS }

@@ -5,7 +5,7 @@ import type { CommandSession } from '../client-session.ts'
 import { shortReason } from '../client-session.ts'
 import type { LagBySpace } from './replication-lag.ts'
 import { describeLag, fetchLag } from './replication-lag.ts'
-import { canStore } from '../../ops/health/index.ts'
+import { canStore, WORST_COUNT } from '../../ops/health/index.ts'
 import type { Output } from '../output.ts'
 import { paint } from '../output.ts'
 
@@ -66,20 +66,24 @@ export function plainSpace(
   }
 }
 
-/** Returns one summary line, plus a line for each unhealthy space. */
-export function spaceLines(surveyed: SpaceSurvey, output: Output): readonly string[] {
+/** Returns one summary line, plus a line for each unhealthy space. `isBrief` shortens the lists of a large cluster. */
+export function spaceLines(surveyed: SpaceSurvey, output: Output, isBrief = false): readonly string[] {
   const { spaces, zones, problem } = surveyed
   const silent = spaces.filter(({ leader, kind }) => leader === undefined && kind !== 'available')
   const count = spaces.length === 1 ? '1 space' : `${spaces.length} spaces`
-  const unstored = spaces.filter((space) => !silent.includes(space) && !canStore(space))
+  const unstored = spaces.filter(
+    (space) => (space.leader !== undefined || space.kind === 'available') && !canStore(space),
+  )
   const led = spaces.length - silent.length - unstored.length
-  const places = Array.from(zones, ([zone, names]) => `${zone} has ${names.join(', ')}`)
-  return [
+  const places = Array.from(zones, ([zone, names]) => `${zone} has ${isBrief ? names.length : names.join(', ')}`)
+  const summary = [
     ...(problem === undefined ? [] : [paint(output, 'yellow', `The spaces could not be listed: ${problem}.`)]),
     ...(places.length === 0 ? [] : [`Zones: ${places.join('; ')}.`]),
     ...(spaces.length === 0
       ? []
       : [`Besides default there ${spaces.length === 1 ? 'is' : 'are'} ${count}; ${led} can be written.`]),
+  ]
+  const details = [
     ...silent.map(({ name, copies }) => {
       const servers = copies.map((copy) => copy.name).join(', ')
       return paint(output, 'red', `${name} has no leader. A quorum of its replicas must be up; they are on ${servers}.`)
@@ -91,6 +95,8 @@ export function spaceLines(surveyed: SpaceSurvey, output: Output): readonly stri
     }),
     ...lagLines(surveyed, output),
   ]
+  if (!isBrief || details.length <= WORST_COUNT) return [...summary, ...details]
+  return [...summary, ...details.slice(0, WORST_COUNT), `And ${details.length - WORST_COUNT} more.`]
 }
 
 /** Returns one line for all converged available spaces, and one for each that lags or is unreachable. */

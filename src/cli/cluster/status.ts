@@ -18,6 +18,8 @@ import {
   versionsIn,
   votersIn,
   votersUp,
+  describeLargeCluster,
+  WORST_COUNT,
 } from '../../ops/health/index.ts'
 import { tlsHintFor } from '../../platform/base/index.ts'
 import { surveyCluster } from './survey.ts'
@@ -30,7 +32,7 @@ import { EXIT } from '../exit.ts'
 import { commandLine, commandName } from '../command-name.ts'
 import type { Output, Style } from '../output.ts'
 import { paint } from '../output.ts'
-import type { ClusterState, Margin, ServerProbe, ServerState } from '../../ops/health/index.ts'
+import type { ClusterState, LargeCluster, Margin, ServerProbe, ServerState } from '../../ops/health/index.ts'
 import { incidentJson, incidentLine, ongoingIncidents } from './status-history.ts'
 import { retentionLines, surveyRetention } from './status-retention.ts'
 import { plainSpace, spaceLines, surveySpaces } from './status-spaces.ts'
@@ -38,15 +40,20 @@ import { taskLines } from './status-tasks.ts'
 import type { Cell, Column, Row } from '../table.ts'
 import { table } from '../table.ts'
 import { aboutVersions } from './versions.ts'
+import { fanOut } from './fan-out.ts'
 
 const SCRAPE_MS = 2_000
 
-export async function showStatus(session: CommandSession, output: Output): Promise<number> {
+export async function showStatus(session: CommandSession, output: Output, asksAll = false): Promise<number> {
   const { endpoints, options } = session
-  const [{ standing, strangers }, surveyed] = await Promise.all([surveyCluster(session), surveySpaces(session)])
+  const [{ standing, strangers, large }, surveyed] = await Promise.all([
+    surveyCluster(session, asksAll),
+    surveySpaces(session),
+  ])
   const { spaces, distances, zones } = surveyed
-  const scrapes = await Promise.all(
-    standing.asked.map(async ({ address, status }) => status && scrape(address, options.tls, SCRAPE_MS)),
+  const scrapes = await fanOut(
+    standing.asked,
+    async ({ address, status }) => status && scrape(address, options.tls, SCRAPE_MS),
   )
   const margin = marginOf({ standing, spaces: surveyed.problem === undefined ? spaces : undefined, scrapes })
   const isWhole = isWritable(standing) && storing(standing) === votersIn(standing)
@@ -55,6 +62,7 @@ export async function showStatus(session: CommandSession, output: Output): Promi
   if (output.json)
     output.object({
       ...plain(standing),
+      ...(large && { servers: large.servers, away: large.away, diskFull: large.full }),
       failureMargin: { servers: margin.servers, group: margin.group, complete: margin.isComplete },
       ...(strangers.length > 0 && { others: strangers.map(plainOther) }),
       ...(lasting.length > 0 && { lasting: lasting.map(incidentJson) }),
@@ -63,14 +71,14 @@ export async function showStatus(session: CommandSession, output: Output): Promi
       ...(retention.length > 0 && { history: retention }),
     })
   else {
-    for (const line of render(standing, output, endpoints, { speaksTls: options.tls !== undefined, margin }))
+    for (const line of render(standing, output, endpoints, { speaksTls: options.tls !== undefined, margin, large }))
       output.print(line)
-    for (const told of lasting) output.print(incidentLine(told, output))
+    for (const told of large ? lasting.slice(0, WORST_COUNT) : lasting) output.print(incidentLine(told, output))
     for (const stranger of strangers) output.print(`${stranger.address}: ${whatIsThere(stranger)}.`)
     // If no server responded, do not also report that listing the spaces failed: the cause is already printed.
     const { problem, ...known } = surveyed
     const told = standing.asked.some(({ status }) => status !== undefined) && problem !== undefined
-    for (const line of spaceLines(told ? surveyed : known, output)) output.print(line)
+    for (const line of spaceLines(told ? surveyed : known, output, large !== undefined)) output.print(line)
     for (const line of retentionLines(retention, Date.now())) output.print(line)
     for (const line of taskLines(standing, output)) output.print(line)
   }
@@ -159,7 +167,11 @@ const COLUMNS: readonly Column[] = [
 ]
 
 /** `margin` is how many more servers may fail. Without it, only the Raft group of the space `default` is considered. */
-type SummaryOptions = { readonly speaksTls?: boolean; readonly margin?: Margin }
+type SummaryOptions = {
+  readonly speaksTls?: boolean
+  readonly margin?: Margin
+  readonly large?: LargeCluster | undefined
+}
 
 export function render(
   standing: ClusterState,
@@ -177,6 +189,7 @@ export function render(
   })
   const lines = [...table(output, COLUMNS, rows), '', paint(output, style, summary(standing, endpoints, known))]
   const line = (words: string): string => commandLine(words, endpoints.directory)
+  if (known.large) lines.push(`${describeLargeCluster(known.large)} To ask all: ${line('status --all')}`)
   return [...lines, ...aboutFollowing(standing, line), ...aboutVersions(standing)]
 }
 
@@ -243,7 +256,7 @@ function absence(
 export function summary(
   standing: ClusterState,
   endpoints: Endpoints,
-  { speaksTls = false, margin }: SummaryOptions = {},
+  { speaksTls = false, margin, large }: SummaryOptions = {},
 ): string {
   const servers = votersIn(standing)
   const majority = majorityOf(servers)
@@ -266,7 +279,7 @@ export function summary(
   const stored = count - full.length
   if (stored < majority)
     return `The disks of ${full.join(', ')} are full. ${stored} of ${servers} servers can store and ${majority} are needed: nothing can be written. Free space there.`
-  const others = standing.asked.length - servers
+  const others = (large?.servers ?? standing.asked.length) - servers
   // Non-voters: learners and joining servers, which may not have started yet.
   const also = others === 0 ? '' : ` ${others} more ${others === 1 ? 'has' : 'have'} no vote.`
   const but =

@@ -2,6 +2,7 @@
  * Tests which endpoints are asked, and what is found out about members whose own addresses cannot be reached from here.
  */
 import assert from 'node:assert/strict'
+import { describeLargeCluster, examineUnexamined } from '../../ops/health/index.ts'
 import type { Server } from 'node:http'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -134,4 +135,33 @@ test('retries the survey until an election is over', async () => {
   const connect: CommandSession['connect'] = (options) => Object.assign(session.connect(options), { status })
   const { standing } = await surveyCluster({ ...session, connect })
   assert.deepEqual([standing.leader, asked], [1, 2 * MEMBERS.length])
+})
+
+test('of 1,000 servers, asks the voters and the 20 worst, or all with a bounded number in flight', async () => {
+  const members = Array.from({ length: 1_000 }, (_, at): Member => {
+    const urls = [`http://s${at + 1}:7701`]
+    return { id: BigInt(at + 1), name: `S${at + 1}`, isLearner: at >= 5, peerUrls: urls, clientUrls: urls }
+  })
+  const copies = members.map(({ id }) => ({ memberId: id, isAway: id > 970n, isFull: id === 500n }))
+  const counts = { asked: 0, inFlight: 0, most: 0 }
+  const client = {
+    memberList: async () => ({ members }),
+    spaces: { list: async () => [{ copies }] },
+    async status(address: string) {
+      counts.asked++
+      counts.most = Math.max(counts.most, ++counts.inFlight)
+      await Promise.resolve()
+      counts.inFlight--
+      return statusOf(BigInt(Number.parseInt(address.slice(1))), 1n)
+    },
+  }
+  const endpoints = { addresses: ['s1:7701', 's100:7701'], from: 'option', directory: undefined } as const
+  const session = { connect: () => client as unknown as Client, options: {}, endpoints }
+  const { standing, strangers, large } = await surveyCluster(session)
+  assert.deepEqual([counts.asked, standing.asked[5]?.name, isWritable(standing), strangers], [25, 'S971', true, []])
+  assert.ok(large)
+  assert.match(describeLargeCluster(large), /^1000 servers: 30 unreachable, 1 with a full disk/)
+  assert.match(examineUnexamined(large, String)[0]?.what ?? '', /^11 more servers are/)
+  const all = await surveyCluster(session, true)
+  assert.deepEqual([all.standing.asked.length, all.large, counts.most], [1_000, undefined, 64])
 })

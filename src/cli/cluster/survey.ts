@@ -6,9 +6,11 @@ import type { TlsOptions } from '../../platform/world/index.ts'
 import { addressOfUrl } from '../../platform/world/index.ts'
 import { pause } from './wait-for-leader.ts'
 import type { CommandSession, Connect } from '../client-session.ts'
+import type { OptionSpecs } from '../options.ts'
+import { flag } from '../options.ts'
 import { shortReason } from '../client-session.ts'
 import { sendControlRequest, serverName } from '../../ops/node/supervisor/index.ts'
-import type { ClusterState, ServerProbe, ServerState } from '../../ops/health/index.ts'
+import type { ClusterState, LargeCluster, ServerProbe, ServerState } from '../../ops/health/index.ts'
 import { scrape } from '../../ops/node/doctor/index.ts'
 import {
   aboutMember,
@@ -19,7 +21,10 @@ import {
   majorityOf,
   votersIn,
   withPeerConnections,
+  MAX_SMALL_CLUSTER,
+  summariseCluster,
 } from '../../ops/health/index.ts'
+import { fanOut } from './fan-out.ts'
 
 const STATUS_TIMEOUT_MS = 1_000
 /**
@@ -36,25 +41,36 @@ export type Survey = {
   readonly standing: ClusterState
   /** Endpoints that are unreachable or belong to another cluster. */
   readonly strangers: readonly ServerProbe[]
+  /** Set if `standing` has only some servers of a large cluster. */
+  readonly large?: LargeCluster
+}
+
+export const ALL_OPTION: OptionSpecs = {
+  all: flag(`ask every server, also in a cluster of more than ${MAX_SMALL_CLUSTER}`),
 }
 
 /**
  * Fetches every member's status. Members not among the endpoints are tried at their advertised addresses, which may be
- * unreachable from here. Retries for up to `SETTLE_MS` during an election or restart.
+ * unreachable from here. Retries for up to `SETTLE_MS` during an election or restart. In a large cluster, asks only
+ * the voters and the worst others, unless `asksAll`.
  */
-export async function surveyCluster(session: Omit<CommandSession, 'world'>): Promise<Survey> {
+export async function surveyCluster(session: Omit<CommandSession, 'world'>, asksAll = false): Promise<Survey> {
   const { connect, options, endpoints } = session
-  const [members, processes] = await Promise.all([
+  const [all, processes] = await Promise.all([
     membersFrom(connect, options, endpoints.addresses),
     processesOf(endpoints.directory),
   ])
-  const addresses = [...new Set([...endpoints.addresses, ...members.flatMap(addressesOf)])]
+  const large = asksAll || all.length <= MAX_SMALL_CLUSTER ? undefined : await summarise(session, all)
+  const members = large?.examined ?? all
+  const advertised = new Set(large && all.flatMap(addressesOf))
+  const given = endpoints.addresses.filter((address) => !advertised.has(address))
+  const addresses = [...new Set([...given, ...members.flatMap(addressesOf)])]
   const client = connect({ ...options, endpoints: addresses })
   const survey = async (timeoutMs = STATUS_TIMEOUT_MS): Promise<Survey> => {
-    const answers = await Promise.all(
-      addresses.map(async (address) => probeServer(client, '?', address, processes.get(address)?.state, timeoutMs)),
+    const answers = await fanOut(addresses, async (address) =>
+      probeServer(client, '?', address, processes.get(address)?.state, timeoutMs),
     )
-    if (members.length > 0) return matchMembers(members, answers, endpoints.addresses, options.tls)
+    if (members.length > 0) return matchMembers({ members, all }, answers, given, options.tls)
     const named = answers.map((answer, i) => {
       const name = processes.get(answer.address)?.name ?? knownName(endpoints, i)
       return Object.assign(answer, { name })
@@ -68,7 +84,16 @@ export async function surveyCluster(session: Omit<CommandSession, 'world'>): Pro
     await pause(RETRY_MS)
     found = await survey()
   }
-  return found
+  return { ...found, ...(large && { large }) }
+}
+
+async function summarise(
+  { connect, options, endpoints }: Omit<CommandSession, 'world'>,
+  members: readonly Member[],
+): Promise<LargeCluster> {
+  const client = connect({ ...options, endpoints: endpoints.addresses })
+  const spaces = await client.spaces.list({ timeoutMs: SLOW_TIMEOUT_MS, serializable: true }).catch(() => undefined)
+  return summariseCluster(members, spaces)
 }
 
 /** True if fewer than a quorum responded and some of the others may only be slow. */
@@ -96,7 +121,7 @@ export async function addressesFromHere(client: Client, given: readonly string[]
 
 /** Matches responses to members by id, because through a tunnel the endpoint differs from the advertised address. */
 async function matchMembers(
-  members: readonly Member[],
+  { members, all }: { readonly members: readonly Member[]; readonly all: readonly Member[] },
   answers: readonly ServerProbe[],
   given: readonly string[],
   tls: TlsOptions | undefined,
@@ -113,7 +138,7 @@ async function matchMembers(
   const strangers = answers.filter(
     (answer) =>
       given.includes(answer.address) &&
-      !members.some((member) => isFrom(answer, member)) &&
+      !all.some((member) => isFrom(answer, member)) &&
       (answer.status !== undefined || !own.has(answer.address)),
   )
   return { standing: clusterStateOf(await withConnections(asked, tls)), strangers }
@@ -140,10 +165,10 @@ async function withConnections(
   tls: TlsOptions | undefined,
 ): Promise<readonly ServerProbe[]> {
   if (!asked.some(isInDoubt)) return asked
-  const scrapes = asked.map(async ({ status, address }) =>
+  const scrapes = fanOut(asked, async ({ status, address }) =>
     status === undefined ? undefined : scrape(address, tls, SLOW_TIMEOUT_MS),
   )
-  return withPeerConnections(asked, await Promise.all(scrapes))
+  return withPeerConnections(asked, await scrapes)
 }
 
 /** Guesses the name of the server at an endpoint: in a local cluster, S1, S2, … by the endpoint's position. */
@@ -151,13 +176,13 @@ function knownName({ from }: CommandSession['endpoints'], index: number): string
   return from === 'data' || from === 'default' ? serverName(index) : '?'
 }
 
-/** Asks all servers for the list of members, and returns the first answer. */
+/** Asks the first endpoints for the list of members, and returns the first answer. */
 async function membersFrom(
   connect: Connect,
   options: CommandSession['options'],
   addresses: readonly string[],
 ): Promise<readonly Member[]> {
-  const answers = addresses.map(async (address) => {
+  const answers = addresses.slice(0, MAX_SMALL_CLUSTER).map(async (address) => {
     const response = await connect({ ...options, endpoints: [address] }).memberList({ timeoutMs: SLOW_TIMEOUT_MS })
     return response.members
   })

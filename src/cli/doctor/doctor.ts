@@ -4,7 +4,7 @@
  */
 import { statfs } from 'node:fs/promises'
 import { SkeinError } from '../../platform/base/index.ts'
-import { surveyCluster } from '../cluster/survey.ts'
+import { ALL_OPTION, surveyCluster } from '../cluster/survey.ts'
 import { fetchHistory } from '../cluster/fetch-history.ts'
 import { secondOf } from '../cluster/status-history.ts'
 import type { CommandSession } from '../client-session.ts'
@@ -27,9 +27,11 @@ import {
   unreadMetrics,
   unreadSpaces,
   withSince,
+  examineUnexamined,
+  WORST_COUNT,
 } from '../../ops/health/index.ts'
 import { commandsFor } from './doctor-commands.ts'
-import type { Finding, KnownHistory, LiveState } from '../../ops/health/index.ts'
+import type { Finding, KnownHistory, LargeCluster, LiveState } from '../../ops/health/index.ts'
 import { diskSpaceOf } from '../../platform/world/node/index.ts'
 import {
   examineFileSystem,
@@ -47,8 +49,9 @@ import { clusterOptions } from '../follow-up.ts'
 import type { OptionSpecs, Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 import { paint } from '../output.ts'
+import { fanOut } from '../cluster/fan-out.ts'
 
-export const DOCTOR_OPTIONS: OptionSpecs = CLIENT_OPTIONS
+export const DOCTOR_OPTIONS: OptionSpecs = { ...CLIENT_OPTIONS, ...ALL_OPTION }
 
 const SCRAPE_MS = 2_000
 const MINUTE_MS = 60_000
@@ -73,12 +76,13 @@ export async function doctor(parsed: Parsed, output: Output): Promise<number> {
     text: (name) => (name === 'data' && directory !== undefined ? directory : parsed.text(name)),
   }
   return withSession(named, async (session) => {
-    const live = await liveOf(session, clusterOptions(parsed))
+    const { large, ...live } = await liveOf(session, clusterOptions(parsed), parsed.flag('all'))
     const where = directory ?? session.endpoints.directory
     const logs = where === undefined ? [] : readLogs(where)
     const areSilent = live.scrapes.every((one) => one === undefined)
     const remembered = await examineHistory(session, live)
     const findings = [
+      ...(large === undefined ? [] : examineUnexamined(large, live.commands.line)),
       ...examineCluster(live, Date.now()),
       ...remembered.findings,
       ...unreadMetrics(live.standing, live.scrapes),
@@ -88,7 +92,7 @@ export async function doctor(parsed: Parsed, output: Output): Promise<number> {
       ...logs.flatMap((log) => examineLogOf(log, live)),
     ]
     const servers = isClusterUnreachable(live.standing) ? 0 : live.standing.asked.length
-    return report(output, { servers, logs, findings: withSince(findings, remembered) })
+    return report(output, { servers, large, logs, findings: withSince(findings, remembered) })
   })
 }
 
@@ -119,16 +123,18 @@ async function examineHistory(
   }
 }
 
-async function liveOf(session: CommandSession, connection: string): Promise<LiveState> {
+async function liveOf(
+  session: CommandSession,
+  connection: string,
+  asksAll: boolean,
+): Promise<LiveState & Pick<Examined, 'large'>> {
   const { options, endpoints } = session
-  const { standing, strangers } = await surveyCluster(session)
-  const answers = await Promise.all(
-    standing.asked.map(async ({ address, status }) => {
-      const beganMs = Date.now()
-      const metrics = status === undefined ? undefined : await scrape(address, options.tls, SCRAPE_MS)
-      return { figures: metrics, clock: readClock(metrics, beganMs, Date.now()) }
-    }),
-  )
+  const { standing, strangers, large } = await surveyCluster(session, asksAll)
+  const answers = await fanOut(standing.asked, async ({ address, status }) => {
+    const beganMs = Date.now()
+    const metrics = status === undefined ? undefined : await scrape(address, options.tls, SCRAPE_MS)
+    return { figures: metrics, clock: readClock(metrics, beganMs, Date.now()) }
+  })
   const scrapes = answers.map(({ figures: metrics }) => metrics)
   const clocks = answers.map(({ clock }) => clock)
   return {
@@ -136,6 +142,7 @@ async function liveOf(session: CommandSession, connection: string): Promise<Live
     scrapes,
     strangers,
     clocks,
+    large,
     commands: commandsFor(endpoints, options.tls !== undefined, connection),
   }
 }
@@ -185,35 +192,50 @@ async function examineDisk(directory: string, areSilent: boolean): Promise<reado
 type Examined = {
   /** The number of servers examined, or 0 if only logs were read. */
   readonly servers: number
+  /** Set if only some servers of a large cluster were examined. */
+  readonly large?: LargeCluster | undefined
   readonly logs: readonly ServerLog[]
   readonly findings: readonly Finding[]
 }
 
-function report(output: Output, { servers, logs, findings }: Examined): number {
+function report(output: Output, examined: Examined): number {
+  const { servers, large, logs, findings } = examined
   const all = errorsFirst(rootCausesOf(findings))
   if (output.json) {
-    output.object({ healthy: all.length === 0, servers, logs: logs.map(({ path }) => path), findings: all })
-  } else for (const line of render(all, servers, logs, output)) output.print(line)
+    output.object({
+      healthy: all.length === 0,
+      servers,
+      ...(large && { members: large.servers }),
+      logs: logs.map(({ path }) => path),
+      findings: all,
+    })
+  } else for (const line of render({ ...examined, findings: all }, output)) output.print(line)
   return all.length === 0 ? EXIT.ok : EXIT.refused
 }
 
-function render(findings: readonly Finding[], servers: number, logs: readonly ServerLog[], output: Output): string[] {
+function render({ findings, servers, large, logs }: Examined, output: Output): string[] {
   const looked = [
-    ...(servers > 0 ? [`${servers} ${servers === 1 ? 'server' : 'servers'}`] : []),
+    ...(servers > 0
+      ? [`${servers}${large ? ` of ${large.servers}` : ''} ${servers === 1 ? 'server' : 'servers'}`]
+      : []),
     ...(logs.length > 0 ? [`the last day of ${logs.length} ${logs.length === 1 ? 'log' : 'logs'}`] : []),
   ].join(' and ')
   const merged = mergeFindings(findings)
-  const lines = merged.flatMap(({ severity, what, evidence, fix, sinceMs }) => [
-    `${paint(output, severity === 'error' ? 'red' : 'yellow', severity === 'error' ? 'error' : 'warning')}  ${what}`,
-    ...evidence.map((line) => `    seen: ${line}`),
-    ...(sinceMs === undefined ? [] : [`    since: ${secondOf(sinceMs)}`]),
-    `    do:   ${fix}`,
-    '',
-  ])
+  const most = large === undefined ? Infinity : WORST_COUNT
+  const lines = merged
+    .slice(0, most)
+    .flatMap(({ severity, what, evidence, fix, sinceMs }) => [
+      `${paint(output, severity === 'error' ? 'red' : 'yellow', severity === 'error' ? 'error' : 'warning')}  ${what}`,
+      ...evidence.slice(0, most).map((line) => `    seen: ${line}`),
+      ...(sinceMs === undefined ? [] : [`    since: ${secondOf(sinceMs)}`]),
+      `    do:   ${fix}`,
+      '',
+    ])
   const count = merged.length === 1 ? '1 finding' : `${merged.length} findings`
   const end =
     findings.length === 0
       ? paint(output, 'green', `Healthy: looked at ${looked}.`)
       : `${count}${looked === '' ? '' : ` in ${looked}`}.`
-  return [...lines, end]
+  const cut = merged.length > most ? `The first ${most} are shown. ` : ''
+  return [...lines, end, ...(large ? [`${cut}Pass --all to examine every server.`] : [])]
 }

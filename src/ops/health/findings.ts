@@ -41,7 +41,9 @@ export function mergeFindings(findings: readonly Finding[]): readonly Finding[] 
   for (const finding of findings) {
     const { code, severity, server = '', fix } = finding
     const of = JSON.stringify([code, severity, sentence(finding, ''), server === '', fix])
-    alike.set(of, [...(alike.get(of) ?? []), finding])
+    const group = alike.get(of)
+    if (group === undefined) alike.set(of, [finding])
+    else group.push(finding)
   }
   return [...alike.values()].flatMap((group) => {
     const [first] = group

@@ -7,6 +7,14 @@
  * Source: the thresholds are those of etcd's documentation and alerting rules.
  */
 export { aboutMember, type ClusterResponses, examineResponses, type Health, type MemberResponse } from './examine.ts'
+export {
+  describeLargeCluster,
+  examineUnexamined,
+  type LargeCluster,
+  MAX_SMALL_CLUSTER,
+  summariseCluster,
+  WORST_COUNT,
+} from './large-cluster.ts'
 export { isInDoubt, withPeerConnections } from './peer-reachability.ts'
 export { slowServersIn, isTimeout, SLOW_SERVER_ADVICE } from './slow-servers.ts'
 export {
