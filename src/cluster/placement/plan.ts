@@ -70,6 +70,8 @@ const HEADROOM_FACTOR = 16
 /** Cooldown before a rebalanced replica may be rebalanced again. */
 const REBALANCE_COOLDOWN_MS = 3_600_000
 
+const isUsable = ({ awayMs, isDrained }: PlacementServer): boolean => awayMs === 0 && !isDrained
+
 /** Whether a move repairs under-replication. */
 const isRepair = (reason: ReplicaReason): boolean => reason === 'away' || reason === 'number'
 
@@ -99,17 +101,20 @@ export function planMoves(context: PlacementContext, most: number): readonly Pla
     if (isMoving(copies) && !isMoving(space.copies)) moves++
     loads.replace(space.number, space.copies, copies)
   }
-  const settled: SpaceRecord[] = []
+  const settled: Settled[] = []
   for (const space of spaces) {
     if (plans.size === most) break
     if (!context.isLed(space)) continue
-    const copies = planRepair(space, context, loads, canStartMove)
+    const holders = sitesOf(context.sites, space.copies)
+    const isSettled = space.copies.every(({ state }) => state === 'stays')
+    const isWhole = holders.length === space.wanted && holders.length === space.copies.length && holders.every(isUsable)
+    const copies = isSettled && isWhole ? undefined : planRepair(space, context, loads, canStartMove)
     if (copies !== undefined) add({ space, copies })
-    else if (space.copies.every(({ state }) => state === 'stays')) settled.push(space)
+    else if (isSettled) settled.push({ space, holders })
   }
   const spreading = spreadMoves(context, settled, loads)
-  const unplannedOn = (server: MemberId): readonly SpaceRecord[] =>
-    (spacesByServer(settled).get(server) ?? []).filter((space) => !plans.has(space))
+  const unplannedOn: SpacesOn = (site) =>
+    (spacesBySite(settled).get(site) ?? []).filter(({ space }) => !plans.has(space))
   while (plans.size < most && canStartMove('balance')) {
     const next =
       spreading.next().value ??
@@ -255,16 +260,18 @@ function evictionReason(
   return state === 'joining' && site.isFull && ageMs(id) > limitMs ? 'full' : undefined
 }
 
-/** The spaces with a replica on the server that have a leader, no move in progress and none planned. */
-type SpacesOn = (server: MemberId) => readonly SpaceRecord[]
+/** A space with a leader and no move in progress, and the servers of its replicas. */
+type Settled = { readonly space: SpaceRecord; readonly holders: readonly PlacementServer[] }
+/** The settled spaces with a replica on the server, for which no move is planned yet. */
+type SpacesOn = (site: PlacementServer) => readonly Settled[]
 
-const spacesByServer = memoize((spaces: readonly SpaceRecord[]) => {
-  const found = new Map<MemberId, SpaceRecord[]>()
-  for (const space of spaces)
-    for (const { server } of space.copies) {
-      const known = found.get(server)
-      if (known === undefined) found.set(server, [space])
-      else known.push(space)
+const spacesBySite = memoize((settled: readonly Settled[]) => {
+  const found = new Map<PlacementServer, Settled[]>()
+  for (const one of settled)
+    for (const site of one.holders) {
+      const known = found.get(site)
+      if (known === undefined) found.set(site, [one])
+      else known.push(one)
     }
   return found
 })
@@ -272,17 +279,17 @@ const spacesByServer = memoize((spaces: readonly SpaceRecord[]) => {
 /** Moves replicas out of a zone or machine that they share with others of their space, if a better server exists. */
 function* spreadMoves(
   { sites, drawId }: PlacementContext,
-  settled: readonly SpaceRecord[],
+  settled: readonly Settled[],
   loads: Loads,
 ): Generator<Plan, undefined> {
   // Fast path: most clusters configure no failure domains.
   if (sites.every(({ zone, machine }) => zone === '' && machine === '')) return
-  for (const space of settled) {
-    const holders = sitesOf(sites, space.copies)
+  for (const { space, holders } of settled) {
     for (const site of holders) {
+      const overlap = failureDomainOverlap(site, holders, site)
+      if (overlap === 0) continue
       const others = holders.filter((one) => one !== site)
-      const overlap = failureDomainOverlap(site, others)
-      if (overlap === 0 || overlap <= leastOverlap(sites, others)) continue
+      if (overlap <= leastOverlap(sites, others)) continue
       const old = replicaOn(space, site.server)
       const staying = space.copies.filter((copy) => copy !== old)
       const better = chooseServerFor(space, staying, { sites }, loads)
@@ -309,7 +316,7 @@ function planFullDiskMove(
   if (room === undefined) return undefined
   for (const full of sites) {
     if (!full.isFull || full.isDrained || full.awayMs > 0 || loads.leaving(full.server) >= MAX_FULL_DISK_MOVES) continue
-    for (const space of spacesOn(full.server)) {
+    for (const { space } of spacesOn(full)) {
       const old = replicaOn(space, full.server)
       const staying = space.copies.filter((copy) => copy !== old)
       const next = chooseServerFor(space, staying, { sites }, loads)
@@ -325,21 +332,22 @@ function planFullDiskMove(
  */
 function planBalance(context: PlacementContext, spacesOn: SpacesOn, loads: Loads): Plan | undefined {
   const byLoad = context.sites
-    .filter(({ awayMs, isDrained }) => awayMs === 0 && !isDrained)
+    .filter(isUsable)
     .map((site) => ({ site, load: loads.of(site.server) }))
     .sort((a, b) => a.load - b.load || compareIds(a.site.server, b.site.server))
   for (const full of byLoad.toReversed()) {
     // With zones of unequal size, most pairs of servers fail for the target's zone alone, so check each zone once.
-    const byZone = new Map<string, readonly Movable[]>()
+    const byZone = new Map<string, readonly Settled[]>()
     for (const { site: empty, load } of byLoad) {
       if (full.load < IMBALANCE * (load + 1)) break
       if (empty.isFull) continue
       let movable = byZone.get(empty.zone)
       if (movable === undefined)
-        byZone.set(empty.zone, (movable = movableToZone(context, spacesOn(full.site.server), full.site, empty.zone)))
-      for (const { space, old, others } of movable) {
-        if (others.includes(empty) || !loads.fits(empty.server, space.number, HEADROOM_FACTOR)) continue
-        if (failureDomainOverlap(empty, others) > failureDomainOverlap(full.site, others)) continue
+        byZone.set(empty.zone, (movable = movableToZone(context, spacesOn(full.site), full.site, empty.zone)))
+      for (const { space, holders } of movable) {
+        if (holders.includes(empty) || !loads.fits(empty.server, space.number, HEADROOM_FACTOR)) continue
+        if (isMoreCrowded(empty, full.site, holders)) continue
+        const old = replicaOn(space, full.site.server)
         return { space, copies: moveReplica(space.copies, old, empty.server, 'balance', context.drawId) }
       }
     }
@@ -347,26 +355,25 @@ function planBalance(context: PlacementContext, spacesOn: SpacesOn, loads: Loads
   return undefined
 }
 
-/** A replica that may be rebalanced, with the servers of its space's other replicas. */
-type Movable = { readonly space: SpaceRecord; readonly old: SpaceReplica; readonly others: readonly PlacementServer[] }
+const isMoreCrowded = (to: PlacementServer, from: PlacementServer, holders: Settled['holders']): boolean =>
+  failureDomainOverlap(to, holders, from) > failureDomainOverlap(from, holders, from)
 
+/** The spaces whose replica on `from` may be rebalanced to some server in the zone. */
 function movableToZone(
-  { sites, ageMs }: PlacementContext,
-  spaces: readonly SpaceRecord[],
+  { ageMs }: PlacementContext,
+  spaces: readonly Settled[],
   from: PlacementServer,
   zone: string,
-): readonly Movable[] {
+): readonly Settled[] {
   const target = { ...from, zone, machine: '' }
-  const movable: Movable[] = []
-  for (const space of spaces) {
-    const old = replicaOn(space, from.server)
-    if (old.reason === 'balance' && ageMs(old.id) <= REBALANCE_COOLDOWN_MS) continue
-    const others = sitesOf(sites, space.copies).filter((site) => site !== from)
-    if (failureDomainOverlap(target, others) > failureDomainOverlap(from, others)) continue
+  return spaces.filter(({ space, holders }) => {
+    if (isMoreCrowded(target, from, holders)) return false
+    const { id, reason } = replicaOn(space, from.server)
+    if (reason === 'balance' && ageMs(id) <= REBALANCE_COOLDOWN_MS) return false
     // Keep the last replica in the preferred leader zone, or the space could not be led from there.
     const { leadZone } = space
-    if (from.zone === leadZone && zone !== leadZone && !others.some((site) => site.zone === leadZone)) continue
-    movable.push({ space, old, others })
-  }
-  return movable
+    return (
+      from.zone !== leadZone || zone === leadZone || holders.some((site) => site !== from && site.zone === leadZone)
+    )
+  })
 }

@@ -28,22 +28,22 @@ export function createLoads(
   spaces: readonly Pick<SpaceRecord, 'number' | 'copies'>[],
   { of: freeBytesOf, sizeOf }: Capacity = UNLIMITED,
 ): Loads {
-  const counts = new Map<MemberId, number>()
-  const coming = new Map<MemberId, number>()
-  const leaving = new Map<MemberId, number>()
-  const add = (to: Map<MemberId, number>, server: MemberId, amount: number): void =>
-    void to.set(server, (to.get(server) ?? 0) + amount)
+  const counts = new Map<MemberId, { staying: number; leaving: number; comingBytes: number }>()
   const count = (space: GroupId, copies: readonly SpaceReplica[], by: number): void => {
     for (const { state, server } of copies) {
-      add(state === 'leaving' ? leaving : counts, server, by)
-      if (state === 'joining') add(coming, server, by * sizeOf(space))
+      let load = counts.get(server)
+      if (load === undefined) counts.set(server, (load = { staying: 0, leaving: 0, comingBytes: 0 }))
+      if (state === 'leaving') load.leaving += by
+      else load.staying += by
+      if (state === 'joining') load.comingBytes += by * sizeOf(space)
     }
   }
   for (const { number, copies } of spaces) count(number, copies, 1)
   return {
-    of: (server) => counts.get(server) ?? 0,
-    leaving: (server) => leaving.get(server) ?? 0,
-    fits: (server, space, times = 1) => freeBytesOf(server) - (coming.get(server) ?? 0) >= times * sizeOf(space),
+    of: (server) => counts.get(server)?.staying ?? 0,
+    leaving: (server) => counts.get(server)?.leaving ?? 0,
+    fits: (server, space, times = 1) =>
+      freeBytesOf(server) - (counts.get(server)?.comingBytes ?? 0) >= times * sizeOf(space),
     mayFit: (server, space) => freeBytesOf(server) >= sizeOf(space),
     replace(space, before, after) {
       count(space, before, -1)

@@ -30,6 +30,8 @@ export type PlacementServer = {
 export type AddressedServer = PlacementServer & { readonly address: Address | undefined }
 
 const MACHINE_WEIGHT = MAX_LISTED_REPLICAS + 1
+/** An unusable server is worse than any sharing of failure domains. */
+const PENALTY_WEIGHT = MACHINE_WEIGHT ** 2
 
 /** Draws a random non-zero 64-bit replica id, so that ids are effectively unique. */
 export function randomReplicaId({ random }: Pick<World, 'random'>): MemberId {
@@ -63,19 +65,20 @@ export function createPlacer(
       if (count !== undefined && copy.state !== 'leaving') count.replicas++
       if (count !== undefined && copy === copies[0]) count.firsts++
     }
-  const candidates = [...counts.values()]
+  const candidates = [...counts.values()].sort((a, b) => compareIds(a.site.server, b.site.server))
   return (wanted) => {
     const chosen: typeof candidates = []
     while (chosen.length < wanted) {
       const others = chosen.map(({ site }) => site)
-      const best = minBy(
-        candidates.filter((one) => !chosen.includes(one)),
-        (a, b) =>
-          penalty(a.site) - penalty(b.site) ||
-          failureDomainOverlap(a.site, others) - failureDomainOverlap(b.site, others) ||
-          a.replicas - b.replicas ||
-          compareIds(a.site.server, b.site.server),
-      )
+      let best: (typeof candidates)[number] | undefined
+      let bestCost = Infinity
+      for (const one of candidates) {
+        const cost = penalty(one.site) * PENALTY_WEIGHT + failureDomainOverlap(one.site, others)
+        if (cost > bestCost || (cost === bestCost && one.replicas >= (best?.replicas ?? 0)) || chosen.includes(one))
+          continue
+        best = one
+        bestCost = cost
+      }
       if (best === undefined) break
       chosen.push(best)
     }
@@ -98,8 +101,11 @@ export const siteOf = (sites: readonly PlacementServer[], server: MemberId): Pla
   sitesById(sites).get(server)
 
 /** The servers of these replicas, without those that have left the cluster. */
-export const sitesOf = (sites: readonly PlacementServer[], copies: ReplicaList): readonly PlacementServer[] =>
-  copies.map(({ server }) => siteOf(sites, server)).filter((site) => site !== undefined)
+export function sitesOf(sites: readonly PlacementServer[], copies: ReplicaList): readonly PlacementServer[] {
+  const byId = sitesById(sites)
+  const found = copies.map(({ server }) => byId.get(server))
+  return found.every((site) => site !== undefined) ? found : found.filter((site) => site !== undefined)
+}
 
 /** The servers that can take a new replica now. */
 const openSites = memoize((sites: readonly PlacementServer[]) =>
@@ -116,14 +122,15 @@ const openDomains = memoize((sites: readonly PlacementServer[]) => ({
  * for each space, if there are fewer zones or machines than replicas.
  */
 export function leastOverlap(sites: readonly PlacementServer[], others: readonly PlacementServer[]): number {
-  const least = (domain: 'zone' | 'machine'): number => {
-    const names = openDomains(sites)[domain]
-    if (names.length > others.length) return 0
-    let fewest = others.length
-    for (const name of names) fewest = Math.min(fewest, countIn(others, domain, name))
-    return fewest
-  }
-  return least('machine') * MACHINE_WEIGHT + least('zone')
+  const { zone, machine } = openDomains(sites)
+  return fewestIn(others, 'machine', machine) * MACHINE_WEIGHT + fewestIn(others, 'zone', zone)
+}
+
+function fewestIn(others: readonly PlacementServer[], domain: 'zone' | 'machine', names: readonly string[]): number {
+  if (names.length > others.length) return 0
+  let fewest = others.length
+  for (const name of names) fewest = Math.min(fewest, countIn(others, domain, name))
+  return fewest
 }
 
 /** Placement penalty: an unreachable or full server is chosen last, both for a replica and as initial leader. */
@@ -160,15 +167,25 @@ export function chooseServerFor(
 
 /**
  * Scores how many of the space's replicas share a failure domain with `site`. A shared machine outweighs any number of
- * shared zones.
+ * shared zones. The replica on `except` is not counted.
  */
-export function failureDomainOverlap(site: PlacementServer, others: readonly PlacementServer[]): number {
-  return countIn(others, 'machine', site.machine) * MACHINE_WEIGHT + countIn(others, 'zone', site.zone)
+export function failureDomainOverlap(
+  site: PlacementServer,
+  others: readonly PlacementServer[],
+  except?: PlacementServer,
+): number {
+  return countIn(others, 'machine', site.machine, except) * MACHINE_WEIGHT + countIn(others, 'zone', site.zone, except)
 }
 
-function countIn(sites: readonly PlacementServer[], domain: 'zone' | 'machine', name: string): number {
+function countIn(
+  sites: readonly PlacementServer[],
+  domain: 'zone' | 'machine',
+  name: string,
+  except?: PlacementServer,
+): number {
   let count = 0
-  if (name !== '') for (const site of sites) if (site[domain] === name) count++
+  if (name !== '')
+    for (const site of sites) if (site !== except && (domain === 'zone' ? site.zone : site.machine) === name) count++
   return count
 }
 
