@@ -13,6 +13,7 @@ import {
 } from '../../src/client/index.ts'
 import type { Member } from '../../src/protocol/etcd/index.ts'
 import { addressOfUrl, type World } from '../../src/platform/world/index.ts'
+import { aboutMember, type LargeCluster, MAX_SMALL_CLUSTER, summariseCluster } from '../../src/ops/health/index.ts'
 import { fetchFromServer, createMetricsReader, type ReadMetrics } from './metrics.ts'
 import { byName } from './escape.ts'
 
@@ -30,8 +31,9 @@ export type Server = { readonly member: Member; readonly address: string }
 export interface Cluster {
   readonly own: string
   readonly isSecure: boolean
-  /** Empty until the member list has been fetched. */
+  /** Empty until the member list has been fetched. Of a large cluster, only the servers that are examined. */
   readonly servers: readonly Server[]
+  readonly large: LargeCluster | undefined
   /** The client of a strong space. Do not cache it: a login or a failover replaces it. */
   client(space: string): Client
   /** The client of an available space. Do not cache it: a login or a failover replaces it. */
@@ -55,9 +57,16 @@ export interface Cluster {
   onChange(listener: (isLogin: boolean) => void): () => void
 }
 
+async function summarise(home: Client, members: readonly Member[]): Promise<LargeCluster | undefined> {
+  if (members.length <= MAX_SMALL_CLUSTER) return undefined
+  const spaces = await home.spaces.list({ timeoutMs: REQUEST_TIMEOUT_MS, serializable: true }).catch(() => undefined)
+  return summariseCluster(members, spaces)
+}
+
 /** `told` are seed addresses from the page's HTML, used only if `own` fails before returning the member list. */
 export function createCluster(world: World, own: string, isSecure: boolean, told: readonly string[]): Cluster {
   let servers: readonly Server[] = []
+  let large: LargeCluster | undefined
   let isOwnLost = false
   let ownId: bigint | undefined
   let offset = 0
@@ -68,7 +77,10 @@ export function createCluster(world: World, own: string, isSecure: boolean, told
   const listeners = new Set<(isLogin: boolean) => void>()
 
   const endpointsOf = (space: string): readonly string[] => {
-    const named = servers.flatMap(({ member, address }) => (member.name === '' ? [] : [address]))
+    // The examined non-voters of a large cluster keep changing, and each change would replace the clients.
+    const named = servers.flatMap(({ member, address }) =>
+      member.name === '' || (large && !aboutMember(member).votes) ? [] : [address],
+    )
     const all = [...new Set([own, ...(servers.length === 0 && isOwnLost ? told : named)])]
     if (space === HOME) return all
     return [...all.slice(offset % all.length), ...all].slice(0, Math.min(MAX_ENDPOINTS, all.length))
@@ -116,8 +128,10 @@ export function createCluster(world: World, own: string, isSecure: boolean, told
     const status = ownId === undefined ? home.status(own, { timeoutMs: REQUEST_TIMEOUT_MS }) : undefined
     const [list, told] = await Promise.allSettled([home.memberList({ timeoutMs: REQUEST_TIMEOUT_MS }), status])
     if (told.status === 'fulfilled') ownId ??= told.value?.header?.memberId
-    if (list.status === 'fulfilled') servers = list.value.members.map(serverOf)
-    else if (servers.length === 0) {
+    if (list.status === 'fulfilled') {
+      large = await summarise(home, list.value.members)
+      servers = (large?.examined ?? list.value.members).map(serverOf)
+    } else if (servers.length === 0) {
       fallBackToSeeds()
       throw list.reason
     }
@@ -143,6 +157,9 @@ export function createCluster(world: World, own: string, isSecure: boolean, told
     readText: async (address, path) => fetchFromServer(world, isSecure, address, path),
     get servers() {
       return servers
+    },
+    get large() {
+      return large
     },
     findServers() {
       // Concurrent callers share one in-flight request.

@@ -1,12 +1,12 @@
 /** The table of servers: state, version and data size. */
 import type { JSX } from 'preact'
-import { formatSize, type ServerProbe, slowServersIn } from '../../src/ops/health/index.ts'
+import { formatSize, type ServerProbe, slowServersIn, describeLargeCluster } from '../../src/ops/health/index.ts'
 import { Paginated } from './paginated.tsx'
 import { escapeText } from './escape.ts'
 import { usePage } from './page.tsx'
 import type { Survey } from './survey.ts'
 
-export function Servers({ survey: { health, servers } }: { readonly survey: Survey }): JSX.Element {
+export function Servers({ survey: { health, servers, large } }: { readonly survey: Survey }): JSX.Element {
   const { asked, leader, takesPart } = health.standing
   const busy = slowServersIn(health.standing)
   const rows = asked.map((server, at) => ({
@@ -17,6 +17,7 @@ export function Servers({ survey: { health, servers } }: { readonly survey: Surv
   return (
     <section>
       <h2>Servers</h2>
+      {large && <p>{describeLargeCluster(large)}</p>}
       <Paginated items={rows}>
         {(shown) => (
           <table>

@@ -20,6 +20,7 @@ export type Survey = {
   readonly up: readonly string[]
   readonly health: Health
   readonly servers: readonly Server[]
+  readonly large: Cluster['large']
   readonly spaces: readonly SpaceInfo[]
   readonly late: ReplicationLag
   /** False until the metrics have arrived. The findings are incomplete until then. */
@@ -58,7 +59,15 @@ export async function surveyCluster(
       commands: commandsOf(cluster),
     }
     const health = examineResponses(answers, Date.now())
-    return { up, health, servers, spaces, late: replicationLagIn([...(figures?.values() ?? [])]), isWhole }
+    return {
+      up,
+      health,
+      servers,
+      large: cluster.large,
+      spaces,
+      late: replicationLagIn([...(figures?.values() ?? [])]),
+      isWhole,
+    }
   }
   if (last === undefined) show(diagnose(undefined, false))
   // If the set of live servers has changed, the early scrape is stale.
