@@ -37,14 +37,14 @@ const MAX_CONNECTING = 8
 /** Bounds the file descriptors. Further servers are reached through the endpoints. */
 const MAX_CONNECTIONS = 512
 
-type Line = {
+type DirectLine = {
   readonly dialled: DialledConnection
   readonly processId: bigint
   readonly server: DirectServer
   inFlight: number
   isUsed: boolean
 }
-type Member = { line: Line | undefined; failures: number; dialAtMs: number }
+type Member = { line: DirectLine | undefined; failures: number; dialAtMs: number }
 
 export function createDirectConnections(
   { clock, random }: Pick<World, 'clock' | 'random'>,
@@ -52,7 +52,7 @@ export function createDirectConnections(
 ): DirectConnections {
   const members = new Map<bigint, Member>()
   /** All open connections, including those that are being verified or are draining. */
-  const lines = new Map<Line, Member>()
+  const lines = new Map<DirectLine, Member>()
   let connecting = 0
   let sweep: Timer | undefined
   let isClosed = false
@@ -61,7 +61,7 @@ export function createDirectConnections(
     member.dialAtMs = clock.monotonicMs() + jitteredBackoffMs(REDIALS, member.failures++, random.fraction())
   }
   /** Closes the connection once its calls have completed. */
-  const retire = (line: Line, member: Member): void => {
+  const retire = (line: DirectLine, member: Member): void => {
     if (member.line === line) member.line = undefined
     if (line.inFlight === 0 && lines.delete(line)) line.dialled.close()
   }
@@ -73,7 +73,7 @@ export function createDirectConnections(
     sweep = lines.size === 0 ? undefined : clock.setTimer(IDLE_MS, closeIdle)
   }
 
-  const open = (member: Member, address: Address, processId: bigint): Line => {
+  const open = (member: Member, address: Address, processId: bigint): DirectLine => {
     const dialled = connect(address)
     const failed = (): void => {
       if (member.line === line) backOff(member)
@@ -92,7 +92,7 @@ export function createDirectConnections(
         if (outcome === 'failed' || member.line !== line) failed()
       },
     }
-    const line: Line = { dialled, processId, server, inFlight: 0, isUsed: true }
+    const line: DirectLine = { dialled, processId, server, inFlight: 0, isUsed: true }
     lines.set(line, member)
     sweep ??= clock.setTimer(IDLE_MS, closeIdle)
     return line
@@ -101,7 +101,7 @@ export function createDirectConnections(
   const dial = (id: bigint, member: Member, introduce: Introduce): void => {
     connecting++
     member.dialAtMs = Number.POSITIVE_INFINITY
-    const finish = (line: Line | undefined): void => {
+    const finish = (line: DirectLine | undefined): void => {
       connecting--
       member.line = line
       backOff(member)

@@ -13,7 +13,7 @@ import { describe } from './server-roles.ts'
 import type { FirstServer } from './sticky-routing.ts'
 
 /** One Raft group, as seen through the endpoints. */
-type Group = Pick<RolesDependencies, 'connections' | 'balancer'> & {
+type RoutedGroup = Pick<RolesDependencies, 'connections' | 'balancer'> & {
   readonly roles: Roles
   /** Addresses a shared connection's calls to this group. */
   readonly address?: (shared: ServerConnection) => ServerConnection
@@ -21,7 +21,7 @@ type Group = Pick<RolesDependencies, 'connections' | 'balancer'> & {
 
 export interface DirectRouting {
   /** Adds direct connections to a group's routing policy among the endpoints. */
-  over(endpoints: FirstServer | undefined, group: Group): FirstServer
+  over(endpoints: FirstServer | undefined, group: RoutedGroup): FirstServer
   close(): void
 }
 

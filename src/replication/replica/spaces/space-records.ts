@@ -98,7 +98,7 @@ const shardsByName = memoize(
 const openStartsOf = memoize((shards: Spaces) =>
   shards.flatMap((one) => (one.part !== undefined && isOpenShard(one) ? [one.part.start] : [])).sort(compareBytes),
 )
-const NONE: Spaces = []
+const NONE: readonly SpaceRecord[] = []
 
 /** The record of an unsharded space or of one shard. */
 export const spaceNamed = (spaces: Spaces, name: string): SpaceRecord | undefined => byName(spaces).get(name)
