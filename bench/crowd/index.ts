@@ -24,7 +24,7 @@ export async function benchCrowd(words: readonly string[], isSmoke: boolean): Pr
   const columns: ReadonlyMap<string, string>[] = []
   for (const size of sizes) columns.push(await measureCluster(size))
   const names = [...(columns[0]?.keys() ?? [])]
-  if (columns.length > 0) print(names.map((name) => [name, ...columns.map((column) => column.get(name) ?? '')]))
+  if (columns.length > 0) print(names.map((name) => [name].concat(columns.map((column) => column.get(name) ?? ''))))
   if (words.length === 0 || words.includes('planner'))
     print(isSmoke ? measurePlanner(30, 100) : measurePlanner(1_000, 10_000))
 }

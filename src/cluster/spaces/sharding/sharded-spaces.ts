@@ -88,7 +88,7 @@ export function createShardedSpaces(context: ShardedSpacesContext): ShardedSpace
     return shards.length === 0 ? notShardedError(name, home.spaces()) : readers.refusal(shards, by)
   }
   /** Every active client polls the shard map, so its fingerprint is computed only after a change. */
-  const cacheOf = memoize((_: readonly SpaceRecord[]) => ({ version: -1, fingerprint: 0 }))
+  const cacheOf = memoize(() => ({ version: -1, fingerprint: 0 }))
   const known = (ask: ShardsRequest, by: Credentials): Result<Omit<SpacesResponse, 'drained'>> => {
     const refusal = refusalOf(ask.name, by)
     if (refusal !== undefined) return err(refusal)

@@ -80,7 +80,7 @@ type Shard = NonNullable<SpaceRecord['part']>
 
 const byName = memoize((spaces: Spaces) => new Map(spaces.map((one) => [one.name, one])))
 const byNumber = memoize((spaces: Spaces) => new Map(spaces.map((one) => [one.number, one])))
-const byServer = memoize((_: Spaces) => new Map<MemberId, Spaces>())
+const byServer = memoize<Spaces, Map<MemberId, Spaces>>(() => new Map())
 const shardsBySpace = memoize((spaces: Spaces) => {
   const found = new Map<GroupId, SpaceRecord[]>()
   for (const one of spaces) {
