@@ -69,11 +69,12 @@ export function incidentLine({ atMs, text, isOutage }: Incident, output: Output)
   return `${secondOf(atMs)}  ${isOutage ? paint(output, 'red', sentence) : sentence}`
 }
 
-export function incidentJson({ atMs, toMs, text, isOutage }: Incident): Record<string, unknown> {
+export function incidentJson({ atMs, toMs, text, isOutage, stalls }: Incident): Record<string, unknown> {
   return {
     at: timeOf(atMs),
     ...(toMs !== undefined && { until: timeOf(toMs) }),
     outage: isOutage,
+    ...(stalls !== undefined && { stalls }),
     text: text.replaceAll('\u00a0', ' '),
   }
 }

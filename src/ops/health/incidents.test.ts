@@ -16,6 +16,7 @@ function sentences(
   transcript: string,
   silent: readonly string[] = [],
   servers: readonly string[] = SERVERS,
+  nowS = NOW_S,
 ): readonly string[] {
   const events: HistoryEvent[] = []
   const runs = new Map<string, number>()
@@ -42,11 +43,11 @@ function sentences(
     3: { name: 'carts', kind: 'available' as const, servers: ['S1', 'S2'] },
   }
   const told = servers.map((name) => {
-    const answer = { name, nowMs: NOW_S * 1_000, mark: '', spaces, events: events.filter(({ by }) => by === name) }
+    const answer = { name, nowMs: nowS * 1_000, mark: '', spaces, events: events.filter(({ by }) => by === name) }
     // The other servers also hold an unresponsive server's events.
     return [name, silent.includes(name) ? undefined : { ...answer, events }] as const
   })
-  const { told: story } = incidentReportOf(mergeHistories(new Map(told), NOW_S * 1_000))
+  const { told: story } = incidentReportOf(mergeHistories(new Map(told), nowS * 1_000))
   return story.toReversed().map(({ text }) => text.replaceAll('\u00a0', ' '))
 }
 
@@ -110,10 +111,9 @@ test('an available space accepts writes while one replica is up', () => {
     52.2  S1 serves spaces=3
     53.5  S3 leads term=4 spaces=1-2
     60    S2 started alive=39.9`
-  const told = sentences(both)
-  assert.deepEqual(told.slice(2), [
-    'For 12 s nothing could be written to carts, because S1 and S2 were killed, and there is no other replica. S1 was back after 22 s. S2 was back after 20 s.',
-    'For 14 s nothing could be written to default and orders, because S1 and S2 were killed, and 2 of 3 servers are needed. S1 was back after 22 s. S2 was back after 20 s.',
+  assert.deepEqual(sentences(both), [
+    'S2 was stopped. There was no outage. S2 was back after 10 s.',
+    'For 14 s nothing could be written to default and orders, because S1 and S2 were killed, and 2 of 3 servers are needed. Writes to carts also stopped, for 12 s. S1 and S2 were back within 22 s.',
   ])
 })
 
@@ -210,7 +210,7 @@ test('a lost quorum is named as the cause, and an ongoing outage is marked', () 
     91    S1 leads term=3 spaces=1-2
     95    S3 started alive=81.5`
   assert.deepEqual(sentences(over), [
-    'For 9.0 s nothing could be written to default and orders, because S2 and S3 were killed, and 2 of 3 servers are needed. S2 was back after 8.0 s. S3 was back after 13 s.',
+    'For 9.0 s nothing could be written to default and orders, because S2 and S3 were killed, and 2 of 3 servers are needed. S2 and S3 were back within 13 s.',
   ])
 })
 
@@ -224,7 +224,7 @@ test('a peer’s events from an earlier incarnation say nothing about the presen
     ['S2'],
   )
   assert.deepEqual(story, [
-    'For 18 s until now nothing could be written to default and orders, because S1 and S2 were away, and 2 of 3 servers are needed. S1 was back after 8.0 s.',
+    'For 18 s until now nothing could be written to default and orders, because S1 and S2 were down, and 2 of 3 servers are needed. S1 was back after 8.0 s.',
   ])
 })
 
@@ -243,7 +243,7 @@ test('a space needs a quorum of its own replicas', () => {
     ['S1', 'S2', 'S3', 'S4', 'S5'],
   )
   assert.deepEqual(story, [
-    'For 21 s nothing could be written to orders, because S2 and S3 were killed, and 2 of 3 replicas are needed. S2 was back after 20 s. S3 was back after 30 s.',
+    'For 21 s nothing could be written to orders, because S2 and S3 were killed, and 2 of 3 replicas are needed. S2 and S3 were back within 30 s.',
   ])
 })
 
@@ -387,5 +387,64 @@ test('a leader on an older version is no outage, but losing it is', () => {
     45  S2 leads term=5 spaces=1-2`)
   assert.deepEqual(lost, [
     'For 5.0 s nothing could be written to default and orders, because S3 led and stopped answering. S2 led from then on.',
+  ])
+})
+
+test('killing three servers one after another is one incident', () => {
+  const story = sentences(`${BEGUN}
+    10    S2 away server=S1 since=10
+    11.5  S2 leads term=3 spaces=1-2
+    14    S3 away server=S2 since=14
+    40    S1 started alive=10
+    41    S2 started alive=14
+    42    S3 started alive=16
+    43    S1 leads term=4 spaces=1
+    46    S3 leads term=4 spaces=2`)
+  assert.deepEqual(story, [
+    'For up to 32 s nothing could be written to default and orders, because S1, S2 and S3 were killed, and 2 of 3 servers are needed. S1 and S3 led from then on. Writes to default and orders also stopped, for 1.5 s. S1, S2 and S3 were back within 30 s.',
+  ])
+})
+
+test('followers that fail together are one incident', () => {
+  const transcript = `${BEGUN}
+    1     S4 started
+    1     S5 started
+    30    S4 started alive=10
+    35    S5 started alive=12`
+  assert.deepEqual(sentences(transcript, [], [...SERVERS, 'S4', 'S5']), [
+    'S4 and S5 were killed. There was no outage. S4 and S5 were back within 23 s.',
+  ])
+})
+
+test('a server that stays down does not merge later failures', () => {
+  const transcript = `${BEGUN}
+    10    S1 away server=S3 since=10
+    1001  S1 ends term=2 spaces=1-2 since=1000
+    1020  S2 started alive=1000
+    1021  S1 leads term=3 spaces=1-2
+    2001  S1 ends term=3 spaces=1-2 since=2000
+    2030  S2 started alive=2000
+    2031  S1 leads term=4 spaces=1-2
+    3000  S3 started alive=10`
+  const because = 'because S3 and S2 were killed, and 2 of 3 servers are needed.'
+  assert.deepEqual(sentences(transcript, [], SERVERS, 4_000), [
+    'S3 was killed. S3 was back after 50 min.',
+    `For 21 s nothing could be written to default and orders, ${because} S2 was back after 20 s.`,
+    `For 31 s nothing could be written to default and orders, ${because} S2 was back after 30 s.`,
+  ])
+})
+
+test('short stalls are folded into one incident, and a long, late or ongoing one is not', () => {
+  const stall = (fromS: number, lengthS: number, space = 1): string =>
+    `${fromS + 1} S1 stalled term=2 spaces=${space} since=${fromS}\n${fromS + lengthS} S1 goes-on term=2 spaces=${space}`
+  const short = Array.from({ length: 90 }, (_, i) => stall(10 + i * 20, i === 7 ? 4 : 1.5, (i % 2) + 1))
+  const ongoing = '3998 S1 stalled term=2 spaces=1 since=3997'
+  const transcript = [BEGUN, ...short, stall(1_900, 28), stall(3_900, 2), ongoing].join('\n')
+  const cause = 'S1 led and could not replicate writes to a quorum.'
+  assert.deepEqual(sentences(transcript, [], SERVERS, 4_000), [
+    `Writes to default and orders stalled 90 times within 30 min, for up to 4.0 s. Each time ${cause}`,
+    `For 28 s nothing could be written to default, because ${cause}`,
+    `For 2.0 s nothing could be written to default, because ${cause}`,
+    'For 3.0 s until now nothing could be written to default, because S1 led and did not answer in time.',
   ])
 })

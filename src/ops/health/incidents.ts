@@ -1,8 +1,14 @@
-/** Turns the event history into a list of incidents in plain sentences, for the console, the CLI and the lab. */
+/**
+ * Turns the event history into a list of incidents in plain sentences, for the console, the CLI and the lab. One cause
+ * gives one incident, however many spaces and servers it affects.
+ */
+import { OBJECT_METADATA_SPACE } from '../../protocol/wire/index.ts'
 import type { Downtime, WriteGap, ClusterHistory, Leadership, Incarnation } from './event-history.ts'
 import { downtimesOf, groupBy, leadershipsOf, incarnationsOf } from './event-history.ts'
 import { gapsOfAvailableSpaces } from './available-space-outages.ts'
 import { formatList, formatDuration } from './format.ts'
+import type { OutageCause } from './outage-causes.ts'
+import { causeOf, describeDowntimes, isOfAvailableSpace, leadersOf, TOGETHER_MS } from './outage-causes.ts'
 
 /** An interval in which these spaces accepted no writes. */
 export type Outage = {
@@ -22,10 +28,15 @@ export type Incident = {
   readonly text: string
   /** Whether writes were unavailable during the incident. */
   readonly isOutage: boolean
+  /** The outages that the incident consists of. Writes may have succeeded between them. */
+  readonly outages?: readonly Outage[]
+  /** Set if the incident is a series of short stalls: their number. */
+  readonly stalls?: number
 }
 export type IncidentReport = {
   /** The incidents, newest first. */
   readonly told: readonly Incident[]
+  /** Every outage, ungrouped. */
   readonly outages: readonly Outage[]
   readonly leaderships: readonly Leadership[]
   readonly away: readonly Downtime[]
@@ -34,20 +45,30 @@ export type IncidentReport = {
 
 /** An interval without writes that is shorter than this is reported as a failover, not as an outage. */
 const OUTAGE_MS = 1_000
-/** Write outages of different spaces that start and end within this time of each other are merged into one incident. */
-const TOGETHER_MS = 1_000
 /**
  * After a planned stop of all servers, this much extra downtime for startup and election is not reported as an outage.
  */
 const STARTING_MS = 5_000
 /** Servers stopped one after another within this interval count as a rolling restart. */
 const NEXT_RESTART_MS = 120_000
+/** A server that goes down within this time of another, and while that one is down, is part of the same failure. */
+const SAME_FAILURE_MS = 60_000
+/** Stalls below this length are folded into one incident, if each follows the last within `NEXT_STALL_MS`. */
+const SHORT_STALL_MS = 10_000
+const NEXT_STALL_MS = 600_000
 
-type Known = {
-  readonly past: ClusterHistory
-  readonly away: readonly Downtime[]
-  /** The server downtimes already mentioned in an incident, which get no incident of their own. */
-  readonly explained: Set<Downtime>
+export type Span = Pick<Outage, 'fromMs' | 'toMs'>
+type Some<T> = readonly [T, ...T[]]
+
+/** An outage or a failover, with its cause. */
+type Interruption = Outage & {
+  readonly lengthMs: number
+  readonly isOutage: boolean
+  /** True if an operator had stopped all servers. */
+  readonly isPlanned: boolean
+  readonly cause: OutageCause
+  /** The downtimes that overlap it. */
+  readonly gone: readonly Downtime[]
 }
 
 export function incidentReportOf(past: ClusterHistory): IncidentReport {
@@ -55,23 +76,27 @@ export function incidentReportOf(past: ClusterHistory): IncidentReport {
   const away = downtimesOf(past, runs)
   const { reigns, gaps: unled } = leadershipsOf(past, runs)
   const gaps = [...unled, ...gapsOfAvailableSpaces(past, runs)].toSorted((one, other) => one.fromMs - other.fromMs)
-  const known: Known = { past, away, explained: new Set() }
   const restarts = rollingRestartsIn(away)
-  const outages: Outage[] = []
-  const incidents: Incident[] = []
+  const restarted = new Set(restarts.flat())
   const existing = gaps.filter(({ spaces: [first] }) => past.spaces.has(first))
-  for (const together of joined(existing, past.toMs)) {
-    const one = aboutGap(known, together, new Set(restarts.flat()))
-    if (one === undefined) continue
-    incidents.push(one)
-    if (one.isOutage)
-      outages.push({ spaces: namesOf(known, together), fromMs: one.atMs, toMs: one.toMs, gaps: together })
+  const interruptions = joined(existing, past.toMs).flatMap((some) => interruptionOf(past, some, away, restarted) ?? [])
+  const outages = interruptions.filter(({ isOutage }) => isOutage)
+  const isRecent = ({ toMs }: Pick<Span, 'toMs'>): boolean => toMs === undefined || toMs >= past.fromMs
+
+  const failures = chainsOf(away, isSameFailure)
+  const { causes, stalls } = groupByCause(interruptions, failures, isRecent)
+  const incidents = stalls.map(aboutStalls)
+  const explained = new Set(restarted)
+  for (const group of causes) {
+    const downtimes = downtimesDuring(group)
+    for (const one of downtimes) explained.add(one)
+    incidents.push(aboutInterruptions(past, group, downtimes))
   }
-  for (const one of away)
-    if (!known.explained.has(one) && !restarts.flat().includes(one)) incidents.push(aboutAway(one))
+  for (const failure of failures) {
+    const rest = failure.filter((one) => !explained.has(one))
+    if (rest.length > 0) incidents.push(aboutFailure(rest, outages))
+  }
   for (const chain of restarts) incidents.push(aboutRestarts(chain, outages, past))
-  const isRecent = ({ toMs }: { readonly toMs: number | undefined }): boolean =>
-    toMs === undefined || toMs >= past.fromMs
   return {
     told: incidents.filter(isRecent).toSorted((one, other) => other.atMs - one.atMs),
     outages: outages.filter(isRecent),
@@ -83,8 +108,15 @@ export function incidentReportOf(past: ClusterHistory): IncidentReport {
 
 const isLong = ({ fromMs, toMs }: WriteGap, nowMs: number): boolean => (toMs ?? nowMs) - fromMs >= OUTAGE_MS
 
-/** True if the write outage is of an available space, recognised by its having had no leader. */
-const isOfAvailableSpace = ({ before }: WriteGap): boolean => before === undefined
+/** The interval from the first start to the last end. */
+function spanOf(spans: readonly Span[]): Span {
+  const toMs = spans.reduce((latest, one) => Math.max(latest, one.toMs ?? Infinity), -Infinity)
+  const fromMs = spans.reduce((first, one) => Math.min(first, one.fromMs), Infinity)
+  return { fromMs, toMs: toMs === Infinity ? undefined : toMs }
+}
+
+const overlaps = (one: Span, other: Span): boolean =>
+  one.fromMs < (other.toMs ?? Infinity) && (one.toMs ?? Infinity) > other.fromMs
 
 /** Groups the write outages of different spaces that start and end at about the same time. */
 function joined(gaps: readonly WriteGap[], nowMs: number): readonly (readonly [WriteGap, ...WriteGap[]])[] {
@@ -119,126 +151,166 @@ function joined(gaps: readonly WriteGap[], nowMs: number): readonly (readonly [W
   return groups.map((group) => group.gaps)
 }
 
-function namesOf({ past }: Known, gaps: readonly WriteGap[]): readonly string[] {
-  return [...new Set(gaps.flatMap(({ spaces }) => spaces.map((one) => past.spaces.get(one)?.name ?? '')))]
-}
-
-function aboutGap(
-  known: Known,
-  gaps: readonly [WriteGap, ...WriteGap[]],
-  planned: ReadonlySet<Downtime>,
-): Incident | undefined {
-  const { past, away, explained } = known
-  const fromMs = Math.min(...gaps.map((gap) => gap.fromMs))
-  const toMs = gaps.some((gap) => gap.toMs === undefined) ? undefined : Math.max(...gaps.map((gap) => gap.toMs ?? 0))
-  const lengthMs = (toMs ?? past.toMs) - fromMs
-  const gone = away.filter((one) => one.fromMs <= (toMs ?? past.toMs) && (one.toMs ?? Infinity) > fromMs - TOGETHER_MS)
+function interruptionOf(
+  past: ClusterHistory,
+  gaps: Some<WriteGap>,
+  away: readonly Downtime[],
+  restarted: ReadonlySet<Downtime>,
+): Interruption | undefined {
+  const { fromMs, toMs } = spanOf(gaps)
   const endMs = toMs ?? past.toMs
+  const lengthMs = endMs - fromMs
+  const gone = away.filter((one) => one.fromMs <= endMs && (one.toMs ?? Infinity) > fromMs - TOGETHER_MS)
   const stopped = gone.filter(({ how }) => how === 'was stopped')
   const allMs = Math.max(...stopped.map((one) => one.fromMs))
   const stoppedMs = (name: string): number =>
     Math.max(0, ...stopped.flatMap((one) => (one.server === name ? Math.min(one.toMs ?? endMs, endMs) - allMs : [])))
   const offMs = past.servers.reduce((leastMs, name) => Math.min(leastMs, stoppedMs(name)), Infinity)
-  if (offMs > 0 && lengthMs - offMs < STARTING_MS) {
-    for (const one of gone) explained.add(one)
-    const whole = past.servers.length === 1 ? `${past.servers[0]} was` : 'All servers were'
-    return { atMs: fromMs, toMs, text: `${whole} stopped for ${formatDuration(lengthMs)}.`, isOutage: false }
-  }
-  const before = [...new Set(gaps.flatMap((gap) => gap.before ?? []))]
-  const after = [...new Set(gaps.flatMap((gap) => gap.after ?? []))]
-  const isOutage = isLong(gaps[0], past.toMs)
+  const isPlanned = offMs > 0 && lengthMs - offMs < STARTING_MS
+  const isOutage = !isPlanned && isLong(gaps[0], past.toMs)
+  const before = leadersOf(gaps, 'before')
   // Do not report quick leader transfers for rebalancing or a rolling restart.
-  if (!isOutage && !gone.some((one) => before.includes(one.server) && !planned.has(one))) return undefined
-  for (const one of gone) explained.add(one)
-  const names = formatList(namesOf(known, gaps))
-  const why = whyOf(known, gaps, gone, before, after)
-  const what = isOutage
-    ? `For ${formatDuration(lengthMs)}${toMs === undefined ? ' until now' : ''} nothing could be written to ${names}, because ${why}.`
-    : `Within ${formatDuration(lengthMs)} ${names} got another leader, because ${why}.`
-  const isNew = after.length > 0 && after.join() !== before.join()
-  const then = isNew ? ` ${formatList(after)} led from then on.` : ''
-  return { atMs: fromMs, toMs, text: `${what}${then}${gone.map(backAfter).join('')}`, isOutage }
+  if (!isPlanned && !isOutage && !gone.some((one) => before.includes(one.server) && !restarted.has(one)))
+    return undefined
+  const spaces = [...new Set(gaps.flatMap((gap) => gap.spaces.map((one) => past.spaces.get(one)?.name ?? '')))]
+  return { spaces, fromMs, toMs, gaps, lengthMs, isOutage, isPlanned, cause: causeOf(past, gaps, gone), gone }
 }
 
-/** Returns the largest set of servers that were down at the same time during a write outage starting at `fromMs`. */
-function awayTogether(gone: readonly Downtime[], fromMs: number): readonly Downtime[] {
-  const groups = gone.map((one) => {
-    const atMs = Math.max(one.fromMs, fromMs)
-    return gone.filter((other) => other === one || (other.fromMs <= atMs && (other.toMs ?? Infinity) > atMs))
-  })
-  return groups.reduce((most, group) => (group.length > most.length ? group : most), [])
+/** Splits spans, which are sorted by start, into chains. `isNext` gets the chain's last span and its latest end. */
+function chainsOf<T extends Span>(
+  spans: readonly T[],
+  isNext: (next: T, last: T, endMs: number) => boolean,
+): readonly Some<T>[] {
+  const chains: [T, ...T[]][] = []
+  let endMs = -Infinity
+  for (const one of spans) {
+    const chain = chains.at(-1)
+    if (chain !== undefined && isNext(one, chain.at(-1) as T, endMs)) chain.push(one)
+    else {
+      chains.push([one])
+      endMs = -Infinity
+    }
+    endMs = Math.max(endMs, one.toMs ?? Infinity)
+  }
+  return chains
 }
 
-/** Names the down servers that caused an outage by loss of quorum, or returns undefined if the quorum was not lost. */
-function missingOf({ past }: Known, gaps: readonly WriteGap[], gone: readonly Downtime[]): string | undefined {
-  const replicaSets = gaps.map(({ spaces: [first] }) => past.spaces.get(first)?.servers ?? past.servers)
-  const absent = awayTogether(gone, Math.min(...gaps.map(({ fromMs }) => fromMs))).filter(({ server }) =>
-    replicaSets.some((servers) => servers.includes(server)),
-  )
-  const names = [...new Set(absent.map(({ server }) => server))]
-  const hasLost = (servers: readonly string[]): boolean =>
-    names.filter((name) => servers.includes(name)).length * 2 >= servers.length
-  if (names.length === 0 || !replicaSets.every(hasLost)) return undefined
-  const ways = new Set(absent.map(({ how }) => how))
-  const how = ways.size === 1 ? (absent[0]?.how ?? '') : 'was away'
-  const verb = names.length > 1 ? how.replace('was ', 'were ') : how
-  const [size = 0, ...otherSizes] = new Set(replicaSets.map(({ length }) => length))
-  if (past.servers.length === 1) return `${formatList(names)} ${verb}`
-  if (gaps.every(isOfAvailableSpace)) return `${formatList(names)} ${verb}, and there is no other replica`
-  // Omit "N of M are needed" if the affected spaces have different replication factors, and so different quorums.
-  if (otherSizes.length > 0) return `${formatList(names)} ${verb}`
-  if (size === 1) return `${formatList(names)} ${verb}, and there is no other replica`
-  const what = size === past.servers.length ? 'servers' : 'replicas'
-  return `${formatList(names)} ${verb}, and ${Math.floor(size / 2) + 1} of ${size} ${what} are needed`
+const isSameFailure = (next: Span, last: Span, endMs: number): boolean =>
+  next.fromMs < endMs && next.fromMs - last.fromMs < SAME_FAILURE_MS
+
+type Grouped = {
+  /** Interruptions that have the same cause. */
+  readonly causes: readonly Some<Interruption>[]
+  /** Series of two or more short stalls. */
+  readonly stalls: readonly Some<Interruption>[]
 }
 
-/** Wording for the causes of write outages with servers running. */
-const OUTAGE_CAUSES: Readonly<Record<NonNullable<WriteGap['why']>, string>> = {
-  quota: 'the quota was reached',
-  damage: 'a replica was corrupt',
-  disks: 'no running replica could persist writes, as happens when disks are full or hang',
+function groupByCause(
+  interruptions: readonly Interruption[],
+  failures: readonly Some<Downtime>[],
+  isRecent: (one: Span) => boolean,
+): Grouped {
+  const failureOf = new Map(failures.flatMap((failure) => failure.map((one) => [one, failure] as const)))
+  const keyOf = ({ isPlanned, cause: { type, text, downtimes }, toMs, lengthMs }: Interruption): object | string => {
+    if (isPlanned) return 'planned'
+    if (type === 'stall') return toMs !== undefined && lengthMs < SHORT_STALL_MS ? 'short stall' : 'stall'
+    // A server that has been down for long is only a precondition: the last one to go down caused the outage.
+    return failureOf.get(downtimes.at(-1) as Downtime) ?? text
+  }
+  const causes: Some<Interruption>[] = []
+  const stalls: Some<Interruption>[] = []
+  for (const [key, group] of groupBy(interruptions, keyOf)) {
+    if (typeof key === 'object') causes.push(group)
+    else if (key !== 'short stall')
+      causes.push(...chainsOf(group, (next, _, endMs) => next.fromMs < endMs + TOGETHER_MS))
+    // Stalls before the requested range would inflate the count.
+    else
+      for (const chain of chainsOf(group.filter(isRecent), (next, _, endMs) => next.fromMs - endMs < NEXT_STALL_MS))
+        (chain.length > 1 ? stalls : causes).push(chain)
+  }
+  return { causes, stalls }
 }
 
-function whyOf(
-  known: Known,
-  gaps: readonly [WriteGap, ...WriteGap[]],
-  gone: readonly Downtime[],
-  before: readonly string[],
-  after: readonly string[],
-): string {
-  const { past } = known
-  const fromMs = Math.min(...gaps.map((gap) => gap.fromMs))
-  const toMs = Math.max(...gaps.map((gap) => gap.toMs ?? past.toMs))
-  const [{ why }] = gaps
-  if (why !== undefined && gaps.every((gap) => gap.why === why)) return OUTAGE_CAUSES[why]
-  const missing = missingOf(known, gaps, gone)
-  if (missing !== undefined) return missing
-  // An available space is down only if all its replicas are. They have moved since, so the servers cannot be named.
-  if (gaps.every(isOfAvailableSpace)) return 'no replica was running'
-  const leaders = gone.filter(({ server }) => before.includes(server))
-  if (leaders.length > 0) return leaders.map(({ server, how }) => `${server} led and ${how}`).join(', and ')
-  const cut = past.events.flatMap((event) =>
-    event.type === 'away' && event.sinceMs >= fromMs - TOGETHER_MS && event.sinceMs <= toMs
-      ? [event.by, event.server]
-      : [],
-  )
-  const led = `${formatList(before)} led and`
-  // If the former leader recorded no events (an older version), all that is known is that it stopped responding.
-  if (before.every((name) => past.events.every(({ by }) => by !== name))) return `${led} stopped answering`
-  if (before.some((name) => cut.includes(name)))
-    return `${led} ${before.length > 1 ? 'were' : 'was'} partitioned from other servers`
-  return before.join() === after.join()
-    ? `${led} could not replicate writes to a quorum`
-    : `${led} did not answer in time`
+/** The downtimes that an incident accounts for. One that began long before is an incident of its own. */
+function downtimesDuring(group: Some<Interruption>): readonly Downtime[] {
+  const fromMs = group[0].isPlanned ? -Infinity : group[0].fromMs - SAME_FAILURE_MS
+  return [...new Set(group.flatMap(({ gone }) => gone))].filter((one) => one.fromMs >= fromMs)
 }
 
-function backAfter({ server, fromMs, toMs }: Downtime): string {
-  return toMs === undefined ? '' : ` ${server} was back after ${formatDuration(toMs - fromMs)}.`
+function spacesIn(outages: readonly Outage[]): string {
+  const names = [...new Set(outages.flatMap(({ spaces }) => spaces))]
+  return formatList(names.map((name) => (name === OBJECT_METADATA_SPACE ? 'buckets' : name)))
 }
 
-function aboutAway(one: Downtime): Incident {
-  const { server, fromMs, toMs, how } = one
-  return { atMs: fromMs, toMs, text: `${server} ${how}. There was no outage.${backAfter(one)}`, isOutage: false }
+const longestOf = (group: readonly Interruption[]): number =>
+  group.reduce((longest, { lengthMs }) => Math.max(longest, lengthMs), 0)
+
+function lengthOf(group: readonly Interruption[]): string {
+  const longest = formatDuration(longestOf(group))
+  return group.every(({ lengthMs }) => formatDuration(lengthMs) === longest) ? longest : `up to ${longest}`
+}
+
+/** Describes the worst of the interruptions in full, and sums up the others. */
+function aboutInterruptions(past: ClusterHistory, group: Some<Interruption>, downtimes: readonly Downtime[]): Incident {
+  const { fromMs: atMs, toMs } = spanOf(group)
+  const rank = (one: Interruption): number => Number(one.isOutage) + Number(one.isOutage && one.toMs === undefined)
+  const [worst = group[0]] = group.toSorted((a, b) => rank(b) - rank(a) || b.lengthMs - a.lengthMs)
+  const { isOutage, cause } = worst
+  const length = formatDuration(worst.lengthMs)
+  if (worst.isPlanned) {
+    const all = past.servers.length === 1 ? `${past.servers[0]} was` : 'All servers were'
+    return { atMs, toMs, text: `${all} stopped for ${length}.`, isOutage: false }
+  }
+  const alike = group.filter((one) => rank(one) === rank(worst) && one.cause.text === cause.text)
+  const further = group.filter((one) => one.isOutage && !alike.includes(one))
+  const gaps = alike.flatMap((one) => one.gaps)
+  const [before, after] = [leadersOf(gaps, 'before'), leadersOf(gaps, 'after')]
+  const hasNewLeader = after.some((name) => !before.includes(name))
+  const unnamed = downtimes.filter(({ server }) => !cause.downtimes.some((one) => one.server === server))
+  const sentences = [
+    isOutage
+      ? `For ${lengthOf(alike)}${worst.toMs === undefined ? ' until now' : ''} nothing could be written to ${spacesIn(alike)}, because ${cause.text}.`
+      : `Within ${length} ${spacesIn(group)} got another leader, because ${cause.text}.`,
+    hasNewLeader && `${formatList(after)} led from then on.`,
+    further.length > 0 && `Writes to ${spacesIn(further)} also stopped, for ${lengthOf(further)}.`,
+    unnamed.length > 0 && `${describeDowntimes(unnamed)} too.`,
+    recoveryOf(downtimes),
+  ]
+  return {
+    atMs,
+    toMs,
+    text: sentences.filter(Boolean).join(' '),
+    isOutage,
+    outages: group.filter((one) => one.isOutage),
+  }
+}
+
+function aboutStalls(stalls: Some<Interruption>): Incident {
+  const { fromMs, toMs = fromMs } = spanOf(stalls)
+  const byCause = [...groupBy(stalls, ({ cause }) => cause.text)]
+  const [cause, most] = byCause.reduce((best, one) => (one[1].length > best[1].length ? one : best))
+  const share = most.length === stalls.length ? 'Each time' : `In ${most.length} of them`
+  const text = `Writes to ${spacesIn(stalls)} stalled ${stalls.length} times within ${formatDuration(toMs - fromMs)}, for up to ${formatDuration(longestOf(stalls))}. ${share} ${cause}.`
+  return { atMs: fromMs, toMs, text, isOutage: true, outages: stalls, stalls: stalls.length }
+}
+
+/** Says which servers are back, and when. Empty if none is. */
+function recoveryOf(downtimes: readonly Downtime[]): string {
+  const down = new Set(downtimes.flatMap(({ server, toMs }) => (toMs === undefined ? [server] : [])))
+  const back = downtimes.filter(({ server }) => !down.has(server))
+  const names = [...new Set(back.map(({ server }) => server))]
+  const longest = formatDuration(back.reduce((most, { fromMs, toMs = fromMs }) => Math.max(most, toMs - fromMs), 0))
+  if (names.length === 0) return ''
+  return names.length === 1
+    ? `${names[0]} was back after ${longest}.`
+    : `${formatList(names)} were back within ${longest}.`
+}
+
+function aboutFailure(downtimes: readonly Downtime[], outages: readonly Outage[]): Incident {
+  const span = spanOf(downtimes)
+  const isCalm = !outages.some((one) => overlaps(one, span))
+  const sentences = [`${describeDowntimes(downtimes)}.`, isCalm && 'There was no outage.', recoveryOf(downtimes)]
+  return { atMs: span.fromMs, toMs: span.toMs, text: sentences.filter(Boolean).join(' '), isOutage: false }
 }
 
 /** Finds rolling restarts, as in an upgrade, so that each is reported as one incident. */
@@ -268,7 +340,7 @@ function aboutRestarts(
   const longestMs = Math.max(...chain.map(({ fromMs, toMs = nowMs }) => toMs - fromMs))
   const [{ fromMs }] = chain
   const toMs = chain.at(-1)?.toMs
-  const isCalm = !outages.some((one) => one.fromMs < (toMs ?? nowMs) && (one.toMs ?? nowMs) > fromMs)
+  const isCalm = !outages.some((one) => overlaps(one, { fromMs, toMs }))
   const text = `${formatList(names)} were restarted one after another, each within ${formatDuration(longestMs)}.`
   return { atMs: fromMs, toMs, text: `${text}${isCalm ? ' There was no outage.' : ''}`, isOutage: false }
 }

@@ -5,7 +5,7 @@ import type { StepRange } from './time-series.ts'
 import { series } from './time-series.ts'
 import { formatList, formatDuration } from './format.ts'
 import type { ClusterHistory } from './event-history.ts'
-import type { Outage, IncidentReport, Incident } from './incidents.ts'
+import type { IncidentReport, Incident, Span } from './incidents.ts'
 
 /** The metrics that must be fetched to explain slow writes. */
 export const SLOW_WRITE_METRICS: readonly HistoryMetric[] = [
@@ -34,8 +34,6 @@ type Cause = {
   readonly say: (steps: readonly number[]) => string
   readonly fix: string
 }
-
-type Span = Pick<Outage, 'fromMs' | 'toMs'>
 
 /**
  * Summarises slow writes and their likely causes, or returns undefined if there were too few. Ignores periods of an

@@ -1,0 +1,114 @@
+/** Finds the cause of an interval without writes. */
+import type { ClusterHistory, Downtime, WriteGap } from './event-history.ts'
+import { formatList } from './format.ts'
+
+/** Events within this time of each other count as simultaneous. */
+export const TOGETHER_MS = 1_000
+
+export type OutageCause = {
+  /** `down`: servers were down. `storage`: an alarm or the disks. `stall`: a leader was slow or partitioned. */
+  readonly type: 'down' | 'storage' | 'stall'
+  /** The clause after "because". */
+  readonly text: string
+  /** The downtimes that are to blame, in order of their start. */
+  readonly downtimes: readonly Downtime[]
+}
+
+/** True if the write outage is of an available space, recognised by its having had no leader. */
+export const isOfAvailableSpace = ({ before }: WriteGap): boolean => before === undefined
+
+export const leadersOf = (gaps: readonly WriteGap[], when: 'before' | 'after'): readonly string[] => [
+  ...new Set(gaps.flatMap((gap) => gap[when] ?? [])),
+]
+
+/** Describes downtimes, as in `S1 and S2 were killed`. */
+export function describeDowntimes(downtimes: readonly Downtime[]): string {
+  const names = [...new Set(downtimes.map(({ server }) => server))]
+  const [first = '', ...others] = new Set(downtimes.map(({ how }) => how))
+  const how = others.length === 0 ? first : 'was down'
+  return `${formatList(names)} ${names.length > 1 ? how.replace('was ', 'were ') : how}`
+}
+
+/** Returns the largest set of servers that were down at the same time during a write outage starting at `fromMs`. */
+function awayTogether(gone: readonly Downtime[], fromMs: number): readonly Downtime[] {
+  const groups = gone.map((one) => {
+    const atMs = Math.max(one.fromMs, fromMs)
+    return gone.filter((other) => other === one || (other.fromMs <= atMs && (other.toMs ?? Infinity) > atMs))
+  })
+  return groups.reduce((most, group) => (group.length > most.length ? group : most), [])
+}
+
+/** Names the down servers that caused an outage by loss of quorum, or returns undefined if the quorum was not lost. */
+function missingOf(
+  past: ClusterHistory,
+  gaps: readonly WriteGap[],
+  gone: readonly Downtime[],
+): OutageCause | undefined {
+  const replicaSets = gaps.map(({ spaces: [first] }) => past.spaces.get(first)?.servers ?? past.servers)
+  const absent = awayTogether(gone, Math.min(...gaps.map(({ fromMs }) => fromMs))).filter(({ server }) =>
+    replicaSets.some((servers) => servers.includes(server)),
+  )
+  const names = [...new Set(absent.map(({ server }) => server))]
+  const hasLost = (servers: readonly string[]): boolean =>
+    names.filter((name) => servers.includes(name)).length * 2 >= servers.length
+  if (names.length === 0 || !replicaSets.every(hasLost)) return undefined
+  const cause = (more = ''): OutageCause => ({
+    type: 'down',
+    text: describeDowntimes(absent) + more,
+    downtimes: absent,
+  })
+  const [size = 0, ...otherSizes] = new Set(replicaSets.map(({ length }) => length))
+  if (past.servers.length === 1) return cause()
+  if (gaps.every(isOfAvailableSpace)) return cause(', and there is no other replica')
+  // Omit "N of M are needed" if the affected spaces have different replication factors, and so different quorums.
+  if (otherSizes.length > 0) return cause()
+  if (size === 1) return cause(', and there is no other replica')
+  const what = size === past.servers.length ? 'servers' : 'replicas'
+  return cause(`, and ${Math.floor(size / 2) + 1} of ${size} ${what} are needed`)
+}
+
+/** Wording for the causes of write outages with servers running. */
+const OUTAGE_CAUSES: Readonly<Record<NonNullable<WriteGap['why']>, string>> = {
+  quota: 'the quota was reached',
+  damage: 'a replica was corrupt',
+  disks: 'no running replica could persist writes, as happens when disks are full or hang',
+}
+
+/** `gone` are the downtimes that overlap the gaps. */
+export function causeOf(
+  past: ClusterHistory,
+  gaps: readonly [WriteGap, ...WriteGap[]],
+  gone: readonly Downtime[],
+): OutageCause {
+  const [{ why }] = gaps
+  if (why !== undefined && gaps.every((gap) => gap.why === why))
+    return { type: 'storage', text: OUTAGE_CAUSES[why], downtimes: [] }
+  const missing = missingOf(past, gaps, gone)
+  if (missing !== undefined) return missing
+  // An available space is down only if all its replicas are. They have moved since, so the servers cannot be named.
+  if (gaps.every(isOfAvailableSpace)) return { type: 'down', text: 'no replica was running', downtimes: gone }
+  const before = leadersOf(gaps, 'before')
+  const leaders = gone.filter(({ server }) => before.includes(server))
+  if (leaders.length === 0) return { type: 'stall', text: describeStall(past, gaps), downtimes: [] }
+  const text = [...new Set(leaders.map(({ server, how }) => `${server} led and ${how}`))].join(', and ')
+  return { type: 'down', text, downtimes: leaders }
+}
+
+function describeStall(past: ClusterHistory, gaps: readonly WriteGap[]): string {
+  const fromMs = Math.min(...gaps.map((gap) => gap.fromMs))
+  const toMs = Math.max(...gaps.map((gap) => gap.toMs ?? past.toMs))
+  const [before, after] = [leadersOf(gaps, 'before'), leadersOf(gaps, 'after')]
+  const cut = past.events.flatMap((event) =>
+    event.type === 'away' && event.sinceMs >= fromMs - TOGETHER_MS && event.sinceMs <= toMs
+      ? [event.by, event.server]
+      : [],
+  )
+  const led = `${formatList(before)} led and`
+  // If the former leader recorded no events (an older version), all that is known is that it stopped responding.
+  if (before.every((name) => past.events.every(({ by }) => by !== name))) return `${led} stopped answering`
+  if (before.some((name) => cut.includes(name)))
+    return `${led} ${before.length > 1 ? 'were' : 'was'} partitioned from other servers`
+  return before.join() === after.join()
+    ? `${led} could not replicate writes to a quorum`
+    : `${led} did not answer in time`
+}
