@@ -1,6 +1,7 @@
 /** Tests `findJob` through a job's life cycle. */
 import assert from 'node:assert/strict'
-import { codecs, findJob, waitingJobs } from '../index.ts'
+import { text } from '../../platform/base/index.ts'
+import { codecs, findJob, jobValues, waitingJobs } from '../index.ts'
 import { clusterTest } from '../simulated.testkit.ts'
 
 clusterTest('a job is found in each of its states', async ({ clients: [ann, bob], simulation }) => {
@@ -19,6 +20,8 @@ clusterTest('a job is found in each of its states', async ({ clients: [ann, bob]
     (await waitingJobs(bob, 'q', { limit: 10 })).map(({ id }) => id),
     [second, third],
   )
+  const valuesOf = async (): Promise<readonly string[]> => [...(await jobValues(bob, 'q', ids)).values()].map(text)
+  assert.deepEqual(await valuesOf(), ['first', 'second', 'third'])
   await job.fail(new Error('no such address'))
   assert.deepEqual(await stateOf(first), { state: 'dead', isPaused: false, error: 'no such address', attempts: 1 })
 
@@ -30,6 +33,7 @@ clusterTest('a job is found in each of its states', async ({ clients: [ann, bob]
   await again.fail(new Error('busy'))
   const later = await findJob(bob, 'q', third)
   assert.ok(later.state === 'delayed' && later.error === 'busy' && later.atMs !== undefined)
+  assert.deepEqual(await valuesOf(), ['third'])
 
   await queue.pause()
   await queue.push('own', { id: 'own' })

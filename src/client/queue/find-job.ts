@@ -1,4 +1,4 @@
-/** Looks up one job's state and lists waiting jobs, for operators. Reads values only for completed jobs. */
+/** Looks up one job's state and lists waiting jobs and their values, for operators. */
 import type { Bytes } from '../bytes.ts'
 import { codecs } from '../codec.ts'
 import { commitUnconditionally } from '../keys/unconditional-txn.ts'
@@ -100,4 +100,24 @@ export async function waitingJobs(
   const found = await jobs.scan({ ...options, keysOnly: true, limit: limit + taken.size }).all()
   const free = found.filter(({ key }) => !taken.has(key)).slice(0, limit)
   return free.map(({ key: id }) => ({ id, sinceMs: pushedMs(id) }))
+}
+
+/** Jobs whose values are read in one transaction. */
+const VALUES_PER_READ = 20
+
+/** Returns the values of waiting, active or delayed jobs by id. A job in another state is left out. */
+export async function jobValues(
+  client: StoreCalls,
+  queue: Bytes,
+  ids: readonly string[],
+  options?: CallOptions,
+): Promise<ReadonlyMap<string, Uint8Array>> {
+  const { jobs, later } = recordsOf(client, queue)
+  const values = new Map<string, Uint8Array>()
+  for (let from = 0; from < ids.length; from += VALUES_PER_READ) {
+    const reads = ids.slice(from, from + VALUES_PER_READ).flatMap((id) => [later.op.get(id), jobs.op.get(id)])
+    const { results } = await commitUnconditionally(client, reads, options)
+    for (const job of results) if (job !== undefined) values.set(job.key, job.bytes)
+  }
+  return values
 }
