@@ -140,6 +140,11 @@ export type BucketSizeOptions = CallOptions & {
   readonly quick?: boolean
 }
 
+type PresignOptions = CallOptions & {
+  /** Presigns an upload (PUT) instead, which only a web page of this origin can make. Needs servers of 0.5.0. */
+  readonly uploadOrigin?: string
+}
+
 const MAX_REPORTED_OBJECTS = 10_000
 
 export interface FileCalls {
@@ -177,7 +182,7 @@ export interface FileCalls {
      * Resolves with a presigned download path for an object on `host`. It is valid for a minute, with the caller's
      * permissions.
      */
-    address(name: string, key: string, host: string, options?: CallOptions): Promise<string>
+    address(name: string, key: string, host: string, options?: PresignOptions): Promise<string>
     /** Reports unreadable objects and the servers' replication backlog. */
     check(options?: FilesCheckOptions): Promise<FilesCheck>
   }
@@ -342,10 +347,13 @@ export function createFileCalls(call: Call): FileCalls {
       undelete: (bucket, withinMs, options = {}) => undelete(call, bucket, withinMs, options),
       files: (bucket, options = {}) => listFiles(call, bucket, options),
       size: (bucket, options = {}) => measure(call, bucket, options),
-      async address(bucket, key, host, options) {
-        const message = encodePresignRequest({ bucket, key: utf8(key), host })
+      async address(bucket, key, host, { uploadOrigin = '', ...options } = {}) {
+        const message = encodePresignRequest({ bucket, key: utf8(key), host, uploadOrigin })
         const rpc = { path: FILES_PATHS.address, message, writes: false, decode: decodePresignResponse }
-        return (await call(rpc, options)).path
+        const { path, isUpload } = await call(rpc, options)
+        if (uploadOrigin !== '' && !isUpload)
+          throw new SkeinError(failure('unimplemented', 'a server older than 0.5.0 cannot presign an upload'))
+        return path
       },
       check: (options = {}) => check(call, options),
     },

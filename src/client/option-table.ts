@@ -227,7 +227,7 @@ const BUCKETS: Table<Client['buckets']> = {
   undelete: [2, { ...CALL, prefix: true, dryRun: true, expired: true, onExpiration: true }],
   files: [1, { ...CALL, prefix: true, after: true, limit: true }],
   size: [1, { ...CALL, prefix: true, quick: true }],
-  address: [3, CALL],
+  address: [3, { ...CALL, uploadOrigin: true }],
   check: [0, { ...CALL, bucket: true, without: true, limit: true }],
 }
 const ACCESS_KEYS: Table<Client['accessKeys']> = {

@@ -5,7 +5,7 @@
  * - `SKEINA…`: created while auth was disabled, when anyone could. Invalid once auth is enabled.
  * - `SKEINR…`: root, with all permissions.
  * - `SKEINU…`: the user whose number follows.
- * - `SKEIND` plus the rest of such an id: used in a download URL that a server presigns for a user. Its secret is
+ * - `SKEIND` plus the rest of such an id: used in a download or upload URL that a server presigns for a user. Its secret is
  *   never disclosed, it has no record to revoke, and the URL expires after a minute.
  */
 import type { Done } from '../../platform/base/index.ts'

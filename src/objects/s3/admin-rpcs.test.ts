@@ -52,7 +52,7 @@ test('grants are enforced for access keys, RPCs and presigned URLs', () => {
     for (const [path, allowed, message] of calls)
       assert.equal(codeOf(service.call(path, message, { user })) === 'ok', allowed.includes(user), `${user} ${path}`)
     assert.equal(service.entries('listBuckets', {}, user).length, Number(readers.includes(user)))
-    const asked = wire.encodePresignRequest({ bucket: 'photos', key: utf8('a/cat'), host: HOST })
+    const asked = wire.encodePresignRequest({ bucket: 'photos', key: utf8('a/cat'), host: HOST, uploadOrigin: '' })
     const address = service.call(FILES_PATHS.address, asked, { user })
     if (user === 'unnumbered') {
       assert.equal(address, 'invalid-request')
@@ -60,6 +60,15 @@ test('grants are enforced for access keys, RPCs and presigned URLs', () => {
     }
     const opened = service.ask(`GET ${answerOf(wire.decodePresignResponse, address).path}`, { isUnsigned: true })
     assert.equal(opened.outcome, readers.includes(user) ? '200' : '403 AccessDenied')
+    const upload = wire.encodePresignRequest({
+      bucket: 'photos',
+      key: utf8('bird'),
+      host: HOST,
+      uploadOrigin: 'http://a',
+    })
+    const { path } = answerOf(wire.decodePresignResponse, service.call(FILES_PATHS.address, upload, { user }))
+    const stored = service.ask(`PUT ${path}`, { isUnsigned: true, body: 'bird', fields: { origin: 'http://a' } })
+    assert.equal(stored.outcome, writers.includes(user) ? '200' : '403 AccessDenied')
     const key = keyOf(service, user)
     for (const [line, allowed, sent] of requests)
       assert.match(
@@ -245,7 +254,7 @@ test('users browse and measure prefixes page by page, and get a one-minute downl
     ],
   )
   service.onRequest = () => {}
-  const asked = wire.encodePresignRequest({ bucket: 'photos', key: utf8('a/c ä'), host: HOST })
+  const asked = wire.encodePresignRequest({ bucket: 'photos', key: utf8('a/c ä'), host: HOST, uploadOrigin: '' })
   const line = `GET ${answerOf(wire.decodePresignResponse, service.call(FILES_PATHS.address, asked)).path}`
   service.pass(60_000)
   const { fields } = service.must(line, { isUnsigned: true })
@@ -255,4 +264,25 @@ test('users browse and measure prefixes page by page, and get a one-minute downl
   )
   service.pass(1)
   assert.equal(service.ask(line, { isUnsigned: true }).outcome, '403 AccessDenied')
+})
+
+test('a presigned upload works only for its object and from its origin', () => {
+  const service = Service.withBucket()
+  const origin = `http://${HOST}`
+  const presign = (key: string): Uint8Array | string =>
+    service.call(
+      FILES_PATHS.address,
+      wire.encodePresignRequest({ bucket: 'photos', key: utf8(key), host: HOST, uploadOrigin: origin }),
+    )
+  const { path, isUpload } = answerOf(wire.decodePresignResponse, presign('cat'))
+  const send = (line: string, fields: Readonly<Record<string, string>>): string =>
+    service.ask(line, { isUnsigned: true, body: 'meow', fields }).outcome
+  assert.ok(isUpload)
+  assert.match(send(`PUT ${path}`, { origin: 'http://elsewhere.example' }), /^403/)
+  assert.match(send(`PUT ${path}`, {}), /^40[03]/)
+  assert.match(send(`PUT ${path.replace('/cat', '/dog')}`, { origin }), /^403/)
+  assert.match(service.ask('GET /photos/cat').outcome, /^404/)
+  assert.match(send(`PUT ${path}`, { origin }), /^200/)
+  assert.equal(service.must('GET /photos/cat').text, 'meow')
+  assert.equal(presign(''), 'invalid-request')
 })

@@ -1,6 +1,7 @@
 /**
- * RPCs for browsing and downloading objects without an access key, used by the console. Downloads use a one-minute
- * presigned URL that forces an attachment, so stored HTML cannot run with the visitor's session.
+ * RPCs for browsing, downloading and uploading objects without an access key, used by the console. Transfers use a
+ * one-minute presigned URL. That of a download forces an attachment, so stored HTML cannot run with the visitor's
+ * session, and that of an upload is bound to the page's origin.
  */
 import type { Failure } from '../../platform/base/index.ts'
 import { EMPTY, failure, fromLatin1, latin1 } from '../../platform/base/index.ts'
@@ -94,7 +95,10 @@ export function browseHandlers(context: BrowseContext): ReadonlyMap<string, Unar
   const address: UnaryHandler = (message, call) => {
     const request = decodePresignRequest(message)
     if (!request.ok) return call.fail(toStatus(request.error))
-    const { bucket, key, host } = request.value
+    const { bucket, key, host, uploadOrigin } = request.value
+    const isUpload = uploadOrigin !== ''
+    // A PUT without a key would create the bucket.
+    if (isUpload && (bucket === '' || key.length === 0)) return call.fail(toStatus(NO_OBJECT_NAMED))
     const answer = (owner: KeyOwner): void => {
       const id = downloadKeyId(owner, random.bytes(ID_RANDOM_BYTES))
       const path = `/${percentEncoded(fromLatin1(bucket))}/${percentEncoded(key, true)}`
@@ -104,8 +108,9 @@ export function browseHandlers(context: BrowseContext): ReadonlyMap<string, Unar
         'response-content-type': 'application/octet-stream',
       }
       const signer = { id, secret: secretOf(id) }
-      const signed = presignedPath({ host, path, parameters, seconds: VALID_S }, signer, clock.wallMs())
-      return call.respond([encodePresignResponse({ path: signed })])
+      const transfer = isUpload ? { parameters: {}, uploadOrigin } : { parameters }
+      const signed = presignedPath({ host, path, ...transfer, seconds: VALID_S }, signer, clock.wallMs())
+      return call.respond([encodePresignResponse({ path: signed, isUpload })])
     }
     // Bucket permissions are checked when the presigned URL is used.
     const caller = users.callerOf(call)
@@ -123,6 +128,7 @@ export function browseHandlers(context: BrowseContext): ReadonlyMap<string, Unar
 }
 
 const SLASH = 0x2f
+const NO_OBJECT_NAMED: Failure = failure('invalid-request', 'an upload needs a bucket and a key')
 const NO_PERMISSION: Failure = failure('permission-denied', 'only who may read a bucket can look into it')
 
 function listedAs(entry: Entry): ListedEntry {

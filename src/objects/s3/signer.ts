@@ -56,33 +56,38 @@ export type PresignOptions = {
   readonly path: string
   readonly parameters: Readonly<Record<string, string>>
   readonly seconds: number
+  /** Presigns a PUT instead of a GET. The `Origin` header is signed, so a page of another origin cannot use the URL. */
+  readonly uploadOrigin?: string
 }
 
-/** Returns the path and query of a presigned GET URL. */
+/** Returns the path and query of a presigned URL. */
 export function presignedPath(
-  { host, path, parameters, seconds }: PresignOptions,
+  { host, path, parameters, seconds, uploadOrigin }: PresignOptions,
   { id, secret, region = 'us-east-1' }: Signer,
   nowMs: number,
 ): string {
   const time = basicDate(nowMs)
   const scope = `${time.slice(0, 8)}/${region}/s3/aws4_request`
+  const fields = new Map([['host', host]])
+  if (uploadOrigin !== undefined) fields.set('origin', uploadOrigin)
+  const names = [...fields.keys()]
   const all = {
     ...parameters,
     'X-Amz-Algorithm': 'AWS4-HMAC-SHA256',
     'X-Amz-Credential': `${id}/${scope}`,
     'X-Amz-Date': time,
     'X-Amz-Expires': String(seconds),
-    'X-Amz-SignedHeaders': 'host',
+    'X-Amz-SignedHeaders': names.join(';'),
   }
   const query = Object.entries(all).map(([name, value]) => `${name}=${percentEncoded(utf8(value))}`)
-  const request = { method: 'GET', path: `${path}?${query.join('&')}`, fields: new Map([['host', host]]) }
+  const request = { method: uploadOrigin === undefined ? 'GET' : 'PUT', path: `${path}?${query.join('&')}`, fields }
   const own: Signature = {
     keyId: id,
     scope,
     time,
     timeMs: nowMs,
     expiresMs: seconds * 1_000,
-    signedFields: ['host'],
+    signedFields: names,
     signature: '',
     payload: UNSIGNED,
   }

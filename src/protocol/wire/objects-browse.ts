@@ -1,9 +1,9 @@
 /**
- * `skein.v1.Files` messages that browse a bucket and download an object without an S3 access key. Field numbers never
+ * `skein.v1.Files` messages that browse a bucket and transfer an object without an S3 access key. Field numbers never
  * change; fields may be added.
  */
 import type { MessageCodec } from '../etcd/index.ts'
-import { bytesField, message, repeatedField, stringField, uint64Field } from '../etcd/index.ts'
+import { boolField, bytesField, message, repeatedField, stringField, uint64Field } from '../etcd/index.ts'
 
 export type ListFilesRequest = {
   readonly bucket: string
@@ -78,19 +78,24 @@ export type PresignRequest = {
   readonly key: Uint8Array
   /** The host and port from which the object will be downloaded. The presigned URL is valid only there. */
   readonly host: string
+  /** If not empty, presigns an upload that only requests with this `Origin` header can make. */
+  readonly uploadOrigin: string
 }
-/** Path and query of a presigned URL, which grants read access to the object for one minute. */
-export type PresignResponse = { readonly path: string }
+/**
+ * Path and query of a presigned URL, which is valid for one minute. Servers before 0.5.0 ignore `uploadOrigin` and
+ * presign a download, so `isUpload` stays false.
+ */
+export type PresignResponse = { readonly path: string; readonly isUpload: boolean }
 
 const PRESIGN_REQUEST: MessageCodec<PresignRequest> = message<PresignRequest>(
   'AddressRequest',
-  () => ({ bucket: '', key: new Uint8Array(0), host: '' }),
-  { bucket: stringField(1), key: bytesField(2), host: stringField(3) },
+  () => ({ bucket: '', key: new Uint8Array(0), host: '', uploadOrigin: '' }),
+  { bucket: stringField(1), key: bytesField(2), host: stringField(3), uploadOrigin: stringField(4) },
 )
 const PRESIGN_RESPONSE: MessageCodec<PresignResponse> = message<PresignResponse>(
   'AddressResponse',
-  () => ({ path: '' }),
-  { path: stringField(1) },
+  () => ({ path: '', isUpload: false }),
+  { path: stringField(1), isUpload: boolField(2) },
 )
 
 export const decodePresignRequest: MessageCodec<PresignRequest>['decode'] = PRESIGN_REQUEST.decode

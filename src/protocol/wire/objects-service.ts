@@ -28,7 +28,7 @@ export const FILES_PATHS = {
   /** Counts the objects and bytes under a prefix: `MeasureRequest` → `MeasureResponse`. */
   measure: '/skein.v1.Files/Measure',
   /**
-   * Presigns a download: `PresignRequest` → `PresignResponse`. Like `list` and `measure`, needs read permission on the
+   * Presigns a transfer: `PresignRequest` → `PresignResponse`. Like `list` and `measure`, needs read permission on the
    * bucket.
    */
   address: '/skein.v1.Files/Address',
