@@ -9,7 +9,13 @@ import { err, failure, ok, utf8, workSlice } from '../platform/base/index.ts'
 import type { HttpReply } from '../protocol/http/index.ts'
 import { NO_SNIFFING, type Services } from '../api/listener/index.ts'
 import type { EventHistoryQuery, HistorySection, HistoryMetric } from '../protocol/wire/index.ts'
-import { EVENT_HISTORY_PATH, HISTORY_SECTIONS, HISTORY_METRIC_NAMES, HISTORY_STEPS } from '../protocol/wire/index.ts'
+import {
+  EVENT_HISTORY_PATH,
+  HISTORY_SECTIONS,
+  HISTORY_METRIC_NAMES,
+  HISTORY_STEPS,
+  LATENCY_BUCKETS,
+} from '../protocol/wire/index.ts'
 import type { World } from '../platform/world/index.ts'
 
 const SLICE = { maxMs: 1, maxSteps: 20 } as const
@@ -59,6 +65,7 @@ export function historyService(
 }
 
 const PARAMETERS: ReadonlySet<string> = new Set(['after', 'step', 'from', 'figures', 'also'])
+const METRICS: readonly string[] = [...HISTORY_METRIC_NAMES, ...LATENCY_BUCKETS]
 const STEPS: readonly number[] = HISTORY_STEPS.map(({ stepMs }) => stepMs)
 
 function parseHistoryQuery(query: string): Result<EventHistoryQuery> {
@@ -81,12 +88,12 @@ function parseHistoryQuery(query: string): Result<EventHistoryQuery> {
   if (!/^\d{1,15}$/.test(from)) return refuse('from is a time in milliseconds since 1970')
   const names = asked.get('figures')?.split(',') ?? HISTORY_METRIC_NAMES
   if (isRepeated(names) || !names.every(isFigure))
-    return refuse(`each of these figures may be given once: ${HISTORY_METRIC_NAMES.join(', ')}`)
+    return refuse(`each of these figures may be given once: ${METRICS.join(', ')}`)
   return ok({ after, also, figures: { stepMs, fromMs: Number(from), names: names as readonly HistoryMetric[] } })
 }
 
 const isRepeated = (names: readonly string[]): boolean => new Set(names).size < names.length
-const isFigure = (name: string): boolean => (HISTORY_METRIC_NAMES as readonly string[]).includes(name)
+const isFigure = (name: string): boolean => METRICS.includes(name)
 const isSection = (name: string): boolean => (HISTORY_SECTIONS as readonly string[]).includes(name)
 
 function refused(status: number, why: string): HttpReply {

@@ -6,7 +6,7 @@ import type { HistogramReader } from '../platform/base/index.ts'
 import { ok } from '../platform/base/index.ts'
 import type { Port } from '../api/listener/index.ts'
 import type { Server } from '../cluster/spaces/index.ts'
-import { HISTORY_METRIC_NAMES, HISTORY_STEPS, type HistoryMetric } from '../protocol/wire/index.ts'
+import { HISTORY_METRIC_NAMES, HISTORY_STEPS, LATENCY_BOUNDS_MS, type ScalarMetric } from '../protocol/wire/index.ts'
 import type { Vitals, World } from '../platform/world/index.ts'
 
 const SAMPLE_MS = HISTORY_STEPS[0].stepMs
@@ -42,7 +42,7 @@ export function startMetricsSampler({ world, server, ports, vitals }: SamplerCon
     const work = open.map((port) => port.takeWork())
     const writes = work.map((one) => one.writes)
     const reads = work.map((one) => one.reads)
-    const figures: Readonly<Record<HistoryMetric, number>> = {
+    const figures: Readonly<Record<ScalarMetric, number>> = {
       // Cap the observed time at one sampling interval: any excess means that the process was stalled.
       ranMs: Math.min(forMs, SAMPLE_MS),
       writes: sumOf(writes, ({ done }) => done),
@@ -68,7 +68,13 @@ export function startMetricsSampler({ world, server, ports, vitals }: SamplerCon
       queueWaitMs: own.queueWaitMs,
       behindMs: own.behindMs,
     }
-    server.keepFigures(HISTORY_METRIC_NAMES.map((name) => figures[name]))
+    const buckets = [writes, reads].flatMap((calls) =>
+      Array.from({ length: LATENCY_BOUNDS_MS.length + 1 }, (_, i) => sumOf(calls, (one) => one.buckets[i] ?? 0)),
+    )
+    server.keepFigures(
+      HISTORY_METRIC_NAMES.map((name) => figures[name]),
+      buckets,
+    )
   }
 
   server.tasks.begin({

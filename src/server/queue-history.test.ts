@@ -3,7 +3,12 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { httpGetText, type Client, codecs, connectClient } from '../client/index.ts'
 import { createSimCluster, createSimulation, type SimCluster, type Simulation } from '../lab/index.ts'
-import { EVENT_HISTORY_PATH, type EventHistoryResponse, type QueueHistory } from '../protocol/wire/index.ts'
+import {
+  EVENT_HISTORY_PATH,
+  type EventHistoryResponse,
+  latencyBucketsOf,
+  type QueueHistory,
+} from '../protocol/wire/index.ts'
 import { yieldMacrotask } from '../platform/world/node/index.ts'
 
 type Stage = {
@@ -67,6 +72,11 @@ stage('done and failed jobs are counted once, and those that come again are not'
       .flatMap(of)
       .reduce<number>((all, count) => all + (count ?? 0), 0)
   assert.deepEqual([sum('mails', ({ done }) => done), sum('mails', ({ failed }) => failed)], [6, 2])
+  const minutes = queues.flatMap((one) => (one.queue === 'mails' ? (one.minutes?.done ?? []) : []))
+  assert.equal(
+    minutes.reduce<number>((all, count) => all + (count ?? 0), 0),
+    6,
+  )
   const live = queues.filter(({ leads }) => leads)
   assert.deepEqual(
     live
@@ -98,4 +108,17 @@ stage('a part of a wide space knows its size, and the cut by which it got its ke
     assert.ok(atMs > begunMs && atMs <= nowMs)
     for (const { sizeBytes = 0 } of parts) assert.ok(sizeBytes > 1_000)
   }
+})
+
+stage('every write is counted in one latency bucket', async (it) => {
+  for (let i = 0; i < 25; i++) await it.client.put('key', 'value')
+  await it.simulation.sleep(6_000)
+  const answers = await it.ask(`days&step=3600000&figures=writes,${latencyBucketsOf('write').join()}`)
+  const sumOf = (prefix: string): number =>
+    answers
+      .flatMap(({ columns = {} }) => Object.entries(columns))
+      .flatMap(([name, column = []]) => (name.startsWith(prefix) ? column : []))
+      .reduce<number>((all, count) => all + (count ?? 0), 0)
+  assert.deepEqual([sumOf('writes'), sumOf('writeBucket')], [25, 25])
+  assert.equal(answers[0]?.latencyBoundsMs?.length, latencyBucketsOf('write').length - 1)
 })

@@ -3,7 +3,7 @@
  * client is connected to.
  */
 import { GRPC_STATUS } from '../../protocol/http/index.ts'
-import { AVAILABLE_PATHS, DEVICE_PATHS, DO_PATH } from '../../protocol/wire/index.ts'
+import { AVAILABLE_PATHS, DEVICE_PATHS, DO_PATH, LATENCY_BOUNDS_MS } from '../../protocol/wire/index.ts'
 
 export type CallKind = 'writes' | 'reads'
 
@@ -34,14 +34,16 @@ export type CallStatsSample = {
   /** Total latency of all calls, including failed ones. */
   readonly ms: number
   readonly longestMs: number
+  /** Number of calls in each bucket of `LATENCY_BOUNDS_MS`, including failed ones. */
+  readonly buckets: readonly number[]
 }
 
-const [DONE, FAILED, SLOW, MS, MAX_MS] = [0, 1, 2, 3, 4] as const
+const [DONE, FAILED, SLOW, MS, MAX_MS, BUCKETS] = [0, 1, 2, 3, 4, 5] as const
 
 /** Allocation-free call statistics. */
 export class CallStats {
   /** The counters, in a typed array because V8 allocates on each update of a float field. */
-  readonly #cells = new Float64Array(5)
+  readonly #cells = new Float64Array(BUCKETS + LATENCY_BOUNDS_MS.length + 1)
 
   ended(code: number, tookMs: number): void {
     if (code === GRPC_STATUS.ok) this.#add(DONE, 1)
@@ -49,12 +51,15 @@ export class CallStats {
     if (tookMs > SLOW_MS) this.#add(SLOW, 1)
     this.#add(MS, tookMs)
     if (tookMs > (this.#cells[MAX_MS] as number)) this.#cells[MAX_MS] = tookMs
+    let bucket = 0
+    while (bucket < LATENCY_BOUNDS_MS.length && tookMs > (LATENCY_BOUNDS_MS[bucket] as number)) bucket++
+    this.#add(BUCKETS + bucket, 1)
   }
 
   take(): CallStatsSample {
-    const [done = 0, failed = 0, slow = 0, ms = 0, longestMs = 0] = this.#cells
+    const [done = 0, failed = 0, slow = 0, ms = 0, longestMs = 0, ...buckets] = this.#cells
     this.#cells.fill(0)
-    return { done, failed, slow, ms, longestMs }
+    return { done, failed, slow, ms, longestMs, buckets }
   }
 
   #add(cell: number, more: number): void {

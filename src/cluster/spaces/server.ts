@@ -50,8 +50,8 @@ export interface Server {
   history(asked: EventHistoryQuery): Iterator<string, void>
   /** Samples the aggregate metrics of the local replicas. */
   readonly figures: () => ServerStats
-  /** Adds a sample to the metrics history, in `HISTORY_METRICS` order. */
-  readonly keepFigures: (values: readonly number[]) => void
+  /** Adds a sample to the metrics history, in `HISTORY_METRICS` and `LATENCY_BUCKETS` order. */
+  readonly keepFigures: (values: readonly number[], buckets: readonly number[]) => void
   /** This server's view of the cluster's event history. */
   readonly remembered: () => HistoryView
   readonly days: DailyDowntime

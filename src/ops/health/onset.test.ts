@@ -23,7 +23,7 @@ function server(
   events: readonly HistoryEvent[] = [],
   stepMs = MINUTE_MS,
 ): EventHistoryResponse {
-  const length = Math.max(0, ...Object.values(columns).map((column) => column.length))
+  const length = Math.max(0, ...Object.values(columns).map((column = []) => column.length))
   const spaces = { 1: { name: 'default', servers: SERVERS }, 2: { name: 'orders', servers: SERVERS } }
   return { name, nowMs: NOW_MS, mark: '', spaces, events, stepMs, from: NOW_MS / stepMs - length + 1, columns }
 }

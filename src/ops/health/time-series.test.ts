@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { EventHistoryResponse } from '../../protocol/wire/index.ts'
-import { rate, series } from './time-series.ts'
+import { latencyQuantiles, rate, series } from './time-series.ts'
 
 const about = { nowMs: 50_000, mark: '', spaces: {}, events: [], stepMs: 5_000 } as const
 const ONE: EventHistoryResponse = {
@@ -32,4 +32,20 @@ test('a rate divides by each server’s recorded time in the step', () => {
 test('steps of another length and those outside of the range are left out', () => {
   assert.deepEqual(series([ONE], { ...RANGE, stepMs: 60_000, toMs: 60_000 }, 'writes'), [null])
   assert.deepEqual(series([ONE], { ...RANGE, fromMs: 15_000, toMs: 20_000 }, 'writes'), [10])
+})
+
+test('percentiles come from the merged histograms, not from those of each server', () => {
+  // Bucket 3 is 1 to 2 ms, bucket 9 is 64 to 128 ms, and bucket 16 has no upper bound.
+  const fast = { ...about, name: 'S1', from: 1, columns: { writeBucket3: [990, 0, 0], writeLongestMs: [2, 0, 0] } }
+  const columns = { writeBucket9: [10, 0, 0], writeBucket16: [0, 0, 1], writeLongestMs: [100, 0, 20_000] }
+  const slow = { ...about, name: 'S2', from: 1, columns }
+  const at = latencyQuantiles([fast, slow], { ...RANGE, toMs: 20_000 }, 'write')
+  assert.deepEqual(at(0.495).slice(0, 2), [1.5, null])
+  assert.equal(at(0.99)[0], 2)
+  assert.equal(at(0.995)[0], 82)
+  assert.deepEqual(at(1), [100, null, 20_000])
+})
+
+test('a server without histograms has no percentiles', () => {
+  assert.deepEqual(new Set(latencyQuantiles([ONE], RANGE, 'write')(0.99)), new Set([null]))
 })

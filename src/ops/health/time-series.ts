@@ -1,8 +1,8 @@
 /**
  * Merges the servers' metric time series. All servers number time steps alike: Unix time divided by the step length.
  */
-import type { EventHistoryResponse, HistoryMetric } from '../../protocol/wire/index.ts'
-import { aggregateMetric, HISTORY_METRICS } from '../../protocol/wire/index.ts'
+import type { EventHistoryResponse, HistoryMetric, LatencyKind } from '../../protocol/wire/index.ts'
+import { aggregateMetric, aggregationOf, LATENCY_BOUNDS_MS, latencyBucketsOf } from '../../protocol/wire/index.ts'
 
 /** A time range and its resolution. Both ends are rounded down to whole steps. */
 export type StepRange = { readonly fromMs: number; readonly toMs: number; readonly stepMs: number }
@@ -22,13 +22,14 @@ export function series(
   const steps = Math.max(0, Math.floor(toMs / stepMs) - first)
   const wide = Math.max(1, Math.ceil(steps / maxPoints))
   const points = Array.from({ length: Math.ceil(steps / wide) }, (): number | null => null)
+  const aggregation = aggregationOf(metric)
   for (const answer of answers) {
     if (answer.stepMs !== stepMs) continue
     for (const [i, value] of (answer.columns?.[metric] ?? []).entries()) {
       const at = Math.floor(((answer.from ?? 0) + i - first) / wide)
       const old = points[at]
       if (value !== null && old !== undefined)
-        points[at] = old === null ? value : aggregateMetric(HISTORY_METRICS[metric], old, value)
+        points[at] = old === null ? value : aggregateMetric(aggregation, old, value)
     }
   }
   return points
@@ -54,4 +55,33 @@ export function rate(
     const known = rates.flatMap((one) => one[i] ?? [])
     return known.length === 0 ? null : known.reduce((sum, one) => sum + one, 0)
   })
+}
+
+/**
+ * Returns a function that yields a latency quantile in milliseconds for each point, from the servers' merged histograms.
+ * It interpolates linearly within a bucket, like Prometheus's `histogram_quantile`, and never exceeds the recorded
+ * maximum. Null where there were no calls.
+ */
+export function latencyQuantiles(
+  answers: readonly EventHistoryResponse[],
+  range: StepRange,
+  kind: LatencyKind,
+  maxPoints: number = MAX_POINTS,
+): (quantile: number) => (number | null)[] {
+  const buckets = latencyBucketsOf(kind).map((bucket) => series(answers, range, bucket, maxPoints))
+  const longest = series(answers, range, `${kind}LongestMs`, maxPoints)
+  return (quantile) =>
+    longest.map((longestMs, point) => {
+      const counts = buckets.map((bucket) => bucket[point] ?? 0)
+      let rank = quantile * counts.reduce((sum, count) => sum + count, 0)
+      for (const [i, count] of counts.entries()) {
+        if (count > 0 && rank <= count) {
+          const lowMs = LATENCY_BOUNDS_MS[i - 1] ?? 0
+          const highMs = Math.min(LATENCY_BOUNDS_MS[i] ?? Infinity, longestMs ?? Infinity)
+          return highMs === Infinity ? lowMs : lowMs + ((highMs - lowMs) * rank) / count
+        }
+        rank -= count
+      }
+      return null
+    })
 }

@@ -21,16 +21,22 @@ export type MetricSeries = {
 /** A space's write downtime per UTC day, keyed by days since 1970. Days before `since` were not recorded. */
 export type DaysOfSpace = { readonly since: number; readonly downMs: Readonly<Record<string, number>> }
 
-/** A queue's activity in the last week. A server counts only while it leads the space, so sum over all servers. */
-export type QueueHistory = {
+/** A queue's job counts per hour or per minute. */
+export type JobSeries = {
+  /** The first interval, in hours or minutes since 1970. */
+  readonly from: number
+  /** Completed jobs. Null where not counted. */
+  readonly done: readonly (number | null)[]
+  /** Jobs that exhausted their retries. */
+  readonly failed: readonly (number | null)[]
+}
+
+/** A queue's last week by the hour. A server counts only while it leads the space, so sum over all servers. */
+export type QueueHistory = JobSeries & {
   readonly space: string
   readonly queue: string
-  /** The first hour of the queue's hourly counts, in hours since 1970. */
-  readonly from: number
-  /** Completed jobs per hour. Null where not counted. */
-  readonly done: readonly (number | null)[]
-  /** Jobs that exhausted their retries, per hour. */
-  readonly failed: readonly (number | null)[]
+  /** The last hour by the minute. Omitted if this server has counted none of the queue's jobs, and before 0.5.0. */
+  readonly minutes?: JobSeries
   /** Whether this server currently leads the queue's space. Only the leader reports `workers` and `waitsMs`. */
   readonly leads: boolean
   /** The number of clients with idle workers for this queue. */
@@ -59,6 +65,8 @@ export type EventHistoryResponse = {
   readonly nowMs: number
   /** Cursor: pass it as `after=` to get only newer events. */
   readonly mark: string
+  /** The bounds of the latency buckets. Omitted by servers before 0.5.0, which record none. */
+  readonly latencyBoundsMs?: readonly number[]
   /** The current spaces, keyed by space number. */
   readonly spaces: Readonly<Record<string, HistorySpace>>
   readonly events: readonly HistoryEvent[]

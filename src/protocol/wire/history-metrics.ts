@@ -1,12 +1,14 @@
 /**
  * The metrics that servers record per sampling interval. Each is a sum, maximum or minimum, so it can be downsampled
- * and aggregated across servers exactly. Percentages and percentiles cannot, so there are none.
+ * and aggregated across servers exactly. Percentiles cannot, so latency is recorded as histogram buckets.
  */
 
 /** How values of a metric are aggregated. */
 type Aggregation = 'sum' | 'max' | 'min'
 
-export type HistoryMetric =
+export type HistoryMetric = ScalarMetric | LatencyBucket
+
+export type ScalarMetric =
   | 'ranMs'
   | 'writes'
   | 'writeMs'
@@ -32,9 +34,10 @@ export type HistoryMetric =
   | 'behindMs'
 
 /**
- * The recorded metrics and how each is aggregated. Append new ones at the end: rows on disk store them in this order.
+ * The scalar metrics and how each is aggregated. Rows on disk store them in this order, and a row of another size reads
+ * as empty, so further metrics need a file of their own.
  */
-export const HISTORY_METRICS: Readonly<Record<HistoryMetric, Aggregation>> = {
+export const HISTORY_METRICS: Readonly<Record<ScalarMetric, Aggregation>> = {
   /** The server's uptime within the sampling interval. */
   ranMs: 'sum',
   writes: 'sum',
@@ -64,7 +67,24 @@ export const HISTORY_METRICS: Readonly<Record<HistoryMetric, Aggregation>> = {
   behindMs: 'max',
 }
 
-export const HISTORY_METRIC_NAMES: readonly HistoryMetric[] = Object.keys(HISTORY_METRICS) as HistoryMetric[]
+export const HISTORY_METRIC_NAMES: readonly ScalarMetric[] = Object.keys(HISTORY_METRICS) as ScalarMetric[]
+
+/** Inclusive upper bounds of the latency buckets, from 0.25 ms to 8 s. One more bucket holds all slower calls. */
+export const LATENCY_BOUNDS_MS: readonly number[] = Array.from({ length: 16 }, (_, i) => 2 ** (i - 2))
+
+export type LatencyKind = 'write' | 'read'
+/** The number of calls in one latency bucket. Unlike Prometheus's buckets, they are not cumulative. */
+export type LatencyBucket = `${LatencyKind}Bucket${number}`
+
+export function latencyBucketsOf(kind: LatencyKind): readonly LatencyBucket[] {
+  return Array.from({ length: LATENCY_BOUNDS_MS.length + 1 }, (_, i) => `${kind}Bucket${i}` as const)
+}
+
+/** Recorded since 0.5.0. Older servers reject a query that names one. */
+export const LATENCY_BUCKETS: readonly LatencyBucket[] = [...latencyBucketsOf('write'), ...latencyBucketsOf('read')]
+
+export const aggregationOf = (metric: HistoryMetric): Aggregation =>
+  metric in HISTORY_METRICS ? HISTORY_METRICS[metric as ScalarMetric] : 'sum'
 
 /** Sampling intervals of recorded metrics, and the samples kept of each: two hours, two days and 90 days. */
 export const HISTORY_STEPS = [

@@ -45,14 +45,24 @@ export type {
   EventHistoryResponse,
   HistorySection,
   HistoryShard,
+  JobSeries,
   QueueHistory,
   HistorySpace,
 } from './event-history-response.ts'
 export { EVENT_HISTORY_PATH, HISTORY_SECTIONS } from './event-history-response.ts'
 export type { SplitCause, HistoryEvent, HistoryEventBody, SpaceRanges } from './history-event.ts'
 export { decodeHistoryEvent, encodeHistoryEvent, numbersIn, rangesOf } from './history-event.ts'
-export type { HistoryMetric } from './history-metrics.ts'
-export { aggregateMetric, HISTORY_METRIC_NAMES, HISTORY_METRICS, HISTORY_STEPS } from './history-metrics.ts'
+export type { HistoryMetric, LatencyKind, ScalarMetric } from './history-metrics.ts'
+export {
+  aggregateMetric,
+  aggregationOf,
+  HISTORY_METRIC_NAMES,
+  HISTORY_METRICS,
+  HISTORY_STEPS,
+  LATENCY_BOUNDS_MS,
+  LATENCY_BUCKETS,
+  latencyBucketsOf,
+} from './history-metrics.ts'
 export type { HistoryChange, HistoryRequest, HistoryResponse } from './key-history-service.ts'
 export {
   decodeHistoryRequest,

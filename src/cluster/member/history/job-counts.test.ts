@@ -69,3 +69,24 @@ stage('queues of deleted spaces are forgotten', async (it) => {
     [1, 5],
   )
 })
+
+stage('the last hour is counted by the minute, also across a restart', async (it) => {
+  const first = await it.open()
+  first.ended(HOME, [{ queue: 'mails', done: 3, failed: 1 }])
+  it.wallMs += 120_000
+  first.ended(HOME, [{ queue: 'mails', done: 4, failed: 0 }])
+  await it.close(first)
+  const next = await it.open()
+  const [mails] = next.minutes()
+  assert.deepEqual([mails?.from, mails?.done.length], [500_000 * 60 + 2 - 59, 60])
+  assert.deepEqual(
+    [mails?.done.slice(-4), mails?.failed.slice(-3)],
+    [
+      [null, 3, 0, 4],
+      [1, 0, 0],
+    ],
+  )
+  it.wallMs += HOUR_MS
+  assert.deepEqual(new Set(next.minutes()[0]?.done), new Set([0]))
+  assert.deepEqual(next.told()[0]?.done.slice(-2), [7, 0])
+})

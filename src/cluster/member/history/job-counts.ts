@@ -1,41 +1,36 @@
 /**
- * Hourly counts of completed and permanently failed jobs per queue, for the last week. Only a space's leader counts, so
- * the sum over all servers is the total. Tracks the 50 busiest queues.
+ * Counts of completed and dead-lettered jobs per queue: the last week by the hour, and the last hour by the minute. Only
+ * a space's leader counts, so the sum over all servers is the total. Tracks the 50 busiest queues.
  */
 import type { GroupId } from '../../../platform/base/index.ts'
 import { strictText, utf8 } from '../../../platform/base/index.ts'
+import type { JobSeries } from '../../../protocol/wire/index.ts'
 import type { JobOutcomes } from '../../../replication/replica/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import type { RowsFile } from './rows-file.ts'
 import { openRowsFile } from './rows-file.ts'
 
-const FILE = 'past.jobs'
-const HOUR_MS = 3_600_000
-const HOURS = 168
+/** The ring buffers of one file, `past.NAME`: `steps` intervals of `stepMs`. */
+type Resolution = { readonly name: string; readonly stepMs: number; readonly steps: number }
+
+const HOURLY: Resolution = { name: 'jobs', stepMs: 3_600_000, steps: 168 }
+/** A file of its own, so that the hourly counts of 0.4.0 survive an upgrade and a rollback. */
+const MINUTELY: Resolution = { name: 'job-minutes', stepMs: 60_000, steps: 60 }
 const ROWS = 50
 /** Job counts are not tracked for queues whose names exceed this length. */
 const NAME_BYTES = 256
 /**
- * Layout of one queue's row in the file: checksum, space number, first hour, newest hour, name length, name, then the
- * hourly job counts.
+ * Layout of one queue's row in the file: checksum, space number, first step, newest step, name length, name, then the
+ * job counts.
  */
 const [SPACE, SINCE, NEWEST, LENGTH, NAME] = [1, 2, 3, 4, 5] as const
 const CELL_BYTES = 4
 const DONE = NAME + NAME_BYTES / CELL_BYTES
-const FAILED = DONE + HOURS
-const CELLS = FAILED + HOURS
 /** Maximum untracked queues whose jobs are counted in memory, as candidates to replace a less busy tracked queue. */
 const MAX_CANDIDATES = 1_000
 
-/** One queue's hourly job counts on this server. Hours before tracking began are null. */
-export type CountedJobs = {
-  readonly space: number
-  readonly queue: string
-  /** The hour of the first count, in hours since the Unix epoch. */
-  readonly from: number
-  readonly done: readonly (number | null)[]
-  readonly failed: readonly (number | null)[]
-}
+/** One queue's job counts on this server. Those from before tracking began are null. */
+export type CountedJobs = JobSeries & { readonly space: number; readonly queue: string }
 
 export interface JobCounts {
   /** Counts finished jobs of a space that this server leads. */
@@ -44,8 +39,10 @@ export interface JobCounts {
   keepOnly(spaces: ReadonlySet<number>): void
   /** Each tracked queue's hourly job counts for the last week, up to the current hour. */
   told(): readonly CountedJobs[]
+  /** The same for the last hour by the minute. A queue may be tracked at only one of the two resolutions. */
+  minutes(): readonly CountedJobs[]
   /** A week of null job counts, reported for a queue that is not tracked. */
-  unknown(): Pick<CountedJobs, 'from' | 'done' | 'failed'>
+  unknown(): JobSeries
   close(done: () => void): void
 }
 
@@ -58,57 +55,79 @@ type JobsContext = {
   readonly wallMs: () => number
 }
 
-export function createJobCounts({ world, directory, owner, wallMs }: JobsContext): JobCounts {
+export function createJobCounts(context: JobsContext): JobCounts {
+  const [hours, minutes] = [openCounts(context, HOURLY), openCounts(context, MINUTELY)]
+  return {
+    ...hours,
+    ended(space, ends) {
+      hours.ended(space, ends)
+      minutes.ended(space, ends)
+    },
+    keepOnly(spaces) {
+      hours.keepOnly(spaces)
+      minutes.keepOnly(spaces)
+    },
+    minutes: () => minutes.told(),
+    close: (done) => hours.close(() => minutes.close(done)),
+  }
+}
+
+function openCounts(
+  { world, directory, owner, wallMs }: JobsContext,
+  { name: fileName, stepMs, steps }: Resolution,
+): Omit<JobCounts, 'minutes'> {
+  const failedAt = DONE + steps
+  const rowCells = failedAt + steps
   const rowOf = new Map<string, number>()
   /** Total jobs of each queue that has no row in the file, since the queue was first seen. */
   const others = new Map<string, number>()
-  /** The hour of the last failed search for a queue to evict, and the smallest job total that it found. */
-  let searched = { hour: 0, least: 0 }
+  /** The step of the last failed search for a queue to evict, and the smallest job total that it found. */
+  let searched = { step: 0, least: 0 }
   let isLoaded = false
-  const rowBytes = CELLS * CELL_BYTES
+  const rowBytes = rowCells * CELL_BYTES
   const file: RowsFile = openRowsFile(
-    { world, path: `${directory}/${FILE}`, rowBytes, rows: ROWS, owner: `jobs 1 of ${owner}` },
+    { world, path: `${directory}/past.${fileName}`, rowBytes, rows: ROWS, owner: `${fileName} 1 of ${owner}` },
     () => {
       for (let row = 0; row < ROWS; row++)
-        if (cells[row * CELLS + SPACE]) rowOf.set(keyOf(spaceIn(row), nameIn(row)), row)
+        if (cells[row * rowCells + SPACE]) rowOf.set(keyOf(spaceIn(row), nameIn(row)), row)
       isLoaded = true
     },
   )
   const cells = new Uint32Array(file.bytes.buffer)
-  const hourNow = (): number => Math.floor(wallMs() / HOUR_MS)
+  const stepNow = (): number => Math.floor(wallMs() / stepMs)
   const keyOf = (space: number, queue: string): string => `${space} ${queue}`
-  const spaceIn = (row: number): number => cells[row * CELLS + SPACE] as number
+  const spaceIn = (row: number): number => cells[row * rowCells + SPACE] as number
   const nameIn = (row: number): string => {
     const from = row * rowBytes + NAME * CELL_BYTES
-    return strictText(file.bytes.subarray(from, from + (cells[row * CELLS + LENGTH] as number))) ?? ''
+    return strictText(file.bytes.subarray(from, from + (cells[row * rowCells + LENGTH] as number))) ?? ''
   }
 
-  /** Advances a queue's ring buffer of job counts to `hour`, clearing the oldest hours. */
-  const reach = (row: number, hour: number): void => {
-    const at = row * CELLS
+  /** Advances a queue's ring buffer of job counts to `step`, clearing the oldest steps. */
+  const reach = (row: number, step: number): void => {
+    const at = row * rowCells
     const newest = cells[at + NEWEST] as number
-    for (let next = Math.max(newest, hour - HOURS) + 1; next <= hour; next++)
-      for (const first of [DONE, FAILED]) cells[at + first + (next % HOURS)] = 0
-    cells[at + NEWEST] = Math.max(newest, hour)
+    for (let next = Math.max(newest, step - steps) + 1; next <= step; next++)
+      for (const first of [DONE, failedAt]) cells[at + first + (next % steps)] = 0
+    cells[at + NEWEST] = Math.max(newest, step)
   }
   const sumOf = (row: number): number =>
-    cells.subarray(row * CELLS + DONE, (row + 1) * CELLS).reduce((sum, count) => sum + count, 0)
+    cells.subarray(row * rowCells + DONE, (row + 1) * rowCells).reduce((sum, count) => sum + count, 0)
 
   /** Returns a free row of the file, evicting a queue with fewer than `count` jobs if necessary. */
   const rowFor = (count: number): number | undefined => {
-    const hour = hourNow()
-    // Skip the search for a queue to evict if it already failed this hour: job totals only grow within an hour.
-    if (searched.hour === hour && count <= searched.least) return undefined
+    const step = stepNow()
+    // Skip the search for a queue to evict if it already failed this step: job totals only grow within a step.
+    if (searched.step === step && count <= searched.least) return undefined
     const taken = new Map(Array.from(rowOf, ([key, row]) => [row, key]))
     let least: { readonly row: number; readonly sum: number } | undefined
     for (let row = 0; row < ROWS; row++) {
       if (!taken.has(row)) return row
-      reach(row, hour)
+      reach(row, step)
       const sum = sumOf(row)
       if (least === undefined || sum < least.sum) least = { row, sum }
     }
     if (least === undefined || least.sum >= count) {
-      searched = { hour, least: least?.sum ?? 0 }
+      searched = { step, least: least?.sum ?? 0 }
       return undefined
     }
     rowOf.delete(taken.get(least.row) ?? '')
@@ -119,10 +138,10 @@ export function createJobCounts({ world, directory, owner, wallMs }: JobsContext
     const name = utf8(queue)
     const row = name.length > NAME_BYTES ? undefined : rowFor(count)
     if (row === undefined) return undefined
-    const at = row * CELLS
-    cells.fill(0, at, at + CELLS)
+    const at = row * rowCells
+    cells.fill(0, at, at + rowCells)
     cells[at + SPACE] = space
-    cells[at + SINCE] = hourNow()
+    cells[at + SINCE] = stepNow()
     cells[at + LENGTH] = name.length
     file.bytes.set(name, (at + NAME) * CELL_BYTES)
     rowOf.set(keyOf(space, queue), row)
@@ -142,11 +161,11 @@ export function createJobCounts({ world, directory, owner, wallMs }: JobsContext
           continue
         }
         others.delete(key)
-        const hour = hourNow()
-        reach(row, hour)
-        const at = row * CELLS + (hour % HOURS)
+        const step = stepNow()
+        reach(row, step)
+        const at = row * rowCells + (step % steps)
         cells[at + DONE] = (cells[at + DONE] as number) + done
-        cells[at + FAILED] = (cells[at + FAILED] as number) + failed
+        cells[at + failedAt] = (cells[at + failedAt] as number) + failed
         file.changed(row)
       }
     },
@@ -154,33 +173,33 @@ export function createJobCounts({ world, directory, owner, wallMs }: JobsContext
       const highest = Math.max(...spaces)
       for (const [key, row] of rowOf) {
         if (spaces.has(spaceIn(row)) || spaceIn(row) > highest) continue
-        cells.fill(0, row * CELLS, (row + 1) * CELLS)
+        cells.fill(0, row * rowCells, (row + 1) * rowCells)
         rowOf.delete(key)
         file.changed(row)
       }
     },
     told() {
-      const hour = hourNow()
+      const step = stepNow()
       return [...rowOf.values()].map((row) => {
-        reach(row, hour)
-        const at = row * CELLS
+        reach(row, step)
+        const at = row * rowCells
         const column = (first: number): readonly (number | null)[] =>
-          Array.from({ length: HOURS }, (_, i) => {
-            const then = hour - HOURS + 1 + i
-            return then < (cells[at + SINCE] as number) ? null : (cells[at + first + (then % HOURS)] as number)
+          Array.from({ length: steps }, (_, i) => {
+            const then = step - steps + 1 + i
+            return then < (cells[at + SINCE] as number) ? null : (cells[at + first + (then % steps)] as number)
           })
         return {
           space: spaceIn(row),
           queue: nameIn(row),
-          from: hour - HOURS + 1,
+          from: step - steps + 1,
           done: column(DONE),
-          failed: column(FAILED),
+          failed: column(failedAt),
         }
       })
     },
     unknown() {
-      const nothing = Array.from({ length: HOURS }, () => null)
-      return { from: hourNow() - HOURS + 1, done: nothing, failed: nothing }
+      const nothing = Array.from({ length: steps }, () => null)
+      return { from: stepNow() - steps + 1, done: nothing, failed: nothing }
     },
     close: file.close,
   }

@@ -4,8 +4,14 @@ import { test } from 'node:test'
 import fc from 'fast-check'
 import { SEED } from '../../../platform/base/property-seed.testkit.ts'
 import { createSimulation, type SimProcess } from '../../../lab/index.ts'
-import type { EventHistoryResponse, HistoryMetric } from '../../../protocol/wire/index.ts'
-import { aggregateMetric, HISTORY_METRIC_NAMES, HISTORY_METRICS, HISTORY_STEPS } from '../../../protocol/wire/index.ts'
+import type { EventHistoryResponse, HistoryMetric, ScalarMetric } from '../../../protocol/wire/index.ts'
+import {
+  aggregateMetric,
+  HISTORY_METRIC_NAMES,
+  HISTORY_METRICS,
+  HISTORY_STEPS,
+  LATENCY_BUCKETS,
+} from '../../../protocol/wire/index.ts'
 import { yieldMacrotask } from '../../../platform/world/node/index.ts'
 import { createMetricsHistory, type MetricsHistory } from './metrics-history.ts'
 
@@ -50,10 +56,15 @@ async function onStage(act: (stage: Stage) => Promise<void>): Promise<void> {
 const valuesOf = (ranMs: number, seed: number): number[] =>
   HISTORY_METRIC_NAMES.map((_, i) => (i === 0 ? ranMs : (seed * (i + 7)) % 97))
 
-type Columns = Readonly<Record<string, readonly (number | null)[]>>
+type Columns = Readonly<Record<string, readonly (number | null)[] | undefined>>
 type Told = { readonly from: number; readonly columns: Columns }
 
-function ask(figures: MetricsHistory, stepMs: number, fromMs = 0, names = HISTORY_METRIC_NAMES): Told {
+function ask(
+  figures: MetricsHistory,
+  stepMs: number,
+  fromMs = 0,
+  names: readonly HistoryMetric[] = HISTORY_METRIC_NAMES,
+): Told {
   const text = [...figures.tell({ stepMs, fromMs, names })].join('')
   const { from = 0, columns = {} } = JSON.parse(`{${text}}`) as Partial<EventHistoryResponse>
   return { from, columns }
@@ -78,7 +89,7 @@ class Model {
     }
   }
 
-  tell(nowMs: number, stepMs: number, fromMs: number, names: readonly HistoryMetric[]): Told {
+  tell(nowMs: number, stepMs: number, fromMs: number, names: readonly ScalarMetric[]): Told {
     const last = Math.floor(nowMs / stepMs)
     const rows = HISTORY_STEPS.find((one) => one.stepMs === stepMs)?.rows ?? 0
     const from = Math.min(last, Math.max(last - rows + 1, Math.floor(fromMs / stepMs)))
@@ -189,7 +200,7 @@ test('the valid rows of a corrupt, truncated or foreign file are read', async ()
         for (const { at, by } of flips) if (at < length) bytes[at] = (bytes[at] as number) ^ by
         await new Promise<void>((done) => stage.machine.world.disk.replace(FILE, [bytes], () => done()))
         const figures = await stage.open(++run)
-        for (const [name, column] of Object.entries(ask(figures, 5_000).columns))
+        for (const [name, column = []] of Object.entries(ask(figures, 5_000).columns))
           for (const [i, value] of column.entries()) assert.ok(value === null || value === right.columns[name]?.[i])
         await stage.close(figures)
         assert.equal(stage.machine.disk.peek(FILE)?.length, FILE_BYTES)
@@ -256,5 +267,28 @@ test('on a full disk the server continues and retries the save', async () => {
     machine.crash({ keepWrites: true, silent: false })
     machine.restart()
     assert.ok(writesOf(ask(await stage.open(2), 5_000)) > 0)
+  })
+})
+
+test('latency buckets are summed and kept beside a file of 0.4.0, which has none', async () => {
+  await onStage(async (stage) => {
+    const older = await stage.open(1)
+    stage.wallMs += 5_000
+    older.add(valuesOf(5_000, 1))
+    await stage.close(older)
+    await new Promise<void>((done) => stage.machine.world.disk.remove('data/past.latency', () => done()))
+    const upgraded = await stage.open(2)
+    stage.wallMs += 60_000
+    for (let i = 0; i < 2; i++) {
+      stage.wallMs += 5_000
+      upgraded.add(
+        valuesOf(5_000, 1),
+        LATENCY_BUCKETS.map((_, bucket) => bucket),
+      )
+    }
+    await stage.close(upgraded)
+    const { columns } = ask(await stage.open(3), 60_000, BEGIN_MS, ['writes', 'writeBucket3', 'readBucket0'])
+    assert.deepEqual(columns, { writes: [8, 16], writeBucket3: [null, 6], readBucket0: [null, 34] })
+    assert.equal(stage.machine.disk.peek(FILE)?.length, FILE_BYTES)
   })
 })

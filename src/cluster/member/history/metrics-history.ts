@@ -5,12 +5,23 @@
  * identifies stale rows.
  */
 import type { HistoryMetric } from '../../../protocol/wire/index.ts'
-import { aggregateMetric, HISTORY_METRIC_NAMES, HISTORY_METRICS, HISTORY_STEPS } from '../../../protocol/wire/index.ts'
+import {
+  aggregateMetric,
+  aggregationOf,
+  HISTORY_METRIC_NAMES,
+  HISTORY_STEPS,
+  LATENCY_BUCKETS,
+} from '../../../protocol/wire/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import type { RowsFile } from './rows-file.ts'
 import { openRowsFile } from './rows-file.ts'
 
-const FILE = 'past.figures'
+/** The metrics of one file, `past.NAME`. The first is always `ranMs`. */
+type Layout = { readonly name: string; readonly metrics: readonly HistoryMetric[] }
+
+const SCALARS: Layout = { name: 'figures', metrics: HISTORY_METRIC_NAMES }
+/** A file of its own, so that the scalar metrics of 0.4.0 survive an upgrade and a rollback. */
+const LATENCY: Layout = { name: 'latency', metrics: ['ranMs', ...LATENCY_BUCKETS] }
 /**
  * Layout of one time bucket's row in the file: checksum, bucket number, incarnation of the last writer, then the metric
  * values.
@@ -18,11 +29,9 @@ const FILE = 'past.figures'
 const STEP = 1
 const RUN = 2
 const FIRST = 3
-const CELLS = FIRST + HISTORY_METRIC_NAMES.length
 const CELL_BYTES = 4
 const ROWS = HISTORY_STEPS.reduce((sum, { rows }) => sum + rows, 0)
-const RAN = FIRST + HISTORY_METRIC_NAMES.indexOf('ranMs')
-const FOLDS = Object.values(HISTORY_METRICS)
+const RAN = FIRST
 /**
  * If the wall clock steps back by less than this, samples stay in the current time bucket until the clock catches up.
  */
@@ -43,10 +52,10 @@ export type MetricsQuery = {
 
 export interface MetricsHistory {
   /**
-   * Adds a sample of all metrics, covering the time since the previous one. Values are in `HISTORY_METRICS` order; NaN
-   * means unknown.
+   * Adds a sample of all metrics, covering the time since the previous one. `values` are in `HISTORY_METRICS` order; NaN
+   * means unknown. `buckets` are in `LATENCY_BUCKETS` order.
    */
-  add(values: ArrayLike<number>): void
+  add(values: readonly number[], buckets?: readonly number[]): void
   /** Yields the requested metrics since `fromMs` as JSON chunks, without the enclosing braces. */
   tell(asked: MetricsQuery): Generator<string, void, void>
   close(done: () => void): void
@@ -63,21 +72,59 @@ type MetricsHistoryContext = {
   readonly wallMs: () => number
 }
 
-export function createMetricsHistory({ world, directory, owner, run, wallMs }: MetricsHistoryContext): MetricsHistory {
+export function createMetricsHistory(context: MetricsHistoryContext): MetricsHistory {
+  const [scalars, latency] = [openTable(context, SCALARS), openTable(context, LATENCY)]
+  return {
+    add(values, buckets) {
+      scalars.add(values)
+      if (buckets !== undefined) latency.add([values[0] as number, ...buckets])
+    },
+    *tell({ stepMs, fromMs, names }) {
+      const { rows } = HISTORY_STEPS.find((one) => one.stepMs === stepMs) ?? HISTORY_STEPS[0]
+      const last = Math.floor(context.wallMs() / stepMs)
+      const from = Math.min(last, Math.max(last - rows + 1, Math.floor(fromMs / stepMs)))
+      yield `"stepMs":${stepMs},"from":${from},"columns":{`
+      for (const [i, name] of names.entries()) {
+        const valueAt = (SCALARS.metrics.includes(name) ? scalars : latency).column(name, stepMs)
+        let text = `${i === 0 ? '' : ','}"${name}":[`
+        for (let step = from; step <= last; step++) {
+          text += `${step === from ? '' : ','}${short(valueAt(step))}`
+          if ((step - from) % PIECE < PIECE - 1) continue
+          yield text
+          text = ''
+        }
+        yield `${text}]`
+      }
+      yield '}'
+    },
+    close: (done) => scalars.close(() => latency.close(done)),
+  }
+}
+
+interface Table {
+  add(values: readonly number[]): void
+  /** Returns a reader of one metric by time bucket number. It yields NaN where nothing is recorded. */
+  column(metric: HistoryMetric, stepMs: number): (step: number) => number
+  close(done: () => void): void
+}
+
+function openTable({ world, directory, owner, run, wallMs }: MetricsHistoryContext, { name, metrics }: Layout): Table {
+  const rowCells = FIRST + metrics.length
+  const folds = metrics.map(aggregationOf)
   let isLoaded = false
   const file: RowsFile = openRowsFile(
     {
       world,
-      path: `${directory}/${FILE}`,
-      rowBytes: CELLS * CELL_BYTES,
+      path: `${directory}/past.${name}`,
+      rowBytes: rowCells * CELL_BYTES,
       rows: ROWS,
-      owner: `figures 1 of ${owner}`,
+      owner: `${name} 1 of ${owner}`,
     },
     () => {
       // Discard rows written by this or a later incarnation: they come from a copy of the data directory that ran
       // elsewhere.
-      for (let at = 0; at < whole.length; at += CELLS)
-        if ((whole[at + RUN] as number) >= run) whole.fill(0, at, at + CELLS)
+      for (let at = 0; at < whole.length; at += rowCells)
+        if ((whole[at + RUN] as number) >= run) whole.fill(0, at, at + rowCells)
       isLoaded = true
     },
   )
@@ -104,38 +151,27 @@ export function createMetricsHistory({ world, directory, owner, run, wallMs }: M
       for (const [i, { stepMs, rows }] of HISTORY_STEPS.entries()) {
         const step = Math.floor(lastMs / stepMs)
         const row = first + (step % rows)
-        const at = row * CELLS
+        const at = row * rowCells
         const isPresent = present[i] === step && !wasSetBack
-        if (!isPresent && !goesOn(at, step, lastMs - step * stepMs)) cells.fill(Number.NaN, at + FIRST, at + CELLS)
+        if (!isPresent && !goesOn(at, step, lastMs - step * stepMs)) cells.fill(Number.NaN, at + FIRST, at + rowCells)
         present[i] = step
         whole[at + STEP] = step
         whole[at + RUN] = run
-        for (const [j, fold] of FOLDS.entries())
+        for (const [j, fold] of folds.entries())
           cells[at + FIRST + j] = aggregateMetric(fold, cells[at + FIRST + j] as number, values[j] as number)
         file.changed(row)
         first += rows
       }
     },
-    *tell({ stepMs, fromMs, names }) {
+    column(metric, stepMs) {
       const place = HISTORY_STEPS.findIndex((one) => one.stepMs === stepMs)
       const { rows } = HISTORY_STEPS[place] ?? HISTORY_STEPS[0]
       const first = HISTORY_STEPS.slice(0, place).reduce((sum, one) => sum + one.rows, 0)
-      const last = Math.floor(wallMs() / stepMs)
-      const from = Math.min(last, Math.max(last - rows + 1, Math.floor(fromMs / stepMs)))
-      yield `"stepMs":${stepMs},"from":${from},"columns":{`
-      for (const [i, name] of names.entries()) {
-        const cell = FIRST + HISTORY_METRIC_NAMES.indexOf(name)
-        let text = `${i === 0 ? '' : ','}"${name}":[`
-        for (let step = from; step <= last; step++) {
-          const at = (first + (step % rows)) * CELLS
-          text += `${step === from ? '' : ','}${whole[at + STEP] === step ? short(cells[at + cell] as number) : 'null'}`
-          if ((step - from) % PIECE < PIECE - 1) continue
-          yield text
-          text = ''
-        }
-        yield `${text}]`
+      const cell = FIRST + metrics.indexOf(metric)
+      return (step) => {
+        const at = (first + (step % rows)) * rowCells
+        return whole[at + STEP] === step ? (cells[at + cell] as number) : Number.NaN
       }
-      yield '}'
     },
     close: file.close,
   }

@@ -22,7 +22,8 @@ test('no step counts the workers of more than one queue, and none begins once th
   const member = {
     isClosed: false,
     groups: new Map([[HOME_GROUP, home]]),
-    jobs: { told: () => [], unknown: () => ({ from: 1, done: [null], failed: [null] }) },
+    metadata: () => home,
+    jobs: { told: () => [], minutes: () => [], unknown: () => ({ from: 1, done: [null], failed: [null] }) },
   }
   const told: unknown[] = []
   for (const queue of queuesOf(member as unknown as MemberState)) {

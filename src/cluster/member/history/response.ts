@@ -3,6 +3,7 @@ import type { MemberId } from '../../../platform/base/index.ts'
 import { memberId } from '../../../platform/base/index.ts'
 import { spaceNameOf } from '../../../replication/replica/index.ts'
 import type { EventHistoryQuery, HistoryShard, HistoryEvent, HistorySpace } from '../../../protocol/wire/index.ts'
+import { LATENCY_BOUNDS_MS } from '../../../protocol/wire/index.ts'
 import { HOME_GROUP } from '../groups/home-group.ts'
 import type { MemberState } from '../member.ts'
 import { queuesOf } from './queues.ts'
@@ -32,7 +33,8 @@ export function* historyOf(
 ): Generator<string, void, void> {
   const { past, clocks, settings } = member
   const { mark, events } = past.since(after)
-  const head = { name: settings.name, nowMs: Math.round(clocks.agreed.clock.wallMs()), mark }
+  const nowMs = Math.round(clocks.agreed.clock.wallMs())
+  const head = { name: settings.name, nowMs, mark, latencyBoundsMs: LATENCY_BOUNDS_MS }
   yield `${JSON.stringify(head).slice(0, -1)},"spaces":{`
   yield* pieces(spacesOf(member), ([number, space]) => `"${number}":${JSON.stringify(space)}`)
   yield '},"events":['
