@@ -34,8 +34,9 @@ describe('the event history in the console', { skip: missing('chromium') }, () =
     await sentence.waitFor()
     assert.match(await sentence.innerText(), /and 2 of 3 servers are needed/)
     // The description carries the number that labels the outage in the chart.
-    const number = await sentence.locator('b').innerText()
-    assert.equal(await page.locator('.strip text.outage').first().textContent(), number)
+    const number = await sentence.locator('.badge').first().innerText()
+    assert.equal(`Outage ${await page.locator('.strip text.outage').first().textContent()}`, number)
+    assert.equal(await page.locator('.told li', { hasText: 'were killed' }).count(), 1)
 
     const moment = page.getByRole('slider', { name: 'Moment' })
     await moment.focus()
@@ -45,7 +46,11 @@ describe('the event history in the console', { skip: missing('chromium') }, () =
       await page.keyboard.press('ArrowLeft')
     assert.match((await said()) ?? '', /^\d\d:\d\d:\d\d: outage 1, Writes \S+\sper second, .*S2 is down, S3 is down$/)
     // Each plot has a text alternative.
-    await page.getByRole('img', { name: /^Writes: most \S+\s\/s at \d\d:\d\d:\d\d$/ }).waitFor()
+    await page.getByRole('img', { name: /^Writes: max \S+\/s at \d\d:\d\d:\d\d\. Reads: / }).waitFor()
+    await page.getByRole('img', { name: /^Write p99: max [\d.]+\sm?s at / }).hover()
+    await page.locator('.tooltip:visible', { hasText: 'Write p99' }).waitFor()
+    // The axis spans the cluster's life, not an hour.
+    assert.ok(Number(await moment.getAttribute('max')) < 179)
     // The percentage is rounded down, and one of the last 90 days has an outage.
     const days = page.locator('td[data-title="90 days"]').first()
     await days.getByText(/^\d\d?(?:\.\d+)?\s%$/).waitFor()

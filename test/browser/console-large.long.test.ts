@@ -17,13 +17,13 @@ import { fillLarge, LARGE } from './large.testkit.ts'
 
 /** Each view's URL fragment, and text that appears once it has loaded. */
 const VIEWS: Readonly<Record<string, readonly [hash: string, words: string]>> = {
-  overview: ['', 'more server'],
+  overview: ['', 'Write p50'],
   data: ['#data', 'orders/'],
   folder: ['#data/default/orders%2F', '2026-000000'],
   value: ['#data/default/orders%2F/orders%2F2026-000007', 'written 1 time'],
   history: ['#history/default/orders%2F', 'created'],
   queues: ['#queues', 'mails'],
-  queue: ['#queues/default/mails', 'Retry these'],
+  queue: ['#queues/default/mails/dead', 'Retry these'],
   locks: ['#locks', 'deploy/shop-00'],
   values: ['#values/carts-4', 'book-1'],
   changes: ['#changes/default/config', 'Nothing has changed'],

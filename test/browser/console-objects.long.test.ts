@@ -1,4 +1,4 @@
-/** Browses buckets in the console, and downloads an object that would be stored XSS if the browser rendered it. */
+/** Browses buckets in the console, and uploads and downloads an object that would be stored XSS if the browser rendered it. */
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { describe, test } from 'node:test'
@@ -30,15 +30,28 @@ async function change(client: Client, endpoint: string, key: string, body?: stri
 describe('objects in the console', { skip: missing('chromium') }, () => {
   const stage = consoleStage()
 
-  test('a stored HTML page is downloaded, never rendered', async () => {
+  test('an uploaded HTML page is found and downloaded, never rendered', async () => {
     const [endpoint = ''] = stage.servers.endpoints
     await stage.client.buckets.create(BUCKET)
-    await change(stage.client, endpoint, `2026/${NAME}`, PAGE)
+    await change(stage.client, endpoint, '2026/other', 'old')
     const tab = await stage.opened('#files')
     const { page } = tab
-    await shows(page, `${PAGE.length} B in 1 object`)
+    await shows(page, '3 B in 1 object')
     await page.getByRole('link', { name: BUCKET }).click()
     await page.getByRole('link', { name: '2026/' }).click()
+    await page.getByRole('heading', { name: '2026' }).waitFor()
+    const files = [NAME, 'other'].map((name) => ({ name, mimeType: 'text/html', buffer: Buffer.from(PAGE) }))
+    const [chooser] = await Promise.all([
+      page.waitForEvent('filechooser'),
+      page.getByRole('button', { name: 'Upload' }).press('Enter'),
+    ])
+    await chooser.setFiles(files)
+    await page.getByRole('dialog').getByRole('button', { name: 'Overwrite 1 object' }).click()
+    await shows(page, `Total: ${2 * PAGE.length} B in 2 objects`)
+    await page.getByLabel('Find objects by prefix').fill('<scr')
+    await page.keyboard.press('Enter')
+    await shows(page, `Total: ${PAGE.length} B in 1 object`)
+    await page.getByRole('rowheader', { name: 'other' }).waitFor({ state: 'detached' })
     await shows(page, NAME)
     const [download] = await Promise.all([
       page.waitForEvent('download'),
@@ -54,8 +67,10 @@ describe('objects in the console', { skip: missing('chromium') }, () => {
       other.page.goto(download.url()).catch(() => undefined),
     ])
     assert.equal(readFileSync(await again.path(), 'utf8'), PAGE)
-    assert.equal(await other.page.title(), 'Skein')
+    assert.equal(await other.page.title(), 'Objects · Skein')
     await other.page.close()
+    await page.getByRole('navigation', { name: 'Breadcrumbs' }).getByRole('link', { name: BUCKET }).click()
+    await page.getByRole('link', { name: '2026/' }).waitFor()
     await isSound(tab)
   })
 
@@ -70,16 +85,16 @@ describe('objects in the console', { skip: missing('chromium') }, () => {
     }
     const tab = await stage.opened(`#files//${BUCKET}`)
     const { page } = tab
-    await shows(page, 'is kept for 30 days')
+    await shows(page, 'are kept for 30 days')
     await shows(page, 'No user has a permission for it')
     await page.getByRole('button', { name: 'hour' }).click()
     const row = (name: string) => page.locator('tr', { has: page.getByRole('rowheader', { name, exact: true }) })
-    await row('list').getByRole('button', { name: 'Put back' }).click()
+    await row('list').getByRole('button', { name: 'Restore' }).click()
     await row('list').getByRole('button', { name: 'Download' }).waitFor()
     // Another key has this one as a prefix, so both would be restored.
-    await row('notes').getByRole('button', { name: 'Put back' }).click()
-    await shows(page, 'Put back 2 objects?')
-    await page.getByRole('dialog').getByRole('button', { name: 'Put back' }).click()
+    await row('notes').getByRole('button', { name: 'Restore' }).click()
+    await shows(page, 'Restore 2 objects?')
+    await page.getByRole('dialog').getByRole('button', { name: 'Restore' }).click()
     await row('notes.txt').getByRole('button', { name: 'Download' }).waitFor()
     await page.getByRole('button', { name: 'Check for damaged objects' }).click()
     await shows(page, 'Every object is fully readable.')

@@ -31,7 +31,7 @@ describe('the console', { skip: missing('chromium') }, () => {
   test('the first view names servers and spaces', async () => {
     const tab = await opened('')
     await shows(tab.page, 'One more server can fail')
-    const [leads, follows] = [/^leads$/, /^follows$/].map((hasText) =>
+    const [leads, follows] = [/^leader$/, /^follower$/].map((hasText) =>
       tab.page.locator('td[data-title=State]', { hasText }),
     )
     assert.ok(leads && follows)
@@ -261,7 +261,7 @@ describe('the console', { skip: missing('chromium') }, () => {
     for (const i of [0, 1, 2]) servers.signal(i, 'SIGSTOP')
     try {
       await shows(page, 'No server has answered in time')
-      await shows(page, 'Below is what was there at')
+      await shows(page, 'The data below is from')
       await shows(page, 'One more server can fail')
     } finally {
       for (const i of [0, 1, 2]) servers.signal(i, 'SIGCONT')

@@ -1,6 +1,6 @@
 /**
- * `npm run picture` takes the README's screenshot of the console. It takes ten minutes, because it records three real
- * servers through one restart and two kills.
+ * `npm run picture` takes the README's screenshot of the console. It takes three minutes, because it records three real
+ * servers through an outage.
  */
 import { fileURLToPath } from 'node:url'
 import { codecs, connectClient } from '../../src/client/index.ts'
@@ -8,7 +8,7 @@ import { openNodeWorld } from '../../src/platform/world/node/index.ts'
 import { openBrowser } from './browser.testkit.ts'
 import { pause, serverProcesses } from '../support/processes.testkit.ts'
 
-const WIDTH = 1_100
+const WIDTH = 1_280
 const PICTURE = fileURLToPath(new URL('../../../docs/console.png', import.meta.url))
 const MINUTE_MS = 60_000
 const WRITERS = 4
@@ -32,7 +32,7 @@ async function work(writer: number): Promise<void> {
     const calls = [orders.put(key, JSON.stringify({ book: i, state: 'paid' })), orders.get(key), client.get('theme')]
     // Calls fail while two of three servers are down, which the screenshot shows.
     await Promise.allSettled(calls)
-    await pause(90 + 60 * Math.sin(performance.now() / 40_000))
+    await pause(90 + 60 * Math.sin(performance.now() / 12_000))
   }
 }
 
@@ -43,27 +43,27 @@ try {
   const beganMs = performance.now()
   await client.spaces.create('orders', { copies: 3 })
   await client.spaces.create('carts', { kind: 'available', copies: 3 })
+  await client.spaces.createWide('users', { splits: ['m/'] })
+  await client.buckets.create('photos')
   await client.put('theme', 'dark')
   const working = Array.from({ length: WRITERS }, (_, writer) => work(writer))
 
-  await pause(3 * MINUTE_MS)
-  await servers.stop(0)
-  servers.start(0)
-  await servers.healthy(0)
-  await pause(2 * MINUTE_MS)
+  await pause(MINUTE_MS)
   await Promise.all([servers.kill(1), servers.kill(2)])
-  await pause(MINUTE_MS / 2)
+  await pause(MINUTE_MS / 4)
   for (const i of [1, 2]) servers.start(i)
   for (const i of [1, 2]) await servers.healthy(i)
-  await pause(Math.max(0, beganMs + 10 * MINUTE_MS - performance.now()))
+  await pause(Math.max(0, beganMs + 3 * MINUTE_MS - performance.now()))
 
   const page = await browser.newPage({ viewport: { width: WIDTH, height: 800 } })
   await page.goto(`http://${servers.endpoints[0]}/console/`)
-  await page.getByRole('button', { name: '10 minutes' }).click()
   await page.getByText('nothing could be written').first().waitFor()
   await page.locator('.uptime').first().waitFor()
   await page.waitForLoadState('networkidle')
-  await page.screenshot({ path: PICTURE, fullPage: true })
+  await page.getByRole('link', { name: 'Objects' }).nth(1).waitFor()
+  // The picture ends below the spaces.
+  const last = await page.locator('section', { has: page.getByRole('heading', { name: 'Servers' }) }).boundingBox()
+  await page.screenshot({ path: PICTURE, fullPage: true, clip: { x: 0, y: 0, width: WIDTH, height: last?.y ?? 800 } })
   closing.abort()
   await Promise.all(working)
 } finally {

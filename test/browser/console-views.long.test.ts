@@ -20,8 +20,7 @@ describe('the console’s queue and lock views', { skip: missing('chromium') }, 
     await shows(all.page, '(idle)')
     await isSound(all)
     const tab = await opened(`#queues/default/${encodeURIComponent(`idle ${MARKUP}`)}`)
-    await shows(tab.page, 'not added so far')
-    await shows(tab.page, 'next at')
+    await tab.page.getByRole('row', { name: /never \d{4}-01-01|never \d{4}-12-31/ }).waitFor()
     await shows(tab.page, '(idle)')
     await isSound(tab)
     repetition.stop()
@@ -47,23 +46,33 @@ describe('the console’s queue and lock views', { skip: missing('chromium') }, 
     const tab = await opened(`#queues/default/${encodeURIComponent(MARKUP)}`)
     const { page } = tab
     const ask = async (id: string, answer: string): Promise<void> => {
-      await page.getByLabel('The id of a job').fill(id)
-      await page.getByRole('button', { name: 'Why is it not done?' }).click()
+      await page.getByLabel('Job id').fill(id)
+      await page.getByRole('button', { name: 'Find job' }).click()
       await shows(page, `${id}: ${answer}`)
     }
-    await ask(dead, `It is dead after 1 attempt: ${MARKUP}`)
-    await ask(worked, `${worker} has it, attempt 1 of 10.`)
+    await ask(dead, `It was dead-lettered after 1 attempt: ${MARKUP}`)
+    await ask(worked, `It is active on ${worker}, attempt 1 of 10.`)
     await ask(last, 'It waits behind 1 job.')
-    await ask('tomorrow', 'Its time is at')
-    await ask('nothing', 'No such job is here')
+    await ask('tomorrow', 'It is delayed until')
+    await ask('nothing', 'Not found')
     await page.getByRole('button', { name: 'Pause' }).click()
-    await shows(page, 'Paused: no jobs are dispatched.')
+    await shows(page, 'No jobs are dispatched.')
     assert.equal((await queue.settings()).paused, true)
     await ask(last, 'It waits, because the queue is paused.')
     await page.getByRole('button', { name: 'Resume' }).click()
     await page.getByRole('button', { name: 'Pause' }).waitFor()
     assert.equal((await queue.settings()).paused, false)
 
+    for (const [title, data] of [
+      ['Waiting 2', 'last'],
+      ['Active 1', 'slow'],
+      ['Delayed 1', 'later'],
+      ['Dead-letter 1', 'to nobody'],
+    ] as const) {
+      await page.getByRole('link', { name: title }).press('Enter')
+      await page.locator('summary code', { hasText: data }).waitFor()
+    }
+    await page.getByRole('img', { name: /Dead-lettered: max 1 at/ }).waitFor()
     await page.locator('summary').click()
     await shows(page, `--retry=${dead}`)
     await page.getByRole('button', { name: 'Retry', exact: true }).click()
@@ -84,7 +93,7 @@ describe('the console’s queue and lock views', { skip: missing('chromium') }, 
     const tab = await opened('#queues/default/parcels')
     const { page } = tab
     await page.locator('summary').first().click()
-    await page.getByRole('button', { name: 'Change and retry' }).click()
+    await page.getByRole('button', { name: 'Edit and retry' }).click()
     await page.getByLabel('New value').fill('to Ann')
     await shows(page, `skein queue --retry=${ids[0]} '--value=to Ann' parcels`)
     await page.getByRole('button', { name: 'Retry with this value' }).click()
@@ -93,10 +102,10 @@ describe('the console’s queue and lock views', { skip: missing('chromium') }, 
     assert.deepEqual([job.id, job.value], [ids[0], 'to Ann'])
     await job.complete()
 
-    for (const id of ids.slice(1, 3)) await page.getByLabel(`Choose ${id}`).check()
-    await page.getByRole('button', { name: 'Forget the chosen 2 jobs' }).click()
-    await page.getByRole('button', { name: 'Forget 2 jobs' }).click()
-    await page.getByLabel(`Choose ${ids[1]}`).waitFor({ state: 'detached' })
+    for (const id of ids.slice(1, 3)) await page.getByLabel(`Select ${id}`).check()
+    await page.getByRole('button', { name: 'Delete the selected 2 jobs' }).click()
+    await page.getByRole('button', { name: 'Delete 2 jobs' }).click()
+    await page.getByLabel(`Select ${ids[1]}`).waitFor({ state: 'detached' })
     const left: string[] = []
     for await (const { value } of queue.dead.list()) left.push(value)
     assert.deepEqual(left, ['to Dan'])
@@ -113,13 +122,13 @@ describe('the console’s queue and lock views', { skip: missing('chromium') }, 
     const tab = await opened('')
     const { page } = tab
     const go = async (view: string): Promise<void> =>
-      page.getByRole('navigation').getByRole('link', { name: view }).click()
+      page.getByRole('navigation', { name: 'Views' }).getByRole('link', { name: view }).click()
 
     await go('Queues')
     await page.getByRole('link', { name: 'letters' }).click()
-    await page.getByLabel('The id of a job').fill(id)
+    await page.getByLabel('Job id').fill(id)
     await page.keyboard.press('Enter')
-    await shows(page, 'It is dead after 1 attempt: the address is unknown')
+    await shows(page, 'It was dead-lettered after 1 attempt: the address is unknown')
     await go('Locks')
     const row = page.getByRole('row').filter({ hasText: 'deploy' })
     await row.getByText(`(pid ${process.pid})`).waitFor()
@@ -139,16 +148,16 @@ describe('the console’s queue and lock views', { skip: missing('chromium') }, 
     }
     const tab = await opened('#queues/default/mails')
     const { page } = tab
-    await page.getByRole('button', { name: 'Forget these 3 jobs' }).press('Enter')
+    await page.getByRole('button', { name: 'Delete these 3 jobs' }).press('Enter')
     await page.locator('[value=no]:focus').waitFor()
     await page.keyboard.press('Enter')
     await page.locator('dialog').waitFor({ state: 'detached' })
     assert.equal((await queue.counts()).dead, 3)
     await page.locator('summary').first().click()
-    await page.getByRole('button', { name: 'Forget', exact: true }).click()
-    await page.getByRole('button', { name: 'Forget it' }).click()
-    await page.getByRole('button', { name: 'Forget these 2 jobs' }).click()
-    await page.getByRole('button', { name: 'Forget 2 jobs' }).click()
+    await page.getByRole('button', { name: 'Delete', exact: true }).click()
+    await page.getByRole('button', { name: 'Delete job' }).click()
+    await page.getByRole('button', { name: 'Delete these 2 jobs' }).click()
+    await page.getByRole('button', { name: 'Delete 2 jobs' }).click()
     await page.locator('summary').first().waitFor({ state: 'detached' })
     assert.equal((await queue.counts()).dead, 0)
     await isSound(tab)
@@ -163,16 +172,16 @@ describe('the console’s queue and lock views', { skip: missing('chromium') }, 
     const { page } = tab
     await shows(page, `token ${lock.token}`)
     await shows(page, 'Waiting')
-    await page.getByRole('button', { name: 'Free', exact: true }).click()
+    await page.getByRole('button', { name: 'Release', exact: true }).click()
     await shows(page, 'This also deletes 1 other key of the same lease')
     await shows(page, 'beside')
     await client.put('another', 'one', { lease: lock.lease })
-    await page.getByRole('button', { name: 'Free it' }).click()
+    await page.getByRole('button', { name: 'Release lock' }).click()
     await shows(page, 'have changed since you were asked')
     assert.equal(lock.signal.aborted, false)
-    await page.getByRole('button', { name: 'Free', exact: true }).click()
+    await page.getByRole('button', { name: 'Release', exact: true }).click()
     await shows(page, 'This also deletes 2 other keys')
-    await page.getByRole('button', { name: 'Free it' }).click()
+    await page.getByRole('button', { name: 'Release lock' }).click()
     const leadership = await waits
     await shows(page, `token ${leadership.token}`)
     assert.equal(await client.get('beside'), undefined)

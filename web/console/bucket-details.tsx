@@ -39,8 +39,8 @@ export function BucketDetails({ bucket }: { readonly bucket: string }): JSX.Elem
   const check = async (): Promise<void> =>
     setChecked(await cluster.client(HOME).buckets.check({ bucket, limit: MAX_DAMAGED_OBJECTS }))
   return (
-    <section>
-      <h2>About this bucket</h2>
+    <section class="card">
+      <h2>Bucket settings</h2>
       <p>{usersIn(value.users)}</p>
       <p>{versionsIn(value.versions)}</p>
       {value.versions.rules?.map((rule) => (
@@ -65,10 +65,12 @@ function usersIn(users: readonly BucketUser[]): string {
 }
 
 function versionsIn({ state, days, rules }: BucketVersions): string {
-  if (state === 'never') return 'What is replaced or deleted is gone.'
+  if (state === 'never') return 'Versioning is off, so overwritten and deleted objects cannot be restored.'
   const unless = rules?.some(({ noncurrentDays }) => noncurrentDays > 0) ? ', unless a rule below applies earlier' : ''
   const end = (days === undefined ? '' : ` for ${count(days, 'day')}`) + unless
-  return state === 'on' ? `What is replaced or deleted is kept${end}.` : `Old versions from before are kept${end}.`
+  return state === 'on'
+    ? `Versioning is on. Noncurrent versions are kept${end}.`
+    : `Versioning is suspended. Existing noncurrent versions are kept${end}.`
 }
 
 function DamagedObjects({ checked: { files, hasMore } }: { readonly checked: FilesCheck }): JSX.Element {

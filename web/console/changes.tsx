@@ -32,8 +32,8 @@ export function Changes(): JSX.Element {
       <div class="search">
         <input
           type="search"
-          aria-label="Only lines with this text"
-          placeholder="Only lines with …"
+          aria-label="Filter changes"
+          placeholder="Filter changes"
           value={filter}
           onInput={({ currentTarget }) => setFilter(currentTarget.value)}
         />
@@ -44,17 +44,19 @@ export function Changes(): JSX.Element {
       <Connected />
       {problem !== undefined && <ErrorMessage why={problem} />}
       {leftOut > 0 && <p class="dim">{leftOut.toLocaleString('en-US')} older lines are left out.</p>}
-      {shown.length === 0 && <p class="dim">Nothing has changed since the watch started.</p>}
-      <ol class="lines">
-        {shown.toReversed().map(({ line, number }) => (
-          <li key={number} class={line.what}>
-            <time>{clockTime(line.atMs)}</time>
-            <span class="what">{line.what === 'note' ? '' : line.what}</span>
-            <bdi class="key">{line.name}</bdi>
-            <bdi>{line.value}</bdi>
-          </li>
-        ))}
-      </ol>
+      <div class="card">
+        {shown.length === 0 && <p class="empty">Nothing has changed since the watch started.</p>}
+        <ol class="lines">
+          {shown.toReversed().map(({ line, number }) => (
+            <li key={number} class={line.what}>
+              <time>{clockTime(line.atMs)}</time>
+              <span class="what">{line.what === 'note' ? '' : line.what}</span>
+              <bdi class="key">{line.name}</bdi>
+              <bdi>{line.value}</bdi>
+            </li>
+          ))}
+        </ol>
+      </div>
       <Command words={['watch', '--prefix']} space={space} keys={[place]} />
     </section>
   )

@@ -54,7 +54,7 @@ export function Values(): JSX.Element {
                   there since is missing here.
                 </p>
               ))}
-              {values.length === 0 && <p class="dim">Nothing is here.</p>}
+              {values.length === 0 && <p class="empty">There are no values.</p>}
               <Paginated items={split}>
                 {(shown) => shown.map((one) => <Conflict key={idOf(one)} value={one} onDone={found.refresh} />)}
               </Paginated>

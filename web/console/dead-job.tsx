@@ -8,6 +8,7 @@ import { Command } from './command.tsx'
 import { editableText } from './format.ts'
 import { Formatted } from './formatted-value.tsx'
 import { escapeText, escapeLines } from './escape.ts'
+import { JobRow } from './job-row.tsx'
 import { useClient, usePage } from './page.tsx'
 import { count, formatTimestamp } from './units.ts'
 
@@ -25,30 +26,25 @@ type RowProps = {
 }
 
 export function DeadJobRow({ queue, job, isTicked, onTick, onDone }: RowProps): JSX.Element {
-  const { id, attempts, error, failedMs } = job
-  const [isOpen, setOpen] = useState(false)
+  const { id, value, attempts, error, failedMs } = job
+  const checkbox = (
+    <input
+      type="checkbox"
+      aria-label={`Select ${escapeText(id)}`}
+      checked={isTicked}
+      onChange={({ currentTarget }) => onTick(currentTarget.checked)}
+    />
+  )
+  const detail = (
+    <>
+      <bdi class="error">{escapeText(error)}</bdi>
+      <small>after {count(attempts, 'attempt')}</small>
+    </>
+  )
   return (
-    <li>
-      <input
-        type="checkbox"
-        aria-label={`Choose ${escapeText(id)}`}
-        checked={isTicked}
-        onChange={({ currentTarget }) => onTick(currentTarget.checked)}
-      />
-      <details onToggle={({ currentTarget }) => setOpen(currentTarget.open)}>
-        <summary>
-          <time>{formatTimestamp(failedMs)}</time>
-          <span class="what">{count(attempts, 'try', 'tries')}</span>
-          <span class="key">
-            <bdi>{escapeText(error)}</bdi>
-            <small>
-              <bdi>{escapeText(id)}</bdi>
-            </small>
-          </span>
-        </summary>
-        {isOpen && <Opened queue={queue} job={job} onDone={onDone} />}
-      </details>
-    </li>
+    <JobRow id={id} value={value} detail={detail} time={formatTimestamp(failedMs)} before={checkbox}>
+      <Opened queue={queue} job={job} onDone={onDone} />
+    </JobRow>
   )
 }
 
@@ -64,9 +60,9 @@ function Opened({ queue, job, onDone }: Props): JSX.Element {
     await dead.retry(id)
     onDone()
   }
-  const forget = async (): Promise<void> => {
+  const remove = async (): Promise<void> => {
     const detail = <JobCommand queue={queue} option="--forget" id={id} />
-    if (!(await ask({ title: `Forget the job ${escapeText(id)}?`, action: 'Forget it', detail }))) return
+    if (!(await ask({ title: `Delete the job ${escapeText(id)}?`, action: 'Delete job', detail }))) return
     await dead.delete(id)
     onDone()
   }
@@ -83,10 +79,10 @@ function Opened({ queue, job, onDone }: Props): JSX.Element {
               Retry
             </Action>
             <Action does="retry a job" at={at} run={async () => setChanged(true)}>
-              Change and retry
+              Edit and retry
             </Action>
-            <Action does="forget a job" at={at} run={forget}>
-              Forget
+            <Action does="delete a job" at={at} run={remove}>
+              Delete
             </Action>
           </div>
           <JobCommand queue={queue} option="--retry" id={id} />

@@ -6,12 +6,13 @@ import { codecs } from '../../src/client/index.ts'
 import { Action } from './action.tsx'
 import { type Dead, DeadJobRow, JobCommand } from './dead-job.tsx'
 import { escapeText } from './escape.ts'
+import { JobColumns } from './job-row.tsx'
 import { useClient, usePage } from './page.tsx'
 import { usePoll } from './poll.ts'
 import { PollResult } from './poll-result.tsx'
 import { count } from './units.ts'
 
-const FIRST = 100
+const FIRST = 50
 /** Dead jobs are listed with their values, so they are polled less often than the counts. */
 const EVERY_MS = 10_000
 const LIST_MS = 10_000
@@ -47,12 +48,14 @@ export function DeadJobs({ queue, total, onDone }: Props): JSX.Element {
     setTicked(new Set(isTicked ? [...others, id] : others))
   }
   return (
-    <section class="versions">
-      <h2>Dead</h2>
-      <PollResult of={dead}>
-        {(jobs) => (
+    <PollResult of={dead}>
+      {(jobs) =>
+        jobs.length === 0 ? (
+          <p class="empty">There are no dead-lettered jobs.</p>
+        ) : (
           <>
             {jobs.length > 1 && <BulkActions queue={queue} jobs={jobs} ticked={ticked} onDone={done} />}
+            <JobColumns detail="Error" time="Failed at" />
             <ul class="jobs">
               {jobs.map((job) => (
                 <DeadJobRow
@@ -74,9 +77,9 @@ export function DeadJobs({ queue, total, onDone }: Props): JSX.Element {
               </>
             )}
           </>
-        )}
-      </PollResult>
-    </section>
+        )
+      }
+    </PollResult>
   )
 }
 
@@ -116,14 +119,14 @@ function BulkActions({ queue, jobs, ticked, onDone }: TogetherProps): JSX.Elemen
     }
   }
   const at = utf8(`${queue}/dead/`)
-  const which = some.length > 0 ? 'the chosen' : 'these'
+  const which = some.length > 0 ? 'the selected' : 'these'
   return (
     <div class="actions">
       <Action does="retry a job" at={at} run={async () => each('Retry', async (id) => dead.retry(id))}>
         Retry {which} {many}
       </Action>
-      <Action does="forget a job" at={at} run={async () => each('Forget', async (id) => dead.delete(id))}>
-        Forget {which} {many}
+      <Action does="delete a job" at={at} run={async () => each('Delete', async (id) => dead.delete(id))}>
+        Delete {which} {many}
       </Action>
       <span role="status">{progress}</span>
     </div>

@@ -36,8 +36,8 @@ export function DeletedObjects({ bucket, folder, onBack }: FolderPlace & { reado
     const onExpiration = (one: Expiration): void => void expirations.push(one)
     const keys = await buckets.undelete(bucket, span.ms, { prefix, dryRun: true, onExpiration })
     const question = {
-      title: `Put back ${count(keys.length, 'object')}?`,
-      action: 'Put back',
+      title: `Restore ${count(keys.length, 'object')}?`,
+      action: 'Restore',
       detail: (
         <>
           <Names of={keys} />
@@ -52,10 +52,10 @@ export function DeletedObjects({ bucket, folder, onBack }: FolderPlace & { reado
     onBack()
   }
   return (
-    <section>
+    <section class="card">
       <h2>Deleted objects</h2>
       <p class="actions">
-        Show what was deleted here within the last
+        Deleted within the last
         {SPANS.map((span) => (
           <Action key={span.title} class="quiet" run={() => find(span)}>
             {span.title}
@@ -75,7 +75,7 @@ export function DeletedObjects({ bucket, folder, onBack }: FolderPlace & { reado
                         <bdi>{escapeText(key.slice(folder.length))}</bdi>
                       </th>
                       <td class="number">
-                        <Action run={() => undelete(key, found)}>Put back</Action>
+                        <Action run={() => undelete(key, found)}>Restore</Action>
                       </td>
                     </tr>
                   ))}
@@ -85,7 +85,7 @@ export function DeletedObjects({ bucket, folder, onBack }: FolderPlace & { reado
           </Paginated>
           {found.keys.length > 1 && (
             <p class="actions">
-              <Action run={() => undelete(folder, found)}>Put all back</Action>
+              <Action run={() => undelete(folder, found)}>Restore all</Action>
             </p>
           )}
           <Command
@@ -102,7 +102,7 @@ export function DeletedObjects({ bucket, folder, onBack }: FolderPlace & { reado
 /** Maximum number of object names to show. */
 const NAMED = 10
 
-function Names({ of: keys }: { readonly of: readonly string[] }): JSX.Element {
+export function Names({ of: keys }: { readonly of: readonly string[] }): JSX.Element {
   return (
     <ul>
       {keys.slice(0, NAMED).map((key) => (

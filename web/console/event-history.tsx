@@ -1,4 +1,4 @@
-/** The cluster's recent event history, as text and as a timeline. */
+/** The cluster's recent metrics and incidents, on one time axis with its servers. */
 import type { JSX } from 'preact'
 import { useMemo, useRef, useState } from 'preact/hooks'
 import {
@@ -11,26 +11,17 @@ import {
 import { HOME } from './cluster.ts'
 import { usePage } from './page.tsx'
 import { type ShardSplits, describeSplits } from './shard-splits.ts'
-import { FIRST_LINES, MORE_LINES, namesIn, plotsOf } from './metric-plots.ts'
+import { Segmented } from './controls.tsx'
+import { MAIN_METRICS, mainCharts, MORE_METRICS, moreCharts } from './metric-charts.ts'
+import { AUTO, axisOf, RANGES } from './time-range.ts'
 import { buildTimeline } from './timeline-data.ts'
 import { usePolledRequest } from './poll.ts'
 import { uptimesWith } from './recent-outages.ts'
 import { createHistoryReader, type HistoryRecord, type Range } from './history-reader.ts'
 import { Timeline, type TimelineLabels } from './strip/timeline.tsx'
-import { Notes, EventList } from './event-list.tsx'
+import { Notes, EventList, Totals } from './event-list.tsx'
 
-const MINUTE_MS = 60_000
-const HOUR_MS = 60 * MINUTE_MS
-const DAY_MS = 24 * HOUR_MS
-const RANGES = [
-  { name: '10 minutes', lengthMs: 10 * MINUTE_MS, stepMs: 5_000 },
-  { name: 'Hour', lengthMs: HOUR_MS, stepMs: 5_000 },
-  { name: 'Day', lengthMs: DAY_MS, stepMs: MINUTE_MS },
-  { name: 'Week', lengthMs: 7 * DAY_MS, stepMs: HOUR_MS },
-  { name: '90 days', lengthMs: 90 * DAY_MS, stepMs: HOUR_MS },
-] as const satisfies readonly Range[]
-
-const WORDS: TimelineLabels = { leads: `leads ${HOME}`, outage: 'outage', outages: 'no writes' }
+const WORDS: TimelineLabels = { leads: `leader of ${HOME}`, outage: 'outage', outages: 'outage' }
 const EVERY_MS = 5_000
 const DAYS_MS = 60_000
 
@@ -46,20 +37,23 @@ type EventHistoryState = {
   /** Write availability of each space over the last 90 days. */
   readonly uptimes: ReadonlyMap<string, Uptime> | undefined
   readonly cuts: ShardSplits
+  readonly refresh: () => void
 }
 
 export function useEventHistory(): EventHistoryState {
   const { cluster, logins, spaces } = usePage()
   const last = useRef<HistoryRecord | undefined>(undefined)
-  const [chosen, setRange] = useState<Range>()
-  const range = chosen ?? RANGES[isYoung(last.current) ? 0 : 1]
+  const [range, setRange] = useState(AUTO)
   const [isAll, setAll] = useState(false)
   const reader = useMemo(() => createHistoryReader(cluster), [cluster])
-  const { value } = usePolledRequest(
-    async () => reader.read(range, [...new Set([...SLOW_WRITE_METRICS, ...namesIn(linesOf(isAll))])]),
+  const { value, refresh } = usePolledRequest(
+    async () =>
+      reader.read(range, [...new Set([...SLOW_WRITE_METRICS, ...MAIN_METRICS, ...(isAll ? MORE_METRICS : [])])]),
     [logins, range, isAll],
     {
       everyMs: EVERY_MS,
+      // Responses are slow during an outage, when the history matters most.
+      times: 3,
     },
   )
   const { value: days } = usePolledRequest(async () => reader.readSection('days'), [logins], { everyMs: DAYS_MS })
@@ -79,21 +73,13 @@ export function useEventHistory(): EventHistoryState {
   // Memoised on the outages, because computing uptimes is slow with a thousand spaces.
   const outages = known?.story.outages.map(({ fromMs, toMs }) => `${fromMs}-${toMs}`).join()
   const uptimes = useMemo(() => days && uptimesWith(days, known?.story), [days, outages])
-  return { range, setRange, isAll, setAll, known, uptimes, cuts }
-}
-
-/** True for a cluster with less than 10 minutes of history, whose one-hour chart would be nearly empty. */
-function isYoung(record: HistoryRecord | undefined): boolean {
-  const [first] = record?.past.events ?? []
-  return first !== undefined && record !== undefined && record.past.toMs - first.atMs < RANGES[0].lengthMs
+  return { range, setRange, isAll, setAll, known, uptimes, cuts, refresh }
 }
 
 function buildIncidents({ past, answers, range }: HistoryRecord): IncidentReport {
   const story = incidentReportOf(past)
   return { ...story, told: incidentsWithSlowWrites(story, past, answers, range.stepMs) }
 }
-
-const linesOf = (isAll: boolean): typeof FIRST_LINES => (isAll ? [...FIRST_LINES, ...MORE_LINES] : FIRST_LINES)
 
 type Props = EventHistoryState & {
   /** Servers too old to record event history. */
@@ -102,51 +88,41 @@ type Props = EventHistoryState & {
 
 export function EventHistory(props: Props): JSX.Element {
   const { range, setRange, known } = props
+  const loading = <p class="empty">Loading…</p>
   return (
-    <section class="lately">
-      <div class="head">
-        <h2>What happened</h2>
-        <div class="formats" role="group" aria-label="How far back">
-          {RANGES.map((one) => (
-            <button key={one.name} type="button" aria-pressed={one === range} onClick={() => setRange(one)}>
-              {one.name}
-            </button>
-          ))}
+    <div class="dashboard">
+      <section class="card">
+        <div class="head">
+          <h2>Metrics</h2>
+          <Segmented label="Time range" options={RANGES} chosen={range} onChoose={setRange} />
         </div>
-      </div>
-      {known === undefined ? <p class="dim">Loading the event history…</p> : <HistoryDetails {...props} {...known} />}
-    </section>
+        {known === undefined ? loading : <Metrics {...props} {...known} />}
+      </section>
+      <section class="card">
+        {known !== undefined && <Totals record={known.record} />}
+        <h2>Incidents</h2>
+        {known === undefined ? loading : <EventList past={known.record.past} story={known.story} />}
+      </section>
+    </div>
   )
 }
 
-function HistoryDetails({ record, story, tooOld, isAll, setAll }: Props & LoadedHistory): JSX.Element {
-  const { past, answers, range } = record
+function Metrics({ record, story, tooOld, isAll, setAll }: Props & LoadedHistory): JSX.Element {
+  const { past, answers } = record
   /** If set, only this server's metrics are plotted. */
   const [server, setServer] = useState<string>()
-  const { outages, unknown, lanes, others } = buildTimeline(past, story, HOME)
-  const [first] = unknown
-  const { stepMs } = range
-  const toMs = (Math.floor(past.toMs / stepMs) + 1) * stepMs
-  const axis = { fromMs: toMs - range.lengthMs, toMs }
+  const axis = axisOf(record)
+  const timeline = buildTimeline(past, story, HOME)
+  const [first] = timeline.unknown
   const own = server === undefined ? answers : answers.filter(({ name }) => name === server)
-  const plots = plotsOf(linesOf(isAll), own, { ...axis, stepMs })
   return (
     <>
-      <Notes
-        record={record}
-        story={story}
-        tooOld={tooOld}
-        beginMs={first?.fromMs === past.fromMs ? first.toMs : undefined}
-      />
-      <EventList past={past} story={story} />
       <Timeline
+        {...timeline}
+        unknown={timeline.unknown.filter(({ toMs }) => toMs > axis.fromMs)}
         axis={axis}
         nowMs={past.toMs}
-        plots={plots}
-        lanes={lanes}
-        others={others}
-        outages={outages}
-        unknown={unknown}
+        charts={[...mainCharts(own, axis), ...(isAll ? moreCharts(own, axis) : [])]}
         words={WORDS}
         server={server}
         onServer={(name) => setServer(name === server ? undefined : name)}
@@ -155,6 +131,7 @@ function HistoryDetails({ record, story, tooOld, isAll, setAll }: Props & Loaded
           {isAll ? 'Fewer metrics' : 'More metrics'}
         </button>
       </Timeline>
+      <Notes record={record} tooOld={tooOld} beginMs={first?.fromMs === past.fromMs ? first.toMs : undefined} />
     </>
   )
 }

@@ -1,30 +1,33 @@
-/** The list of events, newest first. Outages are numbered as in the timeline. */
+/** The totals and incidents of a time range, newest first. Outages are numbered as in the charts. */
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import {
   formatList,
   type ClusterHistory,
   series,
-  formatDuration,
   type IncidentReport,
   type Incident,
 } from '../../src/ops/health/index.ts'
 import type { HistoryMetric } from '../../src/protocol/wire/index.ts'
+import { Badge } from './controls.tsx'
+import { usePage } from './page.tsx'
 import { Paginated } from './paginated.tsx'
 import { escapeText } from './escape.ts'
 import type { HistoryRecord } from './history-reader.ts'
 import { formatTimeOn } from './strip/axis.ts'
-import { count } from './units.ts'
+import { isNumbered } from './timeline-data.ts'
+import { count, formatLatency } from './units.ts'
 
-/** The number of events shown initially. */
-const FIRST = 6
+/** The number of incidents shown initially. */
+const FIRST = 4
 
 type Props = { readonly past: ClusterHistory; readonly story: IncidentReport }
 
 export function EventList({ past, story: { told } }: Props): JSX.Element {
   const [isWhole, setWhole] = useState(false)
-  const outages = told.filter(({ isOutage }) => isOutage)
+  const outages = told.filter(isNumbered)
   const shown = isWhole ? told : mostImportant(told)
+  if (told.length === 0) return <p class="dim">No server was down, and every space accepted writes throughout.</p>
   return (
     <>
       <Paginated items={shown}>
@@ -33,8 +36,10 @@ export function EventList({ past, story: { told } }: Props): JSX.Element {
             {some.map((one) => (
               <li key={`${one.atMs} ${one.text}`}>
                 <time>{formatTimeOn(past, one.atMs)}</time>
-                {one.isOutage && <b>{outages.length - outages.indexOf(one)}</b>}
-                <span>{escapeText(one.text)}</span>
+                {isNumbered(one) && <Badge tone="bad">Outage {outages.length - outages.indexOf(one)}</Badge>}
+                {one.stalls !== undefined && <Badge tone="warn">{count(one.stalls, 'stall')}</Badge>}
+                {one.toMs === undefined && <Badge tone="neutral">ongoing</Badge>}
+                <p>{escapeText(one.text)}</p>
               </li>
             ))}
           </ol>
@@ -42,62 +47,71 @@ export function EventList({ past, story: { told } }: Props): JSX.Element {
       </Paginated>
       {shown.length < told.length && (
         <button type="button" class="more" onClick={() => setWhole(true)}>
-          Show all {count(told.length, 'event')}
+          Show all {count(told.length, 'incident')}
         </button>
       )}
     </>
   )
 }
 
-/** Picks the newest `FIRST` events, preferring outages, and keeps their order. */
+/** Picks the newest `FIRST` incidents, preferring ongoing ones and then outages, and keeps their order. */
 function mostImportant(told: readonly Incident[]): readonly Incident[] {
-  const rest = told.filter(({ isOutage }) => !isOutage)
-  const chosen = new Set([...told.filter(({ isOutage }) => isOutage), ...rest].slice(0, FIRST))
+  const rank = ({ toMs, isOutage }: Incident): number => (toMs === undefined ? 2 : 0) + Number(isOutage)
+  const chosen = new Set(told.toSorted((one, other) => rank(other) - rank(one)).slice(0, FIRST))
   return told.filter((one) => chosen.has(one))
 }
 
 type NotesProps = {
   readonly record: HistoryRecord
-  readonly story: IncidentReport
   /** Servers too old to record event history. */
   readonly tooOld: readonly string[]
   /** The start of the recorded history, if it is within the range. */
   readonly beginMs: number | undefined
 }
 
-/** Notes on the history: request totals, where it starts, and which servers did not contribute. */
-export function Notes({ record, story, tooOld, beginMs }: NotesProps): JSX.Element {
-  const { past } = record
+/** Notes on the history: where it starts, and which servers did not contribute. */
+export function Notes({ record, tooOld, beginMs }: NotesProps): JSX.Element {
+  const { past, answers } = record
   const { silent, servers } = past
-  const [older, away] = [
-    silent.filter((name) => tooOld.includes(name)),
-    silent.filter((name) => !tooOld.includes(name)),
-  ]
+  const older = silent.filter((name) => tooOld.includes(name))
+  const away = silent.filter((name) => !tooOld.includes(name))
   const witnesses = servers.filter((name) => !silent.includes(name))
+  const withoutBuckets = answers.flatMap(({ name, latencyBoundsMs }) => (latencyBoundsMs === undefined ? [name] : []))
+  const { large } = usePage().cluster
   const notes = [
-    story.told.length === 0 && 'No server was down, and every space accepted writes throughout.',
-    summariseRequests(record),
+    large !== undefined && `The metrics cover ${answers.length} of ${large.servers} servers.`,
     beginMs !== undefined && `The history begins at ${formatTimeOn(past, beginMs)}.`,
     away.length > 0 &&
       `${who(away, 'has', 'have')} sent no history, so this is what ${who(witnesses, 'knows', 'know')}.`,
     older.length > 0 && `${who(older, 'keeps', 'keep')} no history, because of an older version.`,
+    withoutBuckets.length > 0 && `Percentiles leave out ${formatList(withoutBuckets)}, because of an older version.`,
   ].filter((note) => note !== false)
-  return <>{notes.length > 0 && <p class="dim">{escapeText(notes.join(' '))}</p>}</>
+  return <small class="notes">{escapeText(notes.join(' '))}</small>
 }
 
-/** Summarises the range's reads, writes, failures and maximum latency. */
-function summariseRequests({ past, answers, range }: HistoryRecord): string | false {
+/** The requests of the whole range. */
+export function Totals({ record: { past, answers, range } }: { readonly record: HistoryRecord }): JSX.Element {
   const whole = { fromMs: past.fromMs, toMs: past.toMs + range.stepMs, stepMs: range.stepMs }
-  const all = (figure: HistoryMetric): number => Math.round(series(answers, whole, figure, 1)[0] ?? 0)
-  const [writes, reads, failed] = [all('writes'), all('reads'), all('failed')]
-  if (all('ranMs') === 0) return false
-  if (writes + reads + failed === 0) return 'There were no reads or writes.'
-  const longestMs = Math.max(all('writeLongestMs'), all('readLongestMs'))
-  return [
-    `${count(writes, 'write')} and ${count(reads, 'read')} were answered.`,
-    failed === 0 ? 'None failed.' : `${count(failed, 'call')} failed.`,
-    `No request took longer than ${formatDuration(longestMs)}.`,
-  ].join(' ')
+  const all = (metric: HistoryMetric): number => series(answers, whole, metric, 1)[0] ?? 0
+  const totals = {
+    Writes: all('writes').toLocaleString('en-US'),
+    Reads: all('reads').toLocaleString('en-US'),
+    'Failed requests': all('failed').toLocaleString('en-US'),
+    'Maximum latency': formatLatency(Math.max(all('writeLongestMs'), all('readLongestMs'))),
+  }
+  return (
+    <>
+      <h2>In this range</h2>
+      <dl class="totals">
+        {Object.entries(totals).map(([name, value]) => (
+          <div key={name}>
+            <dt>{name}</dt>
+            <dd>{value}</dd>
+          </div>
+        ))}
+      </dl>
+    </>
+  )
 }
 
 const who = (names: readonly string[], one: string, many: string): string =>

@@ -33,7 +33,7 @@ export function Folder(): JSX.Element {
             {/* The panel of a selected key shows its own staleness warning. */}
             {mayBeOld && item === undefined && <StaleWarning />}
             {entries.length === 0 && (
-              <p class="dim">{place.length === 0 ? 'This space is empty.' : 'Nothing is here.'}</p>
+              <p class="empty">{place.length === 0 ? 'This space is empty.' : 'No key has this prefix.'}</p>
             )}
             <ul class="names">
               {entries.map((entry) => (
@@ -49,8 +49,8 @@ export function Folder(): JSX.Element {
         )}
       </PollResult>
       <p class="actions">
-        <a href={hrefOf({ view: 'history', space, place })}>History of this list</a>
-        <a href={hrefOf({ view: 'changes', space, place })}>Watch it</a>
+        <a href={hrefOf({ view: 'history', space, place })}>History of this prefix</a>
+        <a href={hrefOf({ view: 'changes', space, place })}>Watch changes</a>
       </p>
       <Command words={['get', '--prefix', '--keys-only']} space={space} keys={[place]} />
     </section>

@@ -1,11 +1,12 @@
 /** The health summary in one sentence, followed by each finding and its fix. */
-import type { JSX } from 'preact'
-import { describeGroup, type Finding, type Health, withSince } from '../../src/ops/health/index.ts'
+import type { ComponentChildren, JSX } from 'preact'
+import { describeGroup, type Finding, type Health, isUp, withSince } from '../../src/ops/health/index.ts'
 import { adviceIn } from './advice.ts'
 import { CopyableCommand } from './command.tsx'
+import { Badge, Icon, type Tone } from './controls.tsx'
 import type { LoadedHistory } from './event-history.tsx'
 import { escapeText } from './escape.ts'
-import { formatTimestamp } from './units.ts'
+import { count, formatTimestamp } from './units.ts'
 
 type Props = {
   readonly health: Health
@@ -21,25 +22,18 @@ export function HealthSummary({ health, known }: Props): JSX.Element {
   const worst = worstOf(all)
   // The worst finding comes first, so that its fix is directly under the headline.
   const findings = worst === undefined ? all : [worst, ...all.filter((one) => one !== worst)]
-  const sentence = sentenceOf(findings)
   const sinceMs = worst?.sinceMs
+  const tone = worst !== undefined ? 'bad' : findings.length > 0 ? 'warn' : 'good'
   return (
     <>
-      <div role="status">
-        <h1>{sentence}</h1>
-        <p class="dim">
-          {sinceMs !== undefined && `Since ${formatTimestamp(sinceMs)}. `}
-          {escapeText(marginText(health))}
-        </p>
-      </div>
+      <Verdict tone={tone} headline={verdictOf(health, findings)}>
+        {sinceMs !== undefined && `Since ${formatTimestamp(sinceMs)}. `}
+        {escapeText(marginText(health))}
+      </Verdict>
       {findings.length > 0 && (
-        <ol class="findings">
+        <ol class="card findings">
           {findings.map((finding) => (
-            <FindingItem
-              key={`${finding.code} ${finding.what}`}
-              finding={finding}
-              isTold={escapeText(finding.what) === sentence}
-            />
+            <FindingItem key={`${finding.code} ${finding.what}`} finding={finding} isWorst={finding === worst} />
           ))}
         </ol>
       )}
@@ -50,9 +44,20 @@ export function HealthSummary({ health, known }: Props): JSX.Element {
 /** Placeholder for the health summary while the survey is incomplete. */
 export function HealthLoading(): JSX.Element {
   return (
-    <div role="status">
-      <h1 class="dim">Looking…</h1>
-      <p class="dim">Checking the servers’ health.</p>
+    <Verdict tone="neutral" headline="Loading…">
+      Checking the servers’ health.
+    </Verdict>
+  )
+}
+
+type VerdictProps = { readonly tone: Tone; readonly headline: string; readonly children: ComponentChildren }
+
+function Verdict({ tone, headline, children }: VerdictProps): JSX.Element {
+  return (
+    <div class={`verdict ${tone}`} role="status">
+      <Icon name={tone === 'good' ? 'good' : tone === 'neutral' ? 'overview' : 'alert'} />
+      <h1>{headline}</h1>
+      <p class="dim">{children}</p>
     </div>
   )
 }
@@ -73,13 +78,16 @@ function worstOf(findings: readonly Finding[]): Finding | undefined {
   return errors.find(({ code }) => BLOCKING_CODES.includes(code)) ?? errors[0]
 }
 
-function sentenceOf(findings: readonly Finding[]): string {
+function verdictOf({ standing, margin }: Health, findings: readonly Finding[]): string {
   const worst = worstOf(findings)
-  if (worst !== undefined) return escapeText(worst.what)
-  if (findings.length === 0) return 'All is well.'
-  return findings.length === 1
-    ? 'All works. One thing could be better.'
-    : `All works. ${findings.length} things could be better.`
+  if (findings.length === 0) return 'The cluster is healthy.'
+  if (worst === undefined) return `The cluster is available, with ${count(findings.length, 'warning')}.`
+  // If no server responds, the fault may be this browser's.
+  if (!standing.asked.some(isUp)) return escapeText(worst.what)
+  if (standing.leader === undefined) return 'The cluster has no leader.'
+  return margin.servers < 0 || BLOCKING_CODES.includes(worst.code)
+    ? 'Part of the cluster is unavailable.'
+    : 'The cluster is degraded.'
 }
 
 function marginText({ margin, standing: { asked, leader } }: Health): string {
@@ -99,25 +107,24 @@ function marginText({ margin, standing: { asked, leader } }: Health): string {
 
 type FindingItemProps = {
   readonly finding: Finding
-  /** True if the headline already states this finding. */
-  readonly isTold: boolean
+  /** The worst finding shows its fix at once. */
+  readonly isWorst: boolean
 }
 
-function FindingItem({ finding, isTold }: FindingItemProps): JSX.Element {
+function FindingItem({ finding, isWorst }: FindingItemProps): JSX.Element {
   const { severity, what, evidence, fix, sinceMs } = finding
   const { advice, command } = adviceIn(fix)
   return (
-    <li class={severity}>
-      {!isTold && (
-        <p class="what">
-          {escapeText(what)} {sinceMs !== undefined && <small>Since {formatTimestamp(sinceMs)}</small>}
-        </p>
-      )}
-      <p>{escapeText(advice)}</p>
-      {command !== undefined && <CopyableCommand command={escapeText(command)} />}
-      <details>
-        <summary>Evidence</summary>
-        <ul>
+    <li>
+      <details open={isWorst}>
+        <summary>
+          <Badge tone={severity === 'error' ? 'bad' : 'warn'}>{severity}</Badge>
+          <span class="grow">{escapeText(what)}</span>
+          {sinceMs !== undefined && <small>since {formatTimestamp(sinceMs)}</small>}
+        </summary>
+        <p>{escapeText(advice)}</p>
+        {command !== undefined && <CopyableCommand command={escapeText(command)} />}
+        <ul aria-label="Evidence">
           {evidence.map((line) => (
             <li key={line}>{escapeText(line)}</li>
           ))}

@@ -7,6 +7,7 @@ import {
   type HistorySection,
   type HistoryEvent,
   type HistoryMetric,
+  LATENCY_BUCKETS,
 } from '../../src/protocol/wire/index.ts'
 import type { Cluster, Server } from './cluster.ts'
 
@@ -24,7 +25,7 @@ export type HistoryRecord = {
 const MAX_EVENTS = 6_000
 
 export interface HistoryReader {
-  /** Rejects if no server responds. */
+  /** Fetches `names`, and the latency buckets of servers that record them. Rejects if no server responds. */
   read(range: Range, names: readonly HistoryMetric[]): Promise<HistoryRecord>
   /** Fetches one optional section of the history from every server. */
   readSection(section: HistorySection): Promise<readonly EventHistoryResponse[]>
@@ -34,6 +35,8 @@ export function createHistoryReader(cluster: Cluster): HistoryReader {
   const events = new Map<string, HistoryEvent>()
   /** The last response of each server, by address. */
   const known = new Map<string, EventHistoryResponse>()
+  /** Servers whose last request failed. They may return with another version. */
+  const lost = new Set<string>()
   let asked = ''
 
   const fetchHistory = async (
@@ -48,8 +51,12 @@ export function createHistoryReader(cluster: Cluster): HistoryReader {
   }
   /** The first response gives the server's time, which may differ from the browser's. */
   const lastOf = async (address: string): Promise<EventHistoryResponse | undefined> => {
-    const last = known.get(address) ?? (await fetchHistory(address, {}))
-    if (last !== undefined) known.set(address, { ...last, events: [] })
+    const cached = known.get(address)
+    if (cached !== undefined && !lost.has(address)) return cached
+    const last = await fetchHistory(address, cached === undefined ? {} : { after: cached.mark })
+    if (last === undefined) return undefined
+    lost.delete(address)
+    known.set(address, { ...last, events: [] })
     return last
   }
   const ask = async (
@@ -66,9 +73,12 @@ export function createHistoryReader(cluster: Cluster): HistoryReader {
       step: `${range.stepMs}`,
       // Refetch the last step, which was still incomplete.
       from: `${figures === undefined ? firstMs : Math.max(firstMs, (endOf(figures) - 1) * range.stepMs)}`,
-      figures: names.join(),
+      figures: [...names, ...(last.latencyBoundsMs === undefined ? [] : LATENCY_BUCKETS)].join(),
     })
-    if (answer === undefined) return undefined
+    if (answer === undefined) {
+      lost.add(address)
+      return undefined
+    }
     const whole = figures !== undefined && hasMetrics(answer) ? joined(figures, answer, firstMs) : {}
     const next = { ...answer, ...whole, events: [] }
     known.set(address, next)
@@ -123,7 +133,7 @@ const hasMetrics = (answer: EventHistoryResponse): answer is EventHistoryRespons
 
 /** Returns the index of the first step after the end of the series. */
 function endOf({ from, columns }: MetricSeries): number {
-  return from + Math.max(0, ...Object.values(columns).map(({ length }) => length))
+  return from + Math.max(0, ...Object.values(columns).map((column) => column?.length ?? 0))
 }
 
 /** Appends new steps to the cached series, and drops those before `firstMs`. */
@@ -131,7 +141,7 @@ function joined(known: MetricSeries, fresh: MetricSeries, firstMs: number): Metr
   const { stepMs } = fresh
   const from = Math.max(known.from, Math.floor(firstMs / stepMs))
   const steps = Array.from({ length: endOf(fresh) - from }, (_, i) => from + i)
-  const columns = Object.entries(fresh.columns).map(([name, column]) => {
+  const columns = Object.entries(fresh.columns).map(([name, column = []]) => {
     const old = known.columns[name as HistoryMetric]
     return [
       name,

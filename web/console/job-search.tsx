@@ -23,14 +23,18 @@ export function JobSearch({ queue }: { readonly queue: string }): JSX.Element {
       >
         <input
           type="search"
-          aria-label="The id of a job"
-          placeholder="Id of a job"
+          aria-label="Job id"
+          placeholder="Job id"
           value={typed}
           onInput={({ currentTarget }) => setTyped(currentTarget.value)}
         />
-        <button disabled={typed.trim() === ''}>Why is it not done?</button>
+        <button disabled={typed.trim() === ''}>Find job</button>
       </form>
-      {id !== '' && <Answer key={id} queue={queue} id={id} />}
+      {id !== '' && (
+        <div class="card found">
+          <Answer key={id} queue={queue} id={id} />
+        </div>
+      )}
     </>
   )
 }
@@ -56,18 +60,18 @@ export function whyNotDone(job: FoundJob): string {
     case 'waiting':
       return whyItWaits(job)
     case 'active':
-      return `${nameOf(job)} has it, attempt ${job.attempt} of ${job.attempts}.`
+      return `It is active on ${nameOf(job)}, attempt ${job.attempt} of ${job.attempts}.`
     case 'delayed': {
       const failed = job.error === undefined ? '' : ` It has failed: ${escapeText(job.error)}`
       const paused = job.isPaused ? ', and the queue is paused' : ''
-      return `${job.atMs === undefined ? 'Its time has not come' : `Its time is at ${formatTimestamp(job.atMs)}`}${paused}.${failed}`
+      return `${job.atMs === undefined ? 'It is delayed' : `It is delayed until ${formatTimestamp(job.atMs)}`}${paused}.${failed}`
     }
     case 'dead':
-      return `It is dead after ${count(job.attempts, 'attempt')}: ${escapeText(job.error)}`
+      return `It was dead-lettered after ${count(job.attempts, 'attempt')}: ${escapeText(job.error)}`
     case 'done':
-      return `It was done at ${formatTimestamp(job.doneMs)}.`
+      return `It was completed at ${formatTimestamp(job.doneMs)}.`
     case 'unknown':
-      return 'No such job is here: it is done and was not kept, or it was never pushed.'
+      return 'Not found: it was completed and not retained, or never pushed.'
     default:
       return job satisfies never
   }

@@ -3,6 +3,7 @@ import type { JSX } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import type { SpaceInfo } from '../../src/client/index.ts'
 import { type Cluster, HOME } from './cluster.ts'
+import { Icon } from './controls.tsx'
 import { Login } from './login.tsx'
 import { type Page, PageContext, type View } from './page.tsx'
 import { usePolledRequest } from './poll.ts'
@@ -49,7 +50,7 @@ export function Layout({ cluster, views }: Props): JSX.Element {
   /** A view rendered before the space's kind is known could call the wrong API. */
   const isReady = view.kinds === undefined || route.space === HOME || spaces.length > 0 || problem !== undefined
   useEffect(() => {
-    document.title = view.kinds === undefined ? 'Skein' : `${view.title} of ${route.space} · Skein`
+    document.title = view.kinds === undefined ? `${view.title} · Skein` : `${view.title} of ${route.space} · Skein`
   }, [view, route.space])
   const isAsking = useRef(false)
   const ask: Page['ask'] = async (question) => {
@@ -67,21 +68,30 @@ export function Layout({ cluster, views }: Props): JSX.Element {
   }
   return (
     <PageContext.Provider value={{ cluster, logins, route, rights, spaces, ask, wantLogin: setClosed }}>
-      <header>
-        <Navigation views={views} view={view} route={route} spaces={spaces} kind={kind} />
-        <User cluster={cluster} space={rightsSpace} />
-      </header>
-      <main key={`${view.name} ${route.space}`}>
-        {closed === undefined ? (
-          isReady && <view.Show />
-        ) : (
-          <Login
-            key={closed}
-            to={closed === HOME ? 'the cluster' : `the space ${closed}`}
-            login={async (user) => cluster.login(closed, user)}
-          />
-        )}
-      </main>
+      <div class="shell">
+        <header>
+          <div class="sidebar">
+            <div class="brand">
+              <Icon name="logo" />
+              <b>Skein</b>
+              <small>{location.host}</small>
+            </div>
+            <Navigation views={views} view={view} route={route} spaces={spaces} kind={kind} />
+            <User cluster={cluster} space={rightsSpace} />
+          </div>
+        </header>
+        <main key={`${view.name} ${route.space}`}>
+          {closed === undefined ? (
+            isReady && <view.Show />
+          ) : (
+            <Login
+              key={closed}
+              to={closed === HOME ? 'the cluster' : `the space ${closed}`}
+              login={async (user) => cluster.login(closed, user)}
+            />
+          )}
+        </main>
+      </div>
       {asked !== undefined && <ConfirmDialog question={asked.question} onAnswer={asked.answer} />}
     </PageContext.Provider>
   )
@@ -102,6 +112,7 @@ function Navigation({ views, view, route, spaces, kind }: NavigationProps): JSX.
       href={hrefOf({ view: name, ...(kinds !== undefined && { space: route.space }) })}
       aria-current={name === view.name ? 'page' : undefined}
     >
+      <Icon name={name} />
       {title}
     </a>
   )
@@ -112,14 +123,19 @@ function Navigation({ views, view, route, spaces, kind }: NavigationProps): JSX.
     location.hash = hrefOf({ view: next?.name ?? '', space })
   }
   const names = spaces.some(({ name }) => name === route.space) ? [] : [route.space]
+  // The console has no client for sharded spaces.
+  const browsable = spaces.flatMap(({ name, part }) => (part === undefined ? [name] : []))
   return (
-    <nav>
+    <nav aria-label="Views">
       {views.filter(({ kinds }) => kinds === undefined).map(link)}
-      <select aria-label="Space" value={route.space} onChange={({ currentTarget }) => choose(currentTarget.value)}>
-        {[...names, ...spaces.map(({ name }) => name)].map((name) => (
-          <option key={name}>{name}</option>
-        ))}
-      </select>
+      <label>
+        Space
+        <select value={route.space} onChange={({ currentTarget }) => choose(currentTarget.value)}>
+          {[...names, ...browsable].map((name) => (
+            <option key={name}>{name}</option>
+          ))}
+        </select>
+      </label>
       {views.filter(({ kinds }) => kinds?.includes(kind)).map(link)}
     </nav>
   )

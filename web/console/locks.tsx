@@ -44,7 +44,11 @@ export function Locks(): JSX.Element {
       <PollResult of={locks}>
         {({ lines, hidden, more }) => (
           <>
-            {lines.length === 0 ? <p>No locks are held.</p> : <Table lines={lines} onDone={locks.refresh} />}
+            {lines.length === 0 ? (
+              <p class="empty">No locks are held.</p>
+            ) : (
+              <Table lines={lines} onDone={locks.refresh} />
+            )}
             {hidden > 0 && <p class="dim">{count(hidden, 'lease has', 'leases have')} keys that you may not read.</p>}
             {more && (
               <button type="button" class="more" onClick={() => setMost(most * 2)}>
@@ -125,7 +129,7 @@ function Row({
             <span>
               <bdi>{whoIs(one)}</bdi>
               <small>
-                {one.sinceMs !== undefined && `asked for it ${ageOf(one.sinceMs)} ago, `}token {one.token}
+                {one.sinceMs !== undefined && `requested ${ageOf(one.sinceMs)} ago, `}token {one.token}
               </small>
             </span>
             <ReleaseLock name={name} held={one} onDone={onDone} />

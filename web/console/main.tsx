@@ -6,14 +6,14 @@
  * (`hrefOf`).
  * - `usePage()` has the route, the cluster, the user's permissions and `ask`. `useClient()` is the current space's
  *   client. For available spaces use `cluster.available(name)`.
- * - `usePoll(async (client, signal) => …, inputs)` polls while the tab is visible, and `<Shown of={…}>` renders the
+ * - `usePoll(async (client, signal) => …, inputs)` polls while the tab is visible, and `<PollResult of={…}>` renders the
  *   last result, and handles staleness, login and failover. Give each call a timeout and the signal. `readWithStaleFallback` falls
  *   back to a serializable read without a quorum.
  * - `<Action does="…" run={…}>` is a button for an action of `permissions.ts`, hidden without the permission. A destructive
  *   action first awaits `ask({ title, action, count, name })`. Afterwards call the poll's `refresh()`.
  * - `<Command words={['get']} keys={[key]} />` shows the equivalent CLI command.
- * - `<Many items={…}>` paginates a list.
- * - Keys and values are untrusted: escape them with `escapeBytes` or `spell`, and never render them as markup.
+ * - `<Paginated items={…}>` paginates a list.
+ * - Keys and values are untrusted: escape them with `escapeBytes` or `escapeText`, and never render them as markup.
  */
 import { render } from 'preact'
 import { Changes } from './changes.tsx'
@@ -31,8 +31,8 @@ import { openBrowserWorld } from './world.ts'
 
 const VIEWS: readonly View[] = [
   { name: 'overview', title: 'Overview', Show: Overview },
-  { name: 'files', title: 'Files', Show: ObjectBrowser },
-  { name: 'data', title: 'Data', kinds: ['strong'], Show: Data },
+  { name: 'files', title: 'Objects', Show: ObjectBrowser },
+  { name: 'data', title: 'Keys', kinds: ['strong'], Show: Data },
   { name: 'history', title: 'History', kinds: ['strong'], Show: History },
   { name: 'queues', title: 'Queues', kinds: ['strong'], Show: Queues },
   { name: 'locks', title: 'Locks', kinds: ['strong'], Show: Locks },

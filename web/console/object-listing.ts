@@ -1,4 +1,4 @@
-/** Lists the objects in a bucket's folder, and gets an object's download URL. */
+/** Lists the objects in a bucket's folder, and gets an object's presigned URLs. */
 import { utf8 } from '../../src/platform/base/index.ts'
 import type { Client, ListedFileInfo } from '../../src/client/index.ts'
 import { commandOf } from './command.tsx'
@@ -22,17 +22,30 @@ export async function listObjects(
   }
 }
 
+/** Browsers normalise `.` and `..` path segments, even escaped ones, and would address another object. */
+const DOT_SEGMENT = /(^|\/)\.\.?(\/|$)/
+
 /** Returns the URL path from which the browser downloads an object. */
 export async function downloadPath(
   buckets: Pick<Client['buckets'], 'address'>,
   bucket: string,
   key: string,
 ): Promise<string> {
-  // Browsers normalise `.` and `..` path segments, even escaped ones, and would fetch another object.
-  if (/(^|\/)\.\.?(\/|$)/.test(key)) {
+  if (DOT_SEGMENT.test(key)) {
     const words = ['bucket', 'get']
     const command = commandOf({ words, keys: [utf8(`${bucket}/${key}`)], takesHex: false, rest: ['FILE'] })
     throw new Error(`type ${command ?? 'skein bucket get'} instead, because browsers change a path with . or .. in it`)
   }
   return buckets.address(bucket, key, location.host)
+}
+
+/** Returns the URL path to which this page, and no other origin, can upload an object. */
+export async function uploadPath(
+  buckets: Pick<Client['buckets'], 'address'>,
+  bucket: string,
+  key: string,
+): Promise<string> {
+  if (DOT_SEGMENT.test(key))
+    throw new Error('use skein bucket put instead, because browsers change a path with . or .. in it')
+  return buckets.address(bucket, key, location.host, { uploadOrigin: location.origin })
 }

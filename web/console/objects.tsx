@@ -6,13 +6,15 @@ import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { formatSize } from '../../src/ops/health/index.ts'
 import { text, utf8 } from '../../src/platform/base/index.ts'
-import type { BucketSize, ListedFileInfo } from '../../src/client/index.ts'
+import type { BucketSize, Client, ListedFileInfo } from '../../src/client/index.ts'
 import { BucketDetails } from './bucket-details.tsx'
 import { Action } from './action.tsx'
 import { HOME } from './cluster.ts'
 import { Command } from './command.tsx'
+import { Breadcrumbs, Icon } from './controls.tsx'
 import { DeletedObjects } from './deleted-objects.tsx'
 import { downloadPath, listObjects, type FolderPlace } from './object-listing.ts'
+import { Upload } from './object-upload.tsx'
 import { Paginated } from './paginated.tsx'
 import { escapeText } from './escape.ts'
 import { usePage } from './page.tsx'
@@ -22,7 +24,7 @@ import { PollResult } from './poll-result.tsx'
 import { count, formatTimestamp } from './units.ts'
 
 const PACE = { everyMs: 10_000 }
-/** Bucket sizes are this view's most expensive request, so they are polled rarely. */
+/** Totals are this view's most expensive request, so they are polled rarely. */
 const SIZE_PACE = { everyMs: 300_000 }
 const FIRST = 100
 
@@ -31,17 +33,20 @@ const hrefTo = (place: string): string => hrefOf({ view: 'files', place: utf8(pl
 
 export function ObjectBrowser(): JSX.Element {
   const place = text(usePage().route.place)
-  const slash = place.indexOf('/')
   if (place === '') return <Buckets />
-  if (slash === -1) return <Bucket bucket={place} folder="" />
-  return <Bucket bucket={place.slice(0, slash)} folder={place.slice(slash + 1)} />
+  const [bucket = '', ...names] = place.split('/')
+  const prefix = names.join('/')
+  const folder = prefix.slice(0, prefix.lastIndexOf('/') + 1)
+  return <Bucket key={`${bucket}/${folder}`} bucket={bucket} folder={folder} prefix={prefix} />
 }
+
+type Sizes = ReadonlyMap<string, BucketSize>
 
 function Buckets(): JSX.Element {
   const { cluster, logins } = usePage()
   const buckets = usePolledRequest((signal) => cluster.client(HOME).buckets.list({ signal }), [logins], PACE)
   const names = (buckets.value ?? []).map(({ name }) => name)
-  const sizes = usePolledRequest<Sizes>(
+  const { value: sizes = new Map<string, BucketSize>() } = usePolledRequest<Sizes>(
     async (signal, show) => {
       const found = new Map<string, BucketSize>()
       // Sequential, because computing a bucket's size is expensive for the servers.
@@ -54,85 +59,184 @@ function Buckets(): JSX.Element {
     [names.join(), logins],
     SIZE_PACE,
   )
+  const total = [...sizes.values()].reduce(
+    (sum, one) => ({
+      files: sum.files + one.files,
+      sizeBytes: sum.sizeBytes + one.sizeBytes,
+      hasMore: sum.hasMore || one.hasMore,
+    }),
+    { files: 0, sizeBytes: 0, hasMore: sizes.size < names.length },
+  )
   return (
     <section>
       <h1>Buckets</h1>
       <PollResult of={buckets} space={HOME}>
-        {(found) => (
-          <>
-            {found.length === 0 && <p class="dim">There is no bucket that you may read.</p>}
-            <Paginated items={found}>
-              {(shown) => (
-                <table>
-                  <tbody>
-                    {shown.map(({ name }) => (
-                      <tr key={name}>
-                        <th scope="row">
-                          <a href={hrefTo(name)}>{name}</a>
-                        </th>
-                        <td class="number">{sizeOf(sizes.value?.get(name))}</td>
-                      </tr>
-                    ))}
-                  </tbody>
-                </table>
-              )}
-            </Paginated>
-          </>
-        )}
+        {(found) =>
+          found.length === 0 ? (
+            <p class="empty">
+              There is no bucket that you may read. Create one with <code>skein bucket create NAME</code>.
+            </p>
+          ) : (
+            <>
+              <Paginated items={found}>{(shown) => <BucketTable buckets={shown} sizes={sizes} />}</Paginated>
+              <small class="notes">
+                {count(found.length, 'bucket')}: {describeSize(total)}
+              </small>
+            </>
+          )
+        }
       </PollResult>
       <Command words={['bucket', 'list']} />
     </section>
   )
 }
 
-type Sizes = ReadonlyMap<string, BucketSize>
-
-function sizeOf(known: BucketSize | undefined): string {
-  if (known === undefined) return ''
-  const { files, sizeBytes, hasMore } = known
-  return `${hasMore ? 'more than ' : ''}${formatSize(sizeBytes)} in ${count(files, 'object')}`
+function BucketTable({
+  buckets,
+  sizes,
+}: {
+  readonly buckets: Awaited<ReturnType<Client['buckets']['list']>>
+  readonly sizes: Sizes
+}): JSX.Element {
+  return (
+    <table>
+      <thead>
+        <tr>
+          <th>Name</th>
+          <th class="number">Objects</th>
+          <th class="number">Size</th>
+          <th class="number">Created</th>
+        </tr>
+      </thead>
+      <tbody>
+        {buckets.map(({ name, createdMs }) => {
+          const size = sizes.get(name)
+          const over = size?.hasMore === true ? 'over ' : ''
+          return (
+            <tr key={name}>
+              <th scope="row">
+                <Icon name="files" /> <a href={hrefTo(name)}>{name}</a>
+              </th>
+              <td data-title="Objects" class="number">
+                {size && over + size.files.toLocaleString('en-US')}
+              </td>
+              <td data-title="Size" class="number">
+                {size && over + formatSize(size.sizeBytes)}
+              </td>
+              <td data-title="Created" class="number">
+                {formatTimestamp(createdMs)}
+              </td>
+            </tr>
+          )
+        })}
+      </tbody>
+    </table>
+  )
 }
 
-function Bucket({ bucket, folder }: FolderPlace): JSX.Element {
+const describeSize = ({ files, sizeBytes, hasMore }: BucketSize): string =>
+  `${hasMore ? 'more than ' : ''}${formatSize(sizeBytes)} in ${count(files, 'object')}`
+
+/** `prefix` is `folder`, followed by what the user searches for. */
+function Bucket({ bucket, folder, prefix }: FolderPlace & { readonly prefix: string }): JSX.Element {
   const { cluster, logins } = usePage()
   const [limit, setLimit] = useState(FIRST)
   const files = usePolledRequest(
-    (signal) => listObjects(cluster.client(HOME).buckets, { bucket, folder }, limit, signal),
-    [bucket, folder, limit, logins],
+    (signal) => listObjects(cluster.client(HOME).buckets, { bucket, folder: prefix }, limit, signal),
+    [prefix, limit, logins],
     PACE,
   )
+  const total = usePolledRequest(
+    (signal) => cluster.client(HOME).buckets.size(bucket, { prefix, quick: true, signal }),
+    [prefix, logins],
+    SIZE_PACE,
+  )
+  const refresh = (): void => {
+    files.refresh()
+    total.refresh()
+  }
   return (
-    <section>
+    <div class="stack">
       <Path bucket={bucket} folder={folder} />
-      <PollResult of={files} space={HOME}>
-        {({ entries, next }) => (
-          <>
-            {entries.length === 0 && <p class="dim">Nothing is here.</p>}
-            <table>
-              <tbody>
-                {entries.map((entry) => (
-                  <ObjectRow key={entry.key} bucket={bucket} folder={folder} entry={entry} />
-                ))}
-              </tbody>
-            </table>
-            {next !== undefined && (
-              <button type="button" class="more" onClick={() => setLimit(limit * 2)}>
-                Show more
-              </button>
-            )}
-          </>
-        )}
-      </PollResult>
-      <Command
-        words={['bucket', 'ls']}
-        keys={[utf8(folder === '' ? bucket : `${bucket}/${folder}`)]}
-        takesHex={false}
-      />
-      <div class="columns">
-        <DeletedObjects key={`${bucket}/${folder}`} bucket={bucket} folder={folder} onBack={files.refresh} />
+      <section class="card">
+        <div class="toolbar">
+          <PrefixSearch key={prefix} place={`${bucket}/${folder}`} searched={prefix.slice(folder.length)} />
+          <span class="dim grow">{total.value && `Total: ${describeSize(total.value)}`}</span>
+          <Upload bucket={bucket} folder={folder} onDone={refresh} />
+        </div>
+        <PollResult of={files} space={HOME}>
+          {({ entries, next }) => (
+            <>
+              {entries.length === 0 ? (
+                <p class="empty">{prefix === '' ? 'This bucket is empty.' : 'No object has this prefix.'}</p>
+              ) : (
+                <ObjectTable bucket={bucket} folder={folder} entries={entries} />
+              )}
+              {next !== undefined && (
+                <button type="button" class="more" onClick={() => setLimit(limit * 2)}>
+                  Show more
+                </button>
+              )}
+            </>
+          )}
+        </PollResult>
+        <Command
+          words={['bucket', 'ls']}
+          keys={[utf8(prefix === '' ? bucket : `${bucket}/${prefix}`)]}
+          takesHex={false}
+        />
+      </section>
+      <div class="cards">
+        <DeletedObjects bucket={bucket} folder={folder} onBack={refresh} />
         {folder === '' && <BucketDetails bucket={bucket} />}
       </div>
-    </section>
+    </div>
+  )
+}
+
+function PrefixSearch({ place, searched }: { readonly place: string; readonly searched: string }): JSX.Element {
+  const [typed, setTyped] = useState(searched)
+  return (
+    <form
+      class="search"
+      onSubmit={(event) => {
+        event.preventDefault()
+        location.hash = hrefTo(place + typed)
+      }}
+    >
+      <input
+        type="search"
+        aria-label="Find objects by prefix"
+        placeholder="Find objects by prefix"
+        value={typed}
+        onInput={({ currentTarget }) => setTyped(currentTarget.value)}
+      />
+      <button>Find</button>
+    </form>
+  )
+}
+
+function ObjectTable({
+  entries,
+  ...place
+}: FolderPlace & { readonly entries: readonly ListedFileInfo[] }): JSX.Element {
+  const foldersFirst = entries.toSorted((one, other) => Number('sizeBytes' in one) - Number('sizeBytes' in other))
+  return (
+    <table class="objects">
+      <thead>
+        <tr>
+          <th>Name</th>
+          <th class="number">Size</th>
+          <th class="number">Last modified</th>
+          <th class="number">Actions</th>
+        </tr>
+      </thead>
+      <tbody>
+        {foldersFirst.map((entry) => (
+          <ObjectRow key={entry.key} {...place} entry={entry} />
+        ))}
+      </tbody>
+    </table>
   )
 }
 
@@ -144,7 +248,7 @@ function ObjectRow({ bucket, folder, entry }: FolderPlace & { readonly entry: Li
     return (
       <tr>
         <th scope="row" colspan={4}>
-          <a href={hrefTo(`${bucket}/${key}`)}>{short}</a>
+          <Icon name="folder" /> <a href={hrefTo(`${bucket}/${key}`)}>{short}</a>
         </th>
       </tr>
     )
@@ -158,28 +262,30 @@ function ObjectRow({ bucket, folder, entry }: FolderPlace & { readonly entry: Li
   }
   return (
     <tr>
-      <th scope="row">{short}</th>
+      <th scope="row">
+        <Icon name="object" /> {short}
+      </th>
       <td class="number">{formatSize(sizeBytes)}</td>
-      <td>{modifiedMs !== undefined && formatTimestamp(modifiedMs)}</td>
-      <td>
-        <Action run={download}>Download</Action>
+      <td class="number">{modifiedMs !== undefined && formatTimestamp(modifiedMs)}</td>
+      <td class="number">
+        <Action class="quiet" run={download}>
+          Download
+        </Action>
       </td>
     </tr>
   )
 }
 
-/** Breadcrumb links to the parent folders. */
 function Path({ bucket, folder }: FolderPlace): JSX.Element {
-  const names = folder.split('/').slice(0, -1)
+  const names = [bucket, ...folder.split('/').slice(0, -1)]
+  const crumbs = names.map((name, i) => ({
+    name: escapeText(name) || '(no name)',
+    href: hrefTo(`${names.slice(0, i + 1).join('/')}/`),
+  }))
   return (
-    <h1 class="path">
-      <a href={hrefTo('')}>Buckets</a>
-      <a href={hrefTo(bucket)}>{bucket}</a>
-      {names.map((name, i) => (
-        <a key={i} href={hrefTo(`${bucket}/${names.slice(0, i + 1).join('/')}/`)}>
-          <bdi>{escapeText(name)}/</bdi>
-        </a>
-      ))}
-    </h1>
+    <Breadcrumbs
+      parents={[{ name: 'Buckets', href: hrefTo('') }, ...crumbs.slice(0, -1)]}
+      here={crumbs.at(-1)?.name ?? ''}
+    />
   )
 }

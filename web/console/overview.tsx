@@ -1,9 +1,11 @@
-/** The console's home view: health summary, event history, servers and spaces. */
+/** The console's home view: verdict, key figures, metrics and incidents, spaces and servers. */
 import type { JSX } from 'preact'
 import { keepsNoHistory } from '../../src/ops/health/index.ts'
-import { useRef } from 'preact/hooks'
+import { useEffect, useRef } from 'preact/hooks'
 import { HOME } from './cluster.ts'
 import { EventHistory, useEventHistory } from './event-history.tsx'
+import { escapeText } from './escape.ts'
+import { KeyFigures } from './key-figures.tsx'
 import { usePage } from './page.tsx'
 import { usePoll } from './poll.ts'
 import { Servers } from './servers.tsx'
@@ -11,9 +13,6 @@ import { PollResult } from './poll-result.tsx'
 import { Spaces } from './spaces.tsx'
 import { type Survey, surveyCluster } from './survey.ts'
 import { HealthLoading, HealthSummary } from './health-summary.tsx'
-
-/** With more servers than this, the replica placement chart needs the full page width. */
-const FEW = 9
 
 export function Overview(): JSX.Element {
   const { cluster } = usePage()
@@ -25,21 +24,34 @@ export function Overview(): JSX.Element {
   }
   const lately = useEventHistory()
   const survey = usePoll(look, [], { times: 2 })
+  const up = survey.value?.up.join()
+  // The incidents must not lag behind the verdict when a server goes down or returns.
+  useEffect(() => {
+    if (lately.known !== undefined) lately.refresh()
+  }, [up])
   return (
     <PollResult of={survey} space={HOME}>
       {(found) => (
-        <>
+        <div class="stack">
+          <p class="eyebrow">{escapeText(identityOf(found))}</p>
           {found.isWhole ? <HealthSummary health={found.health} known={lately.known} /> : <HealthLoading />}
+          <KeyFigures survey={found} record={lately.known?.record} />
           <EventHistory
             {...lately}
             tooOld={found.health.standing.asked.filter(keepsNoHistory).map(({ name }) => name)}
           />
-          <div class={`columns ${found.servers.length > FEW ? 'many' : 'few'}`}>
-            <Spaces survey={found} uptimes={lately.uptimes} cuts={lately.cuts} />
-            <Servers survey={found} />
-          </div>
-        </>
+          <Spaces survey={found} uptimes={lately.uptimes} cuts={lately.cuts} />
+          <Servers survey={found} />
+        </div>
       )}
     </PollResult>
   )
+}
+
+/** The cluster id in hex, as etcd shows it, and the servers' versions. */
+function identityOf({ health }: Survey): string {
+  const statuses = health.standing.asked.flatMap(({ status }) => status ?? [])
+  const id = statuses[0]?.header?.clusterId.toString(16) ?? ''
+  const versions = new Set(statuses.flatMap(({ skeinVersion }) => skeinVersion ?? []))
+  return `Cluster ${id} · Skein ${[...versions].toSorted().join(', ')}`
 }

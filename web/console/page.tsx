@@ -4,6 +4,7 @@ import { useContext } from 'preact/hooks'
 import type { Client, SpaceInfo } from '../../src/client/index.ts'
 import type { Cluster } from './cluster.ts'
 import type { Confirmation } from './confirm-dialog.tsx'
+import type { IconName } from './controls.tsx'
 import type { UserPermissions } from './permissions.ts'
 import type { Route } from './route.ts'
 
@@ -24,8 +25,8 @@ export type Page = {
 
 /** One entry of the navigation. */
 export type View = {
-  /** The view's name in the URL fragment. */
-  readonly name: string
+  /** The view's name in the URL fragment, and its icon. */
+  readonly name: IconName
   readonly title: string
   /** The kinds of space that have this view. Omitted for cluster-wide views. */
   readonly kinds?: readonly SpaceInfo['kind'][]

@@ -8,9 +8,9 @@ export const REQUIRED_PERMISSIONS = {
   'delete a key': 'write',
   revert: 'write',
   'retry a job': 'write',
-  'forget a job': 'write',
+  'delete a job': 'write',
   'pause a queue': 'write',
-  'free a lock': 'write',
+  'release a lock': 'write',
   'keep a value': 'write',
 } as const
 export type ActionName = keyof typeof REQUIRED_PERMISSIONS

@@ -29,7 +29,7 @@ export function PollResult<T>({ of, space, children }: Props<T>): JSX.Element {
     else if (isConnectivityError(problem)) cluster.failOver(route.space)
   }, [problem])
   if (value === undefined)
-    return problem === undefined || isRefused ? <p class="soon">Asking…</p> : <ErrorMessage why={problem} />
+    return problem === undefined || isRefused ? <p class="empty">Loading…</p> : <ErrorMessage why={problem} />
   return (
     <>
       {problem !== undefined && (
@@ -41,14 +41,14 @@ export function PollResult<T>({ of, space, children }: Props<T>): JSX.Element {
           ) : (
             <ErrorMessage why={problem} />
           )}
-          <p>Below is what was there at {clockTime(atMs)}.</p>
+          <p>The data below is from {clockTime(atMs)}.</p>
         </div>
       )}
       {pauseMs > LONG_MS && problem === undefined && (
         <p class="dim">
-          As of {clockTime(atMs)}. The servers are busy, so this is asked again after {formatDuration(pauseMs)}.
+          As of {clockTime(atMs)}. The servers are busy, so the next refresh is in {formatDuration(pauseMs)}.
           <button type="button" class="quiet" onClick={refresh}>
-            Ask now
+            Refresh now
           </button>
         </p>
       )}

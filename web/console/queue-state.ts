@@ -12,6 +12,7 @@ export type QueueFacts = {
   readonly name: string
   readonly counts: JobCounts
   readonly isPaused: boolean
+  readonly keepsCompleted: boolean
   readonly oldestMs: number | undefined
   /** Jobs being processed. Empty if there are more than `MAX_ACTIVE_JOBS`. */
   readonly active: readonly ActiveJob[]
@@ -22,13 +23,13 @@ export type QueueFacts = {
 export async function readQueue(client: Client, name: string, signal: AbortSignal): Promise<QueueFacts> {
   const options = { timeoutMs: READ_MS, signal }
   const queue = client.queue(name, codecs.bytes)
-  const [counts, { paused }] = await Promise.all([queue.counts(options), queue.settings(options)])
+  const [counts, { paused, keepDone }] = await Promise.all([queue.counts(options), queue.settings(options)])
   const [oldestMs, active, idle] = await Promise.all([
     counts.waiting > 0 ? queue.waitingSince(options) : undefined,
     counts.active > 0 && counts.active <= MAX_ACTIVE_JOBS ? queue.active(options) : [],
     counts.active <= MAX_ACTIVE_JOBS ? queue.idle(options) : [],
   ])
-  return { name, counts, isPaused: paused, oldestMs, active, idle }
+  return { name, counts, isPaused: paused, keepsCompleted: keepDone !== undefined, oldestMs, active, idle }
 }
 
 export function ageOf(sinceMs: number | undefined): string {

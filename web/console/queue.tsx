@@ -1,194 +1,165 @@
-/** One queue: its jobs by state, job lookup, and pause and resume. */
-import type { ComponentChildren, JSX } from 'preact'
-import { utf8 } from '../../src/platform/base/index.ts'
-import { codecs, type DelayedJob, type RepeatedJob, type WaitingJob, waitingJobs } from '../../src/client/index.ts'
+/** One queue: its activity, a tab per job state, job lookup, and pause and resume. */
+import type { JSX } from 'preact'
+import { useState } from 'preact/hooks'
+import { text, utf8 } from '../../src/platform/base/index.ts'
+import { codecs, type RepeatedJob } from '../../src/client/index.ts'
 import { Action } from './action.tsx'
 import { Command } from './command.tsx'
+import { Badge, Breadcrumbs } from './controls.tsx'
 import { DeadJobs } from './dead-jobs.tsx'
+import { JobList } from './job-list.tsx'
 import { JobSearch } from './job-search.tsx'
 import { escapeText } from './escape.ts'
 import { useClient, usePage } from './page.tsx'
+import { Paginated } from './paginated.tsx'
 import { usePoll } from './poll.ts'
-import { ageOf, nameOf, type QueueFacts, readQueue, workersOf } from './queue-state.ts'
-import { useWeeks, WholeWeek } from './queue-week.tsx'
+import { ActivityChart, useActivity } from './queue-activity.tsx'
+import { ageOf, type QueueFacts, readQueue, workersOf } from './queue-state.ts'
 import { READ_MS } from './stale-reads.ts'
 import { hrefOf } from './route.ts'
 import { PollResult } from './poll-result.tsx'
-import { count, formatTimestamp } from './units.ts'
+import { formatTimestamp } from './units.ts'
 
-/** Maximum number of jobs listed per state, to keep the dead-letter list below in view. */
-const LISTED = 8
+/** The tabs' titles, by their name in the URL. */
+const TABS = {
+  waiting: 'Waiting',
+  active: 'Active',
+  delayed: 'Delayed',
+  dead: 'Dead-letter',
+  completed: 'Completed',
+  repeating: 'Repeating',
+} as const
+type Tab = keyof typeof TABS
+const TAB_NAMES = Object.keys(TABS) as readonly Tab[]
 
-type Jobs = {
-  readonly waiting: readonly WaitingJob[]
-  readonly delayed: readonly DelayedJob[]
-  readonly repeated: readonly RepeatedJob[]
-}
+type Facts = QueueFacts & { readonly repeated: readonly RepeatedJob[] }
+type Props = { readonly facts: Facts; readonly onDone: () => void }
 
 export function Queue({ name }: { readonly name: string }): JSX.Element {
   const { space } = usePage().route
-  const week = useWeeks()?.get(name)
+  const activity = useActivity()
   const queue = usePoll(
-    async (client, signal): Promise<QueueFacts & Jobs> => {
-      const options = { timeoutMs: READ_MS, signal, limit: LISTED }
-      const facts = await readQueue(client, name, signal)
-      const jobs = client.queue(name, codecs.bytes)
-      const [waiting, delayed, repeated] = await Promise.all([
-        facts.counts.waiting > 0 ? waitingJobs(client, name, options) : [],
-        facts.counts.delayed > 0 ? jobs.delayed(options) : [],
-        jobs.repeated({ timeoutMs: READ_MS, signal }),
-      ])
-      return { ...facts, waiting, delayed, repeated }
-    },
+    async (client, signal): Promise<Facts> => ({
+      ...(await readQueue(client, name, signal)),
+      repeated: await client.queue(name, codecs.bytes).repeated({ timeoutMs: READ_MS, signal }),
+    }),
     [name],
   )
   return (
-    <section>
-      <p>
-        <a href={hrefOf({ view: 'queues', space })}>All queues</a>
-      </p>
-      <h1>
-        <bdi>{escapeText(name)}</bdi>
-      </h1>
+    <div class="stack">
+      <Breadcrumbs parents={[{ name: 'Queues', href: hrefOf({ view: 'queues', space }) }]} here={escapeText(name)} />
       <PollResult of={queue}>
         {(facts) => (
-          <>
-            <Pause facts={facts} onDone={queue.refresh} />
-            <JobSearch queue={name} />
-            <div class="columns">
-              <ActiveJobs facts={facts} />
-              <Waiting facts={facts} />
-              <DelayedJobs facts={facts} />
-              <Repeated jobs={facts.repeated} />
-            </div>
-            {week !== undefined && <WholeWeek week={week} />}
-            {facts.counts.dead > 0 && <DeadJobs queue={name} total={facts.counts.dead} onDone={queue.refresh} />}
-          </>
+          <div class="stack">
+            <Status facts={facts} onDone={queue.refresh} />
+            {activity !== undefined && <ActivityChart activity={activity} name={name} />}
+            <Jobs facts={facts} onDone={queue.refresh} />
+            <Command
+              words={['queue', facts.isPaused ? '--resume' : '--pause']}
+              space={space}
+              keys={[utf8(name)]}
+              takesHex={false}
+            />
+          </div>
         )}
       </PollResult>
-    </section>
+    </div>
   )
 }
 
-function Pause({ facts, onDone }: { readonly facts: QueueFacts; readonly onDone: () => void }): JSX.Element {
-  const { space } = usePage().route
+function Status({ facts, onDone }: Props): JSX.Element {
   const client = useClient()
-  const { name, isPaused, counts, oldestMs } = facts
-  const oldest = oldestMs === undefined ? '' : ` (the oldest for ${ageOf(oldestMs)})`
+  const { name, isPaused, oldestMs } = facts
+  const workers = workersOf(facts)
   const run = async (): Promise<void> => {
     const queue = client.queue(name, codecs.bytes)
     await (isPaused ? queue.resume() : queue.pause())
     onDone()
   }
   return (
-    <>
-      <p>
-        {isPaused && <strong>Paused: no jobs are dispatched. </strong>}
-        {count(counts.waiting, 'job waits', 'jobs wait')}
-        {oldest}, {counts.active.toLocaleString('en-US')} active, {counts.delayed.toLocaleString('en-US')} delayed,{' '}
-        {counts.dead.toLocaleString('en-US')} dead. {workersOf(facts) !== '' && <>Workers: {workersOf(facts)}.</>}
-      </p>
-      <div class="actions">
-        <Action does="pause a queue" at={utf8(`${name}/settings`)} run={run}>
-          {isPaused ? 'Resume' : 'Pause'}
-        </Action>
-        {!isPaused && <span class="dim">Active jobs continue. Workers before version 0.3.0 ignore a pause.</span>}
-      </div>
-      <Command
-        words={['queue', isPaused ? '--resume' : '--pause']}
-        space={space}
-        keys={[utf8(name)]}
-        takesHex={false}
-      />
-    </>
+    <div class="toolbar">
+      <Badge tone={isPaused ? 'warn' : 'good'}>{isPaused ? 'Paused' : 'Running'}</Badge>
+      <span class="dim grow">
+        {isPaused && 'No jobs are dispatched. Active jobs continue, and workers before 0.3.0 ignore a pause. '}
+        {oldestMs !== undefined && `The oldest job has waited ${ageOf(oldestMs)}. `}
+        {workers !== '' ? `Workers: ${workers}.` : facts.counts.active === 0 && 'No workers.'}
+      </span>
+      <JobSearch queue={name} />
+      <Action does="pause a queue" at={utf8(`${name}/settings`)} run={run}>
+        {isPaused ? 'Resume' : 'Pause'}
+      </Action>
+    </div>
   )
 }
 
-type PartProps = {
-  readonly title: string
-  readonly total: number
-  readonly listed: number
-  readonly children: ComponentChildren
-}
-
-function Part({ title, total, listed, children }: PartProps): JSX.Element | null {
-  if (total === 0) return null
+function Jobs({ facts, onDone }: Props): JSX.Element {
+  const { space, place, item } = usePage().route
+  const { name, repeated, keepsCompleted } = facts
+  const counts: Partial<Record<Tab, number>> = { ...facts.counts, repeating: repeated.length }
+  // Chosen once, so that the tab does not change under the user as jobs move on.
+  const [first] = useState(() => TAB_NAMES.find((tab) => (counts[tab] ?? 0) > 0) ?? 'waiting')
+  const tab = TAB_NAMES.find((one) => item !== undefined && one === text(item)) ?? first
+  const list = (): JSX.Element => {
+    if (tab === 'repeating') return <Repeating jobs={repeated} />
+    if (tab === 'dead') return <DeadJobs queue={name} total={facts.counts.dead} onDone={onDone} />
+    if (tab === 'completed' && !keepsCompleted)
+      return (
+        <p class="empty">
+          This queue does not retain completed jobs. Enable that with{' '}
+          <code>queue.configure({"{ keepDone: '1d' }"})</code>.
+        </p>
+      )
+    return <JobList key={tab} queue={name} state={tab} />
+  }
   return (
-    <section>
-      <h2>{title}</h2>
-      <table>
-        <tbody>{children}</tbody>
-      </table>
-      {total > listed && <p class="dim">{count(total - listed, 'more job is', 'more jobs are')} not listed.</p>}
+    <section class="card">
+      <nav class="tabs" aria-label="Job states">
+        {TAB_NAMES.map((one) => (
+          <a
+            key={one}
+            href={hrefOf({ view: 'queues', space, place, item: utf8(one) })}
+            aria-current={one === tab ? 'page' : undefined}
+          >
+            {TABS[one]}{' '}
+            {counts[one] !== undefined && (
+              <Badge tone={counts[one] === 0 ? 'neutral' : one === 'dead' ? 'bad' : 'info'}>
+                {counts[one].toLocaleString('en-US')}
+              </Badge>
+            )}
+          </a>
+        ))}
+      </nav>
+      {list()}
     </section>
   )
 }
 
-function ActiveJobs({ facts: { active, counts } }: { readonly facts: QueueFacts }): JSX.Element {
-  const listed = active.slice(0, LISTED)
+function Repeating({ jobs }: { readonly jobs: readonly RepeatedJob[] }): JSX.Element {
+  if (jobs.length === 0) return <p class="empty">There are no repeating jobs.</p>
   return (
-    <Part title="Active" total={counts.active} listed={listed.length}>
-      {listed.map((job) => (
-        <tr key={job.id}>
-          <th scope="row">
-            <bdi>{escapeText(job.id)}</bdi>
-            {job.progress !== undefined && <small>{escapeText(JSON.stringify(job.progress).slice(0, 200))}</small>}
-          </th>
-          <td>
-            {nameOf(job)}
-            {job.sinceMs !== undefined && <small>for {ageOf(job.sinceMs)}</small>}
-          </td>
-        </tr>
-      ))}
-    </Part>
-  )
-}
-
-function Waiting({ facts: { waiting, counts } }: { readonly facts: QueueFacts & Jobs }): JSX.Element {
-  return (
-    <Part title="Waiting" total={counts.waiting} listed={waiting.length}>
-      {waiting.map(({ id, sinceMs }) => (
-        <tr key={id}>
-          <th scope="row">
-            <bdi>{escapeText(id)}</bdi>
-          </th>
-          <td>{sinceMs !== undefined && `for ${ageOf(sinceMs)}`}</td>
-        </tr>
-      ))}
-    </Part>
-  )
-}
-
-function DelayedJobs({ facts: { delayed, counts } }: { readonly facts: QueueFacts & Jobs }): JSX.Element {
-  return (
-    <Part title="Delayed" total={counts.delayed} listed={delayed.length}>
-      {delayed.map(({ id, atMs }) => (
-        <tr key={id}>
-          <th scope="row">
-            <bdi>{escapeText(id)}</bdi>
-          </th>
-          <td>at {formatTimestamp(atMs)}</td>
-        </tr>
-      ))}
-    </Part>
-  )
-}
-
-function Repeated({ jobs }: { readonly jobs: readonly RepeatedJob[] }): JSX.Element {
-  const listed = jobs.slice(0, LISTED)
-  return (
-    <Part title="Repeated" total={jobs.length} listed={listed.length}>
-      {listed.map(({ name, lastMs, nextMs }) => (
-        <tr key={name}>
-          <th scope="row">
-            <bdi>{escapeText(name)}</bdi>
-          </th>
-          <td>
-            {nextMs !== undefined && `next at ${formatTimestamp(nextMs)}`}
-            <small>{lastMs === 0 ? 'not added so far' : `last at ${formatTimestamp(lastMs)}`}</small>
-          </td>
-        </tr>
-      ))}
-    </Part>
+    <Paginated items={jobs}>
+      {(shown) => (
+        <table>
+          <thead>
+            <tr>
+              <th>Name</th>
+              <th>Last run</th>
+              <th>Next run</th>
+            </tr>
+          </thead>
+          <tbody>
+            {shown.map(({ name, lastMs, nextMs }) => (
+              <tr key={name}>
+                <th scope="row">
+                  <bdi>{escapeText(name)}</bdi>
+                </th>
+                <td data-title="Last run">{lastMs === 0 ? 'never' : formatTimestamp(lastMs)}</td>
+                <td data-title="Next run">{nextMs !== undefined && formatTimestamp(nextMs)}</td>
+              </tr>
+            ))}
+          </tbody>
+        </table>
+      )}
+    </Paginated>
   )
 }

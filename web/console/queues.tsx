@@ -4,12 +4,13 @@ import { useState } from 'preact/hooks'
 import { SkeinError, text, utf8 } from '../../src/platform/base/index.ts'
 import type { Client } from '../../src/client/index.ts'
 import { Command } from './command.tsx'
+import { Badge } from './controls.tsx'
 import { escapeText } from './escape.ts'
 import { usePage } from './page.tsx'
 import { usePoll } from './poll.ts'
 import { Queue } from './queue.tsx'
 import { ageOf, type QueueFacts, readQueue, workersOf } from './queue-state.ts'
-import { useWeeks, Week, type WeekOfQueue } from './queue-week.tsx'
+import { type Activity, Sparkline, useActivity } from './queue-activity.tsx'
 import { hrefOf } from './route.ts'
 import { PollResult } from './poll-result.tsx'
 import { count } from './units.ts'
@@ -40,7 +41,7 @@ async function readListed(client: Client, name: string, signal: AbortSignal): Pr
 function List(): JSX.Element {
   const { space } = usePage().route
   const [most, setMost] = useState(FIRST)
-  const weeks = useWeeks()
+  const activity = useActivity()
   const queues = usePoll(
     async (client, signal) => {
       const names = await client.queues({ timeoutMs: NAMES_MS, signal })
@@ -59,7 +60,11 @@ function List(): JSX.Element {
       <PollResult of={queues}>
         {({ total, facts }) => (
           <>
-            {total === 0 ? <p>There is no queue with jobs or workers.</p> : <Table facts={facts} weeks={weeks} />}
+            {total === 0 ? (
+              <p class="empty">There is no queue with jobs or workers.</p>
+            ) : (
+              <Table facts={facts} activity={activity} />
+            )}
             {total > most && (
               <button type="button" class="more" onClick={() => setMost(most * 2)}>
                 Show more of {count(total, 'queue')}
@@ -75,22 +80,22 @@ function List(): JSX.Element {
 
 type QueuesProps = {
   readonly facts: readonly Listed[]
-  readonly weeks: ReadonlyMap<string, WeekOfQueue> | undefined
+  readonly activity: Activity | undefined
 }
 
-function Table({ facts, weeks = new Map() }: QueuesProps): JSX.Element {
+function Table({ facts, activity }: QueuesProps): JSX.Element {
   return (
     <table>
       <thead>
         <tr>
           <th>Queue</th>
-          <th class="number">Wait</th>
-          <th>The oldest for</th>
+          <th class="number">Waiting</th>
           <th class="number">Active</th>
           <th class="number">Delayed</th>
-          <th class="number">Dead</th>
+          <th class="number">Dead-letter</th>
+          <th class="number">Oldest job</th>
           <th>Workers</th>
-          <th>Last week</th>
+          <th>Last hour</th>
         </tr>
       </thead>
       <tbody>
@@ -103,7 +108,7 @@ function Table({ facts, weeks = new Map() }: QueuesProps): JSX.Element {
               <td colSpan={7}>{escapeText(one.problem)}</td>
             </tr>
           ) : (
-            <Row key={one.name} facts={one} week={weeks.get(one.name)} />
+            <Row key={one.name} facts={one} activity={activity} />
           ),
         )}
       </tbody>
@@ -111,14 +116,18 @@ function Table({ facts, weeks = new Map() }: QueuesProps): JSX.Element {
   )
 }
 
-type RowProps = { readonly facts: QueueFacts; readonly week: WeekOfQueue | undefined }
+type RowProps = { readonly facts: QueueFacts; readonly activity: Activity | undefined }
 
-function Row({ facts, week }: RowProps): JSX.Element {
+function Row({ facts, activity }: RowProps): JSX.Element {
   const { space } = usePage().route
   const { name, counts, isPaused, oldestMs } = facts
   const number = (title: string, value: number): JSX.Element => (
     <td class="number" data-title={title}>
-      {value.toLocaleString('en-US')}
+      {title === 'Dead-letter' && value > 0 ? (
+        <Badge tone="bad">{value.toLocaleString('en-US')}</Badge>
+      ) : (
+        value.toLocaleString('en-US')
+      )}
     </td>
   )
   return (
@@ -126,16 +135,22 @@ function Row({ facts, week }: RowProps): JSX.Element {
       <th scope="row">
         <a href={hrefOf({ view: 'queues', space, place: utf8(name) })}>
           <bdi>{escapeText(name)}</bdi>
-        </a>
-        {isPaused && <small>paused</small>}
+        </a>{' '}
+        {isPaused && <Badge tone="warn">paused</Badge>}
       </th>
-      {number('Wait', counts.waiting)}
-      <td data-title="The oldest for">{ageOf(oldestMs)}</td>
+      {number('Waiting', counts.waiting)}
       {number('Active', counts.active)}
       {number('Delayed', counts.delayed)}
-      {number('Dead', counts.dead)}
-      <td data-title="Workers">{workersOf(facts)}</td>
-      <td data-title="Last week">{week === undefined ? <small>not recorded</small> : <Week week={week} />}</td>
+      {number('Dead-letter', counts.dead)}
+      <td class="number" data-title="Oldest job">
+        {ageOf(oldestMs)}
+      </td>
+      <td data-title="Workers" class="wide">
+        {workersOf(facts)}
+      </td>
+      <td data-title="Last hour" class="wide">
+        {activity && <Sparkline activity={activity} name={name} />}
+      </td>
     </tr>
   )
 }

@@ -25,8 +25,8 @@ export function ReleaseLock({ name, held, onDone }: Props): JSX.Element {
     if (before === undefined) return onDone()
     const others = before.filter((one) => !equalBytes(one, key))
     const isAgreed = await ask({
-      title: `Free ${escapeBytes(name)}?`,
-      action: 'Free it',
+      title: `Force-release ${escapeBytes(name)}?`,
+      action: 'Release lock',
       count: before.length,
       name: escapeBytes(name),
       detail: (
@@ -55,8 +55,8 @@ export function ReleaseLock({ name, held, onDone }: Props): JSX.Element {
     onDone()
   }
   return (
-    <Action does="free a lock" at={key} class="quiet" run={run}>
-      Free
+    <Action does="release a lock" at={key} class="quiet" run={run}>
+      Release
     </Action>
   )
 }

@@ -3,11 +3,15 @@ import type { JSX } from 'preact'
 import type { SpaceInfo } from '../../src/client/index.ts'
 import { escapeText } from './escape.ts'
 
+export type Placement = Pick<SpaceInfo, 'kind' | 'leader'> & {
+  readonly copies: readonly Pick<SpaceInfo['copies'][number], 'memberId' | 'name' | 'isAway'>[]
+}
+
 type Mark = 'leads' | 'copy' | 'away' | 'none'
 const LABELS: { readonly [State in Mark]: string } = {
   leads: 'leads',
   copy: 'has a replica',
-  away: 'is away',
+  away: 'is down',
   none: 'has none',
 }
 
@@ -24,7 +28,7 @@ export function columnsFor(names: readonly string[]): MarkColumns | undefined {
   return names.length > MAX_MARKS ? undefined : { names, width: isNamed ? 34 : 12, isNamed }
 }
 
-function markOf({ copies, leader, kind }: SpaceInfo, name: string): Mark {
+function markOf({ copies, leader, kind }: Placement, name: string): Mark {
   const copy = copies.find((one) => one.name === name)
   if (copy === undefined) return 'none'
   if (copy.isAway === true) return 'away'
@@ -35,7 +39,7 @@ export function ReplicaPlacement({
   space,
   columns,
 }: {
-  readonly space: SpaceInfo
+  readonly space: Placement
   readonly columns: MarkColumns
 }): JSX.Element {
   const { names, width } = columns

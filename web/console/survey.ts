@@ -9,6 +9,7 @@ import {
   type Scrape,
 } from '../../src/ops/health/index.ts'
 import { type Cluster, HOME, type Server } from './cluster.ts'
+import { type ObjectStorage, objectStorageIn } from './object-storage.ts'
 
 const REQUEST_TIMEOUT_MS = 2_000
 
@@ -22,6 +23,7 @@ export type Survey = {
   readonly servers: readonly Server[]
   readonly large: Cluster['large']
   readonly spaces: readonly SpaceInfo[]
+  readonly objects: ObjectStorage | undefined
   readonly late: ReplicationLag
   /** False until the metrics have arrived. The findings are incomplete until then. */
   readonly isWhole: boolean
@@ -59,15 +61,9 @@ export async function surveyCluster(
       commands: commandsOf(cluster),
     }
     const health = examineResponses(answers, Date.now())
-    return {
-      up,
-      health,
-      servers,
-      large: cluster.large,
-      spaces,
-      late: replicationLagIn([...(figures?.values() ?? [])]),
-      isWhole,
-    }
+    const late = replicationLagIn([...(figures?.values() ?? [])])
+    const objects = objectStorageIn(servers, figures)
+    return { up, health, servers, large: cluster.large, spaces, objects, late, isWhole }
   }
   if (last === undefined) show(diagnose(undefined, false))
   // If the set of live servers has changed, the early scrape is stale.

@@ -1,18 +1,30 @@
 /** Builds the timeline's data from the event history: a lane per server, outages, and recording gaps. */
-import { type ClusterHistory, type IncidentReport, type Interval, unrecordedIn } from '../../src/ops/health/index.ts'
+import {
+  type ClusterHistory,
+  type Incident,
+  type IncidentReport,
+  type Interval,
+  unrecordedIn,
+} from '../../src/ops/health/index.ts'
 import { byName } from './escape.ts'
 import type { Lane, LaneState } from './strip/lane.tsx'
+import type { Band } from './strip/overlays.tsx'
 
 export type TimelineData = {
   readonly lanes: readonly Lane[]
-  /** The number of servers omitted from `lanes` because they were up throughout. */
+  /** The number of servers omitted from `lanes` because they were up throughout, or beyond `MAX_LANES`. */
   readonly others: number
-  readonly outages: readonly Interval[]
+  readonly outages: readonly Band[]
+  readonly stalls: readonly Interval[]
   readonly unknown: readonly Interval[]
 }
 
 /** With more servers than this, only those that were leader or down get a lane. */
 const FEW = 9
+const MAX_LANES = 20
+
+/** Whether an incident has a number in the charts and the list. */
+export const isNumbered = ({ isOutage, stalls }: Incident): boolean => isOutage && stalls === undefined
 
 type OpenInterval = { readonly fromMs: number; readonly toMs: number | undefined }
 
@@ -32,14 +44,15 @@ export function buildTimeline(past: ClusterHistory, story: IncidentReport, space
   }
   const lanes = servers.toSorted(byName).map(laneOf)
   const isSpecial = ({ stretches }: Lane): boolean => stretches.some(({ state }) => state !== 'runs')
-  const drawn = lanes.length > FEW ? lanes.filter(isSpecial) : lanes
+  const drawn = lanes.length > FEW ? lanes.filter(isSpecial).slice(0, MAX_LANES) : lanes
   return {
     lanes: drawn,
     others: lanes.length - drawn.length,
     outages: story.told
-      .filter(({ isOutage }) => isOutage)
-      .map((one) => whole({ ...one, fromMs: one.atMs }))
+      .filter(isNumbered)
+      .map((one) => ({ ...whole({ ...one, fromMs: one.atMs }), parts: one.outages?.map(whole) ?? [] }))
       .toReversed(),
+    stalls: story.told.flatMap((one) => (isNumbered(one) ? [] : (one.outages?.map(whole) ?? []))),
     unknown: unrecordedIn(past, story),
   }
 }

@@ -1,4 +1,5 @@
-/** Formats timestamps, counts and rates. */
+/** Formats timestamps, counts, rates and latencies. */
+import { formatDuration } from '../../src/ops/health/index.ts'
 
 export function clockTime(ms: number): string {
   return new Date(ms).toLocaleTimeString('en-GB')
@@ -15,9 +16,17 @@ export function count(number: number, one: string, many: string = `${one}s`): st
   return `${number.toLocaleString('en-US')} ${number === 1 ? one : many}`
 }
 
-export function perSecond(value: number): string {
+export function perSecond(value: number, what = ''): string {
   const short = value < 0.095 ? value.toPrecision(1) : value.toFixed(1)
-  return `${value < 9.95 ? Number(short) : Math.round(value).toLocaleString('en-US')}\u00a0/s`
+  return `${value < 9.95 ? Number(short) : Math.round(value).toLocaleString('en-US')}${what}/s`
 }
 
 export const utcDay = (ms: number): string => new Date(ms).toISOString().slice(0, 10)
+
+const COMPACT = new Intl.NumberFormat('en-US', { notation: 'compact', maximumSignificantDigits: 3 })
+/** Formats a number for an axis: `0.2`, `1.5K`. */
+export const compact = (value: number): string => COMPACT.format(value)
+
+/** Like `formatDuration`, with fractions of a millisecond. */
+export const formatLatency = (ms: number): string =>
+  ms < 9.95 ? `${Number(ms.toFixed(1))}\u00a0ms` : formatDuration(ms).replace('.0', '')

@@ -10,7 +10,7 @@ const MINUTE_MS = 60_000
 const HOUR_MS = 3_600_000
 const DAY_MS = 86_400_000
 const TICKS_MS: readonly number[] = [
-  ...[0.1, 0.2, 0.5, 1, 2, 5, 10, 20].map((seconds) => seconds * 1_000),
+  ...[0.1, 0.2, 0.5, 1, 2, 5, 10, 20, 30].map((seconds) => seconds * 1_000),
   ...[1, 2, 5, 10, 15, 30].map((minutes) => minutes * MINUTE_MS),
   ...[1, 3, 6, 12].map((hours) => hours * HOUR_MS),
   ...[1, 7, 14].map((days) => days * DAY_MS),
@@ -49,9 +49,9 @@ export function formatTimeOn({ fromMs, toMs, isRun }: Axis, ms: number): string 
 
 export function tickOn({ fromMs, toMs, isRun }: Axis, ms: number): string {
   if (isRun === true) return `${Number((ms / 1_000).toFixed(1))}\u00a0s`
-  return toMs - fromMs > 2 * DAY_MS
-    ? dayOf(ms)
-    : new Date(ms).toLocaleTimeString('en-GB', { hour: '2-digit', minute: '2-digit' })
+  if (toMs - fromMs > 2 * DAY_MS) return dayOf(ms)
+  const hasSeconds = (toMs - fromMs) / MAX_TICKS <= MINUTE_MS / 2
+  return new Date(ms).toLocaleTimeString('en-GB', { timeStyle: hasSeconds ? 'medium' : 'short' })
 }
 
 export function dayOf(ms: number): string {

@@ -2,25 +2,34 @@
 import type { JSX } from 'preact'
 import { type Axis, placeOf } from './axis.ts'
 
-export type Band = { readonly fromMs: number; readonly toMs: number }
+export type Band = {
+  readonly fromMs: number
+  readonly toMs: number
+  /** If set, only these intervals of the band are shaded. */
+  readonly parts?: readonly Band[]
+}
 
 type OverlaysProps = {
   readonly axis: Axis
   readonly outages: readonly Band[]
+  readonly stalls?: readonly Band[]
   readonly unknown: readonly Band[]
   readonly atMs: number | undefined
 }
 
-export function Overlays({ axis, outages, unknown, atMs }: OverlaysProps): JSX.Element {
+export function Overlays({ axis, outages, stalls = [], unknown, atMs }: OverlaysProps): JSX.Element {
   const bandOf = (name: string, { fromMs, toMs }: Band): JSX.Element => {
     const from = placeOf(axis, fromMs)
-    return <rect key={`${name} ${fromMs}`} class={name} x={`${from}%`} width={`${placeOf(axis, toMs) - from}%`} />
+    return (
+      <rect key={`${name} ${fromMs} ${toMs}`} class={name} x={`${from}%`} width={`${placeOf(axis, toMs) - from}%`} />
+    )
   }
   const at = atMs === undefined ? undefined : `${placeOf(axis, atMs)}%`
   return (
     <>
       {unknown.map((band) => bandOf('unknown', band))}
-      {outages.map((band) => bandOf('outage', band))}
+      {stalls.map((band) => bandOf('stall', band))}
+      {outages.flatMap((band) => band.parts ?? [band]).map((band) => bandOf('outage', band))}
       {at !== undefined && <line class="moment" x1={at} x2={at} y2="100%" />}
     </>
   )

@@ -65,7 +65,7 @@ export function mostIn(plot: Plot): string {
   const found = extremeOf(plot)
   return found === undefined || found.value === 0
     ? ''
-    : `${plot.isLeast === true ? 'least' : 'most'} ${plot.write(found.value)}`
+    : `${plot.isLeast === true ? 'min' : 'max'} ${plot.write(found.value)}`
 }
 
 /** The chart's text alternative, for screen readers. */

@@ -5,7 +5,8 @@
 import type { ComponentChildren, JSX } from 'preact'
 import { useRef } from 'preact/hooks'
 import { Overlays, type Band, Numbers, Patterns } from './overlays.tsx'
-import { type Axis, formatTimeOn, placeOf, tickOn, ticksOf } from './axis.ts'
+import { type Axis, formatTimeOn, placeOf } from './axis.ts'
+import { type Chart, ChartRow, Ticks } from './chart.tsx'
 import { Bars, type Lane, type LaneState, stateIn } from './lane.tsx'
 import { Curve, mostIn, type Plot, summaryOf } from './plot.tsx'
 import { useCursor } from './cursor.ts'
@@ -14,13 +15,17 @@ type Props = {
   readonly axis: Axis
   /** The current time. The axis may extend past it, to the end of the current step. */
   readonly nowMs: number
-  /** All plots have the same number of values, at least one. */
-  readonly plots: readonly Plot[]
+  /** Full charts. All their series and all plots have the same number of values, at least one. */
+  readonly charts?: readonly Chart[]
+  /** Compact rows without a value axis. */
+  readonly plots?: readonly Plot[]
   readonly lanes?: readonly Lane[]
   /** The number of servers without a lane, because they were up throughout. */
   readonly others?: number
   /** Outages, oldest first, numbered from 1. */
   readonly outages?: readonly Band[]
+  /** Short stalls, which have no number. */
+  readonly stalls?: readonly Band[]
   readonly unknown?: readonly Band[]
   /** Legend labels. Required if there are lanes. */
   readonly words?: TimelineLabels
@@ -46,10 +51,21 @@ export type TimelineLabels = {
 const STATE_LABELS: { readonly [State in LaneState]: string } = { leads: 'leads', runs: '', down: 'down' }
 
 export function Timeline(props: Props): JSX.Element {
-  const { axis, nowMs, plots, lanes = [], others = 0, outages = [], unknown = [] } = props
+  const {
+    axis,
+    nowMs,
+    charts = [],
+    plots = [],
+    lanes = [],
+    others = 0,
+    outages = [],
+    stalls = [],
+    unknown = [],
+  } = props
   const { words, server, onServer, children } = props
   const slider = useRef<HTMLInputElement>(null)
-  const steps = plots[0]?.values.length ?? 1
+  const all = [...plots, ...charts.flatMap(({ series }) => series)]
+  const steps = all[0]?.values.length ?? 1
   const { step, choose, handlers: hearers } = useCursor(axis, steps, slider, props.onMoment)
   const stepMs = (axis.toMs - axis.fromMs) / steps
   const beginMs = axis.fromMs + (step ?? 0) * stepMs
@@ -57,7 +73,7 @@ export function Timeline(props: Props): JSX.Element {
   const atMs = step === undefined ? undefined : Math.min(nowMs, beginMs + stepMs / 2)
   // The last step is incomplete, so the current values come from the step before it.
   const shown = step ?? Math.max(0, steps - 2)
-  const values = plots.map(({ values, write }) => {
+  const values = all.map(({ values, write }) => {
     const value = values[shown]
     return value == null ? '–' : write(value)
   })
@@ -67,21 +83,34 @@ export function Timeline(props: Props): JSX.Element {
     ...outages.flatMap(({ fromMs, toMs }, i) =>
       fromMs < time.toMs && toMs > time.fromMs ? `${words?.outage} ${i + 1}` : [],
     ),
-    ...plots.map(({ title }, i) => `${title} ${values[i]?.replace('/s', 'per second')}`),
+    ...all.map(({ title }, i) => `${title} ${values[i]?.replace('/s', ' per second')}`),
     ...lanes.flatMap(({ name }, i) => {
       const state = states[i]
       return state === 'leads' ? `${name} leads` : state === 'down' ? `${name} is down` : []
     }),
   ]
-  const across = <Overlays axis={axis} outages={outages} unknown={unknown} atMs={atMs} />
+  const across = <Overlays axis={axis} outages={outages} stalls={stalls} unknown={unknown} atMs={atMs} />
   return (
-    <div class="strip" {...hearers}>
+    <div class={charts.length > 0 ? 'strip charts' : 'strip'} {...hearers}>
       <Patterns />
-      <div class="part numbers">
-        <svg class="track" aria-hidden="true">
-          <Numbers axis={axis} outages={outages} />
-        </svg>
-      </div>
+      {charts.length === 0 && (
+        <div class="part numbers">
+          <svg class="track" aria-hidden="true">
+            <Numbers axis={axis} outages={outages} />
+          </svg>
+        </div>
+      )}
+      {charts.map((chart, i) => (
+        <ChartRow
+          key={chart.title}
+          chart={chart}
+          axis={axis}
+          pointed={step === undefined ? undefined : { step, time: moment }}
+        >
+          {across}
+          {i === 0 && <Numbers axis={axis} outages={outages} />}
+        </ChartRow>
+      ))}
       {plots.map((plot, i) => (
         <div class="part" key={plot.title}>
           <span class="label">
@@ -107,7 +136,7 @@ export function Timeline(props: Props): JSX.Element {
       ))}
       {others > 0 && (
         <div class="part lane">
-          <span class="label">{others} others</span>
+          <span class="label">{others} more</span>
           <svg class="track" aria-hidden="true">
             {across}
             <rect class="runs" width="100%" />
@@ -128,11 +157,7 @@ export function Timeline(props: Props): JSX.Element {
             onBlur={() => choose(undefined)}
           />
           <svg aria-hidden="true">
-            {ticksOf(axis).map((ms) => (
-              <text key={ms} x={`${placeOf(axis, ms)}%`} y="22">
-                {tickOn(axis, ms)}
-              </text>
-            ))}
+            {lanes.length + plots.length > 0 && <Ticks axis={axis} y="6" />}
             <circle cx={`${placeOf(axis, atMs ?? nowMs)}%`} cy="0" r="5" />
           </svg>
         </div>
@@ -142,11 +167,12 @@ export function Timeline(props: Props): JSX.Element {
         {words !== undefined && (
           <>
             <Sample of="leads">{words.leads}</Sample>
-            <Sample of="runs">runs</Sample>
-            <Sample of="down">is down</Sample>
+            <Sample of="runs">up</Sample>
+            <Sample of="down">down</Sample>
             <Sample of="outage">{words.outages}</Sample>
           </>
         )}
+        {stalls.length > 0 && <Sample of="stall">stall</Sample>}
         {unknown.length > 0 && <Sample of="unknown">not recorded</Sample>}
       </div>
     </div>

@@ -1,0 +1,117 @@
+/** Lists a queue's waiting, active, delayed or completed jobs with their data. */
+import type { JSX } from 'preact'
+import { useState } from 'preact/hooks'
+import { type CallOptions, type Client, codecs, jobValues, waitingJobs } from '../../src/client/index.ts'
+import { escapeText } from './escape.ts'
+import { JobColumns, JobRow, type JobSummary } from './job-row.tsx'
+import { usePoll } from './poll.ts'
+import { PollResult } from './poll-result.tsx'
+import { ageOf, nameOf } from './queue-state.ts'
+import { count, formatTimestamp } from './units.ts'
+
+const FIRST = 20
+const LIST_MS = 10_000
+const MAX_PROGRESS_LENGTH = 200
+
+type ListedJob = Omit<JobSummary, 'value'> & Partial<Pick<JobSummary, 'value'>>
+type JobSource = {
+  readonly columns: { readonly detail?: string; readonly time: string }
+  readonly list: (
+    client: Client,
+    queue: string,
+    options: CallOptions & { readonly limit: number },
+  ) => Promise<readonly ListedJob[]>
+}
+
+const SOURCES = {
+  waiting: {
+    columns: { time: 'Waiting for' },
+    list: async (client, queue, options) =>
+      (await waitingJobs(client, queue, options)).map(({ id, sinceMs }) => ({ id, time: ageOf(sinceMs) })),
+  },
+  active: {
+    columns: { detail: 'Worker', time: 'Running for' },
+    list: async (client, queue, { limit, ...options }) =>
+      (await client.queue(queue, codecs.bytes).active(options)).slice(0, limit).map((job) => ({
+        id: job.id,
+        detail: (
+          <>
+            {nameOf(job)}
+            {job.progress !== undefined && (
+              <small>Progress: {escapeText(JSON.stringify(job.progress).slice(0, MAX_PROGRESS_LENGTH))}</small>
+            )}
+          </>
+        ),
+        time: ageOf(job.sinceMs),
+      })),
+  },
+  delayed: {
+    columns: { time: 'Due at' },
+    list: async (client, queue, options) =>
+      (await client.queue(queue, codecs.bytes).delayed(options)).map(({ id, atMs }) => ({
+        id,
+        time: formatTimestamp(atMs),
+      })),
+  },
+  completed: {
+    columns: { detail: 'Attempts', time: 'Completed at' },
+    async list(client, queue, { limit, ...options }) {
+      const jobs: ListedJob[] = []
+      for await (const { id, value, attempts, doneMs } of client.queue(queue, codecs.bytes).done.list(options))
+        if (jobs.push({ id, value, detail: count(attempts, 'attempt'), time: formatTimestamp(doneMs) }) === limit) break
+      return jobs
+    },
+  },
+} as const satisfies Readonly<Record<string, JobSource>>
+
+export function JobList({
+  queue,
+  state,
+}: {
+  readonly queue: string
+  readonly state: keyof typeof SOURCES
+}): JSX.Element {
+  const [limit, setLimit] = useState(FIRST)
+  const { columns, list }: JobSource = SOURCES[state]
+  const jobs = usePoll(
+    async (client, signal) => {
+      const options = { timeoutMs: LIST_MS, signal }
+      const found = await list(client, queue, { ...options, limit: limit + 1 })
+      const shown = found.slice(0, limit)
+      const values = await jobValues(
+        client,
+        queue,
+        shown.flatMap((job) => ('value' in job ? [] : [job.id])),
+        options,
+      )
+      return {
+        shown: shown.map((job): JobSummary => ({ value: values.get(job.id), ...job })),
+        hasMore: found.length > limit,
+      }
+    },
+    [queue, state, limit],
+  )
+  return (
+    <PollResult of={jobs}>
+      {({ shown, hasMore }) =>
+        shown.length === 0 ? (
+          <p class="empty">There are no {state} jobs.</p>
+        ) : (
+          <>
+            <JobColumns {...columns} />
+            <ul class="jobs">
+              {shown.map((job) => (
+                <JobRow key={job.id} {...job} />
+              ))}
+            </ul>
+            {hasMore && (
+              <button type="button" class="more" onClick={() => setLimit(limit * 2)}>
+                Show more
+              </button>
+            )}
+          </>
+        )
+      }
+    </PollResult>
+  )
+}

@@ -1,0 +1,85 @@
+/** A job in a list: a preview of its data, which expands to the whole value and its id. */
+import type { ComponentChildren, JSX } from 'preact'
+import { useState } from 'preact/hooks'
+import { strictText, toHex } from '../../src/platform/base/index.ts'
+import { escapeText } from './escape.ts'
+import { Formatted } from './formatted-value.tsx'
+
+const PREVIEW_BYTES = 300
+const MAX_CHARACTER_BYTES = 4
+const MAX_ID_LENGTH = 24
+
+/** The first bytes of a value as text, or in hex if they are not UTF-8. */
+export function previewOf(value: Uint8Array): string {
+  if (value.length === 0) return '(empty)'
+  const isLong = value.length > PREVIEW_BYTES
+  // The limit may fall inside a character.
+  for (let less = 0; less < (isLong ? MAX_CHARACTER_BYTES : 1); less++) {
+    const text = strictText(value.subarray(0, PREVIEW_BYTES - less))
+    if (text !== undefined) return `${escapeText(text)}${isLong ? '…' : ''}`
+  }
+  return `0x${toHex(value.subarray(0, PREVIEW_BYTES))}${isLong ? '…' : ''}`
+}
+
+/** Generated ids begin with a revision padded with zeros, so their end tells them apart. */
+const shortId = (id: string): string => (id.length > MAX_ID_LENGTH ? `…${id.slice(-MAX_ID_LENGTH / 1.5)}` : id)
+
+export type JobSummary = {
+  readonly id: string
+  /** Undefined if it was not retained, or if the job has just changed its state. */
+  readonly value: Uint8Array | undefined
+  readonly detail?: ComponentChildren
+  readonly time: string
+}
+
+type RowProps = JobSummary & {
+  /** A control in front of the row. */
+  readonly before?: ComponentChildren
+  /** Replaces the value in the expanded row. */
+  readonly children?: ComponentChildren
+}
+
+export function JobRow({ id, value, detail, time, before, children }: RowProps): JSX.Element {
+  const [isOpen, setOpen] = useState(false)
+  return (
+    <li>
+      {before}
+      <details onToggle={({ currentTarget }) => setOpen(currentTarget.open)}>
+        <summary>
+          <span>
+            <code>
+              <bdi>{value === undefined ? escapeText(id) : previewOf(value)}</bdi>
+            </code>
+            <small>
+              <bdi>{value !== undefined && escapeText(shortId(id))}</bdi>
+            </small>
+          </span>
+          <span>{detail}</span>
+          <time>{time}</time>
+        </summary>
+        {isOpen && (
+          <div class="opened">
+            <p class="dim">
+              Job{' '}
+              <code>
+                <bdi>{escapeText(id)}</bdi>
+              </code>
+            </p>
+            {children ?? (value !== undefined && <Formatted bytes={value} />)}
+          </div>
+        )}
+      </details>
+    </li>
+  )
+}
+
+/** The column heads of a list of `JobRow`s. */
+export function JobColumns({ detail = '', time }: { readonly detail?: string; readonly time: string }): JSX.Element {
+  return (
+    <div class="job-columns" aria-hidden="true">
+      <span>Data</span>
+      <span>{detail}</span>
+      <span>{time}</span>
+    </div>
+  )
+}

@@ -1,0 +1,97 @@
+/** The overview's row of key figures: servers, failure margin, and recent throughput, latency and errors. */
+import type { JSX } from 'preact'
+import {
+  describeGroup,
+  formatDuration,
+  formatSize,
+  type Health,
+  isUp,
+  latencyQuantiles,
+  rate,
+  series,
+} from '../../src/ops/health/index.ts'
+import type { Tone } from './controls.tsx'
+import { escapeText } from './escape.ts'
+import type { HistoryRecord } from './history-reader.ts'
+import type { Survey } from './survey.ts'
+import { count, formatLatency, perSecond } from './units.ts'
+
+const RECENT_MS = 60_000
+
+type Figure = { readonly name: string; readonly value: string; readonly note: string; readonly tone?: Tone | false }
+
+type Props = { readonly survey: Survey; readonly record: HistoryRecord | undefined }
+
+export function KeyFigures({ survey: { health, spaces, large, isWhole }, record }: Props): JSX.Element {
+  const { asked } = health.standing
+  const total = large?.servers ?? asked.length
+  const examined = new Set(asked.map(({ name }) => name))
+  const down =
+    asked.filter((server) => !isUp(server)).length + (large?.away.filter((name) => !examined.has(name)).length ?? 0)
+  const dataBytes = spaces.reduce((sum, { sizeBytes = 0 }) => sum + sizeBytes, 0)
+  const isMeasured = spaces.every(({ sizeBytes }) => sizeBytes !== undefined)
+  const names = new Set(spaces.map(({ name, part }) => part?.of ?? name))
+  const figures: readonly Figure[] = [
+    {
+      name: 'Servers',
+      value: `${total - down} of ${total}`,
+      note: down === 0 ? 'all up' : `${down} not responding`,
+      tone: down > 0 && 'bad',
+    },
+    isWhole ? marginFigure(health) : { name: 'Failure margin', value: '–', note: '' },
+    ...trafficFigures(record).map((one) => (large ? { ...one, note: `on ${asked.length} examined servers` } : one)),
+    {
+      name: 'Key data',
+      value: `${isMeasured ? '' : '≥ '}${formatSize(dataBytes)}`,
+      note: `in ${count(names.size, 'space')}`,
+    },
+  ]
+  return (
+    <dl class="figures">
+      {figures.map(({ name, value, note, tone }) => (
+        <div key={name} class={`card ${tone || ''}`}>
+          <dt>{name}</dt>
+          <dd>
+            <b>{value}</b>
+            <small>{note}</small>
+          </dd>
+        </div>
+      ))}
+    </dl>
+  )
+}
+
+function marginFigure({ margin: { servers, group, isComplete }, standing }: Health): Figure {
+  const name = 'Failure margin'
+  const weakest = escapeText(describeGroup(group).replace(/^the /, ''))
+  if (servers < 0 || standing.leader === undefined)
+    return { name, value: 'None', note: `${weakest} is down`, tone: 'bad' }
+  if (!isComplete) return { name, value: '–', note: 'not known' }
+  return { name, value: count(servers, 'server'), note: weakest, tone: servers === 0 && 'warn' }
+}
+
+/** Covers the last minute, or the last step of a range whose steps are longer. */
+function trafficFigures(record: HistoryRecord | undefined): readonly Figure[] {
+  const { answers = [], past, range: { stepMs } = { stepMs: RECENT_MS } } = record ?? {}
+  const lengthMs = Math.max(RECENT_MS, stepMs)
+  const nowMs = past?.toMs ?? 0
+  const recent = { fromMs: nowMs - lengthMs, toMs: nowMs + stepMs, stepMs }
+  const [writes, reads] = (['writes', 'reads'] as const).map((metric) => rate(answers, recent, metric, 1)[0])
+  const [failed] = series(answers, recent, 'failed', 1)
+  const latency = latencyQuantiles(answers, recent, 'write', 1)
+  const [[p50], [p99]] = [latency(0.5), latency(0.99)]
+  const lately = `in the last ${formatDuration(lengthMs)}`
+  return [
+    {
+      name: 'Throughput',
+      value: writes == null ? '–' : perSecond(writes + (reads ?? 0)),
+      note: writes == null ? '' : `${perSecond(writes)} are writes`,
+    },
+    {
+      name: 'Write p99',
+      value: p99 == null ? '–' : formatLatency(p99),
+      note: p50 == null ? 'no recent writes' : `p50 ${formatLatency(p50)}`,
+    },
+    { name: 'Errors', value: failed?.toLocaleString('en-US') ?? '–', note: lately, tone: (failed ?? 0) > 0 && 'bad' },
+  ]
+}

@@ -1,0 +1,92 @@
+/** The charts of the overview: which metrics each needs, and how it aggregates and formats them. */
+import { formatSize, latencyQuantiles, rate, series, type StepRange } from '../../src/ops/health/index.ts'
+import type { EventHistoryResponse, HistoryMetric } from '../../src/protocol/wire/index.ts'
+import type { Chart, Series } from './strip/chart.tsx'
+import { compact, formatLatency, perSecond } from './units.ts'
+
+/** More points than this only add noise to a line. */
+export const MAX_POINTS = 180
+
+/** The metrics of `mainCharts`, besides the latency buckets. */
+export const MAIN_METRICS: readonly HistoryMetric[] = [
+  'ranMs',
+  'writes',
+  'reads',
+  'failed',
+  'writeLongestMs',
+  'readLongestMs',
+]
+export const MORE_METRICS: readonly HistoryMetric[] = [
+  ...(['syncMs', 'lateMs', 'cpuMs', 'memoryBytes', 'dataBytes', 'freeBytes', 'clients'] as const),
+  ...(['inBytes', 'outBytes', 'peerBytes', 'queueWaitMs'] as const),
+]
+
+type Answers = readonly EventHistoryResponse[]
+type ValueFormat = Pick<Chart, 'scale' | 'writeTick'> & Pick<Series, 'write'>
+
+const size = (bytes: number): string => formatSize(Math.round(bytes)).replace('.0 ', ' ')
+const percent = (value: number): string => `${Number(value.toFixed(1))}\u00a0%`
+const RATE: ValueFormat = { scale: 'linear', writeTick: compact, write: perSecond }
+const COUNT: ValueFormat = { scale: 'count', writeTick: compact, write: compact }
+const LATENCY: ValueFormat = { scale: 'log', writeTick: formatLatency, write: formatLatency }
+const BYTES: ValueFormat = { scale: 'bytes', writeTick: size, write: size }
+const PERCENT: ValueFormat = { scale: 'linear', writeTick: percent, write: percent }
+const COLOURS = ['blue', 'teal', 'violet'] as const
+
+/** `lines` are the values of each series by its title. */
+function chartOf(
+  title: string,
+  unit: string,
+  { write, ...format }: ValueFormat,
+  lines: Readonly<Record<string, Series['values']>>,
+  style?: Partial<Series>,
+): Chart {
+  const all = Object.entries(lines).map(([name, values], i) => ({
+    title: name,
+    values,
+    write,
+    colour: COLOURS[i] ?? 'blue',
+    ...style,
+  }))
+  return { title, unit, ...format, series: all }
+}
+
+export function mainCharts(answers: Answers, range: StepRange): readonly Chart[] {
+  const rateOf = (metric: HistoryMetric): Series['values'] => rate(answers, range, metric, MAX_POINTS)
+  const writes = latencyQuantiles(answers, range, 'write', MAX_POINTS)
+  const reads = latencyQuantiles(answers, range, 'read', MAX_POINTS)
+  return [
+    chartOf('Throughput', 'requests per second', RATE, { Writes: rateOf('writes'), Reads: rateOf('reads') }),
+    chartOf('Latency', 'log scale', LATENCY, {
+      'Write p99': writes(0.99),
+      'Read p99': reads(0.99),
+      'Write p50': writes(0.5),
+    }),
+    chartOf('Errors', 'failed requests per second', RATE, { Errors: rateOf('failed') }, { colour: 'red' }),
+  ]
+}
+
+export function moreCharts(answers: Answers, range: StepRange): readonly Chart[] {
+  const rateOf = (metric: HistoryMetric, of = answers): Series['values'] => rate(of, range, metric, MAX_POINTS)
+  const worst = (metric: HistoryMetric): Series['values'] => series(answers, range, metric, MAX_POINTS)
+  const cpu = answers.map((one) => rateOf('cpuMs', [one]))
+  const busiest = worst('cpuMs').map((ms, i) => ms && Math.max(...cpu.map((one) => one[i] ?? 0)) / 10)
+  const highest = 'highest of any server'
+  return [
+    chartOf('Maximum latency', 'log scale', LATENCY, {
+      'Slowest write': worst('writeLongestMs'),
+      'Slowest read': worst('readLongestMs'),
+    }),
+    chartOf('Server delays', highest, LATENCY, { fsync: worst('syncMs'), 'Event loop': worst('lateMs') }),
+    chartOf('CPU', highest, PERCENT, { CPU: busiest }),
+    chartOf('Memory and data', highest, BYTES, { Memory: worst('memoryBytes'), Data: worst('dataBytes') }),
+    chartOf('Free disk', 'lowest of any server', BYTES, { 'Free disk': worst('freeBytes') }, { isLeast: true }),
+    chartOf('Connections', highest, COUNT, { Connections: worst('clients') }),
+    chartOf('Network', 'per second', BYTES, {
+      'From clients': rateOf('inBytes'),
+      'To clients': rateOf('outBytes'),
+      'To peers': rateOf('peerBytes'),
+    }),
+    chartOf('Queue delay', 'age of the oldest waiting job', LATENCY, { 'Queue delay': worst('queueWaitMs') }),
+  ]
+}

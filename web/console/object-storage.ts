@@ -1,0 +1,47 @@
+/** Object storage as a row of the spaces table. Space listings omit it, so it is derived from the servers' metrics. */
+import type { Scrape } from '../../src/ops/health/index.ts'
+import { OBJECT_METADATA_SPACE } from '../../src/protocol/wire/index.ts'
+import type { Server } from './cluster.ts'
+import type { Placement } from './replica-placement.tsx'
+
+export type ObjectStorage = {
+  /** The leader of the object metadata. */
+  readonly leader: bigint | undefined
+  /** The replicas of the object metadata. Those that do not respond are known only if every server has one. */
+  readonly copies: Placement['copies']
+  /** The number of replicas, including those that do not respond. */
+  readonly voters: number
+  /** The size of all replicas of large objects. */
+  readonly blobBytes: number
+}
+
+/** Undefined until the first bucket is created. */
+export function objectStorageIn(
+  servers: readonly Server[],
+  scrapes: ReadonlyMap<bigint, Scrape> | undefined,
+): ObjectStorage | undefined {
+  const ofMetadata = (id: bigint, metric: string): number | undefined =>
+    scrapes
+      ?.get(id)
+      ?.get(metric)
+      ?.find(({ labels }) => labels['space'] === OBJECT_METADATA_SPACE)?.value
+  const hosts = servers
+    .map(({ member }) => member)
+    .filter(({ id }) => ofMetadata(id, 'skein_space_voters') !== undefined)
+  if (hosts.length === 0) return undefined
+  const voters = Math.max(...hosts.map(({ id }) => ofMetadata(id, 'skein_space_voters') ?? 0))
+  const replicas = voters === servers.length ? servers.map(({ member }) => member) : hosts
+  return {
+    leader: hosts.find(({ id }) => ofMetadata(id, 'skein_space_is_leader') === 1)?.id,
+    copies: replicas.map((one) => ({
+      memberId: one.id,
+      name: one.name,
+      ...(!hosts.includes(one) && { isAway: true }),
+    })),
+    voters,
+    blobBytes: [...(scrapes?.values() ?? [])].reduce(
+      (sum, one) => sum + (one.get('skein_files_bytes')?.[0]?.value ?? 0),
+      0,
+    ),
+  }
+}
