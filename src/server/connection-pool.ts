@@ -7,7 +7,12 @@
 import type { ServerConnection } from '../client/index.ts'
 import { createServerConnection } from '../client/index.ts'
 import { withChecksummedDials } from '../api/listener/index.ts'
-import type { Address, Timer, TlsOptions, World } from '../platform/world/index.ts'
+import type { ServerOptions } from '../cluster/member/index.ts'
+import { peerTlsOf } from '../cluster/member/index.ts'
+import type { Address, Timer, World } from '../platform/world/index.ts'
+import type { Metadata } from '../protocol/http/index.ts'
+import { MEMBER_METADATA } from '../protocol/wire/index.ts'
+import { memberToken } from '../replication/transport/index.ts'
 
 const DIAL_MS = 2_000
 /** A connection closes after one to two such intervals without a call. */
@@ -29,7 +34,31 @@ export interface Pool {
 
 type Counted = { readonly connection: ServerConnection; readonly hasSums: boolean; calls: number; isUsed: boolean }
 
-export function createPool(world: World, tls: TlsOptions | undefined, knowsSums: () => boolean): Pool {
+/** Adds the members' token to every call, as a peer URL requires (`peer-port.ts`). */
+export function asMember(connection: ServerConnection, clusterKey: Uint8Array): ServerConnection {
+  const token = memberToken(clusterKey)
+  const signed = (metadata: Metadata): Metadata => new Map(metadata).set(MEMBER_METADATA, token)
+  return {
+    ...connection,
+    call(asked, done) {
+      const metadata: typeof asked.metadata = (server) => {
+        const own = asked.metadata(server)
+        return own && signed(own)
+      }
+      return connection.call({ ...asked, metadata }, done)
+    },
+    stream: (asked, opened, handlers) =>
+      connection.stream({ ...asked, metadata: signed(asked.metadata) }, opened, handlers),
+  }
+}
+
+export function createPool(
+  world: World,
+  options: ServerOptions,
+  clusterKey: Uint8Array,
+  knowsSums: () => boolean,
+): Pool {
+  const tls = peerTlsOf(options)
   const servers = new Map<Address, Counted[]>()
   const summed = withChecksummedDials(world)
   let areSumsKnown = false
@@ -55,7 +84,8 @@ export function createPool(world: World, tls: TlsOptions | undefined, knowsSums:
 
   const connect = (address: Address, others: Counted[]): Counted => {
     const hasSums = wantsSums()
-    const connection = createServerConnection(hasSums ? summed : world, address, tls, DIAL_MS)
+    const plain = createServerConnection(hasSums ? summed : world, address, tls, DIAL_MS)
+    const connection = options.listeners?.peers === undefined ? plain : asMember(plain, clusterKey)
     const added = { connection, hasSums, calls: 0, isUsed: true }
     others.push(added)
     return added

@@ -6,8 +6,7 @@ import { crc32, EMPTY, text, utf8 } from '../platform/base/index.ts'
 import type { ConsolePage, HttpResponse } from '../api/listener/index.ts'
 import { NO_SNIFFING } from '../api/listener/index.ts'
 import type { Requests, ServerOptions } from '../cluster/member/index.ts'
-import { clientTlsOf } from '../cluster/member/index.ts'
-import type { Address } from '../platform/world/index.ts'
+import type { Address, TlsOptions } from '../platform/world/index.ts'
 import { isLoopback } from '../platform/world/index.ts'
 import { memberAddresses } from './known-hosts.ts'
 
@@ -33,11 +32,11 @@ const OPEN_TO_ALL =
  * Creates the web console's HTTP handler. Without static `files`, consoles loaded from other servers can still connect.
  */
 export function consoleOf(
-  options: ServerOptions,
+  options: Pick<ServerOptions, 'listen' | 'console' | 'httpHosts'>,
+  tls: TlsOptions | undefined,
   requests: Pick<Requests, 'members' | 'users'>,
   files: PageFiles = new Map(),
 ): ConsolePage {
-  const tls = clientTlsOf(options)
   const isGuarded = isLoopback(options.listen) || tls?.requestClientCert === true || options.console === true
   const refusal = (): string | undefined =>
     isGuarded || requests.users.refusal('user', { metadata: new Map() }) !== undefined ? undefined : OPEN_TO_ALL

@@ -44,14 +44,19 @@ type Answer = Result<BootstrapInfo> | { readonly again: Failure }
 
 /**
  * Returns the function that joins a cluster. If no endpoint accepts the server at first, `warn` is called once, so that
- * the wait is not silent.
+ * the wait is not silent. `wrap` adapts each connection.
  */
-export function askToJoin(world: World, tls: TlsOptions | undefined, warn: (message: string) => void): AskToJoin {
+export function askToJoin(
+  world: World,
+  tls: TlsOptions | undefined,
+  warn: (message: string) => void,
+  wrap = (connection: ServerConnection, _clusterKey: Uint8Array): ServerConnection => connection,
+): AskToJoin {
   return ({ endpoints, address, name, clusterKey }, done) => {
     const startMs = world.clock.monotonicMs()
     const ask = (at: number): void => {
       const endpoint = endpoints[at % endpoints.length] as Address
-      const connection = createServerConnection(world, endpoint, tls, DIAL_MS)
+      const connection = wrap(createServerConnection(world, endpoint, tls, DIAL_MS), clusterKey)
       const scheme = tls === undefined ? 'http' : 'https'
       joinVia(world, connection, { endpoint, address, name, scheme, clusterKey }, (answer) => {
         connection.close()

@@ -17,7 +17,8 @@ export function memberAddresses(requests: Pick<Requests, 'members'>): readonly A
 /** Returns a getter for the host names of this server and its cluster, which change with the member list. */
 export function knownHosts(options: ServerOptions, requests: Pick<Requests, 'members'>): () => readonly string[] {
   return () => {
-    const addresses = [options.listen, advertisedBy(options) ?? '']
+    const own = options.listeners?.advertisedClientUrls.map(addressOfUrl) ?? []
+    const addresses = [options.listen, advertisedBy(options) ?? '', ...own]
     requests.members(false, 0, (answer) => {
       if (!answer.ok) return
       for (const { clientUrls, peerUrls } of answer.value.members)

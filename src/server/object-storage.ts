@@ -13,7 +13,7 @@ import {
   createRuleCache,
 } from '../objects/s3/index.ts'
 import type { ServerOptions } from '../cluster/member/index.ts'
-import { clientTlsOf, peerTlsOf } from '../cluster/member/index.ts'
+import { clientTlsOf } from '../cluster/member/index.ts'
 import type { BlobStorage, BlobMetrics } from '../objects/placement-groups/index.ts'
 import { createBlobStorage } from '../objects/placement-groups/index.ts'
 import type { Server } from '../cluster/spaces/index.ts'
@@ -82,7 +82,7 @@ export function startObjectStorage(
   const token = spaces.serverToken
   const store = createStore({ world, calls, token })
   // A dedicated connection pool, so that blob transfers never delay other calls.
-  const pool = createPool(world, peerTlsOf(options), knowsSums)
+  const pool = createPool(world, options, server.clusterKey, knowsSums)
   const leads = (): boolean => {
     const place = spaces.locate(OBJECT_METADATA_SPACE)
     return place.type === 'here' && place.requests.status().role === 'leader'

@@ -5,13 +5,13 @@
 import type { Failure, Result } from '../platform/base/index.ts'
 import { concatBytes, err, failure, ok, whenAll } from '../platform/base/index.ts'
 import { toStatus } from '../api/etcd/index.ts'
-import type { Port, PortOptions, Services, StreamHandler, UnaryHandler } from '../api/listener/index.ts'
+import type { Port, PortOptions, Services, StreamCall, StreamHandler, UnaryHandler } from '../api/listener/index.ts'
 import { overrideCall, overrideStream, openPort } from '../api/listener/index.ts'
 import type { Requests } from '../cluster/member/index.ts'
 import type { Server } from '../cluster/spaces/index.ts'
 import { decodeMemberListResponse, encodeMemberListResponse } from '../protocol/etcd/index.ts'
 import { SPACE_METADATA } from '../protocol/wire/index.ts'
-import type { Metadata } from '../protocol/http/index.ts'
+import type { GrpcStatus, Metadata } from '../protocol/http/index.ts'
 import type { Address, Timer, World } from '../platform/world/index.ts'
 import { formatAddress, parseAddress } from '../platform/world/index.ts'
 import type { SpaceServices } from './space-lookup.ts'
@@ -154,10 +154,7 @@ function servicesOf(context: SpacePortsContext, name: string): Pick<Services, 'u
     (handler: StreamHandler): StreamHandler =>
     (call) => {
       const metadata = metadataOf(call)
-      if (metadata !== undefined) return handler(overrideStream(call, metadata))
-      // Reject at the end of the turn: a gRPC stream must not be finished before its handler returns.
-      context.world.endOfTurn(() => call.finish(other))
-      return NOOP_HANDLERS
+      return metadata === undefined ? rejectStream(context.world, call, other) : handler(overrideStream(call, metadata))
     }
   const memberList =
     (handler: UnaryHandler): UnaryHandler =>
@@ -187,4 +184,8 @@ function servicesOf(context: SpacePortsContext, name: string): Pick<Services, 'u
   }
 }
 
-const NOOP_HANDLERS: ReturnType<StreamHandler> = { onMessage() {}, onHalfClose() {}, onWritable() {}, onCancel() {} }
+/** Rejects a stream at the end of the turn: it must not be finished before its handler returns. */
+export function rejectStream(world: World, call: StreamCall, status: GrpcStatus): ReturnType<StreamHandler> {
+  world.endOfTurn(() => call.finish(status))
+  return { onMessage() {}, onHalfClose() {}, onWritable() {}, onCancel() {} }
+}

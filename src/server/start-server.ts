@@ -9,22 +9,20 @@ import {
   shardServices,
   spaceHandlers,
 } from '../api/etcd/index.ts'
-import { detectPeer } from '../replication/transport/index.ts'
 import type { Port, Services } from '../api/listener/index.ts'
-import { openPort } from '../api/listener/index.ts'
 import type { Requests, RunningServer, ServerEvent, ServerOptions } from '../cluster/member/index.ts'
 import type { Server, ShardAuth } from '../cluster/spaces/index.ts'
-import { advertisedBy, clientTlsOf, LIMITS, peerTlsOf } from '../cluster/member/index.ts'
+import { advertisedBy, clientTlsOf, LIMITS } from '../cluster/member/index.ts'
 import { createValueUsers, openServer } from '../cluster/spaces/index.ts'
 import { AUTHENTICATE_PATH } from '../protocol/etcd/index.ts'
 import type { Address, Vitals, World } from '../platform/world/index.ts'
 import { addPort, addStorage, addValidities, addVitals } from './metrics.ts'
 import { createAvailableServices } from './available-services.ts'
 import type { PageFiles } from './console.ts'
-import { consoleOf } from './console.ts'
 import { startObjectStorage } from './object-storage.ts'
 import { historyService } from './history.ts'
-import { askToJoin } from './join.ts'
+import { admissionOf } from './peer-port.ts'
+import { openPorts } from './ports.ts'
 import { knownHosts } from './known-hosts.ts'
 import { createForwarder } from './forwarding.ts'
 import { startDowntimeCounter } from './downtime-counter.ts'
@@ -57,7 +55,7 @@ export function startServer(
     done(result)
     if (removed !== undefined) live?.stop(removed)
   }
-  const join = askToJoin(world, peerTlsOf(options), (message) => onEvent({ type: 'warning', message }))
+  const admission = admissionOf(world, options, (message) => onEvent({ type: 'warning', message }))
   const opened = (opened: Result<Server>): void => {
     if (!opened.ok) return started(opened)
     const server = opened.value
@@ -107,7 +105,7 @@ export function startServer(
     // Whether connections between servers may use checksums. They stay off until the cluster feature level allows them;
     // read-only calls never raise it.
     const knowsSums = (): boolean => server.requests.status().level >= LEVELS.sums
-    const passOn = createForwarder(createPool(world, peerTlsOf(options), knowsSums))
+    const passOn = createForwarder(createPool(world, options, server.clusterKey, knowsSums))
     const services = routeSpaces({
       world,
       server,
@@ -130,7 +128,7 @@ export function startServer(
       recogniseTimeoutMs: LIMITS.recogniseTimeoutMs,
     }
     const refuse = (error: Failure): void => server.close(() => started(err(error)))
-    const listening = (main: Port): void =>
+    const listening = ([main, ...more]: readonly [Port, ...Port[]]): void =>
       openSpacePorts(
         {
           world,
@@ -142,9 +140,9 @@ export function startServer(
           advertise: advertisedBy(options) ?? main.address,
         },
         (others) => {
-          if (!others.ok) return main.close(() => refuse(others.error))
+          if (!others.ok) return closeAll([main, ...more], () => refuse(others.error))
           port = main
-          const ports = (): readonly Port[] => [main, ...others.value.ports()]
+          const ports = (): readonly Port[] => [main, ...more, ...others.value.ports()]
           lookNow = startMetricsSampler({ world, server, ports, vitals })
           world.diagnostics.log('info', 'serving', { name: options.name, address: main.address, version: VERSION })
           startDowntimeCounter(server)
@@ -164,33 +162,29 @@ export function startServer(
           return started(ok(running(world, server, ends, main.address, ports)))
         },
       )
-    openPort(
-      world,
-      { listen: options.listen, ...portOptions },
-      {
-        ...http,
-        objects: files.objects,
-        inner: historyService(world, (asked) => {
-          lookNow()
-          return server.history(asked)
-        }),
-        unary: new Map([
-          ...services.unary,
-          ...files.services.unary,
-          ...guardedSpaces(server.requests, [
-            ...spaceHandlers({ ...server.spaces, resize: files.resize }),
-            ...files.unary,
-          ]),
+    const all: Services = {
+      ...http,
+      objects: files.objects,
+      inner: historyService(world, (asked) => {
+        lookNow()
+        return server.history(asked)
+      }),
+      unary: new Map([
+        ...services.unary,
+        ...files.services.unary,
+        ...guardedSpaces(server.requests, [
+          ...spaceHandlers({ ...server.spaces, resize: files.resize }),
+          ...files.unary,
         ]),
-        streaming: new Map([...services.streaming, ...files.services.streaming, ...files.streaming]),
-        console: consoleOf(options, server.requests, page),
-        peer: (connection, firstBytes) => server.acceptPeer(connection, firstBytes),
-      },
-      detectPeer,
-      (main) => (main.ok ? listening(main.value) : refuse(main.error)),
+      ]),
+      streaming: new Map([...services.streaming, ...files.services.streaming, ...files.streaming]),
+      peer: (connection, firstBytes) => server.acceptPeer(connection, firstBytes),
+    }
+    openPorts({ world, options, server, port: portOptions, services: all, page }, (ports) =>
+      ports.ok ? listening(ports.value) : refuse(ports.error),
     )
   }
-  openServer(world, options, hear, opened, join)
+  openServer(world, options, hear, opened, admission)
 }
 
 function withHttpRules<Home extends Pick<Services, 'gateway'>>(

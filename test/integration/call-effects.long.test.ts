@@ -8,7 +8,7 @@ import { parseMetrics } from '../../src/ops/health/index.ts'
 import { httpGet } from '../../src/lab/http-get.ts'
 import type { Harness } from '../../src/objects/placement-groups/sim-cluster.testkit.ts'
 import { clusterTest } from '../../src/objects/placement-groups/sim-cluster.testkit.ts'
-import { alwaysWrites, CALL_EFFECTS, DO_PATH, SPACE_PATHS } from '../../src/protocol/wire/index.ts'
+import { alwaysWrites, CALL_EFFECTS, DO_PATH, GET_KEY_PATH, SPACE_PATHS } from '../../src/protocol/wire/index.ts'
 
 /** How many calls of each method the servers have received together. */
 async function callCounts({ simulation, cluster }: Harness): Promise<ReadonlyMap<string, number>> {
@@ -28,7 +28,8 @@ const pathsOf = (effect: string): readonly string[] =>
   Array.from(CALL_EFFECTS).flatMap(([path, own]) => (own === effect ? [path] : []))
 
 clusterTest('every method that a server offers is classified', { servers: 1, seed: 1 }, async (b) => {
-  assert.deepEqual([...(await callCounts(b)).keys()].sort(), [...CALL_EFFECTS.keys()].sort())
+  // Only the peer URLs of `skein etcd` offer the cluster key.
+  assert.deepEqual([...(await callCounts(b)).keys(), GET_KEY_PATH].sort(), [...CALL_EFFECTS.keys()].sort())
 })
 
 clusterTest('a slow call that no session deduplicates reaches one server only', { seed: 2 }, async (b) => {

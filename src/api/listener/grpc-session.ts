@@ -61,6 +61,10 @@ export class GrpcSession implements CallHost, Flushable, BacklogConnection, Port
     this.mark()
   }
 
+  isFromServerAt(serverHost: string): boolean {
+    return this.context.connection.certificateProblem({ serverHost }) === undefined
+  }
+
   flush(): void {
     if (this.isEnded) return
     this.writeOut()

@@ -4,7 +4,7 @@
  */
 import type { Result } from '../../platform/base/index.ts'
 import { concatBytes, EMPTY, err, ok, utf8 } from '../../platform/base/index.ts'
-import type { Connection, ConnectionHandlers, Listener, World } from '../../platform/world/index.ts'
+import type { Address, Connection, ConnectionHandlers, Listener, World } from '../../platform/world/index.ts'
 import { isLoopback } from '../../platform/world/index.ts'
 import { type DetectedProtocol, detectProtocol } from '../../protocol/http/index.ts'
 import { detectChecksumPreamble, CHECKSUM_PREAMBLE } from '../../protocol/wire/index.ts'
@@ -75,6 +75,7 @@ export function openPort(
   done: (result: Result<Port>) => void,
 ): void {
   const noCalls: SessionCounters = { openCalls: 0, calls: 0, receivedBytes: 0, sentBytes: 0 }
+  const addresses = [options.listen, ...(options.alsoListen ?? [])]
   const tellRefusal = createRejectionLog(world)
   const callStats: CallStatsByKind = { writes: new CallStats(), reads: new CallStats() }
   const port: PortState = {
@@ -91,7 +92,7 @@ export function openPort(
       },
       // The DNS rebinding check applies only to plaintext loopback. Other listeners are exposed deliberately, and with
       // TLS the browser rejects the certificate for a foreign name.
-      checksHost: options.tls === undefined && isLoopback(options.listen),
+      checksHost: options.tls === undefined && addresses.every(isLoopback),
       demandsCertificates: options.tls?.requestClientCert === true,
       methods: methodsOf(services, callStats),
       flusher: createFlusher(world),
@@ -110,12 +111,27 @@ export function openPort(
     isDraining: false,
     onIdle: undefined,
   }
-  const tls = options.tls === undefined ? {} : { tls: options.tls }
-  world.network.listen(
-    options.listen,
-    tls,
+  listenAt(port, addresses, [], (all) => done(all.ok ? ok(createPortHandle(port, callStats, all.value)) : all))
+}
+
+/** Listens at every address, or at none. */
+function listenAt(
+  port: PortState,
+  [address, ...rest]: readonly Address[],
+  opened: readonly Listener[],
+  done: (result: Result<readonly Listener[]>) => void,
+): void {
+  if (address === undefined) return done(ok(opened))
+  const { tls } = port.options
+  return port.world.network.listen(
+    address,
+    tls === undefined ? {} : { tls },
     (connection) => accept(port, connection),
-    (result) => done(result.ok ? ok(createPortHandle(port, callStats, result.value)) : err(result.error)),
+    (result) => {
+      if (result.ok) return listenAt(port, rest, [...opened, result.value], done)
+      closePort(port, opened)
+      return done(err(result.error))
+    },
   )
 }
 
@@ -287,15 +303,22 @@ function isIdle({ sessions, untrustedSessions }: PortState): boolean {
   return sessions.size + untrustedSessions.size === 0
 }
 
-function stopListening(port: PortState, listener: Listener): void {
+function stopListening(port: PortState, listeners: readonly Listener[]): void {
   port.isDraining = true
-  listener.close(() => {})
+  for (const listener of listeners) listener.close(() => {})
   for (const connection of port.undetected) connection.reset()
   port.undetected.clear()
 }
 
-function createPortHandle(port: PortState, { writes, reads }: CallStatsByKind, listener: Listener): Port {
-  const { world, sessions, untrustedSessions, peers, counters, shared } = port
+function closePort(port: PortState, listeners: readonly Listener[]): void {
+  stopListening(port, listeners)
+  for (const session of [...port.sessions, ...port.untrustedSessions]) session.end()
+  for (const peer of port.peers) peer.reset()
+}
+
+function createPortHandle(port: PortState, { writes, reads }: CallStatsByKind, listeners: readonly Listener[]): Port {
+  const { world, sessions, untrustedSessions, counters, shared } = port
+  const listener = listeners[0] as Listener
   return {
     address: listener.address,
     stats: () => ({
@@ -314,7 +337,7 @@ function createPortHandle(port: PortState, { writes, reads }: CallStatsByKind, l
     }),
     takeWork: () => ({ writes: writes.take(), reads: reads.take() }),
     drain(graceMs, drained) {
-      stopListening(port, listener)
+      stopListening(port, listeners)
       const timer = world.clock.setTimer(graceMs, () => port.onIdle?.())
       port.onIdle = () => {
         port.onIdle = undefined
@@ -326,9 +349,7 @@ function createPortHandle(port: PortState, { writes, reads }: CallStatsByKind, l
       if (isIdle(port)) world.endOfTurn(() => port.onIdle?.())
     },
     close(closed) {
-      stopListening(port, listener)
-      for (const session of [...sessions, ...untrustedSessions]) session.end()
-      for (const peer of peers) peer.reset()
+      closePort(port, listeners)
       world.endOfTurn(closed)
     },
   }

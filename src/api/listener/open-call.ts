@@ -24,6 +24,7 @@ export interface CallHost {
   nowMs(): number
   /** The common name in the client's certificate. */
   readonly commonName: string | undefined
+  isFromServerAt?(host: string): boolean
   readonly tracing: Tracing | undefined
   /** Schedules the session's output flush for the end of the turn. */
   mark(): void
@@ -153,6 +154,10 @@ export class OpenUnary extends CallBase implements Call, OpenCall {
 
   fail(status: GrpcStatus): void {
     if (this.close(status.code, status.message)) this.host.machine.finish(this.id, status)
+  }
+
+  isFromServerAt(host: string): boolean {
+    return this.host.isFromServerAt?.(host) === true
   }
 
   onMessage(message: Uint8Array): void {

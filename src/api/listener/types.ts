@@ -27,6 +27,8 @@ interface CallContext {
 export interface Call extends CallContext {
   /** An opaque object that identifies the client connection, shared by all its calls. */
   readonly client: object
+  /** Whether the client's certificate is trusted, and valid for a server at this host. */
+  isFromServerAt?(host: string): boolean
   /** Sends the response message, given as byte arrays that are concatenated. */
   respond(parts: readonly Uint8Array[]): void
   fail(status: GrpcStatus): void
@@ -200,6 +202,8 @@ export type Services = {
 
 export type PortOptions = {
   readonly listen: Address
+  /** Further addresses, which share the limits and statistics of `listen`. */
+  readonly alsoListen?: readonly Address[]
   readonly tls: TlsOptions | undefined
   /** If true, the common name of a client's certificate is not passed on as its user. */
   readonly ignoresCommonNames?: boolean

@@ -5,16 +5,17 @@
 import { usage } from '../exit.ts'
 import type { OptionSpecs } from '../options.ts'
 import { flag, option } from '../options.ts'
-import { goBool } from './go-syntax.ts'
+import { goBool, goInt } from './go-syntax.ts'
 
 /** The etcd flags that `skein etcd` supports, with the same effect as in etcd. */
 export const ETCD_OPTIONS: OptionSpecs = {
   name: option('NAME', 'member name (default: default)'),
   'data-dir': option('DIR', 'data directory (default NAME.etcd)'),
-  'listen-client-urls': option('URL', 'listen address (default http://127.0.0.1:2379)'),
-  'advertise-client-urls': option(
+  'listen-client-urls': option('URL,…', 'listen addresses for clients (default http://127.0.0.1:2379)'),
+  'advertise-client-urls': option('URL,…', 'addresses advertised to clients (required with --listen-client-urls)'),
+  'listen-metrics-urls': option(
     'URL,…',
-    'address advertised to clients; only the first is used (required with --listen-client-urls)',
+    'also serve health probes and /metrics here, and nothing else (default: none)',
   ),
   'cert-file': option('FILE', 'server certificate, which enables TLS (default: no TLS)'),
   'key-file': option('FILE', 'private key (required with --cert-file)'),
@@ -46,30 +47,43 @@ export const ETCD_OPTIONS: OptionSpecs = {
   'host-whitelist': option('NAME,…', 'without TLS, accept HTTP requests only for these hosts (default: no list)'),
   'enable-grpc-gateway': flag('serve the JSON gateway; on unless set to false'),
   'log-level': option('LEVEL', 'debug, info, warn or error (default info)'),
-  'initial-cluster': option('NAME=URL', 'initial members; may name only this server (default: this server)'),
-  'initial-cluster-state': option('STATE', 'new, or existing, which rejects an empty data directory (default new)'),
+  'initial-cluster': option('NAME=URL,…', 'initial members with their peer URLs (default: this server)'),
+  'initial-cluster-state': option('STATE', 'new, or existing to join after etcdctl member add (default new)'),
   'initial-cluster-token': option(
     'TEXT',
     'distinguishes this cluster from others; used only at first start (default: empty)',
   ),
+  'listen-peer-urls': option('URL,…', 'listen addresses for other members (default: none)'),
+  'initial-advertise-peer-urls': option(
+    'URL,…',
+    'address advertised to other members; only the first is used (default: from --initial-cluster)',
+  ),
+  'peer-cert-file': option('FILE', 'certificate for https peer URLs, as server and as client (default: none)'),
+  'peer-key-file': option('FILE', 'private key (required with --peer-cert-file)'),
+  'peer-trusted-ca-file': option('FILE', 'require member certificates signed by this CA (default: none)'),
+  'peer-client-cert-auth': flag('also hand the cluster key to new members over mTLS'),
+  'peer-crl-file': option('FILE', 'certificate revocation lists for members (default: none)'),
+  'peer-cert-allowed-hostname': option('HOST,…', 'allowed host names in member certificates (default: any)'),
+  'peer-cert-allowed-cn': option('NAME,…', 'allowed common names in member certificates (default: any)'),
+  'cluster-key-file': option(
+    'FILE',
+    'not a flag of etcd: the members’ secret, from skein keygen (required for several members without --peer-client-cert-auth)',
+  ),
+  'heartbeat-interval': option('MS', 'Raft heartbeat interval (default 100)'),
+  'election-timeout': option('MS', 'Raft election timeout (default 1000)'),
 }
 
 const setOf = (names: string): ReadonlySet<string> => new Set(names.split(/\s+/))
 
-/**
- * Ignored flags: they tune etcd's internals or concern peers. A single server has no peers, and none can join without
- * the cluster key in its data directory.
- */
+/** Ignored flags, which tune etcd's internals. */
 const IGNORED = setOf(
-  `listen-peer-urls initial-advertise-peer-urls initial-election-tick-advance heartbeat-interval election-timeout
-  snapshot-count max-snapshots max-wals wal-dir backend-batch-interval backend-batch-limit backend-bbolt-freelist-type max-txn-ops
+  `initial-election-tick-advance snapshot-count max-snapshots max-wals wal-dir backend-batch-interval backend-batch-limit backend-bbolt-freelist-type max-txn-ops
   max-request-bytes max-concurrent-streams grpc-keepalive-min-time grpc-keepalive-interval grpc-keepalive-timeout socket-reuse-port
   socket-reuse-address raft-read-timeout raft-write-timeout strict-reconfig-check pre-vote enable-v2 v2-deprecation
-  enable-pprof metrics listen-metrics-urls listen-client-http-urls logger log-outputs log-format log-package-levels log-rotation-config-json
+  enable-pprof metrics listen-client-http-urls logger log-outputs log-format log-package-levels log-rotation-config-json
   enable-log-rotation debug feature-gates bootstrap-defrag-threshold-megabytes compaction-batch-limit compaction-sleep-interval
   corrupt-check-time compact-hash-check-time warning-apply-duration warning-unary-request-duration
-  downgrade-check-time max-learners memory-mlock snapshot-catchup-entries peer-cert-file peer-key-file peer-client-cert-auth
-  peer-trusted-ca-file peer-cert-allowed-cn peer-cert-allowed-hostname peer-crl-file peer-auto-tls self-signed-cert-validity
+  downgrade-check-time max-learners memory-mlock snapshot-catchup-entries peer-auto-tls self-signed-cert-validity
   client-cert-file client-key-file peer-client-cert-file peer-client-key-file unsafe-no-fsync`,
 )
 
@@ -109,7 +123,8 @@ const TUNING_BOOLEANS = setOf(
  */
 const OVERRIDABLE = setOf(
   `name advertise-client-urls log-level initial-cluster initial-cluster-token watch-progress-notify-interval
-  experimental-watch-progress-notify-interval`,
+  experimental-watch-progress-notify-interval listen-metrics-urls listen-peer-urls initial-advertise-peer-urls
+  heartbeat-interval election-timeout`,
 )
 
 export type EtcdVariables = Readonly<Record<string, string | undefined>>
@@ -195,4 +210,19 @@ function takesWord(name: string, next: string | undefined): boolean {
 function checked(name: string, value: string, given: string): string {
   if (!STRICT_BOOLEANS.has(name)) return value
   return String(goBool(value) ?? usage(`${given} must be true or false, not ${JSON.stringify(value)}`))
+}
+
+export type Values = EtcdSettings['values']
+
+/** Returns an etcd flag's value, treating an empty string as unset, as etcd does. */
+export const textOf = (values: Values, name: string): string | undefined => values.get(name) || undefined
+/** The argument for an option of `skein server`, if it has a value. */
+export const word = (name: string, value: string | bigint | undefined): readonly string[] =>
+  value === undefined ? [] : [`--${name}=${value}`]
+export const invalid = (values: Values, name: string, expected: string): never =>
+  usage(`--${name} must be ${expected}, not ${JSON.stringify(values.get(name))}`)
+
+export function integerOf(values: Values, name: string): bigint | undefined {
+  const text = values.get(name)
+  return text === undefined ? undefined : (goInt(text) ?? invalid(values, name, 'a whole number'))
 }

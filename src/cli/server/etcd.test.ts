@@ -27,7 +27,7 @@ test('accepts the etcd configuration of Milvus', () => {
   const { words: given, warnings } = translate(words, variables)
   assert.equal(
     given.join(' '),
-    '--name=default --data=/etcd --cluster=default=etcd:2379 --listen=0.0.0.0:2379 --log-to=stderr --log-level=info --insecure ' +
+    '--name=default --data=/etcd --listen=0.0.0.0:2379 --log-to=stderr --log-level=info --insecure ' +
       '--auto-compaction-mode=revision --auto-compaction-retention=1000 --quota-bytes=4294967296',
   )
   assert.deepEqual(warnings, [
@@ -66,9 +66,8 @@ test('rejects flags that would be harmful to ignore', () => {
     [['--nonsense=1'], /etcd has no flag --nonsense/],
     [['data'], /takes the flags of etcd, not "data"/],
     [['--data-dir'], /--data-dir needs a value/],
-    [['--initial-cluster', 'a=http://a:2380,b=http://b:2380'], /one server alone/],
     [['--listen-client-urls=http://10.0.0.1:2379'], /needs --advertise-client-urls/],
-    [['--listen-client-urls=http://10.0.0.1:2379,http://127.0.0.1:2379'], /listens at one address/],
+    [['--listen-metrics-urls=https://127.0.0.1:2381'], /says https, which needs --cert-file/],
     [['--listen-client-urls=unix://x', '--advertise-client-urls=http://a:1'], /must be like http:/],
     [['--advertise-client-urls=https://a:2379'], /says https, which needs --cert-file/],
     [

@@ -1,6 +1,6 @@
 /**
- * `skein etcd` runs one server configured by etcd's flags and `ETCD_*` variables, as a drop-in replacement in a compose
- * file.
+ * `skein etcd` runs one server configured by etcd's flags and `ETCD_*` variables, as a drop-in replacement in a Compose
+ * file or kubeadm's static pod.
  */
 import { existsSync, readdirSync } from 'node:fs'
 import { join, resolve } from 'node:path'
@@ -12,19 +12,23 @@ import { parseOptions } from '../options.ts'
 import type { Output } from '../output.ts'
 import { translate } from './etcd-flags.ts'
 import type { Translated } from './etcd-flags.ts'
+import { initialNames, peeringOf } from './etcd-peers.ts'
 import { runServer, SERVER_OPTIONS } from './server.ts'
 import { storedIdentity } from './stored-identity.ts'
 
 export async function runEtcd(parsed: Parsed, output: Output): Promise<number> {
   const translated = translate(parsed.positionals, process.env)
-  const { dataDirectory, words, access, warnings } = translated
+  const { dataDirectory, words, access, listeners, warnings } = translated
   if (existsSync(join(dataDirectory, 'member'))) await rejectEtcdDataDirectory(translated)
   const identity = await storedIdentity(dataDirectory)
   if (identity === undefined) refuseNewCluster(translated)
-  for (const warning of warnings) output.progress(`skein etcd: ${warning}`)
+  const hasKey = existsSync(join(dataDirectory, 'cluster-key'))
+  const { peers, ...peering } = peeringOf(translated, { identity, hasKey })
+  for (const warning of [...warnings, ...peering.warnings]) output.progress(`skein etcd: ${warning}`)
   // Use the stored cluster token on a restart, because etcd ignores `--initial-cluster-token` once it has data.
   const token = identity?.token === undefined ? [] : [`--cluster-token=${identity.token}`]
-  return runServer(parseOptions('server', [...words, ...token], SERVER_OPTIONS), output, { isAlone: true, access })
+  const server = parseOptions('server', [...words, ...peering.words, ...token], SERVER_OPTIONS)
+  return runServer(server, output, { access, listeners: { ...listeners, ...(peers && { peers }) } })
 }
 
 /**
@@ -43,6 +47,13 @@ async function rejectEtcdDataDirectory({ name, dataDirectory, address, settings 
   const message = `${dataDirectory} has the data of an etcd, which stays as it is`
   if ((await storedIdentity(target)) !== undefined)
     refuse('data-mismatch', message, `Its data was taken over already: ${restart}`)
+  // Members that each took over their own directory would be separate clusters.
+  if (initialNames(values).size > 1)
+    refuse(
+      'data-mismatch',
+      message,
+      'Skein cannot join the members of an etcd. Take that etcd over into one server with skein follow, and add the others on empty directories.',
+    )
   const token = values.get('initial-cluster-token') ?? ''
   const options = [
     `--data ${quote(target)} --name ${quote(name)} --cluster ${quote(`${name}=${address}`)}`,
@@ -63,7 +74,7 @@ async function rejectEtcdDataDirectory({ name, dataDirectory, address, settings 
  */
 function refuseNewCluster({ dataDirectory, settings: { values } }: Translated): void {
   const empty = `${dataDirectory} has no data`
-  if (values.get('initial-cluster-state') === 'existing')
+  if (values.get('initial-cluster-state') === 'existing' && initialNames(values).size < 2)
     refuse(
       'data-mismatch',
       `${empty}, but --initial-cluster-state is existing`,

@@ -33,7 +33,7 @@ export const SERVER_COMMANDS: readonly Command[] = [
     details: [
       'Flags take one dash or two, and each has an environment variable: ETCD_DATA_DIR for --data-dir. A flag that controls access or data has the same effect as in etcd, or is rejected. Tuning flags are ignored with a warning, and unknown flags are errors.',
       'An etcd data directory is rejected and left unchanged. The error names the command that migrates it.',
-      'For several servers, use skein server.',
+      'Several members form a cluster as in etcd. They share a cluster key: from --cluster-key-file, or handed over at the peer URL with --peer-client-cert-auth. A new cluster then waits for the member whose name sorts first.',
     ],
     examples: [
       'etcd',

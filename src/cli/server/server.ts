@@ -5,7 +5,7 @@
 import { existsSync } from 'node:fs'
 import { join as joinPath } from 'node:path'
 import { fromHex, quote, SkeinError } from '../../platform/base/index.ts'
-import type { AccessRules, BootstrapMember, Identity, ServerOptions } from '../../cluster/member/index.ts'
+import type { BootstrapMember, Identity, ServerOptions } from '../../cluster/member/index.ts'
 import type { Diagnostics, LogLevel } from '../../platform/world/index.ts'
 import { isLoopback } from '../../platform/world/index.ts'
 import { fileDiagnostics, openNodeWorld, streamDiagnostics } from '../../platform/world/node/index.ts'
@@ -80,13 +80,9 @@ export const SERVER_OPTIONS: OptionSpecs = {
 }
 
 /** Settings that `skein etcd` passes to the server directly, because `skein server` has no flags for them. */
-type EtcdModeOptions = {
-  /** True if the server will never have peers. It then generates its own cluster key, even on a public address. */
-  readonly isAlone?: boolean
-  readonly access?: AccessRules
-}
+type EtcdModeOptions = Required<Pick<ServerOptions, 'access' | 'listeners'>>
 
-export async function runServer(parsed: Parsed, output: Output, etcdMode: EtcdModeOptions = {}): Promise<number> {
+export async function runServer(parsed: Parsed, output: Output, etcdMode?: EtcdModeOptions): Promise<number> {
   if (parsed.positionals.length > 0)
     usage(`skein server takes options only, not ${JSON.stringify(parsed.positionals[0])}`)
   const options = serverOptions(await withStoredCluster(parsed), etcdMode)
@@ -168,7 +164,7 @@ function restartOptions(identity: Identity, name: string, listen?: string): Reco
 
 const isWildcard = (address: string): boolean => /^(?:0\.0\.0\.0|\[::\]):/.test(address)
 
-function serverOptions(parsed: Parsed, { isAlone = false, access }: EtcdModeOptions): ServerOptions {
+function serverOptions(parsed: Parsed, etcdMode: EtcdModeOptions | undefined): ServerOptions {
   const need = (name: string, example: string): string =>
     parsed.text(name) ?? usage(`skein server needs --${name}, for instance --${name} ${example}`)
   const name = need('name', 'S1')
@@ -198,7 +194,8 @@ function serverOptions(parsed: Parsed, { isAlone = false, access }: EtcdModeOpti
   const data = dataDirectory(parsed, `./skein-data/${name}`)
   // `--cluster-key-file` is optional only for a single server on loopback, for `skein etcd`, or if the data directory
   // has a key.
-  const keepsKey = isAlone || (cluster.length === 1 && isLoopback(listen)) || existsSync(joinPath(data, 'cluster-key'))
+  const keepsKey =
+    etcdMode !== undefined || (cluster.length === 1 && isLoopback(listen)) || existsSync(joinPath(data, 'cluster-key'))
   const keyFile = keepsKey ? parsed.text('cluster-key-file') : need('cluster-key-file', './cluster-key')
   return {
     name,
@@ -210,7 +207,7 @@ function serverOptions(parsed: Parsed, { isAlone = false, access }: EtcdModeOpti
     insecure: parsed.flag('insecure'),
     ...(cors !== undefined && { cors: cors.split(',').map((origin) => origin.trim()) }),
     ...httpHostsOf(parsed),
-    ...(access !== undefined && { access }),
+    ...etcdMode,
     ...(parsed.flag('expect-backups') && { expectBackups: true }),
     ...(parsed.flag('console') && { console: true }),
     ...(advertise !== undefined && { advertise }),
@@ -221,7 +218,7 @@ function serverOptions(parsed: Parsed, { isAlone = false, access }: EtcdModeOpti
     ...(electionTimeoutMs !== undefined && { electionTimeoutMs }),
     ...(heartbeatIntervalMs !== undefined && { heartbeatIntervalMs }),
     ...(spareCopyDelayMs !== undefined && { spareCopyDelayMs }),
-    ...tlsOf(parsed, { hasOthers: cluster.length !== 1 }),
+    ...tlsOf(parsed, { hasOthers: cluster.length !== 1 && etcdMode === undefined }),
     ...maintenanceOf(parsed),
     ...(dial !== undefined && { dialOverrides: dialOverrides(dial, join === undefined ? cluster : undefined) }),
   }

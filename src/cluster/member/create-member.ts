@@ -114,6 +114,7 @@ function distanceTo(context: MemberContext, level: number, server: MemberId): nu
 /** The configured options for dialling peers. */
 const dialling = ({ options, settings }: MemberContext) => ({
   scheme: schemeOf(settings.peerTls),
+  hasPeerPort: options.listeners?.peers !== undefined,
   overrides: options.dialOverrides ?? {},
   given: options.cluster ?? [],
 })
@@ -168,7 +169,7 @@ function memberAttributesOf(
     name,
     instance,
     peerUrl: `${schemeOf(settings.peerTls)}://${address}`,
-    clientUrl: `${schemeOf(options.tls)}://${address}`,
+    clientUrls: options.listeners?.advertisedClientUrls ?? [`${schemeOf(options.tls)}://${address}`],
     hasMoved,
   }
 }

@@ -26,7 +26,7 @@ import { recordOlderLeader } from './history/older-leader.ts'
 import { BCRYPT_COST, createPasswords } from './users/passwords.ts'
 import type { Storage } from './storage/storage.ts'
 import { openStorage } from './storage/storage.ts'
-import type { ClusterKey } from './storage/cluster-key.ts'
+import type { ClusterKey, FetchKey } from './storage/cluster-key.ts'
 import { findClusterKey, saveClusterKey, keyMissing } from './storage/cluster-key.ts'
 import type { MemberOptions, ServerEvent, ServerOptions } from './types.ts'
 
@@ -49,11 +49,12 @@ export type Opening<Listener extends MemberListener> = {
   readonly options: ServerOptions
   readonly onEvent: (event: ServerEvent) => void
   readonly join?: AskToJoin
+  readonly fetchKey?: FetchKey | undefined
   /** Creates the receiver of the member's events. It may use the member from the next turn on. */
   readonly listen: (member: MemberState) => Listener
 }
 
-type OpenRequest = Pick<Opening<MemberListener>, 'world' | 'options' | 'onEvent'>
+type OpenRequest = Pick<Opening<MemberListener>, 'world' | 'options' | 'onEvent' | 'fetchKey'>
 
 /** A running member with its home group recovered. */
 export type OpenedMember<Listener extends MemberListener> = {
@@ -113,7 +114,7 @@ export function openMember<Listener extends MemberListener>(
 
 type Settled<Listener extends MemberListener = MemberListener> = Opening<Listener> & {
   readonly options: MemberOptions
-  /** True if the cluster key was generated at this start and is not on disk yet. */
+  /** True if the cluster key was generated or fetched at this start and is not on disk yet. */
   readonly isKeyNew: boolean
   readonly settings: Settings
   readonly jwt: JwtSigner | undefined
@@ -154,11 +155,11 @@ function lockDirectory({ world, options, onEvent }: OpenRequest, done: (result: 
 
 /** Loads the cluster key and reports any warning about it. */
 function loadClusterKey(
-  { world, options, onEvent }: OpenRequest,
+  { world, options, onEvent, fetchKey }: OpenRequest,
   { beginning }: Settings,
   done: (result: Result<ClusterKey>) => void,
 ): void {
-  const wanted = { given: options.clusterKey, isAlone: beginning?.members.length === 1 }
+  const wanted = { given: options.clusterKey, fetchKey, isAlone: beginning?.members.length === 1 }
   findClusterKey(world, options.dataDirectory, wanted, (found) => {
     const warning = found.ok ? found.value.warning : undefined
     if (warning !== undefined) {
@@ -227,12 +228,16 @@ function begin<Listener extends MemberListener>(
 }
 
 /**
- * Persists a newly generated cluster key. Fails if the cluster has other members, since they would all reject that key.
+ * Persists a new cluster key. Fails if it was generated although there are other members, which would all reject it.
  */
-function keepNewKey({ world, options, isKeyNew }: Settled, home: Replica, done: (result: Result<void>) => void): void {
+function keepNewKey(
+  { world, options, isKeyNew, fetchKey }: Settled,
+  home: Replica,
+  done: (result: Result<void>) => void,
+): void {
   if (!isKeyNew) return done(ok())
   const { members } = home.status().membership
-  if (members.length > 1) return done(err(keyMissing()))
+  if (members.length > 1 && fetchKey === undefined) return done(err(keyMissing()))
   return saveClusterKey(world, options.dataDirectory, options.clusterKey, done)
 }
 

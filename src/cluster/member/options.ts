@@ -64,10 +64,15 @@ export function advertisedBy({ name, advertise, cluster }: ServerOptions): Addre
 }
 
 /**
- * TLS options for peer connections. Peers share the client port, so `peerTls` defaults to `tls` (without its allowed
+ * TLS options for peer connections. If peers share the client port, `peerTls` defaults to `tls` (without its allowed
  * names), and only `tls` decides whether certificates are required.
  */
-export function peerTlsOf({ tls, peerTls }: Pick<ServerOptions, 'tls' | 'peerTls'>): TlsOptions | undefined {
+export function peerTlsOf({
+  tls,
+  peerTls,
+  listeners,
+}: Pick<ServerOptions, 'tls' | 'peerTls' | 'listeners'>): TlsOptions | undefined {
+  if (listeners?.peers !== undefined) return listeners.peers.tls
   if (tls === undefined) return peerTls
   const { allowedCommonNames: _, allowedHostNames: __, ...shared } = tls
   return { ...(peerTls ?? shared), requestClientCert: tls.requestClientCert === true }

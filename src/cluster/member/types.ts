@@ -102,6 +102,8 @@ export type ServerOptions = {
    * Access restrictions that correspond to etcd flags, such as `--host-whitelist`. The `skein etcd` command sets them.
    */
   readonly access?: AccessRules
+  /** Separate listeners, like etcd's `--listen-…-urls`. The `skein etcd` command sets them. */
+  readonly listeners?: Listeners
   /** Serves the web console to everyone. By default a non-loopback server serves it only with auth or mTLS enabled. */
   readonly console?: boolean
   /** Reports it as a problem if no backup with `--files` has ever succeeded. Default: false. */
@@ -127,6 +129,34 @@ export type AccessRules = {
   readonly disablesGateway?: boolean
   /** Allowed `Host` header values (without port) for HTTP requests other than gRPC. */
   readonly hostWhitelist?: readonly string[]
+}
+
+/** A listen address. If it has TLS, then with the server's option `tls`. */
+export type ListenUrl = { readonly address: Address; readonly hasTls: boolean }
+
+export type Listeners = {
+  /** Where clients are served besides `listen`. */
+  readonly clients: readonly ListenUrl[]
+  /** The URLs that the member list gives to clients. */
+  readonly advertisedClientUrls: readonly string[]
+  /** Where only health probes and `/metrics` are served. */
+  readonly metrics: readonly ListenUrl[]
+  /** If set, peers connect only here, and the addresses in `advertise`, `cluster` and `join` are of this kind. */
+  readonly peers?: PeerListener
+}
+
+export type PeerListener = {
+  readonly listen: readonly [Address, ...Address[]]
+  readonly tls: TlsOptions | undefined
+  /** Lets new members get the cluster key from others. Needs `tls` with `requestClientCert`. */
+  readonly keyHandover?: KeyHandover
+}
+
+export type KeyHandover = {
+  /** The peer addresses that this server asks if it has no cluster key. */
+  readonly sources: readonly Address[]
+  /** What it does if none answers. Exactly one member of a new cluster generates the key, and the others wait. */
+  readonly otherwise: 'generate' | 'wait' | 'time-out'
 }
 
 /** The options of a running member, with the cluster key resolved. */

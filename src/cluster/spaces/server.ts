@@ -9,6 +9,7 @@ import { moveAvailableReplicas } from './available-moves.ts'
 import { createReplicaReconciler } from './replica-reconciler.ts'
 import type {
   AskToJoin,
+  FetchKey,
   DailyDowntime,
   JobCounts,
   HistoryView,
@@ -82,9 +83,9 @@ export function openServer(
   options: ServerOptions,
   onEvent: (event: ServerEvent) => void,
   done: (result: Result<Server>) => void,
-  join?: AskToJoin,
+  remote: { readonly join?: AskToJoin; readonly fetchKey?: FetchKey | undefined } = {},
 ): void {
-  openMember({ world, options, onEvent, ...(join && { join }), listen: createSpaceListener }, (opened) =>
+  openMember({ world, options, onEvent, ...remote, listen: createSpaceListener }, (opened) =>
     done(opened.ok ? ok(serverOf(opened.value)) : opened),
   )
 }

@@ -15,10 +15,12 @@ export function identityOf(cert: string | undefined): TlsIdentity | undefined {
  * match exactly; wildcards are not simulated.
  */
 export function fakeTlsProblem(shown: TlsIdentity | undefined, rules: CertificateRules): string | undefined {
-  const { requestClientCert, allowedCommonNames, allowedHostNames } = rules
+  const { requestClientCert, allowedCommonNames, allowedHostNames, serverHost } = rules
   const hasNames = allowedCommonNames !== undefined || allowedHostNames !== undefined
-  if (requestClientCert !== true && !hasNames) return undefined
+  if (requestClientCert !== true && !hasNames && serverHost === undefined) return undefined
   if (shown === undefined) return 'shows no certificate'
+  if (serverHost !== undefined && !shown.subjectAltNames.includes(serverHost))
+    return `shows certificate "${shown.commonName}", which is not that of a server at ${serverHost}`
   const isAllowed =
     !hasNames ||
     allowedCommonNames?.includes(shown.commonName) === true ||

@@ -34,7 +34,10 @@ export type TlsOptions = {
 }
 
 /** The listener options that decide which client certificates are accepted. */
-export type CertificateRules = Pick<TlsOptions, 'requestClientCert' | 'allowedCommonNames' | 'allowedHostNames'>
+export type CertificateRules = Pick<TlsOptions, 'requestClientCert' | 'allowedCommonNames' | 'allowedHostNames'> & {
+  /** The certificate must also be valid for a server at this host name or IP address. */
+  readonly serverHost?: string
+}
 
 /**
  * Callbacks of a connection. Its owner returns them synchronously when it is given the connection. None is called after

@@ -11,6 +11,7 @@ import { FILES_PATHS } from './objects-service.ts'
 import { FOLLOW_PATH } from './etcd-migration.ts'
 import { HISTORY_PATH } from './key-history-service.ts'
 import { PROVE_KEY_PATH } from './cluster-key-proof.ts'
+import { GET_KEY_PATH } from './peer-service.ts'
 import { RESTORE_PATH } from './restore.ts'
 import { DESCRIBE_PATH } from './session-handshake.ts'
 import { AWAIT_JOB_PATH, DO_PATH, FINISH_UPGRADE_PATH } from './store-service.ts'
@@ -45,6 +46,7 @@ const METHODS: Readonly<Record<CallEffect, readonly string[]>> = {
     HEALTH_CHECK_PATH,
     DESCRIBE_PATH,
     PROVE_KEY_PATH,
+    GET_KEY_PATH,
     HISTORY_PATH,
     AWAIT_JOB_PATH,
     AVAILABLE_PATHS.read,

@@ -86,6 +86,14 @@ export {
   KEY_NONCE_BYTES,
   PROVE_KEY_PATH,
 } from './cluster-key-proof.ts'
+export {
+  decodeGetKeyRequest,
+  decodeGetKeyResponse,
+  encodeGetKeyRequest,
+  encodeGetKeyResponse,
+  GET_KEY_PATH,
+  MEMBER_METADATA,
+} from './peer-service.ts'
 export type { ClientSession, Command, CommandKind, CommandUser } from './command.ts'
 export type { ClockNote } from './clock-command.ts'
 export { decodeClockNote, encodeClockNote } from './clock-command.ts'

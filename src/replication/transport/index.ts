@@ -17,5 +17,5 @@
 export { createLinks } from './links.ts'
 export { createPassiveDecoder } from './passive-decoder.ts'
 export { detectPeer } from './detect-peer.ts'
-export { accessKeySecret, equalProofs, proveKey, signOfflineToken, signToken } from './secrets.ts'
+export { accessKeySecret, equalProofs, memberToken, proveKey, signOfflineToken, signToken } from './secrets.ts'
 export type { CreateLinks, Lane, Links, LinksHandlers, LinksOptions, Peer } from './types.ts'

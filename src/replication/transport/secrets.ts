@@ -37,6 +37,11 @@ export function signToken(key: Uint8Array, token: Uint8Array): Uint8Array {
   return prove(key, 'skein user token', [token])
 }
 
+/** The bearer token that members send with their gRPC calls to a peer URL. */
+export function memberToken(key: Uint8Array): string {
+  return toHex(prove(key, 'skein member token', []))
+}
+
 /** Signs an offline client's access token. Never valid as a user's auth token. */
 export function signOfflineToken(key: Uint8Array, token: Uint8Array): Uint8Array {
   return prove(key, 'skein device token', [token])

@@ -17,7 +17,7 @@ import {
   type ThreadHandlers,
 } from '../../platform/world/node/index.ts'
 
-export type StartOptions = ServerOptions & {
+export type StartOptions = Omit<ServerOptions, 'listeners'> & {
   /**
    * True runs the server in a worker thread, so that a blocked event loop cannot delay heartbeats and cause elections.
    * False runs it in this thread, which saves a few megabytes. Default: a worker thread, unless Skein was bundled and

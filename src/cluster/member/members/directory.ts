@@ -55,6 +55,8 @@ export type DirectoryContext = {
   readonly self: MemberId
   readonly links: Pick<Links, 'setPeers'>
   readonly scheme: string
+  /** If true, a member's peer address does not serve clients. */
+  readonly hasPeerPort?: boolean
   /** Addresses to dial instead of those in the membership, by member name. */
   readonly overrides: Readonly<Record<string, Address>>
   /** The member list from the startup options. */
@@ -67,6 +69,7 @@ export function createDirectory({
   self,
   links,
   scheme,
+  hasPeerPort = false,
   overrides,
   given,
   identity,
@@ -176,7 +179,7 @@ export function createDirectory({
           id,
           name,
           peerUrls: [url(address)],
-          clientUrls: [url(address)],
+          clientUrls: hasPeerPort ? [] : [url(address)],
           isLearner: false,
           // A server that joined is listed as a future voter even before its membership entry is applied locally.
           joining: id === self && identity().joined,
@@ -188,7 +191,7 @@ export function createDirectory({
         const [address] = message.peerUrls.length === 0 ? knownAddresses(view.id, view.name) : []
         if (address === undefined) return message
         const urls = [url(address)]
-        return Object.assign({}, message, { peerUrls: urls, clientUrls: urls })
+        return Object.assign({}, message, { peerUrls: urls, clientUrls: hasPeerPort ? [] : urls })
       })
     },
     mayBeAt(address, id) {

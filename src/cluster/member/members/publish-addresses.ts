@@ -19,7 +19,7 @@ export type MemberAttributes = {
   readonly id: MemberId
   readonly name: string
   readonly peerUrl: string
-  readonly clientUrl: string
+  readonly clientUrls: readonly string[]
   readonly instance: Uint8Array
   /** Whether the cluster may still have an earlier address of this server. */
   readonly hasMoved: boolean
@@ -48,19 +48,19 @@ export function publishAttributes(context: PublishingContext): Task {
   const wanted = (): Uint8Array | undefined => {
     const entry = own()
     if (entry === undefined || entry.role === 'leaving') return undefined
-    const { id, name, peerUrl, clientUrl, instance } = card
+    const { id, name, peerUrl, clientUrls, instance } = card
     // A server whose address changed always publishes it: after a restart, its local membership may lack the last
     // published address.
     const tellsPeers = entry.peerUrls.length === 0 || hasMoved
     const isSame =
       entry.name === name &&
-      entry.clientUrls.join() === clientUrl &&
+      entry.clientUrls.join() === clientUrls.join() &&
       entry.instance !== undefined &&
       equalBytes(entry.instance, instance)
     if (isSame && !tellsPeers) return undefined
     const known = entry.peerUrls.includes(peerUrl) ? entry.peerUrls : [peerUrl]
     const peerUrls = tellsPeers ? known : []
-    return encodeMemberChange({ type: 'publish', id, name, peerUrls, clientUrls: [clientUrl], instance })
+    return encodeMemberChange({ type: 'publish', id, name, peerUrls, clientUrls, instance })
   }
 
   const step = (ended: StepDone): void => {

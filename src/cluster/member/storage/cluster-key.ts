@@ -14,20 +14,29 @@ const MAX_FILE_BYTES = 4096
 
 export type ClusterKey = {
   readonly key: Uint8Array
-  /** True if the cluster key was just generated. It must be persisted before the server serves requests. */
+  /** True if the cluster key was just generated or fetched. It must be persisted before the server serves requests. */
   readonly isNew: boolean
   /** A warning for the operator if the configured cluster key differs from the stored one. */
   readonly warning?: string
 }
 
+/** Gets the cluster key from another member. */
+export type FetchKey = (done: (key: Result<Uint8Array>) => void) => void
+
+type KeySources = {
+  readonly given: Uint8Array | undefined
+  readonly fetchKey?: FetchKey | undefined
+  readonly isAlone: boolean
+}
+
 /**
- * Returns the configured cluster key, else the stored one, else generates one for a standalone server. Errors: those of
- * the disk, identity-damaged (unreadable key), invalid-request (no key in a multi-member cluster).
+ * Returns the configured cluster key, else the stored one, else fetches it, or generates one for a standalone server.
+ * Errors: those of the disk and `fetchKey`, identity-damaged (unreadable key), invalid-request (no key in a multi-member cluster).
  */
 export function findClusterKey(
   { disk, random }: Pick<World, 'disk' | 'random'>,
   directory: string,
-  { given, isAlone }: { readonly given: Uint8Array | undefined; readonly isAlone: boolean },
+  { given, fetchKey, isAlone }: KeySources,
   done: (result: Result<ClusterKey>) => void,
 ): void {
   const path = `${directory}/${FILE}`
@@ -37,6 +46,7 @@ export function findClusterKey(
     if (given !== undefined) return done(ok(asGiven(given, kept === undefined ? undefined : { path, kept })))
     if (kept?.length === CLUSTER_KEY_BYTES) return done(ok({ key: kept, isNew: false }))
     if (read.ok) return done(err(damaged(path)))
+    if (fetchKey !== undefined) return fetchKey((key) => done(key.ok ? ok({ key: key.value, isNew: true }) : key))
     if (!isAlone) return done(err(keyMissing()))
     return done(ok({ key: random.bytes(CLUSTER_KEY_BYTES), isNew: true }))
   })

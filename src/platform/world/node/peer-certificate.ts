@@ -23,9 +23,9 @@ export function certificateProblem(
   rules: CertificateRules,
   revocations: Revocations,
 ): string | undefined {
-  const { requestClientCert, allowedCommonNames, allowedHostNames } = rules
+  const { requestClientCert, allowedCommonNames, allowedHostNames, serverHost } = rules
   const hasNames = allowedCommonNames !== undefined || allowedHostNames !== undefined
-  const isDemanded = requestClientCert === true || hasNames
+  const isDemanded = requestClientCert === true || hasNames || serverHost !== undefined
   if (!isDemanded && revocations.serials.size === 0) return undefined
   if (!('getPeerX509Certificate' in socket)) return 'does not speak TLS'
   const { authorized, authorizationError } = socket as TLSSocket
@@ -36,11 +36,22 @@ export function certificateProblem(
   const code = String(authorizationError)
   if (!authorized) return `shows ${which}, which ${REASONS[code] ?? `is not valid (${code})`}`
   if (isRevoked(certificate, revocations)) return `shows ${which}, which was revoked`
+  if (serverHost !== undefined && !isOfServer(certificate, serverHost))
+    return `shows ${which}, which is not that of a server at ${serverHost}`
   const isAllowed =
     !hasNames ||
     allowedCommonNames?.includes(commonNameOf(certificate)) === true ||
     allowedHostNames?.some((name) => isFor(certificate, name)) === true
   return isAllowed ? undefined : `shows ${which}, which has none of the allowed names`
+}
+
+/** OID of extendedKeyUsage's serverAuth (RFC 5280 section 4.2.1.12). */
+const SERVER_AUTH = '1.3.6.1.5.5.7.3.1'
+
+function isOfServer(certificate: X509Certificate, host: string): boolean {
+  // Node.js returns undefined for a certificate without extendedKeyUsage, although its types say string[].
+  const usages = certificate.keyUsage as readonly string[] | undefined
+  return usages?.includes(SERVER_AUTH) !== false && isFor(certificate, host)
 }
 
 /** Returns the certificate's common name, or '' if it has none or several, so that it identifies no user. */

@@ -1,0 +1,146 @@
+/**
+ * Hands the cluster key to new members, for tools such as kubeadm that distribute only certificates.
+ *
+ * A trusted certificate is not enough, because one CA usually signs those of clients too. The caller must name the peer
+ * address of a member that has never started, and show a server certificate for that address's host.
+ */
+import type { Failure, Result } from '../platform/base/index.ts'
+import { EMPTY, err, failure, ok } from '../platform/base/index.ts'
+import { toStatus } from '../api/etcd/index.ts'
+import type { Call, UnaryHandler } from '../api/listener/index.ts'
+import { classifyFailure, createServerConnection } from '../client/index.ts'
+import type { FetchKey, KeyHandover } from '../cluster/member/index.ts'
+import { CLUSTER_KEY_BYTES } from '../cluster/member/index.ts'
+import type { Server } from '../cluster/spaces/index.ts'
+import type { Address, TlsOptions, World } from '../platform/world/index.ts'
+import { addressOfUrl, parseAddress } from '../platform/world/index.ts'
+import type { Member } from '../protocol/etcd/index.ts'
+import { GRPC_STATUS } from '../protocol/http/index.ts'
+import {
+  decodeGetKeyRequest,
+  decodeGetKeyResponse,
+  encodeGetKeyRequest,
+  encodeGetKeyResponse,
+  GET_KEY_PATH,
+} from '../protocol/wire/index.ts'
+
+const CALL_MS = 5_000
+const PAUSE_MS = 500
+const TIMEOUT_MS = 30_000
+
+const HINTS = {
+  add: 'Add it first: etcdctl member add NAME --learner --peer-urls URL, with its --initial-advertise-peer-urls.',
+  replace:
+    'If only the file cluster-key is lost, copy it from the data directory of another member. If the data is lost: etcdctl member remove, etcdctl member add, and start on an empty directory with --initial-cluster-state existing.',
+  certificate:
+    'Give --peer-cert-file a server certificate from the peers’ CA for the host of --initial-advertise-peer-urls.',
+  keyFile:
+    'Copy the file cluster-key from the data directory of another member, and name it with --cluster-key-file. The members of an etcd cannot be joined.',
+} as const
+
+/** The advice for a server that its cluster has refused, by error code. */
+const HINT_OF: Readonly<Partial<Record<Failure['code'], string>>> = {
+  'member-not-found': HINTS.add,
+  'wrong-instance': HINTS.replace,
+  'certificate-refused': HINTS.certificate,
+  unimplemented: HINTS.keyFile,
+}
+
+/** Gives an error at a peer URL the advice that fits etcd's flags and tools. */
+export function withEtcdHint(error: Failure): Failure {
+  return { ...error, hint: HINT_OF[error.code] ?? error.hint }
+}
+
+export function giveKey({ diagnostics }: World, { requests, clusterKey }: Server): UnaryHandler {
+  return (bytes, call) => {
+    const request = decodeGetKeyRequest(bytes)
+    if (!request.ok) return call.fail(toStatus(request.error))
+    const { address } = request.value
+    // The local member list has to do: a new cluster may have no quorum until the caller has the key.
+    return requests.members(false, call.deadlineMs, (list) => {
+      const refusal = list.ok ? refusalOf(call, address, list.value.members) : list.error
+      if (refusal !== undefined) {
+        diagnostics.log('warn', 'cluster-key-refused', { message: refusal.message })
+        return call.fail(toStatus(refusal))
+      }
+      diagnostics.log('info', 'cluster-key-given', { address })
+      return call.respond([encodeGetKeyResponse({ key: clusterKey })])
+    })
+  }
+}
+
+/** The longest host name, and a port. */
+const MAX_ADDRESS_LENGTH = 260
+
+function refusalOf(call: Call, address: Address, members: readonly Member[]): Failure | undefined {
+  const host = address.length > MAX_ADDRESS_LENGTH ? undefined : parseAddress(address)?.host
+  if (host === undefined || !/^[\w.:-]+$/.test(host)) return failure('invalid-request', 'a peer address is HOST:PORT')
+  if (call.isFromServerAt?.(host) !== true)
+    return failure('certificate-refused', `the certificate is not that of a server at ${host}`)
+  const there = members.filter(({ peerUrls }) => peerUrls.some((url) => addressOfUrl(url) === address))
+  if (there.length === 0) return failure('member-not-found', `no member has the peer address ${address}`)
+  // A member publishes its client URLs only after it has stored the key.
+  if (there.some(({ clientUrls }) => clientUrls.length === 0)) return undefined
+  return failure('wrong-instance', `the member at ${address} has run before, and gets the cluster key only once`)
+}
+
+export type KeyRequest = KeyHandover & {
+  /** This server's advertised peer address. */
+  readonly address: Address
+  readonly tls: TlsOptions
+  /** Called once if the first round of requests fails, so that the wait is not silent. */
+  readonly warn: (message: string) => void
+}
+
+/** `isRefusal` is false if the member gave no answer. */
+type Miss = { readonly error: Failure; readonly isRefusal: boolean }
+
+export function fetchKey(world: World, request: KeyRequest): FetchKey {
+  const { otherwise, warn } = request
+  return (done) => {
+    const startMs = world.clock.monotonicMs()
+    const round = (isFirst: boolean): void =>
+      askInTurn(world, request, [], done, (misses) => {
+        const refusals = misses.filter(({ isRefusal }) => isRefusal)
+        const { error } = (refusals[0] ?? misses[0]) as Miss
+        // A refusal proves that the cluster has a key already.
+        if (otherwise === 'generate' && refusals.length === 0) return done(ok(world.random.bytes(CLUSTER_KEY_BYTES)))
+        // A lagging member may not know this one yet, so that refusal is final only if it is everyone's.
+        const isFinal =
+          refusals.length === misses.length || refusals.some((one) => one.error.code !== 'member-not-found')
+        const isLate = otherwise !== 'wait' && world.clock.monotonicMs() - startMs >= TIMEOUT_MS
+        if (isFinal || isLate)
+          return done(err(withEtcdHint({ ...error, message: `no member gave the cluster key: ${error.message}` })))
+        if (isFirst) warn(`it waits for the cluster key from another member: ${error.message}`)
+        return void world.clock.setTimer(PAUSE_MS, () => round(false))
+      })
+    round(true)
+  }
+}
+
+function askInTurn(
+  world: World,
+  request: KeyRequest,
+  misses: readonly Miss[],
+  onKey: (key: Result<Uint8Array>) => void,
+  onNone: (misses: readonly Miss[]) => void,
+): void {
+  const source = request.sources[misses.length]
+  if (source === undefined) return onNone(misses)
+  const connection = createServerConnection(world, source, request.tls, CALL_MS)
+  const message = encodeGetKeyRequest({ address: request.address })
+  const deadlineMs = world.clock.monotonicMs() + CALL_MS
+  return void connection.call({ path: GET_KEY_PATH, metadata: () => new Map(), message, deadlineMs }, (ended) => {
+    connection.close()
+    if (ended.status.code === GRPC_STATUS.ok && ended.outcome === 'answered')
+      return onKey(keyIn(ended.message ?? EMPTY, source))
+    const { error, again } = classifyFailure(source, ended, false)
+    return askInTurn(world, request, [...misses, { error, isRefusal: again === 'never' }], onKey, onNone)
+  })
+}
+
+function keyIn(response: Uint8Array, source: Address): Result<Uint8Array> {
+  const decoded = decodeGetKeyResponse(response)
+  if (decoded.ok && decoded.value.key.length === CLUSTER_KEY_BYTES) return ok(decoded.value.key.slice())
+  return err(failure('protocol-error', `${source} has answered with something else than a cluster key`))
+}

@@ -1,0 +1,97 @@
+/** Opens a server's own ports: one for everything, or separate ones for clients, peers and metrics, as etcd has. */
+import type { Result } from '../platform/base/index.ts'
+import { ok, utf8 } from '../platform/base/index.ts'
+import type { HttpResponse, Port, PortOptions, Services } from '../api/listener/index.ts'
+import { openPort } from '../api/listener/index.ts'
+import type { ListenUrl, ServerOptions } from '../cluster/member/index.ts'
+import type { Server } from '../cluster/spaces/index.ts'
+import type { Address, TlsOptions, World } from '../platform/world/index.ts'
+import { isLoopback } from '../platform/world/index.ts'
+import { detectPeer } from '../replication/transport/index.ts'
+import type { PageFiles } from './console.ts'
+import { consoleOf } from './console.ts'
+import { peerServices } from './peer-port.ts'
+import { closeAll } from './space-ports.ts'
+
+export type PortsContext = {
+  readonly world: World
+  readonly options: ServerOptions
+  readonly server: Server
+  /** The settings of the main port. */
+  readonly port: Omit<PortOptions, 'listen'>
+  /** Everything that the server serves, except the console. */
+  readonly services: Services
+  readonly page: PageFiles | undefined
+}
+
+type Plan = { readonly options: PortOptions; readonly services: Services }
+/** Addresses with the same TLS settings, which one port serves. */
+type Group = Pick<PortOptions, 'listen' | 'tls'> & { readonly alsoListen: readonly Address[] }
+
+const ONLY_METRICS: HttpResponse = {
+  status: 404,
+  contentType: 'text/plain',
+  body: utf8('not found: this port serves /health, /livez, /readyz and /metrics\n'),
+}
+
+/** Opens all ports, or none. The first is that of `options.listen`. */
+export function openPorts(context: PortsContext, done: (ports: Result<readonly [Port, ...Port[]]>) => void): void {
+  const opened: Port[] = []
+  const next = ([plan, ...rest]: readonly Plan[]): void => {
+    if (plan === undefined) return done(ok(opened as [Port, ...Port[]]))
+    return openPort(context.world, plan.options, plan.services, detectPeer, (port) => {
+      if (!port.ok) return opened.length === 0 ? done(port) : closeAll(opened, () => done(port))
+      opened.push(port.value)
+      return next(rest)
+    })
+  }
+  next([...clientPorts(context), ...peerPorts(context), ...metricsPorts(context)])
+}
+
+function groupsOf(urls: readonly ListenUrl[], tls: TlsOptions | undefined): readonly Group[] {
+  return [true, false].flatMap((hasTls) => {
+    const [listen, ...alsoListen] = urls.filter((url) => url.hasTls === hasTls).map(({ address }) => address)
+    return listen === undefined ? [] : [{ listen, alsoListen, tls: hasTls ? tls : undefined }]
+  })
+}
+
+function clientPorts({ options, server, port, services, page }: PortsContext): readonly Plan[] {
+  const { clients = [], peers } = options.listeners ?? {}
+  const urls = [{ address: options.listen, hasTls: port.tls !== undefined }, ...clients]
+  return groupsOf(urls, port.tls).map((group, at) => {
+    // The most exposed address decides whether the console is served.
+    const listen = group.alsoListen.find((address) => !isLoopback(address)) ?? group.listen
+    const console = consoleOf({ ...options, listen }, group.tls, server.requests, page)
+    const peer = at === 0 && peers === undefined ? services.peer : undefined
+    // As in etcd, the host whitelist guards only requests without TLS.
+    const { hostWhitelist: _, ...unlisted } = services
+    return {
+      options: { ...port, ...group },
+      services: { ...(group.tls === undefined ? services : unlisted), console, peer },
+    }
+  })
+}
+
+function peerPorts({ world, options, server, port, services }: PortsContext): readonly Plan[] {
+  const { peers } = options.listeners ?? {}
+  if (peers === undefined) return []
+  const [listen, ...alsoListen] = peers.listen
+  // The common name of a member's certificate is no user: forwarded calls carry their client's token.
+  const own = { ...port, listen, alsoListen, tls: peers.tls, ignoresCommonNames: true }
+  return [{ options: own, services: peerServices(world, server, peers, services) }]
+}
+
+function metricsPorts({ options, port, services: { http, isProbe, hosts } }: PortsContext): readonly Plan[] {
+  const isServed = (path: string): boolean => path === '/metrics' || (path !== '/version' && isProbe?.(path) === true)
+  const services: Services = {
+    unary: new Map(),
+    http: (method, path, query) => (isServed(path) ? http(method, path, query) : undefined) ?? ONLY_METRICS,
+    ...(isProbe && { isProbe }),
+    ...(hosts && { hosts }),
+    peer: undefined,
+  }
+  return groupsOf(options.listeners?.metrics ?? [], port.tls).map((group) => ({
+    options: { ...port, ...group },
+    services,
+  }))
+}
