@@ -74,7 +74,12 @@ function labelsOf({ path, type }: MethodStats): Labels {
  * Adds each TLS certificate's remaining and total lifetime in seconds. The expiry alert uses their ratio, as lifetimes
  * range from hours to years.
  */
-export function addValidities(to: Metrics, validities: PortStats['validities'], wallMs: number): void {
+/** If clients and peers have different certificates, reports the one of each kind that expires first. */
+export function addValidities(to: Metrics, all: PortStats['validities'], wallMs: number): void {
+  const kinds = [...new Set(all.map(({ of }) => of))]
+  const validities = kinds.map((kind) =>
+    all.filter(({ of }) => of === kind).reduce((first, one) => (one.untilMs < first.untilMs ? one : first)),
+  )
   const left = 'Time until the certificate or its CA expires.'
   for (const { of, untilMs } of validities) to.gauge('skein_tls_left_seconds', left, (untilMs - wallMs) / 1000, { of })
   const whole = 'Total validity period of the certificate.'

@@ -59,7 +59,7 @@ export function startServer(
   const opened = (opened: Result<Server>): void => {
     if (!opened.ok) return started(opened)
     const server = opened.value
-    let port: Port | undefined
+    let ownPorts: readonly Port[] = []
     let lookNow = (): void => undefined
     const vitals = (): Vitals | undefined => world.vitals?.(options.dataDirectory)
     // Call `vitals` once now, because its first call starts sampling the process metrics.
@@ -89,11 +89,13 @@ export function startServer(
           'This server’s wall clock, as Unix time.',
           world.clock.wallMs() / 1000,
         )
-        if (port !== undefined) {
-          const stats = port.stats()
-          addPort(metrics, stats)
-          addValidities(metrics, stats.validities, world.clock.wallMs())
-        }
+        const stats = ownPorts.map((port) => port.stats())
+        if (stats[0] !== undefined) addPort(metrics, stats[0])
+        addValidities(
+          metrics,
+          stats.flatMap(({ validities }) => validities),
+          world.clock.wallMs(),
+        )
         metrics.gauge('skein_backup_expected', '1 if the server has --expect-backups.', options.expectBackups ? 1 : 0)
         addStorage(metrics, files.figures(), server.spaces.margins())
         if (now !== undefined) addVitals(metrics, now)
@@ -141,8 +143,8 @@ export function startServer(
         },
         (others) => {
           if (!others.ok) return closeAll([main, ...more], () => refuse(others.error))
-          port = main
-          const ports = (): readonly Port[] => [main, ...more, ...others.value.ports()]
+          ownPorts = [main, ...more]
+          const ports = (): readonly Port[] => [...ownPorts, ...others.value.ports()]
           lookNow = startMetricsSampler({ world, server, ports, vitals })
           world.diagnostics.log('info', 'serving', { name: options.name, address: main.address, version: VERSION })
           startDowntimeCounter(server)

@@ -68,7 +68,7 @@ const CLIENT_STREAMING: readonly string[] = ['watch', 'lease/keepalive']
 const SERVER_STREAMING: readonly string[] = [...CLIENT_STREAMING, 'maintenance/snapshot', 'election/observe']
 
 /** The gateway is a gRPC client of etcd's kind, which decides the format of a snapshot (`snapshot.ts`). */
-const GATEWAY_METADATA = new Map([['user-agent', 'grpc-gateway']])
+const GATEWAY_METADATA: ReadonlyMap<string, string> = new Map([['user-agent', 'grpc-gateway']])
 
 const BY_PATH: ReadonlyMap<string, GatewayRoute> = new Map(
   Object.entries(ROUTES).map(([path, line]) => [path, routeOf(path, line)]),

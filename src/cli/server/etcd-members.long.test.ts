@@ -64,7 +64,8 @@ function portsOf(pid: number): readonly number[] {
 test('the peer URL gives the cluster key to an added member, and to no other certificate', { skip }, async (t) => {
   const [authority, foreign] = [createTestCa(t), createTestCa(t, 'foreign')]
   const { ca } = authority
-  const own = authority.issue('member', { usage: 'serverAuth,clientAuth' })
+  const own = authority.issue('member', { usage: 'serverAuth,clientAuth', days: 1 })
+  const server = authority.issue('server', { usage: 'serverAuth' })
   const port = await freePortRange(6)
   const [client, second, peer, metrics, newClient, newPeer] = Array.from(
     { length: 6 },
@@ -72,7 +73,7 @@ test('the peer URL gives the cluster key to an added member, and to no other cer
   ) as [string, string, string, string, string, string]
   const flags = (name: string, clients: string, peers: string, { cert, key }: Pair = own): string[] =>
     `etcd --name=${name} --data-dir=${join(temporary.path, name)} --listen-client-urls=${clients} --advertise-client-urls=${clients}
-    --cert-file=${own.cert} --key-file=${own.key} --trusted-ca-file=${ca} --listen-peer-urls=https://${peers}
+    --cert-file=${server.cert} --key-file=${server.key} --trusted-ca-file=${ca} --listen-peer-urls=https://${peers}
     --peer-cert-file=${cert} --peer-key-file=${key} --peer-trusted-ca-file=${ca} --peer-client-cert-auth`.split(/\s+/)
   const first = startSkein([
     ...flags('a', `https://${client},http://${second}`, peer),
@@ -112,6 +113,11 @@ test('the peer URL gives the cluster key to an added member, and to no other cer
   )
   assert.ok((await call(peer, ca, own, GET_KEY_PATH, request)).endsWith(keyIn('a')))
   assert.match((await skein(joins(refused['a foreign CA']))).stderr, /unknown authority[^]*--peer-cert-file/)
+
+  const left = /^skein_tls_left_seconds\{of="certificate"\} (\d+)/m.exec(
+    await (await fetch(`http://${metrics}/metrics`)).text(),
+  )
+  assert.ok(Number(left?.[1]) <= 86_400, 'the peer certificate expires first')
 
   await plaintext.put('a', 'one')
   await startSkein(joins()).line(/^serving/)

@@ -5,6 +5,7 @@
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { renameSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { freePortRange, skein, startSkein, temporaryDirectory, untilTrue } from '../../../src/cli/cli.testkit.ts'
@@ -70,12 +71,12 @@ test('skein follow takes over the etcd of a running kube-apiserver', { skip }, a
   }
 
   await moreWrites()
-  const [snapshot, data] = [join(temporary.path, 'etcd.db'), join(node.dataDirectory, 'skein')]
+  const [snapshot, data] = [join(temporary.path, 'etcd.db'), join(temporary.path, 'skein')]
   assert.equal((await plane.etcdctl(node.localUrl, `snapshot save ${snapshot}`)).status, 0)
   const spare = `127.0.0.1:${await freePortRange(1)}`
-  const own = ['--data', data, '--name', node.name, '--cluster', `${node.name}=${spare}`]
-  await succeed(['restore', snapshot, '--follow', ...own])
-  const server = startSkein(['server', ...own])
+  const own = ['--data', data, '--name', node.name]
+  await succeed(['restore', snapshot, '--follow', ...own, '--cluster', `${node.name}=${spare}`])
+  const server = startSkein(['server', ...own, '--auto-compaction-retention=0'])
   await server.line(/^serving/)
   const sides = [
     node.localUrl.replace('https://', ''),
@@ -96,7 +97,9 @@ test('skein follow takes over the etcd of a running kube-apiserver', { skip }, a
   server.child.kill('SIGTERM')
   etcd.kill('SIGKILL')
   await Promise.all([server.ended(), once(etcd, 'exit')])
-  await startSkein([...node.args, `--data-dir=${data}`]).line(/^serving/)
+  renameSync(node.dataDirectory, `${node.dataDirectory}.old`)
+  renameSync(data, node.dataDirectory)
+  await startSkein(node.args).line(/^serving/)
 
   await moreWrites()
   await writer.stop()

@@ -184,4 +184,19 @@ export const STORE_MUTANTS: readonly Mutant[] = [
     check: 'watch-previous',
     seeds: 5,
   },
+  {
+    name: 'progress-before-start',
+    mistake: 'a watch is told of progress from before its start revision',
+    edits: [
+      {
+        file: 'src/api/etcd/watch-stream.ts',
+        text: '[startRevision - 1, progressNotify]',
+        replacement: '[0, progressNotify]',
+      },
+    ],
+    test: {
+      file: 'src/api/etcd/watch.test.ts',
+      name: 'requested progress waits until every watch of the stream has started or is cancelled',
+    },
+  },
 ]

@@ -16,4 +16,50 @@ export const TRANSPORT_MUTANTS: readonly Mutant[] = [
     check: 'raft log-matching',
     seeds: 60,
   },
+  {
+    name: 'key-for-any-certificate',
+    mistake: 'every trusted certificate gets the cluster key, also that of a client',
+    edits: [
+      {
+        file: 'src/server/key-handover.ts',
+        text: 'call.isFromServerAt?.(host) !== true',
+        replacement: 'call.isFromServerAt === undefined',
+      },
+    ],
+    test: {
+      file: 'src/server/peer-port.test.ts',
+      name: 'only an added member gets the cluster key, at the peer port, with a certificate for its host',
+    },
+  },
+  {
+    name: 'key-for-started-member',
+    mistake: 'a member that has run before gets the cluster key again',
+    edits: [
+      { file: 'src/server/key-handover.ts', text: 'clientUrls.length === 0', replacement: 'clientUrls.length >= 0' },
+    ],
+    test: {
+      file: 'src/server/peer-port.test.ts',
+      name: 'only an added member gets the cluster key, at the peer port, with a certificate for its host',
+    },
+  },
+  {
+    name: 'second-cluster-key',
+    mistake: 'the first member generates a cluster key although the others have one',
+    edits: [{ file: 'src/server/key-handover.ts', text: ' && refusals.length === 0', replacement: '' }],
+    test: {
+      file: 'src/server/peer-port.test.ts',
+      name: 'a member that lost its disk neither generates a second key nor gets the first',
+    },
+  },
+  {
+    name: 'peer-port-serves-clients',
+    mistake: 'a peer URL answers calls without the token of a member',
+    edits: [
+      { file: 'src/server/peer-port.ts', text: '!isOpen && !isMember(call)', replacement: '!isOpen && call.cancelled' },
+    ],
+    test: {
+      file: 'src/server/peer-port.test.ts',
+      name: 'a peer port without TLS serves members only, and gives no key',
+    },
+  },
 ]
