@@ -54,7 +54,7 @@ export function asMember(connection: ServerConnection, clusterKey: Uint8Array): 
 
 export function createPool(
   world: World,
-  options: ServerOptions,
+  options: Pick<ServerOptions, 'tls' | 'peerTls' | 'listeners'>,
   clusterKey: Uint8Array,
   knowsSums: () => boolean,
 ): Pool {
