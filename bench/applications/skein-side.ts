@@ -7,7 +7,7 @@ import type { Cluster } from '../cluster.ts'
 import type { Side } from './side.ts'
 import { LIMIT, LOCK_SECONDS, SESSION_SECONDS } from './side.ts'
 
-export function skeinSide({ endpoints }: Cluster): Side {
+export function skeinSide({ endpoints }: Cluster, { batched = false }: { readonly batched?: boolean } = {}): Side {
   const connect = (): Client => Skein.connect({ endpoints, timeoutMs: 60_000 })
   const client = connect()
   const queueOf = (one: Client, name: string) => one.queue(name, codecs.json<number>())
@@ -27,6 +27,7 @@ export function skeinSide({ endpoints }: Cluster): Side {
   return {
     push,
     async work(name, workers, onJob) {
+      if (batched) await queueOf(client, name).configure({ batched })
       const clients = Array.from({ length: workers }, connect)
       await Promise.all(clients.map(async (one) => one.get('ready')))
       const all = clients.map((one) => queueOf(one, name).work(async ({ value }) => onJob(value)))

@@ -16,7 +16,11 @@ const WARM_UP_JOBS = 6_000
 const PUSHES_IN_FLIGHT = 50
 const WORKERS: readonly number[] = [10, 50]
 
-type Broker = Pick<Side, 'push' | 'work'> & { readonly pids: readonly number[]; readonly waitMs?: number }
+type Broker = Pick<Side, 'push' | 'work'> & {
+  readonly kind?: string
+  readonly pids: readonly number[]
+  readonly waitMs?: number
+}
 
 export const queues: Section = {
   name: 'queues',
@@ -27,6 +31,7 @@ export const queues: Section = {
     const [rabbit, redis, skein] = [await startRabbitMq(), await startRedis(), await startSkein(3)]
     const brokers: readonly Broker[] = [
       { ...skeinSide(skein), pids: skein.pids, waitMs: CHECKPOINT_WAIT_MS },
+      { ...skeinSide(skein, { batched: true }), kind: 'batched', pids: skein.pids, waitMs: CHECKPOINT_WAIT_MS },
       rabbit,
       { ...redisSide(redis.port), pids: [redis.pid] },
     ]
@@ -37,7 +42,9 @@ export const queues: Section = {
       await inTurns(pools, 1, async ({ round }) => round(warmUpJobs * scale))
       const samples = await inTurns(pools, ROUNDS[effort], async ({ round }) => round(JOBS * scale))
       for (const { stop } of pools) await stop()
-      table.push([`jobs, ${workers} workers`, ...rateCells(samples)])
+      const [ordinary = [], batched = [], ...peers] = samples
+      table.push([`batched queue, ${workers} workers`, ...rateCells([batched, ...peers])])
+      table.push([`ordinary queue, ${workers} workers`, ...rateCells([ordinary, ...peers])])
     }
     return {
       peers: [`RabbitMQ ${rabbit.version}`, `Redis ${redisVersion}`],
@@ -52,8 +59,8 @@ BullMQ uses one Redis with \`appendfsync always\`: durable, but not replicated.`
 type Pool = { readonly round: (jobs: number) => Promise<Sample>; readonly stop: () => Promise<void> }
 
 /** A round lasts until all its pushes are acknowledged and all its jobs have started. */
-async function startWorkers({ push, work, pids, waitMs = 0 }: Broker, workers: number): Promise<Pool> {
-  const queue = `jobs-${workers}`
+async function startWorkers({ push, work, kind = 'jobs', pids, waitMs = 0 }: Broker, workers: number): Promise<Pool> {
+  const queue = `${kind}-${workers}`
   let onJob: (value: number) => void = () => undefined
   let pushed = 0
   const stop = await work(queue, workers, (value) => onJob(value))

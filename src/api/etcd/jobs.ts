@@ -7,7 +7,7 @@ import { toStatus } from './errors.ts'
 import type { WaitingService } from './blocking-call.ts'
 
 export function jobStreams(requests: Requests, waiting: WaitingService): ReadonlyMap<string, StreamHandler> {
-  const awaitJob = waiting.handler(decodeAwaitJobRequest, ({ request: { queue }, call, respond, fail }) => {
+  const awaitJob = waiting.handler(decodeAwaitJobRequest, ({ request: { queue, spare }, call, respond, fail }) => {
     const keys = { key: concatBytes([queue, utf8('/')]), rangeEnd: concatBytes([queue, utf8('0')]) }
     const refusal = requests.lacks('commands') ?? requests.users.refusalOfRead(call, keys)
     if (refusal !== undefined) {
@@ -23,10 +23,14 @@ export function jobStreams(requests: Requests, waiting: WaitingService): Readonl
       leave()
       fail(toStatus(failure('no-leader', 'this server knows no leader')))
     })
-    const leaveLine = requests.awaitJob(queue, () => {
-      unheard()
-      respond(EMPTY)
-    })
+    const leaveLine = requests.awaitJob(
+      queue,
+      () => {
+        unheard()
+        respond(EMPTY)
+      },
+      spare,
+    )
     return leave
   })
   return new Map([[AWAIT_JOB_PATH, awaitJob]])

@@ -21,6 +21,7 @@ import {
   decodeTxnRequest,
   isSerializable,
   isReadOnlyTxn,
+  usesBatches,
 } from '../../protocol/etcd/index.ts'
 import { DO_PATH } from '../../protocol/wire/index.ts'
 import { answer, rejectCall, sessionOf } from './call.ts'
@@ -98,10 +99,14 @@ export function kvHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler
   }
 
   const writeDo = writing('do', costOfTxn)
+  const writeDoBatched = writing('doBatched', costOfTxn)
   const doAll: Use<TxnRequest> = (request, bytes, call) => {
-    const lack = requests.lacks('commands')
-    if (lack === undefined) writeDo(request, bytes, call)
-    else rejectCall(call, lack)
+    const lack = requests.lacks(usesBatches(request) ? 'batches' : 'commands')
+    if (lack !== undefined) rejectCall(call, lack)
+    else if (requests.lacks('batches') !== undefined) writeDo(request, bytes, call)
+    else if (isReadOnlyTxn(request))
+      requests.read(readOf(call, request, false), (result) => answer(requests, call, result))
+    else writeDoBatched(request, bytes, call)
   }
 
   return new Map<string, UnaryHandler>([

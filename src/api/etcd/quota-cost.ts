@@ -5,6 +5,7 @@
 import type { PutRequest, RequestOp, TxnRequest } from '../../protocol/etcd/index.ts'
 
 const PAIR_OVERHEAD_BYTES = 256
+const PACKED_OVERHEAD_BYTES = 4
 /** Bytes that one lease counts against the storage quota. */
 export const LEASE_BYTES = 64
 
@@ -25,6 +26,8 @@ function costOfOps(ops: readonly RequestOp[]): number {
   for (const op of ops) {
     if (op.type === 'put') bytes += costOfPut(op.put)
     else if (op.type === 'txn') bytes += costOfTxn(op.txn)
+    else if (op.type === 'enqueue')
+      bytes += op.enqueue.jobs.reduce((sum, job) => sum + PACKED_OVERHEAD_BYTES + job.length, PAIR_OVERHEAD_BYTES)
   }
   return bytes
 }

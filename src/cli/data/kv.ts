@@ -229,6 +229,9 @@ function plainOp(op: ResponseOp): Record<string, unknown> {
       return { type: 'txn', ...plainTxn(op.txn) }
     case 'take':
       return { type: 'take', jobs: op.take.jobs.length }
+    case 'enqueue':
+    case 'packed':
+      return { type: op.type }
     default:
       return op satisfies never
   }
@@ -255,6 +258,9 @@ function showOp(op: ResponseOp, output: Output): string[] {
       ]
     case 'take':
       return ['', String(op.take.jobs.length)]
+    case 'enqueue':
+    case 'packed':
+      return ['', 'OK']
     default:
       return op satisfies never
   }

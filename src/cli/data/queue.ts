@@ -18,6 +18,8 @@ export const QUEUE_OPTIONS: OptionSpecs = {
   cancel: option('ID', 'cancel a waiting or delayed job (default: none)'),
   pause: flag('stop delivering jobs; active jobs continue'),
   resume: flag('resume delivering jobs'),
+  batched: flag('let jobs without options share keys, for several times the throughput'),
+  unbatched: flag('give every job its own keys again'),
 }
 
 const LISTED = 20
@@ -64,18 +66,21 @@ export async function queue(client: Client, parsed: Parsed, output: Output): Pro
   const forgotten = parsed.text('forget')
   const cancelled = parsed.text('cancel')
   const [pauses, resumes] = [parsed.flag('pause'), parsed.flag('resume')]
-  const asked =
-    [retried, forgotten, cancelled].filter((id) => id !== undefined).length + Number(pauses) + Number(resumes)
+  const [batches, unbatches] = [parsed.flag('batched'), parsed.flag('unbatched')]
+  const asked = [retried, forgotten, cancelled, pauses, resumes, batches, unbatches].filter(
+    (given) => given !== undefined && given !== false,
+  ).length
   const value = parsed.text('value')
   const isMisplaced = value !== undefined && (retried === undefined || retried === 'all')
   if (more.length > 0 || isMisplaced || asked > (name === undefined ? 0 : 1))
     usage(
-      `usage: ${commandName()} queue [NAME] [--retry ID [--value TEXT] | --forget ID | --cancel ID | --pause | --resume]`,
+      `usage: ${commandName()} queue [NAME] [--retry ID [--value TEXT] | --forget ID | --cancel ID | --pause | --resume | --batched | --unbatched]`,
     )
   if (name === undefined) return list(client, output)
   const jobs = client.queue(name, codecs.bytes)
   const isOne = cancelled !== undefined || [retried, forgotten].some((id) => id !== undefined && id !== 'all')
-  if (!isOne) await checkName(client, name, output)
+  // A queue may be made batched before its first job.
+  if (!isOne && !batches) await checkName(client, name, output)
   const changed = value === undefined ? {} : { value: utf8(value) }
   if (retried !== undefined)
     return forEach(jobs, retried, output, 'retried', async (id) => jobs.dead.retry(id, changed))
@@ -83,6 +88,7 @@ export async function queue(client: Client, parsed: Parsed, output: Output): Pro
   if (cancelled !== undefined) return cancel(jobs, cancelled, output)
   if (pauses) await jobs.pause()
   if (resumes) await jobs.resume()
+  if (batches || unbatches) await jobs.configure({ batched: batches })
   await show(jobs, output)
   return EXIT.ok
 }
@@ -157,7 +163,7 @@ async function forEach(
 
 async function show(jobs: JobQueue<Uint8Array>, output: Output): Promise<void> {
   const counts = await jobs.counts()
-  const { paused } = await jobs.settings()
+  const { paused, batched } = await jobs.settings()
   const sinceMs = await jobs.waitingSince()
   const repeated = await jobs.repeated()
   const active = await jobs.active()
@@ -168,12 +174,21 @@ async function show(jobs: JobQueue<Uint8Array>, output: Output): Promise<void> {
     const shown = active.map((job) => ({ ...job, lease: job.lease.toString(16) }))
     const idlers = idle.map((one) => ({ ...one, lease: one.lease.toString(16) }))
     const times = { waitingSinceMs: sinceMs, repeated }
-    return output.object({ ...counts, paused, ...times, atWork: shown, idle: idlers, later: delayed, failed: dead })
+    return output.object({
+      ...counts,
+      paused,
+      batched,
+      ...times,
+      atWork: shown,
+      idle: idlers,
+      later: delayed,
+      failed: dead,
+    })
   }
   const { waiting } = counts
   const oldest = sinceMs === undefined ? '' : ` (the oldest for ${ageOf(sinceMs)})`
   output.print(
-    `${waiting} wait${oldest}, ${counts.active} at work, ${counts.delayed} later, ${counts.dead} dead${paused ? '; the queue is paused' : ''}`,
+    `${waiting} wait${oldest}, ${counts.active} at work, ${counts.delayed} later, ${counts.dead} dead${paused ? '; the queue is paused' : ''}${batched === true ? '; the queue is batched' : ''}`,
   )
   print(
     output,

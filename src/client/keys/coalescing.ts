@@ -45,6 +45,7 @@ const REJECTION_CODES: readonly string[] = [
   'request-too-large',
   'quota-exceeded',
   'folder-full',
+  'unimplemented',
 ]
 
 type Merging = {
@@ -140,7 +141,10 @@ function weigh(request: RequestOp, keys: string[]): number {
       return OPERATION_BYTES + request.deleteRange.key.length
     case 'txn':
       return [...request.txn.success, ...request.txn.failure].reduce((sum, one) => sum + weigh(one, keys), 0)
+    case 'enqueue':
+      return request.enqueue.jobs.reduce((sum, job) => sum + job.length, OPERATION_BYTES)
     case 'none':
+    case 'packed':
     case 'range':
     case 'take':
       return 0

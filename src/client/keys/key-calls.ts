@@ -14,6 +14,7 @@ import {
   encodeTxnRequest,
   RANGE_DEFAULTS,
   isReadOnlyTxn,
+  usesBatches,
 } from '../../protocol/etcd/index.ts'
 import { DO_PATH } from '../../protocol/wire/index.ts'
 import { keysOf, toBytes, withBytes } from '../bytes.ts'
@@ -91,7 +92,7 @@ export function createKeyCalls(call: Call, leases: KeyLeases, clientOf: () => Ke
 /** `txn()` returns a builder; `txn(request)` commits a raw etcd `TxnRequest`. */
 function transactionsOf(call: Call): KeyCalls['txn'] {
   const commit = (request: TxnRequest, options: CallOptions | undefined): Promise<TxnResponse> => {
-    const isOwn = takesJobs(request)
+    const isOwn = takesJobs(request) || usesBatches(request)
     const message = isOwn ? encodeDoRequest(request) : encodeTxnRequest(request)
     const path = isOwn ? DO_PATH : '/etcdserverpb.KV/Txn'
     return call({ path, message, writes: !isReadOnlyTxn(request), decode: decodeTxnResponse }, options)

@@ -106,6 +106,8 @@ const KINDS: Readonly<Record<RequestOp['type'], true>> = {
   deleteRange: true,
   txn: true,
   take: true,
+  enqueue: true,
+  packed: true,
   none: true,
 }
 

@@ -9,11 +9,11 @@ import type { Signals } from '../rpc/abort-signals.ts'
 const OPEN_TIMEOUT_MS = 2_000
 
 /** Resolves when there may be a job or the signal aborts. Rejects if the servers reject it or the client closes. */
-export type AwaitJob = (queue: Uint8Array, signal: AbortSignal) => Promise<void>
+export type AwaitJob = (queue: Uint8Array, signal: AbortSignal, spare?: number) => Promise<void>
 
 /** Creates the long poll for jobs. `closed` aborts when the client closes, which stops the reconnect attempts. */
 export function createJobWaits(servers: StreamServers, signals: Signals, closed: AbortSignal): AwaitJob {
-  return async (queue, signal) =>
+  return async (queue, signal, spare = 0) =>
     new Promise((resolve, reject) => {
       let isOver = signal.aborted
       const end = (tell: () => void): void => {
@@ -27,7 +27,7 @@ export function createJobWaits(servers: StreamServers, signals: Signals, closed:
         path: AWAIT_JOB_PATH,
         openTimeoutMs: () => OPEN_TIMEOUT_MS,
         isWanted: () => !isOver,
-        onOpen: () => stream.send(encodeAwaitJobRequest({ queue })),
+        onOpen: () => stream.send(encodeAwaitJobRequest({ queue, spare })),
         onMessage: () => end(resolve),
         onLost(refusal) {
           if (refusal !== undefined) end(() => reject(new SkeinError(refusal)))

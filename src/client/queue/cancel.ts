@@ -1,20 +1,31 @@
 /** Cancels a waiting or delayed job. */
 import { failure, SkeinError } from '../../platform/base/index.ts'
+import { locateJob } from '../../protocol/wire/index.ts'
+import { commitUnconditionally } from '../keys/unconditional-txn.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import type { CallOptions } from '../types.ts'
 import type { Records } from './key-layout.ts'
 import { dueKey } from './key-layout.ts'
+import { segmentOf } from './packed-listing.ts'
+import { packedOperation } from './packed.ts'
 
 const ATTEMPTS = 16
 
 /** Cancels a job. Resolves with false if a worker has claimed it, or it is neither waiting nor delayed. */
 export async function cancelJob(
   client: StoreCalls,
-  { jobs, claims, later, due, about }: Records,
+  records: Records,
   id: string,
   options?: CallOptions,
 ): Promise<boolean> {
-  let known = await about.get(id, options)
+  const { jobs, claims, later, due, about } = records
+  const { results } = await commitUnconditionally(client, [about.op.get(id), segmentOf(records, id)], options)
+  let [known] = results
+  // A job may leave its segment for its own keys but never returns, so look in that order.
+  if (results[1] !== undefined && locateJob(id) !== undefined) {
+    const packed = await commitUnconditionally(client, [packedOperation(records, 'cancel', { ids: [id] })], options)
+    if (packed.results[0].isChanged) return true
+  }
   for (let attempt = 1; attempt <= ATTEMPTS; attempt++) {
     // A delayed job's due time, from its metadata, is needed to delete its key in the `due/` index.
     const atMs = known?.value.atMs

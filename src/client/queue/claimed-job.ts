@@ -9,14 +9,20 @@ import { stillExists } from '../locks/wait-queue.ts'
 import type { Operation } from '../keys/transaction.ts'
 import type { ClaimAttempt, Taken } from './claims.ts'
 import { claimText } from './claims.ts'
-import { removeWith } from './completed-jobs.ts'
+import { retainWith } from './completed-jobs.ts'
 import { delayOperations } from './delayed-jobs.ts'
 import type { JobMetadata, Records } from './key-layout.ts'
 import { keyIn, attemptsOf, DEFAULT_METADATA } from './key-layout.ts'
+import { packedOperation } from './packed.ts'
 import type { ClaimedJob, Session } from './session.ts'
 import { scheduleLeaseRelease } from './session-lease.ts'
 
-export function claimedJobOf(session: Session, { job, about }: Taken, revision: number, lease: Lease): ClaimedJob {
+export function claimedJobOf(
+  session: Session,
+  { job, about, batch }: Taken,
+  revision: number,
+  lease: Lease,
+): ClaimedJob {
   const { world, records, inHand, endings } = session
   const place = { key: keyIn(records.claims, job.key), token: revision }
   /** The job's AbortController is created lazily, because most handlers never read `job.signal`. */
@@ -36,7 +42,9 @@ export function claimedJobOf(session: Session, { job, about }: Taken, revision: 
     about,
     place,
     lease,
-    held: stillExists(place),
+    held: batch === undefined ? stillExists(place) : { compare: { ...stillExists(place).compare, batch } },
+    batch,
+    isUnpacked: batch === undefined,
     sinceMs: world.clock.wallMs(),
     get signal() {
       controller ??= new AbortController()
@@ -78,22 +86,22 @@ export async function complete(
   all: readonly FinishedJob[],
   next?: ClaimAttempt,
 ): Promise<readonly ClaimedJob[]> {
-  const writes = all.flatMap((done) => endOf(session.records, done))
   const holds = all.map(({ hold }) => hold)
-  const commit = async (removals: readonly Operation<unknown>[]) =>
+  const writes = all.flatMap(({ operations }) => operations)
+  const commit = async (retained: readonly Operation<unknown>[]) =>
     session.client
       .txn()
       .if(...all.map(({ hold }) => hold.held))
-      .do(...writes, ...removals, ...(next?.operations ?? []))
+      .do(...removalsOf(session, holds, retained), ...writes, ...(next?.operations ?? []))
       .commit()
   try {
-    const { succeeded, results, revision } = await removeWith(session, holds, commit)
+    const { succeeded, results, revision } = await retainWith(session, holds, commit)
     // If completing several jobs fails, the response does not say which claim was lost, so treat them all as still
     // held.
     if (succeeded || all.length === 1) for (const { hold } of all) hold.end('the job is done')
     if (!succeeded) throw lost(all.map(({ hold }) => hold.job.key).join(', '))
     if (next === undefined) return []
-    const taken = next.settle(results.slice(writes.length + all.length))
+    const taken = next.settle(results.slice(results.length - next.operations.length))
     return taken.map((one) => claimedJobOf(session, one, revision, next.lease))
   } catch (error) {
     next?.giveUp()
@@ -101,11 +109,45 @@ export async function complete(
   }
 }
 
-/** The writes that accompany a job's removal: claim and metadata deletion, and the application's operations. */
-function endOf({ claims, about }: Records, { hold, operations }: FinishedJob): readonly Operation<unknown>[] {
-  const id = hold.job.key
-  const known = hold.about === undefined ? [] : [about.op.delete(id)]
-  return [claims.op.delete(id), ...known, ...operations]
+/** The operations that remove completed jobs, and write their `retained` records. */
+function removalsOf(
+  { client, records }: Session,
+  holds: readonly ClaimedJob[],
+  retained: readonly Operation<unknown>[],
+): readonly Operation<unknown>[] {
+  const removals: Operation<unknown>[] = []
+  const batches = new Map<string, string[]>()
+  for (const {
+    job: { key: id },
+    about,
+    batch,
+  } of holds) {
+    // The job goes before its claim, or the servers would index it as free in between.
+    if (batch === undefined) removals.push(records.jobs.op.delete(id), records.claims.op.delete(id))
+    else batches.set(batch, [...(batches.get(batch) ?? []), id])
+    if (about !== undefined) removals.push(records.about.op.delete(id))
+  }
+  for (const [batch, ids] of batches) removals.push(packedOperation(records, 'complete', { batch, ids }))
+  const [first, ...others] = removals
+  if (first === undefined || retained.length === 0) return removals
+  // Nest the records with a removal, to leave the transaction's limit to the application.
+  return [
+    client
+      .txn()
+      .do(first, ...retained)
+      .nested(),
+    ...others,
+  ]
+}
+
+/** Gives a packed job its own keys and claim, which everything but completion needs. Does nothing if it was lost. */
+export async function unpack({ client, records }: Session, hold: ClaimedJob): Promise<void> {
+  if (hold.isUnpacked || hold.batch === undefined) return
+  await client
+    .txn()
+    .do(packedOperation(records, 'unpack', { batch: hold.batch, ids: [hold.job.key] }))
+    .commit()
+  hold.isUnpacked = true
 }
 
 /**
@@ -147,6 +189,7 @@ export async function requeue(session: Session, hold: ClaimedJob, how: RequeueOp
   session.list.free.clear()
   hold.end('the job was given back')
   await leaving.leave(hold.place.key, hold.lease, async () => {
+    await unpack(session, hold)
     try {
       await end(operations)
     } catch (error) {
@@ -194,6 +237,7 @@ export async function reportProgress(
   progressJson: string | undefined,
 ): Promise<void> {
   const { client, mark, records } = session
+  await unpack(session, hold)
   const said = claimText(mark, hold.sinceMs, progressJson)
   const put = records.claims.op.put(hold.job.key, said, { lease: hold.lease })
   const { succeeded } = await client.txn().if(hold.held).do(put).commit()

@@ -19,6 +19,8 @@ const DEFAULT_METADATA_BYTES = codecs.json<JobMetadata>().encode(DEFAULT_METADAT
 export type Taken = {
   readonly job: Entry<Uint8Array>
   readonly about: Entry<JobMetadata> | undefined
+  /** The name of the job's batch, if it is packed. */
+  readonly batch?: string | undefined
 }
 
 export type Claimant = {

@@ -30,33 +30,25 @@ const LINE_END = 0x0a
 /** Error codes on which a job is completed without a `done/` record. Completing jobs frees space in a full store. */
 const CANNOT_KEEP: readonly string[] = ['quota-exceeded', 'request-too-large', 'lease-not-found', 'permission-denied']
 
-/** Completes jobs through `commit`, which gets one operation per job that removes (and maybe retains) it. */
-export async function removeWith<T>(
+/** Completes jobs through `commit`, which gets the operations that retain them, if any. */
+export async function retainWith<T>(
   session: Session,
   holds: readonly ClaimedJob[],
-  commit: (removals: readonly Operation<unknown>[]) => Promise<T>,
+  commit: (retained: readonly Operation<unknown>[]) => Promise<T>,
 ): Promise<T> {
-  const { records, client, ttlLeases, world } = session
-  const removals = holds.map(({ job }) => records.jobs.op.delete(job.key))
+  const { records, ttlLeases, world } = session
   const seconds = secondsOf(session.settings.keepDone)
-  if (seconds === undefined) return commit(removals)
+  if (seconds === undefined) return commit([])
   const doneMs = Math.round(world.clock.wallMs())
   let isSent = false
   try {
     return await ttlLeases.withLease(seconds, async (lease) => {
       isSent = true
-      // Nest a job's deletion and its `done/` record in one operation, to leave the transaction's limit to the
-      // application.
-      const keepOne = (hold: ClaimedJob, removal: Operation<unknown>): Operation<unknown> =>
-        client
-          .txn()
-          .do(removal, records.done.op.put(hold.job.key, recordOf(hold, doneMs), { lease }))
-          .nested()
-      return commit(holds.map((hold, i) => keepOne(hold, removals[i] as Operation<unknown>)))
+      return commit(holds.map((hold) => records.done.op.put(hold.job.key, recordOf(hold, doneMs), { lease })))
     })
   } catch (error) {
     if (isSent && !(error instanceof SkeinError && CANNOT_KEEP.includes(error.code))) throw error
-    return commit(removals)
+    return commit([])
   }
 }
 

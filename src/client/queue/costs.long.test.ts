@@ -7,7 +7,7 @@ import { codecs } from '../index.ts'
 import { type Scene, clusterTest } from '../simulated.testkit.ts'
 import { readQueue } from './read-queue.ts'
 import { recordsOf } from './key-layout.ts'
-import { inBothDispatchModes, queueOf, watched } from './workers.testkit.ts'
+import { inEveryDispatchMode, queueOf, watched } from './workers.testkit.ts'
 
 const pushMany = async ({ clients }: Scene, count: number, value = 'a'): Promise<unknown> =>
   Promise.all(Array.from({ length: count }, async () => queueOf(clients[1]).push(value)))
@@ -16,7 +16,7 @@ async function untilEmpty({ simulation, clients }: Scene): Promise<void> {
   while ((await queueOf(clients[1]).size()) > 0) await simulation.sleep(250)
 }
 
-inBothDispatchModes('idle workers make no calls, and stopped ones leave no lease, listener or timer', async (scene) => {
+inEveryDispatchMode('idle workers make no calls, and stopped ones leave no lease, listener or timer', async (scene) => {
   const { simulation, clients } = scene
   const eve = watched(scene)
   const { signal } = new AbortController()
@@ -44,7 +44,7 @@ inBothDispatchModes('idle workers make no calls, and stopped ones leave no lease
   await eve.close()
 })
 
-inBothDispatchModes(
+inEveryDispatchMode(
   'a client that is closed at work leaves no timer, and its workers stop without an error',
   async (scene) => {
     const eve = watched(scene)
@@ -62,7 +62,7 @@ inBothDispatchModes(
   },
 )
 
-inBothDispatchModes(
+inEveryDispatchMode(
   'a busy worker needs about one call for each job, and many that wait get theirs together',
   async (scene) => {
     const eve = watched(scene)
@@ -106,7 +106,7 @@ clusterTest(
   },
 )
 
-inBothDispatchModes(
+inEveryDispatchMode(
   'large jobs that do not fit into one answer are all found by those who ask at once',
   async (scene) => {
     const queue = queueOf(scene.clients[0])
@@ -118,7 +118,7 @@ inBothDispatchModes(
   },
 )
 
-inBothDispatchModes('a worker that is refused asks seldom, and goes on within seconds once it may', async (scene) => {
+inEveryDispatchMode('a worker that is refused asks seldom, and goes on within seconds once it may', async (scene) => {
   const { simulation, clients } = scene
   const { users } = clients[0]
   for (const name of ['root', 'eve']) await users.add(name, 'password')

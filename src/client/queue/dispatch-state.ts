@@ -11,8 +11,10 @@ export type ServerDispatchState = {
   notBeforeMs: number
   /** Whether the servers' last response to a job claim said that no job was free. */
   isEmpty: boolean
-  /** How many more unclaimed jobs the servers' last response reported, capped at 20. */
+  /** How many more unclaimed jobs the servers' last response reported, up to a limit. */
   waiting: number
+  /** How many packed jobs a worker prefetches even from a short queue, because its last ones were so quick. */
+  quickJobs: number
   /** Complete jobs one per transaction until this time, because a batched completion failed. */
   aloneUntilMs: number
   /** Counts the requests for jobs, to make each request's claim marker unique. */
@@ -22,7 +24,16 @@ export type ServerDispatchState = {
 }
 
 export function createServerDispatchState(): ServerDispatchState {
-  return { isOn: false, notBeforeMs: 0, isEmpty: false, waiting: 0, aloneUntilMs: 0, asked: 0, lost: new Map() }
+  return {
+    isOn: false,
+    notBeforeMs: 0,
+    isEmpty: false,
+    waiting: 0,
+    quickJobs: 0,
+    aloneUntilMs: 0,
+    asked: 0,
+    lost: new Map(),
+  }
 }
 
 /** Client state for client-side job dispatch: the cached list of free jobs. */

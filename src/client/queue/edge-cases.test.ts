@@ -9,7 +9,7 @@ import { createServerDispatchState } from './dispatch-state.ts'
 import { recordsOf, DEFAULT_METADATA } from './key-layout.ts'
 import { awaitJobAtServers } from './server-dispatch.ts'
 import { secondsOf, settingsOf } from './settings.ts'
-import { inBothDispatchModes, queueOf, watched } from './workers.testkit.ts'
+import { inEveryDispatchMode, queueOf, watched } from './workers.testkit.ts'
 
 async function all<T>(each: AsyncIterable<T>): Promise<T[]> {
   const found: T[] = []
@@ -42,7 +42,7 @@ clusterTest(
   },
 )
 
-inBothDispatchModes(
+inEveryDispatchMode(
   'finished jobs are kept for their time, large ones without their value',
   async ({ simulation, clients: [client] }) => {
     const queue = queueOf(client)
@@ -83,7 +83,7 @@ clusterTest(
   { beginsAsOlder: true },
 )
 
-inBothDispatchModes(
+inEveryDispatchMode(
   'a delayed job waits while an older client uses its id, and a time without a job goes',
   async ({ simulation, clients: [ann, bob] }) => {
     const { jobs, due } = recordsOf(bob, 'q')
@@ -104,7 +104,7 @@ inBothDispatchModes(
   },
 )
 
-inBothDispatchModes(
+inEveryDispatchMode(
   'a job of a queue within another one is never begun by the wrong worker',
   async ({ clients: [ann, bob] }) => {
     await queueOf(ann).tryTake()
@@ -113,7 +113,7 @@ inBothDispatchModes(
   },
 )
 
-inBothDispatchModes(
+inEveryDispatchMode(
   'a worker in a long queue finds an urgent job within about a second',
   async ({ simulation, clients: [ann, bob] }) => {
     await Promise.all(Array.from({ length: 60 }, async () => queueOf(bob).push('a')))
@@ -127,7 +127,7 @@ inBothDispatchModes(
   },
 )
 
-inBothDispatchModes('a job that takes too long fails once, whatever its function does afterwards', async (scene) => {
+inEveryDispatchMode('a job that takes too long fails once, whatever its function does afterwards', async (scene) => {
   const { simulation } = scene
   const eve = watched(scene)
   const errors: string[] = []
@@ -155,7 +155,7 @@ inBothDispatchModes('a job that takes too long fails once, whatever its function
   await eve.close()
 })
 
-inBothDispatchModes(
+inEveryDispatchMode(
   'a failure and a completion that no server could take are written once one answers again',
   async (scene) => {
     const { simulation, cluster } = scene
@@ -182,7 +182,7 @@ inBothDispatchModes(
   },
 )
 
-inBothDispatchModes(
+inEveryDispatchMode(
   'a job on a lease of the caller ends with it, and the lease outlives its jobs',
   async ({ simulation, clients: [ann, bob] }) => {
     const lease = await ann.grantLease(30)
@@ -192,10 +192,10 @@ inBothDispatchModes(
     const job = await queueOf(ann).take({ lease })
     const waiting = codeOf(queueOf(ann).take({ lease }))
     await simulation.sleep(500)
-    assert.deepEqual(
-      [(await queueOf(bob).active())[0]?.lease, await recordsOf(bob, 'q').workers.scan().all()],
-      [lease.id, []],
-    )
+    assert.equal((await queueOf(bob).active())[0]?.lease, lease.id)
+    // Only a batch of packed jobs puts a worker's key on the caller's lease.
+    const { batched } = await queueOf(bob).settings()
+    assert.equal((await recordsOf(bob, 'q').workers.scan().all()).length, batched === true ? 1 : 0)
     await lease.revoke()
     assert.deepEqual([job.signal.aborted, await codeOf(job.progress(1))], [true, 'lease-lost'])
     assert.notEqual(await waiting, 'ok')

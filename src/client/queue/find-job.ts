@@ -1,4 +1,5 @@
 /** Looks up one job's state and lists waiting jobs and their values, for operators. */
+import { locateJob } from '../../protocol/wire/index.ts'
 import type { Bytes } from '../bytes.ts'
 import { codecs } from '../codec.ts'
 import { commitUnconditionally } from '../keys/unconditional-txn.ts'
@@ -9,7 +10,8 @@ import type { CallOptions } from '../types.ts'
 import type { View } from '../watches/view-types.ts'
 import { readClaim } from './claims.ts'
 import { doneJob } from './completed-jobs.ts'
-import { pushedMs, recordsOf, SETTINGS, attemptsOf, DEFAULT_METADATA } from './key-layout.ts'
+import { CURSOR, pushedMs, recordsOf, SETTINGS, attemptsOf, DEFAULT_METADATA } from './key-layout.ts'
+import { countPackedWith, firstPackedJobs, heldJobsIn, packedValues, segmentOf, waitingIn } from './packed-listing.ts'
 import { settingsOf } from './settings.ts'
 
 export type FoundJob = {
@@ -48,19 +50,36 @@ export async function findJob(client: StoreCalls, queue: Bytes, id: string, opti
     ...([all.op.get(SETTINGS), claims.op.get(id), about.op.get(id), why.op.get(id)] as const),
     ...([counted(jobs.op.get(id)), counted(later.op.get(id)), counted(dead.op.get(id))] as const),
     ...([countBefore(jobs, id), countBefore(claims, id), counted(claims.op.list())] as const),
+    ...([segmentOf(records, id), all.op.get(CURSOR), records.held.op.list()] as const),
   ] as const
   const { results } = await commitUnconditionally(client, reads, options)
-  const [set, claim, known, reason, isReady, isLater, isDead, before, takenBefore, atWork] = results
-  const isPaused = settingsOf(set?.bytes).paused
+  const [set, claim, known, reason, isReady, isLater, isDead, before, takenBefore, claimed, segment, cursor, batches] =
+    results
+  const { paused: isPaused, batched } = settingsOf(set?.bytes)
+  const held = heldJobsIn(batches.entries)
+  const packed = held.find((job) => job.id === id)
+  if (packed !== undefined)
+    return {
+      state: 'active',
+      isPaused,
+      worker: packed.worker,
+      lease: packed.lease,
+      attempt: 1,
+      attempts: DEFAULT_METADATA.attempts,
+    }
   if (isReady > 0 && claim !== undefined) {
     const attempt = known === undefined ? 1 : attemptsOf(known)
     const { worker } = readClaim(claim.value)
     const attempts = known?.value.attempts ?? DEFAULT_METADATA.attempts
     return { state: 'active', isPaused, worker, lease: claim.lease, attempt, attempts }
   }
-  if (isReady > 0) {
-    const place = IN_ORDER.test(id) ? Math.max(0, before - takenBefore) : undefined
-    return { state: 'waiting', isPaused, before: place, atWork }
+  if (isReady > 0 || waitingIn(segment, cursor).some((job) => job.id === id)) {
+    // Packed jobs have priority 0, so all of them precede an id that begins with `~`, and none one with `!`.
+    const limit = locateJob(id) === undefined ? {} : { before: id }
+    const hasPacked = batched !== undefined && IN_ORDER.test(id) && !id.startsWith('!')
+    const ahead = hasPacked ? await countPackedWith(client, records, limit, options) : undefined
+    const place = IN_ORDER.test(id) ? Math.max(0, before - takenBefore) + (ahead?.waiting ?? 0) : undefined
+    return { state: 'waiting', isPaused, before: place, atWork: claimed + held.length }
   }
   if (isLater > 0) return { state: 'delayed', isPaused, atMs: known?.value.atMs, error: known?.value.error }
   if (isDead > 0) {
@@ -95,11 +114,14 @@ export async function waitingJobs(
   queue: Bytes,
   { limit, ...options }: CallOptions & { readonly limit: number },
 ): Promise<readonly WaitingJob[]> {
-  const { jobs, claims } = recordsOf(client, queue)
+  const records = recordsOf(client, queue)
+  const { jobs, claims } = records
+  const packed = await firstPackedJobs(records, limit, options)
   const taken = new Set((await claims.scan({ ...options, keysOnly: true }).all()).map(({ key }) => key))
   const found = await jobs.scan({ ...options, keysOnly: true, limit: limit + taken.size }).all()
-  const free = found.filter(({ key }) => !taken.has(key)).slice(0, limit)
-  return free.map(({ key: id }) => ({ id, sinceMs: pushedMs(id) }))
+  const ids = new Set([...found.map(({ key }) => key), ...packed.map(({ id }) => id)])
+  const free = [...ids].filter((id) => !taken.has(id))
+  return (packed.length === 0 ? free : free.toSorted()).slice(0, limit).map((id) => ({ id, sinceMs: pushedMs(id) }))
 }
 
 /** Jobs whose values are read in one transaction. */
@@ -112,8 +134,9 @@ export async function jobValues(
   ids: readonly string[],
   options?: CallOptions,
 ): Promise<ReadonlyMap<string, Uint8Array>> {
-  const { jobs, later } = recordsOf(client, queue)
-  const values = new Map<string, Uint8Array>()
+  const records = recordsOf(client, queue)
+  const { jobs, later } = records
+  const values = await packedValues(records, ids, options)
   for (let from = 0; from < ids.length; from += VALUES_PER_READ) {
     const reads = ids.slice(from, from + VALUES_PER_READ).flatMap((id) => [later.op.get(id), jobs.op.get(id)])
     const { results } = await commitUnconditionally(client, reads, options)

@@ -11,11 +11,11 @@ import { parseCron } from './cron.ts'
 import { readFreeJobs } from './client-dispatch.ts'
 import { isAssignedTo } from './rendezvous-hash.ts'
 import { recordsOf } from './key-layout.ts'
-import { inBothDispatchModes, queueOf, watched } from './workers.testkit.ts'
+import { inEveryDispatchMode, queueOf, watched } from './workers.testkit.ts'
 
 const HOUR_MS = 3_600_000
 
-inBothDispatchModes(
+inEveryDispatchMode(
   'waiting workers go on within a second after a pause, and after a job was given back or lost',
   async (scene) => {
     const { simulation, clients } = scene
@@ -77,7 +77,7 @@ clusterTest('a missed tick is caught up within an hour, and not later', async ({
   assert.deepEqual([await queueOf(client).size(), (await queueOf(client).take()).value], [1, 'recent'])
 })
 
-inBothDispatchModes(
+inEveryDispatchMode(
   'a job whose writes are refused for good fails, and its worker goes on',
   async ({ simulation, clients: [client], warnings }) => {
     const notes = client.with({ codec: codecs.text, prefix: 'notes/' })
@@ -93,7 +93,7 @@ inBothDispatchModes(
   },
 )
 
-inBothDispatchModes(
+inEveryDispatchMode(
   'the signal of a job that is given back is aborted at once, also while no server answers',
   async (scene) => {
     const { simulation, cluster, clients } = scene
@@ -184,7 +184,7 @@ test('rendezvous hashing assigns each job to exactly one client, evenly', () => 
   assert.ok(owners.every((isOwn) => Math.abs(ids.filter(isOwn).length - 200) < 50))
 })
 
-inBothDispatchModes('a job with a date is not begun before it', async ({ simulation, clients: [client] }) => {
+inEveryDispatchMode('a job with a date is not begun before it', async ({ simulation, clients: [client] }) => {
   const { clock } = simulation.process('ann').world
   const at = new Date(clock.wallMs() + 5_000)
   await queueOf(client).push('a', { at })
@@ -192,7 +192,7 @@ inBothDispatchModes('a job with a date is not begun before it', async ({ simulat
   assert.ok(Math.abs(clock.wallMs() - at.getTime()) < 1_000, `${clock.wallMs() - at.getTime()} ms`)
 })
 
-inBothDispatchModes(
+inEveryDispatchMode(
   'a worker whose claim was removed is told once when it ends the job, and goes on',
   async ({ simulation, clients: [ann, bob] }) => {
     const told: unknown[] = []

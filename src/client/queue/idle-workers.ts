@@ -2,15 +2,15 @@
  * Makes idle workers visible to operators, since an empty queue has no keys. A client with waiting workers writes a
  * `workers/` key under its session lease, so the key expires with them.
  */
+import { leaseName } from '../../protocol/wire/index.ts'
 import { commitUnconditionally } from '../keys/unconditional-txn.ts'
 import { createScope } from '../wait-scope.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import type { CallOptions } from '../types.ts'
 import type { Records } from './key-layout.ts'
+import { heldJobsIn } from './packed-listing.ts'
 import type { Session } from './session.ts'
 import { scheduleLeaseRelease, acquireSessionLease } from './session-lease.ts'
-
-const ID_DIGITS = 16
 
 export type IdleWorker = {
   readonly worker: string | undefined
@@ -31,7 +31,7 @@ export function registerIdleWorker(session: Session): void {
       // If the lease expires (in an outage, say) while workers still wait for jobs, register them as idle again.
       if (session.waiters.size > 0) registerIdleWorker(session)
     })
-    await records.workers.put(lease.id.toString(16).padStart(ID_DIGITS, '0'), world.name ?? '', { lease })
+    await records.workers.put(leaseName(lease.id), world.name ?? '', { lease })
   }
   const scope = createScope(world, `showing that workers wait for jobs of ${records.name}`, {})
   // Retry the idle-worker registration, but ignore permanent errors such as a missing permission.
@@ -46,11 +46,15 @@ export function registerIdleWorker(session: Session): void {
 
 export async function idleWorkers(
   client: StoreCalls,
-  { workers, claims }: Records,
+  { workers, claims, held }: Records,
   options?: CallOptions,
 ): Promise<readonly IdleWorker[]> {
-  const { results } = await commitUnconditionally(client, [workers.op.list(), claims.op.list()], options)
-  const busy = new Set(results[1].entries.map(({ lease }) => lease))
+  const { results } = await commitUnconditionally(
+    client,
+    [workers.op.list(), claims.op.list(), held.op.list()],
+    options,
+  )
+  const busy = new Set([...results[1].entries, ...heldJobsIn(results[2].entries)].map(({ lease }) => lease))
   return results[0].entries
     .filter(({ lease }) => !busy.has(lease))
     .map(({ value, lease }) => ({ worker: value === '' ? undefined : value, lease }))

@@ -10,7 +10,9 @@ import type { CallOptions } from '../types.ts'
 import type { View } from '../watches/view-types.ts'
 import { readClaim } from './claims.ts'
 import type { Records, DeadJobMetadata } from './key-layout.ts'
-import { isTick, pushedMs, readDueKey } from './key-layout.ts'
+import { isTick, pushedMs, readDueKey, SETTINGS } from './key-layout.ts'
+import { countPackedWith, firstPackedJobs, heldJobs } from './packed-listing.ts'
+import { settingsOf } from './settings.ts'
 
 /** Dead jobs per page. A page's failure reasons are read in one transaction. */
 const PAGE = 100
@@ -51,10 +53,32 @@ export type DeadJob<T> = {
 /** Counts a queue's jobs by state, without reading their values. */
 export async function countJobs(client: StoreCalls, records: Records, options?: CallOptions): Promise<JobCounts> {
   const { jobs, claims, later, dead } = records
-  const reads = [countOf(jobs), countOf(claims), countOf(later), countOf(dead)] as const
-  const { results } = await commitUnconditionally(client, reads, options)
-  const [ready, active, delayed, failed] = results
-  return { waiting: Math.max(0, ready - active), active, delayed, dead: failed }
+  const reads = [countOf(jobs), countOf(claims), countOf(later), countOf(dead)]
+  const { counts, waiting, held } = await countWithPacked(client, records, reads, options)
+  const [ready = 0, active = 0, delayed = 0, failed = 0] = counts
+  return { waiting: Math.max(0, ready - active) + waiting, active: active + held, delayed, dead: failed }
+}
+
+/** Counts the waiting and the active jobs. */
+export async function countReadyJobs(client: StoreCalls, records: Records, options?: CallOptions): Promise<number> {
+  const { counts, waiting, held } = await countWithPacked(client, records, [countOf(records.jobs)], options)
+  return (counts[0] ?? 0) + waiting + held
+}
+
+/** Runs `reads` and, in a queue that was ever batched, counts the packed jobs at the same revision. */
+async function countWithPacked(
+  client: StoreCalls,
+  records: Records,
+  reads: readonly Operation<number>[],
+  options?: CallOptions,
+): Promise<{ readonly counts: readonly number[]; readonly waiting: number; readonly held: number }> {
+  const [set, ...counts] = (await commitUnconditionally(client, [records.all.op.get(SETTINGS), ...reads], options))
+    .results
+  const packed =
+    settingsOf(set?.bytes).batched === undefined
+      ? undefined
+      : await countPackedWith(client, records, { reads }, options)
+  return packed ?? { counts, waiting: 0, held: 0 }
 }
 
 function countOf<T>(view: View<T>): Operation<number> {
@@ -65,13 +89,16 @@ function countOf<T>(view: View<T>): Operation<number> {
   }
 }
 
-export async function activeJobs({ claims }: Records, options: CallOptions = {}): Promise<readonly ActiveJob[]> {
-  const all: ActiveJob[] = []
-  for await (const { key, bytes, lease } of claims.scan(options)) {
+export async function activeJobs(records: Records, options: CallOptions = {}): Promise<readonly ActiveJob[]> {
+  // By id, because a job may be unpacked between the two reads.
+  const all = new Map<string, ActiveJob>()
+  for (const { id, lease, worker, sinceMs } of await heldJobs(records, options))
+    all.set(id, { id, lease, worker, sinceMs, progress: undefined })
+  for await (const { key, bytes, lease } of records.claims.scan(options)) {
     const { worker, sinceMs, progress } = readClaim(text(bytes))
-    all.push({ id: key, lease, worker, sinceMs, progress })
+    all.set(key, { id: key, lease, worker, sinceMs, progress })
   }
-  return all
+  return [...all.values()]
 }
 
 /** Lists delayed jobs with their due times, earliest first. */
@@ -114,7 +141,13 @@ export async function* deadJobs<T>(
  * The push time (producer's clock) of the oldest waiting job. Ignores jobs with a custom id or a priority, whose ids
  * have no timestamp.
  */
-export async function oldestWaiting({ jobs, claims }: Records, options: CallOptions = {}): Promise<number | undefined> {
+export async function oldestWaiting(records: Records, options: CallOptions = {}): Promise<number | undefined> {
+  const [ownMs, [packed]] = await Promise.all([oldestUnpacked(records, options), firstPackedJobs(records, 1, options)])
+  const times = [ownMs, packed && pushedMs(packed.id)].filter((atMs) => atMs !== undefined)
+  return times.length === 0 ? undefined : Math.min(...times)
+}
+
+async function oldestUnpacked({ jobs, claims }: Records, options: CallOptions): Promise<number | undefined> {
   const taken = new Set((await claims.scan({ ...options, keysOnly: true }).all()).map(({ key }) => key))
   const range = { from: '0', to: '1', keysOnly: true, limit: taken.size + 1 }
   for (const { key } of await jobs.scan({ ...options, ...range }).all()) {

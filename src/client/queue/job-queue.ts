@@ -25,6 +25,8 @@ import { doneJob, doneJobs } from './completed-jobs.ts'
 import type { ClaimedJob, Session } from './session.ts'
 import { cancelJob } from './cancel.ts'
 import { markOf } from './claims.ts'
+import { configureQueue } from './configure.ts'
+import type { Batching } from './packed.ts'
 import { attemptOf, complete, requeue, reportProgress } from './claimed-job.ts'
 import { fail } from './retry-backoff.ts'
 import { idleWorkers } from './idle-workers.ts'
@@ -39,6 +41,7 @@ import { changeSettings, settingsOf } from './settings.ts'
 import {
   activeJobs,
   countJobs,
+  countReadyJobs,
   deadJobs,
   delayedJobs,
   deleteDeadJob,
@@ -76,6 +79,7 @@ export type QueueDependencies = {
 type KnownQueue = {
   readonly records: Records
   readonly pusher: Pusher
+  readonly batching: Batching
   /** The queue's consumer sessions (workers that share a lease), keyed by lease id or TTL. */
   readonly sessions: Map<string, Session>
 }
@@ -90,7 +94,7 @@ const MARK_BYTES = 8
 const CATCH_UP_MS = 3_600_000
 
 const GIVE_BACK: OptionNames<NonNullable<Parameters<Job<unknown>['giveBack']>[0]>> = { delayMs: true }
-const CONFIGURE: OptionNames<Parameters<JobQueue<unknown>['configure']>[0]> = { keepDone: true }
+const CONFIGURE: OptionNames<Parameters<JobQueue<unknown>['configure']>[0]> = { keepDone: true, batched: true }
 
 type WithOutcome = { readonly withOutcome?: boolean }
 
@@ -126,11 +130,16 @@ function withClusterTime({ world, time }: QueueDependencies): ClientEnvironment 
 
 function knownOf({ world, client, heard }: QueueDependencies, name: Bytes): KnownQueue {
   const records = recordsOf(client, name)
-  return { records, pusher: createPusher(world, client, records, heard), sessions: new Map() }
+  const batching = { isOn: false, recheckMs: 0 }
+  return { records, batching, pusher: createPusher(world, client, { records, batching }, heard), sessions: new Map() }
 }
 
 /** Returns the session shared by this client's workers with the same lease TTL, or the same caller-supplied lease. */
-function sessionFor(parts: QueueDependencies, { records, sessions }: KnownQueue, options: HoldOptions): Session {
+function sessionFor(
+  parts: QueueDependencies,
+  { records, batching, sessions }: KnownQueue,
+  options: HoldOptions,
+): Session {
   const { world, client, leaving, ttlLeases, awaitJob } = parts
   checkHold(options)
   const { lease, ttlSeconds } = options
@@ -143,6 +152,7 @@ function sessionFor(parts: QueueDependencies, { records, sessions }: KnownQueue,
     leaving,
     ttlLeases,
     records,
+    batching,
     options,
     awaitJob,
     mark: markOf(world.name, toHex(world.random.bytes(MARK_BYTES))),
@@ -185,7 +195,7 @@ function queueOf<T>(parts: QueueDependencies, known: KnownQueue, codec: Codec<T>
       return startWork(session, async (hold, of) => handle(jobOf(of, hold, codec, warnSparingly)), options)
     },
     async size(options) {
-      return (await client.range({ prefix: keyIn(records.jobs, ''), countOnly: true }, options)).count
+      return countReadyJobs(client, records, options)
     },
     counts: async (options) => countJobs(client, records, options),
     waitingSince: async (options) => oldestWaiting(records, options),
@@ -225,7 +235,7 @@ function queueOf<T>(parts: QueueDependencies, known: KnownQueue, codec: Codec<T>
     },
     async configure(settings, options) {
       warnUnknownOptions(warnSparingly, 'queue.configure', settings, CONFIGURE)
-      await changeSettings(records, { keepDone: settings.keepDone }, options)
+      await configureQueue(client, known, settings, options)
     },
     pause: async (options) => changeSettings(records, { paused: true }, options),
     resume: async (options) => changeSettings(records, { paused: false }, options),

@@ -14,6 +14,8 @@
  *   workers/LEASE  the name of a client with idle workers, attached to its lease
  *   settings       queue-wide settings (`settings.ts`)
  *
+ * A batched queue also has `segments/`, `held/` and `cursor`, which only servers write (protocol/wire/packed-jobs.ts).
+ *
  * 0.1.0 clients know only `jobs/` and `claims/`, and take the smallest unclaimed id. So a job must not be in `jobs/`
  * before it is due, and creating the claim must confer ownership in every version.
  */
@@ -71,12 +73,15 @@ export type Records = {
   readonly ticks: View<string>
   readonly next: View<string>
   readonly workers: View<string>
+  readonly segments: View<Uint8Array>
+  readonly held: View<Uint8Array>
 }
 
 /** The sub-prefixes under a queue's key prefix, as in `QUEUE/jobs/`. */
 export const SECTIONS: readonly string[] = ['jobs', 'claims', 'later', 'due', 'about', 'dead', 'why', 'ticks']
 
 export const SETTINGS = 'settings'
+export const CURSOR = 'cursor'
 
 const REVISION_DIGITS = 16
 const TIME_DIGITS = 15
@@ -108,6 +113,8 @@ export function recordsOf(client: StoreCalls, name: Bytes): Records {
     ticks: view(codecs.text, 'ticks/'),
     next: view(codecs.text, 'next/'),
     workers: view(codecs.text, 'workers/'),
+    segments: view(codecs.bytes, 'segments/'),
+    held: view(codecs.bytes, 'held/'),
   }
 }
 

@@ -18,7 +18,8 @@ const MAX_PAGE = 8_192
 /**
  * Matches a queue's key and captures the queue's name. Every non-empty queue has a key under one of these sub-prefixes.
  */
-const QUEUE_KEY = /^(?:(.*?)\/(?:jobs|why|ticks|done)\/|(.*?)\/(?:due\/(?=\d{15}-)|workers\/(?=[0-9a-f]{16}$)))./s
+const QUEUE_KEY =
+  /^(?:(.*?)\/(?:jobs|why|ticks|done)\/|(.*?)\/(?:due\/(?=\d{15}-)|workers\/(?=[0-9a-f]{16}$)|segments\/(?=\d{16}-[0-9a-f]{14}$)|held\/(?=[0-9a-f]{16}\/)))./s
 
 /** Resolves with the queue names, in key order. */
 export async function listQueues(client: StoreCalls, options: QueuesOptions = {}): Promise<readonly string[]> {

@@ -4,9 +4,9 @@ import { messageOf } from '../../platform/base/index.ts'
 import { codeOf } from '../../platform/base/error-code.testkit.ts'
 import { connectClient } from '../index.ts'
 import { clusterTest } from '../simulated.testkit.ts'
-import { inBothDispatchModes, queueOf } from './workers.testkit.ts'
+import { inEveryDispatchMode, queueOf } from './workers.testkit.ts'
 
-inBothDispatchModes('a job is begun although the answer was lost by which a worker got it', async (scene) => {
+inEveryDispatchMode('a job is begun although the answer was lost by which a worker got it', async (scene) => {
   const { simulation, cluster, clients } = scene
   const [ann, bob] = clients
   const queue = queueOf(ann)
@@ -25,7 +25,7 @@ inBothDispatchModes('a job is begun although the answer was lost by which a work
   assert.equal(await queueOf(bob).size(), 1)
 })
 
-inBothDispatchModes(
+inEveryDispatchMode(
   'who waits for a job keeps waiting while no server answers, and who comes then is told',
   async (scene) => {
     const { simulation, cluster, clients } = scene
@@ -52,7 +52,7 @@ inBothDispatchModes(
   },
 )
 
-inBothDispatchModes(
+inEveryDispatchMode(
   'a worker that has lost its job is told once, and goes on',
   async ({ simulation, clients: [ann, bob] }) => {
     const errors: (readonly [string, string | undefined])[] = []

@@ -1,16 +1,22 @@
 /** Pushes jobs to a queue: immediately, delayed, or as part of a transaction. */
 import { failure, SkeinError } from '../../platform/base/index.ts'
 import { COMPARE_RESULT, COMPARE_TARGET } from '../../protocol/etcd/index.ts'
+import { MAX_PACKED_JOB_BYTES } from '../../protocol/wire/index.ts'
 import { createBatcher } from '../keys/batcher.ts'
 import { merged } from '../keys/coalescing.ts'
 import { checkTypes } from '../option-type-checks.ts'
 import type { ClientEnvironment } from '../wait-scope.ts'
 import type { Comparison, Operation } from '../keys/transaction.ts'
+import { commitUnconditionally } from '../keys/unconditional-txn.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import type { CallOptions } from '../types.ts'
 import { delayOperations } from './delayed-jobs.ts'
+import { enqueueOperation, splitIntoSegments } from './enqueue.ts'
 import type { JobMetadata, Records } from './key-layout.ts'
-import { keyIn, makeId, MAX_PRIORITY, orderOf, DEFAULT_METADATA } from './key-layout.ts'
+import { keyIn, makeId, MAX_PRIORITY, orderOf, DEFAULT_METADATA, SETTINGS } from './key-layout.ts'
+import type { Batching } from './packed.ts'
+import { lacksBatches } from './packed.ts'
+import { settingsOf } from './settings.ts'
 
 export type PushOptions = {
   /** A custom job id, for deduplication: while a job with this id exists, further pushes add nothing. */
@@ -68,6 +74,9 @@ const MAX_JOBS_PER_TXN = 64
 /** The maximum number of batched pushes in flight; further ones wait. */
 const MAX_JOBS_IN_FLIGHT = 10_000
 const SMALL_BYTES = 4_096
+/** How often a producer checks whether its queue has become batched, and how often once `enqueue` was refused. */
+const RECHECK_MS = 5_000
+const REFUSED_RECHECK_MS = 60_000
 
 /**
  * Creates a queue's producer. `heard` returns the latest revision that this client has seen, on which job ids are
@@ -76,7 +85,7 @@ const SMALL_BYTES = 4_096
 export function createPusher(
   world: ClientEnvironment,
   client: StoreCalls,
-  records: Records,
+  { records, batching }: { readonly records: Records; readonly batching: Batching },
   heard: () => ObservedRevision,
 ): Pusher {
   const { clock } = world
@@ -85,6 +94,42 @@ export function createPusher(
 
   const readRevision = async (options?: CallOptions): Promise<number> =>
     (await client.range({ key: keyIn(records.jobs, ''), countOnly: true }, options)).header?.revision ?? 0
+
+  /** Resolves with whether to use `enqueue`, and with the current revision if finding that out has read it. */
+  const readKind = async (
+    options?: CallOptions,
+  ): Promise<{ readonly isBatched: boolean; readonly revision?: number }> => {
+    if (batching.isOn || clock.monotonicMs() < batching.recheckMs) return { isBatched: batching.isOn }
+    try {
+      const { kvs, header } = await client.range({ key: keyIn(records.all, SETTINGS) }, options)
+      const isBatched = settingsOf(kvs[0]?.value).batched === true
+      if (!isBatched) batching.recheckMs = clock.monotonicMs() + RECHECK_MS
+      return { isBatched, revision: header?.revision ?? 0 }
+    } catch (error) {
+      return { isBatched: refused(error) }
+    }
+  }
+  /** Falls back to ordinary pushes if the servers or the user's permissions rule out `enqueue`. Rethrows otherwise. */
+  const refused = (error: unknown): false => {
+    if (!lacksBatches(error) && !(error instanceof SkeinError && error.code === 'permission-denied')) throw error
+    batching.recheckMs = clock.monotonicMs() + REFUSED_RECHECK_MS
+    return (batching.isOn = false)
+  }
+  const enqueueOne = (value: Uint8Array): Operation<PushOutcome> => {
+    const { request, read } = enqueueOperation(records, batching, [value])
+    return { request, read: (response) => ({ id: read(response)[0] as string, isNew: true }) }
+  }
+  /** Pushes one segment, or one job with options. */
+  const pushRun = async (run: readonly Push[]): Promise<readonly Pushed[]> => {
+    const operation = enqueueOperation(
+      records,
+      batching,
+      run.map(({ value }) => value),
+    )
+    const enqueued = run.every(isPackable) && (await merged(client).write(operation).catch(refused))
+    if (enqueued !== false) return enqueued.result.map((id) => ({ id, isNew: true }))
+    return pushInBatches(run, async (part) => (await pushAfter(heard().revision, part)) ?? [])
+  }
 
   /**
    * Pushes jobs with ids based on `revision`. Resolves with undefined if `conditions` fail: another client has pushed
@@ -104,22 +149,39 @@ export function createPusher(
     return result.succeeded ? result.results : undefined
   }
   const pushTogether = createBatcher(async (pushes: readonly Push[]): Promise<readonly Pushed[]> => {
+    const kind = await readKind()
+    if (kind.isBatched) {
+      const runs = splitIntoSegments(pushes, isPackable)
+      return (
+        await Promise.all(runs.map(async (run) => pushRun(run).catch((error: unknown) => run.map(() => ({ error })))))
+      ).flat()
+    }
     const nowMs = clock.monotonicMs()
     const { revision, atMs } = heard()
-    if (pushes.length <= MAX_JOBS_PER_TXN && nowMs - atMs < FRESH_MS && nowMs >= contendedUntilMs) {
+    if (
+      kind.revision === undefined &&
+      pushes.length <= MAX_JOBS_PER_TXN &&
+      nowMs - atMs < FRESH_MS &&
+      nowMs >= contendedUntilMs
+    ) {
       const pushed = await pushAfter(revision, pushes, nothingSince(records, revision))
       if (pushed !== undefined) return pushed
       contendedUntilMs = clock.monotonicMs() + CONTENTION_MS
     }
-    const newest = await readRevision()
+    const newest = kind.revision ?? (await readRevision())
     return pushInBatches(pushes, async (part) => (await pushAfter(newest, part)) ?? [])
   }, MAX_JOBS_IN_FLIGHT)
 
   const pushAlone = async (value: Uint8Array, options: CallOptions & PushOptions): Promise<PushOutcome> => {
+    const kind = isPackable({ value, options }) ? await readKind(options) : undefined
+    const enqueued =
+      kind?.isBatched === true && (await commitUnconditionally(client, [enqueueOne(value)], options).catch(refused))
+    if (enqueued !== false) return enqueued.results[0]
     // Delayed jobs are ordered by due time, so a stale revision in their id is harmless.
     const isNow = startOf(options, clock.wallMs()) === undefined
     const id =
-      options.id ?? makeId(world, isNow ? await readRevision(options) : heard().revision, options.priority ?? 0)
+      options.id ??
+      makeId(world, isNow ? (kind?.revision ?? (await readRevision(options))) : heard().revision, options.priority ?? 0)
     const { results } = await client
       .txn()
       .do(addition(host, id, value, options))
@@ -139,10 +201,18 @@ export function createPusher(
     },
     operation(value, options) {
       checkOptions(options)
+      if (batching.isOn && isPackable({ value, options })) return enqueueOne(value)
       const id = options.id ?? makeId(world, heard().revision, options.priority ?? 0)
       return addition(host, id, value, options)
     },
   }
+}
+
+/** Whether a job can share a key with others: it is small, and has no options. */
+function isPackable({ value, options }: { readonly value: Uint8Array; readonly options: PushTimes }): boolean {
+  const { id, priority, delayMs, at, atMs, attempts, backoffMs, backoffFactor, timeLimitMs } = options
+  const given = id ?? priority ?? delayMs ?? at ?? atMs ?? attempts ?? backoffMs ?? backoffFactor ?? timeLimitMs
+  return given === undefined && value.length <= MAX_PACKED_JOB_BYTES
 }
 
 /** Pushes jobs in concurrent, independent batches. Sequential batches would time out one by one in an outage. */

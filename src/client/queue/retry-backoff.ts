@@ -3,7 +3,7 @@ import { messageOf } from '../../platform/base/index.ts'
 import { delayOperations } from './delayed-jobs.ts'
 import { DEFAULT_METADATA } from './key-layout.ts'
 import type { ClaimedJob, Session } from './session.ts'
-import { attemptOf, lost } from './claimed-job.ts'
+import { attemptOf, lost, unpack } from './claimed-job.ts'
 
 const MAX_BACKOFF_MS = 86_400_000
 const MAX_ERROR_LENGTH = 1_000
@@ -25,6 +25,7 @@ export async function fail(session: Session, hold: ClaimedJob, error: unknown): 
   const next = isDead
     ? [about.op.delete(id), dead.op.put(id, bytes), why.op.put(id, { ...withError, tries })]
     : [about.op.put(id, again), ...delayOperations(records, id, bytes, atMs)]
+  await unpack(session, hold)
   const { succeeded } = await client
     .txn()
     .if(hold.held)

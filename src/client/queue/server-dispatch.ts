@@ -6,6 +6,7 @@
  */
 import { SkeinError, text } from '../../platform/base/index.ts'
 import type { KeyValue, TakeResponse } from '../../protocol/etcd/index.ts'
+import { batchName, leaseName } from '../../protocol/wire/index.ts'
 import type { Entry } from '../keys/entry.ts'
 import type { Lease } from '../lease-types.ts'
 import type { Operation } from '../keys/transaction.ts'
@@ -15,14 +16,17 @@ import type { ClaimAttempt, Taken } from './claims.ts'
 import { readClaim } from './claims.ts'
 import { isNested, nestedIn } from './read-queue.ts'
 import type { JobMetadata } from './key-layout.ts'
+import { packedOperation } from './packed.ts'
 import type { Session } from './session.ts'
 import { acquireSessionLease } from './session-lease.ts'
 import { settingsOf } from './settings.ts'
 
+/** Jobs claimed per transaction; their values share one size-limited response. */
+export const MAX_JOBS_PER_TAKE = 16
 /** How long to use client-side dispatch after the servers rejected `take`, the operation that asks them for jobs. */
 const RETRY_UNSUPPORTED_MS = 60_000
 /** Retry delay while the servers are building the queue's index or have no cluster time yet. */
-const PREPARING_MS = 250
+export const PREPARING_MS = 250
 /** How long a write with an unknown outcome may still be applied. */
 const LOST_MS = 60_000
 
@@ -34,7 +38,7 @@ export async function takeFromServers(
   const { client, world, served } = session
   if (world.clock.monotonicMs() < served.notBeforeMs) return undefined
   if (served.lost.size > 0) await releaseOrphanedClaims(session)
-  const asking = await prepareServerTake(session, most)
+  const asking = await prepareServerTake(session, most, spareFor(session, most))
   try {
     const { results, revision } = await client
       .txn()
@@ -49,6 +53,12 @@ export async function takeFromServers(
   }
 }
 
+/** How many jobs to prefetch beside `most` for the waiting workers. */
+function spareFor({ served, waiters }: Session, most: number): number {
+  if (served.quickJobs === 0 || [...waiters].some(({ prefetched }) => prefetched === undefined)) return 0
+  return Math.min(served.quickJobs, MAX_JOBS_PER_TAKE - most)
+}
+
 /** Resolves when the servers may have a job, or another of this client's workers asks for one. */
 export async function awaitJobAtServers(session: Session): Promise<void> {
   // Another worker may have just found server-side dispatch unavailable.
@@ -58,7 +68,7 @@ export async function awaitJobAtServers(session: Session): Promise<void> {
   // Whatever interrupts the wait for a job, the queue can no longer be assumed empty afterwards.
   session.served.isEmpty = false
   try {
-    await session.awaitJob(session.records.nameBytes, controller.signal)
+    await session.awaitJob(session.records.nameBytes, controller.signal, spareFor(session, 1))
   } catch (error) {
     if (!fallBackIfUnsupported(session, error)) throw error
   } finally {
@@ -71,26 +81,38 @@ export async function awaitJobAtServers(session: Session): Promise<void> {
  * metadata.
  */
 export async function prepareServerTake(session: Session, most: number, spare = 0): Promise<ClaimAttempt> {
-  const { records, world, served, mark } = session
+  const { records, world, served, mark, batching } = session
   const { lease } = await acquireSessionLease(session)
   const own = `${mark}-${served.asked++}`
   const queue = records.nameBytes
   const take: Operation<TakeResponse> = {
-    request: { type: 'take', take: { queue, lease: lease.id, mark: own, most, spare, ttl: 0 } },
+    request: { type: 'take', take: { queue, lease: lease.id, mark: own, most, spare, ttl: 0, packs: batching.isOn } },
     read: (response) => expected(response, 'take').take,
   }
   return {
     lease,
     operations: [take],
     settle([result]) {
-      const { jobs, isPreparing, waiting, settings } = result as TakeResponse
+      const { jobs, isPreparing, waiting, settings, isBatched = false } = result as TakeResponse
       served.isOn = !isPreparing
       if (isPreparing) served.notBeforeMs = world.clock.monotonicMs() + PREPARING_MS
       served.isEmpty = !isPreparing && waiting === 0 && jobs.length < most
       served.waiting = waiting
-      if (!isPreparing) session.settings = settingsOf(settings)
-      const taken = jobs.flatMap(({ job, about }) =>
-        job === undefined ? [] : [{ job: entryIn(records.jobs, job), about: about && aboutOf(session, about) }],
+      if (!isPreparing) {
+        session.settings = settingsOf(settings)
+        batching.isOn = isBatched
+      }
+      const batch = batchName(lease.id, own)
+      const taken = jobs.flatMap(({ job, about, isPacked }) =>
+        job === undefined
+          ? []
+          : [
+              {
+                job: entryIn(records.jobs, job),
+                about: about && aboutOf(session, about),
+                batch: isPacked === true ? batch : undefined,
+              },
+            ],
       )
       const foreign = taken.find(({ job }) => isNested(job.key))
       if (foreign !== undefined) {
@@ -141,5 +163,12 @@ async function releaseOrphanedClaims({ client, records, served, ground, world }:
     const isSame = records.claims.when(key).createRevision.equals(createRevision)
     await client.txn().if(isSame).do(records.claims.op.delete(key)).commit()
   }
+  const prefix = `${leaseName(ground?.lease.id ?? 0n)}/`
+  for await (const { key: batch } of records.held.scan({ from: prefix, to: `${prefix.slice(0, -1)}0`, keysOnly: true }))
+    if (served.lost.has(batch.slice(prefix.length)))
+      await client
+        .txn()
+        .do(packedOperation(records, 'release', { batch }))
+        .commit()
   for (const [mark, untilMs] of served.lost) if (untilMs < nowMs) served.lost.delete(mark)
 }

@@ -19,6 +19,7 @@ import type { FreeList, ServerDispatchState } from './dispatch-state.ts'
 import { createFreeList, createServerDispatchState } from './dispatch-state.ts'
 import type { AwaitJob } from './await-job.ts'
 import type { JobMetadata, Records } from './key-layout.ts'
+import type { Batching } from './packed.ts'
 import type { QueueSettings } from './settings.ts'
 import { settingsOf } from './settings.ts'
 
@@ -30,6 +31,10 @@ export type ClaimedJob = {
   readonly about: Entry<JobMetadata> | undefined
   readonly place: WaiterKey
   readonly held: Comparison
+  /** The name of the job's batch, if it was packed when claimed. The servers may have unpacked it since. */
+  readonly batch: string | undefined
+  /** Whether the job is known to have its own keys. */
+  isUnpacked: boolean
   readonly lease: Lease
   /** Aborted once this worker no longer owns the job. */
   readonly signal: AbortSignal
@@ -51,6 +56,8 @@ export type Waiter = {
   /** Whether the worker waits for a job. If false, its request resolves with undefined when no job is free. */
   readonly waits: boolean
   readonly scope: Scope
+  /** Receives the jobs that were prefetched with the worker's next one. Undefined if it takes only one. */
+  readonly prefetched: ClaimedJob[] | undefined
   /** Whether the queue has been read since the worker asked for a job. */
   wasQueueRead: boolean
   readonly resolve: (hold: ClaimedJob | undefined) => void
@@ -64,6 +71,7 @@ export type Session = {
   /** The TTL leases that expire the records of completed jobs. */
   readonly ttlLeases: TtlLeases
   readonly records: Records
+  readonly batching: Batching
   readonly options: HoldOptions
   /** The unique marker written into the job claims of these workers, to tell them from other clients' claims. */
   readonly mark: string
@@ -96,7 +104,7 @@ export type Session = {
 export function createSession(
   parts: Pick<
     Session,
-    'world' | 'client' | 'leaving' | 'ttlLeases' | 'records' | 'options' | 'mark' | 'forget' | 'awaitJob'
+    'world' | 'client' | 'leaving' | 'ttlLeases' | 'records' | 'batching' | 'options' | 'mark' | 'forget' | 'awaitJob'
   >,
 ): Session {
   return {

@@ -15,6 +15,8 @@ export type QueueSettings = {
   readonly paused: boolean
   /** How long completed jobs are retained; undefined if they are not. */
   readonly keepDone: KeepTime | undefined
+  /** Whether plain jobs share keys, which is several times faster. Absent if the queue was never batched. */
+  readonly batched?: boolean
 }
 
 const UNIT_SECONDS: Readonly<Record<string, number>> = { s: 1, m: 60, h: 3_600, d: 86_400 }
@@ -34,8 +36,12 @@ export function secondsOf(time: unknown): number | undefined {
 export function settingsOf(written: Uint8Array | undefined): QueueSettings {
   // Fast path for missing or empty settings, the common case, on which `JSON.parse` would throw.
   const said = written === undefined || written.length === 0 ? {} : (objectIn(written) ?? {})
-  const { paused, keepDone } = said
-  return { paused: paused === true, keepDone: secondsOf(keepDone) === undefined ? undefined : (keepDone as KeepTime) }
+  const { paused, keepDone, batched } = said
+  return {
+    paused: paused === true,
+    keepDone: secondsOf(keepDone) === undefined ? undefined : (keepDone as KeepTime),
+    ...(typeof batched === 'boolean' && { batched }),
+  }
 }
 
 function objectIn(written: Uint8Array): Readonly<Record<string, unknown>> | undefined {

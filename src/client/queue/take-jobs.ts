@@ -1,5 +1,5 @@
 /** Hands jobs to a client's waiting workers. One transaction claims jobs for several of them at once. */
-import { SkeinError } from '../../platform/base/index.ts'
+import { failure, SkeinError } from '../../platform/base/index.ts'
 import type { WaitOptions } from '../wait-scope.ts'
 import { createScope, isTransient } from '../wait-scope.ts'
 import { commitUnconditionally } from '../keys/unconditional-txn.ts'
@@ -9,22 +9,25 @@ import type { ClaimedJob, Session, Waiter } from './session.ts'
 import { attemptOf, requeue, claimedJobOf, postpone } from './claimed-job.ts'
 import { registerIdleWorker } from './idle-workers.ts'
 import { awaitQueueChange } from './watch-queue.ts'
-import { awaitJobAtServers, takeFromServers } from './server-dispatch.ts'
+import { awaitJobAtServers, MAX_JOBS_PER_TAKE, PREPARING_MS, takeFromServers } from './server-dispatch.ts'
 import { pause, backOff } from './session.ts'
 import { releaseLeaseIfIdle, scheduleLeaseRelease } from './session-lease.ts'
 
-/** Jobs claimed per transaction; their values share one size-limited response. */
-const MAX_JOBS_PER_TAKE = 16
 const BACKOFF = { firstMs: 20, longestMs: 500 } as const
 
-/** Claims a job for a worker. Resolves with undefined only if `waits` is false and no job is free. */
-export async function take(session: Session, options: WaitOptions, waits: boolean): Promise<ClaimedJob | undefined> {
+/** Claims a job for a worker. Resolves with undefined only if `waits` is false and no job is free. Further jobs may be added to `prefetched`. */
+export async function take(
+  session: Session,
+  options: WaitOptions,
+  waits: boolean,
+  prefetched?: ClaimedJob[],
+): Promise<ClaimedJob | undefined> {
   const scope = createScope(session.world, `waiting for a job of ${session.records.name}`, options)
   if (session.options.lease !== undefined) scope.abortOnLeaseLoss(session.options.lease)
   let unsubscribe = (): void => undefined
   try {
     return await new Promise<ClaimedJob | undefined>((resolve, reject) => {
-      const waiter: Waiter = { waits, scope, wasQueueRead: false, resolve, reject }
+      const waiter: Waiter = { waits, scope, prefetched, wasQueueRead: false, resolve, reject }
       const giveUp = (): void => {
         session.waiters.delete(waiter)
         session.wake()
@@ -83,7 +86,8 @@ async function serveOnce(session: Session): Promise<void> {
   const answer = await takeFromServers(session, Math.min(waiters.size, MAX_JOBS_PER_TAKE))
   if (answer === undefined) return claimOnce(session)
   for (const waiter of asking) waiter.wasQueueRead = true
-  for (const one of answer.taken) await handOut(session, claimedJobOf(session, one, answer.revision, answer.lease))
+  const holds = answer.taken.map((one) => claimedJobOf(session, one, answer.revision, answer.lease))
+  for (let hold = holds.shift(); hold !== undefined; hold = holds.shift()) await handOut(session, hold, holds)
   if (served.isEmpty) await nothingFree(session, asking, awaitJobAtServers)
 }
 
@@ -94,6 +98,7 @@ async function claimOnce(session: Session): Promise<void> {
     const asking = [...waiters]
     await readFreeJobs(session)
     for (const waiter of asking) waiter.wasQueueRead = true
+    if (list.free.size === 0 && session.settings.batched === true) return awaitServerDispatch(session)
     if (list.free.size === 0) return nothingFree(session, asking, awaitQueueChange)
   }
   const trying = await attempt(session, Math.min(waiters.size, MAX_JOBS_PER_TAKE))
@@ -107,6 +112,15 @@ async function claimOnce(session: Session): Promise<void> {
     trying.giveUp()
     throw error
   }
+}
+
+/** Only servers hand out packed jobs, so a client that found no other job must ask them again. */
+async function awaitServerDispatch({ served, world, records }: Session): Promise<void> {
+  if (served.notBeforeMs - world.clock.monotonicMs() <= PREPARING_MS) return pause(world, PREPARING_MS)
+  served.notBeforeMs = 0
+  const message = `the queue ${records.name} is batched, and the servers do not hand out its jobs to this client`
+  const hint = `Workers need Skein 0.5.0 on all servers, and permission to read and write ${records.name}/.`
+  throw new SkeinError({ ...failure('unimplemented', message), hint })
 }
 
 /** Resolves when there may be a job. */
@@ -126,12 +140,14 @@ async function waitFor(session: Session, news: WaitForJobs): Promise<void> {
   await news(session)
 }
 
-/** Gives a job to the worker that has waited longest. */
-async function handOut(session: Session, hold: ClaimedJob): Promise<void> {
+/** Gives a job to the worker that has waited longest. The last worker also gets the `rest`, if it prefetches. */
+async function handOut(session: Session, hold: ClaimedJob, rest: ClaimedJob[] = []): Promise<void> {
   if (!(await mayBegin(session, hold))) return
   const [waiter] = session.waiters
   if (waiter === undefined) return requeue(session, hold)
   session.waiters.delete(waiter)
+  if (session.waiters.size === 0 && rest.every(({ about }) => about === undefined))
+    waiter.prefetched?.push(...rest.splice(0))
   waiter.resolve(hold)
 }
 

@@ -2,6 +2,7 @@
 import type { HoldOptions, WaitOptions } from '../wait-scope.ts'
 import type { Comparison, Operation } from '../keys/transaction.ts'
 import type { CallOptions } from '../types.ts'
+import type { QueueConfiguration } from './configure.ts'
 import type { DoneJob } from './completed-jobs.ts'
 import type { IdleWorker } from './idle-workers.ts'
 import type { PushOptions, PushOutcome } from './push.ts'
@@ -105,8 +106,12 @@ export interface JobQueue<T> {
   /**
    * Sets how long the queue retains completed jobs, as in `{ keepDone: '1d' }`; by default it does not. Writes only on
    * a change, so every instance can call it at startup.
+   *
+   * `{ batched: true }` makes jobs without options share keys, for several times the throughput. It rejects with
+   * `unimplemented` on etcd and before an upgrade is finished. `{ batched: false }` resolves once every job has its own
+   * key again. Either leaves `keepDone` alone unless it is given.
    */
-  configure(settings: Pick<QueueSettings, 'keepDone'>, options?: CallOptions): Promise<void>
+  configure(settings: QueueConfiguration, options?: CallOptions): Promise<void>
   /** Resolves with the settings of the queue, which all of its clients share. */
   settings(options?: CallOptions): Promise<QueueSettings>
   /** Resolves with the number of waiting and active jobs. */
@@ -116,8 +121,8 @@ export interface JobQueue<T> {
   /** Lists the jobs that workers have claimed. */
   active(options?: CallOptions): Promise<readonly ActiveJob[]>
   /**
-   * Lists the clients whose workers are all idle, except clients before 0.4.0 and workers on a caller's lease. An
-   * exited client is listed for a few seconds, until its lease expires.
+   * Lists the clients whose workers are all idle, except clients before 0.4.0 and, in an ordinary queue, workers
+   * on a caller's lease. An exited client is listed for a few seconds, until its lease expires.
    */
   idle(options?: CallOptions): Promise<readonly IdleWorker[]>
   /**

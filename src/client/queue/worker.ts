@@ -60,6 +60,8 @@ const PREFETCH_THRESHOLD = 20
 /** A worker prefetches at most one fifth of the free jobs. */
 const PREFETCH_DIVISOR = 5
 const PREFETCH_MS = 60
+/** In a batched queue, a worker prefetches this much work however short the queue is. Waking another takes as long. */
+const QUICK_MS = 5
 /** The maximum number of jobs to prefetch: servers hand out at most 16 per request, including the next job. */
 const MAX_PREFETCH = 15
 /** How long to complete jobs singly after a batched completion failed (two jobs wrote the same key, say). */
@@ -136,7 +138,9 @@ async function runWorker(work: Work): Promise<void> {
   while (!stopping.aborted) {
     const session = sessionOf()
     try {
-      const holds = next.length > 0 ? next : [await take(session, { signal: stopping }, true)]
+      const prefetched: ClaimedJob[] = []
+      const holds =
+        next.length > 0 ? next : [await take(session, { signal: stopping }, true, prefetched), ...prefetched]
       next = []
       next = await processBatch(
         work,
@@ -174,11 +178,15 @@ async function nextOf(session: Session, last: LastBatch): Promise<ClaimAttempt |
 }
 
 /** How many extra jobs to prefetch, estimated from the last batch. */
-function prefetchCount({ served, world }: Session, { jobs, tookMs, writes }: LastBatch): number {
-  if (served.waiting < PREFETCH_THRESHOLD || world.clock.monotonicMs() < served.aloneUntilMs) return 0
+function prefetchCount({ served, batching, world }: Session, { jobs, tookMs, writes }: LastBatch): number {
+  served.quickJobs = 0
+  if (world.clock.monotonicMs() < served.aloneUntilMs) return 0
   // Prefetch only as many jobs as can be completed, with their handlers' operations, in one transaction.
   const fit = MAX_OPERATIONS / (1 + writes / jobs)
-  return Math.floor(Math.min(MAX_PREFETCH, served.waiting / PREFETCH_DIVISOR, (PREFETCH_MS * jobs) / tookMs, fit))
+  const within = (ms: number): number => Math.floor(Math.min(MAX_PREFETCH, (ms * jobs) / tookMs, fit))
+  if (batching.isOn) served.quickJobs = within(QUICK_MS)
+  const share = served.waiting < PREFETCH_THRESHOLD ? 0 : Math.floor(served.waiting / PREFETCH_DIVISOR)
+  return Math.max(served.quickJobs, Math.min(share, within(PREFETCH_MS)))
 }
 
 /** Runs a batch of jobs, and resolves with the next batch if the completing transaction claimed one. */

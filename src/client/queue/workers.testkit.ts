@@ -1,12 +1,16 @@
-/** Test helpers: run a test with both server-side and client-side dispatch, and count a client's calls. */
+/** Test helpers: run a test with server-side dispatch, client-side dispatch and a batched queue, and count a client's calls. */
 import assert from 'node:assert/strict'
 import type { Client, ClientOptions, JobQueue } from '../index.ts'
 import { codecs, connectClient } from '../index.ts'
 import { type Scene, clusterTest } from '../simulated.testkit.ts'
 
-export function inBothDispatchModes(name: string, tell: (scene: Scene) => Promise<void>): void {
+export function inEveryDispatchMode(name: string, tell: (scene: Scene) => Promise<void>): void {
   clusterTest(`${name}, if servers choose`, tell)
   clusterTest(`${name}, if clients choose`, tell, { beginsAsOlder: true })
+  clusterTest(`${name}, in a batched queue`, async (scene) => {
+    await scene.clients[0].put('q/settings', '{"batched":true}')
+    await tell(scene)
+  })
 }
 
 export const queueOf = (client: Client): JobQueue<string> => client.queue('q', codecs.text)

@@ -80,7 +80,7 @@ export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Met
     clusterUsers: replica === home ? users : openUsers(member, home, identity.current.cluster),
     watch: (by, sink) => watchAs(users, replica, by, sink, keys.watch(sink)),
     leases,
-    awaitJob: (queue, wake) => jobs.wait(queue, wake),
+    awaitJob: (queue, wake, spare) => jobs.wait(queue, wake, spare),
     minLeaseTtl: minLeaseTtlSeconds(electionTimeoutMs, heartbeatIntervalMs),
     onLeaderless: (lost) => leaderless.on(lost),
     ...createMemberRequests(member, home, copy),

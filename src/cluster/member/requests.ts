@@ -28,6 +28,7 @@ export type WriteKind =
   | 'txn'
   | 'compact'
   | 'do'
+  | 'doBatched'
   | 'alarm'
   | 'leaseGrant'
   | 'leaseRevoke'
@@ -182,7 +183,7 @@ export interface Requests {
    */
   commonLevel(): number
   /** Calls `wake` once when the queue may have a job. Returns a cancel function. */
-  awaitJob(queue: Uint8Array, wake: () => void): () => void
+  awaitJob(queue: Uint8Array, wake: () => void, spare?: number): () => void
   /** Returns an error if the named feature needs a higher cluster feature level. Never raises the level. */
   lacks(name: GatedFeature): Failure | undefined
   /** Whether the cluster feature level supports lease holder names. */

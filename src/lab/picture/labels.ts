@@ -302,6 +302,10 @@ function describeOp(op: RequestOp): string {
       return `(${describeTxn(op.txn)})`
     case 'take':
       return `take ${op.take.most === 1 ? 'a job' : `${op.take.most} jobs`} of ${show(op.take.queue)}`
+    case 'enqueue':
+      return `enqueue ${op.enqueue.jobs.length} to ${show(op.enqueue.queue)}`
+    case 'packed':
+      return `packed jobs of ${show(op.packed.queue)}`
     case 'none':
       return 'nothing'
     default:

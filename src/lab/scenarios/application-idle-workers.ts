@@ -7,6 +7,7 @@ import type { Worker } from '../../client/index.ts'
 import { codecs, connectClient } from '../../client/index.ts'
 import type { SimServer } from '../cluster.ts'
 import type { Stage } from '../run-case.ts'
+import { isBatchedSeed } from './queue.ts'
 
 const WORKERS = 5
 const VANISHED = 4
@@ -16,7 +17,7 @@ const BEGUN_MS = 1_000
 const TIMEOUT_MS = 10_000
 
 export async function checkIdleWorkers(
-  { simulation }: Stage,
+  { seed, simulation }: Stage,
   servers: readonly SimServer[],
 ): Promise<readonly string[]> {
   // All workers wait for jobs on the same server, which wakes them in FIFO order.
@@ -36,6 +37,7 @@ export async function checkIdleWorkers(
   const pairs = vanished.flatMap((name) => servers.map((server) => [name, server.name] as const))
   for (const [name, server] of pairs) simulation.partition(name, server)
   const owner = connect('rare-owner')
+  if (isBatchedSeed(seed)) await owner.queue('rare', codecs.text).configure({ batched: true })
   await owner.queue('rare', codecs.text).push('alone')
   const pushedMs = simulation.nowMs
   await simulation.sleep(BEGUN_MS)

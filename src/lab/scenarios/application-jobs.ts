@@ -8,6 +8,7 @@ import type { Job, Operation } from '../../client/index.ts'
 import { codecs, connectClient } from '../../client/index.ts'
 import type { Stage } from '../run-case.ts'
 import { drawsOf } from '../sim/keyed-random.ts'
+import { isBatchedSeed } from './queue.ts'
 
 const WORKERS = 2
 const JOBS = 60
@@ -49,6 +50,7 @@ export async function checkJobs({ seed, simulation, cluster }: Stage): Promise<r
   })
   const owner = connect('owner', DONE_MS)
   const queue = owner.queue('work', codecs.text)
+  if (isBatchedSeed(seed)) await queue.configure({ batched: true })
   const until = { isOver: false }
   const silence = async (name: string): Promise<void> => {
     while (!until.isOver) {

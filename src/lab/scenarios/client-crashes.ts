@@ -5,6 +5,7 @@
 import { SkeinError, utf8 } from '../../platform/base/index.ts'
 import { type Client, codecs, connectClient } from '../../client/index.ts'
 import { type Draws, drawsOf } from '../sim/keyed-random.ts'
+import { isBatchedSeed } from './queue.ts'
 import { type Hold, checkTokens, problemsOf } from '../checkers/index.ts'
 import { runCase, several, type Stage } from '../run-case.ts'
 import { drawCase, type Scenario } from '../scenario.ts'
@@ -63,7 +64,7 @@ const ACTIONS: Readonly<Record<string, Action>> = {
   async 'job, then complete'(client, _id, hold) {
     const job = await client.queue('queue', codecs.text).take(options)
     hold(job.token)
-    return job.complete(result(client, job.id))
+    return job.complete(result(client, job.value))
   },
   async 'job, then give back'(client, _id, hold) {
     const job = await client.queue('queue', codecs.text).take(options)
@@ -110,7 +111,11 @@ async function work(state: State, name: string, draws: Draws): Promise<void> {
     const client = connect(stage, name, MAX_WAIT_MS)
     const id = `${name}-${n}`
     const queue = client.queue('queue', codecs.text)
-    const push = queue.push(id, { id }).then(() => pushed.add(id))
+    // Only a job without an id of its own is packed.
+    const added = isBatchedSeed(stage.seed)
+      ? queue.configure({ batched: true }).then(async () => queue.push(id))
+      : queue.push(id, { id })
+    const push = added.then(() => pushed.add(id))
     await Promise.race([push.catch(passOver), simulation.sleep(MAX_WAIT_MS)])
     const act = actions[draws.integer(item + 1, actions.length)] as Action
     await new Promise<void>((resolve) => {
@@ -166,7 +171,7 @@ async function checkReleased({ stage, held, pushed }: State): Promise<void> {
   await get('job', async () => {
     while ((await queue.size()) > 0) {
       const job = await queue.take(heir)
-      await job.complete(result(client, job.id))
+      await job.complete(result(client, job.value))
     }
   })
   await get('results', async () => {

@@ -1,15 +1,24 @@
 /**
  * Job queue workload: clients push jobs, some delayed or with few attempts, and workers fail them or complete them
  * transactionally with a result. Every acknowledged job must end with one result or in the dead-letter queue, and never
- * start early or too often.
+ * start early or too often. By seed, the queue is ordinary, batched, or switched between the two under load.
  */
 import { type Client, codecs, type Job, type JobQueue } from '../../client/index.ts'
 import { SkeinError } from '../../platform/base/index.ts'
+import type { Stage } from '../run-case.ts'
 import type { ScenarioTemplate, OperationContext } from './scenario-template.ts'
 
 type PushedOptions = { readonly notBeforeMs: number; readonly attempts: number }
 
+const KINDS = ['switched', 'ordinary', 'batched'] as const
+
 type State = {
+  readonly kind: (typeof KINDS)[number]
+  /** How often a worker got a packed job, and how often the setting was changed. */
+  readonly reached: { packed: number; switches: number }
+  /** Jobs that `cancel` may have removed, and whether it said so. */
+  readonly cancelled: Map<string, boolean>
+  readonly stillHeld: string[]
   readonly asked: Map<string, PushedOptions>
   readonly acknowledged: Set<string>
   /** Offset of the servers' median wall clock from simulated time, sampled at each job push and take. */
@@ -23,10 +32,14 @@ type State = {
 
 const MAX_DELAY_MS = 2_000
 const MAX_ATTEMPTS = 3
+const MAX_BURST = 6
 /** Tolerance for a client's estimate of cluster time, due to network latency and clock drift. */
 const INEXACT_MS = 700
 /** Timeout of each `take` while the queue is drained at the end, when jobs may still be leased or delayed. */
 const WAIT_LIMIT_MS = 1_000
+
+/** Whether the other scenarios with jobs use a batched queue. */
+export const isBatchedSeed = (seed: number): boolean => seed % 3 === 0
 
 const queueOf = (client: Client): JobQueue<string> => client.queue('jobs', codecs.text)
 
@@ -49,10 +62,58 @@ async function push(
   acknowledged.add(id)
 }
 
-export const QUEUE: ScenarioTemplate<State> = {
+/** Pushes plain jobs at once, so that they share a segment. Cancels one, and pushes one in a transaction that fails. */
+async function pushBurst({ client, id, fraction, integer }: OperationContext, state: State): Promise<void> {
+  const queue = queueOf(client)
+  const values = Array.from({ length: 1 + integer(7, MAX_BURST) }, (_, i) => `${id}.${i}`)
+  for (const value of values) state.asked.set(value, { notBeforeMs: 0, attempts: Number.POSITIVE_INFINITY })
+  const ids = await Promise.all(values.map(async (value) => queue.push(value)))
+  for (const value of values) state.acknowledged.add(value)
+  if (fraction(8) < 0.2) {
+    const at = integer(9, ids.length)
+    const value = values[at] as string
+    state.cancelled.set(value, false)
+    if (await queue.cancel(ids[at] as string)) state.cancelled.set(value, true)
+    else state.cancelled.delete(value)
+  } else if (fraction(8) < 0.4) {
+    const never = client.with({ codec: codecs.text }).when('never').exists()
+    await client
+      .txn()
+      .if(never)
+      .do(queue.op.push(`${id}.unwanted`))
+      .commit()
+  }
+}
+
+/** Takes several jobs at once, so that they share a batch, and ends each in another way. */
+async function takeSeveral({ client, fraction, passedMs }: OperationContext, state: State): Promise<void> {
+  const lease = await client.grantLease(2)
+  const work = async (draw: number): Promise<void> => {
+    const job = await queueOf(client).tryTake({ lease })
+    if (job === undefined) return
+    state.begun.push({ id: job.value, atMs: passedMs() })
+    if (job.held.compare.batch !== undefined) state.reached.packed++
+    // The worker is lost with this job when its lease is revoked below.
+    if (draw < 0.1) return
+    if (draw < 0.2) return job.fail(new Error('drawn'))
+    if (draw < 0.3 && job.value.includes('.')) return job.giveBack()
+    if (draw < 0.4) await job.progress(draw)
+    await complete(client, job)
+    if ((await client.txn().if(job.held).commit()).succeeded) state.stillHeld.push(job.value)
+  }
+  const outcomes = await Promise.allSettled([10, 11, 12, 13].map(async (item) => work(fraction(item))))
+  await lease.revoke()
+  for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason
+}
+
+export const QUEUE: ScenarioTemplate<State, readonly [stage?: Stage]> = {
   name: 'queue',
   summary: 'jobs are pushed and done by whoever is free: each that was acknowledged is completed, and once',
-  begin: () => ({
+  begin: (stage) => ({
+    kind: KINDS[(stage?.seed ?? 1) % KINDS.length] as State['kind'],
+    reached: { packed: 0, switches: 0 },
+    cancelled: new Map(),
+    stillHeld: [],
     asked: new Map(),
     acknowledged: new Set(),
     aheadMs: [],
@@ -62,6 +123,13 @@ export const QUEUE: ScenarioTemplate<State> = {
   }),
   async act(turn, state) {
     const { client, fraction, passedMs, aheadMs } = turn
+    const { kind, reached } = state
+    if (kind !== 'ordinary' && (reached.switches === 0 || (kind === 'switched' && fraction(14) < 0.1))) {
+      await queueOf(client).configure({ batched: kind === 'batched' || reached.switches % 2 === 0 })
+      return void reached.switches++
+    }
+    if (kind !== 'ordinary' && fraction(6) < 0.6)
+      return fraction(0) >= 0.5 ? pushBurst(turn, state) : takeSeveral(turn, state)
     if (fraction(0) >= 0.5) return push(turn, state)
     const job = await queueOf(client).tryTake({ ttlSeconds: 2 })
     if (job === undefined) return undefined
@@ -85,7 +153,8 @@ export const QUEUE: ScenarioTemplate<State> = {
     const written = client.with({ codec: codecs.text, prefix: 'result/' })
     for await (const { key, version } of written.scan()) results.set(key, version)
   },
-  check({ asked, acknowledged, aheadMs, begun, results, dead }) {
+  tally: ({ reached }) => reached,
+  check({ asked, acknowledged, aheadMs, begun, results, dead, cancelled, stillHeld }) {
     // If most servers' clocks leap, delayed jobs may legitimately start early by that much.
     const leapsMs = aheadMs.length > 0 ? Math.max(...aheadMs) - Math.min(...aheadMs) : 0
     const mostEarlyMs = INEXACT_MS + leapsMs
@@ -94,12 +163,16 @@ export const QUEUE: ScenarioTemplate<State> = {
     for (const { id } of begun) tries.set(id, (tries.get(id) ?? 0) + 1)
     return [
       ...[...acknowledged]
-        .filter((id) => !results.has(id) && !dead.has(id))
+        .filter((id) => !results.has(id) && !dead.has(id) && !cancelled.has(id))
         .map((id) => `queue-lost: nobody completed ${id}`),
       ...done.filter(([, times]) => times > 1).map(([id, times]) => `queue-twice: ${id} was completed ${times} times`),
       ...done
         .filter(([id]) => !asked.has(id))
         .map(([id]) => `queue-strange: ${id} was completed, and nobody pushed it`),
+      ...done
+        .filter(([id]) => cancelled.get(id) === true)
+        .map(([id]) => `queue-cancelled: ${id} was cancelled, and completed`),
+      ...stillHeld.map((id) => `queue-held: ${id} was still held after its completion`),
       ...begun
         .filter(({ id, atMs }) => atMs < (asked.get(id)?.notBeforeMs ?? 0) - mostEarlyMs)
         .map(({ id, atMs }) => `queue-early: ${id} was begun ${(asked.get(id)?.notBeforeMs ?? 0) - atMs} ms too early`),

@@ -222,3 +222,16 @@ for (const [name, planet] of RUNS)
     const run = await runScenario(scenario, given, { yieldMacrotask })
     assert.deepEqual(run.problems, [])
   })
+
+for (const [seed, kind, leastSwitches] of [
+  [2, 'batched', 1],
+  [3, 'switched', 3],
+] as const)
+  test(`queue, ${kind}`, async () => {
+    const scenario = scenarioOf('queue')
+    assert.ok(scenario !== undefined)
+    const given = scenario.draw(seed, { planet: 'lan', servers: 3, clients: 3, durationMs: 4_000 })
+    const { problems, tally = {} } = await runScenario(scenario, given, { yieldMacrotask })
+    assert.deepEqual(problems, [])
+    assert.ok((tally['packed'] ?? 0) > 0 && (tally['switches'] ?? 0) >= leastSwitches, JSON.stringify(tally))
+  })

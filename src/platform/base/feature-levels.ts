@@ -33,6 +33,7 @@ export type GatedFeature =
   | 'kept'
   | 'promises'
   | 'restores'
+  | 'batches'
 
 export const LEVELS: Readonly<Record<GatedFeature, number>> = {
   spaces: 1,
@@ -99,6 +100,8 @@ export const LEVELS: Readonly<Record<GatedFeature, number>> = {
    * raises the cluster to this feature level: below it, only keys and values are restored.
    */
   restores: 22,
+  /** Batched queues: `doBatched` commands. No call raises the cluster to this feature level. */
+  batches: 23,
 }
 
 /** The highest feature level that this version supports. Every version supports level 0. */

@@ -11,6 +11,7 @@ import { ProtobufWriter, varintSize, writeVarint } from './protobuf-writer.ts'
 const PREV_KV_TAG = 0x12
 const PREV_KVS_TAG = 0x1a
 const DELETED_TAG = 0x10
+const IS_PACKED = Uint8Array.of(0x18, 1)
 
 /** The encoded size of a length-delimited protobuf field with a one-byte tag and a body of `length` bytes. */
 function fieldSize(length: number): number {
@@ -70,30 +71,34 @@ export function encodeDeleteRangeBody(deleted: number, prevKvs: readonly Uint8Ar
 
 /** Encodes a TakeResponse (claimed queue jobs). Each job and its attempt record (`about`) are encoded KeyValues. */
 export function encodeTakeBody(
-  jobs: readonly { readonly job: Uint8Array; readonly about: Uint8Array | undefined }[],
+  jobs: readonly { readonly job: Uint8Array; readonly about: Uint8Array | undefined; readonly isPacked?: boolean }[],
   rest: Omit<TakeResponse, 'jobs'>,
 ): Uint8Array {
-  const parts = jobs.map(({ job, about }) => {
-    const size = fieldSize(job.length) + (about === undefined ? 0 : fieldSize(about.length))
+  const parts = jobs.map(({ job, about, isPacked }) => {
+    const flag = isPacked === true ? IS_PACKED : EMPTY
+    const size = fieldSize(job.length) + (about === undefined ? 0 : fieldSize(about.length)) + flag.length
     const part = new Uint8Array(fieldSize(size))
     part[0] = KEY_TAG
     const at = writeField(part, writeVarint(part, 1, size), KEY_TAG, job)
     if (about !== undefined) writeField(part, at, PREV_KV_TAG, about)
+    part.set(flag, part.length - flag.length)
     return part
   })
   return concatBytes([...parts, TAKE_RESPONSE.encode({ ...rest, jobs: [] })])
 }
 
-export type ResponseKind = 'range' | 'put' | 'deleteRange' | 'txn' | 'take'
-/** Protobuf tags of ResponseOp's fields. That of `take` has two bytes: 0x82, then the one listed here. */
+export type ResponseKind = 'range' | 'put' | 'deleteRange' | 'txn' | 'take' | 'enqueue' | 'packed'
+/** Protobuf tags of ResponseOp's fields. Those of Skein's operations have two bytes: the one listed here, then 1. */
 const RESPONSE_TAG: Readonly<Record<ResponseKind, number>> = {
   range: 0x0a,
   put: 0x12,
   deleteRange: 0x1a,
   txn: 0x22,
-  take: 0x01,
+  take: 0x82,
+  enqueue: 0x8a,
+  packed: 0x92,
 }
-const TAKE_TAG = 0x82
+const hasLongTag = (kind: ResponseKind): boolean => RESPONSE_TAG[kind] >= 0x80
 
 /** One response of a transaction, encoded with a header of its own. */
 export type EncodedResponseOp = { readonly kind: ResponseKind; readonly response: Uint8Array }
@@ -102,7 +107,7 @@ export type EncodedResponseOp = { readonly kind: ResponseKind; readonly response
 export function encodeTxnBody(succeeded: boolean, responses: readonly EncodedResponseOp[]): Uint8Array {
   let size = succeeded ? 2 : 0
   const sizeOf = ({ kind, response }: EncodedResponseOp): number =>
-    fieldSize(response.length) + (kind === 'take' ? 1 : 0)
+    fieldSize(response.length) + (hasLongTag(kind) ? 1 : 0)
   for (const response of responses) size += fieldSize(sizeOf(response))
   if (size === 0) return EMPTY
   const body = new Uint8Array(size)
@@ -115,8 +120,8 @@ export function encodeTxnBody(succeeded: boolean, responses: readonly EncodedRes
     const { kind, response } = one
     body[at++] = 0x1a
     at = writeVarint(body, at, sizeOf(one))
-    if (kind === 'take') body[at++] = TAKE_TAG
-    at = writeField(body, at, RESPONSE_TAG[kind], response)
+    if (hasLongTag(kind)) body[at++] = RESPONSE_TAG[kind]
+    at = writeField(body, at, hasLongTag(kind) ? 1 : RESPONSE_TAG[kind], response)
   }
   return body
 }

@@ -3,7 +3,8 @@
  * further operations.
  * Source: etcd 3.4 `etcdserverpb/rpc.proto`.
  */
-import { EMPTY, invariant } from '../../platform/base/index.ts'
+import { EMPTY, invariant, text } from '../../platform/base/index.ts'
+import { ENQUEUE_REQUEST, ENQUEUE_RESPONSE, PACKED_REQUEST, PACKED_RESPONSE } from './batched-queue-ops.ts'
 import {
   DELETE_RANGE_REQUEST,
   DELETE_RANGE_RESPONSE,
@@ -83,6 +84,11 @@ const COMPARE: MessageCodec<Compare> = customMessage<Compare>('Compare', {
         case 64:
           if (typed(reader, 'Compare.range_end', BYTES.wireType)) compare.rangeEnd = reader.bytes('Compare.range_end')
           break
+        case BATCH_FIELD:
+          // Never an error: older servers skipped this field, and their logs are replayed.
+          if (reader.wireType === BYTES.wireType) compare.batch = text(reader.bytes('Compare.batch'))
+          else reader.skip('Compare')
+          break
         default:
           reader.skip('Compare')
       }
@@ -94,6 +100,7 @@ const COMPARE: MessageCodec<Compare> = customMessage<Compare>('Compare', {
     COMPARE_KEY_FIELD.write(writer, compare.key)
     if (compare.operand !== undefined) writeOperand(writer, compare.operand)
     COMPARE_RANGE_END_FIELD.write(writer, compare.rangeEnd)
+    if (compare.batch !== undefined) COMPARE_BATCH_FIELD.write(writer, compare.batch)
   },
 })
 
@@ -102,6 +109,8 @@ const COMPARE_RESULT_FIELD = enumField(1)
 const COMPARE_TARGET_FIELD = enumField(2)
 const COMPARE_KEY_FIELD = bytesField(3)
 const COMPARE_RANGE_END_FIELD = bytesField(64)
+const BATCH_FIELD = 100
+const COMPARE_BATCH_FIELD = stringField(BATCH_FIELD)
 
 /** A field of a protobuf oneof is written even if it is zero, because its presence selects the Compare's operand. */
 function writeOperand(writer: ProtobufWriter, operand: NonNullable<Compare['operand']>): void {
@@ -141,13 +150,18 @@ const TAKE_REQUEST: MessageCodec<TakeRequest> = message<TakeRequest>(
     most: int64Field(4),
     ttl: int64Field(5),
     spare: int64Field(6),
+    packs: boolField(7),
   },
   // Reject unknown fields of a `take`: replicas that skipped them would diverge from those that know them.
   { refusesUnknown: true },
 )
 
-/** The protobuf field number of Skein's `take` operation in RequestOp and ResponseOp. etcd's own use 1 to 4. */
+/** The protobuf field numbers of Skein's operations in RequestOp and ResponseOp. etcd's own use 1 to 4. */
 export const TAKE_FIELD = 16
+const ENQUEUE_FIELD = 17
+const PACKED_FIELD = 18
+
+const isExtension = (field: number): boolean => field >= TAKE_FIELD && field <= PACKED_FIELD
 
 /**
  * RequestOp is a oneof: the last field wins, and repeats of one kind merge. With `withExtensions`, Skein's operations are
@@ -162,11 +176,8 @@ function requestOpCodec(withExtensions: boolean, txnCodec: () => MessageCodec<Tx
         if (reader.fieldNumber <= 4) {
           if (typed(reader, 'RequestOp.request', WIRE_TYPE.bytes)) op = readRequest(reader, op, txnCodec())
         } else if (!withExtensions) reader.skip('RequestOp')
-        else if (reader.fieldNumber !== TAKE_FIELD) unknownField(reader, 'RequestOp')
-        else if (typed(reader, 'RequestOp.request', WIRE_TYPE.bytes)) {
-          const take = op.type === 'take' ? op.take : undefined
-          op = { type: 'take', take: TAKE_REQUEST.read(reader, 'RequestOp.request_take', take) }
-        }
+        else if (!isExtension(reader.fieldNumber)) unknownField(reader, 'RequestOp')
+        else if (typed(reader, 'RequestOp.request', WIRE_TYPE.bytes)) op = readRequest(reader, op, txnCodec())
       }
       return op
     },
@@ -183,6 +194,12 @@ function requestOpCodec(withExtensions: boolean, txnCodec: () => MessageCodec<Tx
         case 'take':
           invariant(withExtensions, 'own-operation', 'etcd does not know this operation')
           return messageField(TAKE_FIELD, TAKE_REQUEST).write(writer, op.take)
+        case 'enqueue':
+          invariant(withExtensions, 'own-operation', 'etcd does not know this operation')
+          return messageField(ENQUEUE_FIELD, ENQUEUE_REQUEST).write(writer, op.enqueue)
+        case 'packed':
+          invariant(withExtensions, 'own-operation', 'etcd does not know this operation')
+          return messageField(PACKED_FIELD, PACKED_REQUEST).write(writer, op.packed)
         case 'none':
           return
         default:
@@ -207,6 +224,18 @@ function readRequest(reader: ProtobufReader, before: RequestOp, txnCodec: Messag
       const where = 'RequestOp.request_delete_range'
       return { type: 'deleteRange', deleteRange: DELETE_RANGE_REQUEST.read(reader, where, deleteRange) }
     }
+    case TAKE_FIELD: {
+      const take = before.type === 'take' ? before.take : undefined
+      return { type: 'take', take: TAKE_REQUEST.read(reader, 'RequestOp.request_take', take) }
+    }
+    case ENQUEUE_FIELD: {
+      const enqueue = before.type === 'enqueue' ? before.enqueue : undefined
+      return { type: 'enqueue', enqueue: ENQUEUE_REQUEST.read(reader, 'RequestOp.request_enqueue', enqueue) }
+    }
+    case PACKED_FIELD: {
+      const packed = before.type === 'packed' ? before.packed : undefined
+      return { type: 'packed', packed: PACKED_REQUEST.read(reader, 'RequestOp.request_packed', packed) }
+    }
     default: {
       const txn = before.type === 'txn' ? before.txn : undefined
       return { type: 'txn', txn: txnCodec.read(reader, 'RequestOp.request_txn', txn) }
@@ -217,6 +246,7 @@ function readRequest(reader: ProtobufReader, before: RequestOp, txnCodec: Messag
 const TAKEN_JOB: MessageCodec<TakenJob> = message<TakenJob>('TakenJob', () => ({}), {
   job: messageField(1, KEY_VALUE),
   about: messageField(2, KEY_VALUE),
+  isPacked: boolField(3),
 })
 
 export const TAKE_RESPONSE: MessageCodec<TakeResponse> = message<TakeResponse>(
@@ -229,6 +259,7 @@ export const TAKE_RESPONSE: MessageCodec<TakeResponse> = message<TakeResponse>(
     nextDueMs: int64Field(4),
     timeMs: int64Field(5),
     settings: bytesField(6),
+    isBatched: boolField(7),
   },
 )
 
@@ -238,7 +269,7 @@ const RESPONSE_OP: MessageCodec<ResponseOp> = customMessage<ResponseOp>('Respons
   readFields(reader, before) {
     let op = before
     while (reader.more() && reader.tag('ResponseOp')) {
-      if (reader.fieldNumber > 4 && reader.fieldNumber !== TAKE_FIELD) reader.skip('ResponseOp')
+      if (reader.fieldNumber > 4 && !isExtension(reader.fieldNumber)) reader.skip('ResponseOp')
       else if (typed(reader, 'ResponseOp.response', WIRE_TYPE.bytes)) op = readResponse(reader, op)
     }
     return op
@@ -255,6 +286,10 @@ const RESPONSE_OP: MessageCodec<ResponseOp> = customMessage<ResponseOp>('Respons
         return messageField(4, TXN_RESPONSE).write(writer, op.txn)
       case 'take':
         return messageField(TAKE_FIELD, TAKE_RESPONSE).write(writer, op.take)
+      case 'enqueue':
+        return messageField(ENQUEUE_FIELD, ENQUEUE_RESPONSE).write(writer, op.enqueue)
+      case 'packed':
+        return messageField(PACKED_FIELD, PACKED_RESPONSE).write(writer, op.packed)
       default:
         op satisfies never
     }
@@ -280,6 +315,10 @@ function readResponse(reader: ProtobufReader, before: ResponseOp): ResponseOp {
       const take = before.type === 'take' ? before.take : undefined
       return { type: 'take', take: TAKE_RESPONSE.read(reader, 'ResponseOp.response_take', take) }
     }
+    case ENQUEUE_FIELD:
+      return { type: 'enqueue', enqueue: ENQUEUE_RESPONSE.read(reader, 'ResponseOp.response_enqueue', undefined) }
+    case PACKED_FIELD:
+      return { type: 'packed', packed: PACKED_RESPONSE.read(reader, 'ResponseOp.response_packed', undefined) }
     default: {
       const txn = before.type === 'txn' ? before.txn : undefined
       return { type: 'txn', txn: TXN_RESPONSE.read(reader, 'ResponseOp.response_txn', txn) }

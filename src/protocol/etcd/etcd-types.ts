@@ -4,6 +4,7 @@
  * Lease (signed), member and cluster ids are `bigint`.
  * Source: etcd 3.4 `etcdserverpb/rpc.proto`, `mvccpb/kv.proto`.
  */
+import type { EnqueueRequest, EnqueueResponse, PackedRequest, PackedResponse } from './batched-queue-ops.ts'
 
 export type KeyValue = {
   readonly key: Uint8Array
@@ -80,6 +81,11 @@ export type Compare = {
     | { readonly type: 'value'; readonly value: Uint8Array }
     | { readonly type: 'lease'; readonly lease: bigint }
     | undefined
+  /**
+   * Skein extension for a key `QUEUE/claims/ID`: the batch (`LEASE/MARK`) that stands for this claim while the job is
+   * packed. A server that ignores it finds no claim, so fencing fails safe.
+   */
+  readonly batch?: string
 }
 
 export type RequestOp =
@@ -88,6 +94,8 @@ export type RequestOp =
   | { readonly type: 'deleteRange'; readonly deleteRange: DeleteRangeRequest }
   | { readonly type: 'txn'; readonly txn: TxnRequest }
   | { readonly type: 'take'; readonly take: TakeRequest }
+  | { readonly type: 'enqueue'; readonly enqueue: EnqueueRequest }
+  | { readonly type: 'packed'; readonly packed: PackedRequest }
   | { readonly type: 'none' }
 
 export type ResponseOp =
@@ -96,6 +104,8 @@ export type ResponseOp =
   | { readonly type: 'deleteRange'; readonly deleteRange: DeleteRangeResponse }
   | { readonly type: 'txn'; readonly txn: TxnResponse }
   | { readonly type: 'take'; readonly take: TakeResponse }
+  | { readonly type: 'enqueue'; readonly enqueue: EnqueueResponse }
+  | { readonly type: 'packed'; readonly packed: PackedResponse }
 
 /**
  * Skein's own transaction operation: claims a queue's next unclaimed jobs. Allowed only in the `Do` RPC and its log
@@ -122,10 +132,12 @@ export type TakeRequest = {
    * grants, but workers need a lease to drain the queue.
    */
   readonly ttl: number
+  /** Whether the worker can handle packed jobs. Otherwise the jobs of a batched queue are unpacked for it. */
+  readonly packs?: boolean
 }
 
-/** A claimed job. `about` is the record that counts its attempts, if there is one. */
-export type TakenJob = { readonly job?: KeyValue; readonly about?: KeyValue }
+/** A claimed job. `about` is the record that counts its attempts, if there is one. A packed job has no keys of its own. */
+export type TakenJob = { readonly job?: KeyValue; readonly about?: KeyValue; readonly isPacked?: boolean }
 
 export type TakeResponse = {
   readonly jobs: readonly TakenJob[]
@@ -139,6 +151,8 @@ export type TakeResponse = {
   readonly timeMs: number
   /** The settings of the queue, as clients have written them. Empty if there are none. */
   readonly settings: Uint8Array
+  /** Present if the queue is batched and the cluster supports that. */
+  readonly isBatched?: boolean
 }
 
 export type TxnRequest = {

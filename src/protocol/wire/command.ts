@@ -3,7 +3,7 @@
  * session. The format is persisted and frozen; a change needs a new version number.
  *
  * Little-endian: version u8 (1), kind u8, space u16, flags u8 (1: session, 2: user, 4: time), server u64, incarnation
- * u64, sequence u64, completedBelow u64. Then the time u64, for the kinds `do`, `clock` and `follow`. With a session:
+ * u64, sequence u64, completedBelow u64. Then the time u64, for the kinds in `TIMED`. With a session:
  * id length u8, id, sequence u64. With a user: name length u16, name, revision u64. The rest is the body.
  */
 import type { MemberId, Result, SpaceId } from '../../platform/base/index.ts'
@@ -52,6 +52,8 @@ const KIND = {
   leaseCheckpoints: 8,
   do: 9,
   clock: 10,
+  /** A `do` that also sees the packed jobs of batched queues. Replayed `do` commands must not. */
+  doBatched: 11,
   alarm: 16,
   member: 32,
   space: 33,
@@ -68,13 +70,14 @@ const KINDS: ReadonlyMap<number, CommandKind> = new Map<number, CommandKind>(
 export type CommandKind = keyof typeof KIND
 
 /** Command kinds that the leader stamps with the cluster time. */
-const TIMED: ReadonlySet<CommandKind | undefined> = new Set<CommandKind>(['do', 'clock', 'follow'])
+const TIMED: ReadonlySet<CommandKind | undefined> = new Set<CommandKind>(['do', 'doBatched', 'clock', 'follow'])
 
 /** The cluster feature level (platform/base/feature-levels.ts) required to propose each kind. Unlisted kinds need none. */
 export const COMMAND_LEVELS: Partial<Readonly<Record<CommandKind, number>>> = {
   space: LEVELS.spaces,
   auth: LEVELS.auth,
   do: LEVELS.commands,
+  doBatched: LEVELS.batches,
   clock: LEVELS.times,
   bounds: LEVELS.wide,
   cut: LEVELS.cuts,
@@ -102,7 +105,7 @@ export type Command = {
   readonly session: ClientSession | undefined
   readonly user?: CommandUser | undefined
   /**
-   * Cluster time (Unix milliseconds) at which the leader appended a `do`, `clock` or `follow` command. 0 until the
+   * Cluster time (Unix milliseconds) at which the leader appended a command of a `TIMED` kind. 0 until the
    * leader sets it, or if the leader has no cluster time.
    */
   readonly timeMs?: number
@@ -163,7 +166,7 @@ export function isSpaceCommand(bytes: Uint8Array): boolean {
 
 /** Whether the leader must timestamp this encoded command. */
 export function isTimedCommand(bytes: Uint8Array): boolean {
-  return bytes[1] === KIND.do || bytes[1] === KIND.clock || bytes[1] === KIND.follow
+  return TIMED.has(KINDS.get(bytes[1] ?? 0))
 }
 
 /** Returns a timestamped copy of an encoded command. The original may belong to an entry already in a log. */

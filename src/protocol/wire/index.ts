@@ -455,3 +455,23 @@ export {
   encodeUndeleteResponse,
 } from './objects-versioning.ts'
 export { alwaysWrites, CALL_EFFECTS } from './call-effects.ts'
+export type { Batch, PackedJob, Segment } from './packed-jobs.ts'
+export {
+  batchName,
+  decodeBatch,
+  decodeSegment,
+  encodeBatch,
+  encodeSegment,
+  firstWaiting,
+  isSegmentName,
+  leaseName,
+  locateJob,
+  MAX_PACKED_JOB_BYTES,
+  MAX_SEGMENT_BYTES,
+  MAX_SEGMENT_JOBS,
+  originOf,
+  packedId,
+  parseBatchName,
+  segmentName,
+  siblingId,
+} from './packed-jobs.ts'

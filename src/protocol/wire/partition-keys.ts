@@ -68,6 +68,10 @@ function keysOfOperation(op: RequestOp): readonly KeyInterval[] {
       return keysOfTransaction(op.txn)
     case 'take':
       return [{ key: concatBytes([op.take.queue, utf8('/')]), rangeEnd: EMPTY }]
+    case 'enqueue':
+      return [{ key: concatBytes([op.enqueue.queue, utf8('/')]), rangeEnd: EMPTY }]
+    case 'packed':
+      return [{ key: concatBytes([op.packed.queue, utf8('/')]), rangeEnd: EMPTY }]
     case 'none':
       return []
     default:

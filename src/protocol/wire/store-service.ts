@@ -1,7 +1,7 @@
 /** Skein's extensions to the etcd API. etcd itself returns `unimplemented` for them. */
 import { EMPTY } from '../../platform/base/index.ts'
 import type { MessageCodec } from '../etcd/index.ts'
-import { bytesField, message } from '../etcd/index.ts'
+import { bytesField, message, uint64Field } from '../etcd/index.ts'
 
 /** Like Txn, but the TxnRequest and TxnResponse may also contain Skein's own operations. */
 export const DO_PATH = '/skein.v1.Store/Do'
@@ -12,11 +12,15 @@ export const FINISH_UPGRADE_PATH = '/skein.v1.Server/FinishUpgrade'
 /** Long poll that returns when a queue may have a job. A stream with one request and one empty response. */
 export const AWAIT_JOB_PATH = '/skein.v1.Store/AwaitJob'
 
-type AwaitJobRequest = { readonly queue: Uint8Array }
+type AwaitJobRequest = {
+  readonly queue: Uint8Array
+  /** How many more packed jobs the worker will prefetch, for which no other worker needs to be woken. */
+  readonly spare?: number
+}
 const AWAIT_JOB_REQUEST: MessageCodec<AwaitJobRequest> = message<AwaitJobRequest>(
   'AwaitJobRequest',
   () => ({ queue: EMPTY }),
-  { queue: bytesField(1) },
+  { queue: bytesField(1), spare: uint64Field(2) },
 )
 
 export const decodeAwaitJobRequest: MessageCodec<AwaitJobRequest>['decode'] = AWAIT_JOB_REQUEST.decode

@@ -10,21 +10,24 @@ import type {
   LeaseGrantRequest,
   LeaseRevokeRequest,
   PutRequest,
-  TakeRequest,
   TxnRequest,
 } from '../../protocol/etcd/index.ts'
 import { encodeLeaseGrantResponse } from '../../protocol/etcd/index.ts'
 import type { ClockNote, FollowEntry, LeaseCheckpoints, LeaseExpiry } from '../../protocol/wire/index.ts'
+import { leaseName } from '../../protocol/wire/index.ts'
 import type { CompactionState } from './compaction.ts'
 import { readCompaction, writeCompaction } from './compaction.ts'
 import { applyMirroredRevision } from './etcd-mirror.ts'
 import type { LeaseChange, StoredLeases } from './leases.ts'
 import { MAX_PAIRS_PER_WRITE } from './limits.ts'
+import type { IndexedQueue } from './queue-index.ts'
 import type { RevisionMetadata } from './revision-metadata.ts'
 import { revisionCompacted, revisionInFuture } from './revision-errors.ts'
 import type { Slice, Work } from './time-slice.ts'
 import { CHANGE_STEPS } from './time-slice.ts'
-import { countLostAttempt, soleTake, takeJobs } from './dequeue.ts'
+import { countLostAttempt } from './dequeue.ts'
+import { unpackBatchesOf } from './held-batches.ts'
+import { queueOps, queueToIndex } from './queue-ops.ts'
 import { checkLease, runTransaction } from './transaction.ts'
 import type { StoreContext } from './rollback.ts'
 import type { WrittenChange } from './write.ts'
@@ -36,10 +39,10 @@ export type MvccOperation =
   | { readonly type: 'deleteRange'; readonly request: DeleteRangeRequest }
   | { readonly type: 'txn'; readonly request: TxnRequest }
   /**
-   * A transaction that may contain Skein's `take` (dequeue) operation. `timeMs` is the cluster time, or 0 if not yet
-   * known.
+   * A transaction that may contain Skein's queue operations. `timeMs` is the cluster time, or 0 if not yet known.
+   * Without `withBatches`, as in the logs of older releases, packed jobs are ordinary keys.
    */
-  | { readonly type: 'do'; readonly request: TxnRequest; readonly timeMs: number }
+  | { readonly type: 'do'; readonly request: TxnRequest; readonly timeMs: number; readonly withBatches?: boolean }
   | { readonly type: 'compact'; readonly request: CompactionRequest }
   | { readonly type: 'leaseGrant'; readonly request: LeaseGrantRequest }
   | { readonly type: 'leaseRevoke'; readonly request: LeaseRevokeRequest }
@@ -132,7 +135,7 @@ function start(state: StoreState, operation: MvccOperation): Result<ApplyRespons
     case 'txn':
       return change(state, (write) => runTransaction(write, operation.request, state, state.leases))
     case 'do':
-      return runTxnWithTake(state, operation.request, operation.timeMs)
+      return runQueueTxn(state, operation)
     case 'compact':
       return compact(state, operation.request.revision)
     case 'leaseGrant':
@@ -195,7 +198,10 @@ function* change(state: StoreState, make: (write: Write) => Work<Result<Uint8Arr
   return ok({ body: body.value, revision: state.revision })
 }
 
-function* runTxnWithTake(state: StoreState, request: TxnRequest, timeMs: number): Work<Result<ApplyResponse>> {
+function* runQueueTxn(
+  state: StoreState,
+  { request, timeMs, withBatches = false }: Extract<MvccOperation, { type: 'do' }>,
+): Work<Result<ApplyResponse>> {
   const { leases, queues } = state
   // Grant the leases that dequeue (`take`) operations ask for. If the transaction then fails, they simply expire.
   for (const op of request.success) {
@@ -203,12 +209,10 @@ function* runTxnWithTake(state: StoreState, request: TxnRequest, timeMs: number)
     const granted = grant(state, { id: op.take.lease, ttl: BigInt(op.take.ttl) })
     if (!granted.ok) return granted
   }
-  const alone = soleTake(request)
-  // Only a transaction with nothing but a dequeue (`take`) backfills the queue index. In a larger one that would delay
-  // the other operations, so those see the queue as not ready.
-  if (alone !== undefined && timeMs > 0) yield* queues.prepare(alone.queue, state.revision, () => sliceOf(state))
-  const take = (write: Write, requested: TakeRequest): Result<Uint8Array> => takeJobs(write, queues, requested, timeMs)
-  return yield* change(state, (write) => runTransaction(write, request, state, leases, take))
+  const name = queueToIndex(request, timeMs)
+  if (name !== undefined) yield* queues.prepare(name, state.revision, () => sliceOf(state), withBatches)
+  const ops = queueOps({ queues, timeMs, withBatches })
+  return yield* change(state, (write) => runTransaction(write, request, state, leases, ops))
 }
 
 function grant(state: StoreState, { id, ttl, name = '' }: LeaseGrantRequest): Result<ApplyResponse> {
@@ -224,16 +228,24 @@ function* revoke(state: StoreState, id: bigint): Work<Result<ApplyResponse>> {
   if (!leases.has(id)) return err(failure('lease-not-found', `there is no lease ${id}`, { etcd: 'ErrLeaseNotFound' }))
   const write = begin(state)
   let last: Uint8Array | undefined
+  const worked: IndexedQueue[] = []
   for (;;) {
     const keys: Uint8Array[] = []
     const most = Math.max(1, Math.ceil(sliceOf(state).left / CHANGE_STEPS))
     const mayBeMore = leases.visitKeys(id, last, most, (key) => keys.push(key))
     const deleted = write.deleteKeys(keys)
-    for (const key of keys.slice(0, deleted)) countLostAttempt(write, queues, key)
+    for (const key of keys.slice(0, deleted)) {
+      countLostAttempt(write, queues, key)
+      const queue = queues.workedBy(key, id)
+      if (queue !== undefined) worked.push(queue)
+    }
     if (deleted === keys.length && !mayBeMore) break
     last = keys[deleted - 1]
     yield* write.pause()
   }
+  for (const queue of worked)
+    while (unpackBatchesOf({ write, queues, queue }, leaseName(id)) > 0)
+      if (sliceOf(state).left <= 0) yield* write.pause()
   finish(state, write)
   leases.remove(id, sliceOf(state).writer)
   state.options.onLease?.({ type: 'revoked', id })

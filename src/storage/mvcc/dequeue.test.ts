@@ -15,7 +15,7 @@ import { spaceInterval } from './key-layout.ts'
 import type { MvccOperation } from './apply.ts'
 import type { MvccStore } from './store.ts'
 import { openStore } from './store.ts'
-import { DEFAULT_JOB_METADATA } from './dequeue.ts'
+import { DEFAULT_JOB_METADATA } from './queue-keys.ts'
 
 const SPACE = spaceId(3)
 const QUEUE = 'a/jobs/b'

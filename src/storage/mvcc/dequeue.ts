@@ -3,16 +3,23 @@
  * their own transactions (client/queue). A paused queue is left untouched. Old log entries are replayed, so this
  * behaviour must never change.
  *
+ * The jobs of a batched queue's segments are merged in by the same order (`segments.ts`).
+ *
  * Keys already changed by the same transaction are skipped, because a key changes once per revision. So a transaction
  * that requeues a job does not claim it again.
  */
 import type { Result } from '../../platform/base/index.ts'
 import { concatBytes, documentText, EMPTY, latin1, utf8 } from '../../platform/base/index.ts'
-import type { TakeRequest, TxnRequest } from '../../protocol/etcd/index.ts'
-import { encodeTakeBody, PUT_DEFAULTS } from '../../protocol/etcd/index.ts'
+import type { TakeRequest } from '../../protocol/etcd/index.ts'
+import { encodeKeyValue, encodeTakeBody, PUT_DEFAULTS } from '../../protocol/etcd/index.ts'
+import type { PackedJob } from '../../protocol/wire/index.ts'
+import { claimPacked, sweepLostBatches } from './held-batches.ts'
 import { keyFits } from './key-layout.ts'
 import { MAX_TAKEN, MAX_TAKEN_BYTES, MAX_WAITING_COUNTED } from './limits.ts'
 import type { IndexedQueue, QueueIndex } from './queue-index.ts'
+import type { QueueWrite } from './queue-keys.ts'
+import { keyOf, live, recordLostAttempt } from './queue-keys.ts'
+import { SegmentReader } from './segments.ts'
 import { encodedKeyValue, isTombstone, storedValue } from './version-encoding.ts'
 import type { Write } from './write.ts'
 
@@ -23,30 +30,45 @@ const ID_CONFLICT_DELAY_MS = 1_000
 
 const NOTHING = { isPreparing: false, waiting: 0, nextDueMs: 0, settings: EMPTY } as const
 
-/** Returns the dequeue (`take`) request if it is the transaction's only content. */
-export function soleTake({ compare, success, failure }: TxnRequest): TakeRequest | undefined {
-  const [op] = success
-  return compare.length === 0 && success.length === 1 && failure.length === 0 && op?.type === 'take'
-    ? op.take
-    : undefined
-}
-
-/** Claims a queue's next jobs and returns the encoded response. `timeMs` is the cluster time, or 0 if not yet known. */
-export function takeJobs(write: Write, queues: QueueIndex, request: TakeRequest, timeMs: number): Result<Uint8Array> {
+/**
+ * Claims a queue's next jobs and returns the encoded response. `timeMs` is the cluster time, or 0 if not yet known.
+ */
+export function takeJobs(
+  write: Write,
+  queues: QueueIndex,
+  request: TakeRequest,
+  timeMs: number,
+  withBatches: boolean,
+): Result<Uint8Array> {
   const queue = queues.find(request.queue)
   if (queue === undefined || queue.restFrom !== undefined || timeMs === 0)
     return write.response(encodeTakeBody([], { ...NOTHING, isPreparing: true, timeMs }))
-  const { isPaused, written: settings } = queues.settings(queue)
-  if (isPaused) return write.response(encodeTakeBody([], { ...NOTHING, timeMs, settings }))
+  const { isPaused, isBatched, written } = queues.settings(queue)
+  const state = { timeMs, settings: written, isBatched: isBatched && queue.seesPacked }
+  if (isPaused) return write.response(encodeTakeBody([], { ...NOTHING, ...state }))
+  const isIndexed = queue.seesPacked && queue.packedFrom === undefined
+  // Report a waiting job, so that the worker asks again and so continues the backfill. With `isPreparing` it would
+  // look for jobs itself, and miss the packed ones.
+  if (withBatches && !isIndexed) return write.response(encodeTakeBody([], { ...NOTHING, ...state, waiting: 1 }))
   const taking = { write, queues, queue, timeMs }
+  const swept = sweepLostBatches(taking)
   let movedBytes = 0
   const due = findDueJobs(taking)
   for (const item of due.items) if (movedBytes < MAX_TAKEN_BYTES) movedBytes += makeReady(taking, item)
-  const { chosen, early, waiting } = choose(taking, request)
+  const segments = new SegmentReader(taking)
+  const { chosen, early, waiting } = choose(taking, request, segments)
+  segments.commit()
+  const packed = chosen.filter((one) => 'revision' in one)
+  const isPacked = claimPacked(taking, { ...request, packs: request.packs === true && isBatched }, packed, timeMs)
   for (const { id, job, atMs } of early) postpone(taking, id, job, atMs)
   const value = utf8(`${request.mark} ${timeMs}`)
-  const jobs: { job: Uint8Array; about: Uint8Array | undefined }[] = []
-  for (const { id, job, about: known } of chosen) {
+  const jobs: { job: Uint8Array; about: Uint8Array | undefined; isPacked?: boolean }[] = []
+  for (const one of chosen) {
+    if ('revision' in one) {
+      jobs.push({ job: asKeyValue(queue, one), about: undefined, isPacked })
+      continue
+    }
+    const { id, job, about: known } = one
     const claimed = write.put({ ...PUT_DEFAULTS, key: keyOf(queue, 'claims', id), value, lease: request.lease })
     if (!claimed.ok) return claimed
     const about = known && count(taking, id)
@@ -54,27 +76,16 @@ export function takeJobs(write: Write, queues: QueueIndex, request: TakeRequest,
   }
   const hasMoved = due.items.length + early.length > 0
   const nextDueMs = hasMoved ? findDueJobs(taking).firstMs : due.firstMs
-  return write.response(encodeTakeBody(jobs, { isPreparing: false, waiting, nextDueMs, timeMs, settings }))
+  const left = waiting + swept + segments.waiting
+  return write.response(encodeTakeBody(jobs, { ...state, isPreparing: false, waiting: left, nextDueMs }))
 }
 
-type TakeContext = {
-  readonly write: Write
-  readonly queues: QueueIndex
-  readonly queue: IndexedQueue
-  readonly timeMs: number
+function asKeyValue(queue: IndexedQueue, { id, value, revision }: PackedJob): Uint8Array {
+  const key = keyOf(queue, 'jobs', id)
+  return encodeKeyValue({ key, value, createRevision: revision, modRevision: revision, version: 1, lease: 0n })
 }
 
-type QueueSection = 'jobs' | 'claims' | 'later' | 'due' | 'about'
-
-function keyOf({ prefix }: IndexedQueue, section: QueueSection, id: Uint8Array): Uint8Array {
-  return concatBytes([prefix, utf8(`${section}/`), id])
-}
-
-/** A key's current version, including this transaction's changes. Undefined if the key does not exist. */
-function live(write: Write, key: Uint8Array): Uint8Array | undefined {
-  const stored = keyFits(key) ? write.newest(key) : undefined
-  return stored === undefined || isTombstone(stored) ? undefined : stored
-}
+type TakeContext = QueueWrite & { readonly timeMs: number }
 
 function timeOf(item: Uint8Array): number {
   return Number(latin1(item, TIME_DIGITS))
@@ -132,13 +143,26 @@ type ReadyJob = { readonly id: Uint8Array; readonly job: Uint8Array; readonly ab
 function choose(
   { write, queues, queue, timeMs }: TakeContext,
   { most, spare }: Pick<TakeRequest, 'most' | 'spare'>,
-): { chosen: readonly ReadyJob[]; early: readonly (ReadyJob & { readonly atMs: number })[]; waiting: number } {
-  const chosen: ReadyJob[] = []
+  segments: SegmentReader,
+): {
+  chosen: readonly (ReadyJob | PackedJob)[]
+  early: readonly (ReadyJob & { readonly atMs: number })[]
+  waiting: number
+} {
+  const chosen: (ReadyJob | PackedJob)[] = []
   const early: (ReadyJob & { atMs: number })[] = []
   let sizeBytes = 0
   let waiting = 0
   let isFull = most + spare === 0
-  queues.visit(queue, 'free', (id) => {
+  const choosePacked = (before?: Uint8Array): void => {
+    while (!isFull) {
+      const job = segments.next(before)
+      if (job === undefined) return
+      isFull = chosen.push(job) === most + spare
+    }
+  }
+  queues.visit(queue, 'free', (id, order) => {
+    choosePacked(order)
     if (isFull) return ++waiting < MAX_WAITING_COUNTED
     const claims = keyOf(queue, 'claims', id)
     if (!keyFits(claims) || write.hasChanged(claims)) return true
@@ -161,6 +185,7 @@ function choose(
     isFull = chosen.length === most + spare
     return true
   })
+  choosePacked()
   return { chosen, early, waiting }
 }
 
@@ -185,19 +210,13 @@ function postpone({ write, queue }: TakeContext, id: Uint8Array, job: Uint8Array
   write.deleteKeys([jobs])
 }
 
-/** The `about/ID` record of a job with default options, as clients write it. */
-export const DEFAULT_JOB_METADATA = '{"attempts":10,"backoffMs":1000,"backoffFactor":2,"writes":0}'
-
 /**
  * Counts the attempt of a worker whose lease ended, if the job has no `about/ID` record yet, so that a poison job is
  * eventually dead-lettered while other jobs need no record. `claim` was just deleted with that lease.
  */
 export function countLostAttempt(write: Write, queues: QueueIndex, claim: Uint8Array): void {
-  for (const { queue, id } of queues.claimedBy(claim)) {
-    const about = keyOf(queue, 'about', id)
-    if (live(write, keyOf(queue, 'jobs', id)) === undefined || live(write, about) !== undefined) continue
-    if (!write.hasChanged(about)) write.put({ ...PUT_DEFAULTS, key: about, value: utf8(DEFAULT_JOB_METADATA) })
-  }
+  for (const { queue, id } of queues.claimedBy(claim))
+    if (live(write, keyOf(queue, 'jobs', id)) !== undefined) recordLostAttempt(write, queue, id)
 }
 
 /** Counts an attempt by rewriting the job's `about/ID` record, which bumps its version. Returns the record. */

@@ -30,6 +30,9 @@ export const MAX_TAKEN_BYTES: number = 1024 * 1024
 /** A dequeue (`take`) response counts at most this many remaining unclaimed jobs. */
 export const MAX_WAITING_COUNTED: number = 20
 
+/** The same for packed jobs, which are cheaper to count and worth prefetching in larger batches. */
+export const MAX_PACKED_COUNTED: number = 100
+
 /** Maximum size of a Range response that is sent in slices. As in etcd, it is that of a protobuf message. */
 export const MAX_RANGE_BYTES: number = 2 * 1024 * 1024 * 1024
 

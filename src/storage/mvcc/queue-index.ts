@@ -8,6 +8,9 @@
  *   NAME/claims/ID      exists while a worker holds the job
  *   NAME/due/TIME-ID    a delayed job
  *
+ * A batched queue has more keys (protocol/wire/packed-jobs.ts). Its segments are indexed in dequeue order, its batches
+ * by name, and a lease is indexed as lost exactly while it has a batch but no leased key `NAME/workers/LEASE`.
+ *
  * A job is indexed as free exactly while `jobs/ID` exists without a lease and `claims/ID` does not exist. That depends
  * only on the newest versions of the two keys, so it survives a rollback. Unlike deleted keys, removed entries leave no
  * tombstones for reads to skip.
@@ -23,12 +26,23 @@ import {
   equalBytes,
   latin1,
   readU32,
+  readU53,
   startsWith,
+  strictText,
   utf8,
   writeU32,
   writeU53,
 } from '../../platform/base/index.ts'
 import type { EngineReader, EngineWriter } from '../engine/index.ts'
+import {
+  decodeBatch,
+  decodeSegment,
+  isSegmentName,
+  leaseName,
+  locateJob,
+  originOf,
+  parseBatchName,
+} from '../../protocol/wire/index.ts'
 import { keyFits, newestKey, queueKey, READY_BYTES, readyKey } from './key-layout.ts'
 import type { QueueSettings } from './queue-settings.ts'
 import { NO_SETTINGS, readSettings } from './queue-settings.ts'
@@ -41,17 +55,28 @@ import { versionInterval, visitLive } from './versions.ts'
 export const MAX_INDEXED: number = 5_000
 
 const SLASH = 0x2f
-const SECTIONS = { jobs: utf8('/jobs/'), claims: utf8('/claims/'), due: utf8('/due/') } as const
+const SECTIONS = {
+  jobs: utf8('/jobs/'),
+  claims: utf8('/claims/'),
+  due: utf8('/due/'),
+  segments: utf8('/segments/'),
+  held: utf8('/held/'),
+  workers: utf8('/workers/'),
+} as const
 type Section = keyof typeof SECTIONS
 /** Matches `TIME-ID`. Other keys that clients put under `due/` are not jobs. */
 const DUE_ITEM = /^\d{15}-./s
 const SETTINGS = utf8('settings')
+const CURSOR = utf8('cursor')
+const LEASE_DIGITS = 16
 const SECTION_NAMES = Object.keys(SECTIONS) as readonly Section[]
 /** Exclusive end of the prefix `jobs/`. */
 const AFTER_JOBS = utf8('jobs0')
 
-/** The two lists of a queue's index: unclaimed and delayed jobs. The numbers are stored in engine keys. */
-const LIST = { free: 0, due: 1 } as const
+/** The lists of a queue's index. The numbers are stored in engine keys. */
+const LIST = { free: 0, due: 1, segments: 2, held: 3, lost: 4 } as const
+/** In place of a list: the record that holds `packedFrom`. */
+const PACKED_STATE = 5
 export type QueueList = keyof typeof LIST
 const ORDER_BYTES = 13
 
@@ -65,7 +90,19 @@ export type IndexedQueue = {
   readonly number: number
   /** Key at which the index backfill resumes. Undefined once the backfill is complete. */
   readonly restFrom: Uint8Array | undefined
+  /** Whether segments and batches are indexed. Only a `doBatched` command turns this on, so older servers agree. */
+  readonly seesPacked: boolean
+  /** Key at which the backfill of segments and batches resumes. Undefined once it is complete. */
+  readonly packedFrom: Uint8Array | undefined
 }
+
+export type WaitingSegment = {
+  readonly name: string
+  /** The number of waiting jobs. It may be too low if some were cancelled. */
+  readonly count: number
+}
+
+type QueueKey = { readonly queue: IndexedQueue; readonly section: Section; readonly id: Uint8Array }
 
 /** Size of the cache of scan start keys for job lists. A miss only slows the next job lookup. */
 const MAX_CACHED_HEADS = 10_000
@@ -95,9 +132,8 @@ export class QueueIndex {
     return this.#findPrefix(concatBytes([name, Uint8Array.of(SLASH)]))
   }
 
-  settings({ prefix }: IndexedQueue): QueueSettings {
-    const key = concatBytes([prefix, SETTINGS])
-    const stored = keyFits(key) ? liveOf(this.#reader.get(newestKey(this.#space, key))) : undefined
+  settings({ prefix }: Pick<IndexedQueue, 'prefix'>): QueueSettings {
+    const stored = this.#live(concatBytes([prefix, SETTINGS]))
     return stored === undefined ? NO_SETTINGS : readSettings(storedValue(stored))
   }
 
@@ -125,26 +161,72 @@ export class QueueIndex {
     return found
   }
 
+  /** The queue of which `key` is the `workers/` key of this lease, if its batches are indexed. */
+  workedBy(key: Uint8Array, lease: bigint): IndexedQueue | undefined {
+    const at = key.length - LEASE_DIGITS - SECTIONS.workers.length
+    if (at < 0 || sectionAt(key, at) !== 'workers') return undefined
+    const queue = this.#findPrefix(key.subarray(0, at + 1))
+    return queue?.seesPacked === true && latin1(key).endsWith(leaseName(lease)) ? queue : undefined
+  }
+
+  /** Returns the first segments in dequeue order, until they have `mostJobs` waiting jobs. */
+  segments(queue: IndexedQueue, mostJobs: number): readonly WaitingSegment[] {
+    const found: WaitingSegment[] = []
+    let jobs = 0
+    if (queue.seesPacked)
+      this.visit(queue, 'segments', (item) => {
+        const count = (item[item.length - 1] as number) + 1
+        found.push({ name: latin1(item, item.length - 1), count })
+        // Do not count the first segment: it may be partly taken.
+        if (found.length > 1) jobs += count
+        return jobs < mostJobs
+      })
+    const cursor = found.length === 0 ? undefined : this.#live(concatBytes([queue.prefix, CURSOR]))
+    const next = cursor && locateJob(latin1(storedValue(cursor)))
+    if (next === undefined) return found
+    // The cursor's segment comes first even if a restore put another before it: moving the cursor would repeat jobs.
+    const { segment: name, position } = next
+    const count = found.find((one) => one.name === name)?.count ?? 0
+    return [{ name, count: Math.max(1, count - position) }, ...found.filter((one) => one.name !== name)]
+  }
+
+  /** Returns the names of the first batches, of one lease or (with '') of any. */
+  batches({ number }: IndexedQueue, lease: string, most: number): readonly Uint8Array[] {
+    const [start, end] = [this.#key(number, 'held', utf8(lease)), this.#key(number, 'held', utf8(`${lease}g`))]
+    const cursor = this.#reader.scan(start, end, { keysOnly: true })
+    const names: Uint8Array[] = []
+    while (names.length < most && cursor.next()) names.push(cursor.key.subarray(READY_BYTES))
+    cursor.close()
+    return names
+  }
+
   /** Create revision of the queue's next unclaimed job, or undefined if there is none. */
   firstReady(prefix: Uint8Array): number | undefined {
     const queue = this.#findPrefix(prefix)
-    let id: Uint8Array | undefined
-    if (queue !== undefined) this.visit(queue, 'free', (item) => ((id = item), false))
-    const job = queue && id && this.#newest(queue, 'jobs', id)
-    return job && storedLayout(job).createRevision
+    if (queue === undefined) return undefined
+    const orders: Uint8Array[] = []
+    for (const list of ['free', 'segments'] as const)
+      this.visit(queue, list, (_item, order) => (orders.push(order), false))
+    const [first] = orders.sort(compareBytes)
+    return first && readU53(first, 1)
   }
 
-  /** Visits a queue's unclaimed jobs (by id) or delayed jobs (by `TIME-ID`) in order, until `visit` returns false. */
-  visit({ number }: IndexedQueue, list: QueueList, visit: (item: Uint8Array) => boolean): void {
+  /**
+   * Visits a list in order, until `visit` returns false: unclaimed jobs (by id), delayed jobs (by `TIME-ID`) or lost
+   * leases. `order` is the item with its sort key, as from `packedOrder`.
+   */
+  visit({ number }: IndexedQueue, list: QueueList, visit: (item: Uint8Array, order: Uint8Array) => boolean): void {
     const start = readyKey(this.#space, number, LIST[list], 0)
     const end = readyKey(this.#space, number, LIST[list] + 1, 0)
     const name = latin1(start)
-    const cursor = this.#reader.scan(this.#fronts.get(name) ?? start, end, { keysOnly: true })
-    const itemAt = READY_BYTES + (list === 'free' ? ORDER_BYTES : 0)
+    const front = this.#fronts.get(name) ?? start
+    if (equalBytes(front, end)) return
+    const cursor = this.#reader.scan(front, end, { keysOnly: true })
+    const itemAt = READY_BYTES + (list === 'free' || list === 'segments' ? ORDER_BYTES : 0)
     let more = cursor.next()
     if (this.#fronts.size >= MAX_CACHED_HEADS) this.#fronts.clear()
     this.#fronts.set(name, more ? cursor.key : end)
-    while (more && visit(cursor.key.subarray(itemAt))) more = cursor.next()
+    while (more && visit(cursor.key.subarray(itemAt), cursor.key.subarray(READY_BYTES))) more = cursor.next()
     cursor.close()
   }
 
@@ -152,12 +234,31 @@ export class QueueIndex {
    * Registers the queue if needed and backfills its next `MAX_INDEXED` keys at `revision`, the newest. Blocks other
    * commands until done. Replay after a crash gives the same result.
    */
-  *prepare(name: Uint8Array, revision: number, slice: () => Slice): Work<void> {
-    const known = this.find(name)
-    if (known !== undefined && known.restFrom === undefined) return
-    const queue = known ?? this.#register(slice().writer, concatBytes([name, Uint8Array.of(SLASH)]))
-    const { prefix, restFrom = EMPTY } = queue
-    let { start, end } = versionInterval(this.#space, restFrom, concatBytes([prefix, AFTER_JOBS]))
+  *prepare(name: Uint8Array, revision: number, slice: () => Slice, withBatches: boolean): Work<void> {
+    let queue = this.find(name) ?? this.#register(slice().writer, concatBytes([name, Uint8Array.of(SLASH)]))
+    const { prefix } = queue
+    if (withBatches && !queue.seesPacked) {
+      queue = { ...queue, seesPacked: true, packedFrom: concatBytes([prefix, SECTIONS.held.subarray(1)]) }
+      this.#save(slice().writer, queue)
+    }
+    let { restFrom, packedFrom } = queue
+    if (restFrom === undefined && packedFrom === undefined) return
+    if (restFrom !== undefined)
+      restFrom = yield* this.#backfill(restFrom, concatBytes([prefix, AFTER_JOBS]), revision, slice)
+    for (const section of ['held', 'segments']) {
+      const [start, end] = [concatBytes([prefix, utf8(`${section}/`)]), concatBytes([prefix, utf8(`${section}0`)])]
+      if (packedFrom === undefined || compareBytes(packedFrom, end) >= 0) continue
+      const rest = yield* this.#backfill(compareBytes(packedFrom, start) > 0 ? packedFrom : start, end, revision, slice)
+      packedFrom = rest ?? (section === 'held' ? end : undefined)
+      if (rest !== undefined) break
+    }
+    // Progress is saved last, so that a replay after a crash covers the same keys.
+    this.#save(slice().writer, { ...queue, restFrom, packedFrom })
+  }
+
+  /** Indexes up to `MAX_INDEXED` keys of a range. Returns the key to resume from, or undefined at its end. */
+  *#backfill(from: Uint8Array, to: Uint8Array, revision: number, slice: () => Slice): Work<Uint8Array | undefined> {
+    let { start, end } = versionInterval(this.#space, from, to)
     let last: Uint8Array | undefined
     let left = this.#maxIndexed
     for (;;) {
@@ -172,8 +273,7 @@ export class QueueIndex {
       start = rest
       yield
     }
-    const next = left === 0 && last !== undefined ? concatBytes([last, new Uint8Array(1)]) : undefined
-    this.#save(slice().writer, { ...queue, restFrom: next })
+    return left === 0 && last !== undefined ? concatBytes([last, new Uint8Array(1)]) : undefined
   }
 
   #register(writer: EngineWriter, prefix: Uint8Array): IndexedQueue {
@@ -183,12 +283,22 @@ export class QueueIndex {
     const record = new Uint8Array(4)
     writeU32(record, 0, number)
     writer.put(queueKey(this.#space, EMPTY), record)
-    const queue = { prefix, number, restFrom: concatBytes([prefix, SECTIONS.due.subarray(1)]) }
+    const queue = {
+      prefix,
+      number,
+      restFrom: concatBytes([prefix, SECTIONS.due.subarray(1)]),
+      seesPacked: false,
+      packedFrom: undefined,
+    }
     this.#save(writer, queue)
     return queue
   }
 
-  #save(writer: EngineWriter, { prefix, number, restFrom = EMPTY }: IndexedQueue): void {
+  #save(
+    writer: EngineWriter,
+    { prefix, number, restFrom = EMPTY, seesPacked, packedFrom = EMPTY }: IndexedQueue,
+  ): void {
+    if (seesPacked) writer.put(readyKey(this.#space, number, PACKED_STATE, 0), packedFrom)
     const record = new Uint8Array(4 + restFrom.length)
     writeU32(record, 0, number)
     record.set(restFrom, 4)
@@ -201,20 +311,25 @@ export class QueueIndex {
     const record = keyFits(prefix) ? this.#reader.get(queueKey(this.#space, prefix)) : undefined
     if (record === undefined) return undefined
     const restFrom = record.length === 4 ? undefined : record.subarray(4)
+    const number = readU32(record, 0)
+    const state = this.#reader.get(readyKey(this.#space, number, PACKED_STATE, 0))
+    const packedFrom = state?.length === 0 ? undefined : state
     // Copy the queue's key prefix, so that the lookup cache does not retain the request's buffer.
-    return (this.#last = { prefix: prefix.slice(), number: readU32(record, 0), restFrom })
+    return (this.#last = { prefix: prefix.slice(), number, restFrom, seesPacked: state !== undefined, packedFrom })
   }
 
   #followIn(
     writer: EngineWriter,
-    { queue, section, id }: { readonly queue: IndexedQueue; readonly section: Section; readonly id: Uint8Array },
+    { queue, section, id }: QueueKey,
     from: Uint8Array | undefined,
     to: Uint8Array | undefined,
   ): void {
-    if (section === 'due') {
+    if (section === 'segments' || section === 'held' || section === 'workers') {
+      if (queue.seesPacked) this.#followPacked(writer, { queue, section, id }, from, to)
+    } else if (section === 'due') {
       if (!DUE_ITEM.test(latin1(id))) return
-      if (from !== undefined && to === undefined) writer.remove(this.#dueKey(queue, id))
-      if (from === undefined && to !== undefined) this.#put(writer, this.#dueKey(queue, id))
+      if (from !== undefined && to === undefined) writer.remove(this.#key(queue.number, 'due', id))
+      if (from === undefined && to !== undefined) this.#put(writer, this.#key(queue.number, 'due', id))
     } else if (section === 'claims') {
       if ((from === undefined) === (to === undefined)) return
       const job = jobOf(this.#newest(queue, 'jobs', id))
@@ -228,6 +343,34 @@ export class QueueIndex {
     }
   }
 
+  #followPacked(
+    writer: EngineWriter,
+    { queue, section, id }: QueueKey,
+    from: Uint8Array | undefined,
+    to: Uint8Array | undefined,
+  ): void {
+    if (section === 'segments') {
+      const [before, now] = [from && this.#segmentKey(queue, id, from), to && this.#segmentKey(queue, id, to)]
+      if (before !== undefined) writer.remove(before)
+      if (now !== undefined) this.#put(writer, now)
+      return
+    }
+    const lease = id.subarray(0, LEASE_DIGITS)
+    const worker = this.#newest(queue, 'workers', lease)
+    const isAlive =
+      worker !== undefined && storedLease(worker) !== 0n && leaseName(storedLease(worker)) === latin1(lease)
+    if (section === 'held') {
+      if (parseBatchName(strictText(id) ?? '') === undefined) return
+      const key = this.#key(queue.number, 'held', id)
+      if (to !== undefined && decodeBatch(storedValue(to)) !== undefined) writer.put(key, EMPTY)
+      else writer.remove(key)
+      if (isAlive) return
+    } else if (id.length !== LEASE_DIGITS || parseBatchName(`${latin1(id)}/-`) === undefined) return
+    const key = this.#key(queue.number, 'lost', lease)
+    if (!isAlive && this.batches(queue, latin1(lease), 1).length > 0) this.#put(writer, key)
+    else writer.remove(key)
+  }
+
   #put(writer: EngineWriter, key: Uint8Array): void {
     writer.put(key, EMPTY)
     this.#onJob?.()
@@ -237,14 +380,25 @@ export class QueueIndex {
   }
 
   #newest({ prefix }: IndexedQueue, section: Section, id: Uint8Array): Uint8Array | undefined {
-    const key = concatBytes([prefix, SECTIONS[section].subarray(1), id])
+    return this.#live(concatBytes([prefix, SECTIONS[section].subarray(1), id]))
+  }
+
+  #live(key: Uint8Array): Uint8Array | undefined {
     return keyFits(key) ? liveOf(this.#reader.get(newestKey(this.#space, key))) : undefined
   }
 
-  #dueKey({ number }: IndexedQueue, item: Uint8Array): Uint8Array {
-    const key = readyKey(this.#space, number, LIST.due, item.length)
+  #key(queue: number, list: QueueList, item: Uint8Array): Uint8Array {
+    const key = readyKey(this.#space, queue, LIST[list], item.length)
     key.set(item, READY_BYTES)
     return key
+  }
+
+  /** Ends with the number of jobs minus one, so that counting them reads no values. Undefined for a foreign key. */
+  #segmentKey({ number }: IndexedQueue, name: Uint8Array, stored: Uint8Array): Uint8Array | undefined {
+    const segment = isSegmentName(latin1(name)) ? decodeSegment(storedValue(stored)) : undefined
+    if (segment === undefined) return undefined
+    const order = packedOrder(name, storedLayout(stored).createRevision)
+    return this.#key(number, 'segments', concatBytes([order, Uint8Array.of(segment.jobs.length - 1)]))
   }
 
   /**
@@ -252,13 +406,28 @@ export class QueueIndex {
    * log entries are replayed.
    */
   #freeKey({ number }: IndexedQueue, id: Uint8Array, job: Uint8Array): Uint8Array {
+    const { createRevision, modRevision, version } = storedLayout(job)
+    // Only unpacking backdates a new key. The job keeps the place that it had in its segment.
+    if (version === 1 && createRevision < modRevision) return this.#key(number, 'free', packedOrder(id, createRevision))
     const key = readyKey(this.#space, number, LIST.free, ORDER_BYTES + id.length)
     key[READY_BYTES] = priorityRank(id)
-    writeU53(key, READY_BYTES + 1, storedLayout(job).createRevision)
+    writeU53(key, READY_BYTES + 1, createRevision)
     writeU32(key, READY_BYTES + 9, storedSub(job))
     key.set(id, READY_BYTES + ORDER_BYTES)
     return key
   }
+}
+
+/** The sort key of a packed job, comparable with those of unclaimed jobs. `revision` created its segment. */
+export function packedOrder(id: Uint8Array, revision: number): Uint8Array {
+  const order = new Uint8Array(ORDER_BYTES + id.length)
+  const origin = originOf(id)
+  order[0] = NO_PRIORITY
+  writeU53(order, 1, revision)
+  // A restore by value creates many segments at one revision. Their names then give the order.
+  writeU32(order, 9, origin.revision === revision ? origin.sub : 0)
+  order.set(id, ORDER_BYTES)
+  return order
 }
 
 function liveOf(stored: Uint8Array | undefined): Uint8Array | undefined {

@@ -8,6 +8,7 @@ import type { EngineReader, EngineWriter } from '../engine/index.ts'
 import type { TxnRequest } from '../../protocol/etcd/index.ts'
 import { MAX_PAIRS_PER_WRITE } from './limits.ts'
 import { QueueIndex } from './queue-index.ts'
+import { queueOps } from './queue-ops.ts'
 import type { RangeCursor, RevisionView } from './range-cursor.ts'
 import { MAX_RESTARTS } from './range-cursor.ts'
 import { revisionCompacted } from './revision-errors.ts'
@@ -37,7 +38,13 @@ export function openReadOnly(
   const begin = (): void => {
     view = { revision: store.revision, compactedRevision: store.compactedRevision }
     write = new Write(parts, () => slice, view.revision, MAX_PAIRS_PER_WRITE, false)
-    work = runTransaction(write, request, view, NO_LEASES)
+    work = runTransaction(
+      write,
+      request,
+      view,
+      NO_LEASES,
+      queueOps({ queues: parts.queues, timeMs: 0, withBatches: true }),
+    )
   }
   begin()
 

@@ -12,7 +12,6 @@ import type {
   PutRequest,
   RangeRequest,
   RequestOp,
-  TakeRequest,
   TxnRequest,
 } from '../../protocol/etcd/index.ts'
 import { encodeTxnBody, withHeader } from '../../protocol/etcd/index.ts'
@@ -33,11 +32,14 @@ type KnownLeases = Pick<Leases, 'has'>
  */
 type Decided = { readonly succeeded: boolean; readonly ops: readonly RequestOp[]; readonly nested: readonly Decided[] }
 
-/** Executes Skein's `take` operation, which claims queue jobs. */
-type Take = (write: Write, request: TakeRequest) => Result<Uint8Array>
+export type QueueOp = Extract<RequestOp, { readonly type: 'take' | 'enqueue' | 'packed' }>
 
-/** Rejects the dequeue operation `take`, which an etcd transaction never contains: its decoder skips that field. */
-const rejectTake: Take = () => err(failure('internal', 'a plain transaction hands out no jobs'))
+/** Skein's extensions for queues. */
+export type QueueOps = {
+  run(write: Write, op: QueueOp): Work<Result<Uint8Array>>
+  /** Evaluates a compare on a packed job's claim. Undefined if the job is not in the compare's batch. */
+  holds(write: Write, compare: Compare): boolean | undefined
+}
 
 /** Runs a transaction and returns the body of its response. After a failure the caller must call `write.undo`. */
 export function* runTransaction(
@@ -45,22 +47,23 @@ export function* runTransaction(
   request: TxnRequest,
   store: RevisionView,
   leases: KnownLeases,
-  take: Take = rejectTake,
+  queues?: QueueOps,
 ): Work<Result<Uint8Array>> {
-  const decided = yield* decide(write, request)
+  const decided = yield* decide(write, request, queues)
   if (!decided.ok) return decided
   const problem =
     findProblem(decided.value, (op) => {
       if (op.type === 'put') return checkPut(write, op.put, leases)
       return op.type === 'take' ? checkLease(op.take, leases) : undefined
     }) ?? findProblem(decided.value, (op) => (op.type === 'range' ? checkRange(op.range, store) : undefined))
-  return problem === undefined ? yield* run(write, decided.value, take) : err(problem)
+  return problem === undefined ? yield* run(write, decided.value, queues) : err(problem)
 }
 
-function* decide(write: Write, request: TxnRequest): Work<Result<Decided>> {
+function* decide(write: Write, request: TxnRequest, queues: QueueOps | undefined): Work<Result<Decided>> {
   let succeeded = true
   for (const compare of request.compare) {
-    const held = yield* compareHolds(write, compare)
+    const packed = compare.batch === undefined ? undefined : queues?.holds(write, compare)
+    const held = packed === undefined ? yield* compareHolds(write, compare) : ok(packed)
     if (!held.ok) return held
     succeeded = held.value
     if (!succeeded) break
@@ -69,7 +72,7 @@ function* decide(write: Write, request: TxnRequest): Work<Result<Decided>> {
   const nested: Decided[] = []
   for (const op of ops) {
     if (op.type !== 'txn') continue
-    const inner = yield* decide(write, op.txn)
+    const inner = yield* decide(write, op.txn, queues)
     if (!inner.ok) return inner
     nested.push(inner.value)
   }
@@ -115,14 +118,14 @@ function checkRange(request: RangeRequest, store: RevisionView): Failure | undef
   return revisionCompacted(request.revision, store.compactedRevision)
 }
 
-function* run(write: Write, decided: Decided, take: Take): Work<Result<Uint8Array>> {
+function* run(write: Write, decided: Decided, queues: QueueOps | undefined): Work<Result<Uint8Array>> {
   const responses: EncodedResponseOp[] = []
   let next = 0
   for (const op of decided.ops) {
-    const body = yield* runOp(write, op, () => decided.nested[next++] as Decided, take)
+    const body = yield* runOp(write, op, () => decided.nested[next++] as Decided, queues)
     if (!body.ok) return body
     if (op.type === 'none') continue
-    if (op.type === 'take') {
+    if (op.type === 'take' || op.type === 'enqueue' || op.type === 'packed') {
       responses.push({ kind: op.type, response: body.value })
       continue
     }
@@ -134,7 +137,12 @@ function* run(write: Write, decided: Decided, take: Take): Work<Result<Uint8Arra
   return ok(encodeTxnBody(decided.succeeded, responses))
 }
 
-function* runOp(write: Write, op: RequestOp, nested: () => Decided, take: Take): Work<Result<Uint8Array>> {
+function* runOp(
+  write: Write,
+  op: RequestOp,
+  nested: () => Decided,
+  queues: QueueOps | undefined,
+): Work<Result<Uint8Array>> {
   switch (op.type) {
     case 'range':
       return yield* write.range(op.range)
@@ -145,9 +153,14 @@ function* runOp(write: Write, op: RequestOp, nested: () => Decided, take: Take):
       if (op.deleteRange.rangeEnd.length === 0) return write.deleteKey(op.deleteRange)
       return yield* write.deleteRange(op.deleteRange)
     case 'txn':
-      return yield* run(write, nested(), take)
+      return yield* run(write, nested(), queues)
     case 'take':
-      return take(write, op.take)
+    case 'enqueue':
+    case 'packed':
+      // An etcd transaction never contains these: its decoder skips their fields.
+      return queues === undefined
+        ? err(failure('internal', 'a plain transaction has no queues'))
+        : yield* queues.run(write, op)
     case 'none':
       return err(failure('invalid-request', 'an operation holds no request', { etcd: 'ErrKeyNotFound' }))
     default:

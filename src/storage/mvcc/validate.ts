@@ -8,12 +8,22 @@ import { concatBytes, err, failure, ok, utf8 } from '../../platform/base/index.t
 import type {
   CompactionRequest,
   DeleteRangeRequest,
+  EnqueueRequest,
+  PackedRequest,
   PutRequest,
   RangeRequest,
   RequestOp,
   TakeRequest,
   TxnRequest,
 } from '../../protocol/etcd/index.ts'
+import { PACKED_ACTION } from '../../protocol/etcd/index.ts'
+import {
+  locateJob,
+  MAX_PACKED_JOB_BYTES,
+  MAX_SEGMENT_BYTES,
+  MAX_SEGMENT_JOBS,
+  parseBatchName,
+} from '../../protocol/wire/index.ts'
 import { checkIntervals } from './duplicate-keys.ts'
 import { escapedLength, keyFits, MAX_KEY_BYTES } from './key-layout.ts'
 import { MAX_LEASE_TTL, MAX_TAKEN, MAX_TOTAL_TXN_OPS, MAX_TXN_OPS } from './limits.ts'
@@ -112,6 +122,31 @@ function checkTake({ queue, lease, mark, most, spare, ttl }: TakeRequest): Failu
   return checkKeyLength(concatBytes([queue, utf8('/claims/')]))
 }
 
+/** Room after a queue's name for the longest key that a packed job can get, which is that of its retry. */
+const JOB_KEY_ROOM = new Uint8Array(80).fill(1)
+
+function checkEnqueue({ queue, jobs }: EnqueueRequest): Failure | undefined {
+  const sizeBytes = jobs.reduce((sum, job) => sum + job.length, 0)
+  const isTooLarge = sizeBytes > MAX_SEGMENT_BYTES || jobs.some((job) => job.length > MAX_PACKED_JOB_BYTES)
+  if (jobs.length === 0 || jobs.length > MAX_SEGMENT_JOBS || isTooLarge) {
+    const sizes = `${MAX_PACKED_JOB_BYTES} bytes each and ${MAX_SEGMENT_BYTES} in total`
+    return failure('invalid-request', `a segment has 1 to ${MAX_SEGMENT_JOBS} jobs, of at most ${sizes}`)
+  }
+  return checkKeyLength(concatBytes([queue, JOB_KEY_ROOM]))
+}
+
+function checkPacked({ queue, action, batch, ids }: PackedRequest): Failure | undefined {
+  const { count, complete, unpack, release, cancel, unbatch } = PACKED_ACTION
+  if (action < count || action > unbatch)
+    return failure('invalid-request', `there is no action ${action} on packed jobs`)
+  if ((action === complete || action === unpack || action === release) && parseBatchName(batch) === undefined)
+    return failure('invalid-request', 'the name of a batch is LEASE/MARK')
+  if (ids.length > MAX_SEGMENT_JOBS || (action === cancel && ids.length !== 1))
+    return failure('invalid-request', `this action cannot take ${ids.length} job ids`)
+  if (ids.some((id) => locateJob(id) === undefined)) return failure('invalid-request', 'no packed job has such an id')
+  return checkKeyLength(concatBytes([queue, JOB_KEY_ROOM]))
+}
+
 function checkOp(op: RequestOp, maxOps: number, budget: { left: number }): Failure | undefined {
   switch (op.type) {
     case 'range':
@@ -124,6 +159,10 @@ function checkOp(op: RequestOp, maxOps: number, budget: { left: number }): Failu
       return checkTxn(op.txn, maxOps, budget)
     case 'take':
       return checkTake(op.take)
+    case 'enqueue':
+      return checkEnqueue(op.enqueue)
+    case 'packed':
+      return checkPacked(op.packed)
     case 'none':
       // etcd rejects an empty transaction operation with ErrKeyNotFound.
       return failure('invalid-request', 'an operation holds no request', { etcd: 'ErrKeyNotFound' })

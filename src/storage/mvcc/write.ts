@@ -82,6 +82,11 @@ export class Write {
     return this.#count === 0 ? this.#before : this.#before + 1
   }
 
+  /** The revision that this write's next change gets. */
+  get next(): { readonly main: number; readonly sub: number } {
+    return { main: this.#before + 1, sub: this.#count }
+  }
+
   /** Net change in the number of live keys caused by this write. */
   get keysAdded(): number {
     return this.#keysAdded
@@ -133,9 +138,9 @@ export class Write {
 
   /**
    * Puts a key and returns the response's body. Failures: invalid-request (ErrKeyNotFound, or a key that is too long),
-   * request-too-large.
+   * request-too-large. `createdAt` backdates the create revision of a new key, for a job that existed in packed form.
    */
-  put(request: PutRequest): Result<Uint8Array> {
+  put(request: PutRequest, createdAt?: number): Result<Uint8Array> {
     const problem = checkKeyLength(request.key)
     if (problem !== undefined) return err(problem)
     const main = this.#before + 1
@@ -147,7 +152,7 @@ export class Write {
     const kept = stored && (request.ignoreValue || request.ignoreLease) ? storedKeyValue(stored) : undefined
     const kv: KeyValue = {
       key: request.key,
-      createRevision: earlier === undefined ? main : earlier.createRevision,
+      createRevision: earlier === undefined ? (createdAt ?? main) : earlier.createRevision,
       modRevision: main,
       version: earlier === undefined ? 1 : earlier.version + 1,
       value: kept !== undefined && request.ignoreValue ? kept.value : request.value,

@@ -6,7 +6,87 @@ const TAKEN = {
   name: 'take claims the same jobs as a model without an index',
 }
 
+const SEGMENTS = 'src/storage/mvcc/segments.ts'
+const BATCHED = { file: 'src/storage/mvcc/batched-queue.test.ts', name: 'a batched queue behaves like a list of jobs' }
+
 export const QUEUE_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'cursor-not-stored',
+    mistake: 'the cursor of a batched queue is not stored',
+    edits: [
+      { file: SEGMENTS, text: 'write.put({ ...PUT_DEFAULTS, key, value: utf8(cursor) })', replacement: 'return' },
+    ],
+    scenario: 'queue',
+    check: 'queue-twice',
+    seeds: 6,
+  },
+  {
+    name: 'segment-deleted-early',
+    mistake: 'a segment is deleted before its last job is taken',
+    edits: [
+      {
+        file: SEGMENTS,
+        text: 'open.next === open.segment.jobs.length',
+        replacement: 'open.next >= open.segment.jobs.length - 1',
+      },
+    ],
+    scenario: 'queue',
+    check: 'queue-lost',
+    seeds: 6,
+  },
+  {
+    name: 'lost-batch-not-unpacked',
+    mistake: 'the packed jobs of a lost worker are not unpacked',
+    edits: [
+      {
+        file: 'src/storage/mvcc/held-batches.ts',
+        text: 'else if (unpackJob(write, queue, job)) recordLost',
+        replacement: 'else recordLost',
+      },
+    ],
+    scenario: 'queue',
+    check: 'queue-lost',
+    seeds: 6,
+  },
+  {
+    name: 'unpacked-job-loses-place',
+    mistake: 'an unpacked job goes to the back of the queue',
+    edits: [
+      {
+        file: 'src/storage/mvcc/queue-keys.ts',
+        text: 'Math.min(revision, write.next.main)',
+        replacement: 'revision, write.next.main',
+      },
+    ],
+    test: BATCHED,
+  },
+  {
+    name: 'held-after-completion',
+    mistake: 'a completed job counts as held while its batch has others',
+    edits: [
+      {
+        file: 'src/storage/mvcc/held-batches.ts',
+        text: '(job) => job.id === id',
+        replacement: '(job) => job.id !== id.slice(1)',
+      },
+    ],
+    scenario: 'queue',
+    check: 'queue-held',
+    seeds: 6,
+  },
+  {
+    name: 'enqueue-survives-failure',
+    mistake: 'the segment of a failed transaction is not rolled back',
+    edits: [
+      {
+        file: 'src/storage/mvcc/apply.ts',
+        text: '    yield* write.undo()\n',
+        replacement:
+          "    if (write.changes?.some(({ key }) => String.fromCharCode(...key).includes('/segments/'))) finish(state, write)\n    else yield* write.undo()\n",
+      },
+    ],
+    test: BATCHED,
+  },
   {
     name: 'job-of-ended-claim',
     mistake: 'a job whose claim has ended with its lease is not free again',

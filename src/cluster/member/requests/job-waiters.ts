@@ -14,16 +14,19 @@ const CLAIM_TIMEOUT_MS = 50
  */
 const POLL_MS = 1_000
 const MAX_WOKEN = 100
+/** A `take` claims at most 16 jobs. */
+const MAX_SPARE = 15
 
 export interface JobWaiters {
-  /** Calls `wake` once when the queue may have a job. Returns a cancel function. */
-  wait(queue: Uint8Array, wake: () => void): () => void
+  /** Calls `wake` once when the queue may have a job. Returns a cancel function. The worker prefetches `spare` packed jobs. */
+  wait(queue: Uint8Array, wake: () => void, spare?: number): () => void
   close(): void
 }
 
 type WaitQueue = {
   readonly queue: Uint8Array
-  readonly callers: Set<() => void>
+  /** The waiting workers in order, each with the number of packed jobs that it prefetches. */
+  readonly callers: Map<() => void, number>
   /** The jobs for which a worker was woken, and when. */
   woken: Map<string, number>
   timer: Timer | undefined
@@ -47,13 +50,20 @@ export function createJobWaiters(
 
   const look = (line: WaitQueue): void => {
     const nowMs = world.clock.monotonicMs()
-    const { items, nextInMs } = readyIn(replica, line.queue, Math.min(MAX_WOKEN, line.callers.size + line.woken.size))
+    const { items, packed, nextInMs } = readyIn(
+      replica,
+      line.queue,
+      Math.min(MAX_WOKEN, line.callers.size + line.woken.size),
+    )
     const woken = new Map<string, number>()
-    for (const item of items) {
+    let prefetched = 0
+    for (const [i, item] of [...packed, ...items].entries()) {
       const sinceMs = line.woken.get(item)
-      const [wake] = line.callers
+      const [[wake, spare = 0] = []] = line.callers
       if (sinceMs !== undefined && nowMs - sinceMs < CLAIM_TIMEOUT_MS) woken.set(item, sinceMs)
+      else if (i < packed.length && prefetched-- > 0) woken.set(item, nowMs)
       else if (wake !== undefined) {
+        prefetched = spare
         woken.set(item, nowMs)
         line.callers.delete(wake)
         wake()
@@ -68,11 +78,11 @@ export function createJobWaiters(
 
   const stopListening = replica.onJobs(lookLater)
   return {
-    wait(queue, wake) {
+    wait(queue, wake, spare = 0) {
       const name = latin1(queue)
-      const line = lines.get(name) ?? { queue, callers: new Set(), woken: new Map(), timer: undefined }
+      const line = lines.get(name) ?? { queue, callers: new Map(), woken: new Map(), timer: undefined }
       lines.set(name, line)
-      line.callers.add(wake)
+      line.callers.set(wake, Math.min(spare, MAX_SPARE))
       lookLater()
       return () => {
         line.callers.delete(wake)
@@ -89,26 +99,32 @@ export function createJobWaiters(
   }
 }
 
-/** Returns up to `most` claimable jobs, and the time until the next delayed job is due. */
+/** Returns up to `most` claimable jobs, the first packed ones, and the time until the next delayed job is due. */
 function readyIn(
   { store, timeMs }: Pick<Replica, 'store' | 'timeMs'>,
   name: Uint8Array,
   most: number,
-): { readonly items: readonly string[]; readonly nextInMs: number } {
+): { readonly items: readonly string[]; readonly packed: readonly string[]; readonly nextInMs: number } {
   const queue = store.queues.find(name)
   // If the job queue's index is not fully built, wake one worker: its attempt to claim a job builds the index.
-  if (queue === undefined || queue.restFrom !== undefined) return { items: ['index'], nextInMs: Infinity }
+  if (queue === undefined || (queue.restFrom ?? queue.packedFrom) !== undefined)
+    return { items: ['index'], packed: [], nextInMs: Infinity }
   // A paused job queue has no claimable jobs. A later poll notices when it is resumed.
-  if (store.queues.settings(queue).isPaused) return { items: [], nextInMs: Infinity }
+  if (store.queues.settings(queue).isPaused) return { items: [], packed: [], nextInMs: Infinity }
   const items: string[] = []
   store.queues.visit(queue, 'free', (item) => items.push(latin1(item)) < most)
+  const packed: string[] = []
+  // Number a segment's jobs from its end, so that each keeps its name while the earlier ones are taken.
+  for (const { name: segment, count } of store.queues.segments(queue, MAX_WOKEN))
+    for (let left = count; left > 0 && packed.length < MAX_WOKEN; left--) packed.push(`${segment} ${left}`)
+  store.queues.visit(queue, 'lost', (lease) => items.push(latin1(lease)) < most)
   let nextInMs = Infinity
   store.queues.visit(queue, 'due', (item) => {
     nextInMs = Number(latin1(item, TIME_DIGITS)) - timeMs()
     if (nextInMs > 0) return false
     return items.push(latin1(item)) < most
   })
-  return { items, nextInMs }
+  return { items, packed, nextInMs }
 }
 
 /** Length of the timestamp prefix of a delayed job's index key. */

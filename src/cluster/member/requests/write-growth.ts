@@ -11,8 +11,8 @@ export function makesLarger(store: Store, { kind, bytes }: Pick<Write, 'kind' | 
     const put = decodePutRequest(bytes)
     return !put.ok || growthOf(store, [{ type: 'put', put: put.value }]) > 0
   }
-  if (kind !== 'txn' && kind !== 'do') return true
-  const request = kind === 'do' ? decodeDoRequest(bytes) : decodeTxnRequest(bytes)
+  if (kind !== 'txn' && kind !== 'do' && kind !== 'doBatched') return true
+  const request = kind === 'txn' ? decodeTxnRequest(bytes) : decodeDoRequest(bytes)
   return !request.ok || growthOf(store, [{ type: 'txn', txn: request.value }]) > 0
 }
 
@@ -30,6 +30,7 @@ function growthOf(store: Store, operations: readonly RequestOp[]): number {
       const { key, value, ignoreValue } = operation.put
       return ignoreValue ? sum : sum + key.length + value.length - sizeOf(store, key)
     }
+    if (operation.type === 'enqueue') return operation.enqueue.jobs.reduce((all, job) => all + job.length + 1, sum)
     const isOneKey = operation.type === 'deleteRange' && operation.deleteRange.rangeEnd.length === 0
     return isOneKey ? sum - sizeOf(store, operation.deleteRange.key) : sum
   }, 0)

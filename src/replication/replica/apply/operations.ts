@@ -53,9 +53,11 @@ export function operationOf(command: Pick<Command, 'kind' | 'body' | 'timeMs'>):
       return as('deleteRange', decodeDeleteRangeRequest(command.body))
     case 'txn':
       return as('txn', decodeTxnRequest(command.body))
-    case 'do': {
+    case 'do':
+    case 'doBatched': {
       const request = decodeDoRequest(command.body)
-      return request.ok ? ok({ type: 'do', request: request.value, timeMs: command.timeMs ?? 0 }) : request
+      const withBatches = command.kind === 'doBatched'
+      return request.ok ? ok({ type: 'do', request: request.value, timeMs: command.timeMs ?? 0, withBatches }) : request
     }
     case 'clock': {
       const request = decodeClockNote(command.body)

@@ -7,6 +7,7 @@ import type { Failure, Result } from '../../../platform/base/index.ts'
 import { concatBytes, err, failure, ok, text, utf8 } from '../../../platform/base/index.ts'
 import type { Leases } from '../../../storage/mvcc/index.ts'
 import type { CommandUser, UserRecord } from '../../../protocol/wire/index.ts'
+import { PACKED_ACTION } from '../../../protocol/etcd/index.ts'
 import type { PutRequest, RequestOp, TakeRequest, TxnRequest } from '../../../protocol/etcd/index.ts'
 import type { Auth } from './auth.ts'
 import { isRoot, NO_USER_NAMED } from './auth-changes.ts'
@@ -168,13 +169,17 @@ function authorizePut(principal: Principal, { key, lease, prevKv }: PutRequest):
 
 /** Dequeuing jobs needs read and write permission on all keys of the queue. */
 function authorizeTake(principal: Principal, { queue, lease }: TakeRequest): Failure | undefined {
-  // '0' follows '/' in ASCII, so this range is the prefix `QUEUE/`.
-  const keys = { key: concatBytes([queue, utf8('/')]), rangeEnd: concatBytes([queue, utf8('0')]) }
   return (
-    authorizeKeys(principal, 'read', keys) ??
-    authorizeKeys(principal, 'write', keys) ??
+    authorizeQueue(principal, 'read', queue) ??
+    authorizeQueue(principal, 'write', queue) ??
     authorizeLease(principal, lease, 'write')
   )
+}
+
+function authorizeQueue(principal: Principal, right: keyof RangePermissions, queue: Uint8Array): Failure | undefined {
+  // '0' follows '/' in ASCII, so this range is the prefix `QUEUE/`.
+  const keys = { key: concatBytes([queue, utf8('/')]), rangeEnd: concatBytes([queue, utf8('0')]) }
+  return authorizeKeys(principal, right, keys)
 }
 
 function authorizeTxn(principal: Principal, { compare, success, failure: otherwise }: TxnRequest): Failure | undefined {
@@ -203,6 +208,10 @@ function authorizeOp(principal: Principal, op: RequestOp): Failure | undefined {
       return authorizeTxn(principal, op.txn)
     case 'take':
       return authorizeTake(principal, op.take)
+    case 'enqueue':
+      return authorizeQueue(principal, 'write', op.enqueue.queue)
+    case 'packed':
+      return authorizeQueue(principal, op.packed.action === PACKED_ACTION.count ? 'read' : 'write', op.packed.queue)
     case 'none':
       return undefined
     default:

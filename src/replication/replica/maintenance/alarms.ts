@@ -107,7 +107,8 @@ function grows(operation: Operation): boolean {
 }
 
 function hasPut({ success, failure: otherwise }: TxnRequest): boolean {
-  const isPut = (op: RequestOp): boolean => op.type === 'put' || (op.type === 'txn' && hasPut(op.txn))
+  const isPut = (op: RequestOp): boolean =>
+    op.type === 'put' || op.type === 'enqueue' || (op.type === 'txn' && hasPut(op.txn))
   return success.some(isPut) || otherwise.some(isPut)
 }
 

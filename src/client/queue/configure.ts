@@ -1,0 +1,59 @@
+/** Changes a queue's settings, and switches it between ordinary and batched. */
+import { failure, SkeinError, text } from '../../platform/base/index.ts'
+import { locateJob } from '../../protocol/wire/index.ts'
+import { commitUnconditionally } from '../keys/unconditional-txn.ts'
+import type { StoreCalls } from '../store-calls.ts'
+import type { CallOptions } from '../types.ts'
+import type { Records } from './key-layout.ts'
+import { CURSOR, SETTINGS } from './key-layout.ts'
+import type { Batching } from './packed.ts'
+import { lacksBatches, packedOperation } from './packed.ts'
+import type { QueueSettings } from './settings.ts'
+import { changeSettings, settingsOf } from './settings.ts'
+
+export type QueueConfiguration = Partial<Pick<QueueSettings, 'keepDone' | 'batched'>>
+
+export async function configureQueue(
+  client: StoreCalls,
+  { records, batching }: { readonly records: Records; readonly batching: Batching },
+  given: QueueConfiguration,
+  options?: CallOptions,
+): Promise<void> {
+  const { keepDone, batched } = given
+  if (batched === undefined) return changeSettings(records, { keepDone }, options)
+  if (typeof batched !== 'boolean')
+    throw new SkeinError(failure('invalid-request', `batched is true or false, not ${JSON.stringify(batched)}`))
+  const retention = 'keepDone' in given ? { keepDone } : {}
+  // A queue that was never batched has nothing to unpack, so this also works on etcd.
+  if (!batched && settingsOf((await records.all.get(SETTINGS, options))?.bytes).batched === undefined)
+    return changeSettings(records, retention, options)
+  if (batched) await checkCanBatch(client, records, options)
+  await changeSettings(records, { ...retention, batched }, options)
+  batching.isOn = batched
+  // Each step is one bounded write. In a batched queue the first only makes the servers index segments.
+  const step = packedOperation(records, 'unbatch')
+  try {
+    while ((await commitUnconditionally(client, [step], options)).results[0].isChanged);
+  } catch (error) {
+    const isDone =
+      !batched && lacksBatches(error) && (await records.segments.scan({ ...options, limit: 1 }).all()).length === 0
+    if (!isDone) throw error
+  }
+}
+
+async function checkCanBatch(client: StoreCalls, records: Records, options?: CallOptions): Promise<void> {
+  // Counting the jobs ahead of the smallest id reads no segment.
+  const probe = packedOperation(records, 'count', { ids: [`${'0'.repeat(16)}-${'0'.repeat(16)}`] })
+  const { results } = await commitUnconditionally(client, [records.all.op.get(CURSOR), probe], options).catch(
+    (error: unknown) => {
+      if (!lacksBatches(error)) throw error
+      const message = `the queue ${records.name} cannot be batched: ${(error as SkeinError).message}`
+      const hint = 'Batched queues need Skein 0.5.0 or newer on every server, and a finished upgrade.'
+      throw new SkeinError({ ...failure('unimplemented', message), hint })
+    },
+  )
+  const [cursor] = results
+  if (cursor === undefined || locateJob(text(cursor.bytes)) !== undefined) return
+  const message = `a batched queue would overwrite the key ${records.name}/${CURSOR}`
+  throw new SkeinError({ ...failure('invalid-request', message), hint: 'Move that value to another key.' })
+}

@@ -1,0 +1,91 @@
+/** The transaction operations of batched queues, which only Skein's call `Do` accepts (docs/internals/queues.md). */
+import { EMPTY } from '../../platform/base/index.ts'
+import type { RequestOp, TxnRequest } from './etcd-types.ts'
+import type { MessageCodec } from './protobuf-message.ts'
+import {
+  boolField,
+  BYTES,
+  bytesField,
+  enumField,
+  int64Field,
+  message,
+  repeatedField,
+  STRING,
+  stringField,
+} from './protobuf-message.ts'
+
+/** Appends jobs with default options to a queue, as one segment. */
+export type EnqueueRequest = { readonly queue: Uint8Array; readonly jobs: readonly Uint8Array[] }
+
+export type EnqueueResponse = {
+  /** The first job's id. The others follow from it, which keeps the response small enough to cache for retries. */
+  readonly firstId: string
+  /** False if the queue is not batched, in which case each job got its own key. */
+  readonly isBatched: boolean
+}
+
+export const PACKED_ACTION = {
+  /** Counts the packed jobs, or with an id the waiting ones ahead of it. Writes nothing. */
+  count: 0,
+  /** Removes the jobs `ids` of `batch`, even if they were unpacked meanwhile. Fence it with their `held` compares. */
+  complete: 1,
+  /** Gives the jobs `ids` of `batch` their own keys. The worker keeps its claims. */
+  unpack: 2,
+  /** Requeues all jobs of `batch` without counting an attempt. */
+  release: 3,
+  /** Removes one waiting job from its segment. */
+  cancel: 4,
+  /** Unpacks some jobs of a queue that is no longer batched. Repeat it until `isChanged` is false. */
+  unbatch: 5,
+} as const
+
+/** Acts on packed jobs: those in a segment, or in a worker's batch. */
+export type PackedRequest = {
+  readonly queue: Uint8Array
+  /** One of `PACKED_ACTION`. */
+  readonly action: number
+  /** `LEASE/MARK` of the `take` that claimed the jobs. */
+  readonly batch: string
+  readonly ids: readonly string[]
+}
+
+export type PackedResponse = { readonly isChanged: boolean; readonly waiting: number; readonly held: number }
+
+// Replicas that skipped an unknown field would diverge from those that know it.
+const STRICT = { refusesUnknown: true } as const
+
+export const ENQUEUE_REQUEST: MessageCodec<EnqueueRequest> = message<EnqueueRequest>(
+  'EnqueueRequest',
+  () => ({ queue: EMPTY, jobs: [] }),
+  { queue: bytesField(1), jobs: repeatedField(2, BYTES) },
+  STRICT,
+)
+
+export const ENQUEUE_RESPONSE: MessageCodec<EnqueueResponse> = message<EnqueueResponse>(
+  'EnqueueResponse',
+  () => ({ firstId: '', isBatched: false }),
+  { firstId: stringField(1), isBatched: boolField(2) },
+)
+
+export const PACKED_REQUEST: MessageCodec<PackedRequest> = message<PackedRequest>(
+  'PackedRequest',
+  () => ({ queue: EMPTY, action: 0, batch: '', ids: [] }),
+  { queue: bytesField(1), action: enumField(2), batch: stringField(3), ids: repeatedField(4, STRING) },
+  STRICT,
+)
+
+export const PACKED_RESPONSE: MessageCodec<PackedResponse> = message<PackedResponse>(
+  'PackedResponse',
+  () => ({ isChanged: false, waiting: 0, held: 0 }),
+  { isChanged: boolField(1), waiting: int64Field(2), held: int64Field(3) },
+)
+
+/** Whether a transaction needs servers that support batched queues. */
+export function usesBatches({ compare, success, failure }: TxnRequest): boolean {
+  return compare.some(({ batch }) => batch !== undefined) || success.some(isBatchOp) || failure.some(isBatchOp)
+}
+
+function isBatchOp(op: RequestOp): boolean {
+  if (op.type === 'txn') return usesBatches(op.txn)
+  return op.type === 'enqueue' || op.type === 'packed' || (op.type === 'take' && op.take.packs === true)
+}

@@ -1,0 +1,138 @@
+/**
+ * The keys of a batched queue, under `QUEUE/`. Servers write them, and clients read them to list jobs.
+ *
+ *   segments/REVISION-SUB  the jobs of one `enqueue`, in order
+ *   cursor                 the id of the next job, while a segment is partly taken
+ *   held/LEASE/MARK        a batch: the unfinished jobs of one `take`
+ *
+ * Any client can write these keys, so the decoders return undefined for a value that is not theirs.
+ */
+import { EMPTY, latin1 } from '../../platform/base/index.ts'
+import type { MessageCodec } from '../etcd/index.ts'
+import { BYTES, bytesField, message, repeatedField, stringField, uint64Field } from '../etcd/index.ts'
+
+/** The limits of a segment. A larger job gets its own key. */
+export const MAX_SEGMENT_JOBS: number = 256
+export const MAX_SEGMENT_BYTES: number = 262_144
+export const MAX_PACKED_JOB_BYTES: number = 4_096
+
+export type Segment = {
+  /** The cluster time of the push, or 0 if it was unknown. */
+  readonly timeMs: number
+  /** Each job's position in its `enqueue`, ascending. A cancelled job leaves a gap. */
+  readonly positions: Uint8Array
+  readonly jobs: readonly Uint8Array[]
+}
+
+export type PackedJob = {
+  readonly id: string
+  readonly value: Uint8Array
+  /** The create revision of the job's segment, which is its place in the queue. */
+  readonly revision: number
+}
+
+export type Batch = { readonly sinceMs: number; readonly jobs: readonly PackedJob[] }
+
+type Tagged<T> = T & { readonly format: string }
+
+const SEGMENT_FORMAT = 'segment1'
+const BATCH_FORMAT = 'batch1'
+
+const SEGMENT: MessageCodec<Tagged<Segment>> = message<Tagged<Segment>>(
+  'Segment',
+  () => ({ format: '', timeMs: 0, positions: EMPTY, jobs: [] }),
+  { format: stringField(1), timeMs: uint64Field(2), positions: bytesField(3), jobs: repeatedField(4, BYTES) },
+)
+
+const PACKED_JOB: MessageCodec<PackedJob> = message<PackedJob>(
+  'PackedJob',
+  () => ({ id: '', value: EMPTY, revision: 0 }),
+  { id: stringField(1), value: bytesField(2), revision: uint64Field(3) },
+)
+
+const BATCH: MessageCodec<Tagged<Batch>> = message<Tagged<Batch>>(
+  'Batch',
+  () => ({ format: '', sinceMs: 0, jobs: [] }),
+  {
+    format: stringField(1),
+    sinceMs: uint64Field(2),
+    jobs: repeatedField(3, PACKED_JOB),
+  },
+)
+
+export const encodeSegment = (segment: Segment): Uint8Array => SEGMENT.encode({ ...segment, format: SEGMENT_FORMAT })
+export const encodeBatch = (batch: Batch): Uint8Array => BATCH.encode({ ...batch, format: BATCH_FORMAT })
+
+export function decodeSegment(bytes: Uint8Array): Segment | undefined {
+  const decoded = SEGMENT.decode(bytes)
+  if (!decoded.ok) return undefined
+  const { format, positions, jobs } = decoded.value
+  const ascends = positions.every((position, i) => i === 0 || position > (positions[i - 1] as number))
+  return format === SEGMENT_FORMAT && ascends && jobs.length > 0 && jobs.length === positions.length
+    ? decoded.value
+    : undefined
+}
+
+export function decodeBatch(bytes: Uint8Array): Batch | undefined {
+  const decoded = BATCH.decode(bytes)
+  if (!decoded.ok) return undefined
+  const { format, jobs } = decoded.value
+  const isValid = jobs.length > 0 && jobs.length <= MAX_SEGMENT_JOBS && jobs.every(({ id }) => PACKED_ID.test(id))
+  return format === BATCH_FORMAT && isValid ? decoded.value : undefined
+}
+
+/** A packed job's id has the form of any generated id: its segment's name, its position, and the time of its push. */
+const PACKED_ID = /^\d{16}-[0-9a-f]{16}(?:-[0-9a-z]{1,11})?$/
+const SEGMENT_NAME = /^\d{16}-[0-9a-f]{14}$/
+const NAME_LENGTH = 31
+const BATCH_NAME = /^[0-9a-f]{16}\/\S+$/
+const LEASE_DIGITS = 16
+
+const hex = (value: number, digits: number): string => value.toString(16).padStart(digits, '0')
+
+/** The time keeps names unique after a restore by value, which uses revisions a second time. */
+export function segmentName(revision: number, sub: number, timeMs: number): string {
+  return `${String(revision).padStart(16, '0')}-${hex(sub, 6)}${hex(timeMs % 2 ** 32, 8)}`
+}
+
+export const isSegmentName = (name: string): boolean => SEGMENT_NAME.test(name)
+
+/** The revision and sub revision at which a packed job's id, or a segment's name, was assigned. */
+export function originOf(id: Uint8Array): { readonly revision: number; readonly sub: number } {
+  return { revision: Number(latin1(id, 16)), sub: Number.parseInt(latin1(id, 23, 17), 16) || 0 }
+}
+
+export function packedId(segment: string, position: number, timeMs: number): string {
+  return `${segment}${hex(position, 2)}${timeMs === 0 ? '' : `-${timeMs.toString(36)}`}`
+}
+
+/** The id of another job of the same segment. */
+export function siblingId(id: string, position: number): string {
+  return `${id.slice(0, NAME_LENGTH)}${hex(position, 2)}${id.slice(NAME_LENGTH + 2)}`
+}
+
+/** The segment that a job would be in, and its position there. Undefined if a packed job cannot have this id. */
+export function locateJob(id: string): { readonly segment: string; readonly position: number } | undefined {
+  if (!PACKED_ID.test(id)) return undefined
+  return { segment: id.slice(0, NAME_LENGTH), position: Number.parseInt(id.slice(NAME_LENGTH, NAME_LENGTH + 2), 16) }
+}
+
+/** The index in `segment.jobs` of the first job that no worker has taken. `cursor` is the value of the cursor key. */
+export function firstWaiting(name: string, { positions }: Segment, cursor: string | undefined): number {
+  const next = cursor?.startsWith(name) === true ? locateJob(cursor) : undefined
+  const index = next === undefined ? 0 : positions.findIndex((position) => position >= next.position)
+  return index < 0 ? positions.length : index
+}
+
+/** A lease id as it appears in the keys `held/LEASE/MARK` and `workers/LEASE`. */
+export function leaseName(lease: bigint): string {
+  return BigInt.asUintN(64, lease).toString(16).padStart(LEASE_DIGITS, '0')
+}
+
+export const batchName = (lease: bigint, mark: string): string => `${leaseName(lease)}/${mark}`
+
+/** Splits `LEASE/MARK`. Undefined if `name` has another form. */
+export function parseBatchName(name: string): { readonly lease: bigint; readonly mark: string } | undefined {
+  if (!BATCH_NAME.test(name)) return undefined
+  return { lease: BigInt.asIntN(64, BigInt(`0x${name.slice(0, LEASE_DIGITS)}`)), mark: name.slice(LEASE_DIGITS + 1) }
+}

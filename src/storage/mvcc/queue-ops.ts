@@ -1,0 +1,76 @@
+/** Runs the queue operations of a transaction: `take` (`dequeue.ts`), `enqueue`, and the actions on packed jobs. */
+import type { Result } from '../../platform/base/index.ts'
+import { ok } from '../../platform/base/index.ts'
+import type { PackedRequest, PackedResponse, TxnRequest } from '../../protocol/etcd/index.ts'
+import { PACKED_ACTION, PACKED_RESPONSE } from '../../protocol/etcd/index.ts'
+import { MAX_SEGMENT_JOBS } from '../../protocol/wire/index.ts'
+import { takeJobs } from './dequeue.ts'
+import { changeBatch, countHeld, createHeldCompare, unpackBatchesOf } from './held-batches.ts'
+import type { QueueIndex } from './queue-index.ts'
+import { queueNamed, unpackJob } from './queue-keys.ts'
+import { cancelPacked, countWaiting, enqueue, SegmentReader } from './segments.ts'
+import type { Work } from './time-slice.ts'
+import type { QueueOps } from './transaction.ts'
+import type { Write } from './write.ts'
+
+type Context = {
+  readonly queues: QueueIndex
+  /** The cluster time, or 0 if not yet known. */
+  readonly timeMs: number
+  readonly withBatches: boolean
+}
+
+/**
+ * The queue whose index a transaction backfills. Only one with nothing but a `take` or an `unbatch` does. In a larger
+ * one that would delay the other operations, so those see the queue as not ready.
+ */
+export function queueToIndex({ compare, success, failure }: TxnRequest, timeMs: number): Uint8Array | undefined {
+  const [op] = success
+  if (compare.length > 0 || success.length !== 1 || failure.length > 0) return undefined
+  if (op?.type === 'packed') return op.packed.action === PACKED_ACTION.unbatch ? op.packed.queue : undefined
+  return op?.type === 'take' && timeMs > 0 ? op.take.queue : undefined
+}
+
+export function queueOps({ queues, timeMs, withBatches }: Context): QueueOps {
+  return {
+    holds: withBatches ? createHeldCompare() : () => undefined,
+    *run(write, op) {
+      if (op.type === 'take') return takeJobs(write, queues, op.take, timeMs, withBatches)
+      if (op.type === 'enqueue') return enqueue(write, queues, op.enqueue, timeMs)
+      const response = yield* runPacked(write, queues, op.packed)
+      return response.ok ? write.response(PACKED_RESPONSE.encode(response.value)) : response
+    },
+  }
+}
+
+function* runPacked(write: Write, queues: QueueIndex, request: PackedRequest): Work<Result<PackedResponse>> {
+  const { action, ids } = request
+  const queue = queueNamed(request.queue)
+  if (action === PACKED_ACTION.count) {
+    const waiting = yield* countWaiting(write, queue, ids[0])
+    if (!waiting.ok) return waiting
+    const held = yield* countHeld(write, queue)
+    return held.ok ? ok({ isChanged: false, waiting: waiting.value, held: held.value }) : held
+  }
+  let changed: Result<boolean>
+  if (action === PACKED_ACTION.unbatch) changed = ok(unbatchSome(write, queues, request.queue))
+  else if (action === PACKED_ACTION.cancel) changed = cancelPacked(write, queue, ids[0] ?? '')
+  else changed = changeBatch(write, queue, request)
+  return changed.ok ? ok({ isChanged: changed.value, waiting: 0, held: 0 }) : changed
+}
+
+/** Unpacks a few hundred jobs. Returns false once none is left, or if the queue is batched again. */
+function unbatchSome(write: Write, queues: QueueIndex, name: Uint8Array): boolean {
+  const queue = queues.find(name)
+  if (queue === undefined || !queue.seesPacked || queues.settings(queue).isBatched) return false
+  if (unpackBatchesOf({ write, queues, queue }, '') > 0) return true
+  const segments = new SegmentReader({ write, queues, queue }, MAX_SEGMENT_JOBS)
+  let count = 0
+  for (; count < MAX_SEGMENT_JOBS; count++) {
+    const job = segments.next()
+    if (job === undefined) break
+    unpackJob(write, queue, job)
+  }
+  segments.commit()
+  return count > 0 || queue.packedFrom !== undefined
+}
