@@ -53,7 +53,7 @@ const RULES: Readonly<Record<string, Rule>> = {
       ...(parsed.positionals.length > 2 && { versions: 'kept' }),
     })(parsed),
   'access-key': byForm({ create: 'files' }),
-  restore: () => ({ feature: 'kept', isUncertain: true }),
+  restore: (parsed) => ({ feature: parsed.flag('whole-cluster') ? NEWEST_FEATURE : 'kept', isUncertain: true }),
   upgrade: () => ({ feature: NEWEST_FEATURE }),
 }
 

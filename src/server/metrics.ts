@@ -1,6 +1,7 @@
 /** Adds listener, object storage, process and disk metrics to the cluster member's own metrics for `/metrics`. */
+import type { ServerOptions } from '../cluster/member/index.ts'
 import type { Labels } from '../platform/base/index.ts'
-import { Metrics } from '../platform/base/index.ts'
+import { Metrics, VERSION } from '../platform/base/index.ts'
 import type { MethodStats, PortStats } from '../api/listener/index.ts'
 import type { Vitals } from '../platform/world/index.ts'
 import type { RequestMetrics } from '../objects/s3/index.ts'
@@ -167,4 +168,9 @@ export function addVitals(to: Metrics, vitals: Vitals): void {
     vitals.turnSeconds,
   )
   to.counter('skein_clock_jumps_total', 'Wall clock jumps detected.', vitals.clockJumps)
+}
+
+export function addInfo(to: Metrics, { name, expectBackups }: Pick<ServerOptions, 'name' | 'expectBackups'>): void {
+  to.gauge('skein_info', 'This server’s version and name, as labels.', 1, { version: VERSION, name })
+  to.gauge('skein_backup_expected', '1 if the server has --expect-backups.', expectBackups === true ? 1 : 0)
 }

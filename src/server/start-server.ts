@@ -16,7 +16,7 @@ import { advertisedBy, clientTlsOf, LIMITS } from '../cluster/member/index.ts'
 import { createValueUsers, openServer } from '../cluster/spaces/index.ts'
 import { AUTHENTICATE_PATH } from '../protocol/etcd/index.ts'
 import type { Address, Vitals, World } from '../platform/world/index.ts'
-import { addPort, addStorage, addValidities, addVitals } from './metrics.ts'
+import { addInfo, addPort, addStorage, addValidities, addVitals } from './metrics.ts'
 import { createAvailableServices } from './available-services.ts'
 import type { PageFiles } from './console.ts'
 import { startObjectStorage } from './object-storage.ts'
@@ -74,10 +74,7 @@ export function startServer(
       metrics() {
         const metrics = new Metrics()
         const now = vitals()
-        metrics.gauge('skein_info', 'This server’s version and name, as labels.', 1, {
-          version: VERSION,
-          name: options.name,
-        })
+        addInfo(metrics, options)
         metrics.gauge('etcd_server_version', 'The etcd API version that this server serves, as a label.', 1, {
           server_version: ETCD_VERSION,
         })
@@ -96,7 +93,6 @@ export function startServer(
           stats.flatMap(({ validities }) => validities),
           world.clock.wallMs(),
         )
-        metrics.gauge('skein_backup_expected', '1 if the server has --expect-backups.', options.expectBackups ? 1 : 0)
         addStorage(metrics, files.figures(), server.spaces.margins())
         if (now !== undefined) addVitals(metrics, now)
         return [...server.requests.metrics(), ...server.spaces.metrics(), ...metrics.list]

@@ -50,6 +50,7 @@ export function maintenanceHandlers(requests: Requests): ReadonlyMap<string, Una
     const now = requests.status()
     const storage = requests.storage()
     const follows = requests.following()
+    const restore = requests.clusterRestore()
     const body = encodeStatusResponse({
       version: ETCD_VERSION,
       dbSize: storage.sizeBytes,
@@ -69,6 +70,7 @@ export function maintenanceHandlers(requests: Requests): ReadonlyMap<string, Una
       knownLevel: MAX_SUPPORTED_LEVEL,
       skeinVersion: VERSION,
       tasks: requests.tasks().flatMap(slowOrFailingTask),
+      ...(restore && { restore }),
       ...(follows && { following: { ...follows.record, lastsMs: follows.lastsMs, silentMs: follows.silentMs } }),
     })
     answer(requests, call, { ok: true, value: { body, revision: now.revision } })

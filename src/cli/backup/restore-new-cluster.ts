@@ -53,7 +53,8 @@ export async function createCluster(
 function oneServer(world: World, parsed: Parsed): Create {
   if (parsed.text('cluster-key-file') !== undefined)
     usage('--cluster-key-file goes with --up-data; skein server takes it as well')
-  const need = (name: string): string => parsed.text(name) ?? usage(`skein restore needs --${name}, or --up-data DIR`)
+  const need = (name: string): string =>
+    parsed.text(name) ?? usage(`skein restore needs --${name}, or --up-data DIR, or --whole-cluster`)
   const directory = need('data')
   const clusterToken = parsed.text('cluster-token')
   const options = {

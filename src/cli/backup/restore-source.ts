@@ -19,14 +19,24 @@ export type RestoreSource = {
   readonly snapshot?: Snapshot
 }
 
-export async function openSource(world: World, place: string, parsed: Parsed, output: Output): Promise<RestoreSource> {
+/** `resumed` is the snapshot of an interrupted restore, which is used unless `--at` names another. */
+export async function openSource(
+  world: World,
+  place: string,
+  parsed: Parsed,
+  output: Output,
+  resumed?: string,
+): Promise<RestoreSource> {
   if (!isTarget(place)) return { place, saved: spacesInFiles(place, await cipherOf(parsed)) }
   const open = await targetAt(place, parsed, output)
   const context = { world, target: await open(world) }
   // Choose the snapshot only once: the old cluster may still be writing newer ones to the same target.
   const chosen = await chooseSnapshot(context, {
-    at: parsed.text('at'),
-    needsObjects: parsed.flag('all-spaces') || ['bucket', 'up-data'].some((one) => parsed.text(one) !== undefined),
+    at: parsed.text('at') ?? resumed,
+    needsObjects:
+      parsed.flag('all-spaces') ||
+      parsed.flag('whole-cluster') ||
+      ['bucket', 'up-data'].some((one) => parsed.text(one) !== undefined),
     warn: (line) => output.progress(line),
   })
   if (!output.json) output.print(`from the snapshot ${chosen.name}:`)

@@ -11,6 +11,8 @@ import { S3_OPTIONS } from './s3-settings.ts'
 
 export const RESTORE_OPTIONS: OptionSpecs = {
   ...CLIENT_OPTIONS,
+  'whole-cluster': flag('restore everything into a running, empty cluster; repeat it to resume'),
+  abandon: flag('with --whole-cluster and no backup: give up an unfinished restore, and keep what it has restored'),
   space: option('NAME', 'restore into this space of a running cluster, created if missing (default: none)'),
   'all-spaces': flag('restore every space except default from a directory written by skein backup --all-spaces'),
   replicas: formerly(
@@ -61,8 +63,15 @@ export async function restore(parsed: Parsed, output: Output): Promise<number> {
   )
     usage('--follow makes a cluster with the revisions of the etcd: give it with --up-data or --data alone')
   const [file, ...more] = parsed.positionals
+  const restoreCluster = async (): Promise<number> =>
+    (await import('./restore-whole-cluster.ts')).restoreCluster(parsed, output)
+  if (parsed.flag('abandon')) {
+    if (file !== undefined || !parsed.flag('whole-cluster')) usage('--abandon goes with --whole-cluster, and no backup')
+    return restoreCluster()
+  }
   if (file === undefined || more.length > 0) usage('skein restore takes one backup file')
   checkSelection(parsed, file)
+  if (parsed.flag('whole-cluster')) return restoreCluster()
   const isIntoSpaces = parsed.flag('all-spaces') || parsed.text('space') !== undefined
   const [{ openSource }, { restoreBucket }, { restoreSpaces }, { createCluster }] = await Promise.all([
     import('./restore-source.ts'),

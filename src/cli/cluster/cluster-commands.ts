@@ -234,9 +234,10 @@ export const CLUSTER_COMMANDS: readonly Command[] = [
     group: 'cluster',
     summary: 'restore a backup into a new cluster, a space or a bucket',
     usage:
-      'FILE --up-data DIR | FILE --data DIR --name S1 --cluster S1=HOST:PORT,… | FILE --space NAME | DIR --bucket NAME',
+      'BACKUP --whole-cluster | FILE --up-data DIR | FILE --data DIR --name S1 --cluster S1=HOST:PORT,… | FILE --space NAME | DIR --bucket NAME',
     options: RESTORE_OPTIONS,
     details: [
+      '--whole-cluster restores all spaces, users and objects into servers that were started empty, and shows its progress. If it is interrupted, repeat it. If the backup has authentication enabled, add --user root.',
       '--up-data creates a whole local cluster. --data creates one server’s data directory; run it on each server of the new cluster, with the same file.',
       'Keys, revisions, history and leases are restored. If clients still watch or cache data of the old cluster, add --bump-revision N to make them read again.',
       '--space fills an empty space of a running cluster from a backup of any space. A strong space gets the revisions, history, leases, users and roles of the backup, and rejects clients until it has them all. Sharded and available spaces are restored by value.',
@@ -244,6 +245,7 @@ export const CLUSTER_COMMANDS: readonly Command[] = [
       'FILE may also be an etcd snapshot, or the data directory of a stopped etcd.',
     ],
     examples: [
+      'restore /mnt/backup --whole-cluster --endpoints 10.0.0.1:7701,10.0.0.2:7701',
       'restore monday.skein --up-data ./again --servers 3',
       'restore monday.skein --data ./data --name S1 --cluster S1=10.0.0.1:7701',
       'restore monday.skein --space orders',

@@ -3,6 +3,7 @@ import {
   formatSize,
   aboutFollowing,
   describeGroup,
+  examineRestore,
   followingIn,
   fullVoters,
   isFull,
@@ -15,6 +16,7 @@ import {
   slowServersIn,
   storing,
   takingPart,
+  unfinishedRestoreIn,
   versionsIn,
   votersIn,
   votersUp,
@@ -73,6 +75,8 @@ export async function showStatus(session: CommandSession, output: Output, asksAl
   else {
     for (const line of render(standing, output, endpoints, { speaksTls: options.tls !== undefined, margin, large }))
       output.print(line)
+    for (const { what, fix } of examineRestore(standing, scrapes, (words) => commandLine(words, endpoints.directory)))
+      output.print(`${paint(output, 'red', what)} ${fix}`)
     for (const told of large ? lasting.slice(0, WORST_COUNT) : lasting) output.print(incidentLine(told, output))
     for (const stranger of strangers) output.print(`${stranger.address}: ${whatIsThere(stranger)}.`)
     // If no server responded, do not also report that listing the spaces failed: the cause is already printed.
@@ -110,6 +114,7 @@ function plain(standing: ClusterState): Record<string, unknown> {
     servers: asked.length,
     majority: majorityOf(votersIn(standing)),
     level: levelIn(standing),
+    unfinishedRestore: unfinishedRestoreIn(standing),
     ...(following && {
       following: { ...following, etcd: following.etcd.toString(16), alarm: following.alarm.toString(16) },
     }),

@@ -15,7 +15,7 @@ import type {
   WatchStream,
 } from '../../replication/replica/index.ts'
 import type { AlarmMember, Member, RangeRequest } from '../../protocol/etcd/index.ts'
-import type { BackupFormat, ClientSession, FollowRecord } from '../../protocol/wire/index.ts'
+import type { ClusterRestore, BackupFormat, ClientSession, FollowRecord } from '../../protocol/wire/index.ts'
 import type { TaskStatus } from '../../platform/tasks/index.ts'
 import type { LeaseRequests } from './requests/lease-requests.ts'
 import type { ReadyCondition } from './members/readiness.ts'
@@ -171,6 +171,8 @@ export interface Requests {
    * reported. Undefined once clients are served.
    */
   following(): { readonly record: FollowRecord; readonly lastsMs: number; readonly silentMs: number } | undefined
+  /** The progress of a restore of the whole cluster, if one has begun. Only the space `default` has it. */
+  clusterRestore(): ClusterRestore | undefined
   /** Returns an error if the cluster feature level is too low for a live migration from etcd. */
   lacksFollowing(): Failure | undefined
   /** Transfers leadership, and completes once the target leads. As in etcd, only the leader accepts this. */

@@ -13,6 +13,7 @@ export function spaceMetrics(spaces: readonly MeasuredSpace[]): readonly Metric[
     status: replica.status(),
     stats: replica.stats(),
     compactedRevision: replica.store.compactedRevision,
+    isRestoring: replica.refusalOfClients()?.code === 'restoring',
   }))
   type Measured = (typeof measured)[number]
   const gauge = (name: string, help: string, of: (space: Measured) => number): void => {
@@ -38,6 +39,9 @@ export function spaceMetrics(spaces: readonly MeasuredSpace[]): readonly Metric[
   gauge('skein_space_keys', 'Live keys in the space.', ({ stats }) => stats.keys ?? 0)
   gauge('skein_space_leases', 'Live leases in the space.', ({ stats }) => stats.leases)
   gauge('skein_space_alarms', 'Active alarms in the space.', ({ stats }) => stats.alarms)
+  gauge('skein_space_restoring', 'Whether the space rejects clients until its restore completes.', (space) =>
+    space.isRestoring ? 1 : 0,
+  )
   gauge('skein_space_watchers', 'Open watches of the space on this server.', ({ stats }) => stats.watches.watchers)
   counter('skein_space_puts_total', 'Keys written in the space.', ({ stats }) => stats.watches.puts)
   counter('skein_space_deletes_total', 'Keys deleted in the space.', ({ stats }) => stats.watches.deletes)

@@ -32,6 +32,8 @@ export type RestoreOptions = {
   /** An existing bucket to restore the objects into, instead of their original bucket. */
   readonly to?: string
   readonly withKeys?: boolean
+  /** Called for each current object, once it is restored or skipped. */
+  readonly onObject?: () => void
 }
 
 export type RestoreReport = {
@@ -164,6 +166,7 @@ export async function restoreObjects(
         if (!(error instanceof SkeinError) || !isLeftOut(error.code)) throw error
         report.damaged.push({ name: file.name, reason: error.message })
       }
+      if (!file.isOld && !file.isMarker) options.onObject?.()
       await opener.end(file)
     })
     await forEach(chosen(), MAX_CONCURRENT, restoreOne)

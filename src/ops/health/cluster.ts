@@ -2,13 +2,14 @@
 import { examineBackups } from './backups.ts'
 import { type ClockReading, examineClocks } from './clock-skew.ts'
 import { type ClusterState, fullVoters, isUp, majorityOf, storing, votersIn } from './cluster-state.ts'
-import { examineFollowing } from './etcd-migration.ts'
+import { examineFollowing, stillFollowing } from './etcd-migration.ts'
 import type { Finding } from './findings.ts'
 import { examineObjectStorage } from './object-storage.ts'
 import type { Scrape } from './prometheus.ts'
 import { peerRejection } from './root-causes.ts'
 import { examineMetrics } from './server-metrics.ts'
 import { type Probes, examineReachability, isClusterUnreachable, unreachableFinding } from './server-reachability.ts'
+import { examineRestore } from './unfinished-restore.ts'
 import { canFinishUpgrade, commonLevelIn, levelIn, versionsIn } from './versions.ts'
 
 export type LiveState = Probes & {
@@ -37,6 +38,8 @@ export function examineCluster(live: LiveState, nowMs: number): readonly Finding
     ...peerRejections(live),
     ...examineObjectStorage({ ...live, line: live.commands.line }),
     ...examineBackups(scrapes, live.commands.line, nowMs),
+    ...examineRestore(standing, scrapes, live.commands.line),
+    ...stillFollowing(standing, live.commands.line),
     ...examineFollowing(standing, live.commands.line),
     ...examineClocks(
       standing.asked.map(({ name }) => name),

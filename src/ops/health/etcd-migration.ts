@@ -44,6 +44,25 @@ export function aboutFollowing(standing: ClusterState, line: Commands['line']): 
   ]
 }
 
+/** Reports that the cluster rejects clients because of a migration, even one that goes well. */
+export function stillFollowing(standing: ClusterState, line: Commands['line']): readonly Finding[] {
+  const state = followingIn(standing)
+  if (state === undefined) return []
+  const isCancelled = state.phase === 'cancelled'
+  const etcd = state.etcd === 0n ? 'is to follow an etcd' : `follows the etcd ${state.etcd.toString(16)}`
+  return [
+    {
+      code: 'follows-etcd',
+      severity: 'warning',
+      what: `This cluster rejects clients, because ${isCancelled ? 'its migration from etcd was cancelled' : `it ${etcd}`}.`,
+      evidence: [`${state.phase}, ${distance(state)}`],
+      fix: isCancelled
+        ? `Delete the cluster, or follow the etcd again: ${line('follow ADDRESS')}`
+        : `Use the etcd until you cut over: ${line('follow finish ADDRESS')}`,
+    },
+  ]
+}
+
 /**
  * Reports a migration whose source etcd was left with writes blocked, or whose `skein follow` process is not running.
  */

@@ -98,6 +98,27 @@ test('warns that no backup has succeeded only if a server expects backups', () =
   assert.deepEqual(codes('skein_backup_expected 1\n', 'skein_backup_last_success_timestamp_seconds 1\n'), [])
 })
 
+test('reports an unfinished restore, and a cluster that follows an etcd', () => {
+  const findingsWith = (more: Partial<StatusResponse>): readonly string[] =>
+    told(examine([], { answers: new Map([1, 2, 3].map((i) => [BigInt(i), { status: { ...statusOf(i), ...more } }])) }))
+  assert.deepEqual(findingsWith({ restore: { snapshot: '', steps: 4, done: 4 } }), [])
+  assert.deepEqual(findingsWith({ restore: { snapshot: '', steps: 4, done: 2 } }), [
+    'restore-unfinished: The restore of this cluster is unfinished, at step 3 of 4: spaces or objects are missing.',
+  ])
+  const restoring = (...values: readonly number[]): readonly string[] => {
+    const scrapeOf = (at: number) => parseMetrics(`skein_space_restoring{space="orders"} ${values[at]}\n`)
+    return told(examine([1, 2, 3], { figures: new Map(MEMBERS.map(({ id }, at) => [id, scrapeOf(at)])) }))
+  }
+  assert.deepEqual(restoring(0, 1, 0), [])
+  assert.deepEqual(restoring(1, 1, 1), [
+    'restore-unfinished: The restore of the space orders is unfinished, so it rejects clients.',
+  ])
+  const following = { phase: 'following', etcd: 0xa1n, seen: 10, lastsMs: 0, silentMs: 900, alarm: 0n }
+  assert.deepEqual(findingsWith({ following }), [
+    'follows-etcd: This cluster rejects clients, because it follows the etcd a1.',
+  ])
+})
+
 test('a server that a peer reaches is not reported as down', () => {
   const figures = new Map([
     [1n, parseMetrics('etcd_network_active_peers{Remote="3"} 1\n')],

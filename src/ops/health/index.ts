@@ -36,6 +36,7 @@ export {
 } from './cluster-state.ts'
 export { type Scrape, parseMetrics } from './prometheus.ts'
 export { aboutFollowing, followingIn } from './etcd-migration.ts'
+export { examineRestore, unfinishedRestoreIn } from './unfinished-restore.ts'
 export { movesOf, canStore, examineSpaces } from './spaces.ts'
 export { countReplicasOn, examineLeaving } from './leaving-members.ts'
 export { canFinishUpgrade, commonLevelIn, keepsNoHistory, levelIn, versionsIn } from './versions.ts'

@@ -96,8 +96,8 @@ export const LEVELS: Readonly<Record<GatedFeature, number>> = {
   /** Heartbeats that request a leader lease. Below this feature level a lease read falls back to ReadIndex. */
   promises: 21,
   /**
-   * Log entries that restore a strong space with its revisions, and spaces reserved for such a restore. A restore never
-   * raises the cluster to this feature level: below it, only keys and values are restored.
+   * Log entries that restore a strong space with its revisions, or a whole cluster, and spaces reserved for a restore.
+   * A restore raises only an empty cluster to this feature level: below it, only keys and values are restored.
    */
   restores: 22,
   /** Batched queues: `doBatched` commands. No call raises the cluster to this feature level. */

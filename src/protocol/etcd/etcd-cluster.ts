@@ -2,6 +2,7 @@
 import { RESPONSE_HEADER } from './etcd-kv.ts'
 import type {
   BackgroundTask,
+  ClusterRestoreStatus,
   Following,
   Member,
   MemberAddRequest,
@@ -103,6 +104,12 @@ const FOLLOWING: MessageCodec<Following> = message<Following>(
   },
 )
 
+const CLUSTER_RESTORE: MessageCodec<ClusterRestoreStatus> = message<ClusterRestoreStatus>(
+  'ClusterRestoreStatus',
+  () => ({ snapshot: '', steps: 0, done: 0 }),
+  { snapshot: stringField(1), steps: int64Field(2), done: int64Field(3) },
+)
+
 export const STATUS_RESPONSE: MessageCodec<StatusResponse> = message<StatusResponse>(
   'StatusResponse',
   () => ({
@@ -134,6 +141,7 @@ export const STATUS_RESPONSE: MessageCodec<StatusResponse> = message<StatusRespo
     skeinVersion: stringField(1002),
     tasks: repeatedField(1003, BACKGROUND_TASK),
     following: messageField(1004, FOLLOWING),
+    restore: messageField(1010, CLUSTER_RESTORE),
   },
 )
 

@@ -225,7 +225,12 @@ export type StatusResponse = {
   readonly tasks?: readonly BackgroundTask[]
   /** Set only while the cluster replicates from an etcd and rejects clients. */
   readonly following?: Following
+  /** Set once a restore of the whole cluster has begun. */
+  readonly restore?: ClusterRestoreStatus
 }
+
+/** Progress of `skein restore --whole-cluster`, which is unfinished while `done < steps`. */
+export type ClusterRestoreStatus = { readonly snapshot: string; readonly steps: number; readonly done: number }
 
 /** Progress of a live migration from etcd. */
 export type Following = {

@@ -206,6 +206,7 @@ export {
   type CompactionResponse,
   type DeleteRangeRequest,
   type DeleteRangeResponse,
+  type ClusterRestoreStatus,
   type Following,
   type KeyValue,
   type Member,

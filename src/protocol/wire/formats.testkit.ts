@@ -369,9 +369,12 @@ export const SAMPLES: readonly Sample[] = [
     },
     finish: { type: 'finish', backup: utf8('sum'), after: utf8('b'), compactedRevision: undefined },
     compacted: { type: 'finish', backup: utf8('sum'), after: utf8('b'), compactedRevision: 5 },
+    cluster: { type: 'beginCluster', backup: utf8('sum'), revision: 7, snapshot: 'monday', steps: 3, bumpRevision: 9 },
+    step: { type: 'step', backup: utf8('sum'), step: 1, isFailed: true },
+    abandon: { type: 'abandon' },
   }),
   ...samplesOf('progress of a restore', encodeRestoreProgress, decodeRestoreProgress, {
-    one: { phase: 'restoring', last: utf8('b'), revision: 1 },
+    one: { phase: 'restoring', last: utf8('b'), revision: 1, cluster: undefined },
   }),
   ...samplesOf('record of a restore', encodeRestoreRecord, decodeRestoreRecord, {
     one: {
@@ -383,6 +386,7 @@ export const SAMPLES: readonly Sample[] = [
       leases: 1,
       hasAuth: true,
       authRevision: 4,
+      cluster: { snapshot: 'monday', steps: 3, bumpRevision: 9, done: 2, failed: [1] },
     },
   }),
   ...samplesOf('settings of a space', encodeSpaceSettings, decodeSpaceSettings, {

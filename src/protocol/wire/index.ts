@@ -145,7 +145,7 @@ export {
   encodeFollowState,
   FOLLOW_PATH,
 } from './etcd-migration.ts'
-export type { RestoreEntry, RestoreProgress, RestoreRecord, SpaceSettings } from './restore.ts'
+export type { ClusterRestore, RestoreEntry, RestoreProgress, RestoreRecord, SpaceSettings } from './restore.ts'
 export {
   decodeRestoreEntry,
   decodeRestoreProgress,

@@ -21,6 +21,12 @@ export type RestoreEntry =
   | { readonly type: 'reserve' }
   /** Starts the restore, or asks where to resume it. */
   | { readonly type: 'begin'; readonly backup: Uint8Array; readonly revision: number }
+  /** Like `begin`, for the space `default` of an empty cluster. It is the first step of a restore of the whole cluster. */
+  | ({ readonly type: 'beginCluster'; readonly backup: Uint8Array; readonly revision: number } & ClusterRestorePlan)
+  /** Records the end of a step of the cluster's restore. Steps count from 0. */
+  | { readonly type: 'step'; readonly backup: Uint8Array; readonly step: number; readonly isFailed: boolean }
+  /** Records all remaining steps of the cluster's restore as failed. */
+  | { readonly type: 'abandon' }
   | {
       readonly type: 'records'
       readonly backup: Uint8Array
@@ -38,6 +44,16 @@ export type RestoreEntry =
       readonly compactedRevision: number | undefined
     }
 
+type ClusterRestorePlan = {
+  /** The name of the backup's snapshot. Empty for a backup in plain files. */
+  readonly snapshot: string
+  readonly steps: number
+  readonly bumpRevision: number
+}
+
+/** The progress of a restore of the whole cluster, which is unfinished while `done < steps`. */
+export type ClusterRestore = ClusterRestorePlan & { readonly done: number; readonly failed: readonly number[] }
+
 export type RestoreProgress = {
   /**
    * The restore's phase. `in-use`: the space already has revisions of its own, so a backup's cannot be restored into
@@ -47,6 +63,7 @@ export type RestoreProgress = {
   /** The key of the last backup record restored so far, after which an interrupted restore resumes. */
   readonly last: Uint8Array
   readonly revision: number
+  readonly cluster: ClusterRestore | undefined
 }
 
 export type RestoreRecord = {
@@ -60,6 +77,8 @@ export type RestoreRecord = {
   /** The backup's authentication state, which takes effect when the restore completes. */
   readonly hasAuth: boolean
   readonly authRevision: number
+  /** Set only in the home group. */
+  readonly cluster: ClusterRestore | undefined
 }
 
 /** The catalogue's settings for a space, or for the shard that begins at `start`. An empty zone means none. */
@@ -67,6 +86,8 @@ export type SpaceSettings = { readonly start: Uint8Array; readonly copies: numbe
 
 const VERSION = 1
 const RECORDS = list(record<BackupPair>({ key: bytes, value: bytes }), 1, MAX_RESTORE_RECORDS)
+const PLAN = { snapshot: text(64), steps: count, bumpRevision: count } as const
+const CLUSTER = optional(record<ClusterRestore>({ ...PLAN, done: count, failed: list(count) }))
 
 const ENTRY = format(
   'a restore entry',
@@ -76,6 +97,9 @@ const ENTRY = format(
     begin: [1, { backup: ownBytes, revision: count }],
     records: [2, { backup: bytes, after: bytes, records: RECORDS }],
     finish: [3, { backup: bytes, after: bytes, compactedRevision: optional(count) }],
+    beginCluster: [4, { backup: ownBytes, revision: count, ...PLAN }],
+    step: [5, { backup: bytes, step: count, isFailed: flag }],
+    abandon: [6, {}],
   }),
 )
 const PROGRESS = format(
@@ -85,6 +109,7 @@ const PROGRESS = format(
     phase: word('restore phase', ['restoring', 'restored', 'in-use']),
     last: ownBytes,
     revision: count,
+    cluster: CLUSTER,
   }),
 )
 const RECORD = format(
@@ -99,6 +124,7 @@ const RECORD = format(
     leases: count,
     hasAuth: flag,
     authRevision: count,
+    cluster: CLUSTER,
   }),
 )
 const SETTINGS = format(

@@ -31,6 +31,7 @@ export function replicaInterface(replica: ReplicaState): Replica {
     },
     alarms: () => applier.alarms.list(),
     refusalOfClients: () => checkClientsAllowed(applier.follow) ?? restoreRefusal(applier.restoreRecord),
+    clusterRestore: () => applier.restoreRecord?.cluster,
     following: () => applier.follow,
     spaces: () => applier.catalogue.spaces,
     drained: () => applier.catalogue.drained,

@@ -28,6 +28,7 @@ import type { UserNumbers } from './spaces/user-numbers.ts'
 import type { Config, RaftMessage, RaftOptions, RaftStart, RaftBasicStatus, Ready, Role } from '../../raft/index.ts'
 import type { AlarmMember } from '../../protocol/etcd/index.ts'
 import type {
+  ClusterRestore,
   ClientSession,
   CommandKind,
   CommandUser,
@@ -243,6 +244,8 @@ export interface Replica {
   onCuts(changed: () => void): () => void
   /** The error for clients while the cluster mirrors an etcd or the space is being restored, otherwise undefined. */
   refusalOfClients(): Failure | undefined
+  /** Progress of a restore of the whole cluster. Undefined unless this is the home group, and one has begun. */
+  clusterRestore(): ClusterRestore | undefined
   /** Progress of mirroring an etcd. Undefined if the cluster was not created for that. */
   following(): FollowRecord | undefined
   /** The raised etcd alarms (NOSPACE, CORRUPT), as applied on this replica. */

@@ -5,6 +5,11 @@ const RESTORING = 'src/replication/replica/spaces/restoring.ts'
 const APPLIER = 'src/replication/replica/apply/applier.ts'
 const file = 'src/ops/node/backup/restore-revisions.long.test.ts'
 const FAULTS = { file, name: 'a restored space equals its backup despite faults' } as const
+const WHOLE = 'src/ops/node/backup/whole-cluster.long.test.ts'
+const INTERRUPTED = {
+  file: WHOLE,
+  name: 'a cluster equals its backup although every call of its restore is interrupted',
+}
 
 export const RESTORE_MUTANTS: readonly Mutant[] = [
   {
@@ -72,5 +77,25 @@ export const RESTORE_MUTANTS: readonly Mutant[] = [
       },
     ],
     test: { file, name: 'malformed records, gaps and other backups are rejected without effect' },
+  },
+  {
+    name: 'cluster-restore-counts-step-twice',
+    mistake: 'a step of a cluster restore that is reported again counts as the next one',
+    edits: [{ file: RESTORING, text: "  if (entry.step < done) return ok('restored')\n", replacement: '' }],
+    test: INTERRUPTED,
+  },
+  {
+    name: 'cluster-restore-forgets-user-numbers',
+    mistake: 'the catalogue does not load the restored numbers of users',
+    edits: [
+      { file: RESTORING, text: 'if (hasUsers && isHome(state))', replacement: 'if (hasUsers && !isHome(state))' },
+    ],
+    test: INTERRUPTED,
+  },
+  {
+    name: 'cluster-restore-into-used-cluster',
+    mistake: 'a cluster restore begins although a space was created after the command had checked',
+    edits: [{ file: RESTORING, text: 'if (hasSpaces ||', replacement: 'if ((hasSpaces && steps === 0) ||' }],
+    test: { file: WHOLE, name: 'a restore never mixes with what clients have written' },
   },
 ]

@@ -19,6 +19,7 @@ function rig() {
     {
       status: () => ({ leader: it.leader }) as ReplicaStatus,
       linearizable: (_deadlineMs, done) => void reads.push(done),
+      clusterRestore: () => undefined,
       refusalOfClients: () => (it.follows ? failure('following', 'it follows') : undefined),
     },
   )

@@ -34,7 +34,7 @@ export function createReadiness(
   world: World,
   { requestTimeoutMs, electionTimeoutMs }: Pick<Settings, 'requestTimeoutMs' | 'electionTimeoutMs'>,
   isJoining: () => boolean,
-  replica: Pick<Replica, 'status' | 'linearizable' | 'refusalOfClients'>,
+  replica: Pick<Replica, 'status' | 'linearizable' | 'refusalOfClients' | 'clusterRestore'>,
 ): Readiness {
   const recentMs = RECENT * electionTimeoutMs
   /** Start time of the readiness check (a linearizable read) that is in flight, if any. */
@@ -64,7 +64,8 @@ export function createReadiness(
       if (replica.status().leader === undefined) return 'no leader'
       if (part === undefined && isJoining()) return JOINING
       const refusal = replica.refusalOfClients()
-      if (refusal !== undefined) return refusal.message
+      // Stay ready during a restore of the cluster: a load balancer would otherwise cut off the command that runs it.
+      if (refusal !== undefined && replica.clusterRestore() === undefined) return refusal.message
       look()
       return caughtUpMs === undefined || isLate() ? 'catching up' : undefined
     },

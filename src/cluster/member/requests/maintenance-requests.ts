@@ -1,5 +1,5 @@
 /** Maintenance requests: disk usage, defragmentation, backups, hashes, readiness and feature levels. */
-import { err, LEVELS, NEWEST_FEATURE, ok } from '../../../platform/base/index.ts'
+import { err, failure, LEVELS, NEWEST_FEATURE, ok } from '../../../platform/base/index.ts'
 import { openBackup, openEtcdSnapshot, settingsOf } from '../../../replication/replica/index.ts'
 import type { MemberState } from '../member.ts'
 import type { Readiness } from '../members/readiness.ts'
@@ -22,9 +22,12 @@ export type MaintenanceRequests = Pick<
   | 'keepsHolders'
   | 'finishUpgrade'
   | 'refusalOfClients'
+  | 'clusterRestore'
   | 'following'
   | 'lacksFollowing'
 >
+
+const UNFINISHED_RESTORE = failure('invalid-request', 'the cluster cannot be backed up until its restore is complete')
 
 export function createMaintenanceRequests(
   { world, settings, storage, self, levels, metadata }: MemberState,
@@ -40,6 +43,7 @@ export function createMaintenanceRequests(
     hashKeys: (kind, revision, done) => replica.hashKeys(kind, revision, done),
     problem: (part) => readiness.problem(part),
     refusalOfClients: () => replica.refusalOfClients(),
+    clusterRestore: () => replica.clusterRestore(),
     following() {
       const record = replica.following()
       if (record === undefined || record.phase === 'open') return undefined
@@ -67,6 +71,8 @@ export function createMaintenanceRequests(
           // Reject a backup while the space is being restored: the partial data would look like a complete backup.
           const refusal = replica.refusalOfClients()
           if (refusal?.code === 'restoring') return done(err(refusal))
+          const { done: stepsDone = 0, steps = 0 } = replica.clusterRestore() ?? {}
+          if (stepsDone < steps) return done(err(UNFINISHED_RESTORE))
           const listed = metadata()
             ?.spaces()
             .find((one) => one.number === replica.group)

@@ -29,6 +29,10 @@ const POLL_MS = 1_000
 
 export type BackupSummary = BackupHeader & BackupTrailer
 
+/** A sharded space's backup carries the home group's number, so this checks the space id too. */
+export const isBackupOfDefault = ({ group, space }: BackupHeader): boolean =>
+  group === HOME_GROUP && space === HOME_SPACE
+
 export type RestoreOptions = {
   /** A file that `skein backup` has written. */
   readonly file: string
@@ -120,8 +124,7 @@ export function restoreServer(
     }
     return readBackup(world, options.file, { onPairs }, (checked) => {
       if (!checked.ok) return done(checked)
-      // A sharded space's backup carries the home group's number, so check the space id too.
-      if (checked.value.group !== HOME_GROUP || checked.value.space !== HOME_SPACE) {
+      if (!isBackupOfDefault(checked.value)) {
         const text = `${options.file} is of one space of a cluster, not of default`
         const hint = 'Restore it into a cluster that runs: skein restore FILE --space NAME'
         return done(err({ ...failure('invalid-request', text), hint }))

@@ -7,8 +7,8 @@ import { MAX_RESTORE_RECORDS } from '../../../protocol/wire/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import { requiresAuth } from './restore-marker.ts'
 import { hasAuthEnabled } from './restore-users.ts'
-import type { SpaceBackup } from './space-backup.ts'
-import { readPairs } from './space-backup.ts'
+import type { OnProgress, SpaceBackup } from './space-backup.ts'
+import { restorePairs } from './space-backup.ts'
 
 /** The size limit of one batch of backup records. A larger record is sent alone, and still fits in one message. */
 const BATCH_BYTES = 256 * 1024
@@ -20,6 +20,12 @@ export function beginRestore(space: Client, { summary }: SpaceBackup): Promise<R
   return space.maintenance.restore({ type: 'begin', backup: summary.sha256, revision: summary.revision })
 }
 
+type Completion = {
+  readonly begun: RestoreProgress
+  readonly bumpRevision: number
+  readonly onProgress: OnProgress | undefined
+}
+
 /**
  * Sends the backup's records after the key `begun.last`, lets the space serve clients again, and resolves with its
  * revision.
@@ -28,7 +34,7 @@ export async function completeRestore(
   world: World,
   space: Client,
   file: SpaceBackup,
-  { begun, bumpRevision }: { readonly begun: RestoreProgress; readonly bumpRevision: number },
+  { begun, bumpRevision, onProgress }: Completion,
 ): Promise<number> {
   const { summary } = file
   const backup = summary.sha256
@@ -43,9 +49,9 @@ export async function completeRestore(
     records = []
     sizeBytes = 0
   }
-  const read = await readPairs(world, file.path, async (pairs) => {
+  const read = await restorePairs(world, file, onProgress, async (pairs) => {
     for (const pair of pairs) {
-      const record = recordToRestore(spaceId(summary.space), pair)
+      const record = recordToRestore(spaceId(summary.space), pair, begun.cluster !== undefined)
       if (record === undefined || compareBytes(record.key, begun.last) <= 0) continue
       const recordBytes = record.key.length + record.value.length
       if (records.length === MAX_RESTORE_RECORDS || sizeBytes + recordBytes > BATCH_BYTES) await flush()

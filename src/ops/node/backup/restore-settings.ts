@@ -48,14 +48,14 @@ export async function restoreSettings(
  */
 export async function withMetadataSettings<T>(
   client: Client,
-  saved: SpaceSettings | undefined,
+  { saved, wasEmpty }: { readonly saved: SpaceSettings | undefined; readonly wasEmpty: boolean },
   output: Reporter,
   restoreObjects: () => Promise<T>,
 ): Promise<T> {
   if (saved === undefined || (saved.copies === DEFAULT_REPLICAS && saved.leadZone === '')) return restoreObjects()
   const find = async (): Promise<SpaceInfo | undefined> =>
     (await client.spaces.drain()).spaces.find(({ name }) => name === OBJECT_METADATA_SPACE)
-  const before = await find()
+  const before = wasEmpty ? undefined : await find()
   const restored = await restoreObjects()
   const group = await find()
   if (group === undefined) return restored

@@ -19,8 +19,8 @@ import { requiresAuth, rejectOtherBackup, isInUse, restoreMarker } from './resto
 import { beginRestore, completeRestore, isAccessDenied } from './restore-revisions.ts'
 import { restoreSettings, settingsAt } from './restore-settings.ts'
 import { hasAuthEnabled, restoreUsers } from './restore-users.ts'
-import type { SpaceBackup } from './space-backup.ts'
-import { readPairs } from './space-backup.ts'
+import type { OnProgress, SpaceBackup } from './space-backup.ts'
+import { readPairs, restorePairs } from './space-backup.ts'
 
 export type SpaceRestore = {
   readonly world: World
@@ -35,6 +35,7 @@ export type SpaceRestore = {
   readonly bumpRevision: number
   /** Connection options, such as `--endpoints`, to append to the commands that error hints suggest. */
   readonly connection?: string
+  readonly onProgress?: OnProgress
 }
 
 export async function restoreSpace(restore: SpaceRestore): Promise<void> {
@@ -82,7 +83,7 @@ async function restoreSharded(restore: SpaceRestore): Promise<void> {
     copiesOf(restore).copies,
     async () => void (await beginByValue(restore, mark)),
   )
-  await readPairs(world, file.path, async (page) => wide.take(page))
+  await restorePairs(world, file, restore.onProgress, async (page) => wide.take(page))
   await mark.end()
   const { keys, missingUsers } = wide.restored
   if (output.json) output.object({ space: source.name, file: source.file, keys, missingUsers })
@@ -101,7 +102,7 @@ async function restoreAvailable(restore: SpaceRestore): Promise<void> {
   const isResumed = await beginByValue(restore, mark)
   const missing = isResumed ? missingValuesOf(client.space(name, { kind: 'available' })) : undefined
   const missingUsers: string[] = []
-  await readPairs(world, file.path, async (pairs) => {
+  await restorePairs(world, file, restore.onProgress, async (pairs) => {
     missingUsers.push(...(await loadValues(client, name, pairs, missing)))
   })
   await mark.end()
@@ -182,7 +183,7 @@ async function restoreWithRevisions(restore: SpaceRestore, space: Client, begun:
   if (begun.phase === 'restored') return begun.revision
   if (begun.last.length > 0 && !output.json) output.print(`${source.name} was restored in part: resuming`)
   await applySettings(restore)
-  return completeRestore(world, space, file, { begun, bumpRevision })
+  return completeRestore(world, space, file, { begun, bumpRevision, onProgress: restore.onProgress })
 }
 
 /**
@@ -210,7 +211,7 @@ async function restoreByValue(restore: SpaceRestore, space: Client, obstacle: Ob
     }
   })
   const view = space.with({ codec: codecs.bytes })
-  await readPairs(world, file.path, async (pairs) => {
+  await restorePairs(world, file, restore.onProgress, async (pairs) => {
     const saved = pairs.flatMap(({ key, value }) => {
       const found = liveRecordOf(key, value)
       return found?.type === 'pair' ? found.pair : []

@@ -3,14 +3,14 @@ import type { Client, ObjectBackupCalls } from '../../../client/index.ts'
 import { refuse } from '../../../platform/base/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import { OBJECT_METADATA_SPACE } from '../../../protocol/wire/index.ts'
-import type { BackupContext, RestoreOptions, RestoreReport, SavedObjects } from '../../backup/index.ts'
+import type { BackupContext, RestoreReport, SavedObjects } from '../../backup/index.ts'
 import { isDamage, mayRestoreAccessKeys, restoreObjects } from '../../backup/index.ts'
 import { isInUse } from './restore-marker.ts'
 import type { Reporter } from './restore-settings.ts'
 import { withMetadataSettings } from './restore-settings.ts'
 import { restoreSpace } from './restore-space.ts'
 import type { SavedSpaces } from './saved-spaces.ts'
-import type { Catalogue } from './space-backup.ts'
+import type { Catalogue, OnProgress } from './space-backup.ts'
 import { describeBackup } from './space-backup.ts'
 
 export type SpacesRestore = {
@@ -24,6 +24,7 @@ export type SpacesRestore = {
   readonly bumpRevision: number
   /** Connection options, such as `--endpoints`, to append to the commands that error hints suggest. */
   readonly connection: string
+  readonly onProgress?: OnProgress
 }
 
 /**
@@ -48,13 +49,14 @@ export function catalogueReader(world: World, saved: SavedSpaces, output: Report
 /** Restores one space. Unless it is one of several, `bumpRevision` is an error for a space without revisions. */
 export async function restoreSavedSpace(restore: SpacesRestore, name: string, isOneOfSeveral = false): Promise<void> {
   const { world, saved, bumpRevision } = restore
-  await saved.withFile(name, async (path) => {
+  const use = async (path: string): Promise<void> => {
     const file = await describeBackup(world, path)
     if (!isOneOfSeveral && bumpRevision > 0 && file.kind !== 'strong')
       refuse('usage', `--bump-revision is for strong spaces, and this backup is of a space that is ${file.kind}`)
     const settings = file.settings ?? (await restore.catalogue()).get(name) ?? []
     return restoreSpace({ ...restore, source: { name, file: saved.placeOf(name) }, file, settings })
-  })
+  }
+  await saved.withFile(name, use, restore.onProgress)
 }
 
 /** Restores one of several spaces. Reports instead of rejecting if its backup is damaged or the space is in use. */
@@ -77,7 +79,7 @@ export async function tryRestoreSpace(restore: SpacesRestore, name: string): Pro
   }
 }
 
-export type ObjectsSource = {
+type ObjectsSource = {
   readonly context: BackupContext
   readonly calls: ObjectBackupCalls
   readonly objects: SavedObjects
@@ -85,16 +87,21 @@ export type ObjectsSource = {
 
 export type RestoredObjects = { readonly report: RestoreReport; readonly withKeys: boolean }
 
-/** Restores all objects, the settings of their metadata space and, into a cluster without any, the access keys. */
+/**
+ * Restores all objects, the settings of their metadata space and, into a cluster without any, the access keys.
+ * `wasEmpty` says that whatever the cluster has comes from an interrupted run of this restore.
+ */
 export async function restoreAllObjects(
-  { client, output, catalogue }: SpacesRestore,
+  { client, output, catalogue, onProgress }: SpacesRestore,
   { context, calls, objects }: ObjectsSource,
-  options: Pick<RestoreOptions, 'replaces'>,
+  { replaces = false, wasEmpty = false }: { readonly replaces?: boolean; readonly wasEmpty?: boolean },
 ): Promise<RestoredObjects> {
   const settings = (await catalogue()).get(OBJECT_METADATA_SPACE)?.[0]
-  const withKeys = await mayRestoreAccessKeys(context, objects, client)
-  const report = await withMetadataSettings(client, settings, output, async () =>
-    restoreObjects(context, calls, objects, { ...options, start: '', withKeys }),
+  const withKeys = wasEmpty || (await mayRestoreAccessKeys(context, objects, client))
+  let done = 0
+  const onObject = (): void => onProgress?.('restoring', ++done, objects.count)
+  const report = await withMetadataSettings(client, { saved: settings, wasEmpty }, output, async () =>
+    restoreObjects(context, calls, objects, { replaces, start: '', withKeys, onObject }),
   )
   return { report, withKeys }
 }

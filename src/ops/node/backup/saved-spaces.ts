@@ -12,6 +12,7 @@ import { decrypted, keysOfDirectory } from './encrypted-files.ts'
 import type { EtcdFileSummary } from './etcd-source.ts'
 import { withBackup } from './etcd-source.ts'
 import { claimScratchPrefix } from './scratch-directory.ts'
+import type { OnProgress } from './space-backup.ts'
 
 type UseFile<T> = (file: string, etcd?: EtcdFileSummary) => Promise<T>
 
@@ -23,7 +24,7 @@ export interface SavedSpaces {
   /** Where the space's backup is, for messages. */
   placeOf(name: string): string
   /** Calls `use` with the path of a space's backup in Skein's format. It may be deleted afterwards. */
-  withFile<T>(name: string, use: UseFile<T>): Promise<T>
+  withFile<T>(name: string, use: UseFile<T>, onProgress?: OnProgress): Promise<T>
 }
 
 /** `path` is a directory of `skein backup --all-spaces`, or one backup, which then serves for a space of any name. */
@@ -49,11 +50,19 @@ export function spacesInSnapshot(context: BackupContext, { name: snapshot, momen
     others: () => names.filter((name) => name !== 'default').toSorted(),
     has: (name) => names.includes(name),
     placeOf: () => `the snapshot ${snapshot}`,
-    async withFile(name, use) {
+    async withFile(name, use, onProgress) {
       const space =
         moment.spaces.find((one) => one.name === name) ??
         refuse('not-found', `the backup ${snapshot} has no such space`, `It has: ${names.join(', ')}`)
-      return withScratchFile(readSpace(context, space), use)
+      const download = async function* (): AsyncGenerator<Uint8Array> {
+        let doneBytes = 0
+        for await (const piece of readSpace(context, space)) {
+          doneBytes += piece.length
+          onProgress?.('reading', doneBytes, space.sizeBytes)
+          yield piece
+        }
+      }
+      return withScratchFile(download(), use)
     },
   }
 }

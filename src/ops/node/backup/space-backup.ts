@@ -12,7 +12,7 @@ import {
   userOrRoleOf,
 } from '../../../replication/replica/index.ts'
 import type { BackupSummary } from '../../../cluster/member/index.ts'
-import { readBackup } from '../../../cluster/member/index.ts'
+import { isBackupOfDefault, readBackup } from '../../../cluster/member/index.ts'
 import type { BackupHeader, BackupPair, SpaceSettings } from '../../../protocol/wire/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import {
@@ -29,6 +29,7 @@ export type SpaceBackup = {
   readonly path: string
   readonly summary: BackupSummary
   readonly kind: SpaceInfo['kind']
+  readonly isOfDefault: boolean
   /** The number of keys in the backup. Like `users`, it is collected only for strong spaces. */
   readonly keys: number
   readonly users: readonly UserOrRole[]
@@ -65,12 +66,39 @@ export async function describeBackup(world: World, path: string): Promise<SpaceB
         catalogue.set(spaceNameOf(space), [...(catalogue.get(spaceNameOf(space)) ?? []), settingsOf(space)])
     }
   })
-  return { path, summary, kind: kindOf(summary), keys, users, settings, catalogue }
+  return {
+    path,
+    summary,
+    kind: kindOf(summary),
+    isOfDefault: isBackupOfDefault(summary),
+    keys,
+    users,
+    settings,
+    catalogue,
+  }
 }
 
 function unwrap<T>(result: Result<T> | undefined): T | undefined {
   if (result?.ok === false) throw new SkeinError(result.error)
   return result?.value
+}
+
+/** Reports how far the current action has come, in any unit. */
+export type OnProgress = (action: 'reading' | 'restoring', done: number, total: number) => void
+
+/** Like `readPairs`, for a file that was described before, with progress reports. */
+export function restorePairs(
+  world: World,
+  { path, summary }: SpaceBackup,
+  onProgress: OnProgress | undefined,
+  take: (pairs: readonly BackupPair[]) => Promise<void>,
+): Promise<BackupSummary> {
+  let done = 0
+  return readPairs(world, path, async (pairs) => {
+    await take(pairs)
+    done += pairs.length
+    onProgress?.('restoring', done, summary.pairs)
+  })
 }
 
 /**

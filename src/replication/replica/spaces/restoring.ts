@@ -4,6 +4,9 @@
  * From `reserve` or `begin` until `finish` the space rejects clients and its leases do not expire. The progress is
  * replicated state, so a restore survives failovers, restarts and snapshots, and any client with the same file can
  * resume it. An entry that is applied twice has no further effect, and one that is rejected has none.
+ *
+ * The home group takes a backup only as the first step of a restore of the whole, empty cluster. It then also records
+ * the later steps, which are restores into other groups.
  */
 import type { Failure, Result, SpaceId } from '../../../platform/base/index.ts'
 import {
@@ -22,6 +25,7 @@ import type { MvccStore, Slice } from '../../../storage/mvcc/index.ts'
 import { isLoadedRecord, kindInterval, MAX_KEY_BYTES, MAX_LEASES, spaceInterval } from '../../../storage/mvcc/index.ts'
 import type {
   BackupPair,
+  FollowRecord,
   ShardBounds,
   RestoreEntry,
   RestoreProgress,
@@ -35,14 +39,17 @@ import {
   encodeAuthRecord,
   encodeRestoreProgress,
   encodeRestoreRecord,
+  OBJECT_METADATA_SPACE,
 } from '../../../protocol/wire/index.ts'
 import type { Operation } from '../apply/operations.ts'
-import { kindOfRecord, recordKey } from '../metadata-records.ts'
+import { kindOfRecord, readU64, recordKey } from '../metadata-records.ts'
 import { laterRecord, SPACE_BYTES } from '../snapshots/backup-compat.ts'
 import type { Answer, ReplicaEnvironment, ReplicaOptions } from '../types.ts'
 import { isRoot, ROOT } from '../auth/auth-changes.ts'
 import type { Auth } from '../auth/auth.ts'
 import { openAuth } from '../auth/auth.ts'
+import type { Catalogue } from './catalogue.ts'
+import { openCatalogue } from './catalogue.ts'
 
 const RESERVED: RestoreRecord = {
   phase: 'reserved',
@@ -53,12 +60,15 @@ const RESERVED: RestoreRecord = {
   leases: 0,
   hasAuth: false,
   authRevision: 0,
+  cluster: undefined,
 }
 
 /** Work budget (`Slice` steps) charged for restoring one record with its index entries. */
 const STEPS_PER_RECORD = 5
 /** Highest revision that a backup may have. It leaves room for further writes below 2^53. */
 const MAX_REVISION = 2 ** 52
+/** Bounds the list of failed steps. A cluster has far fewer spaces. */
+const MAX_STEPS = 10_000
 
 /**
  * Loads the restore progress. A space created for a restore rejects clients even before it has applied its first
@@ -92,9 +102,9 @@ export function refusalWhileRestoring(record: RestoreRecord | undefined, operati
  * Converts a backup record to the form that is replicated through the Raft log. Undefined if a restore does not need
  * it.
  */
-export function recordToRestore(space: SpaceId, pair: BackupPair): BackupPair | undefined {
+export function recordToRestore(space: SpaceId, pair: BackupPair, isHome = false): BackupPair | undefined {
   const { key } = laterRecord(space, pair) ?? pair
-  if (!isLoadedRecord(key) && !isOfAuth(key)) return undefined
+  if (!isLoadedRecord(key) && !isOfAuth(key) && !(isHome && isUserNumber(key))) return undefined
   return { key: pair.key.subarray(SPACE_BYTES), value: pair.value }
 }
 
@@ -103,12 +113,20 @@ function isOfAuth(key: Uint8Array): boolean {
   return kind === 'auth' || kind === 'authUser' || kind === 'authRole'
 }
 
+/** Access keys name their user by number, so they stay valid only if the numbers do. */
+function isUserNumber(key: Uint8Array): boolean {
+  const kind = kindOfRecord(key)
+  return kind === 'userNumber' || kind === 'lastUser'
+}
+
 export type RestoreState = {
   readonly options: Pick<ReplicaOptions, 'space'>
   readonly environment: Pick<ReplicaEnvironment, 'engine' | 'levels'>
   readonly bounds: ShardBounds | undefined
   readonly store: MvccStore
   auth: Auth
+  catalogue: Catalogue
+  readonly follow: FollowRecord | undefined
   restore: RestoreRecord | undefined
   /** Reopens the MVCC store, so that it loads the restored state from the engine. */
   readonly reopenStore: () => void
@@ -120,7 +138,7 @@ export function applyRestore(state: RestoreState, entry: RestoreEntry, slice: Sl
   const phase = step(state, entry, slice)
   if (!phase.ok) return phase
   const { revision } = state.store
-  const progress = { phase: phase.value, last: state.restore?.last ?? EMPTY, revision }
+  const progress = { phase: phase.value, last: state.restore?.last ?? EMPTY, revision, cluster: state.restore?.cluster }
   return ok({ body: encodeRestoreProgress(progress), revision })
 }
 
@@ -131,6 +149,8 @@ function step(state: RestoreState, entry: RestoreEntry, slice: Slice): Result<Re
     save(state, RESERVED, slice.writer)
     return ok('restoring')
   }
+  if (entry.type === 'beginCluster') return beginCluster(state, entry, slice.writer)
+  if (entry.type === 'step' || entry.type === 'abandon') return endSteps(state, entry, slice.writer)
   if (restore?.phase === 'restoring' && !equalBytes(restore.backup, entry.backup)) return err(OTHER_BACKUP)
   if (entry.type === 'begin') return ok(begin(state, entry, slice.writer))
   if (restore === undefined || restore.phase === 'reserved' || !equalBytes(restore.backup, entry.backup))
@@ -157,13 +177,58 @@ function begin(
   if (restore?.phase === 'restoring') return 'restoring'
   if (restore?.phase === 'restored')
     return equalBytes(restore.backup, backup) && restore.revision === store.revision ? 'restored' : 'in-use'
-  // Never restore into the home group (the only one with a feature level): it holds the catalogue and the members, so
-  // it must stay available.
-  const isHome = state.environment.levels !== undefined
-  if (isHome || state.bounds !== undefined || !store.loading.isUnused()) return 'in-use'
+  // The home group holds the catalogue and the members, so it must stay available unless the cluster is empty.
+  if (isHome(state) || state.bounds !== undefined || !store.loading.isUnused()) return 'in-use'
   store.loading.begin(writer)
   save(state, { ...RESERVED, phase: 'restoring', backup, revision }, writer)
   return 'restoring'
+}
+
+/** Only the home group has a feature level. */
+const isHome = ({ environment }: RestoreState): boolean => environment.levels !== undefined
+
+function beginCluster(
+  state: RestoreState,
+  { backup, revision, snapshot, steps, bumpRevision }: EntryOf<'beginCluster'>,
+  writer: EngineWriter,
+): Result<RestoreProgress['phase']> {
+  const { restore, store, catalogue } = state
+  if (!isHome(state)) return invalid('the restore of a cluster begins in the space default')
+  if (steps < 1 || steps > MAX_STEPS) return invalid(`a restore has 1 to ${MAX_STEPS} steps`)
+  if (restore?.cluster !== undefined) {
+    const { cluster } = restore
+    const isSame = equalBytes(restore.backup, backup) && cluster.snapshot === snapshot && cluster.steps === steps
+    if (cluster.done === cluster.steps) return ok(isSame && restore.revision === store.revision ? 'restored' : 'in-use')
+    return isSame ? ok(isRestoring(restore) ? 'restoring' : 'restored') : err(OTHER_BACKUP)
+  }
+  // A backup of the empty cluster creates the space for object metadata, to record its time.
+  const hasSpaces = catalogue.spaces.some(({ name }) => name !== OBJECT_METADATA_SPACE)
+  if (hasSpaces || catalogue.userNumbers.last > 0 || state.follow !== undefined || !store.loading.isUnused())
+    return ok('in-use')
+  store.loading.begin(writer)
+  const cluster = { snapshot, steps, bumpRevision, done: 0, failed: [] }
+  save(state, { ...RESERVED, phase: 'restoring', backup, revision, cluster }, writer)
+  return ok('restoring')
+}
+
+function endSteps(state: RestoreState, entry: EntryOf<'step' | 'abandon'>, writer: EngineWriter): Result<'restored'> {
+  const { restore } = state
+  if (restore?.cluster === undefined) return invalid('no restore of this cluster has begun')
+  if (isRestoring(restore))
+    return invalid('the space default is only partly restored: resume the restore, or start again with empty servers')
+  const { cluster } = restore
+  const { done, steps, failed } = cluster
+  if (entry.type === 'abandon') {
+    const rest = Array.from({ length: steps - done }, (_, i) => done + i).filter((step) => step > 0)
+    save(state, { ...restore, cluster: { ...cluster, done: steps, failed: [...failed, ...rest] } }, writer)
+    return ok('restored')
+  }
+  if (!equalBytes(restore.backup, entry.backup)) return err(OTHER_BACKUP)
+  if (entry.step > done || entry.step >= steps) return invalid(`the restore is at step ${done}, not ${entry.step}`)
+  if (entry.step < done) return ok('restored')
+  const next = { ...cluster, done: done + 1, failed: entry.isFailed ? [...failed, done] : failed }
+  save(state, { ...restore, cluster: next }, writer)
+  return ok('restored')
 }
 
 function add(
@@ -185,6 +250,9 @@ function add(
       const added = store.loading.add(record, writer)
       next.keys += added.keys
       next.leases += added.leases
+    } else if (isUserNumber(record.key)) {
+      writer.put(record.key, record.value.slice())
+      hasUsers = true
     } else if (kind === 'auth') {
       const auth = decodeAuthRecord(record.value)
       next.hasAuth = auth.ok && auth.value.isEnabled
@@ -198,6 +266,7 @@ function add(
   }
   // Reload users and roles now: a restarting replica would load the restored ones, and all replicas must agree.
   if (hasUsers) state.auth = openAuth(environment.engine, options.space)
+  if (hasUsers && isHome(state)) state.catalogue = openCatalogue(environment.engine, options.space)
   slice.left -= fresh.length * STEPS_PER_RECORD
   save(state, next, writer)
   return ok('restoring')
@@ -206,7 +275,7 @@ function add(
 /** Validates backup records and maps their keys into this space. A malformed one would crash every replica later. */
 function validated(
   { options: { space }, store }: RestoreState,
-  { last, revision }: RestoreRecord,
+  { last, revision, cluster }: RestoreRecord,
   records: readonly BackupPair[],
 ): Result<readonly BackupPair[]> {
   const prefix = spaceInterval(space).start
@@ -216,7 +285,8 @@ function validated(
   for (const { key: rest, value } of records) {
     const key = concatBytes([prefix, rest])
     const record = laterRecord(space, { key, value }) ?? { key, value }
-    const isValid = isOfAuth(key) ? isValidAuth(space, record) : store.loading.isValid(record, previous, revision)
+    const isAuth = isOfAuth(key) || (cluster !== undefined && isUserNumber(key))
+    const isValid = isAuth ? isValidAuth(space, record) : store.loading.isValid(record, previous, revision)
     const isMisplaced = record.key !== key && compareBytes(record.key, firstLater) < 0
     if (!isValid || isMisplaced || compareBytes(key, previous) <= 0)
       return err(failure('backup-damaged', 'the backup has a record that is malformed or out of order'))
@@ -230,6 +300,7 @@ function isValidAuth(space: SpaceId, { key, value }: BackupPair): boolean {
   const kind = kindOfRecord(key)
   if (kind === 'auth') return equalBytes(key, recordKey(space, kind, EMPTY)) && decodeAuthRecord(value).ok
   if (kind === undefined || key.length > MAX_KEY_BYTES) return false
+  if (isUserNumber(key)) return value.length === 8 && Number.isSafeInteger(Number(readU64(value, 0)))
   const named = kind === 'authUser' ? decodeUserRecord(value) : decodeRoleRecord(value)
   return named.ok && equalBytes(key, recordKey(space, kind, utf8(named.value.name)))
 }
