@@ -8,7 +8,7 @@
  * Never: exits the process, handles signals, blocks the event loop, or shares state between Worlds.
  * Source: the I/O layers of etcd and TigerBeetle, for what to retry, sync and limit.
  */
-import { createHmac, randomFillSync } from 'node:crypto'
+import { randomFillSync } from 'node:crypto'
 import timers from 'node:timers'
 import zlib from 'node:zlib'
 import type { InvariantViolation } from '../../base/index.ts'
@@ -17,6 +17,7 @@ import { createClock } from './clock.ts'
 import { silentDiagnostics } from './diagnostics.ts'
 import { createDisk } from './disk.ts'
 import { createDiskSpace } from './disk-space.ts'
+import { createAuthenticator } from './hmac.ts'
 import { createNetwork } from './network.ts'
 import { createPasswordHashes } from './passwords.ts'
 import { openSigner } from './signatures.ts'
@@ -77,7 +78,7 @@ export function openNodeWorld(options: NodeWorldOptions): NodeWorld {
     diagnostics,
     endOfTurn: turns.endOfTurn,
     ...nodeChecksums,
-    authenticate,
+    authenticate: createAuthenticator(),
     gzip: (bytes, level) => new Uint8Array(zlib.gzipSync(bytes, { level })),
     openSigner,
     ...(options.tracing !== undefined && { tracing: options.tracing }),
@@ -88,13 +89,6 @@ export function openNodeWorld(options: NodeWorldOptions): NodeWorld {
     fail: turns.fail,
     stop: turns.stop,
   }
-}
-
-/** Native HMAC-SHA256 for peer traffic. The portable fallback gives the same result, much more slowly. */
-function authenticate(key: Uint8Array, parts: readonly Uint8Array[]): Uint8Array {
-  const hmac = createHmac('sha256', key)
-  for (const part of parts) hmac.update(part)
-  return new Uint8Array(hmac.digest())
 }
 
 /** The real `setImmediate`, captured at load time because a running simulation patches the global. */
