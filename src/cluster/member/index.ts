@@ -11,7 +11,7 @@
 export { LIMITS } from './limits.ts'
 export { advertisedBy, clientTlsOf, peerTlsOf } from './options.ts'
 export type { Caller, Credentials, AuthView, Users } from './users/users.ts'
-export { isRootToken, rootToken, issueToken } from './users/tokens.ts'
+export { rootToken, rootTokenCheck, issueToken } from './users/tokens.ts'
 // Re-exported: permission checks and their errors are defined in `replication/replica`.
 export { authorizeRoot, unknownRole, unknownUser } from '../../replication/replica/index.ts'
 export type { MemberChangeRequest, RangeSink, Read, Requests, Watching, WriteKind } from './requests.ts'

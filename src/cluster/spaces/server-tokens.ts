@@ -3,7 +3,10 @@
  * with a skewed clock can still store objects.
  */
 import type { MemberState } from '../member/index.ts'
-import { isRootToken, rootToken } from '../member/index.ts'
+import { rootToken, rootTokenCheck } from '../member/index.ts'
+
+/** A token is reused for this long, so that neither side computes an HMAC for each RPC. */
+const REUSE_MS = 10_000
 
 export type ServerTokens = {
   /** Issues a token that identifies the caller as a server of this cluster. */
@@ -13,8 +16,15 @@ export type ServerTokens = {
 }
 
 export function createServerTokens({ options, clocks }: Pick<MemberState, 'options' | 'clocks'>): ServerTokens {
+  const isRootToken = rootTokenCheck(clocks.agreed, options.clusterKey)
+  let current = { token: '', issuedMs: Number.NEGATIVE_INFINITY }
   return {
-    serverToken: () => rootToken(clocks.agreed, options.clusterKey),
-    isServer: (token) => token !== undefined && isRootToken(clocks.agreed, options.clusterKey, token),
+    serverToken() {
+      const nowMs = clocks.agreed.clock.wallMs()
+      if (Math.abs(nowMs - current.issuedMs) > REUSE_MS)
+        current = { token: rootToken(clocks.agreed, options.clusterKey), issuedMs: nowMs }
+      return current.token
+    },
+    isServer: (token) => token !== undefined && isRootToken(token),
   }
 }

@@ -26,6 +26,7 @@ export {
 export type { MetadataSpace, MetadataSpaceContext } from './metadata-space.ts'
 export { createMetadataSpace } from './metadata-space.ts'
 export { batchReads } from './batched-reads.ts'
+export { shareReads } from './shared-reads.ts'
 export type { BlobLeases, LeaseRef } from './blob-lease.ts'
 export { createBlobLeases } from './blob-lease.ts'
 export type {

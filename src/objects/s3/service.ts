@@ -3,11 +3,12 @@
  * certain to fail is rejected before its body arrives, and before `100 Continue`.
  */
 import type { Result } from '../../platform/base/index.ts'
-import { ok } from '../../platform/base/index.ts'
+import { memoizeRecent, ok } from '../../platform/base/index.ts'
 import type { Blobs } from '../../storage/blobs/index.ts'
 import type { HttpExchange, HttpRequest } from '../../protocol/http/index.ts'
 import type { HttpOutput, ObjectService } from '../../api/listener/index.ts'
 import type { World } from '../../platform/world/index.ts'
+import { shareReads } from '../metadata/index.ts'
 import type { S3Users } from './authorization.ts'
 import { authorizedStore, userOf } from './authorization.ts'
 import { isKeyId } from './access-keys.ts'
@@ -30,7 +31,7 @@ import type { S3Error } from './errors.ts'
 import { STATUS_OF } from './errors.ts'
 import { restoringError } from './backup-restore/restoring-bucket.ts'
 import type { CountedRequest, RequestCounts } from './request-metrics.ts'
-import { checkSignature, checkTime, isSigned, readSignature, targetOf } from './sigv4.ts'
+import { checkSignature, checkTime, isSigned, readSignature, signingKey, targetOf } from './sigv4.ts'
 import { CLIENT_READ_TIMEOUT_MS } from './send-content.ts'
 import type { BodyMemory } from './request-body.ts'
 import { createBodyReceiver, MAX_PART_BYTES, tooLarge } from './request-body.ts'
@@ -60,6 +61,9 @@ const PRECHECK_BYTES = 1_048_576
  */
 const MAX_INLINE_BYTES = 65_536
 
+/** Signing keys are cached, because deriving one takes five HMACs. Revocation is checked in the metadata (`guard.ts`). */
+const MAX_SIGNING_KEYS = 256
+
 export type ObjectsContext = {
   readonly world: World
   readonly store: Store
@@ -82,7 +86,8 @@ export type ObjectsContext = {
 type AcceptedRequest = { readonly ask: S3Request; readonly proof: SignedBy }
 
 export function createObjectService(context: ObjectsContext): ObjectService {
-  const { world, store, blobs, users, inlineBytes = MAX_INLINE_BYTES } = context
+  const { world, blobs, users, inlineBytes = MAX_INLINE_BYTES } = context
+  const store = { ...context.store, read: shareReads(world, context.store.read) }
   const digests = digestsOf(world)
   const held: BodyMemory = { bytes: 0 }
   const versions = {
@@ -95,15 +100,17 @@ export function createObjectService(context: ObjectsContext): ObjectService {
 
   const storeOf = ({ accessKey, user }: S3Request): Store => authorizedStore(store, users, accessKey, user)
 
+  const keysOf = cachedKeys(context)
+
   const accept = (request: HttpRequest): Result<AcceptedRequest, S3Error> => {
     const target = targetOf(request)
     const signature = readSignature(request, target)
     if (!signature.ok) return signature
-    const { keyId } = signature.value
+    const { keyId, scope } = signature.value
     const inTime = checkTime(signature.value, world.clock.wallMs())
     if (!inTime.ok) return inTime
-    const secret = context.secretOf(keyId)
-    const signed = checkSignature(request, target, signature.value, secret)
+    const { secret, key } = keysOf(`${keyId}\n${scope}`)
+    const signed = checkSignature(request, target, signature.value, key)
     // An access key id not in Skein's format suggests credentials for another service, so report an unknown key, not a
     // bad signature.
     if (!signed.ok) return isKeyId(keyId) ? signed : NO_KEY
@@ -228,6 +235,15 @@ export function createObjectService(context: ObjectsContext): ObjectService {
       return counted.exchange(serve(request, counted))
     },
   }
+}
+
+/** Looks up the secret and signing key for an access key id and a scope, joined by a line feed, which no id has. */
+function cachedKeys({ secretOf }: ObjectsContext): (credential: string) => { secret: string; key: Uint8Array } {
+  return memoizeRecent(MAX_SIGNING_KEYS, (credential: string) => {
+    const end = credential.indexOf('\n')
+    const secret = secretOf(credential.slice(0, end))
+    return { secret, key: signingKey({ scope: credential.slice(end + 1) }, secret) }
+  })
 }
 
 /** Backpressure: waits until the client has read most of its earlier responses. */

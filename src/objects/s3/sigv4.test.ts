@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import type { Result } from '../../platform/base/index.ts'
 import { ok } from '../../platform/base/index.ts'
 import type { S3Error } from './errors.ts'
-import { checkSignature, checkTime, isSigned, readSignature, targetOf } from './sigv4.ts'
+import { checkSignature, checkTime, isSigned, readSignature, signingKey, targetOf } from './sigv4.ts'
 
 const SECRET = 'wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY'
 const CREDENTIAL = 'AKIAIOSFODNN7EXAMPLE/20130524/us-east-1/s3/aws4_request'
@@ -31,7 +31,9 @@ const codeOf = (result: Result<unknown, S3Error>) => (result.ok ? undefined : re
 const judge = (request: Request, secret = SECRET) => {
   const target = targetOf(request)
   const signature = readSignature(request, target)
-  return signature.ok ? checkSignature(request, target, signature.value, secret) : signature
+  return signature.ok
+    ? checkSignature(request, target, signature.value, signingKey(signature.value, secret))
+    : signature
 }
 
 const GET = signed(

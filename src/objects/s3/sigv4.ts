@@ -8,7 +8,7 @@
 import { hmac } from '@noble/hashes/hmac.js'
 import { sha256 } from '@noble/hashes/sha2.js'
 import type { Result } from '../../platform/base/index.ts'
-import { compareBytes, fromLatin1, latin1, ok, toHex, utf8 } from '../../platform/base/index.ts'
+import { fromLatin1, latin1, ok, toHex, utf8 } from '../../platform/base/index.ts'
 import type { HttpRequest } from '../../protocol/http/index.ts'
 import type { Parameter } from './percent-encoding.ts'
 import { parametersOf, percentDecoded, percentEncoded } from './percent-encoding.ts'
@@ -145,12 +145,12 @@ export function checkTime({ timeMs, expiresMs }: Signature, nowMs: number): Resu
 /** Headers that may be unsigned: they do not affect the request, and proxies add some of them. */
 const UNSIGNED_HEADERS = /^x-amz-(?:cf-id|content-sha256|date|security-token|user-agent)$/
 
-/** Verifies the request's signature against the secret. */
+/** Verifies the request's signature against a key from `signingKey`. */
 export function checkSignature(
   request: HttpRequest,
   target: Target,
   signature: Signature,
-  secret: string,
+  key: Uint8Array,
 ): Result<void, S3Error> {
   const { signedFields } = signature
   const loose = [...request.fields.keys()].filter(
@@ -160,7 +160,7 @@ export function checkSignature(
   if (loose.length > 0)
     return s3Error('AccessDenied', `The request has headers that are not signed: ${loose.join(', ')}`)
   const isRight = (path: string): boolean =>
-    constantTimeEqual(signature.signature, signatureFor(request, { ...target, path }, signature, secret))
+    constantTimeEqual(signature.signature, signRequest(request, { ...target, path }, signature, key))
   // Most clients sign the raw path. Some sign a percent-encoded form of it, so accept both.
   if (isRight(target.path) || isRight(percentEncoded(percentDecoded(target.path), true))) return ok()
   const proxied = signedFields.includes('accept-encoding')
@@ -175,8 +175,12 @@ export function checkSignature(
 
 /** Computes the expected SigV4 signature of a request. */
 export function signatureFor(request: HttpRequest, target: Target, signature: Signature, secret: string): string {
+  return signRequest(request, target, signature, signingKey(signature, secret))
+}
+
+function signRequest(request: HttpRequest, target: Target, signature: Signature, key: Uint8Array): string {
   const hash = toHex(sha256(fromLatin1(canonicalRequest(request, target, signature))))
-  return sign(signingKey(signature, secret), [ALGORITHM, signature.time, signature.scope, hash])
+  return sign(key, [ALGORITHM, signature.time, signature.scope, hash])
 }
 
 function canonicalRequest(
@@ -208,7 +212,10 @@ export function signingKey({ scope }: Pick<Signature, 'scope'>, secret: string):
   return scope.split('/').reduce((key, part) => hmac(sha256, key, utf8(part)), utf8(`AWS4${secret}`))
 }
 
-/** Constant-time string comparison, against timing attacks on signatures. */
+/** Constant-time string comparison, against timing attacks on signatures. Their length is no secret. */
 export function constantTimeEqual(a: string, b: string): boolean {
-  return compareBytes(sha256(utf8(a)), sha256(utf8(b))) === 0
+  if (a.length !== b.length) return false
+  let difference = 0
+  for (let i = 0; i < a.length; i++) difference |= a.charCodeAt(i) ^ b.charCodeAt(i)
+  return difference === 0
 }

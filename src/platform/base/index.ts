@@ -56,7 +56,7 @@ export {
   NEWEST_FEATURE,
   protocolOf,
 } from './feature-levels.ts'
-export { memoize } from './memoize.ts'
+export { memoize, memoizeRecent } from './memoize.ts'
 export type { Labels, Metric } from './metric.ts'
 export { Metrics } from './metric.ts'
 export { readU32, readU53, writeU32, writeU53 } from './big-endian.ts'

@@ -1,4 +1,4 @@
-/** Memoization for values derived from immutable objects, such as the indexes of a list. */
+/** Memoization of pure functions, such as the indexes of an immutable list. */
 
 /** Computes once per argument, compared by identity. The result is garbage-collected with the argument. */
 export function memoize<From extends object, To extends object>(compute: (from: From) => To): (from: From) => To {
@@ -6,6 +6,20 @@ export function memoize<From extends object, To extends object>(compute: (from: 
   return (from) => {
     let result = results.get(from)
     if (result === undefined) results.set(from, (result = compute(from)))
+    return result
+  }
+}
+
+/** Computes once per key, and keeps the last `limit` results. Undefined is not kept, so invalid keys evict nothing. */
+export function memoizeRecent<Key, Value>(limit: number, compute: (key: Key) => Value): (key: Key) => Value {
+  const results = new Map<Key, Value>()
+  return (key) => {
+    const known = results.get(key)
+    if (known !== undefined) return known
+    const result = compute(key)
+    if (result === undefined) return result
+    if (results.size >= limit) results.delete(results.keys().next().value as Key)
+    results.set(key, result)
     return result
   }
 }

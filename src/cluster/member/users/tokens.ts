@@ -9,7 +9,7 @@
  * (ms), user name.
  */
 import type { ClusterId, Result } from '../../../platform/base/index.ts'
-import { concatBytes, fromHex, ok, strictText, toHex, utf8 } from '../../../platform/base/index.ts'
+import { concatBytes, fromHex, memoizeRecent, ok, strictText, toHex, utf8 } from '../../../platform/base/index.ts'
 import { equalProofs, signToken } from '../../../replication/transport/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 
@@ -17,6 +17,8 @@ import type { World } from '../../../platform/world/index.ts'
 export const TOKEN_TTL_MS = 300_000
 /** Size of the LRU cache of each token's last use. An evicted token's expiry is counted from its issue time. */
 const MAX_SEEN = 20_000
+/** Each server uses one root token at a time. */
+const MAX_ROOT_TOKENS = 256
 const SIGNATURE_BYTES = 16
 const HEAD_BYTES = 24
 const ALL_SPACES = 0n
@@ -74,10 +76,16 @@ export function rootToken(clocks: Clocks, clusterKey: Uint8Array): string {
   return issueToken(clocks, clusterKey, ALL_SPACES, { name: 'root', passwordRevision: undefined })
 }
 
-/** Whether this is an unexpired root token signed with the cluster key. */
-export function isRootToken({ clock }: Clocks, clusterKey: Uint8Array, token: string): boolean {
-  const opened = openToken(clusterKey, ALL_SPACES as ClusterId, token)
-  return opened?.holder.name === 'root' && Math.abs(clock.wallMs() - opened.issuedMs) <= TOKEN_TTL_MS
+/** Returns a check for unexpired root tokens signed with the cluster key. It verifies each token's signature once. */
+export function rootTokenCheck({ clock }: Clocks, clusterKey: Uint8Array): (token: string) => boolean {
+  const issuedMsOf = memoizeRecent(MAX_ROOT_TOKENS, (token: string) => {
+    const opened = openToken(clusterKey, ALL_SPACES as ClusterId, token)
+    return opened?.holder.name === 'root' ? opened.issuedMs : undefined
+  })
+  return (token) => {
+    const issuedMs = issuedMsOf(token)
+    return issuedMs !== undefined && Math.abs(clock.wallMs() - issuedMs) <= TOKEN_TTL_MS
+  }
 }
 
 export function issueToken({ clock }: Clocks, clusterKey: Uint8Array, generation: bigint, holder: Holder): string {
