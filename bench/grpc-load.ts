@@ -20,7 +20,7 @@ export type GrpcLoad = {
   readonly endpoint: string
   /** The method as `/package.Service/Method`. */
   readonly path: string
-  /** Returns the next request. Requests and responses must be smaller than 16 KiB. */
+  /** Returns the next request, which is copied at once. Requests and responses must be smaller than 16 KiB. */
   readonly message: () => Uint8Array
   /** A shorter response message fails the load. So does a gRPC error, which has no message. */
   readonly minResponseBytes: number

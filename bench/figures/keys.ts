@@ -20,7 +20,9 @@ import {
   WRITE_ROUND_MS,
 } from './section.ts'
 
-const KEYS = 100_000
+/** Puts choose from all keys. Gets choose from those that were loaded beforehand, since etcd loads a million slowly. */
+const KEYS = 1_000_000
+const LOADED_KEYS = 100_000
 const VALUE = 'v'.repeat(256)
 const READ_ROUND_MS = 800
 const SMOKE_ROUND_MS = 200
@@ -30,12 +32,8 @@ const WARM_UP_MS = { puts: 4_000, gets: 2_000 } as const
 const ROUNDS_BESIDE = 9
 
 type Shape = Pick<GrpcLoad, 'connections' | 'perConnection'>
-const HUNDRED: Shape = { connections: 100, perConnection: 1 }
-const SHAPES: readonly Shape[] = [
-  { connections: 1, perConnection: 1 },
-  HUNDRED,
-  { connections: 100, perConnection: 10 },
-]
+const HEAVIEST: Shape = { connections: 100, perConnection: 5 }
+const SHAPES: readonly Shape[] = [{ connections: 1, perConnection: 1 }, { connections: 10, perConnection: 1 }, HEAVIEST]
 
 type Kind = keyof typeof WARM_UP_MS
 type Calls = Pick<GrpcLoad, 'path' | 'message' | 'minResponseBytes'>
@@ -59,14 +57,14 @@ export async function compareBuilds(directory: string, effort: Effort): Promise<
 
 async function compare(peer: Peer, effort: Effort, rounds: number): Promise<Result> {
   const isSmoke = effort === 'smoke'
-  const count = isSmoke ? KEYS / 100 : KEYS
+  const count = isSmoke ? LOADED_KEYS / 100 : LOADED_KEYS
   const sides = [await fill(await startSkein(3), count), await fill(peer.cluster, count)]
   const calls = callsOf(count)
   const table = [[RATE_LEGEND, 'Skein', peer.name, 'ratio', 'p99, ms']]
   for (const kind of ['puts', 'gets'] as const) {
     const round = async (side: Side, shape: Shape, durationMs: number): ReturnType<typeof measure> =>
       measure(side, kind, { ...calls[kind], ...shape, endpoint: side.leader }, isSmoke ? SMOKE_ROUND_MS : durationMs)
-    await inTurns(sides, 1, async (side) => round(side, HUNDRED, WARM_UP_MS[kind]))
+    await inTurns(sides, 1, async (side) => round(side, HEAVIEST, WARM_UP_MS[kind]))
     const rows: string[][] = []
     // The heaviest load comes first, so that the lightest, which makes few calls, finds the JIT warm.
     for (const shape of SHAPES.toReversed()) {
@@ -79,7 +77,8 @@ async function compare(peer: Peer, effort: Effort, rounds: number): Promise<Resu
     table.push(...rows)
   }
   const about = `Equal guarantees: three members, writes fsynced on a quorum, linearizable gets. One gRPC client calls the \
-leader over at most 100 connections, with ${shown(count)} random keys and values of ${VALUE.length} bytes.`
+leader over at most 100 connections, with values of ${VALUE.length} bytes. Puts choose at random from ${shown(KEYS)} \
+keys, gets from ${shown(count)}.`
   return { peers: [peer.version], about, table }
 }
 
@@ -93,22 +92,26 @@ async function fill(cluster: Cluster, count: number): Promise<Side> {
   }
 }
 
-/** Requests are encoded in advance, because the client shares its cores with the servers. */
+/** Each request is encoded once and only its key replaced, because the client shares its cores with the servers. */
 function callsOf(count: number): Readonly<Record<Kind, Calls>> {
   const value = Buffer.from(VALUE)
-  const random = (encode: (key: Uint8Array) => Uint8Array): Calls['message'] => {
-    const messages = Array.from({ length: count }, (_, i) => encode(Buffer.from(keyOf(i))))
-    return () => messages[Math.floor(Math.random() * count)] as Uint8Array
+  const random = (among: number, encode: (key: Uint8Array) => Uint8Array): Calls['message'] => {
+    const message = Buffer.from(encode(Buffer.from(keyOf(0))))
+    const keyAt = message.indexOf(keyOf(0))
+    return () => {
+      message.write(keyOf(Math.floor(Math.random() * among)), keyAt, 'latin1')
+      return message
+    }
   }
   return {
     puts: {
       path: '/etcdserverpb.KV/Put',
-      message: random((key) => encodePutRequest({ ...PUT_DEFAULTS, key, value })),
+      message: random(KEYS, (key) => encodePutRequest({ ...PUT_DEFAULTS, key, value })),
       minResponseBytes: 1,
     },
     gets: {
       path: '/etcdserverpb.KV/Range',
-      message: random((key) => encodeRangeRequest({ ...RANGE_DEFAULTS, key })),
+      message: random(count, (key) => encodeRangeRequest({ ...RANGE_DEFAULTS, key })),
       minResponseBytes: value.length,
     },
   }
