@@ -84,11 +84,14 @@ export function fromLatin1(text: string): Uint8Array {
   return bytes
 }
 
+/** Covers the engine keys of jobs, which are compared most often. */
+const MAX_LOOPED_BYTES = 96
+
 /** Unsigned lexicographic order: negative, zero or positive. */
 export function compareBytes(a: Uint8Array, b: Uint8Array): number {
   // `Buffer.compare` costs more than a short loop, and most keys are short or differ early.
   const shared = a.length < b.length ? a.length : b.length
-  if (native !== undefined && shared > 24) return native.compare(a, b)
+  if (native !== undefined && shared > MAX_LOOPED_BYTES) return native.compare(a, b)
   for (let i = 0; i < shared; i++) {
     const difference = (a[i] as number) - (b[i] as number)
     if (difference !== 0) return difference
