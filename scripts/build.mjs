@@ -134,6 +134,7 @@ const WORK = [
     'claimed-job',
     'push',
     'repeat',
+    'results',
     'retry-backoff',
     'session',
     'take-jobs',

@@ -51,7 +51,7 @@ const WATCH = {
 const RANGE: OptionNames<ViewRange> = { prefix: true, from: true, to: true }
 const PREVIOUS: OptionNames<DeleteOptions> = { previous: true }
 const PUT: OptionNames<PutOptions> = { lease: true, ignoreLease: true, previous: true }
-const TRIES = { attempts: true, backoffMs: true, backoffFactor: true, timeLimitMs: true } as const
+const TRIES = { attempts: true, backoffMs: true, backoffFactor: true, timeLimitMs: true, keepResult: true } as const
 const PUSH: OptionNames<PushOptions> = { ...TRIES, id: true, delayMs: true, at: true, priority: true }
 /** `withOutcome` is missing from the last overload of `push`, from which the table's type is derived. */
 const OUTCOME = { ...PUSH, withOutcome: true } as const
@@ -125,6 +125,7 @@ const OPERATIONS: Table<View<unknown>['op']> = {
 }
 const QUEUE: Table<JobQueue<unknown>> = {
   push: [1, { ...CALL, ...OUTCOME }],
+  result: [1, CALL],
   cancel: [1, CALL],
   idle: [0, CALL],
   take: [0, HOLD],

@@ -14,6 +14,7 @@ import { delayOperations } from './delayed-jobs.ts'
 import type { JobMetadata, Records } from './key-layout.ts'
 import { keyIn, attemptsOf, DEFAULT_METADATA } from './key-layout.ts'
 import { packedOperation } from './packed.ts'
+import { withResults } from './results.ts'
 import type { ClaimedJob, Session } from './session.ts'
 import { scheduleLeaseRelease } from './session-lease.ts'
 
@@ -75,7 +76,11 @@ export function attemptOf({ about }: ClaimedJob): number {
 }
 
 /** A job whose handler has finished, with the operations to commit on its completion. */
-export type FinishedJob = { readonly hold: ClaimedJob; readonly operations: readonly Operation<unknown>[] }
+export type FinishedJob = {
+  readonly hold: ClaimedJob
+  readonly operations: readonly Operation<unknown>[]
+  readonly result?: unknown
+}
 
 /**
  * Completes jobs in one transaction, which also claims the next ones if `next` is given. Rejects with `lease-lost`,
@@ -95,7 +100,9 @@ export async function complete(
       .do(...removalsOf(session, holds, retained), ...writes, ...(next?.operations ?? []))
       .commit()
   try {
-    const { succeeded, results, revision } = await retainWith(session, holds, commit)
+    const { succeeded, results, revision } = await withResults(session, all, async (puts) =>
+      retainWith(session, holds, async (retained) => commit([...puts, ...retained])),
+    )
     // If completing several jobs fails, the response does not say which claim was lost, so treat them all as still
     // held.
     if (succeeded || all.length === 1) for (const { hold } of all) hold.end('the job is done')

@@ -30,6 +30,10 @@ const LINE_END = 0x0a
 /** Error codes on which a job is completed without a `done/` record. Completing jobs frees space in a full store. */
 const CANNOT_KEEP: readonly string[] = ['quota-exceeded', 'request-too-large', 'lease-not-found', 'permission-denied']
 
+export function cannotKeep(error: unknown): boolean {
+  return error instanceof SkeinError && CANNOT_KEEP.includes(error.code)
+}
+
 /** Completes jobs through `commit`, which gets the operations that retain them, if any. */
 export async function retainWith<T>(
   session: Session,
@@ -47,7 +51,7 @@ export async function retainWith<T>(
       return commit(holds.map((hold) => records.done.op.put(hold.job.key, recordOf(hold, doneMs), { lease })))
     })
   } catch (error) {
-    if (isSent && !(error instanceof SkeinError && CANNOT_KEEP.includes(error.code))) throw error
+    if (isSent && !cannotKeep(error)) throw error
     return commit([])
   }
 }

@@ -191,17 +191,17 @@ export async function retryDeadJob(
   const { results } = await commitUnconditionally(client, [dead.op.get(id), why.op.get(id)], options)
   const [job, reason] = results
   if (job === undefined) throw missing(id)
-  const {
-    attempts,
-    backoffMs,
-    backoffFactor,
-    timeLimitMs,
-  }: Pick<DeadJobMetadata, 'attempts' | 'backoffMs' | 'backoffFactor' | 'timeLimitMs'> = reason?.value ?? {
+  const known: Omit<DeadJobMetadata, 'writes' | 'tries'> = reason?.value ?? {
     attempts: 1,
     backoffMs: 0,
     backoffFactor: 1,
   }
-  const limit = timeLimitMs === undefined ? {} : { timeLimitMs }
+  const { attempts, backoffMs, backoffFactor, timeLimitMs, keepResult, priority } = known
+  const optional = {
+    ...(priority !== undefined && { priority }),
+    ...(timeLimitMs !== undefined && { timeLimitMs }),
+    ...(keepResult !== undefined && { keepResult }),
+  }
   const { succeeded } = await client
     .txn()
     .if(dead.when(id).unchangedSince(job), jobs.when(id).missing(), later.when(id).missing())
@@ -209,7 +209,7 @@ export async function retryDeadJob(
       dead.op.delete(id),
       why.op.delete(id),
       jobs.op.put(id, value ?? job.bytes),
-      about.op.put(id, { attempts, backoffMs, backoffFactor, ...limit, writes: 1 }),
+      about.op.put(id, { attempts, backoffMs, backoffFactor, ...optional, writes: 1 }),
     )
     .commit(options)
   if (!succeeded) {

@@ -35,6 +35,7 @@ import type { ObservedRevision, Pusher, PushOptions } from './push.ts'
 import { checkDelay, createPusher } from './push.ts'
 import type { Records } from './key-layout.ts'
 import { keyIn, recordsOf, SETTINGS, timeText } from './key-layout.ts'
+import { awaitResult } from './results.ts'
 import { repeatJob } from './repeat.ts'
 import { createSession } from './session.ts'
 import { changeSettings, settingsOf } from './settings.ts'
@@ -183,6 +184,7 @@ function queueOf<T>(parts: QueueDependencies, known: KnownQueue, codec: Codec<T>
       return (options.withOutcome === true ? pushed : pushed.id) as never
     },
     cancel: async (id, options) => cancelJob(client, records, id, options),
+    result: async (id, options = {}) => (await awaitResult({ ...parts, records }, id, options)) as never,
     async take(options = {}) {
       const job = await taking(options, true)
       if (job === undefined) throw new SkeinError(failure('internal', 'a worker that waits was sent away'))
@@ -266,6 +268,9 @@ function jobOf<T>(session: Session, hold: ClaimedJob, codec: Codec<T>, warn: War
     },
     async complete(...operations) {
       await complete(session, [{ hold, operations }])
+    },
+    async completeWith(result, ...operations) {
+      await complete(session, [{ hold, operations, result }])
     },
     async giveBack(options = {}) {
       const { delayMs } = options

@@ -9,6 +9,7 @@
  *   dead/ID        the value of a dead-lettered job
  *   why/ID         the metadata of a dead-lettered job
  *   done/ID        a retained completed job (`completed-jobs.ts`)
+ *   results/ID     a completed job's result (`results.ts`)
  *   ticks/NAME     a repeated job's last tick or, before the first, its start time
  *   next/NAME      a repeated job's next tick
  *   workers/LEASE  the name of a client with idle workers, attached to its lease
@@ -37,6 +38,10 @@ export type JobMetadata = {
   /** How many writes of the job's metadata key were not attempts. The attempt count is the key's version minus this. */
   readonly writes: number
   readonly timeLimitMs?: number
+  /** The priority of a job with a custom id. Servers order it by this. */
+  readonly priority?: number
+  /** How long the job's result is kept, such as `1h`. */
+  readonly keepResult?: string
   /** The job's earliest start time, if any. */
   readonly atMs?: number
   /** The last attempt's error, and its time by the worker's clock. */
@@ -70,6 +75,7 @@ export type Records = {
   readonly about: View<JobMetadata>
   readonly why: View<DeadJobMetadata>
   readonly done: View<Uint8Array>
+  readonly results: View<Uint8Array>
   readonly ticks: View<string>
   readonly next: View<string>
   readonly workers: View<string>
@@ -110,6 +116,7 @@ export function recordsOf(client: StoreCalls, name: Bytes): Records {
     about: view(codecs.json<JobMetadata>(), 'about/'),
     why: view(codecs.json<DeadJobMetadata>(), 'why/'),
     done: view(codecs.bytes, 'done/'),
+    results: view(codecs.bytes, 'results/'),
     ticks: view(codecs.text, 'ticks/'),
     next: view(codecs.text, 'next/'),
     workers: view(codecs.text, 'workers/'),

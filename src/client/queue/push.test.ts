@@ -128,7 +128,6 @@ clusterTest('push options are accepted up to their limits and rejected beyond', 
     { backoffMs: -1 },
     { backoffFactor: 0.9 },
     { id: '' },
-    { id: 'a', priority: 1 },
     { at: new Date(Number.NaN) },
     { at: new Date(0), delayMs: 1 },
   ]

@@ -1,7 +1,7 @@
 /** Pushes jobs to a queue: immediately, delayed, or as part of a transaction. */
 import { failure, SkeinError } from '../../platform/base/index.ts'
 import { COMPARE_RESULT, COMPARE_TARGET } from '../../protocol/etcd/index.ts'
-import { MAX_PACKED_JOB_BYTES } from '../../protocol/wire/index.ts'
+import { isGeneratedId, MAX_PACKED_JOB_BYTES } from '../../protocol/wire/index.ts'
 import { createBatcher } from '../keys/batcher.ts'
 import { merged } from '../keys/coalescing.ts'
 import { checkTypes } from '../option-type-checks.ts'
@@ -15,8 +15,10 @@ import { enqueueOperation, splitIntoSegments } from './enqueue.ts'
 import type { JobMetadata, Records } from './key-layout.ts'
 import { keyIn, makeId, MAX_PRIORITY, orderOf, DEFAULT_METADATA, SETTINGS } from './key-layout.ts'
 import type { Batching } from './packed.ts'
-import { lacksBatches } from './packed.ts'
+import { lacksBatches, packedOperation } from './packed.ts'
 import { settingsOf } from './settings.ts'
+import type { KeepTime } from './settings.ts'
+import { secondsOf } from './settings.ts'
 
 export type PushOptions = {
   /** A custom job id, for deduplication: while a job with this id exists, further pushes add nothing. */
@@ -25,7 +27,7 @@ export type PushOptions = {
   readonly delayMs?: number
   /** Delays the job until this date. */
   readonly at?: Date
-  /** The job's priority, from -9 to 9; higher runs first. Default: 0. */
+  /** The job's priority, from -9 to 9; higher runs first. Default: 0. With `id`, it needs servers of 0.5.0. */
   readonly priority?: number
   /** The maximum number of attempts before the job is dead-lettered. Default: 10. */
   readonly attempts?: number
@@ -38,6 +40,8 @@ export type PushOptions = {
    * only once the handler returns.
    */
   readonly timeLimitMs?: number
+  /** Keeps the handler's result, up to 256 KiB of JSON, for this long after the job completes. See `queue.result`. */
+  readonly keepResult?: KeepTime
 }
 
 /** The result of `push` with `withOutcome`. */
@@ -210,8 +214,9 @@ export function createPusher(
 
 /** Whether a job can share a key with others: it is small, and has no options. */
 function isPackable({ value, options }: { readonly value: Uint8Array; readonly options: PushTimes }): boolean {
-  const { id, priority, delayMs, at, atMs, attempts, backoffMs, backoffFactor, timeLimitMs } = options
-  const given = id ?? priority ?? delayMs ?? at ?? atMs ?? attempts ?? backoffMs ?? backoffFactor ?? timeLimitMs
+  const { id, priority, delayMs, at, atMs, attempts, backoffMs, backoffFactor, timeLimitMs, keepResult } = options
+  const given =
+    id ?? priority ?? delayMs ?? at ?? atMs ?? attempts ?? backoffMs ?? backoffFactor ?? timeLimitMs ?? keepResult
   return given === undefined && value.length <= MAX_PACKED_JOB_BYTES
 }
 
@@ -244,11 +249,15 @@ function addition(
 ): Operation<PushOutcome> {
   const { jobs, later, about } = records
   const nowMs = clock.wallMs()
-  const { attempts, backoffMs, backoffFactor, timeLimitMs } = options
+  const { attempts, backoffMs, backoffFactor, timeLimitMs, keepResult } = options
   const atMs = startOf(options, nowMs)
   const added =
     atMs !== undefined && atMs > nowMs ? delayOperations(records, id, value, atMs) : [jobs.op.put(id, value)]
-  const isUsual = [attempts, backoffMs, backoffFactor, timeLimitMs, atMs].every((option) => option === undefined)
+  // A generated id encodes its priority. For a custom id, the servers read it from the metadata.
+  const priority = options.id === undefined || options.priority === 0 ? undefined : options.priority
+  const isUsual = [priority, attempts, backoffMs, backoffFactor, timeLimitMs, keepResult, atMs].every(
+    (option) => option === undefined,
+  )
   if (isUsual && options.id === undefined)
     return { request: jobs.op.put(id, value).request, read: () => ({ id, isNew: true }) }
   const said: JobMetadata = {
@@ -258,13 +267,18 @@ function addition(
     // Attempts are counted by the metadata key's version, so exclude this first write from the count.
     writes: 1,
     ...(typeof timeLimitMs === 'number' && { timeLimitMs }),
+    ...(priority !== undefined && { priority }),
+    ...(keepResult !== undefined && { keepResult }),
     ...(atMs !== undefined && { atMs }),
   }
   const isNew = options.id === undefined ? [] : [jobs.when(id).missing(), later.when(id).missing()]
+  // Older servers would ignore the priority. They reject this operation instead.
+  const guard = priority === undefined ? [] : [packedOperation(records, 'check')]
+  const stale = keepResult === undefined || options.id === undefined ? [] : [records.results.op.delete(id)]
   const { request, read } = client
     .txn()
     .if(...isNew)
-    .do(...added, ...(isUsual ? [] : [about.op.put(id, said)]))
+    .do(...guard, ...added, ...stale, ...(isUsual ? [] : [about.op.put(id, said)]))
     .nested()
   return { request, read: (response) => ({ id, isNew: read(response).succeeded }) }
 }
@@ -290,8 +304,8 @@ function checkOptions(options: PushOptions): void {
   }
   if (id !== undefined && typeof id !== 'string') bad(`the id of a job is a text, not ${String(id)}`)
   if (id === '') bad('the id of a job must not be empty: leave it out, and the job is given one')
-  if (id !== undefined && priority !== undefined)
-    bad('a job has either an id of its own or a priority: leave out one of them')
+  if (id !== undefined && Boolean(priority) && isGeneratedId(id))
+    bad(`the id ${id} has the form of a generated one, which sets its priority: choose another`)
   if (delayMs !== undefined && at !== undefined) bad('a job has either a delay or a date: leave out one of them')
   checkDelay(delayMs)
   if (at !== undefined && !(at.getTime() >= 0)) bad('the date `at` is not valid')
@@ -301,6 +315,8 @@ function checkOptions(options: PushOptions): void {
     bad(`a job has at least one attempt, not ${String(attempts)}`)
   if (timeLimitMs !== undefined && !(timeLimitMs > 0 && timeLimitMs <= MAX_TIME_LIMIT_MS))
     bad(`timeLimitMs is above 0 and up to ${MAX_TIME_LIMIT_MS} (a week), not ${String(timeLimitMs)}`)
+  if (options.keepResult !== undefined && secondsOf(options.keepResult) === undefined)
+    bad(`keepResult is a time such as 30m, 12h or 1d, up to ten years, not ${String(options.keepResult)}`)
   if (backoffMs !== undefined && !(backoffMs >= 0)) bad(`backoffMs is 0 or more, not ${String(backoffMs)}`)
   if (backoffFactor !== undefined && !(backoffFactor >= 1))
     bad(`backoffFactor is 1 or more, not ${String(backoffFactor)}`)

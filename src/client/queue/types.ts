@@ -45,6 +45,8 @@ export interface Job<T> {
    * or call `giveBack`.
    */
   complete(...operations: readonly Operation<unknown>[]): Promise<void>
+  /** Like `complete`, and keeps `result` if the job was pushed with `keepResult`. */
+  completeWith(result: unknown, ...operations: readonly Operation<unknown>[]): Promise<void>
   /**
    * Requeues the job at its current position, without counting an attempt. With `delayMs` it waits that long and then
    * goes to the back of the queue.
@@ -69,6 +71,16 @@ export interface JobQueue<T> {
    */
   push(value: T, options: CallOptions & PushOptions & { readonly withOutcome: true }): Promise<PushOutcome>
   push(value: T, options?: CallOptions & PushOptions): Promise<string>
+  /**
+   * Waits for a job that was pushed with `keepResult`, and resolves with its handler's result. Rejects with `job-failed`
+   * if the job is dead-lettered, and with `no-result` if it was cancelled or its result is gone.
+   *
+   * ```ts
+   * const id = await thumbnails.push(photo, { keepResult: '1h' })
+   * const { url } = await thumbnails.result<{ url: string }>(id, { timeoutMs: 30_000 })
+   * ```
+   */
+  result<R = unknown>(id: string, options?: WaitOptions): Promise<R>
   /** Cancels a waiting or delayed job, including one awaiting a retry. Resolves with false if it is active or gone. */
   cancel(id: string, options?: CallOptions): Promise<boolean>
   /** Claims the next job, waiting for one if necessary. */
@@ -77,7 +89,7 @@ export interface JobQueue<T> {
   tryTake(options?: HoldOptions & WaitOptions): Promise<Job<T> | undefined>
   /**
    * Starts a worker that processes jobs until stopped. A job completes when `handle` resolves; operations that it
-   * returns (one or an array) are committed in the same transaction, and other results are ignored. If `handle`
+   * returns (one or an array) are committed in the same transaction, and any other result needs `keepResult`. If `handle`
    * rejects, the attempt fails: see `Job.fail`.
    *
    * ```ts

@@ -16,6 +16,7 @@ import { attempt, hasFreeJobs } from './client-dispatch.ts'
 import type { FinishedJob } from './claimed-job.ts'
 import type { ClaimedJob, Session } from './session.ts'
 import { complete, requeue, lost } from './claimed-job.ts'
+import { resultIn } from './results.ts'
 import { runBatch } from './batch.ts'
 import { interrupt, LATE, orLate } from './interrupted.ts'
 import { limitTime } from './time-limit.ts'
@@ -229,7 +230,7 @@ async function processJob(work: Work, session: Session, hold: ClaimedJob): Promi
     // Report to `onError` that the job's claim was lost, so that its handler's result is discarded.
     if (hold.isLost() && !endedByClosing(hold)) onError?.(lost(hold.job.key), hold.job.key)
     if (hold.isOver()) return undefined
-    if (outcome !== LATE) return { hold, operations: operationsIn(outcome) }
+    if (outcome !== LATE) return { hold, operations: operationsIn(outcome), result: resultIn(outcome) }
     const reason = await interrupt(session, hold)
     if (reason === undefined) return undefined
     // Abort `job.signal` at once, even if no server is reachable to record the interrupted job as failed.
@@ -243,7 +244,7 @@ async function processJob(work: Work, session: Session, hold: ClaimedJob): Promi
   }
 }
 
-/** Extracts the operations from a handler's result. Anything else, such as a mail server's response, is ignored. */
+/** Extracts the operations from a handler's result. Anything else is at most the job's result. */
 function operationsIn(outcome: unknown): readonly Operation<unknown>[] {
   return (Array.isArray(outcome) ? (outcome as readonly unknown[]) : [outcome]).filter(isOperation)
 }

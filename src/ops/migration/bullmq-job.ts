@@ -49,8 +49,6 @@ export function translateJob(job: BullmqJob): Translation {
   // Prefer the job hash's `priority` field: BullMQ's `changePriority()` updates that, but not `opts.priority`.
   const priority = Number(field('priority') ?? opts.priority ?? 0)
   const chosenId = chosenIdOf(job, opts, field('deid'), losses)
-  if (chosenId !== undefined && priority !== 0)
-    losses.push(`its priority ${priority} (a Skein job has an id or a priority)`)
   if (!['0', '', undefined].includes(field('progress'))) losses.push('its progress')
   const id = chosenId ?? (priority === 0 ? job.id : undefined)
   return {
@@ -58,11 +56,12 @@ export function translateJob(job: BullmqJob): Translation {
     value: utf8(`{"name":${JSON.stringify(field('name') ?? '')},"data":${data === '' ? '{}' : data}}`),
     options: {
       // BullMQ runs jobs without a priority first, then 1, 2, …; Skein runs 0 first, then -1, -2, ….
-      ...(id === undefined ? { priority: -Math.min(priority, LOWEST_PRIORITY) } : { id }),
+      ...(priority !== 0 && { priority: -Math.min(priority, LOWEST_PRIORITY) }),
+      ...(id !== undefined && { id }),
       ...retryOptions(opts, Number(field('atm') ?? field('attemptsMade') ?? 0), losses),
     },
     isIdChosen: chosenId !== undefined,
-    isPriorityClamped: id === undefined && priority > LOWEST_PRIORITY,
+    isPriorityClamped: priority > LOWEST_PRIORITY,
     losses,
   }
 }

@@ -74,6 +74,8 @@ const MEANINGS: Readonly<Record<FailureCode, string>> = {
   'codec-failed': 'A codec threw while encoding or decoding a value.',
   contended: 'Every compare-and-swap attempt conflicted with another client’s write.',
   'lease-lost': 'The lease behind a lock, election, barrier or job has expired or was revoked.',
+  'job-failed': 'The job whose result was awaited has used all its attempts, and is in the dead-letter queue.',
+  'no-result': 'The job’s result was not kept or has expired, or the job was cancelled.',
   'proof-invalid': 'The proof does not show that a notary with one of the given keys signed this change.',
   'history-changed':
     'The cluster’s history differs from what the notary signed, or was compacted before the notary saw it.',

@@ -80,6 +80,8 @@ export type FailureCode =
   | 'codec-failed'
   | 'contended'
   | 'lease-lost'
+  | 'job-failed'
+  | 'no-result'
   | 'proof-invalid'
   | 'history-changed'
   | 'usage'
@@ -199,6 +201,8 @@ export const KINDS: Readonly<Record<FailureCode, Omit<FailureKind, 'meaning'>>> 
   ),
   contended: kind(true, 'Retry later, spread the writes over more keys, or take a lock.'),
   'lease-lost': kind(false, 'Stop the protected work, then acquire it again. A longer TTL survives longer pauses.'),
+  'job-failed': kind(false, 'Fix the cause, then requeue it.'),
+  'no-result': kind(false, 'Push with keepResult.'),
   'proof-invalid': kind(
     false,
     'Check that key, value and revision match the write, and that the key is the notary’s. Request a new proof.',

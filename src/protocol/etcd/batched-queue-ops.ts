@@ -37,6 +37,8 @@ export const PACKED_ACTION = {
   cancel: 4,
   /** Unpacks some jobs of a queue that is no longer batched. Repeat it until `isChanged` is false. */
   unbatch: 5,
+  /** Does nothing. A transaction with it is rejected below the feature level of these operations. */
+  check: 6,
 } as const
 
 /** Acts on packed jobs: those in a segment, or in a worker's batch. */

@@ -463,6 +463,7 @@ export {
   encodeBatch,
   encodeSegment,
   firstWaiting,
+  isGeneratedId,
   isSegmentName,
   leaseName,
   locateJob,

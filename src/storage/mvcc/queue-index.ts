@@ -7,6 +7,7 @@
  *   NAME/jobs/ID        a job that may run now
  *   NAME/claims/ID      exists while a worker holds the job
  *   NAME/due/TIME-ID    a delayed job
+ *   NAME/about/ID       the job's metadata, which has the priority if ID is a custom one
  *
  * A batched queue has more keys (protocol/wire/packed-jobs.ts). Its segments are indexed in dequeue order, its batches
  * by name, and a lease is indexed as lost exactly while it has a batch but no leased key `NAME/workers/LEASE`.
@@ -37,12 +38,14 @@ import type { EngineReader, EngineWriter } from '../engine/index.ts'
 import {
   decodeBatch,
   decodeSegment,
+  isGeneratedId,
   isSegmentName,
   leaseName,
   locateJob,
   originOf,
   parseBatchName,
 } from '../../protocol/wire/index.ts'
+import { NO_PRIORITY, rankInId, rankInMetadata } from './job-priority.ts'
 import { keyFits, newestKey, queueKey, READY_BYTES, readyKey } from './key-layout.ts'
 import type { QueueSettings } from './queue-settings.ts'
 import { NO_SETTINGS, readSettings } from './queue-settings.ts'
@@ -59,6 +62,7 @@ const SECTIONS = {
   jobs: utf8('/jobs/'),
   claims: utf8('/claims/'),
   due: utf8('/due/'),
+  about: utf8('/about/'),
   segments: utf8('/segments/'),
   held: utf8('/held/'),
   workers: utf8('/workers/'),
@@ -80,17 +84,13 @@ const PACKED_STATE = 5
 export type QueueList = keyof typeof LIST
 const ORDER_BYTES = 13
 
-/** Client-generated ids of jobs with a priority: `!0` is the highest, `~9` the lowest. */
-const WITH_PRIORITY = /^[!~]\d{17}-[0-9a-f]{16}$/
-const NO_PRIORITY = 9
-
 export type IndexedQueue = {
   readonly prefix: Uint8Array
   /** Short numeric id that stands for the queue's name in index keys. */
   readonly number: number
   /** Key at which the index backfill resumes. Undefined once the backfill is complete. */
   readonly restFrom: Uint8Array | undefined
-  /** Whether segments and batches are indexed. Only a `doBatched` command turns this on, so older servers agree. */
+  /** Whether segments, batches and custom ids' priorities are indexed. Only a `doBatched` command turns this on, so older servers agree. */
   readonly seesPacked: boolean
   /** Key at which the backfill of segments and batches resumes. Undefined once it is complete. */
   readonly packedFrom: Uint8Array | undefined
@@ -238,18 +238,18 @@ export class QueueIndex {
     let queue = this.find(name) ?? this.#register(slice().writer, concatBytes([name, Uint8Array.of(SLASH)]))
     const { prefix } = queue
     if (withBatches && !queue.seesPacked) {
-      queue = { ...queue, seesPacked: true, packedFrom: concatBytes([prefix, SECTIONS.held.subarray(1)]) }
+      queue = { ...queue, seesPacked: true, packedFrom: concatBytes([prefix, SECTIONS.about.subarray(1)]) }
       this.#save(slice().writer, queue)
     }
     let { restFrom, packedFrom } = queue
     if (restFrom === undefined && packedFrom === undefined) return
     if (restFrom !== undefined)
       restFrom = yield* this.#backfill(restFrom, concatBytes([prefix, AFTER_JOBS]), revision, slice)
-    for (const section of ['held', 'segments']) {
+    for (const section of ['about', 'held', 'segments']) {
       const [start, end] = [concatBytes([prefix, utf8(`${section}/`)]), concatBytes([prefix, utf8(`${section}0`)])]
       if (packedFrom === undefined || compareBytes(packedFrom, end) >= 0) continue
       const rest = yield* this.#backfill(compareBytes(packedFrom, start) > 0 ? packedFrom : start, end, revision, slice)
-      packedFrom = rest ?? (section === 'held' ? end : undefined)
+      packedFrom = rest ?? (section === 'segments' ? undefined : end)
       if (rest !== undefined) break
     }
     // Progress is saved last, so that a replay after a crash covers the same keys.
@@ -334,13 +334,53 @@ export class QueueIndex {
       if ((from === undefined) === (to === undefined)) return
       const job = jobOf(this.#newest(queue, 'jobs', id))
       if (job === undefined) return
-      if (to === undefined) this.#put(writer, this.#freeKey(queue, id, job))
-      else writer.remove(this.#freeKey(queue, id, job))
+      if (to === undefined) this.#putFree(writer, queue, id, job)
+      else this.#removeFree(writer, queue, id, job)
+    } else if (section === 'about') {
+      this.#followPriority(writer, { queue, section, id }, from, to)
     } else if (this.#newest(queue, 'claims', id) === undefined) {
       const [before, now] = [jobOf(from), jobOf(to)]
-      if (before !== undefined) writer.remove(this.#freeKey(queue, id, before))
-      if (now !== undefined) this.#put(writer, this.#freeKey(queue, id, now))
+      if (before !== undefined) this.#removeFree(writer, queue, id, before)
+      if (now !== undefined) this.#putFree(writer, queue, id, now)
     }
+  }
+
+  #followPriority(
+    writer: EngineWriter,
+    { queue, id }: QueueKey,
+    from: Uint8Array | undefined,
+    to: Uint8Array | undefined,
+  ): void {
+    if (!readsPriority(queue, id)) return
+    const before = rankInMetadata(from)
+    if (before === rankInMetadata(to) || this.#newest(queue, 'claims', id) !== undefined) return
+    const job = jobOf(this.#newest(queue, 'jobs', id))
+    if (job === undefined) return
+    this.#removeFree(writer, queue, id, job, before)
+    this.#putFree(writer, queue, id, job)
+  }
+
+  /** The rank from a custom id's metadata, or NO_PRIORITY. */
+  #customRank(queue: IndexedQueue, id: Uint8Array): number {
+    return readsPriority(queue, id) ? rankInMetadata(this.#newest(queue, 'about', id)) : NO_PRIORITY
+  }
+
+  #putFree(writer: EngineWriter, queue: IndexedQueue, id: Uint8Array, job: Uint8Array): void {
+    const [key, rank] = [this.#freeKey(queue, id, job), this.#customRank(queue, id)]
+    this.#put(writer, rank === NO_PRIORITY ? key : withRank(key, rank))
+  }
+
+  #removeFree(
+    writer: EngineWriter,
+    queue: IndexedQueue,
+    id: Uint8Array,
+    job: Uint8Array,
+    rank = this.#customRank(queue, id),
+  ): void {
+    const key = this.#freeKey(queue, id, job)
+    // Until the backfill reaches its metadata, the job is indexed without its priority.
+    writer.remove(key)
+    if (rank !== NO_PRIORITY) writer.remove(withRank(key, rank))
   }
 
   #followPacked(
@@ -410,7 +450,7 @@ export class QueueIndex {
     // Only unpacking backdates a new key. The job keeps the place that it had in its segment.
     if (version === 1 && createRevision < modRevision) return this.#key(number, 'free', packedOrder(id, createRevision))
     const key = readyKey(this.#space, number, LIST.free, ORDER_BYTES + id.length)
-    key[READY_BYTES] = priorityRank(id)
+    key[READY_BYTES] = rankInId(id)
     writeU53(key, READY_BYTES + 1, createRevision)
     writeU32(key, READY_BYTES + 9, storedSub(job))
     key.set(id, READY_BYTES + ORDER_BYTES)
@@ -430,6 +470,16 @@ export function packedOrder(id: Uint8Array, revision: number): Uint8Array {
   return order
 }
 
+function readsPriority({ seesPacked }: IndexedQueue, id: Uint8Array): boolean {
+  return seesPacked && !isGeneratedId(latin1(id))
+}
+
+function withRank(freeKey: Uint8Array, rank: number): Uint8Array {
+  const key = new Uint8Array(freeKey)
+  key[READY_BYTES] = rank
+  return key
+}
+
 function liveOf(stored: Uint8Array | undefined): Uint8Array | undefined {
   return stored === undefined || isTombstone(stored) ? undefined : stored
 }
@@ -446,12 +496,4 @@ function sectionAt(key: Uint8Array, slash: number): Section | undefined {
     const section = SECTIONS[name]
     return section[1] === first && startsWith(key.subarray(slash, slash + section.length), section)
   })
-}
-
-/** A job's priority rank, from its id: 0 is the highest, and jobs without a priority get NO_PRIORITY. */
-function priorityRank(id: Uint8Array): number {
-  const text = latin1(id)
-  if (!WITH_PRIORITY.test(text)) return NO_PRIORITY
-  const digit = Number(text[1])
-  return text.startsWith('!') ? digit : NO_PRIORITY + digit
 }

@@ -54,6 +54,7 @@ function* runPacked(write: Write, queues: QueueIndex, request: PackedRequest): W
   }
   let changed: Result<boolean>
   if (action === PACKED_ACTION.unbatch) changed = ok(unbatchSome(write, queues, request.queue))
+  else if (action === PACKED_ACTION.check) changed = ok(false)
   else if (action === PACKED_ACTION.cancel) changed = cancelPacked(write, queue, ids[0] ?? '')
   else changed = changeBatch(write, queue, request)
   return changed.ok ? ok({ isChanged: changed.value, waiting: 0, held: 0 }) : changed

@@ -35,6 +35,9 @@ async function sharesJobs(today: Client, older: Client): Promise<void> {
   const cancelled = await theirs.push('not wanted')
   assert.equal(await ours.cancel(cancelled), true)
 
+  ids.push(await ours.push('last', { id: 'custom', priority: -1, keepResult: '1m' }))
+  const noResult = assert.rejects(ours.result('custom'), { code: 'no-result' })
+
   // A job that a current worker has started and requeued.
   let begun = ''
   const worker = ours.work(async (job) => {
@@ -47,6 +50,7 @@ async function sharesJobs(today: Client, older: Client): Promise<void> {
   const done: string[] = []
   await Promise.all([today, older, older, today].map(async (client) => drain(client, 'mails', done)))
   assert.deepEqual(done.toSorted(), ids.toSorted())
+  await noResult
 }
 
 async function sharesTicks(today: Client, older: Client): Promise<void> {

@@ -9,6 +9,11 @@ const TAKEN = {
 const SEGMENTS = 'src/storage/mvcc/segments.ts'
 const BATCHED = { file: 'src/storage/mvcc/batched-queue.test.ts', name: 'a batched queue behaves like a list of jobs' }
 
+const PRIORITIES = {
+  file: 'src/client/queue/priority.test.ts',
+  name: 'a custom id keeps its priority through a requeue, a retry and the dead-letter queue',
+}
+
 export const QUEUE_MUTANTS: readonly Mutant[] = [
   {
     name: 'cursor-not-stored',
@@ -88,12 +93,36 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     test: BATCHED,
   },
   {
+    name: 'custom-priority-ignored',
+    mistake: 'the index ignores metadata that is written after its job',
+    edits: [
+      {
+        file: 'src/storage/mvcc/queue-index.ts',
+        text: 'if (!readsPriority(queue, id)) return\n',
+        replacement: 'if (id.length > 0) return\n',
+      },
+    ],
+    test: PRIORITIES,
+  },
+  {
+    name: 'custom-priority-stays-indexed',
+    mistake: 'a claimed job with a custom id and a priority stays indexed as free',
+    edits: [
+      {
+        file: 'src/storage/mvcc/queue-index.ts',
+        text: 'if (rank !== NO_PRIORITY) writer.remove(withRank(key, rank))',
+        replacement: '',
+      },
+    ],
+    test: PRIORITIES,
+  },
+  {
     name: 'job-of-ended-claim',
     mistake: 'a job whose claim has ended with its lease is not free again',
     edits: [
       {
         file: 'src/storage/mvcc/queue-index.ts',
-        text: 'if (to === undefined) this.#put(writer, this.#freeKey(queue, id, job))',
+        text: 'if (to === undefined) this.#putFree(writer, queue, id, job)',
         replacement: 'if (to === undefined) return',
       },
     ],

@@ -1,0 +1,108 @@
+/**
+ * Job results. If a job was pushed with `keepResult`, its completing transaction also writes `results/ID` with a TTL:
+ * JSON that has the handler's result, or why it could not be kept.
+ */
+import { failure, messageOf, SkeinError, text, utf8 } from '../../platform/base/index.ts'
+import { codecs } from '../codec.ts'
+import type { Operation } from '../keys/transaction.ts'
+import { isOperation } from '../keys/transaction.ts'
+import { commitUnconditionally } from '../keys/unconditional-txn.ts'
+import type { StoreCalls } from '../store-calls.ts'
+import type { ClientEnvironment, WaitOptions } from '../wait-scope.ts'
+import { createScope, isTransient, nextChange } from '../wait-scope.ts'
+import { cannotKeep } from './completed-jobs.ts'
+import type { Records } from './key-layout.ts'
+import { keyIn } from './key-layout.ts'
+import type { ClaimedJob, Session } from './session.ts'
+import { secondsOf } from './settings.ts'
+
+/** The limit on a job's result as JSON. It shares a size-limited request with the application's writes. */
+export const MAX_RESULT_BYTES = 262_144
+
+type StoredResult = { readonly result?: unknown; readonly problem?: string }
+
+/** The result in a handler's return value. In a list with operations, it is the first item that is not one. */
+export function resultIn(outcome: unknown): unknown {
+  const items = Array.isArray(outcome) ? (outcome as readonly unknown[]) : [outcome]
+  return items.some(isOperation) ? items.find((item) => !isOperation(item)) : outcome
+}
+
+/** Completes jobs through `commit`, which gets the operations that store their results. */
+export async function withResults<T>(
+  session: Session,
+  [first, ...rest]: readonly { readonly hold: ClaimedJob; readonly result?: unknown }[],
+  commit: (puts: readonly Operation<unknown>[]) => Promise<T>,
+): Promise<T> {
+  if (first === undefined) return commit([])
+  const seconds = secondsOf(first.hold.about?.value.keepResult)
+  if (seconds === undefined) return withResults(session, rest, commit)
+  const record = recordOf(first.result)
+  let isSent = false
+  try {
+    return await session.ttlLeases.withLease(seconds, async (lease) => {
+      isSent = true
+      const put = session.records.results.op.put(first.hold.job.key, record, { lease })
+      return withResults(session, rest, async (puts) => commit([put, ...puts]))
+    })
+  } catch (error) {
+    // After a transient error the worker retries the completion, and so keeps the result.
+    if (!cannotKeep(error) && (isSent || isTransient(error))) throw error
+    return withResults(session, rest, commit)
+  }
+}
+
+/** A result that cannot be kept does not fail the job, whose side effects have already happened. */
+function recordOf(result: unknown): Uint8Array {
+  const record = (stored: StoredResult): Uint8Array => utf8(JSON.stringify(stored))
+  try {
+    const size = result === undefined ? 0 : codecs.json().encode(result).length
+    return record(size > MAX_RESULT_BYTES ? { problem: `it has ${size} bytes, above ${MAX_RESULT_BYTES}` } : { result })
+  } catch (error) {
+    return record({ problem: `it is not JSON: ${messageOf(error).slice(0, 200)}` })
+  }
+}
+
+export async function awaitResult(
+  {
+    world,
+    client,
+    records,
+  }: { readonly world: ClientEnvironment; readonly client: StoreCalls; readonly records: Records },
+  id: string,
+  options: WaitOptions,
+): Promise<unknown> {
+  const { about, why, results, jobs, later } = records
+  const job = `the job ${id} of the queue ${records.name}`
+  const none = (reason: string): SkeinError => new SkeinError(failure('no-result', `${job} has no result: ${reason}`))
+  const exists = (view: Records['jobs']): Operation<{ readonly entries: readonly unknown[] }> =>
+    view.op.list({ from: id, to: `${id}\0`, keysOnly: true })
+  const scope = createScope(world, `waiting for ${job}`, options)
+  try {
+    for (;;) {
+      const reads = [about.op.get(id), why.op.get(id), results.op.get(id), exists(jobs), exists(later)] as const
+      const read = await scope.retry(async () => commitUnconditionally(client, reads, { signal: scope.signal }))
+      const [live, dead, kept, ready, delayed] = read.results
+      // A worker of 0.1.0 leaves the metadata behind.
+      if (live !== undefined && ready.entries.length + delayed.entries.length > 0) {
+        if (live.value.keepResult === undefined) throw none('it was pushed without keepResult')
+        // The job leaves this key whenever its state changes.
+        const key = keyIn(ready.entries.length > 0 ? jobs : later, id)
+        await nextChange(client, { key }, read.revision, scope.signal, true)
+        continue
+      }
+      if (dead !== undefined && dead.modRevision > (kept?.modRevision ?? 0))
+        throw new SkeinError(
+          failure('job-failed', `${job} was dead-lettered: ${dead.value.error ?? 'no error is known'}`),
+        )
+      if (kept === undefined)
+        throw none('it expired, or the job was cancelled, pushed without keepResult, or completed by an older worker')
+      const { result, problem } = JSON.parse(text(kept.bytes)) as StoredResult
+      if (problem !== undefined) throw none(`the job completed, but ${problem}`)
+      return result
+    }
+  } catch (error) {
+    throw scope.explain(error)
+  } finally {
+    scope.end()
+  }
+}
