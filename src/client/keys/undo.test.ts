@@ -107,6 +107,6 @@ clusterTest('undo refuses what it cannot do exactly, and writes nothing', async 
   await client.compact(revision)
   assert.equal((await client.historyBounds()).oldestRevision, revision)
   for (const target of [{ revision: revision - 1 }, { withinMs: 7_000 }])
-    await assert.rejects(client.undo({ prefix: '', ...target }), /reaches back only to .* or revision 3/)
+    await assert.rejects(client.undo({ prefix: '', ...target }), /reaches back only to revision 3/)
   assert.equal((await client.historyBounds()).newestRevision, revision)
 })

@@ -110,12 +110,9 @@ async function revisionsOf(
   const { revisionThen, oldestRevision, oldestMs, newestRevision } = await readBounds(call, options)
   const { revision = revisionThen, untilRevision = newestRevision } = options
   if (revision < oldestRevision) {
-    // Swedish formats times as ISO 8601 does. Rounding up makes the printed time a valid target.
-    const utc = new Intl.DateTimeFormat('sv', { timeZone: 'UTC', dateStyle: 'short', timeStyle: 'medium' })
-    const time = oldestMs === undefined ? '' : `${utc.format(oldestMs + 999).replace(' ', 'T')}Z, or `
-    const message = `nothing was reverted: the history reaches back only to ${time}revision ${oldestRevision}`
-    const hint = 'Choose a later point, or restore a backup into another space.'
-    throw new SkeinError({ ...failure('compacted', message), hint })
+    const message = `nothing was reverted: the history reaches back only to revision ${oldestRevision}`
+    const hint = 'Choose a later point (`skein status` shows the earliest), or restore a backup into another space.'
+    throw new SkeinError({ ...failure('compacted', message, { oldestRevision, oldestMs: oldestMs ?? 0 }), hint })
   }
   if (Math.max(revision, untilRevision) > newestRevision) refuse(`the newest revision is ${newestRevision}`)
   if (untilRevision < revision) refuse(`the changes start after revision ${revision}, but end at ${untilRevision}`)
