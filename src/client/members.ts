@@ -1,5 +1,4 @@
 /** Cluster membership calls: etcd's, with Skein's extensions. */
-import { EMPTY } from '../platform/base/index.ts'
 import type { Result } from '../platform/base/index.ts'
 import type {
   MemberAddRequest,
@@ -12,6 +11,7 @@ import {
   decodeMemberListResponse,
   encodeMemberAddRequest,
   encodeMemberIdRequest,
+  encodeMemberListRequest,
   encodeMemberUpdateRequest,
 } from '../protocol/etcd/index.ts'
 import type { Call } from './rpc/calls.ts'
@@ -23,7 +23,7 @@ import type { CallOptions } from './types.ts'
  * `unhealthy-cluster`.
  */
 export interface MemberCalls {
-  /** Lists the cluster's members, running or not. */
+  /** Lists the cluster's members, running or not, data servers included. */
   memberList(options?: CallOptions): Promise<MemberListResponse>
   /**
    * Adds a member with the given `peerUrls` (`http://HOST:PORT`). Skein promotes it to voter once it has caught up,
@@ -53,7 +53,15 @@ export function createMemberCalls(call: Call): MemberCalls {
   ): Promise<T> => call({ path: `${PATH}/${method}`, message, writes: true, decode }, options)
   return {
     memberList: (options) =>
-      call({ path: `${PATH}/MemberList`, message: EMPTY, writes: false, decode: decodeMemberListResponse }, options),
+      call(
+        {
+          path: `${PATH}/MemberList`,
+          message: encodeMemberListRequest({ all: true }),
+          writes: false,
+          decode: decodeMemberListResponse,
+        },
+        options,
+      ),
     memberAdd: async (request, options) =>
       change('MemberAdd', encodeMemberAddRequest({ isLearner: false, ...request }), decodeMemberAddResponse, options),
     memberRemove: async (id, options) =>

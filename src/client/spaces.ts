@@ -61,6 +61,8 @@ export type SpaceInfo = {
   /** The replication factor. There are fewer replicas if the cluster has fewer servers. */
   readonly wanted: number
   readonly copies: readonly SpaceCopyInfo[]
+  /** For `default`, the data servers, which have no replica of it. Absent if there are none. */
+  readonly dataServers?: readonly SpaceCopyInfo[]
   /** The leader's member id. Undefined if unknown, and for available spaces. */
   readonly leader: bigint | undefined
   /** `wide` means sharded. Each shard is listed separately, under a name such as `users.7`. */
@@ -280,6 +282,7 @@ function infosOf({ spaces }: SpacesResponse): readonly SpaceInfo[] {
       clusterId,
       wanted,
       copies: copies.map(copyOf),
+      ...(space.dataServers.length > 0 && { dataServers: space.dataServers.map(copyOf) }),
       leader: leader === 0n ? undefined : leader,
       kind: partOf !== '' ? 'wide' : isAvailable ? 'available' : 'strong',
       ...(partOf !== '' && { part: partInfoOf(space) }),

@@ -5,12 +5,14 @@
 import type { ServerEvent, ServerOptions } from '../cluster/member/index.ts'
 import type { ClientOptions } from '../client/index.ts'
 import type { Failure, MemberId } from '../platform/base/index.ts'
+import { LEVELS } from '../platform/base/index.ts'
 import type { Config } from '../raft/index.ts'
 import { checkElections } from './checkers/index.ts'
 import { withAlarms } from './invariants/false-corruption-alarms.ts'
 import { createRaftInvariants, type RaftInvariants } from './invariants/raft-safety.ts'
 import { createServingReplicas } from './invariants/serving-replicas.ts'
 import { createSpaceInvariants } from './invariants/space-groups.ts'
+import { createMetadataFeedInvariants, type MetadataFeedInvariants } from './invariants/metadata-feed.ts'
 import { createMoves } from './invariants/replica-moves.ts'
 import { createIdentityDurability } from './invariants/identity-durability.ts'
 import { createConnectivity } from './invariants/connectivity.ts'
@@ -21,6 +23,8 @@ import type { Simulation } from './sim/simulation.ts'
 
 /** Name of the simulated process, not a cluster member, that sends random bytes to servers in the `nonsense` fault. */
 export const STRANGER = 'stranger'
+
+const LEVEL_POLL_MS = 20
 
 /** The servers' addresses after a `move` fault. Clients are configured with them from the start of the run. */
 export const movedAddresses = (count: number): readonly string[] =>
@@ -46,6 +50,8 @@ export interface SimCluster {
   configs(): Iterable<Config>
   /** Ground truth about the servers' Raft state, independent of what they report. */
   readonly facts: Pick<RaftInvariants, 'highestCommitted' | 'durableOf' | 'isBetween'>
+  /** Ground truth about the metadata of data servers. Undefined if the cluster starts without any. */
+  readonly feed: Pick<MetadataFeedInvariants, 'updates' | 'promoted' | 'isCurrent'> | undefined
   /** Reports spaces whose Raft voters differ from the catalogue although no replica is moving. */
   misplacedCopies(): readonly string[]
   /** Reports spaces that lost their quorum through member removal. */
@@ -67,7 +73,7 @@ export interface SimCluster {
 
 /**
  * Starts a simulated cluster of `count` servers. `first` is the number in the first server's name, above 1 if the
- * simulation has other clusters.
+ * simulation has other clusters. If `options.voterCount` is below `count`, the other servers join, as data servers.
  */
 export function createSimCluster(
   simulation: Simulation,
@@ -76,10 +82,8 @@ export function createSimCluster(
   joining: readonly string[] = [],
   first = 1,
 ): SimCluster {
-  const members = Array.from({ length: count }, (_, i) => {
-    const name = `S${first + i}`
-    return { name, address: `${name}:${PORT}` }
-  })
+  const members = Array.from({ length: count }, (_, i) => memberNamed(`S${first + i}`))
+  const founders = members.slice(0, options.voterCount)
   const { onlooker } = simulation
   const servers: SimServer[] = []
   const problems: string[] = []
@@ -99,6 +103,7 @@ export function createSimCluster(
   const [moments, homeMoments] = [createFaultTriggers(), createFaultTriggers()]
   const holders = createServingReplicas()
   const memory = createIdentityDurability(report, (name) => simulation.process(name))
+  const feed = founders.length < count ? createMetadataFeedInvariants(report, simulation) : undefined
   /** Servers that lost their disks. Peers reject them, and for a while mistake a replacement for the old member. */
   const changed = new Set<string>()
   /** Former member ids of the servers that lost their disks. */
@@ -125,7 +130,7 @@ export function createSimCluster(
   const endpoints = [...members.map((member) => member.address), ...joining]
   /** The founding servers with their current addresses. */
   const listNow = (): NonNullable<ServerOptions['cluster']> =>
-    members.map(({ name }) => ({ name, address: servers.find((one) => one.name === name)?.address ?? '' }))
+    founders.map(({ name }) => ({ name, address: servers.find((one) => one.name === name)?.address ?? '' }))
   const shared: SharedCluster = {
     simulation,
     options,
@@ -136,6 +141,7 @@ export function createSimCluster(
     onServerEvent,
     hasChanged(name) {
       changed.add(name)
+      feed?.forget(name)
       const id = servers.find((one) => one.name === name)?.member?.id
       if (id !== undefined) lost.add(id)
     },
@@ -147,9 +153,11 @@ export function createSimCluster(
         homeMoments.observer(name),
         moves.observer(),
         holders.observer(name),
+        feed?.observer,
         onlooker?.observer(name),
       ]),
       witnessOf: (space, self) => allObservers([spaceInvariants.observer(name, space, self), moments.observer(name)]),
+      ...(feed && { metadataWitness: feed.witness(name) }),
       createLinks: memory.watch(name, reach.watch(messages.createLinks)),
     }),
     listen(name, world) {
@@ -157,8 +165,8 @@ export function createSimCluster(
       return withAlarms(name, heardBySpaces, simulation.process(name).disk, report)
     },
   }
-  for (const { name } of members) servers.push(createSimServer(shared, name, { cluster: members }))
-
+  for (const { name } of members) servers.push(createSimServer(shared, name, beginningOf(name, founders)))
+  holdUntilLevel(simulation, servers, founders.length)
   return {
     servers,
     join(name, more = {}) {
@@ -176,6 +184,7 @@ export function createSimCluster(
     },
     configs: () => [...raftInvariants.configs(), ...spaceInvariants.configs()],
     facts: raftInvariants,
+    feed,
     misplacedCopies: () => spaceInvariants.differences(),
     strandedSpaces: () => spaceInvariants.stranded(moves.removed, lost),
     ableServers: () => moves.able,
@@ -184,6 +193,23 @@ export function createSimCluster(
     moments,
     homeMoments,
   }
+}
+
+const memberNamed = (name: string) => ({ name, address: `${name}:${PORT}` })
+
+const beginningOf = (name: string, founders: NonNullable<ServerOptions['cluster']>): Partial<ServerOptions> =>
+  founders.some((one) => one.name === name) ? { cluster: founders } : { join: founders.map(({ address }) => address) }
+
+/** Keeps the later data servers down until the cluster has their feature level: below it they would become voters. */
+function holdUntilLevel(simulation: Simulation, servers: readonly SimServer[], founders: number): void {
+  const held = servers.slice(founders)
+  const look = (): void => {
+    const levels = servers.slice(0, founders).map(({ running }) => running?.status().level ?? 0)
+    if (Math.min(...levels) < LEVELS.dataServers) simulation.at(simulation.nowMs + LEVEL_POLL_MS, look)
+    else for (const server of held) server.start()
+  }
+  for (const server of held) server.crash({ keepWrites: true, silent: false })
+  if (held.length > 0) look()
 }
 
 /** Returns the leader with the highest term, because a deposed leader may not have stepped down yet. */

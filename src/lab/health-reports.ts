@@ -119,14 +119,16 @@ function expectedMetrics({ role, isLearner, term }: ServerStatus, servers: numbe
     etcd_server_has_leader: 1,
     etcd_server_is_leader: role === 'leader' ? 1 : 0,
     etcd_server_is_learner: isLearner ? 1 : 0,
-    etcd_server_proposals_pending: 0,
-    skein_raft_term: term,
-    skein_raft_apply_backlog: 0,
-    skein_snapshots_sent_open: 0,
-    skein_snapshots_received_open: 0,
+    ...(role !== 'data' && {
+      etcd_server_proposals_pending: 0,
+      skein_raft_term: term,
+      skein_raft_apply_backlog: 0,
+      skein_snapshots_sent_open: 0,
+      skein_snapshots_received_open: 0,
+      skein_alarms: 0,
+    }),
     skein_log_full: 0,
     skein_log_waiting_bytes: 0,
-    skein_alarms: 0,
     ...(servers === 1 && { etcd_server_is_leader: 1 }),
   }
 }
@@ -136,10 +138,10 @@ function lineOf(metrics: string, name: string): string {
 }
 
 function misstatements(status: ServerStatus, facts: SimCluster['facts']): readonly string[] {
-  const { memberId, durableIndex, commitIndex, appliedIndex } = status
+  const { role, memberId, durableIndex, commitIndex, appliedIndex } = status
   const [durable, committed] = [facts.durableOf(memberId), facts.highestCommitted()]
   return [
-    ...(durable !== undefined && durableIndex > durable
+    ...(role !== 'data' && durable !== undefined && durableIndex > durable
       ? [`says that it has ${durableIndex} on disk, where there is ${durable}`]
       : []),
     ...(commitIndex > committed ? [`says that ${commitIndex} is committed, and that is ${committed}`] : []),

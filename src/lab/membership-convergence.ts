@@ -35,9 +35,7 @@ export async function awaitStableMembership(
     const members = leader === undefined ? undefined : await listOf(world, leader.address)
     if (members === undefined) continue
     const names = new Set(members.map(({ name }) => name))
-    const joining = members
-      .filter((member) => member.joining === true)
-      .flatMap((member) => nameOf(member, cluster) ?? [])
+    const joining = members.filter(isJoining).flatMap((member) => nameOf(member, cluster) ?? [])
     for (const server of cluster.servers) {
       if (names.has(server.name) || server.removed || server.running === undefined) continue
       // If all the peers a server knew were removed while it was down, it never learns of its own removal, and the
@@ -46,7 +44,7 @@ export async function awaitStableMembership(
       if (known?.every(({ id }) => !members.some((member) => member.id === id)) === true) server.member?.retire()
     }
     for (const member of members) {
-      const name = member.joining === true ? nameOf(member, cluster) : undefined
+      const name = isJoining(member) ? nameOf(member, cluster) : undefined
       if (name === undefined || hasAskedOthers.has(name)) continue
       // The server's join was committed but the response was lost, so make it ask the other members again.
       hasAskedOthers.add(name)
@@ -73,6 +71,18 @@ export async function awaitStableMembership(
   }
   return { servers, problems }
 }
+
+/** Restarts the data servers that faults kept from joining, and waits for them. */
+export async function awaitJoined(simulation: Simulation, { servers }: SimCluster): Promise<void> {
+  const end = simulation.nowMs + CONVERGENCE_TIMEOUT_MS
+  while (servers.some(({ running }) => running === undefined) && simulation.nowMs < end) {
+    for (const server of servers) server.start()
+    await simulation.sleep(200)
+  }
+}
+
+const isJoining = ({ joining, isData, unstarted, leaves }: Member): boolean =>
+  joining === true || (isData === true && unstarted === true && leaves !== true)
 
 /**
  * A member is unnamed until it connects, so fall back to the server at its address. Undefined if there is none: the

@@ -121,8 +121,13 @@ function isSearch(value: unknown): value is ShrinkProgress {
 /** Returns why the workload is invalid, or undefined. */
 function validateWorkload(workload: unknown): string | undefined {
   if (typeof workload !== 'object' || workload === null) return 'workload must be an object'
-  const { servers, clients, durationMs, isHopeless, trustsClocks, planet, only } = workload as Record<string, unknown>
+  const { servers, dataServers, clients, durationMs, isHopeless, trustsClocks, planet, only } = workload as Record<
+    string,
+    unknown
+  >
   if (!isCount(servers, 1, MAX_SERVERS)) return `workload.servers must be a whole number from 1 to ${MAX_SERVERS}`
+  if (dataServers !== undefined && !isCount(dataServers, 0, MAX_SERVERS))
+    return `workload.dataServers must be a whole number from 0 to ${MAX_SERVERS}`
   if (!isCount(clients, 0, MAX_CLIENTS)) return `workload.clients must be a whole number from 0 to ${MAX_CLIENTS}`
   if (!isCount(durationMs, 0, MAX_DURATION_MS))
     return `workload.durationMs must be a whole number from 0 to ${MAX_DURATION_MS}`

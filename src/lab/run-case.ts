@@ -4,8 +4,9 @@
  */
 import type { ServerOptions } from '../cluster/member/index.ts'
 import type { MemberId } from '../platform/base/index.ts'
+import { MAX_MEMBERS } from '../replication/replica/index.ts'
 import { type LossBudget, createLossBudget, NO_BUDGET } from './faults/loss-budget.ts'
-import { awaitStableMembership } from './membership-convergence.ts'
+import { awaitJoined, awaitStableMembership } from './membership-convergence.ts'
 import { startNemesis } from './faults/nemesis.ts'
 import type { Evidence, Operation } from './checkers/index.ts'
 import { JOINED_ADDRESSES } from './faults/operator.ts'
@@ -83,7 +84,9 @@ export async function runCase(
 ): Promise<ScenarioRun> {
   const simulation = simulationOf({ seed, ...doors })
   const mayJoin = workload.mayJoin === true || changesMembers(plan)
-  const options = { spareCopyDelayMs: lazyReplicationDelayOf(seed), ...server }
+  const { dataServers = 0 } = workload
+  const voterCount = dataServers === 0 ? MAX_MEMBERS : Math.max(1, workload.servers - dataServers)
+  const options = { spareCopyDelayMs: lazyReplicationDelayOf(seed), voterCount, ...server }
   const cluster = createSimCluster(simulation, workload.servers, options, laterAddresses(plan, workload, mayJoin))
   const only = workload.only && new Set(workload.only)
   const active = workload.only && new Set(workload.only.map((name) => name.slice(0, name.lastIndexOf(':'))))
@@ -145,6 +148,7 @@ export async function runCase(
     reporter?.stop()
     await Promise.all(all)
     if (workload.isHopeless === true) return
+    if (!mayJoin && dataServers > 0) await awaitJoined(simulation, cluster)
     const settled = mayJoin ? await awaitStableMembership(simulation, cluster) : undefined
     stage.problems.push(...(settled?.problems ?? []))
     stage.problems.push(...cluster.strandedSpaces())

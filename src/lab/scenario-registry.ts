@@ -7,6 +7,7 @@ import { CLOCKS, FROZEN } from './scenarios/lease-reads.ts'
 import { KV, MEMBERS } from './scenarios/kv.ts'
 import { LEADER } from './scenarios/leader.ts'
 import { LEAVING } from './scenarios/decommissioning.ts'
+import { DATA_SERVERS } from './scenarios/data-servers.ts'
 import { LEASE } from './scenarios/lease.ts'
 import { LOCK } from './scenarios/lock.ts'
 import { LOST, LYING, OLD } from './scenarios/data-loss.ts'
@@ -77,6 +78,7 @@ export const SCENARIOS: readonly Scenario[] = [
   AVAILABLE,
   CRDT_REPLICA_CHANGES,
   LEAVING,
+  DATA_SERVERS,
   APPLICATION,
   USERS,
   FILES,

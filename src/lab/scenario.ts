@@ -12,6 +12,8 @@ import type { ScenarioDoors } from './sim/simulation.ts'
 /** Cluster size, clients and duration of a run. */
 export type Workload = {
   readonly servers: number
+  /** How many of the servers join as data servers. The others are the voters. Default: all are home servers. */
+  readonly dataServers?: number
   /** Number of the scenario's main clients; the counts of other clients derive from it. */
   readonly clients: number
   /** How long clients run under faults, in simulated ms. */

@@ -238,7 +238,7 @@ function settingsOf(server: ServerState): ServerOptions {
     ...shared.watched(server.messages, name, server.hasLostDisk ? server.id : undefined),
     ...shared.options,
     ...beginning,
-    ...(server.hasMoved && { cluster: shared.listNow() }),
+    ...(server.hasMoved && shared.listNow().some((one) => one.name === name) && { cluster: shared.listNow() }),
   }
   for (const change of server.changes) Object.assign(settings, change(settings))
   return settings

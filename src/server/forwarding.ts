@@ -7,6 +7,7 @@ import { failure } from '../platform/base/index.ts'
 import type { CallResult, OpenStream } from '../client/index.ts'
 import { toStatus } from '../api/etcd/index.ts'
 import type { Call } from '../api/listener/index.ts'
+import type { Spaces } from '../cluster/spaces/index.ts'
 import type { GrpcStatus, Metadata } from '../protocol/http/index.ts'
 import { EMPTY } from '../platform/base/index.ts'
 import { CALL_EFFECTS, FORWARDED_METADATA, RELAY_METADATA } from '../protocol/wire/index.ts'
@@ -18,6 +19,25 @@ import { relayRange } from './range-relay.ts'
 import type { ForwardCallbacks } from './stream-route.ts'
 
 const RANGE_PATH = '/etcdserverpb.KV/Range'
+
+/** Maximum time that a call waits for a server with a replica of its space. */
+export const ROUTE_TIMEOUT_MS = 7_000
+
+/**
+ * Builds the metadata for a forwarded call. The target server cannot see the client certificate, so a signed token
+ * asserts its common name.
+ */
+export function vouchedMetadata(
+  spaces: Pick<Spaces, 'vouchFor'>,
+  { metadata, commonName }: Pick<Call, 'metadata' | 'commonName'>,
+  name: string,
+): Metadata {
+  // The certificate on a forwarded call is a server's.
+  if (commonName === undefined || commonName === '' || metadata.has(FORWARDED_METADATA)) return metadata
+  if (metadata.has('token') || metadata.has('authorization')) return metadata
+  const token = spaces.vouchFor(commonName, name)
+  return token === undefined ? metadata : new Map([...metadata, ['token', token]])
+}
 
 type ForwardedCall = { readonly path: string; readonly metadata: Metadata; readonly untilMs: number }
 

@@ -1,7 +1,7 @@
 /**
  * Joins a new server to a running cluster. It first verifies the cluster key, so that the cluster never adds a member
  * that cannot connect. Then it claims the member with its own address, or adds one, which is promoted to voter once
- * caught up. It retries while servers are down or there is no leader.
+ * caught up, or is a data server if the cluster has enough voters. It retries while servers are down or there is no leader.
  */
 import type { Failure, FailureCode, Result } from '../platform/base/index.ts'
 import { clusterId, EMPTY, err, failure, memberId, ok, utf8 } from '../platform/base/index.ts'
@@ -15,6 +15,7 @@ import {
   decodeMemberAddResponse,
   decodeMemberListResponse,
   encodeMemberAddRequest,
+  encodeMemberListRequest,
   encodeRangeRequest,
   RANGE_DEFAULTS,
 } from '../protocol/etcd/index.ts'
@@ -110,19 +111,22 @@ function joinVia(world: World, connection: ServerConnection, asked: JoinRequest,
       member: memberId(own.id),
       token: undefined,
       joined: true,
-      members: members.flatMap((member) =>
-        member.peerUrls.slice(0, 1).map((url) => ({
-          id: memberId(member.id),
-          name: member.id === own.id ? name : member.name,
-          address: addressOfUrl(url),
-        })),
-      ),
+      ...(own.isData === true && { isData: true }),
+      members: members
+        .filter(({ isData }) => isData !== true)
+        .flatMap((member) =>
+          member.peerUrls.slice(0, 1).map((url) => ({
+            id: memberId(member.id),
+            name: member.id === own.id ? name : member.name,
+            address: addressOfUrl(url),
+          })),
+        ),
     }
     done(ok(beginning))
   }
 
   const add = (cluster: bigint): void => {
-    const message = encodeMemberAddRequest({ peerUrls: [`${scheme}://${address}`], isLearner: false })
+    const message = encodeMemberAddRequest({ peerUrls: [`${scheme}://${address}`], isLearner: false, isJoin: true })
     call('/etcdserverpb.Cluster/MemberAdd', message, true, (bytes) => {
       const decoded = decodeMemberAddResponse(bytes)
       if (!decoded.ok) return done(decoded)
@@ -158,9 +162,11 @@ function joinVia(world: World, connection: ServerConnection, asked: JoinRequest,
   // The endpoint's member list may be stale, so a linearizable read comes first. Otherwise a replacement server could
   // be mistaken for the lost member.
   const anything = encodeRangeRequest({ ...RANGE_DEFAULTS, key: utf8('/'), countOnly: true })
+  // A data server forwards that read, so only a linearizable list catches it up. Older versions ignore both fields.
+  const all = encodeMemberListRequest({ linearizable: true, all: true })
   const askWho = (cluster: bigint): void =>
     call('/etcdserverpb.KV/Range', anything, false, () =>
-      call('/etcdserverpb.Cluster/MemberList', EMPTY, false, (bytes) => look(cluster, bytes)),
+      call('/etcdserverpb.Cluster/MemberList', all, false, (bytes) => look(cluster, bytes)),
     )
 
   const nonce = world.random.bytes(KEY_NONCE_BYTES)

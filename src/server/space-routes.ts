@@ -17,13 +17,11 @@ import {
 } from '../protocol/wire/index.ts'
 import type { World } from '../platform/world/index.ts'
 import type { Forwarder } from './forwarding.ts'
+import { ROUTE_TIMEOUT_MS, vouchedMetadata } from './forwarding.ts'
 import { createLaggingReplicaReads } from './lagging-replica-reads.ts'
 import type { LookupContext, SpaceServices } from './space-lookup.ts'
 import { createSpaceLookup } from './space-lookup.ts'
 import { PAUSE_MS, routeStream } from './stream-route.ts'
-
-/** Maximum time that a call waits for a server with a replica of its space. */
-const ROUTE_TIMEOUT_MS = 7_000
 
 export type RoutingContext = LookupContext & {
   readonly world: World
@@ -42,16 +40,8 @@ export function routeSpaces(context: RoutingContext): SpaceServices {
 
   const untilOf = (deadlineMs: number): number => Math.min(deadlineMs, world.clock.monotonicMs() + ROUTE_TIMEOUT_MS)
 
-  /**
-   * Builds the metadata for a forwarded call. The target server cannot see the client certificate, so a signed token
-   * asserts its common name.
-   */
-  const vouched = ({ metadata, commonName }: Pick<Call, 'metadata' | 'commonName'>, name: string): Metadata => {
-    if (commonName === undefined || commonName === '') return metadata
-    if (metadata.has('token') || metadata.has('authorization')) return metadata
-    const token = spaces.vouchFor(commonName, name)
-    return token === undefined ? metadata : new Map([...metadata, ['token', token]])
-  }
+  const vouched = (call: Pick<Call, 'metadata' | 'commonName'>, name: string): Metadata =>
+    vouchedMetadata(spaces, call, name)
 
   /** Wraps a local call so that it is forwarded to the other replicas if the local one cannot serve it. */
   const orElsewhere = (path: string, name: string, message: Uint8Array, call: Call, untilMs: number): Call =>

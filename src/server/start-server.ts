@@ -25,6 +25,7 @@ import { admissionOf } from './peer-port.ts'
 import { openPorts } from './ports.ts'
 import { knownHosts } from './known-hosts.ts'
 import { createForwarder } from './forwarding.ts'
+import { routeDefault } from './default-routes.ts'
 import { startDowntimeCounter } from './downtime-counter.ts'
 import { startMetricsSampler } from './metrics-sampler.ts'
 import { createPool } from './connection-pool.ts'
@@ -67,7 +68,7 @@ export function startServer(
     const { watchProgressMs } = options.tuning ?? {}
     const progress = watchProgressMs === undefined ? {} : { progressIntervalMs: watchProgressMs }
     const backups = new Set<() => void>()
-    const home = etcdServices(world, server.requests, {
+    const local = etcdServices(world, server.requests, {
       version: VERSION,
       backups,
       ...progress,
@@ -98,12 +99,13 @@ export function startServer(
         return [...server.requests.metrics(), ...server.spaces.metrics(), ...metrics.list]
       },
     })
-    const http = withHttpRules(home, options, server.requests)
+    const http = withHttpRules(local, options, server.requests)
     const available = createAvailableServices(world)
     // Whether connections between servers may use checksums. They stay off until the cluster feature level allows them;
     // read-only calls never raise it.
     const knowsSums = (): boolean => server.requests.status().level >= LEVELS.sums
     const passOn = createForwarder(createPool(world, options, server.clusterKey, knowsSums))
+    const home = routeDefault({ world, server, passOn }, local)
     const services = routeSpaces({
       world,
       server,

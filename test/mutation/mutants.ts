@@ -6,6 +6,7 @@ import { CLIENT_MUTANTS } from './mutants/client.ts'
 import { FAILOVER_MUTANTS } from './mutants/failover.ts'
 import { LEASE_READ_MUTANTS } from './mutants/lease-reads.ts'
 import { CRDT_REPLICA_MUTANTS } from './mutants/crdt-replicas.ts'
+import { DATA_SERVER_MUTANTS } from './mutants/data-servers.ts'
 import { DEVICE_MUTANTS } from './mutants/devices.ts'
 import { OBJECT_VERSION_MUTANTS } from './mutants/object-versions.ts'
 import { MANY_OBJECTS_MUTANTS } from './mutants/objects-many.ts'
@@ -37,6 +38,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...TRANSPORT_MUTANTS,
   ...CLIENT_MUTANTS,
   ...SPACES_MUTANTS,
+  ...DATA_SERVER_MUTANTS,
   ...SHARDING_MUTANTS,
   ...CRDT_MUTANTS,
   ...CRDT_REPLICA_MUTANTS,

@@ -91,5 +91,6 @@ function stateOf({ status, seenBy, isNew, votes }: ServerProbe, isLeader: boolea
   if (status === undefined) return seenBy === undefined ? ['down', 'bad'] : ['not reachable from here', 'warn']
   if (isLeader) return ['leader', 'info']
   if (!takesPart) return ['no leader', 'bad']
+  if (status.isData === true) return ['data server', 'good']
   return votes === false ? ['learner', 'neutral'] : ['follower', 'good']
 }

@@ -24,7 +24,7 @@ export function clusterHandlers(requests: Requests): ReadonlyMap<string, UnaryHa
     // without a leader.
     return requests.members(request.value.linearizable === true, call.deadlineMs, (result) => {
       if (!result.ok) return answer(requests, call, result)
-      const { members } = result.value
+      const members = result.value.members.filter(({ isData }) => isData !== true || request.value.all === true)
       // As in etcd, the MemberList response header has revision 0, because the membership is not part of the key-value
       // store.
       answer(requests, call, { ok: true, value: { body: encodeMemberListResponse({ members }), revision: 0 } })
@@ -51,13 +51,13 @@ export function clusterHandlers(requests: Requests): ReadonlyMap<string, UnaryHa
     ['/etcdserverpb.Cluster/MemberList', memberList],
     [
       '/etcdserverpb.Cluster/MemberAdd',
-      changing(decodeMemberAddRequest, ({ peerUrls, isLearner, replaces = 0n }) => {
+      changing(decodeMemberAddRequest, ({ peerUrls, isLearner, replaces = 0n, isJoin = false }) => {
         const urls = validateUrls(peerUrls)
         if (!urls.ok) return urls
         if (isLearner && replaces !== 0n)
           return err(failure('invalid-request', 'a permanent learner cannot replace a member'))
         const replaced = replaces === 0n ? undefined : memberId(replaces)
-        return ok({ type: 'add', peerUrls: urls.value, isLearner, replaces: replaced })
+        return ok({ type: 'add', peerUrls: urls.value, isLearner, replaces: replaced, isJoin })
       }),
     ],
     ['/etcdserverpb.Cluster/MemberRemove', changing(decodeMemberIdRequest, ({ id }) => byId('remove', id))],

@@ -66,6 +66,7 @@ export function maintenanceHandlers(requests: Requests): ReadonlyMap<string, Una
       ],
       dbSizeInUse: storage.inUseBytes,
       isLearner: now.isLearner,
+      ...(now.role === 'data' && { isData: true }),
       level: now.level,
       knownLevel: MAX_SUPPORTED_LEVEL,
       skeinVersion: VERSION,

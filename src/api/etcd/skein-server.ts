@@ -28,14 +28,13 @@ export function skeinHandlers(requests: Requests, clockMs: () => number): Readon
   const describe: UnaryHandler = (_bytes, call) => {
     const { clusterId, memberId } = requests
     const wallMs = Math.max(0, Math.floor(clockMs()))
-    const { appliedIndex, leader, isLearner } = requests.status()
-    // Every server has a replica of the space `default`, so Describe omits the routing hints `isHere` and `leads` for
-    // it.
+    const { appliedIndex, leader, isLearner, role } = requests.status()
+    // Every server answers for the space `default`, so Describe omits the routing hints `isHere` and `leads` for it.
     const { processId, address } = requests.contact
     const space = call.metadata.get(SPACE_METADATA)
     if (space === undefined)
       return call.respond([encodeDescribeResponse({ clusterId, memberId, appliedIndex, wallMs, processId })])
-    const isHere = !call.metadata.has(FORWARDED_METADATA) && leader !== undefined && !isLearner
+    const isHere = !call.metadata.has(FORWARDED_METADATA) && leader !== undefined && !isLearner && role !== 'data'
     const leads = leader === memberId
     // Like `MemberList`, reveal an address only to users. Shards have the users of `default`.
     const users = shardedSpaceNameOf(space) === undefined ? requests.users : requests.clusterUsers

@@ -9,6 +9,7 @@ import type { OptionSpecs, Parsed } from '../options.ts'
 import { flag } from '../options.ts'
 import type { Output } from '../output.ts'
 import { underReplicationWarning, explainStall } from './stuck-drain.ts'
+import { allServersIn } from './all-servers.ts'
 
 export const DRAIN_OPTIONS: OptionSpecs = {
   undo: flag('allow replicas on the server again'),
@@ -72,7 +73,7 @@ async function waitUntilEmpty(
   let [reportedCount, reason] = [-1, '']
   for (let quietMs = 0; ; quietMs += POLL_MS) {
     const left = spaces.filter(isThere)
-    const self = spaces.find((space) => space.name === 'default')?.copies.find(({ memberId }) => memberId === id)
+    const self = allServersIn(spaces).find(({ memberId }) => memberId === id)
     // A down server keeps its replicas of available spaces until it returns, because it may have unreplicated writes.
     // Do not wait for those.
     const isOnlyAway = self?.isAway === true && quietMs >= STALL_MS && left.every((space) => isHeldElsewhere(space, id))

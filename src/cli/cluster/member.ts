@@ -156,12 +156,13 @@ async function add(
     return
   }
   const id = added.id.toString(16)
-  output.print(`${called} (member ${id}) is added. ${whatFollows(isLearner, replaces)}`)
+  output.print(`${called} (member ${id}) is added. ${whatFollows(added, replaces)}`)
   output.print('Start it on its machine, on an empty directory and with the key of the cluster:')
   output.print(`  ${command}`)
 }
 
-function whatFollows(isLearner: boolean, replaces: Member | undefined): string {
+function whatFollows({ isLearner, isData }: Member, replaces: Member | undefined): string {
+  if (isData === true) return 'It is a data server. The member that it replaces leaves when its replicas have moved.'
   if (isLearner) return 'It gets all data once it has started, and does not vote until it is promoted.'
   if (replaces === undefined) return 'It votes once it has started and caught up; until then nothing depends on it.'
   return `Once it has started and caught up, it votes in the place of ${called(replaces)}, which leaves when its replicas have moved.`
@@ -256,7 +257,7 @@ async function list(client: Client, output: Output): Promise<void> {
   }
   const rows = members.map((one): Row => {
     const place = one.replaces === undefined ? '' : `, in the place of ${nameOf(one.replaces)}`
-    const role = leaving.get(one.id) ?? (one.isLearner ? 'learner' : one.joining === true ? `joins${place}` : 'voter')
+    const role = leaving.get(one.id) ?? (one.joining === true ? `joins${place}` : roleOf(one))
     const cells = [
       one.id.toString(16),
       one.name === '' ? '(not started)' : one.name,
@@ -269,7 +270,19 @@ async function list(client: Client, output: Output): Promise<void> {
   for (const line of table(output, COLUMNS, rows)) output.print(line)
 }
 
-function plain({ id, name, peerUrls, clientUrls, isLearner, joining = false, replaces, leaves }: Member): object {
+const roleOf = ({ isLearner, isData }: Member): string => (isData === true ? 'data' : isLearner ? 'learner' : 'voter')
+
+function plain({
+  id,
+  name,
+  peerUrls,
+  clientUrls,
+  isLearner,
+  isData,
+  joining = false,
+  replaces,
+  leaves,
+}: Member): object {
   return {
     id,
     name,
@@ -279,5 +292,6 @@ function plain({ id, name, peerUrls, clientUrls, isLearner, joining = false, rep
     joining,
     ...(replaces !== undefined && { replaces }),
     ...(leaves === true && { leaves }),
+    ...(isData === true && { isData }),
   }
 }

@@ -8,6 +8,7 @@ import { describeLag, fetchLag } from './replication-lag.ts'
 import { canStore, WORST_COUNT } from '../../ops/health/index.ts'
 import type { Output } from '../output.ts'
 import { paint } from '../output.ts'
+import { allServersIn } from './all-servers.ts'
 
 const REQUEST_TIMEOUT_MS = 1_000
 /** If the replicas of more available spaces than this have converged, the spaces are counted instead of named. */
@@ -42,10 +43,10 @@ export async function surveySpaces({ connect, options, endpoints }: CommandSessi
   }
 }
 
-/** Groups server names by zone, using the replica list of the space `default`, which includes every member. */
+/** Groups server names by zone. */
 export function zonesIn(spaces: readonly SpaceInfo[]): Zones {
   const zones = new Map<string, readonly string[]>()
-  for (const { name, zone } of spaces.find((space) => space.name === 'default')?.copies ?? [])
+  for (const { name, zone } of allServersIn(spaces))
     if (zone !== undefined) zones.set(zone, [...(zones.get(zone) ?? []), name])
   return zones
 }

@@ -224,7 +224,7 @@ function rowOf(server: ServerProbe, { leads, takesPart, isBusy }: Role, director
       ? { text: 'leader', style: 'green' }
       : status.leader === 0n
         ? { text: 'no leader', style: 'yellow' }
-        : { text: status.isLearner ? 'learner' : 'follower' }
+        : { text: status.isData === true ? 'data' : status.isLearner ? 'learner' : 'follower' }
   const rest = [
     String(status.raftTerm),
     String(status.raftIndex),

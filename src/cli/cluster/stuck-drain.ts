@@ -3,6 +3,7 @@ import type { Client, SpaceInfo } from '../../client/index.ts'
 import { OBJECT_METADATA_SPACE } from '../../protocol/wire/index.ts'
 import { describeFullDisks } from '../data/bucket-check.ts'
 import { commandName } from '../command-name.ts'
+import { allServersIn } from './all-servers.ts'
 
 const isObjectMetadataSpace = ({ name }: SpaceInfo): boolean => name === OBJECT_METADATA_SPACE
 
@@ -12,7 +13,7 @@ export async function explainStall(
   server: string,
   { spaces, left }: { readonly spaces: readonly SpaceInfo[]; readonly left: readonly SpaceInfo[] },
 ): Promise<string> {
-  const members = spaces.find(({ name }) => name === 'default')?.copies.filter(({ name }) => name !== server) ?? []
+  const members = allServersIn(spaces).filter(({ name }) => name !== server)
   const away = members.filter(({ isAway }) => isAway === true).map(({ name }) => name)
   const reasons = [
     ...(away.length > 0 ? [`${away.join(', ')} ${away.length === 1 ? 'is' : 'are'} away`] : []),
@@ -30,7 +31,7 @@ export async function underReplicationWarning(
   client: Client,
   spaces: readonly SpaceInfo[],
 ): Promise<string | undefined> {
-  const members = spaces.find(({ name }) => name === 'default')?.copies ?? []
+  const members = allServersIn(spaces)
   if (!spaces.some(isObjectMetadataSpace)) return undefined
   const check = await client.buckets.check().catch(() => undefined)
   if (check === undefined)

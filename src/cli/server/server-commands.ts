@@ -13,7 +13,7 @@ export const SERVER_COMMANDS: readonly Command[] = [
       '--name NAME --cluster S1=HOST:PORT,… --cluster-key-file FILE | --name NAME --join HOST:PORT,… --cluster-key-file FILE',
     options: SERVER_OPTIONS,
     details: [
-      '--cluster bootstraps a new cluster with the listed servers. --join adds this server to a running cluster, where it becomes a voter once it has caught up.',
+      '--cluster bootstraps a new cluster with the listed servers. --join adds this server to a running cluster, where it becomes a voter once it has caught up, or a data server if --voters vote already.',
       'Both options matter only at first start. Afterwards the data directory records the members and the server’s own address.',
       'Exits with 6 if the cluster has removed this server.',
     ],

@@ -38,8 +38,9 @@ export const MAINTENANCE_OPTIONS: OptionSpecs = {
   'bcrypt-cost': option('COST', 'bcrypt cost of password hashes, 4 to 31; each step doubles the time (default 10)'),
   'replace-after': option(
     'DURATION',
-    'how long a server may be unreachable before its replicas are rebuilt elsewhere, or never (default 10m)',
+    'how long a server may be unreachable before its replicas and its vote move elsewhere, or never (default 10m)',
   ),
+  voters: option('N', 'number of voters beyond which joining servers become data servers, 1 to 32 (default 5)'),
 }
 
 type Maintenance = Pick<
@@ -48,6 +49,7 @@ type Maintenance = Pick<
   | 'autoCompaction'
   | 'corruptCheckMs'
   | 'replaceAfterMs'
+  | 'voterCount'
   | 'authTokenTtlMs'
   | 'bcryptCost'
   | 'jwt'
@@ -64,7 +66,9 @@ export function maintenanceOf(parsed: Parsed): Maintenance {
   const replaceAfterMs = replaceAfterOf(parsed.text('replace-after'))
   const tokenTtl = parsed.number('auth-token-ttl', 1, 1_000_000_000)
   const bcryptCost = parsed.number('bcrypt-cost', 4, 31)
+  const voterCount = parsed.number('voters', 1, 32)
   return {
+    ...(voterCount !== undefined && { voterCount }),
     ...jwtOf(parsed.text('auth-token') ?? 'simple'),
     ...(tokenTtl !== undefined && { authTokenTtlMs: tokenTtl * 1_000 }),
     ...(bcryptCost !== undefined && { bcryptCost }),

@@ -32,7 +32,9 @@ export async function rejectOtherCluster({ directory, addresses }: Endpoints, co
   client.close()
   if (answer === undefined) return
   const { clusterIdOf } = await import('../../cluster/member/index.ts')
-  const members = addressesOf(cluster).map((address, i) => ({ name: serverName(i), address }))
+  const members = addressesOf(cluster)
+    .slice(0, cluster.founders)
+    .map((address, i) => ({ name: serverName(i), address }))
   if (answer.id === clusterIdOf(cluster.token, members)) return
   refuse(
     'wrong-cluster',

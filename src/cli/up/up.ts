@@ -5,7 +5,7 @@
 import { createServer } from 'node:net'
 import { resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { SkeinError } from '../../platform/base/index.ts'
+import { DEFAULT_VOTERS, SkeinError } from '../../platform/base/index.ts'
 import { waitForLeader } from '../cluster/wait-for-leader.ts'
 import { majorityOf } from '../../ops/health/index.ts'
 import { withWorld } from '../client-session.ts'
@@ -50,7 +50,7 @@ import { openNodeWorld, readPageFiles } from '../../platform/world/node/index.ts
 const BREAKABLE_DATA = './skein-breakable'
 
 export const UP_OPTIONS: OptionSpecs = {
-  servers: option('N', 'number of servers in a new cluster, preferably odd (default 5)'),
+  servers: option('N', 'number of servers in a new cluster; those beyond --voters are data servers (default 5)'),
   port: option(
     'PORT',
     `port of S1; the others use the following ports (default ${DEFAULT_PORT}, or as at the last start)`,
@@ -69,7 +69,7 @@ const NO_LEADER_NOTICE_MS = 5_000
 export const SCRIPT: string = fileURLToPath(new URL('../main.js', import.meta.url))
 
 export async function up(parsed: Parsed, output: Output): Promise<number> {
-  const { directory, servers, port, logLevel, isBreakable } = settingsOf(parsed)
+  const { directory, servers, voters, port, logLevel, isBreakable } = settingsOf(parsed)
   const signals = listenForStop()
   const world = openNodeWorld({
     onFail: (violation) => {
@@ -82,7 +82,7 @@ export async function up(parsed: Parsed, output: Output): Promise<number> {
   let breakable: Breakable | undefined
   let shouldUndo = true
   try {
-    cluster = await openClusterDirectory(world, directory, { servers, port }).catch(async (error: unknown) =>
+    cluster = await openClusterDirectory(world, directory, { servers, voters, port }).catch(async (error: unknown) =>
       refuseToStartTwice(directory, error),
     )
     await requireFreePorts(cluster, directory)
@@ -99,6 +99,7 @@ export async function up(parsed: Parsed, output: Output): Promise<number> {
     const running = createSupervisor({
       script: SCRIPT,
       servers: all.map(({ name, address }) => ({ name, address, more: breakable?.optionsOf(name) ?? [] })),
+      founders: cluster.founders,
       directory,
       keyFile: cluster.keyFile,
       token: cluster.token,
@@ -164,6 +165,7 @@ export async function up(parsed: Parsed, output: Output): Promise<number> {
 type Settings = {
   readonly directory: string
   readonly servers: number | undefined
+  readonly voters: number
   readonly port: number | undefined
   readonly logLevel: string
   readonly isBreakable: boolean
@@ -187,9 +189,10 @@ function settingsOf(parsed: Parsed): Settings {
 
   // Validate the flags that are forwarded to the servers, so that a bad value gives one error instead of one per
   // server.
-  maintenanceOf(parsed)
+  // The spaces of `--breakable` have a replica on every server, and its page treats all as voters.
+  const { voterCount: voters = isBreakable ? count : DEFAULT_VOTERS } = maintenanceOf(parsed)
   httpHostsOf(parsed)
-  return { directory, servers, port, logLevel, isBreakable }
+  return { directory, servers, voters, port, logLevel, isBreakable }
 }
 
 function serversIn(cluster: ClusterDirectory): readonly { readonly name: string; readonly address: string }[] {

@@ -81,6 +81,7 @@ const viewOf = ({ name, id, start, end }: FakeShard): SpaceView => ({
   wanted: 1,
   copies: [],
   leader: 0n,
+  dataServers: [],
   isAvailable: false,
   sizeBytes: 0,
   writesAndOne: 0,

@@ -16,11 +16,11 @@ import { createKeyRequests } from './requests/key-requests.ts'
 import { createJobWaiters } from './requests/job-waiters.ts'
 import { createLeaseRequests } from './requests/lease-requests.ts'
 import { makesLarger } from './requests/write-growth.ts'
-import { createMaintenanceRequests } from './requests/maintenance-requests.ts'
+import { createMaintenanceRequests, createServerMaintenance } from './requests/maintenance-requests.ts'
 import type { MemberState } from './member.ts'
-import { createMemberRequests } from './members/member-requests.ts'
+import { createMemberRequests, createMoveLeader } from './members/member-requests.ts'
 import type { Metadata } from './metadata/metadata.ts'
-import { serverMetrics } from './metrics.ts'
+import { measureServer, serverMetrics } from './metrics.ts'
 import { createShardQuota } from './storage/shard-quota.ts'
 import { createQuota, freesOf, type Quota, quotaOf } from './storage/quota.ts'
 import { createReadiness } from './members/readiness.ts'
@@ -44,7 +44,7 @@ export type SpaceApi = Api & {
 
 /** Creates the API of a space with a local replica. Membership requests go to the home group. */
 export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Metadata): SpaceApi {
-  const { world, options, settings, self, identity, directory, storage, links } = member
+  const { world, options, settings, self, identity, storage } = member
   const { electionTimeoutMs, heartbeatIntervalMs, requestTimeoutMs } = settings
   const { clusterId, replica, leaderless, isJoining } = copy
   const readiness = createReadiness(world, settings, isJoining, replica)
@@ -83,28 +83,21 @@ export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Met
     awaitJob: (queue, wake, spare) => jobs.wait(queue, wake, spare),
     minLeaseTtl: minLeaseTtlSeconds(electionTimeoutMs, heartbeatIntervalMs),
     onLeaderless: (lost) => leaderless.on(lost),
-    ...createMemberRequests(member, home, copy),
+    ...createMemberRequests(member, home),
+    moveLeader: createMoveLeader(member, copy),
+    ...createServerMaintenance(member),
     ...createMaintenanceRequests(member, copy, readiness),
     status,
     tasks: member.tasks.status,
     term: () => replica.term(),
     metrics: () =>
       serverMetrics({
-        server: status(),
+        ...measureServer(member, status(), leaderless),
         replica: replica.status(),
         stats: replica.stats(),
         compactedRevision: replica.store.compactedRevision,
-        leaderChanges: leaderless.changes,
-        refusals: member.refusals,
-        refused: member.refused,
         reads: keys.stats(),
         quotaBytes: quota.limitBytes,
-        log: storage.log.stats(),
-        engine: storage.engine.stats(),
-        links: links.stats(),
-        tasks: member.tasks.status(),
-        names: directory.names,
-        versionOf: (peer) => member.levels.versionOf(peer),
       }),
   }
   return {
@@ -141,7 +134,7 @@ export function createApi(member: MemberState, home: Replica, sizeBytes: ServedS
   )
 }
 
-function openUsers(member: MemberState, replica: UsersContext['replica'], generation: ClusterId): Users {
+export function openUsers(member: MemberState, replica: UsersContext['replica'], generation: ClusterId): Users {
   const { world, options, settings, passwords, levels, jwt, identity, clocks } = member
   const own = createTokens(clocks.agreed, options.clusterKey, generation, options.authTokenTtlMs ?? TOKEN_TTL_MS)
   const space = generation === identity.current.cluster ? undefined : generation

@@ -12,6 +12,8 @@ import { createLeaderless } from './groups/leaderless.ts'
 import { createLevels, protocols } from './members/feature-levels.ts'
 import { LIMITS } from './limits.ts'
 import type { MemberContext, MemberState } from './member.ts'
+import { createDataServer } from './metadata/data-server.ts'
+import { createFeedSource } from './metadata/feed-source.ts'
 import type { Metadata } from './metadata/metadata.ts'
 import { createDirectory } from './members/directory.ts'
 import { linksHandlers } from './members/peer-events.ts'
@@ -50,7 +52,7 @@ export function createMember(context: MemberContext, first: Identity): MemberSta
   )
   const directory = createDirectory({ world, self, links, identity: () => identity.current, ...dialling(context) })
   const transport = createTransport(world, links, () => directory.peers)
-  const home = (): Metadata | undefined => groups.get(HOME_GROUP)
+  const home = (): Metadata | undefined => metadataOf(member)
   const levels = createLevels({ self, links, identity, home, requestTimeoutMs, nowMs: () => world.clock.monotonicMs() })
   const tasks = createTasks(world)
   const clocks = createMemberClocks({ world, tasks, self, home, peers: () => directory.peers, levels, transport })
@@ -77,6 +79,9 @@ export function createMember(context: MemberContext, first: Identity): MemberSta
     ...remembered,
     groups,
     metadata: home,
+    homeReplica: () => (member.dataServer === undefined ? groups.get(HOME_GROUP) : member.dataServer.home),
+    dataServer: undefined,
+    feedSource: createFeedSource({ world, settings, transport, home: () => groups.get(HOME_GROUP) }),
     publishing: publishAttributes({
       world,
       tasks,
@@ -93,8 +98,12 @@ export function createMember(context: MemberContext, first: Identity): MemberSta
     isLeaving: false,
     isClosed: false,
   }
+  if (first.isData === true) member.dataServer = createDataServer(member)
   return member
 }
+
+const metadataOf = ({ dataServer, groups, isClosed }: MemberState): Metadata | undefined =>
+  dataServer === undefined || isClosed ? groups.get(HOME_GROUP) : dataServer.metadata
 
 /**
  * Network distance to a server: 0 for the same machine, 1 for the same zone, otherwise 2. Undefined disables lazy
@@ -180,6 +189,8 @@ export function closeMember(member: MemberState): void {
   member.isClosed = true
   // Stop background tasks before the Raft groups, or the tasks would retry the proposals that a closing group rejects.
   tasks.close()
+  member.dataServer?.close()
+  member.feedSource.close()
   leaderless.close()
   directory.close()
   groups.closeAll()
@@ -188,9 +199,10 @@ export function closeMember(member: MemberState): void {
 }
 
 /**
- * Flushes and closes the files of the event, metrics, downtime and job histories. Call it after the last event is
+ * Flushes and closes the files of the event, metrics, downtime and job histories, and a data server's metadata. Call it after the last event is
  * recorded.
  */
-export function closeHistory({ past, figures, days, jobs }: MemberState, done: () => void): void {
-  past.close(() => figures.close(() => days.close(() => jobs.close(done))))
+export function closeFiles({ past, figures, days, jobs, dataServer }: MemberState, done: () => void): void {
+  const last = (): void => (dataServer === undefined ? done() : dataServer.close(done))
+  past.close(() => figures.close(() => days.close(() => jobs.close(last))))
 }

@@ -5,7 +5,8 @@
  * Guarantees: (1) no request is served until identity, WAL and engine are recovered and consistent; (2) a peer's
  * instance id is durable before its first message is processed; (3) every limit is in `limits.ts`; (4) a graceful
  * shutdown transfers leadership and leaves all state durable; (5) membership is decided by consensus; a removed member
- * reports and persists its removal, and never rejoins. Never: speaks a client protocol, listens on a socket, or exits
+ * reports and persists its removal, and never rejoins; (6) a data server's metadata equals the home group's at some index,
+ * and never goes back. Never: speaks a client protocol, listens on a socket, or exits
  * the process. Source: docs/internals/raft.md.
  */
 export { LIMITS } from './limits.ts'
@@ -42,7 +43,8 @@ export type { JobCounts } from './history/job-counts.ts'
 export { recordOlderLeader } from './history/older-leader.ts'
 export type { MemberListener } from './member-listener.ts'
 export type { Levels } from './members/feature-levels.ts'
-export { createApi, type SpaceApi, createSpaceApi } from './api.ts'
+export { type SpaceApi, createSpaceApi } from './api.ts'
+export { createDefaultApi } from './metadata/data-server-api.ts'
 export { type ReplicaAddresses, createReplicaAddresses } from './groups/replica-addresses.ts'
 export { type Leaderless, createLeaderless } from './groups/leaderless.ts'
 export type { ServedSpace } from './served-space.ts'

@@ -1,5 +1,6 @@
 /** The per-member state shared by all groups: identity, peer connections and the local view of the membership. */
 import type { FailureCode, MemberId } from '../../platform/base/index.ts'
+import type { Replica } from '../../replication/replica/index.ts'
 import type { Links } from '../../replication/transport/index.ts'
 import type { Task, Tasks } from '../../platform/tasks/index.ts'
 import type { Connection, ConnectionHandlers, World } from '../../platform/world/index.ts'
@@ -11,7 +12,8 @@ import type { Leaderless } from './groups/leaderless.ts'
 import type { Levels } from './members/feature-levels.ts'
 import type { MemberListener } from './member-listener.ts'
 import type { Directory } from './members/directory.ts'
-import type { Metadata } from './metadata/metadata.ts'
+import type { FeedSource } from './metadata/feed-source.ts'
+import type { DataServer, Metadata } from './metadata/metadata.ts'
 import type { Settings } from './options.ts'
 import type { Passwords } from './users/passwords.ts'
 import type { DailyDowntime } from './history/daily-downtime.ts'
@@ -62,6 +64,12 @@ export type MemberState = MemberContext & {
   readonly groups: Groups
   /** The cluster's metadata. Undefined until it is recovered, and once the member has closed. */
   readonly metadata: () => Metadata | undefined
+  /** The local replica of the home group, unless the metadata comes from the feed. */
+  readonly homeReplica: () => Replica | undefined
+  /** Set if this incarnation started as a data server. */
+  dataServer: DataServer | undefined
+  /** Feeds data servers, if this server has a replica of the home group. */
+  readonly feedSource: FeedSource
   /** The task that publishes this server's name and addresses to the membership. */
   readonly publishing: Task
   readonly stopper: Stopper

@@ -10,6 +10,9 @@ import type { WriteAheadLog } from '../../storage/wal/index.ts'
 import type { ReplicaStats, ReplicaStatus } from '../../replication/replica/index.ts'
 import type { KeyRequests } from './requests/key-requests.ts'
 import type { TaskStatus } from '../../platform/tasks/index.ts'
+import type { Leaderless } from './groups/leaderless.ts'
+import type { MemberState } from './member.ts'
+import { quotaOf } from './storage/quota.ts'
 import type { ServerStatus } from './types.ts'
 
 export type Measured = {
@@ -31,6 +34,36 @@ export type Measured = {
   readonly versionOf: (peer: MemberId) => string | undefined
 }
 
+/** What every server measures, with or without a replica of the home group. */
+type MeasuredServer = Omit<Measured, 'replica' | 'stats' | 'compactedRevision' | 'reads'>
+
+export function measureServer(member: MemberState, server: ServerStatus, { changes }: Leaderless): MeasuredServer {
+  const { options, refusals, refused, storage, links, tasks, directory, levels } = member
+  return {
+    server,
+    leaderChanges: changes,
+    refusals,
+    refused,
+    quotaBytes: quotaOf(options.quotaBytes),
+    log: storage.log.stats(),
+    engine: storage.engine.stats(),
+    links: links.stats(),
+    tasks: tasks.status(),
+    names: directory.names,
+    versionOf: (peer) => levels.versionOf(peer),
+  }
+}
+
+export function dataServerMetrics(measured: MeasuredServer): readonly Metric[] {
+  const metrics = new Metrics()
+  addRole(metrics, measured)
+  addLevels(metrics, measured)
+  addDisk(metrics, measured)
+  addPeers(metrics, measured)
+  addTasks(metrics, measured.tasks)
+  return metrics.list
+}
+
 export function serverMetrics(measured: Measured): readonly Metric[] {
   const metrics = new Metrics()
   addConsensus(metrics, measured)
@@ -41,7 +74,7 @@ export function serverMetrics(measured: Measured): readonly Metric[] {
   return metrics.list
 }
 
-function addConsensus(to: Metrics, { server, replica, stats, leaderChanges, reads }: Measured): void {
+function addRole(to: Metrics, { server, leaderChanges }: MeasuredServer): void {
   to.gauge('etcd_server_has_leader', 'Whether this server knows a leader.', server.leader === undefined ? 0 : 1)
   to.gauge('etcd_server_is_leader', 'Whether this server is the leader.', server.role === 'leader' ? 1 : 0)
   to.gauge('etcd_server_is_learner', 'Whether this server is a learner.', server.isLearner ? 1 : 0)
@@ -49,6 +82,16 @@ function addConsensus(to: Metrics, { server, replica, stats, leaderChanges, read
     server_id: server.memberId.toString(16),
   })
   to.counter('etcd_server_leader_changes_seen_total', 'Leader changes that this server has seen.', leaderChanges)
+}
+
+function addLevels(to: Metrics, { server }: MeasuredServer): void {
+  to.gauge('skein_cluster_level', 'Cluster feature level.', server.level)
+  to.gauge('skein_known_level', 'Highest feature level that this server supports.', MAX_SUPPORTED_LEVEL)
+}
+
+function addConsensus(to: Metrics, measured: Measured): void {
+  const { server, replica, stats, reads } = measured
+  addRole(to, measured)
   to.gauge('etcd_server_proposals_committed_total', 'Highest committed index.', server.commitIndex)
   to.gauge('etcd_server_proposals_applied_total', 'Highest applied index.', server.appliedIndex)
   to.gauge(
@@ -76,8 +119,7 @@ function addConsensus(to: Metrics, { server, replica, stats, leaderChanges, read
     'Duration of one time slice of applying committed entries.',
     stats.applySeconds,
   )
-  to.gauge('skein_cluster_level', 'Cluster feature level.', server.level)
-  to.gauge('skein_known_level', 'Highest feature level that this server supports.', MAX_SUPPORTED_LEVEL)
+  addLevels(to, measured)
   const { snapshotsSent: sent, snapshotsReceived: received } = stats
   to.gauge('skein_snapshots_sent_open', 'Raft snapshots being sent.', sent.open)
   to.counter('skein_snapshots_sent_total', 'Raft snapshots sent successfully.', sent.done)
@@ -91,7 +133,7 @@ function addConsensus(to: Metrics, { server, replica, stats, leaderChanges, read
   )
 }
 
-function addDisk(to: Metrics, { server, log, engine, quotaBytes }: Measured): void {
+function addDisk(to: Metrics, { server, log, engine, quotaBytes }: MeasuredServer): void {
   to.gauge('etcd_server_quota_backend_bytes', 'Storage quota, above which writes are rejected.', quotaBytes)
   to.histogram(
     'etcd_disk_wal_fsync_duration_seconds',
@@ -162,7 +204,7 @@ function addTasks(to: Metrics, tasks: readonly TaskStatus[]): void {
     to.gauge('skein_task_failing_seconds', failing, failingMs / 1_000, { task })
 }
 
-function addPeers(to: Metrics, { server, links, names, refusals, refused, versionOf }: Measured): void {
+function addPeers(to: Metrics, { server, links, names, refusals, refused, versionOf }: MeasuredServer): void {
   const peers = [...new Set(links.map(({ peer }) => peer))]
   const sumOf = (peer: MemberId, of: (link: (typeof links)[number]) => number): number =>
     links.reduce((sum, link) => sum + (link.peer === peer ? of(link) : 0), 0)

@@ -4,10 +4,10 @@
  */
 import type { Result } from '../../platform/base/index.ts'
 import { err, failure, ok } from '../../platform/base/index.ts'
-import type { Replica, ReplicaOptions } from '../../replication/replica/index.ts'
+import type { Replica } from '../../replication/replica/index.ts'
 import type { Address, World } from '../../platform/world/index.ts'
 import { raiseInitialLevel } from './members/initial-feature-level.ts'
-import { HOME_GROUP, HOME_SPACE } from './groups/home-group.ts'
+import { HOME_GROUP } from './groups/home-group.ts'
 import type { BootstrapInfo, Identity } from './members/identity.ts'
 import { openIdentity } from './members/identity.ts'
 import type { JwtSigner } from './users/jwt.ts'
@@ -17,12 +17,12 @@ import type { HostedReplicas } from './storage/hosted-replicas.ts'
 import { openHostedReplicas } from './storage/hosted-replicas.ts'
 import type { MemberListener } from './member-listener.ts'
 import type { MemberState } from './member.ts'
-import { closeMember, closeHistory, createMember } from './create-member.ts'
+import { closeMember, closeFiles, createMember } from './create-member.ts'
 import { memberListMismatch } from './members/directory.ts'
 import type { Settings } from './options.ts'
 import { resolveOptions } from './options.ts'
-import { replicaOptions } from './groups/replica-options.ts'
-import { recordOlderLeader } from './history/older-leader.ts'
+import { openHomeReplica } from './metadata/home-events.ts'
+import type { Metadata } from './metadata/metadata.ts'
 import { BCRYPT_COST, createPasswords } from './users/passwords.ts'
 import type { Storage } from './storage/storage.ts'
 import { openStorage } from './storage/storage.ts'
@@ -56,10 +56,10 @@ export type Opening<Listener extends MemberListener> = {
 
 type OpenRequest = Pick<Opening<MemberListener>, 'world' | 'options' | 'onEvent' | 'fetchKey'>
 
-/** A running member with its home group recovered. */
+/** A running member with its metadata recovered. */
 export type OpenedMember<Listener extends MemberListener> = {
   readonly member: MemberState
-  readonly home: Replica
+  readonly home: Metadata
   readonly listener: Listener
   /** The persisted list of the space replicas that this server hosts. */
   readonly held: HostedReplicas
@@ -127,7 +127,7 @@ function closing(member: MemberState, held: HostedReplicas, release: () => void)
       // Unlock the data directory only after the last write.
       member.identity.whenIdle(() =>
         held.whenIdle(() =>
-          closeHistory(member, () => {
+          closeFiles(member, () => {
             release()
             done()
           }),
@@ -203,28 +203,18 @@ function begin<Listener extends MemberListener>(
   const listener = listen(member)
   const giveUp = (result: Result<never>): void => {
     closeMember(member)
-    closeHistory(member, () => done(result))
+    closeFiles(member, () => done(result))
   }
-  const { groups } = member
-  groups.open(homeGroupOptions(opening, identity), homeGroupEvents(member), (opened) => {
+  const serve = (opened: Result<Metadata>): void => {
     if (!opened.ok) return giveUp(opened)
     const home = opened.value
-    const serve = (saved: Result<void>): void => {
-      if (!saved.ok) return giveUp(saved)
-
-      groups.serve(home)
-      onFirstMembership(member, home)
-      // A single-member cluster elects its leader before it serves.
-      if (home.status().role === 'leader') raiseInitialLevel(member)
-      return done(ok({ member, home, listener }))
-    }
-    keepNewKey(opening, home, (kept) => {
-      if (!kept.ok || identity.founded) return serve(kept)
-      // Persist the identity's `founded` flag before the home group takes part in Raft, so that a missing WAL is later
-      // detected as data loss.
-      return member.identity.change({ founded: true }, serve)
-    })
-  })
+    onFirstMembership(member, home)
+    // A single-member cluster elects its leader before it serves.
+    if (home.status().role === 'leader') raiseInitialLevel(member)
+    return done(ok({ member, home, listener }))
+  }
+  if (member.dataServer !== undefined) return member.dataServer.open(serve)
+  return openHomeReplica(member, { prepare: (home, kept) => keepNewKey(opening, home, kept) }, serve)
 }
 
 /**
@@ -241,45 +231,7 @@ function keepNewKey(
   return saveClusterKey(world, options.dataDirectory, options.clusterKey, done)
 }
 
-function homeGroupOptions(opening: Settled, identity: Identity): ReplicaOptions {
-  return replicaOptions(opening, {
-    group: HOME_GROUP,
-    space: HOME_SPACE,
-    self: identity.member,
-    incarnation: identity.incarnation,
-    bootstrap: identity.joined ? undefined : identity.bootstrap,
-  })
-}
-
-type GroupEvents = Parameters<MemberState['groups']['open']>[1]
-
-function homeGroupEvents(member: MemberState): GroupEvents {
-  const { world, options, directory, leaderless, publishing, groups, self, listener } = member
-  const isServing = (): boolean => groups.get(HOME_GROUP) !== undefined
-  return {
-    observer: options.witness,
-    onChange({ role, leader, term }) {
-      leaderless.changed(leader, term)
-      if (leader !== undefined && isServing()) publishing.wake()
-      listener().onLeader()
-      if (role === 'leader') raiseInitialLevel(member)
-      const name = leader === undefined ? undefined : directory.nameOf(leader)
-      world.diagnostics.log('info', 'raft-change', { role, leader: name, term })
-      recordOlderLeader(member, HOME_GROUP, leader, term)
-      member.onEvent({ type: 'leader', leader, name, term })
-    },
-    onSpaces: () => listener().onSpaces(),
-    mayHaveFiles: (server) => listener().mayHaveFiles(server),
-    onMembers(membership) {
-      directory.changed(membership)
-      listener().onMembers()
-      if (membership.removed.has(self)) leave(member, 'removed')
-      else if (isServing()) publishing.wake()
-    },
-  }
-}
-
-function onFirstMembership(member: MemberState, home: Replica): void {
+function onFirstMembership(member: MemberState, home: Metadata): void {
   const { membership } = home.status()
   member.directory.changed(membership)
   const difference = memberListMismatch(member.options.cluster ?? [], membership)

@@ -1,10 +1,11 @@
 /** Validates server options and applies defaults before anything is opened. */
 import type { Failure, Result } from '../../platform/base/index.ts'
-import { asBytes, err, failure, ok } from '../../platform/base/index.ts'
+import { asBytes, DEFAULT_VOTERS, err, failure, ok } from '../../platform/base/index.ts'
 import type { Address, TlsOptions } from '../../platform/world/index.ts'
 import { addressProblem, isHostName, isLoopback } from '../../platform/world/index.ts'
 import type { ServerSite } from '../../protocol/wire/index.ts'
 import { isFailureDomainName, isSpaceName, MAX_SPACE_PORTS } from '../../protocol/wire/index.ts'
+import { MAX_MEMBERS } from '../../replication/replica/index.ts'
 import { CLUSTER_KEY_BYTES } from './storage/cluster-key.ts'
 import { clusterIdOf, memberIdOf } from './members/identity.ts'
 import type { BootstrapInfo } from './members/identity.ts'
@@ -26,6 +27,7 @@ export type Settings = {
   readonly spareCopyDelayMs: number
   readonly requestTimeoutMs: number
   readonly replaceAfterMs: number
+  readonly voters: number
   readonly site: ServerSite
 }
 
@@ -39,7 +41,7 @@ const SPARE_COPY_DELAY_MS = { usual: 5, most: 100 } as const
 
 /** Validates options and applies defaults. Errors: invalid-request (names the option), insecure-address. */
 export function resolveOptions(options: ServerOptions): Result<Settings> {
-  const wrong = problem(options) ?? loginProblem(options)
+  const wrong = problem(options) ?? loginProblem(options) ?? votersProblem(options)
   if (wrong !== undefined) return err(wrong)
   const electionTimeoutMs = options.electionTimeoutMs ?? 1000
   return ok({
@@ -54,6 +56,7 @@ export function resolveOptions(options: ServerOptions): Result<Settings> {
     spareCopyDelayMs: options.spareCopyDelayMs ?? SPARE_COPY_DELAY_MS.usual,
     requestTimeoutMs: options.requestTimeoutMs ?? 5000 + 2 * electionTimeoutMs,
     replaceAfterMs: options.replaceAfterMs ?? REPLACE_AFTER_MS,
+    voters: options.voterCount ?? DEFAULT_VOTERS,
     site: { zone: options.zone ?? '', machine: options.machine ?? '' },
   })
 }
@@ -115,6 +118,11 @@ function hostsProblem({ httpHosts = [] }: ServerOptions): string | undefined {
   const wrong = httpHosts.find((host) => !isHostName(host))
   if (wrong === undefined) return undefined
   return `a host for plain HTTP is a name without scheme and port, such as skein.example.com, not ${JSON.stringify(wrong)}`
+}
+
+function votersProblem({ voterCount: voters = DEFAULT_VOTERS }: ServerOptions): Failure | undefined {
+  if (Number.isInteger(voters) && voters >= 1 && voters <= MAX_MEMBERS) return undefined
+  return failure('invalid-request', `the number of voters is a whole number from 1 to ${MAX_MEMBERS}, not ${voters}`)
 }
 
 function loginProblem({ bcryptCost = BCRYPT_COST.usual, authTokenTtlMs = 1 }: ServerOptions): Failure | undefined {

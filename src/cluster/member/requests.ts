@@ -94,6 +94,8 @@ export type MemberChangeRequest =
       readonly peerUrls: readonly string[]
       readonly isLearner: boolean
       readonly replaces: MemberId | undefined
+      /** The new server itself asks, and becomes a data server if the cluster has enough voters. */
+      readonly isJoin: boolean
     }
   | { readonly type: 'remove' | 'promote'; readonly id: MemberId }
   | { readonly type: 'update'; readonly id: MemberId; readonly peerUrls: readonly string[] }

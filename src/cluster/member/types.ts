@@ -1,6 +1,7 @@
 /** A server's options, events and status. */
 import type { Failure, GroupId, InvariantViolation, MemberId } from '../../platform/base/index.ts'
 import type { Address, TlsOptions } from '../../platform/world/index.ts'
+import type { EngineReader } from '../../storage/engine/index.ts'
 import type { CreateLinks } from '../../replication/transport/index.ts'
 import type { ReplicaObserver } from '../../replication/replica/index.ts'
 import type { AutoCompaction } from './storage/compactor.ts'
@@ -82,10 +83,15 @@ export type ServerOptions = {
   /** Interval of the leader's replica hash check, which raises the CORRUPT alarm on a mismatch. Default: off. */
   readonly corruptCheckMs?: number
   /**
-   * How long a server may be unreachable before its replicas are rebuilt elsewhere. Default: 10 minutes; `Infinity`
+   * How long a server may be unreachable before its replicas are rebuilt elsewhere, and its vote moves to a data server. Default: 10 minutes; `Infinity`
    * disables it.
    */
   readonly replaceAfterMs?: number
+  /**
+   * The number of voters up to which joining servers become home servers, and to which the leader promotes data servers.
+   * Give all servers the same value. Default: 5, maximum: 32.
+   */
+  readonly voterCount?: number
   /** This server's zone. A space's replicas are spread across zones. Default: none. */
   readonly zone?: string
   /** This server's machine, if several servers share one. Replicas are spread across machines. Default: none. */
@@ -118,6 +124,8 @@ export type ServerOptions = {
   readonly witness?: ReplicaObserver | undefined
   /** For simulation tests: supplies an observer for each space replica that the server `self` opens. */
   readonly witnessOf?: (space: GroupId, self: MemberId) => ReplicaObserver
+  /** For simulation tests: called whenever this server, as a data server, adopts metadata or a home replica. */
+  readonly metadataWitness?: (index: number, records: EngineReader) => void
   /** Replaces the peer transport. Simulation tests use this to drop and alter messages. */
   readonly createLinks?: CreateLinks
 }
@@ -250,6 +258,7 @@ export type ServerStatus = {
   readonly name: string
   readonly memberId: MemberId
   readonly leader: MemberId | undefined
+  /** The Raft role in the home group, or `data` for a data server. */
   readonly role: string
   /** Whether this server is a non-voting replica. */
   readonly isLearner: boolean

@@ -12,7 +12,7 @@ import type { SpaceStatsTracker } from './space-stats.ts'
 import type { SpacesContext } from './context.ts'
 
 /** The components that receive a member's events once the home group is recovered. */
-export type ListenerComponents = Pick<MemberListener, 'onLeader' | 'onSpaces'> & {
+export type ListenerComponents = Pick<MemberListener, 'onLeader' | 'onMembers' | 'onSpaces'> & {
   readonly figures: Pick<SpaceStatsTracker, 'of' | 'sizeOf'>
   /** The serving local replicas. */
   readonly served: () => readonly ServedReplica[]
@@ -72,9 +72,12 @@ export function createSpaceListener(member: MemberState): SpaceListener {
     onDown: (peer, lane) => (lane === 'bulk' ? available : served).onDown(peer),
     onDrain: (peer) => available.onDrain(peer),
     onLeader: () => parts?.onLeader(),
-    // Announce the local replicas again: the cluster feature level may now allow an announcement that was suppressed
-    // before.
-    onMembers: () => served.changed(),
+    onMembers() {
+      // Announce the local replicas again: the cluster feature level may now allow an announcement that was suppressed
+      // before.
+      served.changed()
+      parts?.onMembers()
+    },
     onSpaces: () => parts?.onSpaces(),
     hasFiles: (server) => files.hasFiles(server),
     mayHaveFiles: (server) => files.mayHaveFiles(server),

@@ -158,7 +158,7 @@ export function shardRequiredError(name: string, spaces: readonly SpaceRecord[])
 }
 
 function unplaced(name: string): ReturnType<typeof failure> {
-  if (name === 'default') return failure('invalid-request', 'the space default is on all members of the cluster')
+  if (name === 'default') return failure('invalid-request', 'the space default is on all home servers of the cluster')
   return failure('space-unknown', `there is no space ${JSON.stringify(name)}`)
 }
 

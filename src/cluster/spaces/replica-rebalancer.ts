@@ -70,7 +70,7 @@ export function createReplicaRebalancer({ member, home, served }: SpacesContext)
     const isSuccessor = ({ role, replaces }: MemberView): boolean =>
       role === 'joining' && replaces !== undefined && voters.every(({ id }) => id === replaces)
     return members
-      .filter((one) => (one.role === 'voter' || one.role === 'learner' || isSuccessor(one)) && hasStarted(one))
+      .filter((one) => ((one.role !== 'joining' && one.role !== 'leaving') || isSuccessor(one)) && hasStarted(one))
       .map(({ id, leaves }) => ({
         server: id,
         awayMs: absences.awayMs(id),

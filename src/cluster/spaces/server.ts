@@ -2,9 +2,9 @@
 import type { MemberId, Result } from '../../platform/base/index.ts'
 import { ok } from '../../platform/base/index.ts'
 import type { Tasks } from '../../platform/tasks/index.ts'
-import type { Connection, ConnectionHandlers, World } from '../../platform/world/index.ts'
+import type { Address, Connection, ConnectionHandlers, World } from '../../platform/world/index.ts'
 import type { EventHistoryQuery } from '../../protocol/wire/index.ts'
-import { createApi, historyOf, openMember, historyViewOf } from '../member/index.ts'
+import { createDefaultApi, historyOf, openMember, historyViewOf } from '../member/index.ts'
 import { moveAvailableReplicas } from './available-moves.ts'
 import { createReplicaReconciler } from './replica-reconciler.ts'
 import type {
@@ -29,6 +29,7 @@ import { createServerStats, type ServerStats } from './server-stats.ts'
 import { createSpaceListener } from './member-events.ts'
 import type { Spaces } from './spaces.ts'
 import { createSpaces } from './spaces.ts'
+import { healHomeGroup } from './home-group-healer.ts'
 import { rebalanceLeaders } from './leader-rebalancer.ts'
 import { startAutoSplit } from './sharding/auto-split.ts'
 import { shardHistoryOf } from './sharding/shard-history.ts'
@@ -40,6 +41,8 @@ export interface Server {
   readonly clusterKey: Uint8Array
   /** The API of the space `default`. */
   readonly requests: Requests
+  /** On a data server, where to forward calls for `default`, in order of preference. Undefined on a home server. */
+  homeServers(): readonly Address[] | undefined
   readonly spaces: Spaces
   /** The local replicas that lag far behind. */
   readonly late: LaggingReplicas
@@ -94,13 +97,14 @@ function serverOf({ member, home, held, listener: keeper, close }: OpenedMember<
   const { served, available } = keeper
   const keeping = { member, home, served, available }
   let onCopyEnd: (requests: Requests) => void = () => undefined
-  const api = createApi(member, home, () => served.homeFiguresOf(home.status().leader ?? member.self)?.sizeBytes)
+  const api = createDefaultApi(member, home, () => served.homeFiguresOf(home.status().leader ?? member.self)?.sizeBytes)
   const figures = createSpaceStatsTracker(keeping)
   const copies = createReplicaReconciler({ keeping, held, figures, onEnd: (requests) => onCopyEnd(requests) })
   const mover = createReplicaRebalancer(keeping)
   const availableMoves = moveAvailableReplicas(keeping)
   const spaces = createSpaces(keeping, copies, mover, api.requests.users)
   rebalanceLeaders(keeping)
+  const healing = healHomeGroup(keeping, mover)
   startAutoSplit(keeping, spaces)
   const late = createLaggingReplicas(keeping)
   const onSpaces = (): void => {
@@ -109,12 +113,16 @@ function serverOf({ member, home, held, listener: keeper, close }: OpenedMember<
     availableMoves.wake()
     served.changed()
   }
-  keeper.begin({ served: copies.served, figures, onSpaces, onLeader: api.onLeader })
+  keeper.begin({ served: copies.served, figures, onSpaces, onLeader: api.onLeader, onMembers: healing.wake })
   onSpaces()
   return {
     memberId: member.self,
     clusterKey: member.options.clusterKey,
     requests: api.requests,
+    homeServers: () =>
+      member.homeReplica() === undefined
+        ? member.dataServer?.sources().flatMap((id) => member.directory.addressOf(id) ?? [])
+        : undefined,
     spaces,
     late,
     clock: member.clocks.agreed.clock,

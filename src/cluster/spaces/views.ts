@@ -17,7 +17,9 @@ import type { SpacesContext } from './context.ts'
 
 /** Returns all spaces that this server knows, `default` first. */
 export function allSpaces(keeping: SpacesContext): readonly SpaceView[] {
-  return [defaultSpace(keeping), ...keeping.home.spaces().map((space) => viewOf(keeping, space))]
+  const data = keeping.member.directory.list().filter(({ isData }) => isData === true)
+  const dataServers = data.map(({ id }) => replicaViewOn(keeping, memberId(id)))
+  return [{ ...defaultSpace(keeping), dataServers }, ...keeping.home.spaces().map((space) => viewOf(keeping, space))]
 }
 
 export function viewOf(keeping: SpacesContext, space: SpaceRecord): SpaceView {
@@ -29,6 +31,7 @@ export function viewOf(keeping: SpacesContext, space: SpaceRecord): SpaceView {
     clusterId: generationIdOf(member.identity.current.cluster, number),
     leader: served.leaderOf({ number, name }) ?? 0n,
     isAvailable: kind === 'available',
+    dataServers: [],
     ...figuresIn(served.figuresOf({ number, name })),
     leadZone,
     partOf: part === undefined ? '' : (shardedSpaceNameOf(name) ?? ''),
@@ -98,13 +101,14 @@ function serversWithFilesAlone({ member }: SpacesContext, { copies }: SpaceRecor
 
 function defaultSpace(keeping: SpacesContext): SpaceView {
   const { member, home } = keeping
-  const members = member.directory.list()
+  const members = member.directory.list().filter(({ isData }) => isData !== true)
   return {
     name: 'default',
     wanted: members.length,
     clusterId: member.identity.current.cluster,
     leader: home.status().leader ?? 0n,
     isAvailable: false,
+    dataServers: [],
     leadZone: '',
     partOf: '',
     partStart: EMPTY,

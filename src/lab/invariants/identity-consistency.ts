@@ -9,9 +9,9 @@ import { FILE, identityOf } from './identity-file.ts'
 export function checkIdentityFile(server: SimServer, members: readonly SimServer[]): readonly string[] {
   const identity = identityOf(server)
   if (identity === undefined) return [`files: ${server.name} runs, and has no ${FILE}`]
-  const { member, founded, joined, peers } = identity
+  const { member, founded, joined, isData, peers } = identity
   const problems: string[] = []
-  if (!founded) problems.push(`files: ${server.name} takes part, and its ${FILE} does not say so`)
+  if (!founded && isData !== true) problems.push(`files: ${server.name} takes part, and its ${FILE} does not say so`)
   if (server.running !== undefined && server.running.memberId.toString(16) !== member)
     problems.push(`files: ${server.name} is not the member ${member} that its ${FILE} names`)
   for (const other of members) {

@@ -10,6 +10,7 @@ type Identity = {
   readonly founded: boolean
   /** True if the server joined an existing cluster, and so knows its peers from the replicated membership. */
   readonly joined: boolean
+  readonly isData?: boolean
   readonly removed: boolean
   readonly lostDisk: boolean
   readonly peers: Readonly<Record<string, string>>

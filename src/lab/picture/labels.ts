@@ -143,6 +143,12 @@ function describeOtherFrame(frame: Exclude<PeerFrame, { type: 'raft' }>): Messag
       return { topic: 'other', text: `remembers ${frame.runs.length} runs of servers` }
     case 'pastEvents':
       return { topic: 'other', text: `tells ${frame.events.length} events of the past` }
+    case 'metadataRequest':
+      return { topic: 'other', text: `asks for the metadata since ${frame.since}` }
+    case 'metadataRecords':
+      return { topic: 'other', text: `${frame.records.length} metadata records` }
+    case 'metadataReply':
+      return { topic: 'other', text: `has the metadata at ${frame.position?.index ?? 0}` }
     case 'stopping':
       return { topic: 'other', text: 'is about to stop' }
     default:

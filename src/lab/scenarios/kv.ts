@@ -17,7 +17,7 @@ import {
 } from '../checkers/index.ts'
 import type { Recording } from './kv-calls.ts'
 import { drawCall, perform } from './kv-calls.ts'
-import { runCase, several, type Stage } from '../run-case.ts'
+import { runCase, type ScenarioHooks, several, type Stage } from '../run-case.ts'
 import { drawCase, type Scenario } from '../scenario.ts'
 import type { SimServer } from '../cluster.ts'
 import type { ServerOptions } from '../../cluster/member/index.ts'
@@ -105,6 +105,8 @@ export function runKv(
       mendedMs,
       ballast = 0,
       space,
+      server: more,
+      clientsOf,
     } = settingsOf(given.seed)
     const server = {
       electionTimeoutMs,
@@ -113,6 +115,7 @@ export function runKv(
       // Also exercise auto-compaction and the periodic hash check of replicas.
       autoCompaction: { mode: 'periodic', retentionMs: RETENTION_MS },
       corruptCheckMs: HASH_CHECK_MS,
+      ...more,
     } as const
     return runCase(given, doors, server, (stage) => {
       const { seed, simulation, cluster, problems } = stage
@@ -131,6 +134,7 @@ export function runKv(
           ...Object.fromEntries(readers),
           ...(ballast > 0 && { ballast: async () => load(stage, ballast) }),
           ...(space !== undefined && { founder: async () => found(stage, space) }),
+          ...clientsOf?.(stage),
         },
         mendedMs,
         async settle(members) {
@@ -271,13 +275,16 @@ export type RunSettings = {
   readonly ballast?: number
   /** The space under test. Default: `default`. */
   readonly space?: string
+  /** Further server options and clients. */
+  readonly server?: Partial<ServerOptions>
+  readonly clientsOf?: (stage: Stage) => ScenarioHooks['clients']
   readonly tuning: NonNullable<ServerOptions['tuning']>
   /** How long clients keep running after all faults have healed. */
   readonly mendedMs: number
 }
 
 /** Draws a seed's timeouts, log retention and value sizes. */
-function drawRunSettings(seed: Seed): RunSettings {
+export function drawRunSettings(seed: Seed): RunSettings {
   const draws = drawsOf(seed, 'character', 'cluster')
   const one = <T>(item: number, choices: readonly T[]): T => choices[draws.integer(item, choices.length)] as T
   const ballast = one(4, BALLASTS)

@@ -22,9 +22,13 @@ export function drawWithSpaces(drawn: Pick<Scenario, 'draw'>, seed: number, chan
   const given = drawn.draw(seed, { planet: planet === 'mars' ? 'lan' : planet, ...changes })
   const { servers, durationMs } = given.workload
   const plan = [...given.plan, ...drawSpaceFaults(seed, servers, durationMs)].sort((a, b) => a.atMs - b.atMs)
-  if (given.workload.planet === 'lan') return { ...given, plan }
-  const workload = { ...given.workload, durationMs: durationMs + FAR_MS }
-  return { ...given, plan: plan.map((fault) => later(fault, FAR_MS)), workload }
+  return given.workload.planet === 'lan' ? { ...given, plan } : withQuietStart({ ...given, plan }, FAR_MS)
+}
+
+/** Lengthens a case by a fault-free start. */
+export function withQuietStart({ seed, plan, workload }: Case, quietMs: number): Case {
+  const longer = { ...workload, durationMs: workload.durationMs + quietMs }
+  return { seed, plan: plan.map((fault) => later(fault, quietMs)), workload: longer }
 }
 
 const RETRY_MS = 100

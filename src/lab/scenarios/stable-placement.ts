@@ -33,13 +33,13 @@ export async function awaitStablePlacement(
       await sleep(POLL_MS)
       continue
     }
-    const [home, ...spaces] = found.spaces
+    const [, ...spaces] = found.spaces
     // A member that never started has no name and cannot hold replicas.
-    const started = home?.copies.filter(({ name }) => name !== '') ?? []
     const { members } = found
+    const started = members.filter(({ name }) => name !== '')
     const replaced = new Set(members.map(({ replaces }) => replaces))
     // A server being replaced gets no new replicas, but may have to keep one.
-    const able = started.filter(({ memberId }) => !replaced.has(memberId)).map(({ name }) => name)
+    const able = started.filter(({ id }) => !replaced.has(id)).map(({ name }) => name)
     const wrong = spaces.filter(
       (space) => hasQuorum(space, dead) && !isFullyReplicated(space, started.length, able, dead),
     )

@@ -118,7 +118,9 @@ function laggingServers({ asked, leader }: ClusterState): Finding[] {
   const head = front?.status?.raftAppliedIndex
   if (head === undefined) return []
   return asked
-    .filter(({ status }) => status !== undefined && head - status.raftAppliedIndex > BEHIND_ENTRIES)
+    .filter(
+      ({ status }) => status !== undefined && status.isData !== true && head - status.raftAppliedIndex > BEHIND_ENTRIES,
+    )
     .map(({ name, status }) => ({
       code: 'lagging',
       severity: 'warning',

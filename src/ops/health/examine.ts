@@ -87,6 +87,7 @@ export function aboutMember({
   id,
   name,
   isLearner,
+  isData,
   joining,
   leaves,
 }: Member): Pick<ServerProbe, 'id' | 'name' | 'votes' | 'isNew' | 'leaves'> {
@@ -94,7 +95,7 @@ export function aboutMember({
     id,
     // A member that has not started has no name yet.
     name: name === '' ? id.toString(16) : name,
-    votes: !isLearner && joining !== true,
+    votes: !isLearner && isData !== true && joining !== true,
     isNew: name === '',
     leaves: leaves === true,
   }

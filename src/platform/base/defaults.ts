@@ -15,3 +15,6 @@ export const MIN_SAFE_REPLICAS = 2
 
 /** Replication factor of object metadata in clusters of at least this size, so that objects survive two failures. */
 export const METADATA_REPLICAS = 5
+
+/** Voters of the home group. Five survive two failures, and more would only slow down writes to `default`. */
+export const DEFAULT_VOTERS = 5

@@ -34,6 +34,7 @@ export type GatedFeature =
   | 'promises'
   | 'restores'
   | 'batches'
+  | 'dataServers'
 
 export const LEVELS: Readonly<Record<GatedFeature, number>> = {
   spaces: 1,
@@ -102,6 +103,11 @@ export const LEVELS: Readonly<Record<GatedFeature, number>> = {
   restores: 22,
   /** Batched queues: `doBatched` commands. No call raises the cluster to this feature level. */
   batches: 23,
+  /**
+   * Data servers: their member records and changes, and the metadata feed. Joining never raises the cluster to this
+   * feature level: below it, every new member is a home server.
+   */
+  dataServers: 24,
 }
 
 /** The highest feature level that this version supports. Every version supports level 0. */

@@ -42,13 +42,19 @@ const MEMBER: MessageCodec<Member> = message<Member>(
     replaces: bigUint64Field(1001),
     unstarted: boolField(1002),
     leaves: boolField(1003),
+    isData: boolField(1004),
   },
 )
 
 export const MEMBER_ADD_REQUEST: MessageCodec<MemberAddRequest> = message<MemberAddRequest>(
   'MemberAddRequest',
   () => ({ peerUrls: [], isLearner: false }),
-  { peerUrls: repeatedField(1, STRING), isLearner: boolField(2), replaces: bigUint64Field(1001) },
+  {
+    peerUrls: repeatedField(1, STRING),
+    isLearner: boolField(2),
+    replaces: bigUint64Field(1001),
+    isJoin: boolField(1002),
+  },
 )
 
 export const MEMBER_ADD_RESPONSE: MessageCodec<MemberAddResponse> = message<MemberAddResponse>(
@@ -73,7 +79,7 @@ export const MEMBER_UPDATE_REQUEST: MessageCodec<MemberUpdateRequest> = message<
 export const MEMBER_LIST_REQUEST: MessageCodec<MemberListRequest> = message<MemberListRequest>(
   'MemberListRequest',
   () => ({}),
-  { linearizable: boolField(1) },
+  { linearizable: boolField(1), all: boolField(1000) },
 )
 
 /** The codec of requests without fields, such as StatusRequest. */
@@ -142,6 +148,7 @@ export const STATUS_RESPONSE: MessageCodec<StatusResponse> = message<StatusRespo
     tasks: repeatedField(1003, BACKGROUND_TASK),
     following: messageField(1004, FOLLOWING),
     restore: messageField(1010, CLUSTER_RESTORE),
+    isData: boolField(1011),
   },
 )
 

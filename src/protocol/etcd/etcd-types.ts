@@ -183,12 +183,16 @@ export type Member = {
   readonly unstarted?: boolean
   /** Skein extension: the member was replaced, and leaves once it holds no replicas or blobs. */
   readonly leaves?: boolean
+  /** Skein extension: the member is a data server, without a replica of the space `default`. */
+  readonly isData?: boolean
 }
 /** `replaces` is a Skein extension: the id of the member to replace once the new one has caught up. */
 export type MemberAddRequest = {
   readonly peerUrls: readonly string[]
   readonly isLearner: boolean
   readonly replaces?: bigint
+  /** Skein extension: the caller is the new server, and accepts becoming a data server. */
+  readonly isJoin?: boolean
 }
 export type MemberAddResponse = {
   readonly header?: ResponseHeader
@@ -201,8 +205,8 @@ export type MemberAddResponse = {
  */
 export type MemberIdRequest = { readonly id: bigint }
 export type MemberUpdateRequest = { readonly id: bigint; readonly peerUrls: readonly string[] }
-/** `linearizable` (since etcd 3.5) requests a linearizable read of the member list. */
-export type MemberListRequest = { readonly linearizable?: boolean }
+/** `linearizable` (since etcd 3.5) requests a linearizable read of the member list. The Skein extension `all` includes data servers, which etcd's clients would take for endpoints. */
+export type MemberListRequest = { readonly linearizable?: boolean; readonly all?: boolean }
 export type MemberListResponse = { readonly header?: ResponseHeader; readonly members: readonly Member[] }
 
 export type StatusResponse = {
@@ -219,6 +223,8 @@ export type StatusResponse = {
   /** The cluster's feature level, and the highest this server supports. Absent in etcd and older versions. */
   readonly level?: number
   readonly knownLevel?: number
+  /** Whether the server is a data server. Its indexes are then those of its metadata, which trail by up to a second. */
+  readonly isData?: boolean
   /** The version of Skein that the server runs. etcd, 0.1.0 and 0.2.0 leave it out. */
   readonly skeinVersion?: string
   /** Background tasks that are long-running or failing. */

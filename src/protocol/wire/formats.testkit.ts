@@ -33,6 +33,7 @@ import {
 } from './lease-command.ts'
 import type { LeaseCheckpoints, LeaseExpiry } from './lease-command.ts'
 import { decodeMemberChange, decodeMemberRecord, encodeMemberChange, encodeMemberRecord } from './member-change.ts'
+import { decodeStoredMetadata, encodeStoredMetadata } from './metadata-feed.ts'
 import type { MemberChange, MemberRecord } from './member-change.ts'
 import { decodeShardBounds, encodeShardBounds } from './shard-bounds.ts'
 import type { ShardBounds } from './shard-bounds.ts'
@@ -165,12 +166,17 @@ const memberChanges: Readonly<Record<string, MemberChange>> = {
   promote: { type: 'promote', id: A },
   publish: { type: 'publish', id: A, name: 'S1', peerUrls: [], clientUrls: urls, instance: INSTANCE },
   raise: { type: 'raise', level: 0x0102 },
+  join: { type: 'join', id: A, peerUrls: urls, voters: 5 },
+  enlist: { type: 'enlist', id: A },
+  seat: { type: 'seat', id: A, replaces: B, voters: 5 },
 }
 const notStarted = { name: '', peerUrls: urls, clientUrls: [], instance: undefined, joining: true, replaces: B }
 const memberRecords: Readonly<Record<string, MemberRecord>> = {
   'before the first start': { ...notStarted, leaves: false },
   started: { ...notStarted, name: 'S1', instance: INSTANCE, joining: false, replaces: undefined, leaves: false },
   leaving: { ...notStarted, name: 'S1', instance: INSTANCE, joining: false, replaces: undefined, leaves: true },
+  'data server': { ...notStarted, joining: false, replaces: undefined, leaves: false, kind: 'data' },
+  'leaving standby': { ...notStarted, joining: false, replaces: undefined, leaves: true, kind: 'standby' },
 }
 
 const splitEntries: Readonly<Record<string, SplitEntry>> = {
@@ -349,6 +355,9 @@ export const SAMPLES: readonly Sample[] = [
   ...samplesOf('change of the catalogue', encodeSpaceChange, decodeSpaceChange, spaceChanges),
   ...samplesOf('record of a space', encodeSpaceRecord, decodeSpaceRecord, spaceRecords),
   ...samplesOf('change of members', encodeMemberChange, decodeMemberChange, memberChanges),
+  ...samplesOf('metadata of a data server', encodeStoredMetadata, decodeStoredMetadata, {
+    'one record': { index: 258, records: [{ key: utf8('key'), value: utf8('value') }] },
+  }),
   ...samplesOf('record of a member', encodeMemberRecord, decodeMemberRecord, memberRecords),
   ...samplesOf('bounds of a part', encodeShardBounds, decodeShardBounds, { first: low, middle, last: high }),
   ...samplesOf('entry of a cut', encodeSplitEntry, decodeSplitEntry, splitEntries),

@@ -113,6 +113,16 @@ export {
   isTimedCommand,
   withCommandTime,
 } from './command.ts'
+export type {
+  MetadataFrame,
+  MetadataPosition,
+  MetadataQuery,
+  MetadataRecord,
+  MetadataReply,
+  MetadataRequest,
+  StoredMetadata,
+} from './metadata-feed.ts'
+export { decodeStoredMetadata, encodeStoredMetadata } from './metadata-feed.ts'
 export type { MemberChange, MemberRecord } from './member-change.ts'
 export {
   decodeMemberChange,

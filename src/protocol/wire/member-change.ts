@@ -3,12 +3,13 @@
  * are persisted and frozen; a change needs a new version number.
  *
  * Little-endian: version u8 (1), for a change its kind u8, then the fields in table order. Strings and lists have a u32
- * length prefix, an instance id a presence flag. A leaving member's record differs only in having version 2.
+ * length prefix, an instance id a presence flag. A record's version (1 to 6) encodes `leaves` and `kind`.
  */
 import type { MemberId, Result } from '../../platform/base/index.ts'
+import { ok } from '../../platform/base/index.ts'
 import { getRaw, getU64, putRaw, putU64 } from './reader-writer.ts'
 import type { Codec } from './codec.ts'
-import { flag, format, list, member, oneOf, optional, record, text, u16, word } from './codec.ts'
+import { checked, flag, format, list, member, oneOf, optional, record, text, u16, u8 } from './codec.ts'
 
 /** Limits on a member's name and each URL, in UTF-8 bytes, and on the number of URLs of each kind. */
 export const MAX_MEMBER_NAME_BYTES = 128
@@ -35,6 +36,11 @@ export type MemberRecord = {
    * support the feature level `leaves` (platform/base/feature-levels.ts).
    */
   readonly leaves: boolean
+  /**
+   * `data`: a data server, which is not in the Raft configuration. `standby`: a learner to which the leader may give a
+   * vote. Absent for all other members. Needs the feature level `dataServers`.
+   */
+  readonly kind?: 'data' | 'standby' | undefined
 }
 
 export type MemberChange =
@@ -53,6 +59,12 @@ export type MemberChange =
   | { readonly type: 'promote'; readonly id: MemberId }
   /** Raises the cluster feature level (platform/base/feature-levels.ts). Written only if every member supports the new level. */
   | { readonly type: 'raise'; readonly level: number }
+  /** Adds a server that asked to join: like `add` while fewer than `voters` vote, otherwise as a data server. */
+  | { readonly type: 'join'; readonly id: MemberId; readonly peerUrls: readonly string[]; readonly voters: number }
+  /** Makes a data server a standby. */
+  | { readonly type: 'enlist'; readonly id: MemberId }
+  /** Gives a standby the vote of `replaces`, which becomes a standby, or a new one while fewer than `voters` vote. */
+  | { readonly type: 'seat'; readonly id: MemberId; readonly replaces: MemberId | undefined; readonly voters: number }
   /** A server announces its name and addresses. `peerUrls` is left empty, because it does not change. */
   | {
       readonly type: 'publish'
@@ -89,15 +101,19 @@ const CHANGE = format(
     promote: [5, { id: member }],
     publish: [6, { id: member, name, peerUrls: urls, clientUrls: urls, instance }],
     raise: [7, { level: u16 }],
+    join: [8, { id: member, peerUrls: urls, voters: u8 }],
+    enlist: [9, { id: member }],
+    seat: [10, { id: member, replaces, voters: u8 }],
   }),
 )
+
+const KINDS = [undefined, 'data', 'standby'] as const
 
 const RECORD = format(
   'the record of a member',
   undefined,
-  record<MemberRecord>({
-    // The `leaves` flag doubles as the member record's format version: 1, or 2 for a leaving member.
-    leaves: word('version', [false, true], 1),
+  record<Omit<MemberRecord, 'leaves' | 'kind'> & { readonly version: number }>({
+    version: checked(u8, (version) => version >= 1 && version <= 2 * KINDS.length, 'unknown version'),
     name,
     peerUrls: urls,
     clientUrls: urls,
@@ -109,6 +125,14 @@ const RECORD = format(
 
 export const encodeMemberChange = (change: MemberChange): Uint8Array => CHANGE.encode(change)
 export const decodeMemberChange = (bytes: Uint8Array): Result<MemberChange> => CHANGE.decode(bytes)
-export const encodeMemberRecord = (written: MemberRecord): Uint8Array => RECORD.encode(written)
+export const encodeMemberRecord = (written: MemberRecord): Uint8Array =>
+  RECORD.encode({ ...written, version: 1 + Number(written.leaves) + 2 * KINDS.indexOf(written.kind) })
+
 /** Decodes a member record, or fails with protocol-error. The record shares no memory with `bytes`. */
-export const decodeMemberRecord = (bytes: Uint8Array): Result<MemberRecord> => RECORD.decode(bytes)
+export function decodeMemberRecord(bytes: Uint8Array): Result<MemberRecord> {
+  const decoded = RECORD.decode(bytes)
+  if (!decoded.ok) return decoded
+  const { version, ...fields } = decoded.value
+  const kind = KINDS[(version - 1) >> 1]
+  return ok({ leaves: version % 2 === 0, ...fields, ...(kind && { kind }) })
+}

@@ -9,6 +9,7 @@
 import type { FailureCode, Result } from '../../platform/base/index.ts'
 import { FAILURE_KINDS } from '../../platform/base/index.ts'
 import { crdtMessage } from './crdt-codec.ts'
+import { METADATA_RECORDS_FIELDS, METADATA_REQUEST_FIELDS, metadataReplyFields } from './metadata-feed.ts'
 import type { Writer } from './reader-writer.ts'
 import { fault, finishReader, finishWriter, getU8, putU8, startReader, startWriter } from './reader-writer.ts'
 import { getRaftMessage, MIN_RAFT_MESSAGE_BYTES, putRaftMessage } from './peer-raft.ts'
@@ -116,6 +117,9 @@ const FRAME = oneOf<PeerFrame>('kind of frame', {
   clock: [18, { wallMs: count }],
   pastKnown: [19, { sinceMs: count, runs: list(record<HistoryPosition>({ run: text(), number: count })) }],
   pastEvents: [20, { events: list(text()) }],
+  metadataRequest: [30, METADATA_REQUEST_FIELDS],
+  metadataRecords: [31, METADATA_RECORDS_FIELDS],
+  metadataReply: [32, metadataReplyFields(failure)],
 })
 
 /** Returns the frame as buffers to be concatenated. Large byte strings are not copied. */

@@ -5,6 +5,7 @@
 import type { FailureCode, GroupId, LogIndex, MemberId, Term } from '../../platform/base/index.ts'
 import type { RaftMessage } from '../../raft/index.ts'
 import type { CrdtMessage } from './crdt-types.ts'
+import type { MetadataFrame } from './metadata-feed.ts'
 
 export type SnapshotPair = { readonly key: Uint8Array; readonly value: Uint8Array }
 
@@ -185,6 +186,7 @@ export type PeerFrame =
     }
   /** Events of the event history as JSON lines: see history-event.ts. */
   | { readonly type: 'pastEvents'; readonly events: readonly string[] }
+  | MetadataFrame
   /** The sender is shutting down gracefully. It must not become leader, and its absence is not a failure. */
   | { readonly type: 'stopping' }
 

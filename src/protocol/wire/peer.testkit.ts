@@ -305,6 +305,46 @@ const frameByType: { readonly [K in PeerFrame['type']]: fc.Arbitrary<PeerFrame> 
     type: fc.constant('pastEvents' as const),
     events: fc.array(fc.string({ maxLength: 20 }), { maxLength: 3 }),
   }),
+  metadataRequest: fc.record({
+    type: fc.constant('metadataRequest' as const),
+    incarnation: member,
+    id: count,
+    since: count,
+    query: fc.oneof(
+      fc.record({ type: fc.constant('poll' as const) }),
+      fc.record({ type: fc.constant('confirm' as const) }),
+      fc.record({
+        type: fc.constant('propose' as const),
+        kind: fc.constantFrom('member' as const, 'space' as const),
+        bytes,
+        session: fc.option(fc.record({ id: fc.constant(utf8('s')), sequence: count }), { nil: undefined }),
+        timeoutMs: count,
+      }),
+    ),
+  }),
+  metadataRecords: fc.record({
+    type: fc.constant('metadataRecords' as const),
+    incarnation: member,
+    id: count,
+    records: fc.array(fc.record({ key: bytes, value: fc.option(bytes, { nil: undefined }) }), { maxLength: 3 }),
+  }),
+  metadataReply: fc.record({
+    type: fc.constant('metadataReply' as const),
+    incarnation: member,
+    id: count,
+    position: fc.option(
+      fc.record({
+        index: count,
+        isSnapshot: fc.boolean(),
+        records: count,
+        leader: member,
+        term: terms,
+        revision: count,
+      }),
+      { nil: undefined },
+    ),
+    body: bytes,
+  }),
   stopping: fc.constant({ type: 'stopping' as const }),
 }
 
@@ -497,6 +537,16 @@ export const exampleFrames: { readonly [K in PeerFrame['type']]: PeerFrame } = {
   clock: { type: 'clock', wallMs: 1_700_000_000_000 },
   pastKnown: { type: 'pastKnown', sinceMs: 1_700_000_000_000, runs: [{ run: 'a.1', number: 7 }] },
   pastEvents: { type: 'pastEvents', events: ['{}'] },
+  metadataRequest: { type: 'metadataRequest', incarnation: 2n, id: 3, since: 258, query: { type: 'poll' } },
+  metadataRecords: { type: 'metadataRecords', incarnation: 2n, id: 3, records: [{ key: utf8('k'), value: undefined }] },
+  metadataReply: {
+    type: 'metadataReply',
+    incarnation: 2n,
+    id: 3,
+    position: { index: 259, isSnapshot: false, records: 1, leader: A, term: term(4), revision: 5 },
+    body: utf8('body'),
+    failure: { code: 'no-leader', message: 'why' },
+  },
   stopping: { type: 'stopping' },
 }
 

@@ -17,6 +17,7 @@ const PART = {
     { memberId: 8n, name: 'S2', state: 'leaving', reason: 'asked', zone: '', machine: '', isAway: true, isFull: false },
   ],
   leader: 7n,
+  dataServers: [],
   isAvailable: false,
   sizeBytes: 0,
   writesAndOne: 0,

@@ -104,6 +104,8 @@ export type SpaceView = {
    * split because one partition key holds nearly all its data. Otherwise empty.
    */
   readonly cutWhy: string
+  /** For `default`, the members without a replica of it, so that its view describes every server. */
+  readonly dataServers: readonly SpaceReplicaView[]
 }
 
 export type CreateSpaceRequest = { readonly name: string; readonly copies: number }
@@ -182,6 +184,7 @@ export const SPACE: MessageCodec<SpaceView> = message<SpaceView>(
     clusterId: 0n,
     wanted: 0,
     copies: [],
+    dataServers: [],
     leader: 0n,
     isAvailable: false,
     sizeBytes: 0,
@@ -198,6 +201,7 @@ export const SPACE: MessageCodec<SpaceView> = message<SpaceView>(
     clusterId: bigUint64Field(2),
     wanted: uint64Field(3),
     copies: repeatedField(4, REPLICA),
+    dataServers: repeatedField(30, REPLICA),
     leader: bigUint64Field(5),
     isAvailable: boolField(6),
     sizeBytes: uint64Field(7),

@@ -52,6 +52,8 @@ export function replicaInterface(replica: ReplicaState): Replica {
       replica.jobListeners.add(listener)
       return () => void replica.jobListeners.delete(listener)
     },
+    metadataSince: applier.metadataSince,
+    hasMetadataSince: applier.hasMetadataSince,
     timeMs: () => timeOf(replica),
     watches: applier.watches,
     whenWhole: (callback) => applier.whenWhole(callback),

@@ -11,6 +11,8 @@
 export type { Membership, MemberView } from './members/members.ts'
 export { createMembers, memberMessage } from './members/members.ts'
 export { isMisplacedWrite, loadBounds, checkReadInShard, checkShardOpen } from './spaces/shard-bounds.ts'
+export { type MetadataView, metadataIn, openMetadataView } from './metadata-journal.ts'
+export { encodePosition, positionKey } from './metadata-records.ts'
 export { openCatalogue } from './spaces/catalogue.ts'
 export { type SplitStep, nextSplitSteps } from './spaces/split-steps.ts'
 export { holdsOldVersions, loadSplits } from './spaces/splits.ts'
@@ -37,7 +39,7 @@ export { openBackup } from './snapshots/backup.ts'
 export type { EtcdSummary } from './snapshots/from-etcd.ts'
 export { backupOfEtcd } from './snapshots/from-etcd.ts'
 export { openEtcdSnapshot } from './snapshots/to-etcd.ts'
-export { isRemovalRejected } from './members/member-rules.ts'
+export { isRemovalRejected, MAX_MEMBERS } from './members/member-rules.ts'
 export { openReplica } from './replica.ts'
 export { clusterLevelIn, createRestored, restoredInterval } from './snapshots/restore.ts'
 export type { UserOrRole } from './snapshots/user-records.ts'
@@ -47,6 +49,7 @@ export { medianOf } from './cluster-time.ts'
 export type {
   Answer,
   GroupLevels,
+  MetadataUpdate,
   Replica,
   ReplicaEnvironment,
   ReplicaOptions,

@@ -55,6 +55,9 @@ export function onFrame(replica: ReplicaState, from: MemberId, frame: PeerFrame)
     case 'clock':
     case 'pastKnown':
     case 'pastEvents':
+    case 'metadataRequest':
+    case 'metadataRecords':
+    case 'metadataReply':
     case 'stopping':
       // These frame types are not addressed to a replica; the server handles them.
       return undefined

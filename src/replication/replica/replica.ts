@@ -190,6 +190,7 @@ function openApplier(replica: () => ReplicaState, start: RaftStart, parts: Appli
     wake: () => replica().schedule(),
     onMembers: () => environment.onMembers(applier.members.membership),
     onSpaces: () => environment.onSpaces?.(),
+    onMetadata: () => environment.onMetadata?.(),
     onAuth() {
       for (const changed of Array.from(replica().authListeners)) changed()
     },

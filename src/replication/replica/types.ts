@@ -33,6 +33,7 @@ import type {
   CommandKind,
   CommandUser,
   FollowRecord,
+  MetadataRecord,
   ShardBounds,
   ShardSplits,
   PeerFrame,
@@ -122,6 +123,8 @@ export type ReplicaEnvironment = {
   readonly onMembers: (membership: Membership) => void
   /** Called when the applied catalogue of spaces has changed. */
   readonly onSpaces?: () => void
+  /** Called when the metadata that data servers follow has changed, once `metadataSince` has been used. */
+  readonly onMetadata?: () => void
   /** Whether the server may hold blobs. Like replicas, they must move before it leaves the cluster. */
   readonly mayHaveFiles?: (server: MemberId) => boolean
   readonly onChange: (change: { role: Role; leader: MemberId | undefined; term: Term }) => void
@@ -205,6 +208,13 @@ export type ReplicaStatus = {
   readonly pendingLeaseAsks: number
 }
 
+/** The records that bring metadata to `index`: all of them, or those written since an earlier index. */
+export type MetadataUpdate = {
+  readonly index: number
+  readonly isSnapshot: boolean
+  readonly records: readonly MetadataRecord[]
+}
+
 export type SnapshotStats = { readonly open: number; readonly done: number; readonly failed: number }
 
 /** Counters and gauges for metrics. */
@@ -271,6 +281,10 @@ export interface Replica {
    * unsubscribe function.
    */
   onJobs(listener: () => void): () => void
+  /** Calls back with the records that bring metadata at the index `since` to the applied index. Never after `close`. */
+  metadataSince(since: number, done: (update: MetadataUpdate) => void): void
+  /** Whether that update may have any records. */
+  hasMetadataSince(since: number): boolean
   /** The cluster's time as this server knows it, or 0 if there is none yet. */
   timeMs(): number
   /** Delivers every applied change to watchers, including changes that arrived in a snapshot. */

@@ -32,6 +32,7 @@ const START: OptionNames<StartOptions> = {
   autoCompaction: true,
   corruptCheckMs: true,
   replaceAfterMs: true,
+  voterCount: true,
   zone: true,
   machine: true,
   cors: true,
@@ -44,6 +45,7 @@ const START: OptionNames<StartOptions> = {
   beginsAsOlder: true,
   witness: true,
   witnessOf: true,
+  metadataWitness: true,
   createLinks: true,
   thread: true,
 }

@@ -6,7 +6,15 @@ import type { Member } from './source.ts'
 import { membersOf } from './source.ts'
 
 /** Options of `Skein.start` that only tests and the lab set. */
-const INTERNAL = new Set(['access', 'listeners', 'beginsAsOlder', 'witness', 'witnessOf', 'createLinks'])
+const INTERNAL = new Set([
+  'access',
+  'listeners',
+  'beginsAsOlder',
+  'witness',
+  'witnessOf',
+  'metadataWitness',
+  'createLinks',
+])
 
 export const START_OPTIONS: readonly Member[] = [
   ...membersOf('cluster/member/', 'ServerOptions'),

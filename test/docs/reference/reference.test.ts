@@ -74,7 +74,8 @@ test('every numeric option states its unit', () => {
 test('every optional setting of the library states its default, and numbers have a unit in their name', () => {
   const lacking = [...START_OPTIONS, ...CONNECT_OPTIONS].filter(
     ({ name, doc, type, isOptional }) =>
-      (isOptional ? !/\bdefault/i.test(doc) : doc === '') || (type === 'number' && !/(?:Ms|Bytes|Cost)$/.test(name)),
+      (isOptional ? !/\bdefault/i.test(doc) : doc === '') ||
+      (type === 'number' && !/(?:Ms|Bytes|Cost|Count)$/.test(name)),
   )
   assert.deepEqual(
     lacking.map(({ name }) => name),

@@ -69,9 +69,9 @@ export const LAB_MUTANTS: readonly Mutant[] = [
     mistake: 'a server takes part without noting that it does, and after a restart would not miss its log',
     edits: [
       {
-        file: 'src/cluster/member/open-member.ts',
-        text: 'return member.identity.change({ founded: true }, serve)',
-        replacement: 'return serve(kept)',
+        file: 'src/cluster/member/metadata/home-events.ts',
+        text: 'return identity.change({ founded: true }, serve)',
+        replacement: 'return serve(prepared)',
       },
     ],
     scenario: 'young',

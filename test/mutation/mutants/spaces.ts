@@ -63,7 +63,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
       {
         file: CHANGES,
         text: 'new Set([...voters, ...learners, ...learnersNext])',
-        replacement: 'new Set([...voters, ...learners, ...learnersNext, ...membersOf(raft.status().config)])',
+        replacement: 'new Set([...voters, ...learners, ...learnersNext, ...raft.status().config.votersOutgoing])',
       },
     ],
     test: { ...LEAVING, name: 'a space created during a server replacement keeps its quorum' },

@@ -126,7 +126,7 @@ export const USERS_MUTANTS: readonly Mutant[] = [
     mistake: 'a server that passes a call on does not say who has shown it a certificate',
     edits: [
       {
-        file: 'src/server/space-routes.ts',
+        file: 'src/server/forwarding.ts',
         text: "return token === undefined ? metadata : new Map([...metadata, ['token', token]])",
         replacement: "return token === undefined ? metadata : new Map([...metadata, ['vouched', token]])",
       },
@@ -139,7 +139,7 @@ export const USERS_MUTANTS: readonly Mutant[] = [
       'a server that passes a call on vouches for the name on the certificate, although the caller has logged in',
     edits: [
       {
-        file: 'src/server/space-routes.ts',
+        file: 'src/server/forwarding.ts',
         text: "if (metadata.has('token') || metadata.has('authorization')) return metadata",
         replacement: '',
       },

@@ -225,8 +225,11 @@ export function memberListMismatch(given: readonly BootstrapMember[], { members 
       const addresses = member.peerUrls.map(addressOfUrl)
       return addresses.length === 0 || addresses.includes(address) ? [] : [`${name} is at ${addresses.join(', ')}`]
     }),
-    ...staying.flatMap(({ name, id }) =>
-      given.some((one) => one.name === name) ? [] : [`${name === '' ? id.toString(16) : name} is a member too`],
+    // Data servers are never in the list of founders.
+    ...staying.flatMap(({ name, id, role }) =>
+      role === 'data' || given.some((one) => one.name === name)
+        ? []
+        : [`${name === '' ? id.toString(16) : name} is a member too`],
     ),
   ]
   if (differences.length === 0) return undefined

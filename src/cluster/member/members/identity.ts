@@ -34,6 +34,8 @@ export type BootstrapInfo = {
   /** The cluster token if this server bootstrapped the cluster, undefined if it joined. */
   readonly token: string | undefined
   readonly joined: boolean
+  /** True for a data server, until a replica of the home group has replaced its metadata feed. */
+  readonly isData?: boolean
   readonly members: readonly InitialMember[]
 }
 
@@ -211,6 +213,7 @@ export function saveIdentity(
     incarnation: identity.incarnation.toString(),
     founded: identity.founded,
     joined: identity.joined,
+    ...(identity.isData === true && { isData: true }),
     ...(identity.token !== undefined && { token: identity.token }),
     address: identity.address,
     // Older Skein versions ignore `hasMoved`.
@@ -296,6 +299,7 @@ function parse(world: World, bytes: Uint8Array, path: string): Result<Identity> 
     incarnation: BigInt(incarnation),
     founded,
     joined,
+    ...(fields.get('isData') === true && { isData: true }),
     token,
     address,
     hasMoved: fields.get('hasMoved') === true,

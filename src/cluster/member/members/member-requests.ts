@@ -1,11 +1,11 @@
 /** Membership requests: list, change, and leader transfer. */
 import type { FailureCode } from '../../../platform/base/index.ts'
-import { err, failure, memberId, ok } from '../../../platform/base/index.ts'
+import { err, failure, LEVELS, memberId, NEWEST_FEATURE, ok } from '../../../platform/base/index.ts'
 import { encodeMemberListResponse } from '../../../protocol/etcd/index.ts'
 import type { MemberChange } from '../../../protocol/wire/index.ts'
 import { encodeMemberChange } from '../../../protocol/wire/index.ts'
-import type { World } from '../../../platform/world/index.ts'
 import { drainMember } from './drain.ts'
+import { isNewCluster } from './initial-feature-level.ts'
 import type { Metadata } from '../metadata/metadata.ts'
 import type { MemberState } from '../member.ts'
 import type { MemberChangeRequest, Requests } from '../requests.ts'
@@ -14,14 +14,9 @@ import type { ServedSpace } from '../served-space.ts'
 
 const UNCERTAIN: ReadonlySet<FailureCode> = new Set(['timed-out', 'outcome-unknown', 'member-not-found'])
 
-export type MemberRequests = Pick<Requests, 'members' | 'changeMembers' | 'moveLeader'>
+export type MemberRequests = Pick<Requests, 'members' | 'changeMembers'>
 
-/** Membership is cluster-wide. `moveLeader` applies to the group of the given space's replica. */
-export function createMemberRequests(
-  member: MemberState,
-  home: Metadata,
-  { replica, copyAt }: Pick<ServedSpace, 'replica' | 'copyAt'>,
-): MemberRequests {
+export function createMemberRequests(member: MemberState, home: Metadata): MemberRequests {
   const { world, settings, directory } = member
   const limit = (deadlineMs: number): number =>
     Math.min(deadlineMs, world.clock.monotonicMs() + settings.requestTimeoutMs)
@@ -34,7 +29,7 @@ export function createMemberRequests(
     },
     changeMembers(ask, session, deadlineMs, done) {
       const change = (told: typeof done): void => {
-        const bytes = encodeMemberChange(changeOf(world, ask))
+        const bytes = encodeMemberChange(changeOf(member, ask))
         checkSession(session, limit(deadlineMs), (stale) => {
           if (stale !== undefined) told(err(stale))
           else home.propose({ kind: 'member', bytes, session, deadlineMs: limit(deadlineMs) }, told)
@@ -49,6 +44,9 @@ export function createMemberRequests(
         const text = `another member has the vote of ${directory.nameOf(ask.id)}, which leaves once its replicas have moved`
         return done(err(failure('config-change-refused', text)))
       }
+      // Servers that join a new cluster at once must not all become voters because they beat its first leader's raise.
+      if (ask.type === 'add' && ask.isJoin && isNewCluster(member))
+        return member.levels.need(NEWEST_FEATURE, deadlineMs, () => change(done))
       if (ask.type !== 'remove') return change(done)
       const wasMember = home.status().membership.members.some(({ id }) => id === ask.id)
       return drainMember(member, home, ask.id, deadlineMs, (cleared) => {
@@ -62,7 +60,7 @@ export function createMemberRequests(
             result.error.code === 'member-not-found' &&
             home.status().membership.removed.has(ask.id)
           ) {
-            const body = encodeMemberListResponse({ members: directory.list() })
+            const body = encodeMemberListResponse({ members: directory.list().filter(({ isData }) => isData !== true) })
             return done(ok({ body, revision: home.status().revision }))
           }
           // The removal definitely failed, so cancel the drain.
@@ -71,29 +69,40 @@ export function createMemberRequests(
         })
       })
     },
-    moveLeader(to, deadlineMs, done) {
-      const { role, config } = replica.status()
-      const next = copyAt(to)
-      if (role !== 'leader')
-        done(err(failure('not-leader', `${settings.name} does not lead: ask the leader to hand over`)))
-      else if (next !== undefined && config.voters.includes(next))
-        replica.transferLeadership(next, limit(deadlineMs), done)
-      else
-        done(
-          err(
-            failure('invalid-request', `member ${to.toString(16)} is no voter here`, {
-              etcd: 'ErrBadLeaderTransferee',
-            }),
-          ),
-        )
-    },
+  }
+}
+
+/** Creates the request that transfers the leadership of a space's group. */
+export function createMoveLeader(
+  { world, settings }: MemberState,
+  { replica, copyAt }: Pick<ServedSpace, 'replica' | 'copyAt'>,
+): Requests['moveLeader'] {
+  const limit = (deadlineMs: number): number =>
+    Math.min(deadlineMs, world.clock.monotonicMs() + settings.requestTimeoutMs)
+  return (to, deadlineMs, done) => {
+    const { role, config } = replica.status()
+    const next = copyAt(to)
+    if (role !== 'leader')
+      done(err(failure('not-leader', `${settings.name} does not lead: ask the leader to hand over`)))
+    else if (next !== undefined && config.voters.includes(next))
+      replica.transferLeadership(next, limit(deadlineMs), done)
+    else
+      done(
+        err(
+          failure('invalid-request', `member ${to.toString(16)} is no voter here`, {
+            etcd: 'ErrBadLeaderTransferee',
+          }),
+        ),
+      )
   }
 }
 
 /** Builds the membership change for a request. A new member gets a random id. */
-function changeOf(world: World, ask: MemberChangeRequest): MemberChange {
+function changeOf({ world, settings, levels }: MemberState, ask: MemberChangeRequest): MemberChange {
   if (ask.type !== 'add') return ask
   const random = world.random.bytes(8)
   const drawn = new DataView(random.buffer, random.byteOffset).getBigUint64(0)
-  return { ...ask, id: memberId(drawn === 0n ? 1n : drawn) }
+  const id = memberId(drawn === 0n ? 1n : drawn)
+  const mayBeData = ask.isJoin && !ask.isLearner && ask.replaces === undefined && levels.current >= LEVELS.dataServers
+  return mayBeData ? { type: 'join', id, peerUrls: ask.peerUrls, voters: settings.voters } : { ...ask, id }
 }

@@ -16,13 +16,15 @@ export function linksHandlers(member: () => MemberState): LinksHandlers {
   const away = new Set<MemberId>()
   return {
     onFrame(from, _lane, bytes) {
-      const { transport, stopper, groups, levels, listener, clocks, pastExchange } = member()
+      const { transport, stopper, groups, levels, listener, clocks, pastExchange, feedSource, dataServer } = member()
       const frame = transport.decode(from, bytes)
       if (frame?.type === 'stopping') stopper.peerStops(from)
       else if (frame?.type === 'spaces' || frame?.type === 'causal') listener().onFrame(from, frame)
       else if (frame?.type === 'version') levels.heardVersion(from, frame.version)
       else if (frame?.type === 'clock') clocks.heard(from, frame.wallMs)
       else if (frame?.type === 'pastKnown' || frame?.type === 'pastEvents') pastExchange.onFrame(from, frame)
+      else if (frame?.type === 'metadataRequest') feedSource.onRequest(from, frame)
+      else if (frame?.type === 'metadataRecords' || frame?.type === 'metadataReply') dataServer?.onFrame(from, frame)
       else if (frame !== undefined) groups.onFrame(from, frame)
     },
     onUp(peer, lane, protocol) {
@@ -38,6 +40,7 @@ export function linksHandlers(member: () => MemberState): LinksHandlers {
       listener().onUp(peer, lane)
       if (lane !== 'control') return
       clocks.onUp(peer)
+      member().dataServer?.wake()
       pastExchange.onUp(peer, protocol)
       if (away.delete(peer) || directory.peers.length <= MAX_PEERS_WITH_FIRST_EVENTS)
         past.record({ type: 'back', server: directory.nameOf(peer) })
@@ -48,6 +51,7 @@ export function linksHandlers(member: () => MemberState): LinksHandlers {
       groups.onPeerDown(peer, lane)
       listener().onDown(peer, lane)
       if (lane !== 'control') return
+      member().dataServer?.onDown(peer)
       pastExchange.onDown(peer)
       away.add(peer)
       past.record({ type: 'away', server: directory.nameOf(peer), sinceMs: heardMs })

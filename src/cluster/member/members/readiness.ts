@@ -7,8 +7,8 @@
  *
  * No server is ready while the cluster mirrors an etcd for a migration, because it then rejects all clients.
  */
-import type { Replica } from '../../../replication/replica/index.ts'
 import type { World } from '../../../platform/world/index.ts'
+import type { Metadata } from '../metadata/metadata.ts'
 import type { Settings } from '../options.ts'
 
 /**
@@ -34,7 +34,7 @@ export function createReadiness(
   world: World,
   { requestTimeoutMs, electionTimeoutMs }: Pick<Settings, 'requestTimeoutMs' | 'electionTimeoutMs'>,
   isJoining: () => boolean,
-  replica: Pick<Replica, 'status' | 'linearizable' | 'refusalOfClients' | 'clusterRestore'>,
+  replica: Pick<Metadata, 'status' | 'linearizable' | 'refusalOfClients' | 'clusterRestore'>,
 ): Readiness {
   const recentMs = RECENT * electionTimeoutMs
   /** Start time of the readiness check (a linearizable read) that is in flight, if any. */

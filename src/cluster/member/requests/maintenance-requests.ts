@@ -1,6 +1,7 @@
 /** Maintenance requests: disk usage, defragmentation, backups, hashes, readiness and feature levels. */
 import { err, failure, LEVELS, NEWEST_FEATURE, ok } from '../../../platform/base/index.ts'
 import { openBackup, openEtcdSnapshot, settingsOf } from '../../../replication/replica/index.ts'
+import type { FollowRecord } from '../../../protocol/wire/index.ts'
 import type { MemberState } from '../member.ts'
 import type { Readiness } from '../members/readiness.ts'
 import type { Requests } from '../requests.ts'
@@ -9,52 +10,42 @@ import type { ServedSpace } from '../served-space.ts'
 export type MaintenanceRequests = Pick<
   Requests,
   | 'alarms'
-  | 'storage'
-  | 'isDiskFull'
   | 'whenOldVersionsRemoved'
-  | 'defragment'
   | 'backup'
   | 'hashKeys'
   | 'problem'
-  | 'commonLevel'
-  | 'lacks'
   | 'timeOfChanges'
-  | 'keepsHolders'
-  | 'finishUpgrade'
   | 'refusalOfClients'
   | 'clusterRestore'
   | 'following'
-  | 'lacksFollowing'
 >
 
 const UNFINISHED_RESTORE = failure('invalid-request', 'the cluster cannot be backed up until its restore is complete')
 
-export function createMaintenanceRequests(
-  { world, settings, storage, self, levels, metadata }: MemberState,
-  { clusterId, space: number, replica }: ServedSpace,
-  readiness: Readiness,
-): MaintenanceRequests {
+/** The maintenance requests that concern the server, not a replica. */
+export function createServerMaintenance({
+  world,
+  storage,
+  levels,
+}: MemberState): Pick<
+  Requests,
+  | 'storage'
+  | 'isDiskFull'
+  | 'defragment'
+  | 'commonLevel'
+  | 'lacks'
+  | 'keepsHolders'
+  | 'finishUpgrade'
+  | 'lacksFollowing'
+> {
   const { engine } = storage
   return {
-    alarms: () => replica.alarms(),
     storage: () => storage.sizes(),
     isDiskFull: () => storage.isFull(),
-    whenOldVersionsRemoved: (revision, callback) => replica.whenOldVersionsRemoved(revision, callback),
-    hashKeys: (kind, revision, done) => replica.hashKeys(kind, revision, done),
-    problem: (part) => readiness.problem(part),
-    refusalOfClients: () => replica.refusalOfClients(),
-    clusterRestore: () => replica.clusterRestore(),
-    following() {
-      const record = replica.following()
-      if (record === undefined || record.phase === 'open') return undefined
-      const ageMs = (ms: number): number => (ms === 0 ? 0 : Math.max(0, Math.round(replica.timeMs() - ms)))
-      return { record, lastsMs: ageMs(record.sinceMs), silentMs: ageMs(record.heardMs) }
-    },
     lacksFollowing: () => (levels.current >= LEVELS.follow ? undefined : levels.lacking('follow')),
     commonLevel: () => levels.common,
     lacks: (name) => (levels.current >= LEVELS[name] ? undefined : levels.lacking(name)),
     keepsHolders: () => levels.current >= LEVELS.times,
-    timeOfChanges: () => (levels.current >= LEVELS.times ? ok(replica.timeMs()) : err(levels.lacking('times'))),
     finishUpgrade: (deadlineMs, done) => levels.need(NEWEST_FEATURE, deadlineMs, done),
     defragment(done) {
       const before = engine.stats().diskBytes
@@ -64,6 +55,24 @@ export function createMaintenanceRequests(
         done(result)
       })
     },
+  }
+}
+
+export function createMaintenanceRequests(
+  { world, settings, storage, self, levels, metadata }: MemberState,
+  { clusterId, space: number, replica }: ServedSpace,
+  readiness: Readiness,
+): MaintenanceRequests {
+  const { engine } = storage
+  return {
+    alarms: () => replica.alarms(),
+    whenOldVersionsRemoved: (revision, callback) => replica.whenOldVersionsRemoved(revision, callback),
+    hashKeys: (kind, revision, done) => replica.hashKeys(kind, revision, done),
+    problem: (part) => readiness.problem(part),
+    refusalOfClients: () => replica.refusalOfClients(),
+    clusterRestore: () => replica.clusterRestore(),
+    following: () => followingOf(replica.following(), () => replica.timeMs()),
+    timeOfChanges: () => (levels.current >= LEVELS.times ? ok(replica.timeMs()) : err(levels.lacking('times'))),
     backup(format, done) {
       // Wait for partly applied writes to finish, or the backup would restore them half done.
       const open = (): void =>
@@ -93,4 +102,10 @@ export function createMaintenanceRequests(
       replica.linearizable(world.clock.monotonicMs() + settings.requestTimeoutMs, open)
     },
   }
+}
+
+export function followingOf(record: FollowRecord | undefined, timeMs: () => number): ReturnType<Requests['following']> {
+  if (record === undefined || record.phase === 'open') return undefined
+  const ageMs = (ms: number): number => (ms === 0 ? 0 : Math.max(0, Math.round(timeMs() - ms)))
+  return { record, lastsMs: ageMs(record.sinceMs), silentMs: ageMs(record.heardMs) }
 }

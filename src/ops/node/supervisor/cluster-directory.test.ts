@@ -124,6 +124,20 @@ test('servers whose cluster.json is gone are not taken for a new cluster', async
   await assert.rejects(openClusterDirectory(world, path, nothing), code('data-mismatch', /has no cluster: it has S1/))
 })
 
+test('only the voters found a large cluster, and an existing cluster keeps its founders', async () => {
+  for (const [voters, founders, format] of [
+    [5, 5, 2],
+    [8, undefined, 1],
+  ] as const) {
+    const path = join(temporary.path, `voters-${voters}`)
+    ;(await opened(path, { servers: 8, voters, port: undefined })).release()
+    const again = await opened(path, { ...nothing, voters: 3 })
+    again.release()
+    assert.equal(again.founders, founders)
+    assert.match(readFileSync(join(path, 'cluster.json'), 'utf8'), new RegExp(`"format": ${format},`))
+  }
+})
+
 test('an invalid cluster.json is rejected and the lock released', async () => {
   const path = join(temporary.path, 'damaged')
   mkdirSync(path)
@@ -132,7 +146,7 @@ test('an invalid cluster.json is rejected and the lock released', async () => {
     ['null', 'data-mismatch'],
     ['{"format":1,"servers":0,"port":7701,"token":""}', 'data-mismatch'],
     ['{"format":1,"servers":3,"port":70000,"token":""}', 'data-mismatch'],
-    ['{"format":2}', 'data-newer'],
+    ['{"format":3}', 'data-newer'],
   ]
   for (const [content, expected] of cases) {
     writeFileSync(join(path, 'cluster.json'), content)

@@ -15,10 +15,12 @@ import { fileText, isLockFile } from '../../../platform/world/node/index.ts'
 
 export const DEFAULT_PORT = 7701
 export const DEFAULT_SERVERS = 5
-export const MAX_SERVERS = 15
+export const MAX_SERVERS = 64
 
 export type ClusterFile = {
   readonly servers: number
+  /** How many of the servers bootstrapped the cluster, if not all. The others joined it as data servers. */
+  readonly founders?: number
   /** The port of the first server, S1. The others use the following ports. */
   readonly port: number
   /** The cluster token, which distinguishes clusters with the same server names. */
@@ -41,7 +43,8 @@ export type ClusterDirectory = ClusterFile & {
 
 const FILE = 'cluster.json'
 const KEY_FILE = 'cluster-key'
-const FORMAT = 1
+/** Format 2 has `founders`. Without that field the file keeps format 1, which earlier releases read. */
+const FORMAT = 2
 /**
  * Files that may be in a directory where a new cluster is created: leftovers of an interrupted first start, and
  * `lost+found`.
@@ -85,7 +88,7 @@ export function readClusterFile(directory: string): ClusterFile | undefined {
   } catch {
     refuse('data-mismatch', `${path} is not JSON`, 'Restore it from a backup, or choose another --data.')
   }
-  const { format, servers, port, token } = fields
+  const { format, servers, founders, port, token } = fields
   if (typeof format === 'number' && format > FORMAT) {
     refuse('data-newer', `${path} has format ${format}; this version knows up to ${FORMAT}`)
   }
@@ -98,7 +101,7 @@ export function readClusterFile(directory: string): ClusterFile | undefined {
       'Restore it from a backup, or choose another --data.',
     )
   }
-  return { servers, port, token }
+  return { servers, ...(whole(founders, servers) && { founders }), port, token }
 }
 
 /**
@@ -111,6 +114,8 @@ export async function openClusterDirectory(
   wanted: {
     readonly servers: number | undefined
     readonly port: number | undefined
+    /** The most servers that bootstrap a new cluster. Default: all. */
+    readonly voters?: number
     /** The cluster key for a new cluster. Random if omitted. */
     readonly key?: Uint8Array | undefined
   },
@@ -129,11 +134,7 @@ export async function openClusterDirectory(
         `Leave out --servers, or choose another directory: --data ${quote(`${directory.replace(/\/+$/, '')}-${wanted.servers}`)}`,
       )
     }
-    const cluster: ClusterFile = {
-      servers: before?.servers ?? wanted.servers ?? DEFAULT_SERVERS,
-      port: wanted.port ?? before?.port ?? DEFAULT_PORT,
-      token: before?.token ?? toHex(randomBytes(16)),
-    }
+    const cluster = before === undefined ? newCluster(wanted) : { ...before, port: wanted.port ?? before.port }
     const keyFile = join(directory, KEY_FILE)
     let madeKey = false
     const save: ClusterDirectory['save'] = async () => {
@@ -145,7 +146,7 @@ export async function openClusterDirectory(
         madeKey = true
       }
       if (before?.port !== cluster.port) {
-        const json = `${JSON.stringify({ format: FORMAT, ...cluster }, undefined, 2)}\n`
+        const json = `${JSON.stringify({ format: cluster.founders === undefined ? 1 : FORMAT, ...cluster }, undefined, 2)}\n`
         await completed<void>((done) => disk.replace(join(directory, FILE), [utf8(json)], done))
       }
       return { lostKey: madeKey && before !== undefined }
@@ -168,6 +169,11 @@ export async function openClusterDirectory(
     lock.release()
     throw error
   }
+}
+
+function newCluster(wanted: Parameters<typeof openClusterDirectory>[2]): ClusterFile {
+  const { servers = DEFAULT_SERVERS, voters = servers, port = DEFAULT_PORT } = wanted
+  return { servers, ...(voters < servers && { founders: voters }), port, token: toHex(randomBytes(16)) }
 }
 
 /** Deletes a cluster directory if it contains nothing but lock files. */

@@ -36,6 +36,8 @@ export type SupervisorOptions = {
   readonly servers: readonly ServerOptions[]
   /** Addresses of a running cluster to join. If omitted, the servers bootstrap a new cluster. */
   readonly join?: readonly string[]
+  /** How many of the servers bootstrap the cluster. The others join them. Default: all. */
+  readonly founders?: number | undefined
   readonly directory: string
   readonly keyFile: string
   readonly token: string
@@ -71,6 +73,8 @@ const ELECTION_TIMEOUT_MS = 500
  * How long a server may take to stop before it gets SIGKILL: the supervisor promises to stop all within two seconds.
  */
 const STOP_MS = 1_800
+/** Data servers start in batches: dozens of starting processes would starve the voters of CPU time. */
+const JOINING_AT_ONCE = 5
 
 export function createSupervisor(options: SupervisorOptions): Supervisor {
   const { script, directory } = options
@@ -90,6 +94,16 @@ export function createSupervisor(options: SupervisorOptions): Supervisor {
         else options.onDown(slot.name, how, code === EXIT_REMOVED)
       },
     })
+  }
+
+  const startSome = async (some: readonly Supervised[]): Promise<NotStarted[]> => {
+    const ends = some.map(async (slot) =>
+      start(slot).then(
+        () => [],
+        (error: unknown): NotStarted[] => [{ name: slot.name, error: error as SkeinError }],
+      ),
+    )
+    return (await Promise.all(ends)).flat()
   }
 
   const find = (name: string): Supervised => {
@@ -124,15 +138,11 @@ export function createSupervisor(options: SupervisorOptions): Supervisor {
       return slots.map(({ name, address, state, child }) => ({ name, address, state, pid: child?.pid }))
     },
     async startAll() {
-      const ends = await Promise.all(
-        slots.map(async (slot) =>
-          start(slot).then(
-            () => [],
-            (error: unknown): NotStarted[] => [{ name: slot.name, error: error as SkeinError }],
-          ),
-        ),
-      )
-      return ends.flat()
+      const { founders = slots.length } = options
+      const missing = await startSome(slots.slice(0, founders))
+      for (let at = founders; at < slots.length; at += JOINING_AT_ONCE)
+        missing.push(...(await startSome(slots.slice(at, at + JOINING_AT_ONCE))))
+      return missing
     },
     kill: async (name) =>
       inTurn(name, async (slot) => {
@@ -167,12 +177,15 @@ export function createSupervisor(options: SupervisorOptions): Supervisor {
 
 function argsOf(options: SupervisorOptions, { name, address, more: own = [] }: ServerOptions): string[] {
   const { servers, directory, keyFile, token, logLevel, more } = options
-  const cluster = servers.map((server) => `${server.name}=${server.address}`).join(',')
+  const founders = servers.slice(0, options.founders)
+  const isFounder = founders.some((server) => server.name === name)
+  const others = options.join ?? (isFounder ? undefined : founders.map((server) => server.address))
+  const cluster = founders.map((server) => `${server.name}=${server.address}`).join(',')
   const named = {
     name,
     data: join(directory, name),
     listen: address,
-    ...(options.join === undefined ? { cluster } : { join: options.join.join(',') }),
+    ...(others === undefined ? { cluster } : { join: others.join(',') }),
     'cluster-key-file': keyFile,
     'cluster-token': token,
     'log-level': logLevel,

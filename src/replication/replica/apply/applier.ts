@@ -32,11 +32,13 @@ import type { Members } from '../members/members.ts'
 import { createMembers } from '../members/members.ts'
 import type { VersionGcScheduler } from '../maintenance/version-gc-scheduler.ts'
 import { createVersionGcScheduler } from '../maintenance/version-gc-scheduler.ts'
+import type { MetadataJournal } from '../metadata-journal.ts'
+import { createMetadataJournal } from '../metadata-journal.ts'
 import type { Position } from '../metadata-records.ts'
 import { readPosition, readTime, readU64, recordEnd, recordKey, u64, writePosition } from '../metadata-records.ts'
 import type { ClusterTime } from '../cluster-time.ts'
 import { createClusterTime } from '../cluster-time.ts'
-import type { Answer, ReplicaEnvironment, ReplicaOptions, ReplicaStats } from '../types.ts'
+import type { Answer, Replica, ReplicaEnvironment, ReplicaOptions, ReplicaStats } from '../types.ts'
 import type { DedupWindows } from '../proposals/dedup-window.ts'
 import { createDedupWindows } from '../proposals/dedup-window.ts'
 
@@ -74,6 +76,8 @@ export type ApplierHandlers = {
    * snapshot install.
    */
   readonly onAuth: () => void
+  /** Called after the metadata has changed, once `metadataSince` has been used. */
+  readonly onMetadata: () => void
   /** Called after applying entries that changed this shard's split state, and after a snapshot install. */
   readonly onCuts: () => void
   /** Called once a restore from backup has been applied. The restored leases were not announced by `onLease`. */
@@ -111,6 +115,9 @@ export interface Applier {
   isWhole(): boolean
   /** Calls back as soon as no write is partly applied; never after `close`. */
   whenWhole(callback: () => void): void
+  /** See `Replica`. */
+  readonly metadataSince: Replica['metadataSince']
+  readonly hasMetadataSince: Replica['hasMetadataSince']
   readonly oldVersions: Pick<VersionGcScheduler, 'whenRemoved'>
   /** Installs a received Raft snapshot. `done` is called once it is durable. */
   restore(staged: EngineRestore, meta: SnapshotMeta, done: () => void): void
@@ -132,6 +139,8 @@ type ApplierState = AppliedState & {
   readonly sliceSeconds: Histogram
   /** The Raft term and membership configuration at the applied index. */
   position: Position
+  /** Started by the first request of a data server, so that other replicas pay nothing for it. */
+  journal: MetadataJournal | undefined
   committed: LogIndex
   /** Committed entries read back from the WAL, because the Raft core had dropped them from memory. */
   fetched: readonly Entry[] | undefined
@@ -206,10 +215,9 @@ export function createApplier(
     },
     slice: () => slice(state),
     isWhole: () => state.store.isWhole(),
-    whenWhole(callback) {
-      state.consistencyWaiters = [...state.consistencyWaiters, callback]
-      if (!state.isRestoring) notifyConsistent(state)
-    },
+    whenWhole: (callback) => whenWhole(state, callback),
+    metadataSince: (since, done) => metadataSince(state, since, done),
+    hasMetadataSince: (since) => state.journal?.hasSince(since) ?? true,
     restore: (staged, meta, done) => restore(state, staged, meta, done),
     close() {
       state.isClosed = true
@@ -274,6 +282,7 @@ function openState(
     logCompaction: createLogCompaction(options),
     sliceSeconds: new Histogram(SLICE_BOUNDS),
     appliedIndex: start.applied,
+    journal: undefined,
     committed: start.applied,
     fetched: undefined,
     isFetching: false,
@@ -380,7 +389,8 @@ function applyEntries(state: ApplierState, entries: readonly Entry[]): void {
   // How many log entries fit in a time slice is known only afterwards, so the engine asks for the applied index at the
   // batch's end.
   const indexAfter = (): LogIndex => entries[batch.count - 1]?.index ?? state.appliedIndex
-  environment.engine.applyBatch(options.group, indexAfter, (writer) => {
+  environment.engine.applyBatch(options.group, indexAfter, (plain) => {
+    const writer = state.journal?.observe(plain) ?? plain
     batch = applyBatch(state, entries, { writer, left: options.stepsPerSlice ?? STEPS_PER_SLICE }, answers)
     state.store.saveCount(writer)
     for (const changed of state.windows.takeChanged()) {
@@ -394,6 +404,7 @@ function applyEntries(state: ApplierState, entries: readonly Entry[]): void {
     writePosition(writer, options.space, state.position)
   })
   state.appliedIndex = indexAfter()
+  const hasMetadata = state.store.isWhole() && state.journal?.commit(state.appliedIndex) === true
   state.sliceSeconds.observe((world.clock.monotonicMs() - startMs) / 1000)
   if (batch.count === 0) return
   const { term, config } = state.position
@@ -406,6 +417,7 @@ function applyEntries(state: ApplierState, entries: readonly Entry[]): void {
   if (batch.config !== configBefore) handlers.onMembers()
   if (state.catalogue.spaces !== spacesBefore) handlers.onSpaces()
   if (state.auth !== auth || auth.changes !== authBefore) handlers.onAuth()
+  if (hasMetadata) handlers.onMetadata()
   if (state.store !== store) handlers.onRestored()
   if (state.cuts !== cutsBefore) handlers.onCuts()
 }
@@ -462,6 +474,21 @@ function rollBackIncompleteWrite(state: ApplierState): void {
   handlers.wake()
 }
 
+function whenWhole(state: ApplierState, callback: () => void): void {
+  state.consistencyWaiters = [...state.consistencyWaiters, callback]
+  if (!state.isRestoring) notifyConsistent(state)
+}
+
+function metadataSince(state: ApplierState, since: number, done: Parameters<Replica['metadataSince']>[1]): void {
+  const read = (): void => {
+    state.journal ??= createMetadataJournal(state.environment.engine, state.options.space, state.appliedIndex)
+    done(state.journal.since(since, state.appliedIndex))
+  }
+  // A partly applied entry leaves the metadata between two indexes, unless the journal shows that it wrote none.
+  if (state.isRestoring || state.journal?.isDirty() !== false) whenWhole(state, read)
+  else read()
+}
+
 function notifyConsistent(state: ApplierState): void {
   if (state.consistencyWaiters.length === 0 || !state.store.isWhole()) return
   const waiting = state.consistencyWaiters
@@ -496,6 +523,7 @@ function restore(state: ApplierState, staged: EngineRestore, meta: SnapshotMeta,
     state.members.load(engine, stored.config)
     state.logCompaction.clear()
     state.fetched = undefined
+    state.journal = undefined
     state.isRestoring = false
     notifyConsistent(state)
     state.oldVersions.notifyWaiters()
@@ -504,6 +532,7 @@ function restore(state: ApplierState, staged: EngineRestore, meta: SnapshotMeta,
     handlers.onMembers()
     handlers.onSpaces()
     handlers.onAuth()
+    handlers.onMetadata()
     handlers.onCuts()
     handlers.wake()
   })

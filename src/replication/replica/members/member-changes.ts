@@ -10,7 +10,6 @@
 import type { Failure, MemberId, Result } from '../../../platform/base/index.ts'
 import { err, failure, MAX_SUPPORTED_LEVEL } from '../../../platform/base/index.ts'
 import type { Proposed, Raft, RaftInput, RaftStatus } from '../../../raft/index.ts'
-import { membersOf } from '../../../raft/index.ts'
 import type { Command, SpaceChange, SpaceReplica } from '../../../protocol/wire/index.ts'
 import {
   decodeCommand,
@@ -20,7 +19,7 @@ import {
 } from '../../../protocol/wire/index.ts'
 import type { Applier } from '../apply/applier.ts'
 import type { Health } from './member-rules.ts'
-import { nextMemberStep, planChange } from './member-rules.ts'
+import { nextMemberStep, planChange, serversOf } from './member-rules.ts'
 import type { ReplicaEnvironment } from '../types.ts'
 import type { PendingRequests } from '../proposals/pending-requests.ts'
 
@@ -109,7 +108,9 @@ export function createMemberChanges(context: MemberChangesContext): MemberChange
    * start.
    */
   const mayBeHeard = ({ config }: RaftStatus, level: number): boolean =>
-    membersOf(config).every((id) => id === self || (context.levelOf(id) ?? 0) >= level || !context.hasReportedLevel(id))
+    serversOf(applier.members, config).every(
+      (id) => id === self || (context.levelOf(id) ?? 0) >= level || !context.hasReportedLevel(id),
+    )
 
   /** Whether this leader has applied every catalogue change in its log, and so knows where all replicas are placed. */
   const knowsCatalogue = (): boolean =>
@@ -181,7 +182,10 @@ export function createMemberChanges(context: MemberChangesContext): MemberChange
       const { voters, learners, learnersNext } = raft.status().config
       const staying = new Set([...voters, ...learners, ...learnersNext])
       const listed = new Set(applier.catalogue.spaces.flatMap(({ copies }) => copies.map(({ id }) => id)))
-      const gone = replicasIn(change.value).find(({ id, server }) => !listed.has(id) && !staying.has(server))
+      const isData = (server: MemberId): boolean => applier.members.records.get(server)?.kind === 'data'
+      const gone = replicasIn(change.value).find(
+        ({ id, server }) => !listed.has(id) && !staying.has(server) && !isData(server),
+      )
       if (gone === undefined) return undefined
       return failure('member-not-found', `member ${gone.server.toString(16)} was to get a replica, and has just left`)
     },

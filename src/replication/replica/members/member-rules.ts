@@ -12,10 +12,12 @@ import type { Config, ConfigChange, PeerProgress } from '../../../raft/index.ts'
 import { membersOf } from '../../../raft/index.ts'
 import type { MemberChange, MemberRecord } from '../../../protocol/wire/index.ts'
 
-/** Limits on permanent learners (as in etcd 3.4), concurrently joining members, and total members. */
+/** Limits on permanent learners (as in etcd 3.4), concurrently joining members, and home servers. */
 export const MAX_LEARNERS = 1
 export const MAX_JOINING = 4
 export const MAX_MEMBERS = 32
+/** The limit on home and data servers together. Every server still connects to every other. */
+export const MAX_SERVERS = 64
 /** Fraction of the leader's durable log that a learner needs for promotion: etcd's `readyPercent`. */
 const READY_FRACTION = 0.9
 
@@ -55,6 +57,10 @@ export function planChange(change: MemberChange, known: KnownMembers, health: He
   const same: ConfigChange = { voters, learners }
   if (change.type === 'bootstrap')
     return err(failure('protocol-error', 'a cluster that has begun cannot be begun again'))
+  if (change.type === 'join' && countVoting(known, health.config) < change.voters)
+    return planChange({ ...change, type: 'add', isLearner: false, replaces: undefined }, known, health)
+  if (change.type === 'join' || (change.type === 'add' && replacesNoVoter(change, known)))
+    return checkDataServer(change, known, health.config) ?? ok(same)
   if (change.type === 'add') {
     const refused = checkAdd(change, known, health)
     return refused ?? ok({ voters, learners: [...learners, change.id] })
@@ -66,7 +72,7 @@ export function planChange(change: MemberChange, known: KnownMembers, health: He
   const record = known.records.get(id)
   // Removal of a replica that was never added. Record its id as removed: a delayed proposal to add it may still arrive.
   if (change.type === 'remove' && record === undefined && health.isOfCopies && !known.removed.has(id)) return ok(same)
-  if (record === undefined || !isMember(health.config, id))
+  if (record === undefined || (record.kind !== 'data' && !isMember(health.config, id)))
     return err(failure('member-not-found', `there is no member ${hex(id)}`))
   switch (change.type) {
     case 'remove':
@@ -79,6 +85,14 @@ export function planChange(change: MemberChange, known: KnownMembers, health: He
       return checkPeerUrls(change.peerUrls, id, known, health.config) ?? ok(same)
     case 'promote':
       return promote(id, record, known, health)
+    case 'enlist':
+      if (record.kind !== 'data' || record.leaves)
+        return err(failure('member-exists', `${hex(id)} is no data server that stays`))
+      if (membersOf(health.config).length >= MAX_MEMBERS)
+        return err(failure('too-many-learners', `the cluster has ${MAX_MEMBERS} home servers, which is the limit`))
+      return ok({ voters, learners: [...learners, id] })
+    case 'seat':
+      return seat(change, record, known, health)
     case 'publish':
       if (record.instance !== undefined && !equalBytes(record.instance, change.instance))
         return err(failure('wrong-instance', `member ${hex(id)} has another instance id than before`))
@@ -86,6 +100,68 @@ export function planChange(change: MemberChange, known: KnownMembers, health: He
     default:
       return change satisfies never
   }
+}
+
+/** The voters, and the joining members that will add a vote. */
+function countVoting({ records }: KnownMembers, { voters }: Config): number {
+  const adding = [...records].filter(([id, one]) => one.joining && one.replaces === undefined && !voters.includes(id))
+  return voters.length + adding.length
+}
+
+/** The replacement of a data server or a standby is a data server. */
+const replacesNoVoter = ({ replaces }: Extract<MemberChange, { type: 'add' }>, { records }: KnownMembers): boolean =>
+  replaces !== undefined && records.get(replaces)?.kind !== undefined
+
+/** A data server affects no quorum, so it may join while voters are down. */
+function checkDataServer(
+  {
+    id,
+    peerUrls,
+    replaces,
+  }: Pick<MemberRecord, 'peerUrls'> & { readonly id: MemberId; readonly replaces?: MemberId | undefined },
+  known: KnownMembers,
+  config: Config,
+): Result<never> | undefined {
+  const { records, removed } = known
+  if (records.has(id) || removed.has(id))
+    return err(failure('member-exists', `member ${hex(id)} is there, or has been`))
+  if (replaces !== undefined && isLeaving(replaces, known, config))
+    return err(
+      failure('member-exists', `${hex(replaces)} has been replaced already, and leaves once its replicas have moved`),
+    )
+  if (replaces === undefined && records.size >= MAX_SERVERS)
+    return err(failure('invalid-request', `the cluster has ${MAX_SERVERS} servers, which is the limit`))
+  return checkPeerUrls(peerUrls, replaces ?? id, known, config)
+}
+
+/**
+ * Gives a standby a vote. One that it takes over moves in a single joint change, so the quorum is never weaker than
+ * before. The proposal may be old, so its reason is checked again.
+ */
+function seat(
+  { id, replaces, voters: wanted }: Extract<MemberChange, { type: 'seat' }>,
+  record: MemberRecord,
+  known: KnownMembers,
+  health: Health,
+): Result<ConfigChange> {
+  const { config, isActive } = health
+  const isNeeded =
+    replaces === undefined
+      ? countVoting(known, config) < wanted
+      : config.voters.includes(replaces) &&
+        !isActive(replaces) &&
+        [...known.records].every(([one, other]) => other.replaces !== replaces && (one !== replaces || !other.joining))
+  if (record.kind !== 'standby' || record.leaves || !isNeeded)
+    return err(failure('not-a-learner', `member ${hex(id)} is no standby whose vote is needed`))
+  const rejection = checkPromotable(id, { ...record, replaces }, health)
+  if (rejection !== undefined) return err(rejection)
+  const { voters, learners } = afterPromotion(id, { ...record, replaces }, config)
+  return ok({ voters, learners: replaces === undefined ? learners : [...learners, replaces] })
+}
+
+/** The ids of all servers, which must all support the cluster's feature level. */
+export function serversOf({ records }: Pick<KnownMembers, 'records'>, config: Config): readonly MemberId[] {
+  return [...membersOf(config), ...[...records].flatMap(([id, { kind }]) => (kind === 'data' ? [id] : []))]
 }
 
 /** A membership change that the leader makes automatically for a joining or leaving member. */
@@ -138,11 +214,15 @@ function checkAdd(
   const all = [...records.values()]
   const joining = all.filter((record) => record.joining).length
   const learners = health.config.learners.filter(
-    (one) => !records.get(one)?.joining && !isLeaving(one, known, health.config),
+    (one) =>
+      !records.get(one)?.joining && records.get(one)?.kind === undefined && !isLeaving(one, known, health.config),
   )
   if (isLearner && learners.length >= MAX_LEARNERS)
     return err(failure('too-many-learners', `the cluster has ${MAX_LEARNERS} learner, which is the limit`))
-  if ((!isLearner && joining >= MAX_JOINING) || records.size >= MAX_MEMBERS)
+  const isFull =
+    all.filter(({ kind }) => kind !== 'data').length >= MAX_MEMBERS ||
+    (replaces === undefined && records.size >= MAX_SERVERS)
+  if ((!isLearner && joining >= MAX_JOINING) || isFull)
     return err(
       failure('too-many-learners', `at most ${MAX_JOINING} members may join at a time, and ${MAX_MEMBERS} be in all`),
     )
@@ -237,7 +317,7 @@ function checkRemove(
  * longer read its own log.
  */
 function checkLevelRaise(level: number, known: KnownMembers, { config, levelOf }: Health): Result<never> | undefined {
-  const behind = membersOf(config).filter((id) => (levelOf(id) ?? -1) < level)
+  const behind = serversOf(known, config).filter((id) => (levelOf(id) ?? -1) < level)
   if (behind.length === 0) return undefined
   const servers = behind.map((id) => ({
     name: known.records.get(id)?.name || hex(id),
@@ -270,6 +350,10 @@ function promote(id: MemberId, record: MemberRecord, known: KnownMembers, health
     const text = `another member has the vote of ${hex(id)}, which leaves once its replicas have moved`
     return err(failure('config-change-refused', text))
   }
+  if (record.kind === 'data')
+    return err(
+      failure('not-a-learner', `member ${hex(id)} is a data server: the leader promotes one when a voter is missing`),
+    )
   const votes = config.voters.includes(id)
   if (votes && !record.joining) return err(failure('not-a-learner', `member ${hex(id)} votes already`))
   const rejection = votes ? undefined : checkPromotable(id, record, health)

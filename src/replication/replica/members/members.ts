@@ -1,6 +1,7 @@
 /**
  * The applied membership: members' names, addresses and roles, and removed ids, which are never reused. Replicated
- * state, stored in the engine and included in snapshots. A member has a record while the configuration contains it.
+ * state, stored in the engine and included in snapshots. A home server has a record while the configuration
+ * contains it, a data server until it is removed.
  */
 import type { MemberId, SpaceId, Writable } from '../../../platform/base/index.ts'
 import { invariant, memberId } from '../../../platform/base/index.ts'
@@ -15,8 +16,11 @@ import type { KnownMembers } from './member-rules.ts'
 import { isLeaving } from './member-rules.ts'
 import { readU64, recordEnd, recordKey, u64 } from '../metadata-records.ts'
 
-/** A member is `leaving` while a joint configuration still contains it and the next one does not. */
-export type MemberRole = 'voter' | 'learner' | 'joining' | 'leaving'
+/**
+ * A member is `leaving` while a joint configuration still contains it and the next one does not. A `data` server is in
+ * no configuration.
+ */
+export type MemberRole = 'voter' | 'learner' | 'joining' | 'leaving' | 'data'
 
 export type MemberView = MemberRecord & {
   readonly id: MemberId
@@ -90,8 +94,8 @@ export function createMembers(space: SpaceId): Members {
       if (change !== undefined) merge(next, change, config)
       const present = new Set(membersOf(config))
       const gone = new Set(removed)
-      for (const id of next.keys()) {
-        if (present.has(id)) continue
+      for (const [id, { kind }] of next) {
+        if (present.has(id) || kind === 'data') continue
         next.delete(id)
         gone.add(id)
         writer.remove(recordKey(space, 'member', u64(id)))
@@ -138,7 +142,7 @@ export function firstMembers(
     }))
 }
 
-/** Applies a membership change to the member records. The Raft configuration decides which members exist. */
+/** Applies a membership change to the member records. The Raft configuration decides which home servers exist. */
 function merge(records: Map<MemberId, MemberRecord>, change: MemberChange, config: Config): void {
   switch (change.type) {
     case 'bootstrap':
@@ -146,10 +150,24 @@ function merge(records: Map<MemberId, MemberRecord>, change: MemberChange, confi
       return
     case 'add': {
       const { id, peerUrls, isLearner, replaces } = change
-      records.set(id, { ...NO_RECORD, peerUrls, joining: !isLearner, replaces })
+      if (membersOf(config).includes(id)) records.set(id, { ...NO_RECORD, peerUrls, joining: !isLearner, replaces })
+      else {
+        // No vote changes hands, so the replaced member can start leaving at once.
+        records.set(id, { ...NO_RECORD, peerUrls, kind: 'data' })
+        amend(records, replaces, { leaves: true })
+      }
       return
     }
+    case 'join':
+      return merge(records, { ...change, type: 'add', isLearner: false, replaces: undefined }, config)
+    case 'enlist':
+      return amend(records, change.id, { kind: 'standby' })
+    case 'seat':
+      amend(records, change.id, { kind: undefined })
+      return amend(records, change.replaces, { kind: 'standby' })
     case 'remove':
+      // Without its kind, a data server's record is dropped like any that the configuration lacks.
+      return records.get(change.id)?.kind === 'data' ? amend(records, change.id, { kind: undefined }) : undefined
     case 'raise':
       return
     case 'update':
@@ -165,6 +183,11 @@ function merge(records: Map<MemberId, MemberRecord>, change: MemberChange, confi
     default:
       change satisfies never
   }
+}
+
+function amend(records: Map<MemberId, MemberRecord>, id: MemberId | undefined, fields: Partial<MemberRecord>): void {
+  const record = id === undefined ? undefined : records.get(id)
+  if (id !== undefined && record !== undefined) records.set(id, { ...record, ...fields })
 }
 
 /** Marks a replaced member as leaving if it stays on as a learner until its replicas have moved. */
@@ -186,7 +209,7 @@ function changed(
     case 'update':
       return { ...before, peerUrls: change.peerUrls }
     case 'promote':
-      return { ...before, joining: false, replaces: undefined }
+      return { ...before, joining: false, replaces: undefined, kind: undefined }
     case 'publish': {
       const { name, clientUrls, instance } = change
       const peerUrls = change.peerUrls.length > 0 ? change.peerUrls : before.peerUrls
@@ -197,7 +220,8 @@ function changed(
   }
 }
 
-function roleOf(id: MemberId, { joining }: MemberRecord, { voters, learners, learnersNext }: Config): MemberRole {
+function roleOf(id: MemberId, { joining, kind }: MemberRecord, { voters, learners, learnersNext }: Config): MemberRole {
+  if (kind === 'data') return 'data'
   if (voters.includes(id)) return 'voter'
   if (!learners.includes(id) && !learnersNext.includes(id)) return 'leaving'
   return joining ? 'joining' : 'learner'
@@ -223,15 +247,17 @@ export function memberMessage(view: MemberView): Member {
     ...(replaces !== undefined && { replaces }),
     ...(instance === undefined && { unstarted: true }),
     ...(leaves && { leaves }),
+    ...(role === 'data' && { isData: true }),
   }
 }
 
-/** Encodes etcd's response to a membership change, without the header. Equal on all replicas. */
+/** Encodes etcd's response to a membership change, without the header. Equal on all replicas. Its list has only home servers. */
 function responseTo(change: MemberChange, { members }: Membership): Uint8Array {
   const staying = members.filter(({ role }) => role !== 'leaving').map(memberMessage)
-  if (change.type !== 'add') return encodeMemberListResponse({ members: staying })
+  const home = staying.filter(({ isData }) => isData !== true)
+  if (change.type !== 'add' && change.type !== 'join') return encodeMemberListResponse({ members: home })
   const member = staying.find(({ id }) => id === change.id)
-  return encodeMemberAddResponse({ ...(member !== undefined && { member }), members: staying })
+  return encodeMemberAddResponse({ ...(member !== undefined && { member }), members: home })
 }
 
 function* scan(

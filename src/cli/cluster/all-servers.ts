@@ -1,0 +1,8 @@
+/** Finds the state of every server in a list of spaces. */
+import type { SpaceInfo } from '../../client/index.ts'
+
+/** All members with their zones and health: the replicas of `default`, then the data servers. */
+export function allServersIn(spaces: readonly SpaceInfo[]): SpaceInfo['copies'] {
+  const home = spaces.find(({ name }) => name === 'default')
+  return [...(home?.copies ?? []), ...(home?.dataServers ?? [])]
+}

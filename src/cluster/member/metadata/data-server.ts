@@ -1,0 +1,186 @@
+/**
+ * A data server: a member without a replica of the home group, which gets the metadata from the feed.
+ *
+ * If the leader enlists it, the server opens such a replica, but ignores it until it has passed the feed's index: the
+ * metadata would otherwise go back, at first to no users at all. From then on it is a home server for good, because with
+ * an empty log it could vote against what it had promised.
+ */
+import type { Done, MemberId, Result } from '../../../platform/base/index.ts'
+import { err, failure, groupId, invariant, logIndex, ok } from '../../../platform/base/index.ts'
+import { membersOf } from '../../../raft/index.ts'
+import type { MetadataView, Replica } from '../../../replication/replica/index.ts'
+import type { StepDone } from '../../../platform/tasks/index.ts'
+import { UNTIL_WOKEN } from '../../../platform/tasks/index.ts'
+import { HOME_GROUP } from '../groups/home-group.ts'
+import type { MemberState } from '../member.ts'
+import type { Feed } from './feed.ts'
+import { createFeed } from './feed.ts'
+import type { HomeEvents } from './home-events.ts'
+import { homeEventsOf, openHomeReplica } from './home-events.ts'
+import type { MetadataStore } from './metadata-store.ts'
+import { createMetadataStore } from './metadata-store.ts'
+import type { DataServer, Metadata, MetadataStatus } from './metadata.ts'
+
+/** How long a server without metadata waits for a home server before its start fails. */
+const FIRST_METADATA_MS = 30_000
+/** Stands for the feed in `Levels.ofGroup`, so that a new home replica at level 0 does not lower the server's level. */
+const FEED_GROUP = groupId(0)
+
+type State = {
+  readonly member: MemberState
+  readonly events: HomeEvents
+  readonly store: MetadataStore
+  readonly feed: Feed
+  /** The local replica of the home group, which may still be catching up. */
+  replica: Replica | undefined
+  home: Replica | undefined
+  onHome: (home: Replica) => void
+}
+
+export function createDataServer(member: MemberState): DataServer {
+  const { world, options, settings, tasks, levels, directory } = member
+  const events = homeEventsOf(member)
+  let isOpen = false
+  const store = createMetadataStore(world, options, (before) => {
+    const { membership, catalogue } = viewOf(state)
+    if (membership !== before?.membership) {
+      levels.ofGroup(FEED_GROUP).inForce(membership.level)
+      events.onMembers(membership)
+    }
+    if (catalogue !== before?.catalogue) events.onSpaces()
+    if (isOpen) enlisting.wake()
+  })
+  const feed = createFeed({ ...member, store, onLeader: () => events.onChange({ role: 'follower', ...feed.status }) })
+  const state: State = { member, events, store, feed, replica: undefined, home: undefined, onHome: () => undefined }
+  const metadata = metadataOf(state)
+  const backoff = { firstMs: settings.electionTimeoutMs, longestMs: settings.electionTimeoutMs }
+  const step = (ended: StepDone): void => becomeHomeServer(state, ended)
+  const enlisting = tasks.begin({ name: 'become-home-server', everyMs: UNTIL_WOKEN, backoff, step })
+  let isLoaded = false
+
+  return {
+    get metadata() {
+      return isOpen ? metadata : undefined
+    },
+    get home() {
+      return state.home
+    },
+    open: (done) =>
+      store.load((loaded) => {
+        if (!loaded.ok) return done(loaded)
+        isLoaded = true
+        directory.setPeers()
+        feed.wake()
+        return awaitMetadata(state, world.clock.monotonicMs() + FIRST_METADATA_MS, (fed) => {
+          if (!fed.ok) return done(fed)
+          isOpen = true
+          enlisting.wake()
+          return done(ok(metadata))
+        })
+      }),
+    onHome: (callback) => void (state.onHome = callback),
+    onFrame: feed.onFrame,
+    onDown: feed.onDown,
+    wake: () => (isLoaded ? feed.wake() : undefined),
+    sources: feed.sources,
+    close(done = () => undefined) {
+      feed.close()
+      store.close(done)
+    },
+  }
+}
+
+function awaitMetadata(state: State, untilMs: number, done: Done<void>): void {
+  const { world, settings, isLeaving } = state.member
+  if (state.store.view !== undefined) return done(ok())
+  if (isLeaving) return done(err(failure('member-removed', 'this server was removed before it had any metadata')))
+  if (world.clock.monotonicMs() >= untilMs)
+    return done(
+      err(failure('no-leader', 'this data server has no metadata yet, and reaches no home server with a leader')),
+    )
+  return void world.clock.setTimer(settings.heartbeatIntervalMs / 4, () => awaitMetadata(state, untilMs, done))
+}
+
+function viewOf({ store: { view } }: State): MetadataView {
+  invariant(view !== undefined, 'data-server-has-metadata')
+  return view
+}
+
+/** The next step from data server to home server, if the home group's configuration has this member. */
+function becomeHomeServer(state: State, ended: StepDone): void {
+  const { member, store, feed, events, replica } = state
+  const { self, identity, settings, storage, world } = member
+  if (identity.current.isData !== true) return ended(ok(), UNTIL_WOKEN)
+  if (replica === undefined) {
+    if (!membersOf(viewOf(state).config).includes(self)) return ended(ok(), UNTIL_WOKEN)
+    const prepare = (_home: Replica, done: Done<void>): void => markFounded(member, done)
+    return openHomeReplica(member, { isIgnored: () => state.home === undefined, prepare }, (opened) => {
+      if (opened.ok) state.replica = opened.value
+      ended(opened, 0)
+    })
+  }
+  if (state.home === undefined) {
+    if (replica.status().appliedIndex < store.index) return ended(ok(), settings.heartbeatIntervalMs / 4)
+    state.home = replica
+    member.options.metadataWitness?.(replica.status().appliedIndex, storage.engine)
+    store.close(() => undefined)
+    feed.close()
+    world.diagnostics.log('info', 'became-home-server')
+    state.onHome(replica)
+    events.onMembers(replica.status().membership)
+    events.onSpaces()
+    events.onChange(replica.status())
+  }
+  // Until the replica's state is durable, a restart still needs the stored metadata.
+  return storage.engine.checkpoint((flushed) => {
+    if (!flushed.ok || member.isClosed) return ended(flushed)
+    return identity.change({ isData: false }, (saved) =>
+      saved.ok && !member.isClosed ? store.remove(() => ended(ok(), UNTIL_WOKEN)) : ended(saved),
+    )
+  })
+}
+
+/** Retries on a full disk, because the group is in the WAL by now and cannot be created again. */
+function markFounded(member: MemberState, done: Done<void>): void {
+  const { world, settings, identity, groups } = member
+  if (member.isClosed) return groups.close(HOME_GROUP)
+  return identity.change({ founded: true }, (saved) => {
+    if (saved.ok && !member.isClosed) done(saved)
+    else world.clock.setTimer(settings.electionTimeoutMs, () => markFounded(member, done))
+  })
+}
+
+function metadataOf(state: State): Metadata {
+  const { feed, store } = state
+  const catalogue = (): MetadataView['catalogue'] => viewOf(state).catalogue
+  const fedStatus = (): MetadataStatus => {
+    const { config, membership } = viewOf(state)
+    return { role: 'follower', ...feed.status, config, membership, appliedIndex: logIndex(store.index) }
+  }
+  const linearizable: Metadata['linearizable'] = (deadlineMs, done) => {
+    if (state.home !== undefined) return state.home.linearizable(deadlineMs, done)
+    // A barrier of the feed says nothing about a replica that has replaced it meanwhile.
+    return feed.linearizable(deadlineMs, (result: Result<void>) =>
+      state.home === undefined ? done(result) : linearizable(deadlineMs, done),
+    )
+  }
+  return {
+    spaces: () => state.home?.spaces() ?? catalogue().spaces,
+    drained: (): ReadonlySet<MemberId> => state.home?.drained() ?? catalogue().drained,
+    rootOf: (space) => (state.home ?? catalogue()).rootOf(space),
+    isReserved: (space) => (state.home ?? catalogue()).isReserved(space),
+    rightsIn: (space) => (state.home ?? catalogue()).rightsIn(space),
+    get userNumbers() {
+      return (state.home ?? catalogue()).userNumbers
+    },
+    get auth() {
+      return (state.home ?? viewOf(state)).auth
+    },
+    refusalOfClients: () => (state.home ?? viewOf(state).progress).refusalOfClients(),
+    following: () => (state.home ?? viewOf(state).progress).following(),
+    clusterRestore: () => (state.home ?? viewOf(state).progress).clusterRestore(),
+    status: () => state.home?.status() ?? fedStatus(),
+    linearizable,
+    propose: (request, done) => (state.home ?? feed).propose(request, done),
+  }
+}

@@ -1,0 +1,180 @@
+/** Data servers in a simulated cluster: joining, forwarding, users, promotion and leaving. */
+import assert from 'node:assert/strict'
+import { memberId, utf8 } from '../../../platform/base/index.ts'
+import { type Client, type ClientOptions, connectClient } from '../../../client/index.ts'
+import type { SimServer } from '../../../lab/index.ts'
+import { type ClusterTest, clusterTest } from '../scenario.testkit.ts'
+
+const THREE_AND_TWO = { servers: 5, server: { voterCount: 3, bcryptCost: 4, electionTimeoutMs: 300 } } as const
+
+const isData = ({ running }: SimServer): boolean => running?.status().role === 'data'
+const votes = (server: SimServer): boolean => !isData(server) && server.running?.status().isLearner === false
+const names = (servers: readonly SimServer[]): readonly string[] => servers.map(({ name }) => name)
+const idOf = ({ member }: SimServer): bigint => member?.id ?? 0n
+
+function connect({ simulation }: ClusterTest, { address }: SimServer, more: Partial<ClientOptions> = {}): Client {
+  return connectClient(simulation.process('client').world, { endpoints: [address], timeoutMs: 10_000, ...more })
+}
+
+async function started(it: ClusterTest): Promise<{ home: SimServer[]; data: [SimServer, SimServer] }> {
+  const { servers } = it.cluster
+  await it.until('the data servers have joined', () => servers.filter(isData).length === 2)
+  await it.leader()
+  return { home: servers.slice(0, 3), data: servers.slice(3) as [SimServer, SimServer] }
+}
+
+clusterTest('of many servers that join at once, as many vote as are missing', {}, async (it) => {
+  const { cluster } = it
+  await it.leader()
+  for (let n = 1; n <= 6; n++) cluster.join(`N${n}`)
+  await it.until('all have joined', () => cluster.servers.every((server) => votes(server) || isData(server)))
+  assert.deepEqual([cluster.servers.filter(votes).length, cluster.servers.filter(isData).length], [5, 4])
+  const [data] = cluster.servers.filter(isData) as [SimServer]
+  assert.equal(await it.put(data, 'key', 'value'), 'ok')
+  assert.equal(await it.get(data, 'key', 'serializable'), 'value')
+  const [home] = await connect(it, data).spaces.list()
+  assert.deepEqual([home?.copies.length, home?.dataServers?.length], [5, 4])
+})
+
+clusterTest(
+  'until an upgrade is finished, every server that joins votes',
+  { server: { beginsAsOlder: true, voterCount: 3 } },
+  async (it) => {
+    const { cluster } = it
+    const leader = await it.leader()
+    const before = cluster.join('N1')
+    await it.until('it votes', () => votes(before))
+    await connect(it, leader).maintenance.finishUpgrade()
+    const after = cluster.join('N2')
+    await it.until('it is a data server', () => isData(after))
+    assert.equal(cluster.servers.filter(votes).length, 4)
+  },
+)
+
+clusterTest('a write to default reaches no data server', THREE_AND_TWO, async (it) => {
+  const { home, data } = await started(it)
+  await it.simulation.sleep(1_000)
+  const stored = data[0].process.disk.peek('data/metadata')
+  await it.fill(home[0] as SimServer, 200, 1_000)
+  await it.simulation.sleep(1_000)
+  assert.deepEqual(data[0].process.disk.peek('data/metadata'), stored)
+  const { dbSize } = await connect(it, data[0]).status(data[0].address)
+  assert.ok(dbSize < 20_000, `${dbSize} bytes`)
+})
+
+clusterTest(
+  'without any home server, a restarted data server serves its spaces to the last known users',
+  THREE_AND_TWO,
+  async (it) => {
+    const { home, data } = await started(it)
+    const open = connect(it, data[0])
+    await open.spaces.create('notes', { kind: 'available', copies: 5 })
+    for (const name of ['root', 'alice', 'bob']) await open.users.add(name, 'secret')
+    await open.users.grant('root', 'root')
+    for (const name of ['alice', 'bob']) await open.spaces.allow('notes', name, 'readwrite')
+    await open.users.enable()
+    const as = (username: string): Client =>
+      connect(it, data[0], { auth: { username, password: 'secret' }, timeoutMs: 3_000 })
+    await as('alice').space('notes', { kind: 'available' }).counter('n').add(1)
+    await as('root').users.delete('bob')
+    for (const server of [...home, ...data]) server.crash({ keepWrites: false, silent: false })
+    data[0].start()
+    await it.until('it serves', () => data[0].running !== undefined)
+    await as('alice').space('notes', { kind: 'available' }).counter('n').add(1)
+    await assert.rejects(as('bob').space('notes', { kind: 'available' }).counter('n').add(1))
+    await assert.rejects(
+      connect(it, data[0], { timeoutMs: 3_000 }).space('notes', { kind: 'available' }).counter('n').add(1),
+    )
+    for (const server of home) server.start()
+    await it.leader()
+    await as('root').users.disable()
+  },
+)
+
+clusterTest(
+  'a data server without metadata serves no client until a home server has fed it',
+  THREE_AND_TWO,
+  async (it) => {
+    const { home, data } = await started(it)
+    for (const server of [...home, data[0]]) server.crash({ keepWrites: true, silent: false })
+    data[0].process.restart()
+    data[0].process.world.disk.replace('data/metadata', [new Uint8Array(9)], () => undefined)
+    await it.simulation.sleep(100)
+    data[0].crash({ keepWrites: true, silent: false })
+    data[0].start()
+    await it.simulation.sleep(5_000)
+    assert.equal(it.count('metadata-damaged'), 1)
+    assert.equal(data[0].running, undefined)
+    for (const server of home) server.start()
+    await it.until('it serves', () => isData(data[0]))
+  },
+)
+
+const HEALING = { ...THREE_AND_TWO, server: { ...THREE_AND_TWO.server, replaceAfterMs: 3_000 } }
+
+clusterTest(
+  'the vote of a server that stays away moves, and that server is the first choice next time',
+  HEALING,
+  async (it) => {
+    const { cluster } = it
+    const { home, data } = await started(it)
+    const [first, second, third] = home as [SimServer, SimServer, SimServer]
+    assert.equal(await it.put(first, 'key', 'value'), 'ok')
+    first.crash()
+    await it.simulation.sleep(2_500)
+    assert.ok(data.every(isData))
+    await it.until('a data server votes', () => data.some(votes))
+    first.start()
+    await it.until('the old voter is a learner', () => first.running?.status().isLearner === true)
+    second.crash()
+    await it.until('the old voter votes again', () => votes(first))
+    await it.until('the joint configuration has ended', () => !cluster.facts.isBetween(memberId(idOf(first))))
+    assert.equal(data.filter(isData).length, 1)
+    third.crash()
+    assert.equal(await it.put(first, 'key', 'other'), 'ok')
+    assert.equal((await connect(it, first).memberList()).members.length, cluster.servers.length)
+  },
+)
+
+clusterTest(
+  'a data server finds the cluster after all home servers that it knew were removed',
+  { ...THREE_AND_TWO, servers: 7 },
+  async (it) => {
+    const { servers } = it.cluster
+    await it.until('the data servers have joined', () => servers.filter(isData).length === 4)
+    const [absent, ...others] = servers.slice(3) as [SimServer, SimServer, ...SimServer[]]
+    absent.crash()
+    const client = connect(it, others[0])
+    for (const [at, server] of servers.slice(0, 3).entries()) {
+      await client.memberRemove(idOf(server))
+      it.lose(server)
+      await it.until('a data server has taken its place', () => others.filter(votes).length === at + 1)
+    }
+    await client.spaces.create('later')
+    absent.start()
+    await it.until('it knows a leader', () => absent.running?.status().leader !== undefined)
+    assert.equal(await it.put(absent, 'key', 'value'), 'ok')
+    await connect(it, absent).space('later').put('key', 'value')
+  },
+)
+
+clusterTest('a data server leaves, or is replaced, only after its replicas have moved', THREE_AND_TWO, async (it) => {
+  const { home, data } = await started(it)
+  const client = connect(it, home[0] as SimServer)
+  const holders = async (name: string): Promise<readonly string[]> =>
+    (await client.spaces.list()).find((space) => space.name === name)?.copies.map((copy) => copy.name) ?? []
+  for (let n = 0; n < 5; n++) {
+    await client.spaces.create(`only-${n}`, { copies: 1 })
+    await client.space(`only-${n}`).put('key', `${n}`)
+  }
+  const all = async (): Promise<readonly string[]> =>
+    (await Promise.all([0, 1, 2, 3, 4].map(async (n) => holders(`only-${n}`)))).flat()
+  assert.deepEqual((await all()).toSorted(), names(it.cluster.servers))
+  await connect(it, data[0]).memberRemove(idOf(data[0]))
+  const { member } = await client.memberAdd({ peerUrls: ['http://N1:2379'], replaces: idOf(data[1]) })
+  assert.equal(member?.isData, true)
+  const successor = it.cluster.join('N1')
+  await it.until('both have left', () => data.every(({ removed }) => removed) && isData(successor))
+  for (const server of data) it.lose(server)
+  for (let n = 0; n < 5; n++) assert.deepEqual((await client.space(`only-${n}`).get('key'))?.value, utf8(`${n}`))
+})

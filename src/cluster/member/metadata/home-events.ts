@@ -1,0 +1,82 @@
+/** Opens the local replica of the home group, and passes changes of the metadata on to the rest of the member. */
+import type { Done } from '../../../platform/base/index.ts'
+import { ok } from '../../../platform/base/index.ts'
+import type { Replica } from '../../../replication/replica/index.ts'
+import type { GroupEnvironment } from '../groups/groups.ts'
+import { HOME_GROUP, HOME_SPACE } from '../groups/home-group.ts'
+import { replicaOptions } from '../groups/replica-options.ts'
+import { recordOlderLeader } from '../history/older-leader.ts'
+import type { MemberState } from '../member.ts'
+import { raiseInitialLevel } from '../members/initial-feature-level.ts'
+import { leave } from '../members/removal.ts'
+
+export type HomeEvents = Required<Pick<GroupEnvironment, 'onChange' | 'onSpaces' | 'onMembers'>>
+
+export function homeEventsOf(member: MemberState): HomeEvents {
+  const { world, directory, leaderless, publishing, self, listener } = member
+  const isServing = (): boolean => member.metadata() !== undefined
+  return {
+    onChange({ role, leader, term }) {
+      leaderless.changed(leader, term)
+      if (leader !== undefined && isServing()) publishing.wake()
+      listener().onLeader()
+      if (role === 'leader') raiseInitialLevel(member)
+      const name = leader === undefined ? undefined : directory.nameOf(leader)
+      world.diagnostics.log('info', 'raft-change', { role, leader: name, term })
+      recordOlderLeader(member, HOME_GROUP, leader, term)
+      member.onEvent({ type: 'leader', leader, name, term })
+    },
+    onSpaces: () => listener().onSpaces(),
+    onMembers(membership) {
+      directory.changed(membership)
+      listener().onMembers()
+      if (membership.removed.has(self)) leave(member, 'removed')
+      else if (isServing()) publishing.wake()
+    },
+  }
+}
+
+type HomeOpening = {
+  /** Whether the member still takes its metadata from the feed, not from this replica. */
+  readonly isIgnored?: () => boolean
+  /** Runs once the replica is recovered, before it takes part in Raft. */
+  readonly prepare?: (home: Replica, done: Done<void>) => void
+}
+
+/** Recovers or creates the home group's replica, and lets it take part in Raft. */
+export function openHomeReplica(
+  member: MemberState,
+  { isIgnored = () => false, prepare = (_home, done) => done(ok()) }: HomeOpening,
+  done: Done<Replica>,
+): void {
+  const { options, identity, groups, feedSource, listener } = member
+  const { member: self, incarnation, joined, bootstrap } = identity.current
+  const events = homeEventsOf(member)
+  const environment: GroupEnvironment = {
+    observer: options.witness,
+    onChange(change) {
+      feedSource.changed()
+      if (!isIgnored()) events.onChange(change)
+    },
+    onSpaces: () => (isIgnored() ? undefined : events.onSpaces()),
+    onMembers: (membership) => (isIgnored() ? undefined : events.onMembers(membership)),
+    onMetadata: feedSource.changed,
+    mayHaveFiles: (server) => listener().mayHaveFiles(server),
+  }
+  const group = { group: HOME_GROUP, space: HOME_SPACE, self, incarnation, bootstrap: joined ? undefined : bootstrap }
+  groups.open(replicaOptions(member, group), environment, (opened) => {
+    if (!opened.ok) return done(opened)
+    const home = opened.value
+    const serve: Done<void> = (saved) => {
+      if (!saved.ok) return done(saved)
+      groups.serve(home)
+      return done(ok(home))
+    }
+    return prepare(home, (prepared) => {
+      if (!prepared.ok || identity.current.founded) return serve(prepared)
+      // Persist the identity's `founded` flag before the home group takes part in Raft, so that a missing WAL is later
+      // detected as data loss.
+      return identity.change({ founded: true }, serve)
+    })
+  })
+}

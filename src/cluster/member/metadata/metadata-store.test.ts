@@ -1,0 +1,35 @@
+/** The metadata file of a data server, on a simulated disk. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { Result } from '../../../platform/base/index.ts'
+import { memberId, spaceId, term } from '../../../platform/base/index.ts'
+import { createSimulation } from '../../../lab/index.ts'
+import type { MetadataUpdate } from '../../../replication/replica/index.ts'
+import { encodePosition, positionKey } from '../../../replication/replica/index.ts'
+import { yieldMacrotask } from '../../../platform/world/node/index.ts'
+import { createMetadataStore } from './metadata-store.ts'
+
+/** An update whose only record is a configuration with the feature level `index`. */
+function update(index: number, isSnapshot: boolean): MetadataUpdate {
+  const config = { voters: [memberId(1n)], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false }
+  const value = encodePosition({ term: term(1), config: { ...config, level: index }, restored: false })
+  return { index, isSnapshot, records: [{ key: positionKey(spaceId(1)), value }] }
+}
+
+test('an update that a newer one has overtaken is ignored', async () => {
+  const simulation = createSimulation({ seed: 1, yieldMacrotask })
+  const { world } = simulation.process('server')
+  const open = () => createMetadataStore(world, { dataDirectory: 'data' }, () => undefined)
+  await simulation.runAsync(async () => {
+    await new Promise((resolve) => world.disk.makeDirectory('data', resolve))
+    const store = open()
+    const updates = [update(3, true), update(7, false), update(5, false), update(4, true)]
+    const results = await Promise.all(
+      updates.map(async (one) => new Promise<Result<void>>((done) => store.apply(one, done))),
+    )
+    assert.ok(results.every(({ ok }) => ok))
+    const reopened = open()
+    await new Promise((resolve) => reopened.load(resolve))
+    for (const { index, view } of [store, reopened]) assert.deepEqual([index, view?.membership.level], [7, 7])
+  })
+})

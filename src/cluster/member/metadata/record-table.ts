@@ -1,0 +1,66 @@
+/** An immutable, sorted table of records in memory, readable like a storage engine. */
+import { compareBytes, EMPTY, equalBytes, invariant, latin1 } from '../../../platform/base/index.ts'
+import type { EngineReader } from '../../../storage/engine/index.ts'
+import type { MetadataRecord } from '../../../protocol/wire/index.ts'
+
+type Row = { readonly key: Uint8Array; readonly value: Uint8Array }
+
+export type RecordTable = EngineReader & { readonly rows: readonly Row[] }
+
+export const EMPTY_TABLE: RecordTable = tableOf([])
+
+/** Applies a delta, or replaces all rows with a snapshot's. Returns the new table and the keys that differ in it. */
+export function updateTable(
+  table: RecordTable,
+  { isSnapshot, records }: { readonly isSnapshot: boolean; readonly records: readonly MetadataRecord[] },
+): { readonly table: RecordTable; readonly changed: readonly Uint8Array[] } {
+  if (!isSnapshot && records.length === 0) return { table, changed: [] }
+  const given = new Set(records.map(({ key }) => latin1(key)))
+  const others = table.rows.filter(({ key }) => !given.has(latin1(key)))
+  const written = records.flatMap(({ key, value }) => (value === undefined ? [] : [{ key, value }]))
+  const differs = ({ key, value }: MetadataRecord): boolean => {
+    const before = table.get(key)
+    return before === undefined || value === undefined ? before !== value : !equalBytes(before, value)
+  }
+  const rows = (isSnapshot ? written : [...others, ...written]).sort((a, b) => compareBytes(a.key, b.key))
+  const changed = [...records.filter(differs), ...(isSnapshot ? others : [])].map(({ key }) => key)
+  return { table: tableOf(rows), changed }
+}
+
+function tableOf(rows: readonly Row[]): RecordTable {
+  /** The position of the first row at or after `key`. */
+  const find = (key: Uint8Array): number => {
+    let [low, high] = [0, rows.length]
+    while (low < high) {
+      const middle = (low + high) >>> 1
+      if (compareBytes((rows[middle] as Row).key, key) < 0) low = middle + 1
+      else high = middle
+    }
+    return low
+  }
+  return {
+    rows,
+    get(key) {
+      const row = rows[find(key)]
+      return row !== undefined && equalBytes(row.key, key) ? row.value : undefined
+    },
+    scan(start, end, options) {
+      invariant(options?.reverse !== true, 'record-table-scans-forward')
+      const [first, last] = [find(start), find(end)]
+      let at = first - 1
+      const moveTo = (next: number): boolean => {
+        at = next
+        if (at < last) Object.assign(cursor, rows[at])
+        return at < last
+      }
+      const cursor = {
+        key: EMPTY,
+        value: EMPTY,
+        next: () => moveTo(at + 1),
+        seek: (key: Uint8Array) => moveTo(Math.max(first, find(key))),
+        close: () => undefined,
+      }
+      return cursor
+    },
+  }
+}

@@ -1,0 +1,58 @@
+/**
+ * On the home group's leader, promotes data servers while the group has too few voters, and moves the vote of a server
+ * that has been away for `replaceAfterMs`. The leader validates each step like any membership change.
+ */
+import type { MemberId } from '../../platform/base/index.ts'
+import { ok } from '../../platform/base/index.ts'
+import type { StepDone, Task } from '../../platform/tasks/index.ts'
+import { UNTIL_WOKEN } from '../../platform/tasks/index.ts'
+import { encodeMemberChange } from '../../protocol/wire/index.ts'
+import { planHomeGroup } from '../placement/index.ts'
+import type { SpacesContext } from './context.ts'
+import { createPeerDowntime } from './peer-downtime.ts'
+import type { ReplicaRebalancer } from './replica-rebalancer.ts'
+import { isConnected } from './views.ts'
+
+/** Starts the task that heals the home group. Wake it after each membership change. */
+export function healHomeGroup({ member, home }: SpacesContext, mover: Pick<ReplicaRebalancer, 'sites'>): Task {
+  const { world, settings, tasks, directory } = member
+  const { electionTimeoutMs, replaceAfterMs, voters: wantedVoters } = settings
+  const nowMs = (): number => world.clock.monotonicMs()
+  // Every home server measures downtime, so that a new leader can continue.
+  const downtime = createPeerDowntime(nowMs, (id) => isConnected(member, id), electionTimeoutMs)
+
+  const step = (ended: StepDone): void => {
+    const { role, config, membership } = home.status()
+    const { members } = membership
+    const kinds = new Map(members.flatMap(({ id, kind, instance }) => (kind && instance ? [[id, kind]] : [])))
+    downtime.look(config.voters)
+    if (kinds.size === 0) return ended(ok(), UNTIL_WOKEN)
+    if (role !== 'leader') return ended()
+    const sites = mover.sites()
+    const replaced = new Set<MemberId | undefined>(members.map(({ replaces }) => replaces))
+    const change = planHomeGroup({
+      voters: sites
+        .filter(({ server }) => config.voters.includes(server) && !replaced.has(server))
+        .map((site) => Object.assign({}, site, { awayMs: downtime.awayMs(site.server) })),
+      voting: members.filter((one) => one.role === 'voter' || (one.joining && one.replaces === undefined)).length,
+      candidates: sites
+        .filter(({ server }) => kinds.has(server))
+        .map((site) => Object.assign({ isStandby: kinds.get(site.server) === 'standby' }, site)),
+      wantedVoters,
+      replaceAfterMs,
+    })
+    if (change === undefined) return ended()
+    const request = { kind: 'member', bytes: encodeMemberChange(change), session: undefined } as const
+    return home.propose({ ...request, deadlineMs: nowMs() + 2 * electionTimeoutMs }, (result) => {
+      // A standby that is still catching up is no failure of this task.
+      if (!result.ok) return ended(result.error.code === 'learner-not-ready' ? ok() : result, electionTimeoutMs / 4)
+      const from = change.type === 'seat' ? change.replaces : undefined
+      const fields = { step: change.type, to: directory.nameOf(change.id), from: from && directory.nameOf(from) }
+      world.diagnostics.log('info', 'home-group-heals', fields)
+      return ended(result, 0)
+    })
+  }
+
+  const backoff = { firstMs: electionTimeoutMs / 2, longestMs: electionTimeoutMs }
+  return tasks.begin({ name: 'heal-home-group', everyMs: electionTimeoutMs, backoff, step })
+}

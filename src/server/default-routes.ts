@@ -1,0 +1,108 @@
+/**
+ * On a data server, forwards the calls of the space `default` to a home server. The feed's source is tried first, so that
+ * serializable reads through this server see its clients' own writes.
+ */
+import { failure } from '../platform/base/index.ts'
+import { toStatus } from '../api/etcd/index.ts'
+import type { Call, StreamHandler, UnaryHandler } from '../api/listener/index.ts'
+import { overrideCall } from '../api/listener/index.ts'
+import type { Server } from '../cluster/spaces/index.ts'
+import { AUTHENTICATE_PATH, HEALTH_CHECK_PATH } from '../protocol/etcd/index.ts'
+import type { Metadata } from '../protocol/http/index.ts'
+import {
+  CALL_EFFECTS,
+  DESCRIBE_PATH,
+  FINISH_UPGRADE_PATH,
+  FORWARDED_METADATA,
+  PROVE_KEY_PATH,
+  RESTORE_PATH,
+  SPACE_METADATA,
+} from '../protocol/wire/index.ts'
+import type { World } from '../platform/world/index.ts'
+import type { Forwarder } from './forwarding.ts'
+import { ROUTE_TIMEOUT_MS, vouchedMetadata } from './forwarding.ts'
+import type { SpaceServices } from './space-lookup.ts'
+import { PAUSE_MS, routeStream } from './stream-route.ts'
+
+/** The calls that concern only this server or the metadata. Any other call is forwarded. */
+const ANSWERED_HERE: ReadonlySet<string> = new Set([
+  AUTHENTICATE_PATH,
+  DESCRIBE_PATH,
+  FINISH_UPGRADE_PATH,
+  HEALTH_CHECK_PATH,
+  PROVE_KEY_PATH,
+  ...['Status', 'Defragment'].map((method) => `/etcdserverpb.Maintenance/${method}`),
+  ...['List', 'Add', 'Remove', 'Update', 'Promote'].map((method) => `/etcdserverpb.Cluster/Member${method}`),
+])
+
+const NO_REPLICA = failure('space-elsewhere', 'no replica of default is served here')
+const NO_HOME_SERVER = failure('no-leader', 'no server that has a replica of the space default answers')
+
+export type DefaultRoutesContext = {
+  readonly world: World
+  readonly server: Pick<Server, 'spaces' | 'homeServers'>
+  readonly passOn: Forwarder
+}
+
+/** Wraps the services of `default` on a data server. They serve locally again if it becomes a home server. */
+export function routeDefault({ world, server, passOn }: DefaultRoutesContext, local: SpaceServices): SpaceServices {
+  if (server.homeServers() === undefined) return local
+  const open = new Set<() => void>()
+  const nowMs = (): number => world.clock.monotonicMs()
+  const untilOf = (deadlineMs: number): number => Math.min(deadlineMs, nowMs() + ROUTE_TIMEOUT_MS)
+  /** A shard passes calls about its users on to `default`, so the metadata may name another space. */
+  const metadataOf = (call: Pick<Call, 'metadata' | 'commonName'>): Metadata =>
+    new Map(Array.from(vouchedMetadata(server.spaces, call, 'default')).filter(([key]) => key !== SPACE_METADATA))
+  const wasForwarded = ({ metadata }: Pick<Call, 'metadata'>): boolean =>
+    metadata.has(FORWARDED_METADATA) && (metadata.get(SPACE_METADATA) ?? 'default') === 'default'
+
+  /** This server checks users itself, so it must know a change before the client that made it does. */
+  const afterRefresh = (call: Call): Call =>
+    overrideCall(call, { respond: (parts) => server.spaces.refresh(call.deadlineMs, () => call.respond(parts)) })
+
+  const unary = (path: string, handler: UnaryHandler): UnaryHandler => {
+    const changesUsers =
+      path === RESTORE_PATH || (path.startsWith('/etcdserverpb.Auth/') && CALL_EFFECTS.get(path) !== 'read')
+    const route = (message: Uint8Array, call: Call, untilMs: number): void => {
+      const servers = server.homeServers()
+      if (servers === undefined) return handler(message, call)
+      if (wasForwarded(call)) return call.fail(toStatus(NO_REPLICA))
+      const forwarded = { path, servers, message, metadata: metadataOf(call), untilMs }
+      return passOn.unary({ ...forwarded, call: changesUsers ? afterRefresh(call) : call }, () => {
+        if (nowMs() + PAUSE_MS >= untilMs) return call.fail(toStatus(NO_HOME_SERVER))
+        return void world.clock.setTimer(PAUSE_MS, () => route(message, call, untilMs))
+      })
+    }
+    return ANSWERED_HERE.has(path) ? handler : (message, call) => route(message, call, untilOf(call.deadlineMs))
+  }
+
+  const streaming =
+    (path: string, serve: StreamHandler): StreamHandler =>
+    (call) => {
+      if (server.homeServers() === undefined) return serve(call)
+      const untilMs = untilOf(call.deadlineMs)
+      return routeStream({
+        world,
+        call,
+        untilMs,
+        open,
+        look(decided) {
+          const servers = server.homeServers()
+          if (servers === undefined) return decided({ type: 'here', serve })
+          return decided(wasForwarded(call) ? { type: 'refused', why: NO_REPLICA } : { type: 'elsewhere', servers })
+        },
+        passTo: (address, opened, ends) =>
+          passOn.stream({ path, server: address, metadata: metadataOf(call), untilMs }, opened, ends),
+        nobody: () => NO_HOME_SERVER,
+      })
+    }
+
+  return {
+    unary: new Map(Array.from(local.unary, ([path, handler]) => [path, unary(path, handler)])),
+    streaming: new Map(Array.from(local.streaming, ([path, handler]) => [path, streaming(path, handler)])),
+    stop() {
+      local.stop()
+      for (const end of Array.from(open)) end()
+    },
+  }
+}

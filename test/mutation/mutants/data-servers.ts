@@ -1,0 +1,83 @@
+/** Mutants in the metadata feed and in the promotion of data servers. */
+import type { Mutant } from '../../../src/cli/lab/mutants.ts'
+
+const STORE = 'src/cluster/member/metadata/metadata-store.ts'
+const DATA_SERVER = 'src/cluster/member/metadata/data-server.ts'
+const scenario = 'data-servers'
+const file = 'src/cluster/member/metadata/data-servers.test.ts'
+
+export const DATA_SERVER_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'older-metadata-applied',
+    mistake: 'a data server applies an update that a newer one has overtaken',
+    edits: [{ file: STORE, text: 'if (update.index <= index) return done(ok())', replacement: '' }],
+    test: {
+      file: 'src/cluster/member/metadata/metadata-store.test.ts',
+      name: 'an update that a newer one has overtaken is ignored',
+    },
+  },
+  {
+    name: 'metadata-before-the-disk',
+    mistake: 'a data server uses metadata before it is durable',
+    edits: [{ file: STORE, text: '    waiting = []\n', replacement: '    waiting = []\n    adopt()\n' }],
+    scenario,
+    check: 'metadata',
+    seeds: 2,
+  },
+  {
+    name: 'delta-without-deletions',
+    mistake: 'a delta lacks the records that were deleted',
+    edits: [
+      {
+        file: 'src/replication/replica/metadata-journal.ts',
+        text: '        note(key)\n        writer.remove(key)',
+        replacement: '        writer.remove(key)',
+      },
+    ],
+    scenario,
+    check: 'metadata',
+    seeds: 2,
+  },
+  {
+    name: 'feed-confirms-without-leader',
+    mistake:
+      'a data server takes its metadata for current without a barrier, and so creates and deletes replicas by it',
+    edits: [
+      {
+        file: 'src/cluster/member/metadata/feed.ts',
+        text: '  if (reads.length === 0) return ended()\n',
+        replacement: '  complete(feed, reads, ok())\n  if (reads.length >= 0) return ended()\n',
+      },
+    ],
+    scenario,
+    check: 'catalogue',
+    seeds: 4,
+  },
+  {
+    name: 'empty-home-replica-takes-over',
+    mistake: 'a promoted server takes its metadata from a replica that has not caught up',
+    edits: [{ file: DATA_SERVER, text: 'replica.status().appliedIndex < store.index', replacement: 'store.index < 0' }],
+    test: { file, name: 'the vote of a server that stays away moves, and that server is the first choice next time' },
+  },
+  {
+    name: 'serves-without-metadata',
+    mistake: 'a data server starts to serve before it knows the users',
+    edits: [
+      { file: DATA_SERVER, text: 'if (state.store.view !== undefined) return', replacement: 'if (untilMs > 0) return' },
+    ],
+    test: { file, name: 'a data server without metadata serves no client until a home server has fed it' },
+  },
+  {
+    name: 'data-server-leaves-with-replicas',
+    mistake: 'the leader removes a replaced member that still has replicas',
+    edits: [
+      {
+        file: 'src/replication/replica/members/member-changes.ts',
+        text: '    !context.isSpaceGroup &&\n    (applier.catalogue',
+        replacement:
+          "    !context.isSpaceGroup &&\n    applier.members.records.get(server)?.kind !== 'data' &&\n    (applier.catalogue",
+      },
+    ],
+    test: { file, name: 'a data server leaves, or is replaced, only after its replicas have moved' },
+  },
+]
