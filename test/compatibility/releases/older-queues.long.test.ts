@@ -35,9 +35,6 @@ async function sharesJobs(today: Client, older: Client): Promise<void> {
   const cancelled = await theirs.push('not wanted')
   assert.equal(await ours.cancel(cancelled), true)
 
-  ids.push(await ours.push('last', { id: 'custom', priority: -1, keepResult: '1m' }))
-  const noResult = assert.rejects(ours.result('custom'), { code: 'no-result' })
-
   // A job that a current worker has started and requeued.
   let begun = ''
   const worker = ours.work(async (job) => {
@@ -50,6 +47,12 @@ async function sharesJobs(today: Client, older: Client): Promise<void> {
   const done: string[] = []
   await Promise.all([today, older, older, today].map(async (client) => drain(client, 'mails', done)))
   assert.deepEqual(done.toSorted(), ids.toSorted())
+
+  // An older worker completes a job with the newest options, and its producer stops waiting.
+  await ours.push('last', { id: 'custom', priority: -1, keepResult: '1m' })
+  const noResult = assert.rejects(ours.result('custom'), { code: 'no-result' })
+  await drain(older, 'mails', done)
+  assert.equal(done.at(-1), 'custom')
   await noResult
 }
 
