@@ -1,6 +1,7 @@
 /** Runs several `skein etcd` with real certificates: who gets the cluster key, and which ports are open. */
 import assert from 'node:assert/strict'
 import { existsSync, readdirSync, readFileSync, readlinkSync } from 'node:fs'
+import type { IncomingHttpHeaders } from 'node:http2'
 import { connect } from 'node:http2'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
@@ -31,7 +32,7 @@ function call(address: string, ca: string, pair: Pair | undefined, path: string,
       te: 'trailers',
     })
     let outcome = ''
-    const onFields = (fields: Readonly<Record<string, unknown>>): void => {
+    const onFields = (fields: IncomingHttpHeaders): void => {
       const status = fields['grpc-status'] ?? '0'
       if (status !== '0') outcome += String(fields['skein-code'] ?? `gRPC ${String(status)}`)
     }

@@ -60,11 +60,10 @@ test('three members form a cluster by adding and promoting learners, and restart
   const joined = await joinLast(plane, [first, second])
   await joinLast(plane, nodes)
   const status = await ctl(plane, first.localUrl, 'endpoint status --cluster -w json')
+  const statuses = JSON.parse(status) as readonly { Endpoint: string; Status: { errors?: unknown } }[]
   assert.deepEqual(
-    (JSON.parse(status) as { Endpoint: string; Status: { errors?: unknown } }[])
-      .map((one) => [one.Endpoint, one.Status.errors])
-      .sort(),
-    nodes.map(({ clientUrl }) => [clientUrl, undefined]).sort(),
+    new Map(statuses.map((one) => [one.Endpoint, one.Status.errors])),
+    new Map(nodes.map(({ clientUrl }) => [clientUrl, undefined])),
   )
 
   // Each manifest keeps the member list of its own start.
