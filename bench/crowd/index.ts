@@ -2,7 +2,7 @@
 import { measureCluster } from './simulated.ts'
 import { measurePlanner } from './planner.ts'
 
-const SIZES = [3, 12, 32]
+const SIZES = [3, 12, 32, 64, 128]
 
 function print(rows: readonly (readonly string[])[]): void {
   const [head = []] = rows

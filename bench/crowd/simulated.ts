@@ -5,10 +5,13 @@ import type { Client } from '../../src/client/index.ts'
 import { connectClient } from '../../src/client/index.ts'
 import type { Simulation } from '../../src/lab/index.ts'
 import { createSimulation } from '../../src/lab/index.ts'
+import { LEVELS } from '../../src/platform/base/index.ts'
 import { yieldMacrotask } from '../../src/platform/world/node/index.ts'
-import type { RunningServer } from '../../src/cluster/member/index.ts'
+import type { RunningServer, ServerOptions } from '../../src/cluster/member/index.ts'
 import { startServer } from '../../src/server/index.ts'
 
+const VOTERS = 5
+const ZONES = 3
 const SETTLE_MS = 8_000
 const IDLE_SECONDS = 5
 const PUTS = 50
@@ -27,21 +30,25 @@ function cpuSeconds(): number {
   return (user + system) / 1e6
 }
 
-/** Starts the servers, and returns the name of the home group's leader. */
-async function form(simulation: Simulation, names: readonly string[]): Promise<() => string | undefined> {
+type Formed = { readonly leader: () => string | undefined; readonly joinMs: number }
+
+/** Founds the cluster, then lets all other servers join at once. */
+async function form(simulation: Simulation, names: readonly string[]): Promise<Formed> {
   const running = new Map<string, RunningServer>()
-  const cluster = names.map((name) => ({ name, address: `${name}:2379` }))
+  const cluster = names.slice(0, VOTERS).map((name) => ({ name, address: `${name}:2379` }))
+  const join = cluster.map(({ address }) => address)
   const common = {
     dataDirectory: 'data',
     clusterKey: new Uint8Array(32).fill(9),
     engine: 'memory',
     insecure: true,
   } as const
-  for (const name of names) {
+  const start = (name: string, how: Pick<ServerOptions, 'cluster' | 'join'>): void => {
     const { world } = simulation.process(name, { callbacksOnly: true })
+    const options = { ...common, ...how, name, listen: `${name}:2379`, zone: `zone-${names.indexOf(name) % ZONES}` }
     startServer(
       world,
-      { ...common, name, listen: `${name}:2379`, cluster },
+      options,
       () => undefined,
       (started) => {
         if (!started.ok) throw new Error(`${name}: ${started.error.message}`)
@@ -50,9 +57,16 @@ async function form(simulation: Simulation, names: readonly string[]): Promise<(
     )
   }
   const leader = (): string | undefined => names.find((name) => running.get(name)?.status().role === 'leader')
-  while (running.size < names.length || leader() === undefined) await simulation.sleep(100)
+  for (const { name } of cluster) start(name, { cluster })
+  const isFounded = ({ name }: { readonly name: string }): boolean =>
+    (running.get(name)?.status().level ?? 0) >= LEVELS.dataServers
+  while (!cluster.every(isFounded)) await simulation.sleep(100)
+  const beganMs = simulation.nowMs
+  for (const name of names.slice(VOTERS)) start(name, { join })
+  while (running.size < names.length) await simulation.sleep(100)
+  const joinMs = simulation.nowMs - beganMs
   await simulation.sleep(SETTLE_MS / 2)
-  return leader
+  return { leader, joinMs }
 }
 
 async function createShards(client: Client, count: number): Promise<void> {
@@ -80,7 +94,7 @@ export async function measureCluster(count: number): Promise<ReadonlyMap<string,
   const endpoints = names.slice(0, 3).map((name) => `${name}:2379`)
   const client = connectClient(simulation.process('client').world, { endpoints, timeoutMs: 60_000 })
   const measure = async (): Promise<ReadonlyMap<string, string>> => {
-    const leader = await form(simulation, names)
+    const { leader, joinMs } = await form(simulation, names)
     await createShards(client, Math.min(count, MAX_SHARDS))
     await simulation.sleep(SETTLE_MS)
     messages.clear()
@@ -102,6 +116,7 @@ export async function measureCluster(count: number): Promise<ReadonlyMap<string,
     if (simulation.findings.length > 0) throw new Error(`${simulation.findings.length} invariants were violated`)
     return new Map([
       ['servers', `${count}`],
+      ['simulated seconds until all have joined', (joinMs / 1_000).toFixed(1)],
       ['connections', `${Math.floor(sockets / 2)}`],
       ['idle messages a second, to a server (median)', (rates[rates.length >> 1] ?? 0).toFixed(0)],
       ['to the home leader', atLeader.toFixed(0)],
