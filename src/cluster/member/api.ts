@@ -61,7 +61,7 @@ export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Met
   const requests: Requests = {
     clusterId,
     memberId: self,
-    contact: { address: member.settings.address, processId: member.processId },
+    contact: member.contact,
     proveKey: (nonce) => proveKey(options.clusterKey, nonce, identity.current.cluster),
     write: (write, done) =>
       checkSession(write.session, write.deadlineMs, (stale) => {

@@ -1,5 +1,6 @@
 /** Constructs and closes the components of a member. */
 import type { MemberId } from '../../platform/base/index.ts'
+import { addressOfUrl } from '../../platform/world/index.ts'
 import { LEVELS, toHex } from '../../platform/base/index.ts'
 import { createLinks } from '../../replication/transport/index.ts'
 import { createTasks } from '../../platform/tasks/index.ts'
@@ -67,7 +68,7 @@ export function createMember(context: MemberContext, first: Identity): MemberSta
   const member: MemberState = {
     ...context,
     self,
-    processId: BigInt(`0x${toHex(world.random.bytes(8))}`),
+    contact: contactOf(context),
     identity,
     links,
     acceptPeer: accept,
@@ -120,12 +121,19 @@ function distanceTo(context: MemberContext, level: number, server: MemberId): nu
   return there.machine !== '' && there.machine === here.machine ? 0 : 1
 }
 
+function contactOf({ world, options, settings }: MemberContext): MemberState['contact'] {
+  const url = options.listeners?.advertisedClientUrls?.[0]
+  const processId = BigInt(`0x${toHex(world.random.bytes(8))}`)
+  return { address: url === undefined ? settings.address : addressOfUrl(url), processId }
+}
+
 /** The configured options for dialling peers. */
 const dialling = ({ options, settings }: MemberContext) => ({
   scheme: schemeOf(settings.peerTls),
   hasPeerPort: options.listeners?.peers !== undefined,
   overrides: options.dialOverrides ?? {},
   given: options.cluster ?? [],
+  fullMeshServers: options.tuning?.fullMeshServers,
 })
 
 /** Leader features that need a minimum cluster feature level: timestamps of changes, and leader leases. */

@@ -6,7 +6,7 @@ import type { PeerFrame, ServerSite } from '../../protocol/wire/index.ts'
 
 /** Callbacks for a member's events. None is called before `createMember` has returned. */
 export interface MemberListener {
-  onFrame(from: MemberId, frame: Extract<PeerFrame, { type: 'spaces' | 'causal' }>): void
+  onFrame(from: MemberId, frame: Extract<PeerFrame, { type: 'spaces' | 'causal' | 'reports' | 'reportsRequest' }>): void
   onUp(peer: MemberId, lane: Lane): void
   onDown(peer: MemberId, lane: Lane): void
   /** The bulk connection to this peer is writable again. */
@@ -22,6 +22,8 @@ export interface MemberListener {
   readonly mayHaveFiles: NonNullable<ReplicaEnvironment['mayHaveFiles']>
   /** A server's zone and machine, if it has reported them. */
   siteOf(server: MemberId): ServerSite | undefined
+  /** Whether a home server reaches a member that this server does not dial. True while nothing is known. */
+  isReportedUp(server: MemberId): boolean
   /** The member is closing: its groups are closed, its peer connections still open. */
   close(): void
 }

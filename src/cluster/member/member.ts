@@ -42,8 +42,8 @@ export type MemberContext = {
 
 export type MemberState = MemberContext & {
   readonly self: MemberId
-  /** Random for each start. Cluster and member ids are derived from names, so two clusters may share them. */
-  readonly processId: bigint
+  /** The address for clients, and a random id of this process: two clusters may have the same member ids. */
+  readonly contact: { readonly address: string; readonly processId: bigint }
   readonly identity: IdentityStore
   /** The other members: addresses, names and instance ids. */
   readonly directory: Directory
@@ -82,4 +82,13 @@ export type MemberState = MemberContext & {
   isLeaving: boolean
   /** Set once the data directory must no longer be written. */
   isClosed: boolean
+}
+
+/** Whether a member is known to be running: by a link, or by a home server's report if this server needs no link. */
+export function isConnected({ self, links, directory, listener }: MemberState, server: MemberId): boolean {
+  return (
+    server === self ||
+    links.isUp(server, 'control') ||
+    (directory.isOptional(server) && listener().isReportedUp(server))
+  )
 }

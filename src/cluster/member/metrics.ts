@@ -47,7 +47,7 @@ export function measureServer(member: MemberState, server: ServerStatus, { chang
     quotaBytes: quotaOf(options.quotaBytes),
     log: storage.log.stats(),
     engine: storage.engine.stats(),
-    links: links.stats(),
+    links: links.stats().filter(({ peer, up }) => up || !directory.isOptional(peer)),
     tasks: tasks.status(),
     names: directory.names,
     versionOf: (peer) => levels.versionOf(peer),
@@ -205,11 +205,13 @@ function addTasks(to: Metrics, tasks: readonly TaskStatus[]): void {
 }
 
 function addPeers(to: Metrics, { server, links, names, refusals, refused, versionOf }: MeasuredServer): void {
-  const peers = [...new Set(links.map(({ peer }) => peer))]
+  const lanes = new Map<MemberId, typeof links>()
+  for (const link of links) lanes.set(link.peer, [...(lanes.get(link.peer) ?? []), link])
+  const peers = [...lanes.keys()]
   const sumOf = (peer: MemberId, of: (link: (typeof links)[number]) => number): number =>
-    links.reduce((sum, link) => sum + (link.peer === peer ? of(link) : 0), 0)
+    lanes.get(peer)?.reduce((sum, link) => sum + of(link), 0) ?? 0
   for (const peer of peers) {
-    const isActive = links.some((link) => link.peer === peer && link.up)
+    const isActive = lanes.get(peer)?.some(({ up }) => up) === true
     to.gauge('etcd_network_active_peers', 'Whether this server is connected to the peer.', isActive ? 1 : 0, {
       Local: server.memberId.toString(16),
       Remote: peer.toString(16),

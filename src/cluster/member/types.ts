@@ -207,6 +207,8 @@ export type Tuning = {
   readonly cutBytes: number
   /** Write rate that triggers a shard split. Default: 1,000. */
   readonly cutWritesPerSecond: number
+  /** Cluster size above which a data server links only to home servers and its partners. Default: 16. */
+  readonly fullMeshServers: number
   /** Progress notification interval for idle watches. Default, as in etcd: 600,000. */
   readonly watchProgressMs: number
   /**

@@ -3,9 +3,9 @@
  * local replica.
  */
 import type { MemberId } from '../../platform/base/index.ts'
+import { isConnected } from '../member/index.ts'
 import { failureMargin } from '../../protocol/wire/index.ts'
 import type { SpacesContext } from './context.ts'
-import { isConnected } from './views.ts'
 
 export type SpaceMargin = { readonly space: string; readonly margin: number }
 

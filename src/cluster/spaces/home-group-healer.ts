@@ -3,6 +3,7 @@
  * that has been away for `replaceAfterMs`. The leader validates each step like any membership change.
  */
 import type { MemberId } from '../../platform/base/index.ts'
+import { isConnected } from '../member/index.ts'
 import { ok } from '../../platform/base/index.ts'
 import type { StepDone, Task } from '../../platform/tasks/index.ts'
 import { UNTIL_WOKEN } from '../../platform/tasks/index.ts'
@@ -11,7 +12,6 @@ import { planHomeGroup } from '../placement/index.ts'
 import type { SpacesContext } from './context.ts'
 import { createPeerDowntime } from './peer-downtime.ts'
 import type { ReplicaRebalancer } from './replica-rebalancer.ts'
-import { isConnected } from './views.ts'
 
 /** Starts the task that heals the home group. Wake it after each membership change. */
 export function healHomeGroup({ member, home }: SpacesContext, mover: Pick<ReplicaRebalancer, 'sites'>): Task {

@@ -7,6 +7,7 @@
  * cooldown has passed.
  */
 import type { GroupId, MemberId } from '../../platform/base/index.ts'
+import { isConnected } from '../member/index.ts'
 import { spaceNumbered } from '../../replication/replica/index.ts'
 import type { SpaceReplica } from '../../protocol/wire/index.ts'
 import type { StepDone } from '../../platform/tasks/index.ts'
@@ -21,7 +22,7 @@ const PAUSE_TIMEOUTS = 60
 
 /** Starts the periodic leader rebalancing task. */
 export function rebalanceLeaders({ member, home, served }: SpacesContext): void {
-  const { world, self, settings, directory, links, groups, tasks } = member
+  const { world, self, settings, directory, groups, tasks } = member
   const { electionTimeoutMs, heartbeatIntervalMs } = settings
   const upSinceMs = new Map<MemberId, number>()
   const handedOver: { readonly space: GroupId; readonly to: MemberId; readonly atMs: number }[] = []
@@ -30,7 +31,7 @@ export function rebalanceLeaders({ member, home, served }: SpacesContext): void 
 
   /** Returns the servers that have been reachable for a while. */
   const steady = (nowMs: number): readonly MemberId[] => {
-    const up = new Set([self, ...directory.peers.filter((peer) => links.isUp(peer, 'control'))])
+    const up = new Set([self, ...directory.known.filter((id) => isConnected(member, id))])
     for (const id of upSinceMs.keys()) if (!up.has(id)) upSinceMs.delete(id)
     for (const id of up) if (!upSinceMs.has(id)) upSinceMs.set(id, nowMs)
     return [...up].filter((id) => nowMs - (upSinceMs.get(id) ?? nowMs) >= electionTimeoutMs * STEADY_TIMEOUTS)

@@ -8,6 +8,8 @@ import { createAvailableReplicas } from './available-replicas.ts'
 import { HOME_GROUP } from '../member/index.ts'
 import type { MemberListener, MemberState } from '../member/index.ts'
 import { createReplicaLocations } from './replica-locations.ts'
+import type { Reports } from './reports.ts'
+import { createReports } from './reports.ts'
 import type { SpaceStatsTracker } from './space-stats.ts'
 import type { SpacesContext } from './context.ts'
 
@@ -22,6 +24,7 @@ export type BlobLocations = Pick<MemberListener, 'hasFiles' | 'mayHaveFiles'>
 
 export type SpaceListener = MemberListener &
   Pick<SpacesContext, 'served' | 'available'> & {
+    readonly reports: Pick<Reports, 'look'>
     begin(parts: ListenerComponents): void
     /** Registers the functions that tell which servers store blobs. */
     followFiles(files: BlobLocations): void
@@ -45,6 +48,7 @@ export function createSpaceListener(member: MemberState): SpaceListener {
     isAllowed: () => identity.current.level >= LEVELS.spaces,
     send: (to, frame) => transport.send(to, frame),
   })
+  const reports = createReports(member, served)
   const available = createAvailableReplicas({
     ...member,
     cluster: identity.current.cluster,
@@ -62,14 +66,16 @@ export function createSpaceListener(member: MemberState): SpaceListener {
   return {
     served,
     available,
+    reports,
+    isReportedUp: reports.isReportedUp,
     begin: (begun) => void (parts = begun),
     followFiles: (asked) => void (files = asked),
     onFrame(from, frame) {
-      if (frame.type === 'spaces') served.heard(from, frame)
-      else available.onFrame(from, frame)
+      if (frame.type === 'causal') available.onFrame(from, frame)
+      else reports.onFrame(from, frame)
     },
     onUp: (peer, lane) => (lane === 'bulk' ? available : served).onUp(peer),
-    onDown: (peer, lane) => (lane === 'bulk' ? available : served).onDown(peer),
+    onDown: (peer, lane) => (lane === 'bulk' ? available : reports).onDown(peer),
     onDrain: (peer) => available.onDrain(peer),
     onLeader: () => parts?.onLeader(),
     onMembers() {
@@ -85,6 +91,7 @@ export function createSpaceListener(member: MemberState): SpaceListener {
     close() {
       stopListening()
       served.close()
+      reports.close()
       available.closeAll()
     },
   }

@@ -6,7 +6,14 @@
  */
 import type { GroupId, MemberId } from '../../platform/base/index.ts'
 import { EMPTY, equalBytes, concatBytes } from '../../platform/base/index.ts'
-import type { PeerFrame, ServerSite, SpaceStats, SpacePort, SpaceRecord } from '../../protocol/wire/index.ts'
+import type {
+  Announcement,
+  PeerFrame,
+  ServerSite,
+  SpaceStats,
+  SpacePort,
+  SpaceRecord,
+} from '../../protocol/wire/index.ts'
 import { encodePeerFrame } from '../../protocol/wire/index.ts'
 import type { Announcements } from './announcements.ts'
 import { createAnnouncements } from './announcements.ts'
@@ -26,9 +33,10 @@ export interface ReplicaLocations {
   setFullFolders(parts: SpacesFrame['fullFolders']): void
   /** Whether the shard's leader has announced that one partition key fills it. */
   hasFullFolder(part: GroupId): boolean
-  heard(from: MemberId, news: SpacesFrame): void
+  heard(from: MemberId, news: Announcement): void
+  /** Drops a server's replicas. Its zone and ports are retained. */
+  forget(server: MemberId): void
   onUp(peer: MemberId): void
-  onDown(peer: MemberId): void
   /** The servers that serve the newest known generation of the space, the leader first. */
   holdersOf(name: string): readonly MemberId[]
   /** The server that leads this generation of the space. */
@@ -162,8 +170,7 @@ export function createReplicaLocations({
       informed.delete(peer)
       announce([peer])
     },
-    onDown(peer) {
-      informed.delete(peer)
+    forget(peer) {
       announced.set(peer, [])
       fullFolders.delete(peer)
     },

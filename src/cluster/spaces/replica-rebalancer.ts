@@ -6,6 +6,7 @@
  * timers, which only delays moves.
  */
 import type { MemberId } from '../../platform/base/index.ts'
+import { isConnected } from '../member/index.ts'
 import { ok, whenAll, memoize } from '../../platform/base/index.ts'
 import type { MemberView } from '../../replication/replica/index.ts'
 import type { SpaceChange, SpaceRecord } from '../../protocol/wire/index.ts'
@@ -48,10 +49,10 @@ const placing = ({ space: { number, version, wanted }, copies }: Plan): SpaceCha
 })
 
 export function createReplicaRebalancer({ member, home, served }: SpacesContext): ReplicaRebalancer {
-  const { world, self, settings, links, tasks } = member
+  const { world, settings, tasks } = member
   const { electionTimeoutMs, replaceAfterMs } = settings
   const nowMs = (): number => world.clock.monotonicMs()
-  const isUp = (id: MemberId): boolean => id === self || links.isUp(id, 'control')
+  const isUp = (id: MemberId): boolean => isConnected(member, id)
   const absences = createPeerDowntime(nowMs, isUp, electionTimeoutMs)
   const ages = createReplicaAges(nowMs)
 

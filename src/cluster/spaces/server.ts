@@ -30,6 +30,7 @@ import { createSpaceListener } from './member-events.ts'
 import type { Spaces } from './spaces.ts'
 import { createSpaces } from './spaces.ts'
 import { healHomeGroup } from './home-group-healer.ts'
+import { followPartners } from './partners.ts'
 import { rebalanceLeaders } from './leader-rebalancer.ts'
 import { startAutoSplit } from './sharding/auto-split.ts'
 import { shardHistoryOf } from './sharding/shard-history.ts'
@@ -107,7 +108,9 @@ function serverOf({ member, home, held, listener: keeper, close }: OpenedMember<
   const healing = healHomeGroup(keeping, mover)
   startAutoSplit(keeping, spaces)
   const late = createLaggingReplicas(keeping)
+  const partners = followPartners(keeping, held, keeper.reports)
   const onSpaces = (): void => {
+    partners.wake()
     copies.look()
     mover.wake()
     availableMoves.wake()

@@ -30,7 +30,14 @@ import {
 import type { Address } from '../../platform/world/index.ts'
 import type { AvailableReplica } from './available-replicas.ts'
 import type { ReplicaReconciler } from './replica-reconciler.ts'
-import { createSessionCheck, issueToken, generationIdOf, HOME_GROUP, isNewCluster } from '../member/index.ts'
+import {
+  createSessionCheck,
+  issueToken,
+  generationIdOf,
+  HOME_GROUP,
+  isNewCluster,
+  isConnected,
+} from '../member/index.ts'
 import type { ReplicaRebalancer } from './replica-rebalancer.ts'
 import { randomReplicaId, placeNew, planMoves } from '../placement/index.ts'
 import type { ChangeCatalogue, SpaceMoves } from './placement-requests.ts'
@@ -48,7 +55,7 @@ import { spaceMargins } from './failure-margins.ts'
 import type { SpaceZones } from './leader-zones.ts'
 import { createSpaceZones } from './leader-zones.ts'
 import { legacyViews } from './legacy-views.ts'
-import { allSpaces, isConnected, viewOf } from './views.ts'
+import { allSpaces, viewOf } from './views.ts'
 import type { SpacesContext } from './context.ts'
 import type { Capacity, Plan, AddressedServer } from '../placement/index.ts'
 import type { ShardSplits } from './sharding/split-requests.ts'

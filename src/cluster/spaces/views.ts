@@ -1,7 +1,7 @@
 /** Builds the client-facing view of each space: its replicas, leader and size. */
 import type { MemberId } from '../../platform/base/index.ts'
 import { EMPTY, memberId } from '../../platform/base/index.ts'
-import { generationIdOf } from '../member/index.ts'
+import { generationIdOf, isConnected } from '../member/index.ts'
 import { keysOfShard, spaceNumbered } from '../../replication/replica/index.ts'
 import type {
   SplitReason,
@@ -130,10 +130,6 @@ function replicaViewOn({ member, served }: SpacesContext, server: MemberId, stat
     isAway: !isConnected(member, server),
     isFull: served.isFull(server),
   }
-}
-
-export function isConnected({ self, links }: SpacesContext['member'], server: MemberId): boolean {
-  return server === self || links.isUp(server, 'control')
 }
 
 type ViewFigures = Pick<SpaceView, 'sizeBytes' | 'writesAndOne'>

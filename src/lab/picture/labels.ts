@@ -149,6 +149,10 @@ function describeOtherFrame(frame: Exclude<PeerFrame, { type: 'raft' }>): Messag
       return { topic: 'other', text: `${frame.records.length} metadata records` }
     case 'metadataReply':
       return { topic: 'other', text: `has the metadata at ${frame.position?.index ?? 0}` }
+    case 'reportsRequest':
+      return { topic: 'other', text: frame.isWanted ? 'subscribes to reports' : 'unsubscribes from reports' }
+    case 'reports':
+      return { topic: 'other', text: `reports on ${frame.reports.length} servers` }
     case 'stopping':
       return { topic: 'other', text: 'is about to stop' }
     default:

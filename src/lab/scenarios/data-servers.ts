@@ -41,8 +41,11 @@ export const DATA_SERVERS: Scenario = {
   },
   async run(given, doors) {
     const acknowledged: Acknowledged = { spaces: new Map(), deleted: new Set() }
+    const drawn = drawRunSettings(given.seed)
     const settings = {
-      ...drawRunSettings(given.seed),
+      ...drawn,
+      // Half of the seeds have the sparse links of a large cluster.
+      tuning: { ...drawn.tuning, ...(given.seed % 2 === 0 && { fullMeshServers: 0 }) },
       ballast: 0,
       server: { replaceAfterMs: REPLACE_AFTER_MS },
       clientsOf: (stage: Stage) => ({ [NAME]: async () => administer(stage, acknowledged) }),

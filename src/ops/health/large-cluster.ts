@@ -27,8 +27,8 @@ export type LargeCluster = {
 export function summariseCluster(members: readonly Member[], spaces: readonly SpaceInfo[] | undefined): LargeCluster {
   const [away, full] = [new Set<bigint>(), new Set<bigint>()]
   const replicas = new Map<bigint, number>()
-  for (const { copies } of spaces ?? [])
-    for (const { memberId, isAway, isFull } of copies) {
+  for (const { copies, dataServers = [] } of spaces ?? [])
+    for (const { memberId, isAway, isFull } of [...copies, ...dataServers]) {
       replicas.set(memberId, (replicas.get(memberId) ?? 0) + 1)
       if (isAway === true) away.add(memberId)
       if (isFull === true) full.add(memberId)

@@ -346,6 +346,7 @@ export {
   etcdNumber,
 } from './etcd-snapshot.ts'
 export { createPeerEncoder, decodePeerFrame, encodePeerFrame } from './peer-frame.ts'
+export type { Announcement, ServerReport } from './peer-types.ts'
 export { MAX_LEASE_QUERIES, MAX_SPACE_PORTS } from './peer-types.ts'
 export type {
   LeaseAnswer,

@@ -13,7 +13,7 @@ import { METADATA_RECORDS_FIELDS, METADATA_REQUEST_FIELDS, metadataReplyFields }
 import type { Writer } from './reader-writer.ts'
 import { fault, finishReader, finishWriter, getU8, putU8, startReader, startWriter } from './reader-writer.ts'
 import { getRaftMessage, MIN_RAFT_MESSAGE_BYTES, putRaftMessage } from './peer-raft.ts'
-import { SPACES_FRAME_FIELDS } from './peer-space.ts'
+import { SERVER_REPORT, SPACES_FRAME_FIELDS } from './peer-space.ts'
 import type { LeaseAnswer, LeaseQuery, PeerFrame, SnapshotPair } from './peer-types.ts'
 import { MAX_LEASE_QUERIES, MAX_TEXT_CHARS } from './peer-types.ts'
 import type { Codec, Fields } from './codec.ts'
@@ -120,6 +120,8 @@ const FRAME = oneOf<PeerFrame>('kind of frame', {
   metadataRequest: [30, METADATA_REQUEST_FIELDS],
   metadataRecords: [31, METADATA_RECORDS_FIELDS],
   metadataReply: [32, metadataReplyFields(failure)],
+  reportsRequest: [33, { isWanted: flag }],
+  reports: [34, { isSnapshot: flag, reports: list(SERVER_REPORT) }],
 })
 
 /** Returns the frame as buffers to be concatenated. Large byte strings are not copied. */

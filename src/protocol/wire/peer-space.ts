@@ -1,6 +1,6 @@
 /** Encodes the `spaces` peer frame, in which a server advertises its replicas. See peer-types.ts for the fields. */
 import type { GroupId } from '../../platform/base/index.ts'
-import type { PeerFrame, ServedReplica, ServerSite, SpaceStats, SpacePort } from './peer-types.ts'
+import type { Announcement, ServedReplica, ServerReport, ServerSite, SpaceStats, SpacePort } from './peer-types.ts'
 import { MAX_SPACE_PORTS } from './peer-types.ts'
 import { spaceName } from './space-change.ts'
 import { isFailureDomainName } from './space-rules.ts'
@@ -23,7 +23,7 @@ const unsplittableShards: Codec<readonly GroupId[]> = {
   leastBytes: 0,
 }
 
-export const SPACES_FRAME_FIELDS: Fields<Omit<Extract<PeerFrame, { readonly type: 'spaces' }>, 'type'>> = {
+export const SPACES_FRAME_FIELDS: Fields<Announcement> = {
   copies: list(
     record<ServedReplica>({ space: group, name: spaceName, term, leader: optional(member), figures: stats }),
   ),
@@ -33,3 +33,8 @@ export const SPACES_FRAME_FIELDS: Fields<Omit<Extract<PeerFrame, { readonly type
   figures: stats,
   fullFolders: unsplittableShards,
 }
+
+export const SERVER_REPORT: Codec<ServerReport> = record<ServerReport>({
+  server: member,
+  announcement: optional(record<Announcement>({ ...SPACES_FRAME_FIELDS, fullFolders: groups })),
+})

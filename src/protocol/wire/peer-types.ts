@@ -159,18 +159,7 @@ export type PeerFrame =
       readonly failure?: { readonly code: FailureCode; readonly message: string }
     }
   /** All replicas that the sender serves. Supersedes its earlier frame. Requires the feature level for spaces. */
-  | {
-      readonly type: 'spaces'
-      readonly copies: readonly ServedReplica[]
-      readonly ports: readonly SpacePort[]
-      readonly site: ServerSite
-      /** The sender's disk is full, so a new replica cannot catch up there. */
-      readonly isFull: boolean
-      /** Size and write rate of the `default` space. */
-      readonly figures: SpaceStats | undefined
-      /** Shards that the sender leads and cannot split, because one partition key holds nearly all their data. */
-      readonly fullFolders: readonly GroupId[]
-    }
+  | ({ readonly type: 'spaces' } & Announcement)
   /** Anti-entropy between CRDT replicas. Requires the feature level for available spaces. */
   | { readonly type: 'causal'; readonly group: GroupId; readonly message: CrdtMessage }
   /** The sender's release, such as `0.3.0`. Sent only to members that support the feature level `versions`. */
@@ -187,8 +176,28 @@ export type PeerFrame =
   /** Events of the event history as JSON lines: see history-event.ts. */
   | { readonly type: 'pastEvents'; readonly events: readonly string[] }
   | MetadataFrame
+  /** A data server starts or ends its subscription to a home server's `reports`. */
+  | { readonly type: 'reportsRequest'; readonly isWanted: boolean }
+  /** Relays other servers' `spaces` frames to a data server that has no links to them. A snapshot replaces all. */
+  | { readonly type: 'reports'; readonly isSnapshot: boolean; readonly reports: readonly ServerReport[] }
   /** The sender is shutting down gracefully. It must not become leader, and its absence is not a failure. */
   | { readonly type: 'stopping' }
 
 /** The maximum length of a failure message, in UTF-16 code units. */
 export const MAX_TEXT_CHARS = 1000
+
+/** What a server tells its peers about itself. */
+export type Announcement = {
+  readonly copies: readonly ServedReplica[]
+  readonly ports: readonly SpacePort[]
+  readonly site: ServerSite
+  /** The sender's disk is full, so a new replica cannot catch up there. */
+  readonly isFull: boolean
+  /** Size and write rate of the `default` space. */
+  readonly figures: SpaceStats | undefined
+  /** Shards that the sender leads and cannot split, because one partition key holds nearly all their data. */
+  readonly fullFolders: readonly GroupId[]
+}
+
+/** A server's last announcement, or undefined if the sender has lost its connection to it. */
+export type ServerReport = { readonly server: MemberId; readonly announcement: Announcement | undefined }

@@ -170,6 +170,29 @@ const causalMessage: fc.Arbitrary<CrdtMessage> = fc.oneof(
   fc.record({ type: fc.constant('have' as const), number: count, vector }),
 )
 
+const announcement = {
+  copies: fc.array(
+    fc.record({
+      space: group,
+      name: fc.stringMatching(/^[a-z0-9]{1,9}$/),
+      term: terms,
+      leader: fc.option(member, { nil: undefined }),
+      figures,
+    }),
+    { maxLength: 6 },
+  ),
+  ports: fc.array(
+    fc.record({ name: fc.constant('orders'), address: fc.string({ maxLength: 40, unit: 'grapheme-ascii' }) }),
+    {
+      maxLength: 3,
+    },
+  ),
+  site: fc.record({ zone: fc.stringMatching(/^[\w.-]{0,9}$/), machine: fc.stringMatching(/^[\w.-]{0,9}$/) }),
+  isFull: fc.boolean(),
+  figures,
+  fullFolders: fc.array(group, { maxLength: 3 }),
+}
+
 const frameByType: { readonly [K in PeerFrame['type']]: fc.Arbitrary<PeerFrame> } = {
   raft: fc.record({
     type: fc.constant('raft' as const),
@@ -271,29 +294,7 @@ const frameByType: { readonly [K in PeerFrame['type']]: fc.Arbitrary<PeerFrame> 
       { maxLength: 6 },
     ),
   }),
-  spaces: fc.record({
-    type: fc.constant('spaces' as const),
-    copies: fc.array(
-      fc.record({
-        space: group,
-        name: fc.stringMatching(/^[a-z0-9]{1,9}$/),
-        term: terms,
-        leader: fc.option(member, { nil: undefined }),
-        figures,
-      }),
-      { maxLength: 6 },
-    ),
-    ports: fc.array(
-      fc.record({ name: fc.constant('orders'), address: fc.string({ maxLength: 40, unit: 'grapheme-ascii' }) }),
-      {
-        maxLength: 3,
-      },
-    ),
-    site: fc.record({ zone: fc.stringMatching(/^[\w.-]{0,9}$/), machine: fc.stringMatching(/^[\w.-]{0,9}$/) }),
-    isFull: fc.boolean(),
-    figures,
-    fullFolders: fc.array(group, { maxLength: 3 }),
-  }),
+  spaces: fc.record({ type: fc.constant('spaces' as const), ...announcement }),
   version: fc.record({ type: fc.constant('version' as const), version: fc.string({ maxLength: 20 }) }),
   clock: fc.record({ type: fc.constant('clock' as const), wallMs: count }),
   pastKnown: fc.record({
@@ -344,6 +345,15 @@ const frameByType: { readonly [K in PeerFrame['type']]: fc.Arbitrary<PeerFrame> 
       { nil: undefined },
     ),
     body: bytes,
+  }),
+  reportsRequest: fc.record({ type: fc.constant('reportsRequest' as const), isWanted: fc.boolean() }),
+  reports: fc.record({
+    type: fc.constant('reports' as const),
+    isSnapshot: fc.boolean(),
+    reports: fc.array(
+      fc.record({ server: member, announcement: fc.option(fc.record(announcement), { nil: undefined }) }),
+      { maxLength: 2 },
+    ),
   }),
   stopping: fc.constant({ type: 'stopping' as const }),
 }
@@ -547,6 +557,8 @@ export const exampleFrames: { readonly [K in PeerFrame['type']]: PeerFrame } = {
     body: utf8('body'),
     failure: { code: 'no-leader', message: 'why' },
   },
+  reportsRequest: { type: 'reportsRequest', isWanted: true },
+  reports: { type: 'reports', isSnapshot: false, reports: [{ server: A, announcement: undefined }] },
   stopping: { type: 'stopping' },
 }
 

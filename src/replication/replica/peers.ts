@@ -55,6 +55,8 @@ export function onFrame(replica: ReplicaState, from: MemberId, frame: PeerFrame)
     case 'clock':
     case 'pastKnown':
     case 'pastEvents':
+    case 'reports':
+    case 'reportsRequest':
     case 'metadataRequest':
     case 'metadataRecords':
     case 'metadataReply':

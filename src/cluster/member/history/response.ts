@@ -6,6 +6,7 @@ import type { EventHistoryQuery, HistoryShard, HistoryEvent, HistorySpace } from
 import { LATENCY_BOUNDS_MS } from '../../../protocol/wire/index.ts'
 import { HOME_GROUP } from '../groups/home-group.ts'
 import type { MemberState } from '../member.ts'
+import { isConnected } from '../member.ts'
 import { queuesOf } from './queues.ts'
 import type { HistoryView } from './history-view.ts'
 
@@ -13,9 +14,9 @@ import type { HistoryView } from './history-view.ts'
 const PIECE = 100
 
 export function historyViewOf(member: MemberState): HistoryView {
-  const { past, clocks, directory, links, self } = member
+  const { past, clocks, directory } = member
   const members = directory.list().map(({ id }) => memberId(id))
-  const isSilent = (id: MemberId): boolean => id !== self && !links.isUp(id, 'control')
+  const isSilent = (id: MemberId): boolean => !isConnected(member, id)
   return {
     ...past.since(),
     nowMs: clocks.agreed.clock.wallMs(),

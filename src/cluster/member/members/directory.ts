@@ -15,6 +15,8 @@ import type { Address, Timer, World } from '../../../platform/world/index.ts'
 import { addressOfUrl } from '../../../platform/world/index.ts'
 import type { BootstrapMember, InitialMember, Identity } from './identity.ts'
 import { replaceMemberHint } from './identity.ts'
+import type { SparseLinks } from './sparse-links.ts'
+import { createSparseLinks } from './sparse-links.ts'
 
 /** Maximum guests (authenticated peers missing from the local membership). Admitting another evicts the oldest. */
 const MAX_GUESTS = 8
@@ -23,14 +25,17 @@ const REMOVED_LINGER_MS = 1_000
 
 const membersById = memoize(({ members }: Membership) => new Map(members.map((view) => [view.id, view])))
 
-export interface Directory {
+export interface Directory extends Pick<SparseLinks, 'isSparse' | 'isOptional'> {
   /** Updates the directory. Call with each newly applied membership. */
   changed(membership: Membership): void
   /**
-   * The ids of the servers that this one stays connected to: members, and admitted peers missing from the local
-   * membership.
+   * The ids of the servers that this one dials, and of its guests and visitors.
    */
   readonly peers: readonly MemberId[]
+  /** The ids of all other servers. With sparse links these are more than `peers`. */
+  readonly known: readonly MemberId[]
+  /** Sets the servers with which this one shares a space. Call it regularly, because it also drops visitors. */
+  setPartners(partners: ReadonlySet<MemberId>): void
   readonly names: ReadonlyMap<MemberId, string>
   nameOf(id: MemberId): string
   /** The address at which this server connects to another member. */
@@ -53,7 +58,7 @@ export interface Directory {
 export type DirectoryContext = {
   readonly world: World
   readonly self: MemberId
-  readonly links: Pick<Links, 'setPeers'>
+  readonly links: Pick<Links, 'setPeers' | 'isUp'>
   readonly scheme: string
   /** If true, a member's peer address does not serve clients. */
   readonly hasPeerPort?: boolean
@@ -62,6 +67,7 @@ export type DirectoryContext = {
   /** The member list from the startup options. */
   readonly given: readonly BootstrapMember[]
   readonly identity: () => Identity
+  readonly fullMeshServers?: number | undefined
 }
 
 export function createDirectory({
@@ -73,6 +79,7 @@ export function createDirectory({
   overrides,
   given,
   identity,
+  fullMeshServers,
 }: DirectoryContext): Directory {
   let membership: Membership = { members: [], removed: new Set(), level: 0 }
   let guests: readonly MemberId[] = []
@@ -81,7 +88,9 @@ export function createDirectory({
   let parting: readonly Peer[] = []
   let names = new Map<MemberId, string>()
   let peers: ReadonlyMap<MemberId, Peer> = new Map()
+  let linked: readonly Peer[] = []
   let peerIds: readonly MemberId[] = []
+  const sparse = createSparseLinks({ self, links, fullMeshServers, world })
 
   /** Fallback addresses of a member, from the startup options and the bootstrap list. */
   const knownAddresses = (id: MemberId, name: string): readonly Address[] => [
@@ -122,6 +131,7 @@ export function createDirectory({
   const compute = (): void => {
     const ids = new Set(membership.members.map(({ id }) => id))
     const first = unknown(ids)
+    for (const id of guests) if (ids.has(id)) sparse.admit(id)
     guests = guests.filter((id) => !ids.has(id) && !membership.removed.has(id))
     names = new Map([
       ...identity().bootstrap.map(({ id, name }): [MemberId, string] => [id, name]),
@@ -134,9 +144,10 @@ export function createDirectory({
       .filter((id) => now.every((peer) => peer.id !== id))
       .map((id): Peer => ({ id, address: undefined, instance: identity().peers.get(id) }))
     const all = new Map([...now, ...added].map((peer) => [peer.id, peer]))
-    const gone = [...peers.values()].filter(({ id }) => membership.removed.has(id) && !all.has(id))
+    const gone = linked.filter(({ id }) => membership.removed.has(id) && !all.has(id))
     peers = all
-    peerIds = [...all.keys()]
+    linked = sparse.select([...all.values()], membersById(membership))
+    peerIds = linked.map(({ id }) => id)
     if (gone.length > 0) part(gone)
   }
 
@@ -151,7 +162,7 @@ export function createDirectory({
 
   const setPeers = (): void => {
     compute()
-    links.setPeers([...peers.values(), ...parting], membership.removed)
+    links.setPeers([...linked, ...parting], membership.removed)
   }
 
   return {
@@ -161,6 +172,14 @@ export function createDirectory({
     },
     get peers() {
       return peerIds
+    },
+    get known() {
+      return [...peers.keys()]
+    },
+    isSparse: sparse.isSparse,
+    isOptional: sparse.isOptional,
+    setPartners(partners) {
+      if (sparse.setPartners(partners)) setPeers()
     },
     get names() {
       return names
@@ -205,7 +224,8 @@ export function createDirectory({
     knows: (id) => membership.removed.has(id) || membersById(membership).has(id),
     admitGuest(id) {
       if (membership.removed.has(id) || id === self) return false
-      guests = [...guests.filter((one) => one !== id), id].slice(-MAX_GUESTS)
+      if (membersById(membership).has(id)) sparse.admit(id)
+      else guests = [...guests.filter((one) => one !== id), id].slice(-MAX_GUESTS)
       setPeers()
       return true
     },

@@ -45,6 +45,7 @@ export function drainMember(
   const isWaitedFor = (): boolean =>
     id !== self &&
     !links.isUp(id, 'control') &&
+    !directory.isOptional(id) &&
     home.spaces().some(({ kind, copies }) => kind === 'available' && copies.some(({ server }) => server === id))
   const drain = (isDrained: boolean, then: (result: Result<unknown>) => void): void => {
     const bytes = encodeSpaceChange({ type: 'drain', server: id, isDrained })

@@ -20,6 +20,7 @@ export function linksHandlers(member: () => MemberState): LinksHandlers {
       const frame = transport.decode(from, bytes)
       if (frame?.type === 'stopping') stopper.peerStops(from)
       else if (frame?.type === 'spaces' || frame?.type === 'causal') listener().onFrame(from, frame)
+      else if (frame?.type === 'reports' || frame?.type === 'reportsRequest') listener().onFrame(from, frame)
       else if (frame?.type === 'version') levels.heardVersion(from, frame.version)
       else if (frame?.type === 'clock') clocks.heard(from, frame.wallMs)
       else if (frame?.type === 'pastKnown' || frame?.type === 'pastEvents') pastExchange.onFrame(from, frame)
@@ -42,8 +43,8 @@ export function linksHandlers(member: () => MemberState): LinksHandlers {
       clocks.onUp(peer)
       member().dataServer?.wake()
       pastExchange.onUp(peer, protocol)
-      if (away.delete(peer) || directory.peers.length <= MAX_PEERS_WITH_FIRST_EVENTS)
-        past.record({ type: 'back', server: directory.nameOf(peer) })
+      const isSmall = !directory.isSparse() && directory.peers.length <= MAX_PEERS_WITH_FIRST_EVENTS
+      if (away.delete(peer) || isSmall) past.record({ type: 'back', server: directory.nameOf(peer) })
     },
     onDown(peer, lane, reason, heardMs) {
       const { world, directory, groups, listener, past, pastExchange } = member()
@@ -53,6 +54,8 @@ export function linksHandlers(member: () => MemberState): LinksHandlers {
       if (lane !== 'control') return
       member().dataServer?.onDown(peer)
       pastExchange.onDown(peer)
+      // Sparse links come and go with replicas, and the home servers witness every server.
+      if (directory.isSparse()) return
       away.add(peer)
       past.record({ type: 'away', server: directory.nameOf(peer), sinceMs: heardMs })
     },

@@ -61,7 +61,7 @@ function createDataServerApi(member: MemberState, metadata: Metadata): SpaceApi 
   const requests: Requests = {
     clusterId: cluster,
     memberId: self,
-    contact: { address: settings.address, processId: member.processId },
+    contact: member.contact,
     proveKey: (nonce) => proveKey(options.clusterKey, nonce, cluster),
     users,
     clusterUsers: users,

@@ -82,6 +82,7 @@ export function createDataServer(member: MemberState): DataServer {
     onFrame: feed.onFrame,
     onDown: feed.onDown,
     wake: () => (isLoaded ? feed.wake() : undefined),
+    source: feed.source,
     sources: feed.sources,
     close(done = () => undefined) {
       feed.close()

@@ -86,6 +86,7 @@ export function createFeed(context: FeedContext): Feed {
       return feed.status
     },
     sources: () => sourcesOf(feed),
+    source: () => (feed.status.leader === undefined ? undefined : feed.source),
     wake: polling.wake,
     linearizable,
     propose(request, done) {

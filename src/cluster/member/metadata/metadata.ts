@@ -33,6 +33,8 @@ export interface Metadata extends Pick<
 export interface FeedConnections {
   /** The connected home servers in order of preference, the feed's source first. */
   sources(): readonly MemberId[]
+  /** The home server that feeds this server, while it names a leader. */
+  source(): MemberId | undefined
   /** Starts polling, or polls now if the last attempt failed. */
   wake(): void
   onFrame(from: MemberId, frame: FeedFrame): void

@@ -35,7 +35,7 @@ function cutsOf({
       world,
       self: SELF,
       options: {},
-      directory: { peers: [OTHER] },
+      directory: { known: [OTHER], isOptional: () => false },
       links: { isUp: () => isConnected },
     },
     home: { spaces: () => [PART, ORDERS], drained: () => new Set() },

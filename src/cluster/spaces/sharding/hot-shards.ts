@@ -3,11 +3,11 @@
  * with less load than this one has.
  */
 import type { GroupId, MemberId } from '../../../platform/base/index.ts'
+import { isConnected } from '../../member/index.ts'
 import type { Replica } from '../../../replication/replica/index.ts'
 import { chooseLoadSplitPoint } from '../../../replication/replica/index.ts'
 import type { SpaceRecord } from '../../../protocol/wire/index.ts'
 import type { SpacesContext } from '../context.ts'
-import { isConnected } from '../views.ts'
 
 /** Write rate above which a shard is split. */
 const WRITES_PER_SECOND = 1_000
@@ -34,7 +34,7 @@ export function createHotShards({ member, home, served }: SpacesContext): HotSha
   const busySinceMs = new Map<GroupId, number>()
 
   const others = (): readonly MemberId[] =>
-    member.directory.peers.filter((id) => isConnected(member, id) && !home.drained().has(id) && !served.isFull(id))
+    member.directory.known.filter((id) => isConnected(member, id) && !home.drained().has(id) && !served.isFull(id))
 
   return {
     splitKeyOf(part, { store }) {
