@@ -29,7 +29,8 @@ const SECTIONS: Readonly<Record<string, readonly (readonly [what: string, limit:
     ['Storage per space, by default (`--quota-bytes`)', bytes(constant('cluster/member/', 'DEFAULT_QUOTA_BYTES'))],
   ],
   'Clusters and spaces': [
-    ['Members', count(constant('replication/replica/', 'MAX_MEMBERS'))],
+    ['Servers', count(constant('replication/replica/', 'MAX_SERVERS'))],
+    ['Home servers', count(constant('replication/replica/', 'MAX_MEMBERS'))],
     ['Permanent learners', count(constant('replication/replica/', 'MAX_LEARNERS'))],
     ['Members joining at once', count(constant('replication/replica/', 'MAX_JOINING'))],
     ['Spaces', count(constant('replication/replica/', 'MAX_SPACES'))],

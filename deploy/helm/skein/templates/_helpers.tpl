@@ -93,7 +93,7 @@ if node -e 'require("node:dns").lookup(process.argv[1], (error) => process.exit(
 fi
 ask="--endpoints $service:{{ .Values.service.port }}{{ include "skein.trust" . }}"
 members=$(skein member list --json $ask)
-ordinal=9
+ordinal=127
 while [ "$ordinal" -ge {{ .Values.replicas }} ]; do
   case "$members" in
     *"\"{{ $name }}-$ordinal\""*) skein member remove "{{ $name }}-$ordinal" $ask ;;

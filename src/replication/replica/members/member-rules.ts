@@ -16,8 +16,8 @@ import type { MemberChange, MemberRecord } from '../../../protocol/wire/index.ts
 export const MAX_LEARNERS = 1
 export const MAX_JOINING = 4
 export const MAX_MEMBERS = 32
-/** The limit on home and data servers together. Every server still connects to every other. */
-export const MAX_SERVERS = 64
+/** The limit on home and data servers together. Each home server links to all of them. */
+export const MAX_SERVERS = 128
 /** Fraction of the leader's durable log that a learner needs for promotion: etcd's `readyPercent`. */
 const READY_FRACTION = 0.9
 
