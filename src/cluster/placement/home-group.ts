@@ -1,4 +1,4 @@
-/** Chooses the servers that vote in the home group, so that it regains its size after a removal or a lasting failure. */
+/** Chooses the servers that vote in the home group, so that it keeps its size and spans the failure domains. */
 import type { MemberId } from '../../platform/base/index.ts'
 import type { PlacementServer } from './server-selection.ts'
 import { compareIds, failureDomainOverlap } from './server-selection.ts'
@@ -10,6 +10,7 @@ export type HomeGroupContext = {
   readonly voting: number
   /** The started data servers, and the standbys: non-voting home servers that may get a vote. */
   readonly candidates: readonly (PlacementServer & { readonly isStandby: boolean })[]
+  readonly leader: MemberId
   readonly wantedVoters: number
   readonly replaceAfterMs: number
 }
@@ -21,23 +22,50 @@ export type HomeGroupStep =
   | { readonly type: 'seat'; readonly id: MemberId; readonly replaces: MemberId | undefined; readonly voters: number }
 
 /**
- * The next change of the home group, if it lacks a voter or has one that has been away for too long. A vote only ever
- * moves, so the number of voters never falls by itself.
+ * The next change of the home group: if it lacks a voter, has one that has been away for too long, or could be spread
+ * over more failure domains. A vote only ever moves, so the number of voters never falls by itself.
  */
 export function planHomeGroup(context: HomeGroupContext): HomeGroupStep | undefined {
-  const { voters, voting, candidates, wantedVoters, replaceAfterMs } = context
+  const { voters, voting, wantedVoters, replaceAfterMs } = context
   const lost = voters.find(({ awayMs }) => awayMs > 0 && awayMs >= replaceAfterMs)
-  if (lost === undefined && voting >= wantedVoters) return undefined
-  const staying = voters.filter((voter) => voter !== lost)
-  const [best] = candidates
-    .filter(({ awayMs, isDrained, isFull }) => awayMs === 0 && !isDrained && !isFull)
-    .sort(
-      (a, b) =>
-        failureDomainOverlap(a, staying) - failureDomainOverlap(b, staying) ||
-        Number(b.isStandby) - Number(a.isStandby) ||
-        compareIds(a.server, b.server),
-    )
-  if (best === undefined) return undefined
-  if (!best.isStandby) return { type: 'enlist', id: best.server }
-  return { type: 'seat', id: best.server, replaces: lost?.server, voters: wantedVoters }
+  const move = lost !== undefined || voting < wantedVoters ? bestMove(context, lost) : spreadingMove(context)
+  if (move === undefined) return undefined
+  const { from, to } = move
+  if (!to.isStandby) return { type: 'enlist', id: to.server }
+  return { type: 'seat', id: to.server, replaces: from?.server, voters: wantedVoters }
 }
+
+type VoteMove = {
+  readonly from: PlacementServer | undefined
+  readonly to: HomeGroupContext['candidates'][number]
+  /** By how much the voters' overlap of failure domains falls. */
+  readonly gain: number
+}
+
+function bestMove({ voters, candidates }: HomeGroupContext, from: PlacementServer | undefined): VoteMove | undefined {
+  const staying = voters.filter((voter) => voter !== from)
+  const before = from === undefined ? 0 : failureDomainOverlap(from, staying)
+  return candidates
+    .filter(({ awayMs, isDrained, isFull }) => awayMs === 0 && !isDrained && !isFull)
+    .map((to) => ({ from, to, gain: before - failureDomainOverlap(to, staying) }))
+    .sort(byPreference)[0]
+}
+
+/** Each such move lowers the overlap, so they end. The leader keeps its vote, which spares an election. */
+function spreadingMove(context: HomeGroupContext): VoteMove | undefined {
+  const { voters, voting, leader, candidates } = context
+  if (voters.length !== voting || voters.some(({ awayMs }) => awayMs > 0)) return undefined
+  return voters
+    .filter(({ server }) => server !== leader)
+    .flatMap((from) => {
+      // A server without a label overlaps with none, but may be anywhere.
+      const isLabelled = ({ zone, machine }: PlacementServer): boolean =>
+        (zone !== '' || from.zone === '') && (machine !== '' || from.machine === '')
+      return bestMove({ ...context, candidates: candidates.filter(isLabelled) }, from) ?? []
+    })
+    .filter(({ gain }) => gain > 0)
+    .sort(byPreference)[0]
+}
+
+const byPreference = (a: VoteMove, b: VoteMove): number =>
+  b.gain - a.gain || Number(b.to.isStandby) - Number(a.to.isStandby) || compareIds(a.to.server, b.to.server)

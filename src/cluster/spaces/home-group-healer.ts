@@ -1,6 +1,7 @@
 /**
  * On the home group's leader, promotes data servers while the group has too few voters, and moves the vote of a server
- * that has been away for `replaceAfterMs`. The leader validates each step like any membership change.
+ * that has been away for `replaceAfterMs` or shares a failure domain needlessly. The leader
+ * validates each step like any membership change.
  */
 import type { MemberId } from '../../platform/base/index.ts'
 import { isConnected } from '../member/index.ts'
@@ -14,7 +15,7 @@ import { createPeerDowntime } from './peer-downtime.ts'
 import type { ReplicaRebalancer } from './replica-rebalancer.ts'
 
 /** Starts the task that heals the home group. Wake it after each membership change. */
-export function healHomeGroup({ member, home }: SpacesContext, mover: Pick<ReplicaRebalancer, 'sites'>): Task {
+export function healHomeGroup({ member, home, served }: SpacesContext, mover: Pick<ReplicaRebalancer, 'sites'>): Task {
   const { world, settings, tasks, directory } = member
   const { electionTimeoutMs, replaceAfterMs, voters: wantedVoters } = settings
   const nowMs = (): number => world.clock.monotonicMs()
@@ -29,6 +30,8 @@ export function healHomeGroup({ member, home }: SpacesContext, mover: Pick<Repli
     if (kinds.size === 0) return ended(ok(), UNTIL_WOKEN)
     if (role !== 'leader') return ended()
     const sites = mover.sites()
+    // A server that has just connected has not announced its zone yet, and would seem to be in a new one.
+    if (sites.some(({ server, awayMs }) => awayMs === 0 && !served.hasSite(server))) return ended()
     const replaced = new Set<MemberId | undefined>(members.map(({ replaces }) => replaces))
     const change = planHomeGroup({
       voters: sites
@@ -38,6 +41,7 @@ export function healHomeGroup({ member, home }: SpacesContext, mover: Pick<Repli
       candidates: sites
         .filter(({ server }) => kinds.has(server))
         .map((site) => Object.assign({ isStandby: kinds.get(site.server) === 'standby' }, site)),
+      leader: member.self,
       wantedVoters,
       replaceAfterMs,
     })

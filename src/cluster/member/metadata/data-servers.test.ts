@@ -178,3 +178,18 @@ clusterTest('a data server leaves, or is replaced, only after its replicas have 
   for (const server of data) it.lose(server)
   for (let n = 0; n < 5; n++) assert.deepEqual((await client.space(`only-${n}`).get('key'))?.value, utf8(`${n}`))
 })
+
+clusterTest(
+  'votes spread to new zones, so that the first zone can be lost',
+  { server: { voterCount: 3, zone: 'a' } },
+  async (it) => {
+    const { cluster } = it
+    await it.leader()
+    const others = ['b', 'c'].map((zone) => cluster.join(`N${zone}`, { zone }))
+    await it.until('both zones vote', () => others.every(votes))
+    await it.simulation.sleep(10_000)
+    assert.deepEqual([it.count('home-group-heals', { step: 'seat' }), cluster.servers.filter(votes).length], [2, 3])
+    for (const server of cluster.servers.slice(0, 3)) server.crash()
+    assert.equal(await it.put(others[0] as SimServer, 'key', 'value'), 'ok')
+  },
+)

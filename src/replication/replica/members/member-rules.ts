@@ -136,7 +136,7 @@ function checkDataServer(
 
 /**
  * Gives a standby a vote. One that it takes over moves in a single joint change, so the quorum is never weaker than
- * before. The proposal may be old, so its reason is checked again.
+ * before. The proposal may be old, so it is checked against the present voters.
  */
 function seat(
   { id, replaces, voters: wanted }: Extract<MemberChange, { type: 'seat' }>,
@@ -144,12 +144,12 @@ function seat(
   known: KnownMembers,
   health: Health,
 ): Result<ConfigChange> {
-  const { config, isActive } = health
+  const { config, self } = health
   const isNeeded =
     replaces === undefined
       ? countVoting(known, config) < wanted
       : config.voters.includes(replaces) &&
-        !isActive(replaces) &&
+        replaces !== self &&
         [...known.records].every(([one, other]) => other.replaces !== replaces && (one !== replaces || !other.joining))
   if (record.kind !== 'standby' || record.leaves || !isNeeded)
     return err(failure('not-a-learner', `member ${hex(id)} is no standby whose vote is needed`))
