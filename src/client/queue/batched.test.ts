@@ -236,3 +236,39 @@ clusterTest(
   },
   { beginsAsOlder: true },
 )
+
+batchedTest('quick workers share a burst in few calls, with retention and a write for each job', async (scene) => {
+  const { ann, queue, clients, callsOf, simulation, warnings } = scene
+  await queue.configure({ keepDone: '1h' })
+  const results = ann.with({ codec: codecs.text, prefix: 'result/' })
+  const workers = clients.map((client) => queueOf(client).work(async ({ value }) => results.op.put(value, '')))
+  await pushAll(queue, ['warm', 'up'])
+  await simulation.sleep(500)
+  const calls = await callsOf(async () => {
+    await pushAll(queue, names(250))
+    await simulation.sleep(500)
+  })
+  assert.ok(calls.length <= 16, calls.join())
+  assert.deepEqual(
+    (await results.scan().all()).map(({ version }) => version),
+    Array.from({ length: 252 }, () => 1),
+  )
+  assert.deepEqual([await sections(ann), warnings], [{ done: 252 }, []])
+  await Promise.all(workers.map(async (worker) => worker.stop()))
+})
+
+batchedTest('a slow job among quick ones holds up the prefetched others only briefly', async (scene) => {
+  const { queue, clients, simulation } = scene
+  const done: string[] = []
+  const handle = async ({ value }: Job<string>): Promise<void> => {
+    if (value === 'slow') await simulation.sleep(5_000)
+    done.push(value)
+  }
+  const workers = clients.map((client) => queueOf(client).work(handle))
+  await pushAll(queue, ['warm', 'up'])
+  await simulation.sleep(500)
+  await pushAll(queue, ['slow', ...names(20)])
+  await simulation.sleep(500)
+  assert.deepEqual(done.slice(2).toSorted(), names(20).toSorted())
+  await Promise.all(workers.map(async (worker) => worker.stop()))
+})

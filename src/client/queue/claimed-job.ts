@@ -18,6 +18,9 @@ import { withResults } from './results.ts'
 import type { ClaimedJob, Session } from './session.ts'
 import { scheduleLeaseRelease } from './session-lease.ts'
 
+/** A nested transaction may have only as many operations as its parent has left. */
+const NESTED_OPERATIONS = 16
+
 export function claimedJobOf(
   session: Session,
   { job, about, batch }: Taken,
@@ -131,20 +134,21 @@ function removalsOf(
   } of holds) {
     // The job goes before its claim, or the servers would index it as free in between.
     if (batch === undefined) removals.push(records.jobs.op.delete(id), records.claims.op.delete(id))
-    else batches.set(batch, [...(batches.get(batch) ?? []), id])
+    else if (batches.has(batch)) batches.get(batch)?.push(id)
+    else batches.set(batch, [id])
     if (about !== undefined) removals.push(records.about.op.delete(id))
   }
   for (const [batch, ids] of batches) removals.push(packedOperation(records, 'complete', { batch, ids }))
-  const [first, ...others] = removals
-  if (first === undefined || retained.length === 0) return removals
-  // Nest the records with a removal, to leave the transaction's limit to the application.
-  return [
-    client
-      .txn()
-      .do(first, ...retained)
-      .nested(),
-    ...others,
-  ]
+  // Nest the records, the first ones with a removal, to leave the transaction's limit to the application.
+  const nested = retained.length === 0 ? [] : [...removals.splice(0, 1), ...retained]
+  for (let at = 0; at < nested.length; at += NESTED_OPERATIONS)
+    removals.unshift(
+      client
+        .txn()
+        .do(...nested.slice(at, at + NESTED_OPERATIONS))
+        .nested(),
+    )
+  return removals
 }
 
 /** Gives a packed job its own keys and claim, which everything but completion needs. Does nothing if it was lost. */

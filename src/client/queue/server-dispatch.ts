@@ -6,7 +6,7 @@
  */
 import { SkeinError, text } from '../../platform/base/index.ts'
 import type { KeyValue, TakeResponse } from '../../protocol/etcd/index.ts'
-import { batchName, leaseName } from '../../protocol/wire/index.ts'
+import { batchName, leaseName, MAX_BATCH_JOBS } from '../../protocol/wire/index.ts'
 import type { Entry } from '../keys/entry.ts'
 import type { Lease } from '../lease-types.ts'
 import type { Operation } from '../keys/transaction.ts'
@@ -21,7 +21,7 @@ import type { Session } from './session.ts'
 import { acquireSessionLease } from './session-lease.ts'
 import { settingsOf } from './settings.ts'
 
-/** Jobs claimed per transaction; their values share one size-limited response. */
+/** Jobs with their own keys claimed per transaction; their values share one size-limited response. */
 export const MAX_JOBS_PER_TAKE = 16
 /** How long to use client-side dispatch after the servers rejected `take`, the operation that asks them for jobs. */
 const RETRY_UNSUPPORTED_MS = 60_000
@@ -54,9 +54,9 @@ export async function takeFromServers(
 }
 
 /** How many jobs to prefetch beside `most` for the waiting workers. */
-function spareFor({ served, waiters }: Session, most: number): number {
-  if (served.quickJobs === 0 || [...waiters].some(({ prefetched }) => prefetched === undefined)) return 0
-  return Math.min(served.quickJobs, MAX_JOBS_PER_TAKE - most)
+function spareFor({ served, waiters, batching }: Session, most: number): number {
+  if (!batching.isOn || [...waiters].some(({ prefetched }) => prefetched === undefined)) return 0
+  return Math.min(served.quickJobs, MAX_BATCH_JOBS - most)
 }
 
 /** Resolves when the servers may have a job, or another of this client's workers asks for one. */
@@ -85,8 +85,11 @@ export async function prepareServerTake(session: Session, most: number, spare = 
   const { lease } = await acquireSessionLease(session)
   const own = `${mark}-${served.asked++}`
   const queue = records.nameBytes
+  // The setting may have changed while the lease was granted.
+  const packs = batching.isOn
+  const allowed = packs ? spare : Math.min(spare, MAX_JOBS_PER_TAKE - most)
   const take: Operation<TakeResponse> = {
-    request: { type: 'take', take: { queue, lease: lease.id, mark: own, most, spare, ttl: 0, packs: batching.isOn } },
+    request: { type: 'take', take: { queue, lease: lease.id, mark: own, most, spare: allowed, ttl: 0, packs } },
     read: (response) => expected(response, 'take').take,
   }
   return {

@@ -2,6 +2,7 @@
 import type { OptionNames } from '../../platform/base/index.ts'
 import { callback, failure, messageOf, SkeinError } from '../../platform/base/index.ts'
 import type { Timer } from '../../platform/world/index.ts'
+import { MAX_BATCH_JOBS } from '../../protocol/wire/index.ts'
 import { warnUnknownOptions } from '../unknown-options.ts'
 import { checkTypes } from '../option-type-checks.ts'
 import type { HoldOptions } from '../wait-scope.ts'
@@ -20,7 +21,7 @@ import { resultIn } from './results.ts'
 import { runBatch } from './batch.ts'
 import { interrupt, LATE, orLate } from './interrupted.ts'
 import { limitTime } from './time-limit.ts'
-import { prepareServerTake } from './server-dispatch.ts'
+import { MAX_JOBS_PER_TAKE, prepareServerTake } from './server-dispatch.ts'
 import { backOff } from './session.ts'
 import { mayBegin, take } from './take-jobs.ts'
 
@@ -63,8 +64,6 @@ const PREFETCH_DIVISOR = 5
 const PREFETCH_MS = 60
 /** In a batched queue, a worker prefetches this much work however short the queue is. Waking another takes as long. */
 const QUICK_MS = 5
-/** The maximum number of jobs to prefetch: servers hand out at most 16 per request, including the next job. */
-const MAX_PREFETCH = 15
 /** How long to complete jobs singly after a batched completion failed (two jobs wrote the same key, say). */
 const UNBATCHED_MS = 60_000
 /** The limit on `concurrency`; each unit runs its own worker loop. */
@@ -184,7 +183,8 @@ function prefetchCount({ served, batching, world }: Session, { jobs, tookMs, wri
   if (world.clock.monotonicMs() < served.aloneUntilMs) return 0
   // Prefetch only as many jobs as can be completed, with their handlers' operations, in one transaction.
   const fit = MAX_OPERATIONS / (1 + writes / jobs)
-  const within = (ms: number): number => Math.floor(Math.min(MAX_PREFETCH, (ms * jobs) / tookMs, fit))
+  const most = (batching.isOn ? MAX_BATCH_JOBS : MAX_JOBS_PER_TAKE) - 1
+  const within = (ms: number): number => Math.floor(Math.min(most, (ms * jobs) / tookMs, fit))
   if (batching.isOn) served.quickJobs = within(QUICK_MS)
   const share = served.waiting < PREFETCH_THRESHOLD ? 0 : Math.floor(served.waiting / PREFETCH_DIVISOR)
   return Math.max(served.quickJobs, Math.min(share, within(PREFETCH_MS)))

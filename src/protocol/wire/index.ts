@@ -478,6 +478,7 @@ export {
   isSegmentName,
   leaseName,
   locateJob,
+  MAX_BATCH_JOBS,
   MAX_PACKED_JOB_BYTES,
   MAX_SEGMENT_BYTES,
   MAX_SEGMENT_JOBS,

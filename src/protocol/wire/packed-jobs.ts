@@ -16,6 +16,9 @@ export const MAX_SEGMENT_JOBS: number = 256
 export const MAX_SEGMENT_BYTES: number = 262_144
 export const MAX_PACKED_JOB_BYTES: number = 4_096
 
+/** The most jobs that a `take` claims as one batch. Completing them needs a compare for each, of 128 allowed. */
+export const MAX_BATCH_JOBS: number = 64
+
 export type Segment = {
   /** The cluster time of the push, or 0 if it was unknown. */
   readonly timeMs: number
@@ -77,7 +80,7 @@ export function decodeBatch(bytes: Uint8Array): Batch | undefined {
   const decoded = BATCH.decode(bytes)
   if (!decoded.ok) return undefined
   const { format, jobs } = decoded.value
-  const isValid = jobs.length > 0 && jobs.length <= MAX_SEGMENT_JOBS && jobs.every(({ id }) => PACKED_ID.test(id))
+  const isValid = jobs.length > 0 && jobs.length <= MAX_BATCH_JOBS && jobs.every(({ id }) => PACKED_ID.test(id))
   return format === BATCH_FORMAT && isValid ? decoded.value : undefined
 }
 

@@ -56,10 +56,12 @@ export function takeJobs(
   const due = findDueJobs(taking)
   for (const item of due.items) if (movedBytes < MAX_TAKEN_BYTES) movedBytes += makeReady(taking, item)
   const segments = new SegmentReader(taking)
-  const { chosen, early, waiting } = choose(taking, request, segments)
+  const packs = request.packs === true && isBatched
+  const limit = Math.min(request.most + request.spare, packs ? Infinity : MAX_TAKEN)
+  const { chosen, early, waiting } = choose(taking, { most: request.most, limit }, segments)
   segments.commit()
   const packed = chosen.filter((one) => 'revision' in one)
-  const isPacked = claimPacked(taking, { ...request, packs: request.packs === true && isBatched }, packed, timeMs)
+  const isPacked = claimPacked(taking, { ...request, packs }, packed, timeMs)
   for (const { id, job, atMs } of early) postpone(taking, id, job, atMs)
   const value = utf8(`${request.mark} ${timeMs}`)
   const jobs: { job: Uint8Array; about: Uint8Array | undefined; isPacked?: boolean }[] = []
@@ -142,7 +144,7 @@ type ReadyJob = { readonly id: Uint8Array; readonly job: Uint8Array; readonly ab
  */
 function choose(
   { write, queues, queue, timeMs }: TakeContext,
-  { most, spare }: Pick<TakeRequest, 'most' | 'spare'>,
+  { most, limit }: { readonly most: number; readonly limit: number },
   segments: SegmentReader,
 ): {
   chosen: readonly (ReadyJob | PackedJob)[]
@@ -153,12 +155,13 @@ function choose(
   const early: (ReadyJob & { atMs: number })[] = []
   let sizeBytes = 0
   let waiting = 0
-  let isFull = most + spare === 0
+  let isFull = limit === 0
+  let unpacked = 0
   const choosePacked = (before?: Uint8Array): void => {
     while (!isFull) {
       const job = segments.next(before)
       if (job === undefined) return
-      isFull = chosen.push(job) === most + spare
+      isFull = chosen.push(job) === limit
     }
   }
   queues.visit(queue, 'free', (id, order) => {
@@ -178,11 +181,14 @@ function choose(
     }
     const isSpare = chosen.length >= most
     // Stop at the first job that cannot be claimed, to preserve queue order.
-    isFull = (isSpare && about !== undefined) || (chosen.length > 0 && sizeBytes + job.length > MAX_TAKEN_BYTES)
+    isFull =
+      unpacked++ === MAX_TAKEN ||
+      (isSpare && about !== undefined) ||
+      (chosen.length > 0 && sizeBytes + job.length > MAX_TAKEN_BYTES)
     if (isFull) return ++waiting < MAX_WAITING_COUNTED
     chosen.push({ id, job, about })
     sizeBytes += job.length
-    isFull = chosen.length === most + spare
+    isFull = chosen.length === limit
     return true
   })
   choosePacked()

@@ -11,7 +11,6 @@ import type { Batch, PackedJob } from '../../protocol/wire/index.ts'
 import { batchName, decodeBatch, encodeBatch, leaseName, parseBatchName } from '../../protocol/wire/index.ts'
 import { holds } from './compare.ts'
 import { keyFits } from './key-layout.ts'
-import { MAX_TAKEN } from './limits.ts'
 import type { Queue, QueueWrite } from './queue-keys.ts'
 import { changedTwice, keyOf, live, recordLostAttempt, unpackJob } from './queue-keys.ts'
 import type { Work } from './time-slice.ts'
@@ -19,6 +18,8 @@ import { storedKey, storedLayout, storedLease, storedValue } from './version-enc
 import type { Write } from './write.ts'
 
 const CLAIMS = '/claims/'
+/** Batches that are unpacked at once, which bounds a step to 256 jobs. */
+const BATCHES_PER_STEP = 4
 
 type Claim = { readonly lease: bigint; readonly mark: string; readonly sinceMs: number; readonly token: number }
 type HeldBatch = Batch & Claim & { readonly key: Uint8Array }
@@ -76,7 +77,7 @@ function unpackHeld(write: Write, queue: Queue, batch: HeldBatch, jobs: readonly
 /** Unpacks the first few batches of a lease, or with '' of any lease. Returns the number of jobs. */
 export function unpackBatchesOf({ write, queues, queue }: QueueWrite, lease: string): number {
   let count = 0
-  for (const name of queues.batches(queue, lease, MAX_TAKEN)) {
+  for (const name of queues.batches(queue, lease, BATCHES_PER_STEP)) {
     const key = keyOf(queue, 'held', name)
     const stored = live(write, key)
     const batch = write.hasMade(stored) ? undefined : readBatch(text(name), key, stored)

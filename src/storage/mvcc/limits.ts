@@ -18,7 +18,7 @@ export const MAX_TOTAL_TXN_OPS: number = 2048
  */
 export const MAX_PAIRS_PER_WRITE: number = 1_000_000
 
-/** Maximum jobs that one dequeue (`take`) claims, and maximum delayed jobs that it makes ready. */
+/** Maximum jobs with their own keys that one dequeue (`take`) claims, and maximum delayed jobs that it makes ready. */
 export const MAX_TAKEN: number = 16
 
 /**

@@ -19,6 +19,7 @@ import type {
 import { PACKED_ACTION } from '../../protocol/etcd/index.ts'
 import {
   locateJob,
+  MAX_BATCH_JOBS,
   MAX_PACKED_JOB_BYTES,
   MAX_SEGMENT_BYTES,
   MAX_SEGMENT_JOBS,
@@ -112,10 +113,11 @@ function checkTxn(request: TxnRequest, maxOps: number, budget: { left: number })
   return undefined
 }
 
-function checkTake({ queue, lease, mark, most, spare, ttl }: TakeRequest): Failure | undefined {
+function checkTake({ queue, lease, mark, most, spare, ttl, packs }: TakeRequest): Failure | undefined {
   if (lease === 0n) return failure('invalid-request', 'jobs are taken for a lease, and none is given')
-  if (!(most >= 0 && spare >= 0 && most + spare <= MAX_TAKEN))
-    return failure('invalid-request', `at most ${MAX_TAKEN} jobs can be taken at once, not ${most + spare}`)
+  const limit = packs === true ? MAX_BATCH_JOBS : MAX_TAKEN
+  if (!(most >= 0 && spare >= 0 && most + spare <= limit))
+    return failure('invalid-request', `at most ${limit} jobs can be taken at once, not ${most + spare}`)
   if (!(ttl >= 0 && ttl <= MAX_LEASE_TTL)) return failure('invalid-request', `a lease cannot last ${ttl} seconds`)
   if (!/^[^\s]{1,256}$/u.test(mark))
     return failure('invalid-request', 'the mark of a claim has 1 to 256 characters, and no spaces')

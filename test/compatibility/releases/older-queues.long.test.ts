@@ -56,6 +56,26 @@ async function sharesJobs(today: Client, older: Client): Promise<void> {
   await noResult
 }
 
+/** Servers unpack the jobs that an older worker takes, which therefore keep their order. */
+async function sharesBatchedQueue(today: Client, older: Client): Promise<void> {
+  const [ours, theirs] = [today, older].map((client) => client.queue('batched', codecs.text))
+  assert.ok(ours && theirs)
+  await ours.configure({ batched: true })
+  const ids = await Promise.all(Array.from({ length: 20 }, async (_, i) => ours.push(`${i}`)))
+  ids.push(await theirs.push('ordinary'))
+  // An older client keeps the setting that it does not know.
+  await theirs.configure({ keepDone: '1h' })
+  assert.equal((await ours.settings()).batched, true)
+  await (await theirs.take()).giveBack()
+  const done: string[] = []
+  for (let i = 0; i < ids.length; i++) {
+    const job = await (i % 2 === 0 ? ours : theirs).take()
+    done.push(job.id)
+    await job.complete()
+  }
+  assert.deepEqual([done, await ours.size()], [ids, 0])
+}
+
 async function sharesTicks(today: Client, older: Client): Promise<void> {
   const [ours, theirs] = [today, older].map((client) => client.queue('reports', codecs.text))
   assert.ok(ours && theirs)
@@ -89,5 +109,7 @@ for (const { version, commit } of RELEASES)
       for (const client of clients) client.close()
     })
     await sharesJobs(...clients)
+    // The releases that can pause a queue are those whose workers ask the servers for jobs.
+    if ('pause' in clients[1].queue('batched', codecs.text)) await sharesBatchedQueue(...clients)
     if ('repeat' in clients[1].queue('reports', codecs.text)) await sharesTicks(...clients)
   })

@@ -3,6 +3,7 @@
  * herd. If the job is still unclaimed shortly after, the next worker is woken.
  */
 import { latin1 } from '../../../platform/base/index.ts'
+import { MAX_BATCH_JOBS } from '../../../protocol/wire/index.ts'
 import type { Replica } from '../../../replication/replica/index.ts'
 import type { Timer, World } from '../../../platform/world/index.ts'
 
@@ -14,8 +15,7 @@ const CLAIM_TIMEOUT_MS = 50
  */
 const POLL_MS = 1_000
 const MAX_WOKEN = 100
-/** A `take` claims at most 16 jobs. */
-const MAX_SPARE = 15
+const MAX_PACKED = 256
 
 export interface JobWaiters {
   /** Calls `wake` once when the queue may have a job. Returns a cancel function. The worker prefetches `spare` packed jobs. */
@@ -82,7 +82,7 @@ export function createJobWaiters(
       const name = latin1(queue)
       const line = lines.get(name) ?? { queue, callers: new Map(), woken: new Map(), timer: undefined }
       lines.set(name, line)
-      line.callers.set(wake, Math.min(spare, MAX_SPARE))
+      line.callers.set(wake, Math.min(spare, MAX_BATCH_JOBS - 1))
       lookLater()
       return () => {
         line.callers.delete(wake)
@@ -115,8 +115,8 @@ function readyIn(
   store.queues.visit(queue, 'free', (item) => items.push(latin1(item)) < most)
   const packed: string[] = []
   // Number a segment's jobs from its end, so that each keeps its name while the earlier ones are taken.
-  for (const { name: segment, count } of store.queues.segments(queue, MAX_WOKEN))
-    for (let left = count; left > 0 && packed.length < MAX_WOKEN; left--) packed.push(`${segment} ${left}`)
+  for (const { name: segment, count } of store.queues.segments(queue, MAX_PACKED))
+    for (let left = count; left > 0 && packed.length < MAX_PACKED; left--) packed.push(`${segment} ${left}`)
   store.queues.visit(queue, 'lost', (lease) => items.push(latin1(lease)) < most)
   let nextInMs = Infinity
   store.queues.visit(queue, 'due', (item) => {
