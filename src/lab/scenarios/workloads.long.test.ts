@@ -231,7 +231,7 @@ for (const [seed, kind, leastSwitches] of [
     const scenario = scenarioOf('queue')
     assert.ok(scenario !== undefined)
     const given = scenario.draw(seed, { planet: 'lan', servers: 3, clients: 3, durationMs: 4_000 })
-    const { problems, tally = {} } = await runScenario(scenario, given, { yieldMacrotask })
+    const { problems, tally } = await runScenario(scenario, given, { yieldMacrotask })
     assert.deepEqual(problems, [])
     assert.ok((tally['packed'] ?? 0) > 0 && (tally['switches'] ?? 0) >= leastSwitches, JSON.stringify(tally))
   })

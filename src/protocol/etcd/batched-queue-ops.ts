@@ -1,6 +1,5 @@
 /** The transaction operations of batched queues, which only Skein's call `Do` accepts (docs/internals/queues.md). */
 import { EMPTY } from '../../platform/base/index.ts'
-import type { RequestOp, TxnRequest } from './etcd-types.ts'
 import type { MessageCodec } from './protobuf-message.ts'
 import {
   boolField,
@@ -81,13 +80,3 @@ export const PACKED_RESPONSE: MessageCodec<PackedResponse> = message<PackedRespo
   () => ({ isChanged: false, waiting: 0, held: 0 }),
   { isChanged: boolField(1), waiting: int64Field(2), held: int64Field(3) },
 )
-
-/** Whether a transaction needs servers that support batched queues. */
-export function usesBatches({ compare, success, failure }: TxnRequest): boolean {
-  return compare.some(({ batch }) => batch !== undefined) || success.some(isBatchOp) || failure.some(isBatchOp)
-}
-
-function isBatchOp(op: RequestOp): boolean {
-  if (op.type === 'txn') return usesBatches(op.txn)
-  return op.type === 'enqueue' || op.type === 'packed' || (op.type === 'take' && op.take.packs === true)
-}

@@ -236,4 +236,5 @@ export {
 export { decodeHealthCheckRequest, encodeHealthCheckResponse, HEALTH_CHECK_PATH, SERVING } from './grpc-health.ts'
 export { createWatchDecoder } from './watch-decoder.ts'
 export type { EnqueueRequest, PackedRequest, PackedResponse } from './batched-queue-ops.ts'
-export { ENQUEUE_RESPONSE, PACKED_ACTION, PACKED_RESPONSE, usesBatches } from './batched-queue-ops.ts'
+export { ENQUEUE_RESPONSE, PACKED_ACTION, PACKED_RESPONSE } from './batched-queue-ops.ts'
+export { usesBatches } from './uses-batches.ts'

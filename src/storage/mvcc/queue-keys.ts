@@ -14,7 +14,7 @@ export type QueueWrite = { readonly write: Write; readonly queues: QueueIndex; r
 /** A queue that need not be indexed. `prefix` is its name and a slash. */
 export type Queue = Pick<IndexedQueue, 'prefix'>
 
-type Section = 'jobs' | 'claims' | 'later' | 'due' | 'about' | 'segments' | 'held' | 'workers'
+type QueueSection = 'jobs' | 'claims' | 'later' | 'due' | 'about' | 'segments' | 'held' | 'workers'
 
 const CURSOR = utf8('cursor')
 
@@ -23,7 +23,7 @@ export const DEFAULT_JOB_METADATA = '{"attempts":10,"backoffMs":1000,"backoffFac
 
 export const queueNamed = (name: Uint8Array): Queue => ({ prefix: concatBytes([name, utf8('/')]) })
 
-export function keyOf({ prefix }: Queue, section: Section, id: Uint8Array | string): Uint8Array {
+export function keyOf({ prefix }: Queue, section: QueueSection, id: Uint8Array | string): Uint8Array {
   return concatBytes(typeof id === 'string' ? [prefix, utf8(`${section}/${id}`)] : [prefix, utf8(`${section}/`), id])
 }
 
