@@ -37,8 +37,8 @@ export function heldJobsIn(entries: readonly Entry<Uint8Array>[]): readonly Held
     const owner = parseBatchName(key)
     const batch = owner && decodeBatch(bytes)
     if (owner === undefined || batch === undefined) return []
-    const claim = { lease: owner.lease, worker: readClaim(owner.mark).worker, sinceMs: batch.sinceMs }
-    return batch.jobs.map(({ id, value }) => ({ id, value, ...claim }))
+    const { worker } = readClaim(owner.mark)
+    return batch.jobs.map(({ id, value }) => ({ id, value, lease: owner.lease, worker, sinceMs: batch.sinceMs }))
   })
 }
 

@@ -316,7 +316,7 @@ function checkOptions(options: PushOptions): void {
   if (timeLimitMs !== undefined && !(timeLimitMs > 0 && timeLimitMs <= MAX_TIME_LIMIT_MS))
     bad(`timeLimitMs is above 0 and up to ${MAX_TIME_LIMIT_MS} (a week), not ${String(timeLimitMs)}`)
   if (options.keepResult !== undefined && secondsOf(options.keepResult) === undefined)
-    bad(`keepResult is a time such as 30m, 12h or 1d, up to ten years, not ${String(options.keepResult)}`)
+    bad(`keepResult is a time such as 30m, 12h or 1d, up to ten years, not ${options.keepResult}`)
   if (backoffMs !== undefined && !(backoffMs >= 0)) bad(`backoffMs is 0 or more, not ${String(backoffMs)}`)
   if (backoffFactor !== undefined && !(backoffFactor >= 1))
     bad(`backoffFactor is 1 or more, not ${String(backoffFactor)}`)
