@@ -25,7 +25,8 @@ export type TestCluster = {
 
 /**
  * Starts `count` servers and waits until all agree on a leader. `options` may be a function of the server's index.
- * `page` supplies the console's files, which are omitted by default.
+ * `page` supplies the console's files, which are omitted by default. Servers beyond the option `voterCount` join as data
+ * servers.
  */
 export async function startCluster(
   count: number,
@@ -35,6 +36,9 @@ export async function startCluster(
   const directory = mkdtempSync(join(tmpdir(), 'skein-test-'))
   const ports = await freePorts(count)
   const members = ports.map((port, i) => ({ name: `S${i + 1}`, address: `127.0.0.1:${port}` }))
+  const optionsAt = (place: number): Partial<ServerOptions> =>
+    typeof options === 'function' ? options(place) : options
+  const founders = members.slice(0, optionsAt(0).voterCount)
   const started = await Promise.allSettled(
     members.map(async (member, place): Promise<TestServer> => {
       const world = openNodeWorld({
@@ -49,9 +53,9 @@ export async function startCluster(
             name: member.name,
             dataDirectory: join(directory, member.name),
             listen: member.address,
-            cluster: members,
+            ...(place < founders.length ? { cluster: founders } : { join: founders.map(({ address }) => address) }),
             clusterKey: new Uint8Array(32).fill(7),
-            ...(typeof options === 'function' ? options(place) : options),
+            ...optionsAt(place),
           },
           () => {},
           (result) => (result.ok ? resolve(result.value) : reject(new Error(result.error.message))),

@@ -4,6 +4,7 @@
  */
 import assert from 'node:assert/strict'
 import { rmSync } from 'node:fs'
+import { join } from 'node:path'
 import type { TestCluster } from '../../support/cluster.testkit.ts'
 import { startCluster } from '../../support/cluster.testkit.ts'
 import type { Difference } from './etcd-differences.ts'
@@ -15,6 +16,9 @@ import { quickDirectory, startEtcdServer } from './etcd-server.testkit.ts'
 import type { EtcdCall, Caller } from './etcd-side.testkit.ts'
 import { Side } from './etcd-side.testkit.ts'
 import type { Operation } from '../../support/mvcc-operations.testkit.ts'
+
+/** Sends Skein's calls to a data server, which forwards them. */
+const THROUGH_DATA_SERVER = process.env['SKEIN_DATA_SERVER'] !== undefined
 
 const METHODS: Readonly<Record<Operation['type'], readonly ['KV' | 'Lease', string]>> = {
   range: ['KV', 'Range'],
@@ -52,7 +56,7 @@ export class Pair {
     const [cluster, etcd] = servers
     this.#directory = directory
     this.#servers = servers
-    this.skein = new Side(cluster.endpoints[0] as string)
+    this.skein = new Side(cluster.endpoints.at(-1) as string)
     this.etcd = new Side(etcd.address)
     this.version = etcd.version
     this.met = met
@@ -60,7 +64,12 @@ export class Pair {
 
   static async open(met: Map<string, number>): Promise<Pair> {
     const directory = quickDirectory()
-    const skein = startCluster(1, { bcryptCost: 4, electionTimeoutMs: 100, dataDirectory: directory })
+    const skein = startCluster(THROUGH_DATA_SERVER ? 2 : 1, (place) => ({
+      bcryptCost: 4,
+      electionTimeoutMs: THROUGH_DATA_SERVER ? 1_000 : 100,
+      voterCount: 1,
+      dataDirectory: join(directory, String(place)),
+    }))
     const etcd = startEtcdServer(['--bcrypt-cost=4', '--heartbeat-interval=10', '--election-timeout=100'])
     return new Pair(await Promise.all([skein, etcd]), directory, met)
   }
