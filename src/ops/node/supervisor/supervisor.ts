@@ -186,6 +186,8 @@ function argsOf(options: SupervisorOptions, { name, address, more: own = [] }: S
     data: join(directory, name),
     listen: address,
     ...(others === undefined ? { cluster } : { join: others.join(',') }),
+    // `--join` counts only at the first start, so after a change of ports a data server would find no founder.
+    ...(!isFounder && !own.some((word) => word.startsWith('--dial=')) && { dial: cluster }),
     'cluster-key-file': keyFile,
     'cluster-token': token,
     'log-level': logLevel,
