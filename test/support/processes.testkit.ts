@@ -36,6 +36,7 @@ export interface ServerProcesses {
   healthy(i: number): Promise<void>
   /** The server's anonymous resident memory in MiB, which excludes LMDB's reclaimable mapped pages. Needs Linux. */
   memoryMiB(i: number): number
+  pid(i: number): number
   /** Kills all servers and removes their data. */
   close(): Promise<void>
 }
@@ -112,6 +113,7 @@ export async function serverProcesses(count: number, options: readonly string[] 
         await pause(20)
       }
     },
+    pid: (i) => childOf(i).pid as number,
     memoryMiB(i) {
       const status = readFileSync(`/proc/${childOf(i).pid}/status`, 'utf8')
       return Number(/^RssAnon:\s+(\d+) kB/m.exec(status)?.[1]) / 1024

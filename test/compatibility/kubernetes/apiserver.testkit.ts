@@ -53,6 +53,8 @@ export type ApiserverOptions = {
   readonly endpoints: readonly string[]
   /** Further flags, such as `--etcd-cafile=…`. */
   readonly flags?: readonly string[]
+  /** Called with each process that is started, for callers that must kill it on exit. */
+  readonly onSpawn?: (child: ChildProcess) => void
 }
 
 /** A response with a status other than 2xx. */
@@ -112,8 +114,8 @@ export class Apiserver {
     return this.#log
   }
 
-  /** Kills the process if it runs, starts it on the same port, and waits until it is ready. */
-  async restart(): Promise<void> {
+  /** Kills the process if it runs, starts it on the same port with these further flags, and waits until it is ready. */
+  async restart(more: readonly string[] = []): Promise<void> {
     await this.kill()
     const urls = this.#options.endpoints.map((one) => (one.includes('://') ? one : `http://${one}`))
     // The endpoint reconciler rejects a loopback address.
@@ -122,11 +124,12 @@ export class Apiserver {
       --tls-cert-file=cert.pem --tls-private-key-file=key.pem --token-auth-file=tokens.csv --authorization-mode=AlwaysAllow
       --service-account-issuer=https://127.0.0.1 --service-account-key-file=cert.pem
       --service-account-signing-key-file=key.pem --disable-admission-plugins=ServiceAccount`
-    const child = spawn('kube-apiserver', [...flags.split(/\s+/), ...(this.#options.flags ?? [])], {
+    const child = spawn('kube-apiserver', [...flags.split(/\s+/), ...(this.#options.flags ?? []), ...more], {
       cwd: this.#directory,
       stdio: ['ignore', 'ignore', 'pipe'],
     })
     this.#child = child
+    this.#options.onSpawn?.(child)
     child.stderr
       .setEncoding('utf8')
       .on('data', (more: string) => (this.#log = (this.#log + more).slice(-LOG_CHARACTERS)))
@@ -153,6 +156,17 @@ export class Apiserver {
   /** Sends a request and parses the response. A PATCH is a JSON merge patch. Rejects with an `ApiError`. */
   async call<T = KubeObject>(method: string, path: string, body?: unknown): Promise<T> {
     return JSON.parse(await text(await this.#open(method, path, body))) as T
+  }
+
+  /** Lists a collection in pages of `limit` objects. Calls `between` after each page but the last. */
+  async list(path: string, limit: number, between?: () => Promise<unknown>): Promise<KubeList> {
+    const items: KubeObject[] = []
+    for (let token = ''; ; await between?.()) {
+      const page = await this.call<KubeList>('GET', `${path}?limit=${limit}&continue=${token}`)
+      items.push(...page.items)
+      token = page.metadata.continue ?? ''
+      if (token === '') return { metadata: page.metadata, items }
+    }
   }
 
   /** Watches a collection for changes after `resourceVersion`. */

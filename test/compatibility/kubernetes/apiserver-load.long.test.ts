@@ -1,0 +1,103 @@
+/**
+ * kube-apiserver under load: `npm test -- apiserver-load`. `SKEIN_MIB=1024` makes the large resource a gigabyte, which
+ * needs about 16 GiB of memory for the apiservers.
+ */
+import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
+import { test } from 'node:test'
+import type { KubeObject } from './apiserver.testkit.ts'
+import { Apiserver, CONFIG_MAPS, configMap, missingKubernetes } from './apiserver.testkit.ts'
+import {
+  countOf,
+  create,
+  eventually,
+  follow,
+  killLeader,
+  largeSecret,
+  SECRETS,
+  startServers,
+  UNCACHED_CONFIG_MAPS,
+} from './control-plane.testkit.ts'
+
+const MIB = 1024 * 1024
+const LARGE_SECRETS = Math.ceil((Number(process.env['SKEIN_MIB'] ?? 256) * MIB) / 1_000_000)
+/** RLIMIT_DATA of each server. It counts all private writable memory, including untouched thread stacks. */
+const MEMORY_CAP_MIB = 512
+const WRITERS = 8
+const KILLS = 3
+const WRITES_BETWEEN_KILLS = 200
+
+const skip = missingKubernetes()
+const entryOf = ({ metadata }: KubeObject): string => `${metadata.name} at ${metadata.resourceVersion}`
+
+test('no acknowledged object or watch event is lost while leaders are killed', { skip }, async (t) => {
+  const servers = await startServers(t)
+  const { endpoints } = servers
+  await using cached = await Apiserver.start({ endpoints })
+  await using uncached = await Apiserver.start({ endpoints, flags: [UNCACHED_CONFIG_MAPS] })
+  const { resourceVersion } = (await uncached.list(CONFIG_MAPS, 100)).metadata
+  const watches = await Promise.all([cached, uncached].map(async (one) => follow(one, CONFIG_MAPS, resourceVersion)))
+  const created: KubeObject[] = []
+  let isWriting = true
+  const write = async (writer: number): Promise<void> => {
+    const apiserver = writer % 2 === 0 ? cached : uncached
+    for (let n = 0; isWriting; n++) created.push(await create(apiserver, CONFIG_MAPS, configMap(`w${writer}-${n}`, '')))
+  }
+  const kill = async (): Promise<void> => {
+    for (let kills = 0; kills < KILLS; kills++) {
+      const killed = await killLeader(servers)
+      const wanted = created.length + WRITES_BETWEEN_KILLS
+      await eventually(async () => created.length >= wanted)
+      servers.start(killed)
+      await servers.healthy(killed)
+    }
+  }
+  await Promise.all([...Array.from({ length: WRITERS }, (_, i) => write(i)), kill().finally(() => (isWriting = false))])
+
+  const expected = created
+    .toSorted((a, b) => Number(a.metadata.resourceVersion) - Number(b.metadata.resourceVersion))
+    .map(entryOf)
+  for (const received of watches)
+    assert.deepEqual(
+      (await received(expected.length)).map(({ object }) => entryOf(object)),
+      expected,
+    )
+  for (const apiserver of [cached, uncached])
+    assert.deepEqual((await apiserver.list(CONFIG_MAPS, 100)).items.map(entryOf).sort(), expected.toSorted())
+})
+
+const needsLinux = { skip: skip || (process.platform !== 'linux' && 'it needs prlimit') }
+
+test('three apiservers start at once on a large resource, with a memory cap on the servers', needsLinux, async (t) => {
+  const servers = await startServers(t, ['--quota-bytes', String(8 * 1024 * MIB)])
+  const { endpoints } = servers
+  {
+    await using writer = await Apiserver.start({ endpoints, flags: ['--watch-cache=false'] })
+    for (let i = 0; i < LARGE_SECRETS; i++) await create(writer, SECRETS, largeSecret(i))
+  }
+  // A restart frees what the writes have left in memory.
+  for (const i of endpoints.keys()) {
+    await servers.stop(i)
+    servers.start(i)
+    await servers.healthy(i)
+    execFileSync('prlimit', [`--pid=${servers.pid(i)}`, `--data=${MEMORY_CAP_MIB * MIB}`])
+  }
+  const memoryMiB = (): number => Math.max(...endpoints.map((_, i) => servers.memoryMiB(i)))
+  const beforeMiB = memoryMiB()
+  let peakMiB = beforeMiB
+  const sampling = setInterval(() => (peakMiB = Math.max(peakMiB, memoryMiB())), 50)
+  // All three read from one server, the worst case for its memory.
+  const starts = await Promise.allSettled(
+    [1, 2, 3].map(async () => Apiserver.start({ endpoints: endpoints.slice(0, 1) })),
+  )
+  clearInterval(sampling)
+  for (const start of starts) if (start.status === 'fulfilled') t.after(() => start.value.close())
+  t.diagnostic(
+    `the largest server grew from ${Math.round(beforeMiB)} to ${Math.round(peakMiB)} MiB of anonymous memory`,
+  )
+  for (const start of starts) {
+    if (start.status === 'rejected') throw start.reason
+    assert.equal(await countOf(start.value, SECRETS), LARGE_SECRETS)
+  }
+  assert.ok(endpoints.every((_, i) => servers.isRunning(i)))
+})
