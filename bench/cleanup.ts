@@ -23,7 +23,11 @@ export function startProcess(
   stdio: StdioOptions,
   env: NodeJS.ProcessEnv = process.env,
 ): ChildProcess {
-  const child = spawn(command, args, { stdio, env })
+  return adopt(spawn(command, args, { stdio, env }))
+}
+
+/** Makes a process one of the benchmark's own. */
+export function adopt(child: ChildProcess): ChildProcess {
   children.add(child)
   // An unhandled `error` event would crash the benchmark. Callers that wait for the process listen separately.
   child.once('error', () => children.delete(child))

@@ -2,6 +2,7 @@
  * `npm run bench` compares Skein's puts and gets with etcd's, and with `--quick` does so in about a minute. `--smoke`
  * runs a benchmark with a tiny load, only to prove that it works. An argument selects another benchmark:
  * - `figures [SECTION...] [--write]`: the tables of docs/performance.md.
+ * - `kubernetes`: CPU time and memory under a real kube-apiserver, against etcd. Also a section of `figures`.
  * - `mvcc [KEYS]`: the MVCC store alone.
  * - `operations [ROW...]`: restart, failover, memory, watchers, leases and more.
  * - `lab`: simulator speed.
@@ -45,6 +46,7 @@ const [what, count, ...more] = process.argv.slice(2).filter((argument) => !argum
 if (what === undefined) await benchFigures(['keys'], effort, false)
 else if (what === 'figures')
   await benchFigures(count === undefined ? [] : [count, ...more], effort, process.argv.includes('--write'))
+else if (what === 'kubernetes') await benchFigures([what], effort, false)
 else if (what === 'beside' && count !== undefined) await benchBeside(count, effort)
 else if (effort === 'quick') throw new Error(`${what} has no --quick; --smoke runs it with a tiny load`)
 else if (what === 'mvcc') await benchMvcc(Number(count ?? 10_000_000))

@@ -2,8 +2,9 @@
 import { failover } from './failover.ts'
 import { footprint } from './footprint.ts'
 import { keys } from './keys.ts'
+import { kubernetes } from './kubernetes.ts'
 import { objects } from './objects.ts'
 import { queues } from './queues.ts'
 import type { Section } from './section.ts'
 
-export const SECTIONS: readonly Section[] = [keys, failover, footprint, queues, objects]
+export const SECTIONS: readonly Section[] = [keys, failover, footprint, kubernetes, queues, objects]
