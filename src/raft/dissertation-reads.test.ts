@@ -123,6 +123,20 @@ test('6.4: followers forward reads to the leader, and reject them if there is no
   assert.deepEqual(refusedReads(group, 2), [1, 3], 'the leader that was asked leads no more')
 })
 
+test('6.4: a follower’s request confirms the term only if it forms a quorum with the leader', () => {
+  for (const size of [3, 4, 5]) {
+    const group = createGroup(size)
+    group.elect(1)
+    group.settle()
+    group.step(2, { type: 'readIndex', context: 1 })
+    group.deliver(2, 1, 'readIndex')
+    assert.equal(group.sent(1, 'readIndexReply').length, size === 3 ? 1 : 0)
+    assert.equal(group.sent(1, 'heartbeat').length, size === 3 ? 0 : 2)
+    group.settle()
+    assert.deepEqual(reads(group, 2), [{ context: 1, index: 1 }])
+  }
+})
+
 test('6.4: a reply meant for a previous incarnation of this server confirms no read', () => {
   const group = createGroup(3)
   group.elect(1)

@@ -7,7 +7,7 @@ import type { LogIndex, MemberId } from '../platform/base/index.ts'
 import { logIndex } from '../platform/base/index.ts'
 import type { Core, MessageOf } from './core.ts'
 import { send } from './core.ts'
-import { reachedByQuorum } from './quorum.ts'
+import { hasQuorum, reachedByQuorum } from './quorum.ts'
 import type { Progress } from './progress.ts'
 import { broadcastHeartbeat, sendHeartbeats } from './replication.ts'
 
@@ -37,8 +37,22 @@ export function requestReadIndex(core: Core, context: number): void {
 }
 
 export function onReadIndex(core: Core, received: MessageOf<'readIndex'>): void {
-  if (core.role === 'leader') enqueueRead(core, received.from, received.context)
-  else rejectRead(core, received)
+  if (core.role !== 'leader') rejectRead(core, received)
+  else if (isConfirmedBy(core, received.from)) releaseRead(core, received, core.commit)
+  else enqueueRead(core, received.from, received.context)
+}
+
+/**
+ * A follower's request proves, like a heartbeat reply, that it was still in this term after its read began. If it forms
+ * a quorum with the leader, as among three voters, no newer leader can have existed by then, and no round is needed.
+ */
+function isConfirmedBy(core: Core, follower: MemberId): boolean {
+  return hasCommittedInTerm(core) && hasQuorum(core.log.config, (id) => id === core.id || id === follower)
+}
+
+/** Before its first commit in this term, a leader does not know how far its predecessors have committed. */
+function hasCommittedInTerm(core: Core): boolean {
+  return core.log.termAt(core.commit) === core.term
 }
 
 function enqueueRead(core: Core, from: MemberId, context: number): void {
@@ -84,8 +98,7 @@ function releaseRead(core: Core, { from, context }: Reader, index: LogIndex): vo
 /** Starts the reads that were requested since the last Ready. One round of heartbeats serves them all. */
 export function startReads(core: Core): void {
   const { reads } = core
-  // Before its first commit in this term, a leader does not know how far its predecessors have committed.
-  if (reads === undefined || !reads.hasAsked() || core.log.termAt(core.commit) !== core.term) return
+  if (reads === undefined || !reads.hasAsked() || !hasCommittedInTerm(core)) return
   reads.begin(core.commit)
   confirmWithQuorum(core)
   confirmReads(core)

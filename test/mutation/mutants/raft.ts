@@ -296,10 +296,19 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   {
     name: 'read-before-own-commit',
     mistake: 'a new leader answers reads before it has committed anything in its term',
-    edits: [{ file: READS, text: '|| core.log.termAt(core.commit) !== core.term) return', replacement: ') return' }],
+    edits: [{ file: READS, text: 'core.log.termAt(core.commit) === core.term', replacement: 'core.term > 0' }],
     scenario: 'kv',
     check: 'linearizable',
     seeds: 60,
+  },
+  {
+    name: 'read-confirmed-by-any-follower',
+    mistake: 'a leader takes one follower’s request as confirmation of its term, although the two are no quorum',
+    edits: [{ file: READS, text: 'id === core.id || id === follower', replacement: 'id === core.id || follower > 0n' }],
+    test: {
+      file: 'src/raft/dissertation-reads.test.ts',
+      name: '6.4: a follower’s request confirms the term only if it forms a quorum with the leader',
+    },
   },
   {
     name: 'no-prevote',
