@@ -2,7 +2,7 @@
  * Connection-level HTTP/2: SETTINGS, PING, and the two-phase graceful GOAWAY that loses no in-flight request.
  * Source: RFC 9113 sections 6.5, 6.7 and 6.8.
  */
-import { utf8 } from '../../platform/base/index.ts'
+import { equalBytes, utf8 } from '../../platform/base/index.ts'
 import { ConnectionError, DEFAULT_WINDOW_BYTES, ERROR, FLAG, FRAME } from './http2-constants.ts'
 import { MAX_31_BIT, MAX_FRAME_BYTES, PREFACE, SETTING } from './http2-constants.ts'
 import type { FloodGuard } from './http2-floods.ts'
@@ -30,6 +30,13 @@ const ASSUMED_MAX_STREAMS = 100
 /** Payloads of outgoing PINGs: a liveness check, and the PING between the two GOAWAYs of a graceful shutdown. */
 const PING_ALIVE = 1
 const PING_DRAIN = 2
+/**
+ * grpc-go sends this PING after each response, unless one is unanswered, to estimate the bandwidth-delay product. That
+ * doubles the server's reads and writes for small calls. So the ACK waits until `BDP_SAMPLE_BYTES` were sent since the
+ * last one: less would not grow the client's window, and bulk transfers are measured as before.
+ */
+const BDP_PING: Uint8Array = Uint8Array.of(2, 4, 16, 16, 9, 14, 7, 7)
+const BDP_SAMPLE_BYTES = 48 * 1024
 
 export class Http2Control {
   settingsSeen = false
@@ -39,6 +46,8 @@ export class Http2Control {
   /** The highest stream id accepted from the peer, which GOAWAY reports as the last stream id. */
   lastAccepted = 0
   private pingsOut = 0
+  private owesBdpAck = false
+  private bytesSinceBdpAck = 0
   private readonly role: Role
   private readonly sender: Http2Sender
   private readonly guard: FloodGuard
@@ -124,8 +133,30 @@ export class Http2Control {
     if (end - start !== 8) throw new ConnectionError(ERROR.frameSize, 'PING has 8 bytes')
     if ((flags & FLAG.ack) !== 0) return this.onPong(u32(bytes, start), u32(bytes, start + 4))
     this.guard.frame()
+    const payload = bytes.subarray(start, end)
+    this.payBdpAck()
+    if (this.role === 'server' && equalBytes(payload, BDP_PING)) this.owesBdpAck = true
+    else this.sendAck(payload)
+  }
+
+  /** Returns the next output, with a delayed ACK if it is due. */
+  takeOutput(): Uint8Array | undefined {
+    if (this.owesBdpAck && this.bytesSinceBdpAck + this.sender.output.sizeBytes >= BDP_SAMPLE_BYTES) this.payBdpAck()
+    const output = this.sender.take()
+    this.bytesSinceBdpAck += output?.length ?? 0
+    return output
+  }
+
+  private payBdpAck(): void {
+    if (!this.owesBdpAck) return
+    this.owesBdpAck = false
+    this.bytesSinceBdpAck = 0
+    this.sendAck(BDP_PING)
+  }
+
+  private sendAck(payload: Uint8Array): void {
     this.sender.output.frameHeader(8, FRAME.ping, FLAG.ack, 0)
-    this.sender.output.raw(bytes.subarray(start, end))
+    this.sender.output.raw(payload)
   }
 
   private onPong(high: number, low: number): void {
@@ -153,6 +184,8 @@ export class Http2Control {
   }
 
   private sendPing(data: number): void {
+    // An idle connection is pinged, so the delayed ACK cannot wait for ever.
+    this.payBdpAck()
     this.pingsOut++
     this.sender.output.frameHeader(8, FRAME.ping, 0, 0)
     this.sender.output.u32(0)

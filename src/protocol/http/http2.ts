@@ -102,7 +102,7 @@ export class Http2Connection {
 
   /** Returns the next bytes to write to the socket. Call it until it returns undefined. */
   takeOutput(): Uint8Array | undefined {
-    return this.sender.take()
+    return this.control.takeOutput()
   }
 
   receive(bytes: Uint8Array, nowMs: number): void {
