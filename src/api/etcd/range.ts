@@ -4,12 +4,12 @@
  */
 import type { Result } from '../../platform/base/index.ts'
 import { failure } from '../../platform/base/index.ts'
-import type { Answer, RangeSink, Read, Requests } from '../../cluster/member/index.ts'
+import type { RangeSink, Read, Requests } from '../../cluster/member/index.ts'
 import type { RangeRequest } from '../../protocol/etcd/index.ts'
 import { decodeRangeRequest, rangeStreamParts } from '../../protocol/etcd/index.ts'
 import { GRPC_STATUS } from '../../protocol/http/index.ts'
 import { RELAY_METADATA, TRUST_CLOCKS_METADATA } from '../../protocol/wire/index.ts'
-import type { RangeSlice } from '../../storage/mvcc/index.ts'
+import type { RangeRest, RangeSlice } from '../../storage/mvcc/index.ts'
 import { validateRange } from '../../storage/mvcc/index.ts'
 import type { Call, SlicedResponse, StreamCall, StreamHandler } from '../listener/index.ts'
 import { answer, header, rejectCall } from './call.ts'
@@ -112,9 +112,11 @@ class UnarySink extends Backpressure implements RangeSink {
     return this.#response?.write([head, ...parts]) ?? true
   }
 
-  end(result: Result<Answer>): void {
-    if (this.#response === undefined || !result.ok) return answer(this.#requests, this.#call, result)
-    this.#response.write([result.value.body])
+  end(result: Result<RangeRest>): void {
+    if (!result.ok) return rejectCall(this.#call, result.error)
+    const { pairs = [], body, revision } = result.value
+    if (this.#response === undefined) return this.#call.respond([header(this.#requests, revision), ...pairs, body])
+    this.#response.write([...pairs, body])
     return this.#response.end()
   }
 }
@@ -143,11 +145,13 @@ class StreamSink extends Backpressure implements RangeSink {
     return this.#call.sendParts(rangeStreamParts([head, ...parts], head.length + totalBytes))
   }
 
-  end(result: Result<Answer>): void {
+  end(result: Result<RangeRest>): void {
     if (!result.ok) return this.#call.finish(toStatus(result.error))
-    const { body, revision } = result.value
-    if (this.needsSize) this.write({ parts: [body], revision, totalBytes: body.length })
-    else this.#call.sendParts(rangeStreamParts([header(this.#requests, revision), body]))
+    const { pairs = [], body, revision } = result.value
+    const parts = [...pairs, body]
+    const totalBytes = parts.reduce((sum, part) => sum + part.length, 0)
+    if (this.needsSize) this.write({ parts, revision, totalBytes })
+    else this.#call.sendParts(rangeStreamParts([header(this.#requests, revision), ...parts]))
     return this.#call.finish({ code: GRPC_STATUS.ok, message: '' })
   }
 }

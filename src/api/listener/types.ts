@@ -29,7 +29,7 @@ export interface Call extends CallContext {
   readonly client: object
   /** Whether the client's certificate is trusted, and valid for a server at this host. */
   isFromServerAt?(host: string): boolean
-  /** Sends the response message, given as byte arrays that are concatenated. */
+  /** Sends the response message, given as byte arrays that are concatenated. They must not change afterwards. */
   respond(parts: readonly Uint8Array[]): void
   fail(status: GrpcStatus): void
   /**

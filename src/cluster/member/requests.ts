@@ -63,7 +63,7 @@ export type Read = {
   readonly cancelled: () => boolean
   /** Whether the connection can take another response. If not, `callback` runs once it can. */
   readonly hasRoom: (callback: () => void) => boolean
-  /** If set, a large range in key order is written here in slices, and the read's result has only the rest. */
+  /** If set, a large range in key order is written here in slices, and the read's result is a `RangeRest`. */
   readonly sink?: RangeSink | undefined
 }
 

@@ -19,6 +19,8 @@ const GRPC_HEAD: readonly Header[] = [
   [':status', '200'],
   ['content-type', 'application/grpc'],
 ]
+/** The parts of a larger unary response are queued as they are, which costs a few short frames and saves a copy. */
+const MAX_JOINED_BYTES = 65_536
 const CONTINUE: Uint8Array = encodeHeaders([[':status', '100']])
 const ENCODED_HEAD: Uint8Array = encodeHeaders(GRPC_HEAD)
 const OK_TRAILERS: Uint8Array = encodeHeaders([['grpc-status', '0']])
@@ -173,7 +175,8 @@ export function respond(on: ResponseContext, id: number, parts: readonly Uint8Ar
   if (writeAtOnce(on, stream, parts)) sender.headers(stream, OK_TRAILERS, true)
   else if (isOverfull(on, stream, PREFIX_BYTES + lengthOf(parts))) return
   else {
-    sender.data(stream, framed(parts))
+    if (lengthOf(parts) <= MAX_JOINED_BYTES) sender.data(stream, framed(parts))
+    else for (const part of [prefixOf(lengthOf(parts)), ...parts]) sender.data(stream, part)
     sender.end(stream, OK_TRAILERS)
   }
   end(on, stream, call)

@@ -165,7 +165,7 @@ export interface GrpcServerConnection extends GrpcConnection {
   finish(id: number, status: GrpcStatus): void
   /**
    * Sends one message, given in parts, and ends the call with status ok. Every unary answer takes this path, so it is
-   * faster than `sendMessage` and `finish`.
+   * faster than `sendMessage` and `finish`. The parts must not be modified afterwards.
    */
   respond(id: number, parts: readonly Uint8Array[]): void
   /** Starts a message of `sizeBytes`, which `writeMessage` supplies. `finish` with an error may cut it short. */

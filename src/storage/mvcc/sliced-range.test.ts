@@ -34,7 +34,7 @@ function drain(range: SlicedRange | undefined, onSlice: (slice: RangeSlice) => v
   }
   const rest = range.result()
   range.close()
-  return rest.ok ? ok(concatBytes([...parts, rest.value.body])) : rest
+  return rest.ok ? ok(concatBytes([...parts, ...(rest.value.pairs ?? []), rest.value.body])) : rest
 }
 
 function whole({ store }: TestStore, request: RangeRequest): Uint8Array {

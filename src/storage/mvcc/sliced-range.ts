@@ -5,8 +5,8 @@
  * Slices that were sent cannot be taken back, so the read cannot restart after a compaction. It pins its revision
  * instead, and fails only if garbage collection stops waiting for it.
  */
-import type { Failure } from '../../platform/base/index.ts'
-import { err, failure, invariant } from '../../platform/base/index.ts'
+import type { Failure, Result } from '../../platform/base/index.ts'
+import { err, failure, invariant, ok } from '../../platform/base/index.ts'
 import type { RangeRequest } from '../../protocol/etcd/index.ts'
 import { RangeBody } from '../../protocol/etcd/index.ts'
 import type { StoreState } from './apply.ts'
@@ -32,8 +32,11 @@ export type RangeSlice = {
   readonly totalBytes: number | undefined
 }
 
-/** A range whose `result` has the rest of the response: what follows the slices that were taken. */
+/** What follows the slices that were taken: `pairs`, if there are so many that joining them would cost, then `body`. */
+export type RangeRest = { readonly pairs?: readonly Uint8Array[]; readonly body: Uint8Array; readonly revision: number }
+
 export interface SlicedRange extends RangeCursor {
+  result(): Result<RangeRest>
   /** Removes and returns the next slice, if one is ready. Until then, `step` reads no further. */
   take(): RangeSlice | undefined
   /** Whether the response has outgrown one slice. */
@@ -112,13 +115,16 @@ export class SlicedRangeCursor implements SlicedRange {
     return { parts: this.#body.take(), revision: this.#revision, totalBytes: this.#totalBytes }
   }
 
-  result(): ReturnType<RangeCursor['result']> {
+  result(): Result<RangeRest> {
     if (this.#problem !== undefined) return err(this.#problem)
     invariant(this.#cursor !== undefined, 'range-finished')
+    const sizeBytes = this.#takenBytes + this.#body.sizeBytes
+    const pairs = this.#body.sizeBytes < SLICE_BYTES ? undefined : this.#body.take()
     const rest = this.#cursor.result()
-    if (rest.ok && this.#totalBytes !== undefined)
-      invariant(this.#takenBytes + rest.value.body.length === this.#totalBytes, 'range-as-measured')
-    return rest
+    if (!rest.ok) return rest
+    const totalBytes = (pairs === undefined ? this.#takenBytes : sizeBytes) + rest.value.body.length
+    invariant(totalBytes === (this.#totalBytes ?? totalBytes), 'range-as-measured')
+    return pairs === undefined ? rest : ok({ ...rest.value, pairs })
   }
 
   close(): void {
