@@ -4,6 +4,7 @@
  */
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
+import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import type { KubeObject } from './apiserver.testkit.ts'
 import { Apiserver, CONFIG_MAPS, configMap, missingKubernetes } from './apiserver.testkit.ts'
@@ -13,16 +14,16 @@ import {
   eventually,
   follow,
   killLeader,
-  largeSecret,
   SECRETS,
   startServers,
+  storeLargeSecrets,
   UNCACHED_CONFIG_MAPS,
 } from './control-plane.testkit.ts'
 
 const MIB = 1024 * 1024
-const LARGE_SECRETS = Math.ceil((Number(process.env['SKEIN_MIB'] ?? 256) * MIB) / 1_000_000)
-/** RLIMIT_DATA of each server. It counts all private writable memory, including untouched thread stacks. */
-const MEMORY_CAP_MIB = 512
+const LARGE_SECRETS = Math.ceil((Number(process.env['SKEIN_MIB'] ?? 512) * MIB) / 1_000_000)
+/** How much more memory a server may allocate. RLIMIT_DATA also counts what Node.js reserves and never touches. */
+const HEADROOM_MIB = 256
 const WRITERS = 8
 const KILLS = 3
 const WRITES_BETWEEN_KILLS = 200
@@ -38,10 +39,11 @@ test('no acknowledged object or watch event is lost while leaders are killed', {
   const { resourceVersion } = (await uncached.list(CONFIG_MAPS, 100)).metadata
   const watches = await Promise.all([cached, uncached].map(async (one) => follow(one, CONFIG_MAPS, resourceVersion)))
   const created: KubeObject[] = []
-  let isWriting = true
+  const writing = new AbortController()
   const write = async (writer: number): Promise<void> => {
     const apiserver = writer % 2 === 0 ? cached : uncached
-    for (let n = 0; isWriting; n++) created.push(await create(apiserver, CONFIG_MAPS, configMap(`w${writer}-${n}`, '')))
+    for (let n = 0; !writing.signal.aborted; n++)
+      created.push(await create(apiserver, CONFIG_MAPS, configMap(`w${writer}-${n}`, '')))
   }
   const kill = async (): Promise<void> => {
     for (let kills = 0; kills < KILLS; kills++) {
@@ -52,7 +54,7 @@ test('no acknowledged object or watch event is lost while leaders are killed', {
       await servers.healthy(killed)
     }
   }
-  await Promise.all([...Array.from({ length: WRITERS }, (_, i) => write(i)), kill().finally(() => (isWriting = false))])
+  await Promise.all([...Array.from({ length: WRITERS }, (_, i) => write(i)), kill().finally(() => writing.abort())])
 
   const expected = created
     .toSorted((a, b) => Number(a.metadata.resourceVersion) - Number(b.metadata.resourceVersion))
@@ -72,17 +74,21 @@ test('three apiservers start at once on a large resource, with a memory cap on t
   const servers = await startServers(t, ['--quota-bytes', String(8 * 1024 * MIB)])
   const { endpoints } = servers
   {
-    await using writer = await Apiserver.start({ endpoints, flags: ['--watch-cache=false'] })
-    for (let i = 0; i < LARGE_SECRETS; i++) await create(writer, SECRETS, largeSecret(i))
+    await using writer = await Apiserver.start({ endpoints })
+    await storeLargeSecrets(writer, endpoints, LARGE_SECRETS)
   }
   // A restart frees what the writes have left in memory.
   for (const i of endpoints.keys()) {
     await servers.stop(i)
     servers.start(i)
     await servers.healthy(i)
-    execFileSync('prlimit', [`--pid=${servers.pid(i)}`, `--data=${MEMORY_CAP_MIB * MIB}`])
   }
-  const memoryMiB = (): number => Math.max(...endpoints.map((_, i) => servers.memoryMiB(i)))
+  for (const i of endpoints.keys()) {
+    const [, reservedKib] = /^VmData:\s+(\d+)/m.exec(readFileSync(`/proc/${servers.pid(i)}/status`, 'utf8')) ?? []
+    execFileSync('prlimit', [`--pid=${servers.pid(i)}`, `--data=${Number(reservedKib) * 1024 + HEADROOM_MIB * MIB}`])
+  }
+  const memoryMiB = (): number =>
+    Math.max(...endpoints.map((_, i) => (servers.isRunning(i) ? servers.memoryMiB(i) : 0)))
   const beforeMiB = memoryMiB()
   let peakMiB = beforeMiB
   const sampling = setInterval(() => (peakMiB = Math.max(peakMiB, memoryMiB())), 50)

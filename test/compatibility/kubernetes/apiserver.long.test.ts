@@ -11,9 +11,11 @@ import {
   eventually,
   follow,
   killLeader,
-  largeSecret,
+  LARGE_VALUE,
+  largeName,
   SECRETS,
   startServers,
+  storeLargeSecrets,
   UNCACHED_CONFIG_MAPS,
 } from './control-plane.testkit.ts'
 
@@ -63,11 +65,11 @@ test('kube-apiserver', { skip: missingKubernetes() }, async (t) => {
   })
 
   await t.test('it restarts with more than 64 MiB in one resource', async () => {
-    for (let i = 0; i < LARGE_SECRETS; i++) await create(apiserver, SECRETS, largeSecret(i))
+    await storeLargeSecrets(apiserver, endpoints, LARGE_SECRETS)
     await apiserver.restart(['--etcd-compaction-interval=1s'])
     assert.equal(await countOf(apiserver, SECRETS), LARGE_SECRETS)
-    const cached = await apiserver.call('GET', `${SECRETS}/large-69?resourceVersion=0`)
-    assert.ok(cached.data?.['value'] === largeSecret(69).data?.['value'])
+    const cached = await apiserver.call('GET', `${SECRETS}/${largeName(LARGE_SECRETS - 1)}?resourceVersion=0`)
+    assert.ok(cached.data?.['value'] === LARGE_VALUE)
   })
 
   await t.test('it compacts the store, and an old resource version is then gone', async () => {

@@ -64,9 +64,31 @@ export async function create(apiserver: Apiserver, path: string, object: KubeObj
   )
 }
 
-/** A secret of 1 MB, near the largest that Kubernetes allows. */
-export function largeSecret(number: number): KubeObject {
-  return { metadata: { name: `large-${number}` }, data: { value: Buffer.alloc(1_000_000, number).toString('base64') } }
+/** The value of a secret of 1 MB, near the largest that Kubernetes allows. */
+export const LARGE_VALUE: string = Buffer.alloc(1_000_000, 'secret').toString('base64')
+
+export const largeName = (number: number): string => `large-${String(number).padStart(5, '0')}`
+
+/**
+ * Creates one large secret through the apiserver, kills the apiserver, and copies the secret's record in the store,
+ * which is many times faster than creating each.
+ */
+export async function storeLargeSecrets(
+  apiserver: Apiserver,
+  endpoints: readonly string[],
+  count: number,
+): Promise<void> {
+  const keyOf = (number: number): string => `/registry/secrets/default/${largeName(number)}`
+  await create(apiserver, SECRETS, { metadata: { name: largeName(0) }, data: { value: LARGE_VALUE } })
+  await apiserver.kill()
+  await using client = Skein.connect({ endpoints, timeoutMs: TIMEOUT_MS })
+  const first = Buffer.from((await client.get(keyOf(0)))?.value ?? [])
+  const nameAt = first.indexOf(largeName(0))
+  for (let number = 1; number < count; number++) {
+    const record = Buffer.from(first)
+    record.write(largeName(number), nameAt)
+    await client.put(keyOf(number), record)
+  }
 }
 
 /** The number of objects of a collection, from the apiserver's cache if it has one. */
