@@ -9,7 +9,7 @@ import type { EngineReader, EngineWriter } from '../engine/index.ts'
 import { decodeKeyValue, encodeKeyValue } from '../../protocol/etcd/index.ts'
 import type { BackupPair } from '../../protocol/wire/index.ts'
 import type { StoreState } from './apply.ts'
-import { NEVER_COMPACTED, recompacted } from './compaction.ts'
+import { recompacted } from './compaction.ts'
 import {
   attachedKey,
   holderKey,
@@ -63,11 +63,8 @@ export const isLoadedRecord = (key: Uint8Array): boolean => LOADED.has(recordKin
 export function createLoading(state: StoreState): Loading {
   const { reader, space } = state
   return {
-    isUnused: () =>
-      state.revision === 1 &&
-      state.compactedRevision === NEVER_COMPACTED &&
-      state.leases.count === 0 &&
-      !hasQueues(reader, space),
+    // A compaction at revision 1 does not count: auto-compaction makes one in an idle store, and it removes nothing.
+    isUnused: () => state.revision === 1 && state.leases.count === 0 && !hasQueues(reader, space),
     begin(writer) {
       // Remove the timestamp that the leader gives revision 1 of every new space: it is later than the backup's
       // timestamps.

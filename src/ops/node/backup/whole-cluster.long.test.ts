@@ -162,6 +162,8 @@ clusterTest('a restore never mixes with what clients have written', FAST_LOGINS,
   await assert.rejects(restore(it, it.cluster, plainly), /not empty: the space default has been written to/)
   await old.users.disable()
   const client = rootOf(it, fresh)
+  // As auto-compaction does in an idle cluster.
+  await client.compact(1)
   // Authentication may be enabled first, to keep clients out.
   await enableAuth(client)
   const racing =
