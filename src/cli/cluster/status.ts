@@ -75,7 +75,7 @@ export async function showStatus(session: CommandSession, output: Output, asksAl
   else {
     for (const line of render(standing, output, endpoints, { speaksTls: options.tls !== undefined, margin, large }))
       output.print(line)
-    for (const { what, fix } of examineRestore(standing, scrapes, (words) => commandLine(words, endpoints.directory)))
+    for (const { what, fix } of examineRestore(standing, scrapes, (words) => lineFor(endpoints, words)))
       output.print(`${paint(output, 'red', what)} ${fix}`)
     for (const told of large ? lasting.slice(0, WORST_COUNT) : lasting) output.print(incidentLine(told, output))
     for (const stranger of strangers) output.print(`${stranger.address}: ${whatIsThere(stranger)}.`)
@@ -87,6 +87,11 @@ export async function showStatus(session: CommandSession, output: Output, asksAl
     for (const line of taskLines(standing, output)) output.print(line)
   }
   return isWritable(standing) ? EXIT.ok : EXIT.unreachable
+}
+
+/** Builds a suggested command that reaches the same cluster. */
+function lineFor({ from, addresses, directory }: Endpoints, words: string): string {
+  return commandLine(from === 'option' ? `${words} --endpoints ${addresses.join(',')}` : words, directory)
 }
 
 /** Describes an endpoint at which no member of the cluster answers. */

@@ -96,8 +96,8 @@ export function restorePairs(
   let done = 0
   return readPairs(world, path, async (pairs) => {
     await take(pairs)
-    done += pairs.length
-    onProgress?.('restoring', done, summary.pairs)
+    for (const { key, value } of pairs) done += key.length + value.length
+    onProgress?.('restoring', done, summary.sizeBytes)
   })
 }
 
