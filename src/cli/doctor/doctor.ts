@@ -222,14 +222,14 @@ function render({ findings, servers, large, logs }: Examined, output: Output): s
   ].join(' and ')
   const merged = mergeFindings(findings)
   const most = large === undefined ? Infinity : WORST_COUNT
-  const shown = merged.slice(0, most)
-  const lines = shown.flatMap(({ severity, what, evidence, fix, sinceMs }) => [
+  const linesOf = ({ severity, what, evidence, fix, sinceMs }: Finding): string[] => [
     `${paint(output, severity === 'error' ? 'red' : 'yellow', severity === 'error' ? 'error' : 'warning')}  ${what}`,
     ...evidence.slice(0, most).map((line) => `    seen: ${line}`),
     ...(sinceMs === undefined ? [] : [`    since: ${secondOf(sinceMs)}`]),
     `    do:   ${fix}`,
     '',
-  ])
+  ]
+  const lines = merged.slice(0, most).flatMap(linesOf)
   const count = merged.length === 1 ? '1 finding' : `${merged.length} findings`
   const end =
     findings.length === 0
