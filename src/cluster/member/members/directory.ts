@@ -70,17 +70,8 @@ export type DirectoryContext = {
   readonly fullMeshServers?: number | undefined
 }
 
-export function createDirectory({
-  world,
-  self,
-  links,
-  scheme,
-  hasPeerPort = false,
-  overrides,
-  given,
-  identity,
-  fullMeshServers,
-}: DirectoryContext): Directory {
+export function createDirectory(context: DirectoryContext): Directory {
+  const { world, self, links, scheme, hasPeerPort = false, overrides, given, identity, fullMeshServers } = context
   let membership: Membership = { members: [], removed: new Set(), level: 0 }
   let guests: readonly MemberId[] = []
   let farewell: Timer | undefined
