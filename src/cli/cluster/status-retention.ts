@@ -22,7 +22,8 @@ export async function surveyRetention(
   const found = await Promise.allSettled(
     ['default', ...strong.map(({ name }) => name)].slice(0, MAX_SPACES).map(async (space) => {
       const chosen = space === 'default' ? client : client.space(space)
-      return { space, ...(await chosen.historyBounds({ timeoutMs: REQUEST_TIMEOUT_MS })) }
+      const { oldestRevision, oldestMs, newestRevision } = await chosen.historyBounds({ timeoutMs: REQUEST_TIMEOUT_MS })
+      return { space, oldestRevision, oldestMs, newestRevision }
     }),
   )
   return found.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []))

@@ -43,10 +43,12 @@ clusterTest('undo reports each key that is written meanwhile, and overwrites non
   const { revision } = await client.writeMany(names.filter((_, i) => i % 3 > 0).map((key) => op.put(key, 'old')))
   const bad = await client.writeMany(names.map((key, i) => (i % 3 === 1 ? op.delete(key) : op.put(key, 'bad'))))
 
-  let isDone = false
-  const undoing = client.undo({ prefix: 'k/', revision, untilRevision: bad.revision }).finally(() => (isDone = true))
+  const undo = { isDone: false }
+  const undoing = client
+    .undo({ prefix: 'k/', revision, untilRevision: bad.revision })
+    .finally(() => (undo.isDone = true))
   const written = new Set<string>()
-  for (let i = 0; !isDone; i++) {
+  for (let i = 0; !undo.isDone; i++) {
     const some = [0, 1, 2].map((j) => names[(i * 211 + j * 199) % names.length] ?? assert.fail())
     await writer.writeMany(some.map((key) => op.put(key, 'fixed')))
     for (const key of some) written.add(key)
