@@ -103,7 +103,7 @@ async function setHidden(page: Page, isHidden: boolean): Promise<void> {
 
 test('a hidden tab stops polling, and resumes when visible', { skip: missing('chromium') }, async (t) => {
   const { servers, client, browser } = await begin(t)
-  for (const view of ['', '#data/default//greeting', '#queues', '#locks', '#history', '#changes']) {
+  const staysQuiet = async (view: string): Promise<void> => {
     const { page } = await openTab(browser)
     let sent = 0
     page.on('websocket', (socket) => socket.on('framesent', () => void sent++))
@@ -121,6 +121,7 @@ test('a hidden tab stops polling, and resumes when visible', { skip: missing('ch
     assert.equal(sent, 0, view)
     await page.close()
   }
+  await Promise.all(['', '#data/default//greeting', '#queues', '#locks', '#history', '#changes'].map(staysQuiet))
 
   const { page } = await openTab(browser)
   await page.goto(`http://${servers.endpoints[2]}/console/#data/default//greeting`)

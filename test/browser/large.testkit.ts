@@ -84,4 +84,5 @@ async function fillSpaces(client: Client): Promise<void> {
   })
   const { length } = await client.spaces.list()
   assert.equal(length, LARGE.spaces)
+  await client.spaces.createWide('users', { splits: 'cfilorux'.split('').map((letter) => `${letter}/`) })
 }

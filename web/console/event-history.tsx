@@ -114,7 +114,11 @@ function Metrics({ record, story, tooOld, isAll, setAll }: Props & LoadedHistory
   const axis = axisOf(record)
   const timeline = buildTimeline(past, story, HOME)
   const [first] = timeline.unknown
-  const own = server === undefined ? answers : answers.filter(({ name }) => name === server)
+  // Memoised, because the survey re-renders the overview more often than the metrics change.
+  const charts = useMemo(() => {
+    const own = server === undefined ? answers : answers.filter(({ name }) => name === server)
+    return [...mainCharts(own, axis), ...(isAll ? moreCharts(own, axis) : [])]
+  }, [record, server, isAll])
   return (
     <>
       <Timeline
@@ -122,7 +126,7 @@ function Metrics({ record, story, tooOld, isAll, setAll }: Props & LoadedHistory
         unknown={timeline.unknown.filter(({ toMs }) => toMs > axis.fromMs)}
         axis={axis}
         nowMs={past.toMs}
-        charts={[...mainCharts(own, axis), ...(isAll ? moreCharts(own, axis) : [])]}
+        charts={charts}
         words={WORDS}
         server={server}
         onServer={(name) => setServer(name === server ? undefined : name)}

@@ -56,8 +56,10 @@ export function createHistoryReader(cluster: Cluster): HistoryReader {
     const last = await fetchHistory(address, cached === undefined ? {} : { after: cached.mark })
     if (last === undefined) return undefined
     lost.delete(address)
-    known.set(address, { ...last, events: [] })
-    return last
+    const { latencyBoundsMs: _, ...metrics } = cached ?? last
+    const next = { ...metrics, ...last, events: [] }
+    known.set(address, next)
+    return next
   }
   const ask = async (
     address: string,

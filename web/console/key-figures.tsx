@@ -2,7 +2,6 @@
 import type { JSX } from 'preact'
 import {
   describeGroup,
-  formatDuration,
   formatSize,
   type Health,
   isUp,
@@ -14,7 +13,7 @@ import type { Tone } from './controls.tsx'
 import { escapeText } from './escape.ts'
 import type { HistoryRecord } from './history-reader.ts'
 import type { Survey } from './survey.ts'
-import { count, formatLatency, perSecond } from './units.ts'
+import { clockTime, count, formatLatency, perSecond } from './units.ts'
 
 const RECENT_MS = 60_000
 
@@ -70,7 +69,7 @@ function marginFigure({ margin: { servers, group, isComplete }, standing }: Heal
   return { name, value: count(servers, 'server'), note: weakest, tone: servers === 0 && 'warn' }
 }
 
-/** Covers the last minute, or the last step of a range whose steps are longer. */
+/** Covers the last minute, rounded to the range's steps. */
 function trafficFigures(record: HistoryRecord | undefined): readonly Figure[] {
   const { answers = [], past, range: { stepMs } = { stepMs: RECENT_MS } } = record ?? {}
   const lengthMs = Math.max(RECENT_MS, stepMs)
@@ -80,7 +79,8 @@ function trafficFigures(record: HistoryRecord | undefined): readonly Figure[] {
   const [failed] = series(answers, recent, 'failed', 1)
   const latency = latencyQuantiles(answers, recent, 'write', 1)
   const [[p50], [p99]] = [latency(0.5), latency(0.99)]
-  const lately = `in the last ${formatDuration(lengthMs)}`
+  const lately =
+    stepMs < RECENT_MS ? 'in the last minute' : `since ${clockTime(Math.floor(recent.fromMs / stepMs) * stepMs)}`
   return [
     {
       name: 'Throughput',

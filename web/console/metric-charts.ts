@@ -41,9 +41,12 @@ function chartOf(
   lines: Readonly<Record<string, Series['values']>>,
   style?: Partial<Series>,
 ): Chart {
+  // Zero means that nothing was measured, and has no place on a log scale.
+  const drawn = (values: Series['values']): Series['values'] =>
+    format.scale === 'log' ? values.map((value) => (value === 0 ? null : value)) : values
   const all = Object.entries(lines).map(([name, values], i) => ({
     title: name,
-    values,
+    values: drawn(values),
     write,
     colour: COLOURS[i] ?? 'blue',
     ...style,
@@ -87,6 +90,11 @@ export function moreCharts(answers: Answers, range: StepRange): readonly Chart[]
       'To clients': rateOf('outBytes'),
       'To peers': rateOf('peerBytes'),
     }),
-    chartOf('Queue delay', 'age of the oldest waiting job', LATENCY, { 'Queue delay': worst('queueWaitMs') }),
+    chartOf(
+      'Queue delay',
+      'age of the oldest waiting job',
+      { ...LATENCY, scale: 'count' },
+      { 'Queue delay': worst('queueWaitMs') },
+    ),
   ]
 }

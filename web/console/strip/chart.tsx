@@ -105,19 +105,22 @@ type ShapeProps = { readonly values: Plot['values']; readonly scale: Scale }
 
 /** A line with a gap wherever nothing is recorded. */
 function Line({ values, scale }: ShapeProps): JSX.Element {
-  let [line, area] = ['', '']
+  let [line, area, lone] = ['', '', '']
   for (const [i, value] of values.entries()) {
     if (value === null) continue
     const point = `${i + 0.5} ${scale.yOf(value)}`
     const isFirst = values[i - 1] == null
-    // A segment of no length shows a lone value as a dot.
-    line += isFirst ? `M${point}h0` : `L${point}`
-    area += `${isFirst ? `M${i + 0.5} 100` : ''}L${point}${values[i + 1] == null ? 'V100Z' : ''}`
+    const isLast = values[i + 1] == null
+    // A segment of no length shows as a dot.
+    if (isFirst && isLast) lone += `M${point}h0`
+    line += `${isFirst ? 'M' : 'L'}${point}`
+    area += `${isFirst ? `M${i + 0.5} 100` : ''}L${point}${isLast ? 'V100Z' : ''}`
   }
   return (
     <>
       <path class="fill" d={area} />
       <path class="stroke" d={line} />
+      <path class="stroke lone" d={lone} />
     </>
   )
 }
