@@ -74,7 +74,10 @@ test('each view loads and is readable with much data', { skip: missing('chromium
       if (pictures === undefined) continue
       for (const colorScheme of ['light', 'dark'] as const) {
         await page.emulateMedia({ colorScheme })
-        await page.screenshot({ path: join(pictures, `${name}-${width}-${colorScheme}.png`) })
+        await page.screenshot({
+          path: join(pictures, `${name}-${width}-${colorScheme}.png`),
+          fullPage: name === 'overview',
+        })
       }
     }
     assert.deepEqual(complaints, [], name)

@@ -48,7 +48,7 @@ export interface Cluster {
   failOver(space: string): void
   readonly readMetrics: ReadMetrics
   /** Fetches a path from a server. Undefined if the server is unreachable or too old to serve it. */
-  readText(address: string, path: string): Promise<string | undefined>
+  readText(address: string, path: string, timeoutMs?: number): Promise<string | undefined>
   /** The user who is logged in to the space. */
   userOf(space: string): string | undefined
   /** Logs in, or out if `user` is omitted. Rejects on a wrong password. */
@@ -154,7 +154,7 @@ export function createCluster(world: World, own: string, isSecure: boolean, told
         for (const name of all.keys()) if (name !== HOME && name !== space) retire(all, name)
     },
     readMetrics: createMetricsReader(world, isSecure),
-    readText: async (address, path) => fetchFromServer(world, isSecure, address, path),
+    readText: async (address, path, timeoutMs) => fetchFromServer(world, isSecure, address, path, timeoutMs),
     get servers() {
       return servers
     },

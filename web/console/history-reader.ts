@@ -23,6 +23,8 @@ export type HistoryRecord = {
 
 /** Above this many cached events, all are refetched. Each server keeps 2,000, mostly the same ones. */
 const MAX_EVENTS = 6_000
+/** The first response for a range has all its steps, and takes a busy server longer than the updates do. */
+const WHOLE_RANGE_TIMEOUT_MS = 8_000
 
 export interface HistoryReader {
   /** Fetches `names`, and the latency buckets of servers that record them. Rejects if no server responds. */
@@ -42,8 +44,9 @@ export function createHistoryReader(cluster: Cluster): HistoryReader {
   const fetchHistory = async (
     address: string,
     wanted: Readonly<Record<string, string>>,
+    timeoutMs?: number,
   ): Promise<EventHistoryResponse | undefined> => {
-    const text = await cluster.readText(address, `${EVENT_HISTORY_PATH}?${new URLSearchParams(wanted)}`)
+    const text = await cluster.readText(address, `${EVENT_HISTORY_PATH}?${new URLSearchParams(wanted)}`, timeoutMs)
     if (text === undefined) return undefined
     const answer = JSON.parse(text) as EventHistoryResponse
     for (const event of answer.events) events.set(`${event.run} ${event.number}`, event)
@@ -70,13 +73,14 @@ export function createHistoryReader(cluster: Cluster): HistoryReader {
     if (last === undefined) return undefined
     const firstMs = last.nowMs - range.lengthMs
     const figures = hasMetrics(last) ? last : undefined
-    const answer = await fetchHistory(address, {
+    const query = {
       after: last.mark,
       step: `${range.stepMs}`,
       // Refetch the last step, which was still incomplete.
       from: `${figures === undefined ? firstMs : Math.max(firstMs, (endOf(figures) - 1) * range.stepMs)}`,
       figures: [...names, ...(last.latencyBoundsMs === undefined ? [] : LATENCY_BUCKETS)].join(),
-    })
+    }
+    const answer = await fetchHistory(address, query, figures === undefined ? WHOLE_RANGE_TIMEOUT_MS : undefined)
     if (answer === undefined) {
       lost.add(address)
       return undefined

@@ -85,7 +85,8 @@ export function JobList({
         options,
       )
       return {
-        shown: shown.map((job): JobSummary => ({ value: values.get(job.id), ...job })),
+        shown,
+        values,
         hasMore: found.length > limit,
       }
     },
@@ -93,7 +94,7 @@ export function JobList({
   )
   return (
     <PollResult of={jobs}>
-      {({ shown, hasMore }) =>
+      {({ shown, values, hasMore }) =>
         shown.length === 0 ? (
           <p class="empty">There are no {state} jobs.</p>
         ) : (
@@ -101,7 +102,7 @@ export function JobList({
             <JobColumns {...columns} />
             <ul class="jobs">
               {shown.map((job) => (
-                <JobRow key={job.id} {...job} />
+                <JobRow key={job.id} value={values.get(job.id)} {...job} />
               ))}
             </ul>
             {hasMore && (

@@ -38,7 +38,12 @@ export function KeyFigures({ survey: { health, spaces, large, isWhole }, record 
       tone: down > 0 && 'bad',
     },
     isWhole ? marginFigure(health) : { name: 'Failure margin', value: '–', note: '' },
-    ...trafficFigures(record).map((one) => (large ? { ...one, note: `on ${asked.length} examined servers` } : one)),
+    ...trafficFigures(record).map(({ name, value, note, tone = false }) => ({
+      name,
+      value,
+      tone,
+      note: large ? `on ${asked.length} examined servers` : note,
+    })),
     {
       name: 'Key data',
       value: `${isMeasured ? '' : '≥ '}${formatSize(dataBytes)}`,

@@ -33,12 +33,13 @@ export function fetchFromServer(
   isSecure: boolean,
   address: string,
   path: string,
+  timeoutMs: number = REQUEST_TIMEOUT_MS,
 ): Promise<string | undefined> {
   return httpGetText(world, {
     address,
     path,
     tls: isSecure ? {} : undefined,
-    timeoutMs: REQUEST_TIMEOUT_MS,
+    timeoutMs,
     maxBytes: MAX_RESPONSE_BYTES,
   })
 }
