@@ -48,6 +48,9 @@ try {
   await client.put('theme', 'dark')
   const working = Array.from({ length: WRITERS }, (_, writer) => work(writer))
 
+  // An open page keeps the last metrics of a server, which a kill loses.
+  const page = await browser.newPage({ viewport: { width: WIDTH, height: 800 } })
+  await page.goto(`http://${servers.endpoints[0]}/console/`)
   await pause(MINUTE_MS)
   await Promise.all([servers.kill(1), servers.kill(2)])
   await pause(MINUTE_MS / 4)
@@ -55,8 +58,6 @@ try {
   for (const i of [1, 2]) await servers.healthy(i)
   await pause(Math.max(0, beganMs + 3 * MINUTE_MS - performance.now()))
 
-  const page = await browser.newPage({ viewport: { width: WIDTH, height: 800 } })
-  await page.goto(`http://${servers.endpoints[0]}/console/`)
   await page.getByText('nothing could be written').first().waitFor()
   await page.locator('.uptime').first().waitFor()
   await page.waitForLoadState('networkidle')

@@ -28,7 +28,8 @@ export function KeyFigures({ survey: { health, spaces, large, isWhole }, record 
   const down =
     asked.filter((server) => !isUp(server)).length + (large?.away.filter((name) => !examined.has(name)).length ?? 0)
   const dataBytes = spaces.reduce((sum, { sizeBytes = 0 }) => sum + sizeBytes, 0)
-  const isMeasured = spaces.every(({ sizeBytes }) => sizeBytes !== undefined)
+  // An empty available space has no size.
+  const isMeasured = spaces.every(({ kind, sizeBytes }) => kind === 'available' || sizeBytes !== undefined)
   const names = new Set(spaces.map(({ name, part }) => part?.of ?? name))
   const figures: readonly Figure[] = [
     {
