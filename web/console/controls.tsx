@@ -32,7 +32,7 @@ export function Segmented<T extends { readonly name: string }>({
   )
 }
 
-export type Crumb = { readonly name: string; readonly href: string }
+type Crumb = { readonly name: string; readonly href: string }
 
 /** Links to the pages above this one. Names must already be escaped. */
 export function Breadcrumbs({

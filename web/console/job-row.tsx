@@ -10,7 +10,7 @@ const MAX_CHARACTER_BYTES = 4
 const MAX_ID_LENGTH = 24
 
 /** The first bytes of a value as text, or in hex if they are not UTF-8. */
-export function previewOf(value: Uint8Array): string {
+function previewOf(value: Uint8Array): string {
   if (value.length === 0) return '(empty)'
   const isLong = value.length > PREVIEW_BYTES
   // The limit may fall inside a character.

@@ -39,7 +39,7 @@ function chartOf(
   unit: string,
   { write, ...format }: ValueFormat,
   lines: Readonly<Record<string, Series['values']>>,
-  style?: Partial<Series>,
+  style?: Partial<Pick<Series, 'colour' | 'isLeast'>>,
 ): Chart {
   // Zero means that nothing was measured, and has no place on a log scale.
   const drawn = (values: Series['values']): Series['values'] =>
@@ -48,8 +48,8 @@ function chartOf(
     title: name,
     values: drawn(values),
     write,
-    colour: COLOURS[i] ?? 'blue',
-    ...style,
+    colour: style?.colour ?? COLOURS[i] ?? 'blue',
+    isLeast: style?.isLeast ?? false,
   }))
   return { title, unit, ...format, series: all }
 }

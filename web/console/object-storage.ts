@@ -36,7 +36,7 @@ export function objectStorageIn(
     copies: replicas.map((one) => ({
       memberId: one.id,
       name: one.name,
-      ...(!hosts.includes(one) && { isAway: true }),
+      isAway: !hosts.includes(one),
     })),
     voters,
     blobBytes: [...(scrapes?.values() ?? [])].reduce(

@@ -50,7 +50,7 @@ export function buildTimeline(past: ClusterHistory, story: IncidentReport, space
     others: lanes.length - drawn.length,
     outages: story.told
       .filter(isNumbered)
-      .map((one) => ({ ...whole({ ...one, fromMs: one.atMs }), parts: one.outages?.map(whole) ?? [] }))
+      .map((one) => ({ fromMs: one.atMs, toMs: one.toMs ?? toMs, parts: one.outages?.map(whole) ?? [] }))
       .toReversed(),
     stalls: story.told.flatMap((one) => (isNumbered(one) ? [] : (one.outages?.map(whole) ?? []))),
     unknown: unrecordedIn(past, story),

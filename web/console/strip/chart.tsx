@@ -19,7 +19,7 @@ export type Chart = {
 }
 
 /** The step at the cursor, with its formatted time. */
-export type Pointed = { readonly step: number; readonly time: string }
+type Pointed = { readonly step: number; readonly time: string }
 
 type Props = {
   readonly chart: Chart
