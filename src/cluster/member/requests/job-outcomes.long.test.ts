@@ -56,7 +56,7 @@ bothWays('a job that takes longer than its limit is stopped, and has failed', as
       }
       const beganMs = it.simulation.nowMs
       await new Promise<void>((resolve) => job.signal.addEventListener('abort', () => resolve()))
-      assert.equal(it.simulation.nowMs - beganMs, 1_000)
+      assert.equal(Math.round(it.simulation.nowMs - beganMs), 1_000)
       stopped++
       if (stopped === 1) throw new Error('stopped')
     },
