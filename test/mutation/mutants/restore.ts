@@ -90,7 +90,7 @@ export const RESTORE_MUTANTS: readonly Mutant[] = [
     edits: [
       { file: RESTORING, text: 'if (hasUsers && isHome(state))', replacement: 'if (hasUsers && !isHome(state))' },
     ],
-    test: INTERRUPTED,
+    test: { file: WHOLE, name: 'a restore never mixes with what clients have written' },
   },
   {
     name: 'cluster-restore-into-used-cluster',

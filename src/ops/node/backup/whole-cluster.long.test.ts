@@ -97,10 +97,13 @@ async function stateOf(client: Client): Promise<unknown> {
     return [kvs, header?.revision, (await space.range({ prefix: '', revision: 2 })).kvs, await space.leases()]
   }
   const spaces = await Promise.all([client, ...SPACES.map((name) => client.space(name))].map(keysOf))
-  // An access key's id holds its user's number. A new user must not get a number that was in use.
+  return { spaces, users: await client.users.list() }
+}
+
+/** The number of a new user, which its access key's id holds. It must not be one that older keys name. */
+async function nextUserNumber(client: Client): Promise<unknown> {
   await client.users.add('bob', 'password')
-  const { id } = await client.accessKeys.create({ user: 'bob' })
-  return { spaces, users: await client.users.list(), owner: ownerOf(id) }
+  return ownerOf((await client.accessKeys.create({ user: 'bob' })).id)
 }
 
 class Interrupted extends Error {}
@@ -160,6 +163,7 @@ clusterTest(
 clusterTest('a restore never mixes with what clients have written', FAST_LOGINS, async (it) => {
   const { old, fresh } = await prepare(it)
   await assert.rejects(restore(it, it.cluster, plainly), /not empty: the space default has been written to/)
+  const nextNumber = await nextUserNumber(old)
   await old.users.disable()
   const client = rootOf(it, fresh)
   // As auto-compaction does in an idle cluster.
@@ -190,6 +194,7 @@ clusterTest('a restore never mixes with what clients have written', FAST_LOGINS,
   })
   assert.deepEqual(await restore(it, fresh, write), ['space stock'])
   assert.equal((await client.space('stock').range({ prefix: '' })).count, 1)
+  assert.equal(await nextUserNumber(client), nextNumber)
   const step = { type: 'step', backup: EMPTY, step: 0, isFailed: false } as const
   await assert.rejects(client.space('orders').maintenance.restore(step), /no restore of this cluster has begun/)
 })
