@@ -49,6 +49,20 @@ test('synced data survives every crash', () => {
   }
 })
 
+test('a file that is renamed over another counts as durable only if their contents are equal', () => {
+  for (const fill of [1, 2]) {
+    const b = bench(1)
+    const { disk } = b.a.world
+    durableFile(b, sectors([1]))
+    const file = settle<DiskFile>(b, (done) => disk.open('new', { create: true }, done))
+    settle<void>(b, (done) => file.write(0, [sectors([fill])], done))
+    settle<void>(b, (done) => file.datasync(done))
+    assert.equal(b.a.disk.isDurable('new'), false)
+    settle<void>(b, (done) => disk.rename('new', 'f', done))
+    assert.equal(b.a.disk.isDurable('f'), fill === 1)
+  }
+})
+
 test('a durable file’s completed writes survive a crash, but one in flight may not', () => {
   const left = new Set<number | undefined>()
   for (let seed = 0; seed < 100; seed++) {

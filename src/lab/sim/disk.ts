@@ -3,6 +3,7 @@
  * or drops the rest, including unsynced directory entries and a `replace` in progress.
  */
 import type { FailureCode } from '../../platform/base/index.ts'
+import { equalBytes } from '../../platform/base/index.ts'
 import type { Disk } from '../../platform/world/index.ts'
 import type { DiskEffect, DiskOperation } from './disk-effects.ts'
 import { joinDisk } from './disk-api.ts'
@@ -162,8 +163,10 @@ export function createSimDisk(core: SimCore, seed: Seed, owner: Traced, start: D
       return inode?.read(0, inode.size)
     },
     isDurable(path) {
-      const inode = files.get(normalizePath(path))
-      return inode !== undefined && inode.isSynced && durableFiles.get(normalizePath(path)) === inode
+      const [inode, durable] = [files.get(normalizePath(path)), durableFiles.get(normalizePath(path))]
+      if (inode === undefined || durable === undefined || !inode.isSynced || !durable.isSynced) return false
+      // A repair may rename an equal file over this one. A crash then leaves either, so the content is still safe.
+      return durable === inode || equalBytes(durable.read(0, durable.size), inode.read(0, inode.size))
     },
   }
 }
