@@ -556,26 +556,6 @@ test('pings of either side are answered', () => {
   assert.deepEqual(pongs.sort(), ['client', 'server'])
 })
 
-test('grpc-go’s bandwidth PING is answered with the response that completes 48 KiB, or before any other PING', () => {
-  const p = pair()
-  const id = p.client.open(PATH, NO_METADATA, undefined) as number
-  p.exchange()
-  const probe = (): void => p.server.receive(frame(FRAME.ping, 0, 0, [2, 4, 16, 16, 9, 14, 7, 7]), 0)
-  const framesAfter = (act: () => unknown): readonly string[] => {
-    act()
-    return describe(p.server.takeOutput()).map((line) => line.split(' ')[0] ?? '')
-  }
-  const send = (): unknown => p.server.sendMessage(id, new Uint8Array(10_000))
-  assert.deepEqual(framesAfter(probe), [])
-  for (let i = 0; i < 4; i++) assert.ok(!framesAfter(send).includes('ping'))
-  assert.deepEqual(framesAfter(send), ['data', 'ping'])
-  probe()
-  assert.deepEqual(
-    framesAfter(() => p.server.ping(() => {})),
-    ['ping', 'ping'],
-  )
-})
-
 test('a drain stops new calls, answers open ones, and then completes', () => {
   const p = pair()
   const id = p.client.open(PATH, NO_METADATA, undefined) as number
