@@ -21,7 +21,7 @@ import {
 } from './control-plane.testkit.ts'
 
 const MIB = 1024 * 1024
-const LARGE_SECRETS = Math.ceil((Number(process.env['SKEIN_MIB'] ?? 512) * MIB) / 1_000_000)
+const LARGE_SECRETS = Math.ceil((Number(process.env['SKEIN_MIB'] ?? 256) * MIB) / 1_000_000)
 /** How much more memory a server may allocate. RLIMIT_DATA also counts what Node.js reserves and never touches. */
 const HEADROOM_MIB = 256
 const WRITERS = 8
