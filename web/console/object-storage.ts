@@ -33,11 +33,10 @@ export function objectStorageIn(
   const replicas = voters === servers.length ? servers.map(({ member }) => member) : hosts
   return {
     leader: hosts.find(({ id }) => ofMetadata(id, 'skein_space_is_leader') === 1)?.id,
-    copies: replicas.map((one) => ({
-      memberId: one.id,
-      name: one.name,
-      isAway: !hosts.includes(one),
-    })),
+    copies: replicas.map((one) => {
+      const { id: memberId, name } = one
+      return hosts.includes(one) ? { memberId, name } : { memberId, name, isAway: true }
+    }),
     voters,
     blobBytes: [...(scrapes?.values() ?? [])].reduce(
       (sum, one) => sum + (one.get('skein_files_bytes')?.[0]?.value ?? 0),

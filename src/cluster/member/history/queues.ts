@@ -11,8 +11,7 @@ export function* queuesOf(member: MemberState): Generator<QueueHistory | undefin
   const { metadata, jobs } = member
   const counted = { hours: jobs.told(), minutes: jobs.minutes() }
   yield* queuesIn(member, HOME_GROUP, 'default', counted)
-  for (const space of metadata()?.spaces() ?? [])
-    yield* queuesIn(member, space.number, spaceNameOf(space), counted)
+  for (const space of metadata()?.spaces() ?? []) yield* queuesIn(member, space.number, spaceNameOf(space), counted)
 }
 
 function* queuesIn(
