@@ -89,7 +89,10 @@ clusterTest('undo refuses what it cannot do exactly, and writes nothing', async 
   const { revision } = await client.put('a', '2')
   await scene.simulation.sleep(5_000)
   // Older than the space: reverting would delete every key.
-  await assert.rejects(client.undo({ prefix: '', withinMs: 3_600_000 }), { code: 'compacted' })
+  await assert.rejects(client.undo({ prefix: '', withinMs: 3_600_000 }), {
+    code: 'compacted',
+    message: /time is too early/,
+  })
   const invalid = [
     undefined,
     { revision: 2 },
