@@ -62,6 +62,13 @@ test('a file is bound to its name and key', () => {
   assert.notEqual(cipher.digest(sealed), other.digest(sealed))
 })
 
+test('a file that an incomplete backup left behind says how to read it', async () => {
+  const sealed = cipher.seal('earlier', Buffer.from('secret'))
+  const read = async (label?: string): Promise<Buffer> => buffer(cipher.decrypt(inParts(sealed, 61), 'file', label))
+  await assert.rejects(read('later'), { ...DAMAGED, message: /name the file/ })
+  assert.equal((await read()).toString(), 'secret')
+})
+
 test('the stored format stays readable', () => {
   const stored =
     'U0tFSU5FTkMBbD8GK+AeDfVmvk57+GD6O1ZAYP4rn6RW0O/OiGzhFQCeWaUUIq/BK4KjU3/w285+7DXWntw6GJ7m8X2C81OlU/mqlssL486Jg20CneW6wZ+Blqt1YDpdQmC+suGODg=='

@@ -21,6 +21,8 @@ export const HEADER_BYTES: number = LABEL_AT + 32
 const SEGMENT_BYTES = 65_536
 const TAG_BYTES = 16
 const ALGORITHM = 'aes-256-gcm'
+/** Part of the message, because commands that continue after a damaged space print no hint. */
+const LEFT_OVER = '. If an incomplete backup with --force left it behind, name the file instead of its directory'
 
 type Parts = AsyncIterable<Uint8Array>
 
@@ -59,7 +61,7 @@ export function createCipher(key: Uint8Array): FileCipher {
     seal: (name, bytes) => whole(encryptor(keys, name), bytes),
     open: (name, sealed) => whole(decryptor(keys, name, name), sealed),
     encrypt: (parts, label) => streamed(encryptor(keys, label), parts),
-    decrypt: (parts, place, label) => streamed(decryptor(keys, place, label), parts),
+    decrypt: (parts, place, label) => streamed(decryptor(keys, place, label, LEFT_OVER), parts),
     plaintextBytes(sealedBytes) {
       const body = sealedBytes - HEADER_BYTES
       return Math.max(0, body - TAG_BYTES * (Math.floor(body / (SEGMENT_BYTES + TAG_BYTES)) + 1))
@@ -105,7 +107,7 @@ function encryptor(keys: Keys, label: string): Transform {
   }
 }
 
-function decryptor(keys: Keys, place: string, label: string | undefined): Transform {
+function decryptor(keys: Keys, place: string, label: string | undefined, wrongLabelAdvice = ''): Transform {
   const damaged = (why: string): never => refuse('backup-damaged', `${place} ${why}`)
   const keyFrom = (header: Buffer): Buffer => {
     const keyId = keyIdIn(header)
@@ -114,7 +116,7 @@ function decryptor(keys: Keys, place: string, label: string | undefined): Transf
     if (header[MAGIC.length] !== VERSION) damaged('is damaged, or was encrypted by a newer version of Skein')
     if (keyId !== keys.id) damaged('is encrypted with another key')
     if (label !== undefined && !header.subarray(LABEL_AT).equals(hashOf(label)))
-      damaged('does not belong here: it was written under another name, or for another backup')
+      damaged(`does not belong here: it was written under another name, or for another backup${wrongLabelAdvice}`)
     return keys.ofFile(header)
   }
   let key: Buffer | undefined
