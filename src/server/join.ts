@@ -125,14 +125,14 @@ function joinVia(world: World, connection: ServerConnection, asked: JoinRequest,
     done(ok(beginning))
   }
 
-  const add = (cluster: bigint): void => {
+  const add = (cluster: bigint, listed: readonly Member[]): void => {
     const message = encodeMemberAddRequest({ peerUrls: [`${scheme}://${address}`], isLearner: false, isJoin: true })
     call('/etcdserverpb.Cluster/MemberAdd', message, true, (bytes) => {
       const decoded = decodeMemberAddResponse(bytes)
       if (!decoded.ok) return done(decoded)
       const { member, members } = decoded.value
       if (member === undefined) return done(err(failure('protocol-error', `${endpoint} has added no member`)))
-      begin(cluster, member, members)
+      begin(cluster, member, member.isData === true ? withAddresses(members, listed) : members)
       return undefined
     })
   }
@@ -154,7 +154,7 @@ function joinVia(world: World, connection: ServerConnection, asked: JoinRequest,
     )
     if (namesake !== undefined)
       return done(err(isHere(namesake) ? lostDisk(namesake, address, endpoint) : nameTaken(namesake, endpoint)))
-    if (own === undefined) add(cluster)
+    if (own === undefined) add(cluster, members)
     else begin(cluster, own, members)
     return undefined
   }
@@ -182,6 +182,14 @@ function joinVia(world: World, connection: ServerConnection, asked: JoinRequest,
     }
     return done(err(failure('authentication-failed', `${endpoint} has another cluster key than this server`)))
   })
+}
+
+/**
+ * MemberAdd's response lacks the addresses of founders that have not published them yet, which MemberList has. A data
+ * server needs them: it listens only once it has metadata, so no member can dial it.
+ */
+function withAddresses(members: readonly Member[], listed: readonly Member[]): readonly Member[] {
+  return members.map((one) => (one.peerUrls.length > 0 ? one : (listed.find(({ id }) => id === one.id) ?? one)))
 }
 
 function notSkein(endpoint: Address): Failure {

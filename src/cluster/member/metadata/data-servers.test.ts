@@ -1,6 +1,6 @@
 /** Data servers in a simulated cluster: joining, forwarding, users, promotion and leaving. */
 import assert from 'node:assert/strict'
-import { memberId, utf8 } from '../../../platform/base/index.ts'
+import { memberId, text, utf8 } from '../../../platform/base/index.ts'
 import { type Client, type ClientOptions, connectClient } from '../../../client/index.ts'
 import type { SimServer } from '../../../lab/index.ts'
 import { type ClusterTest, clusterTest } from '../scenario.testkit.ts'
@@ -35,6 +35,19 @@ clusterTest('of many servers that join at once, as many vote as are missing', {}
   const [home] = await connect(it, data).spaces.list()
   assert.deepEqual([home?.copies.length, home?.dataServers?.length], [5, 4])
 })
+
+clusterTest(
+  'data servers that join before the founders have published their addresses find them',
+  { server: { voterCount: 3 } },
+  async (it) => {
+    const joining = ['N1', 'N2', 'N3', 'N4'].map((name) => it.cluster.join(name))
+    await it.until('all serve', () => joining.every(isData), 10_000)
+    for (const { process } of joining) {
+      const identity = text(process.disk.peek('data/identity.json') ?? utf8(''))
+      for (const { address } of it.cluster.servers.slice(0, 3)) assert.ok(identity.includes(address), identity)
+    }
+  },
+)
 
 clusterTest(
   'until an upgrade is finished, every server that joins votes',
