@@ -1,5 +1,5 @@
 /** Assembles one server's object storage: the S3 API and the local blob store. */
-import type { Result } from '../platform/base/index.ts'
+import type { Done, Result } from '../platform/base/index.ts'
 import { memberId, ok } from '../platform/base/index.ts'
 import { createChunkStore, SIZES } from '../storage/blobs/index.ts'
 import { createInnerCalls } from '../api/etcd/index.ts'
@@ -102,6 +102,7 @@ export function startObjectStorage(
     places: spaces.servers,
     expected: spaces.expected,
     plan: spaces.planCopies,
+    confirmMembers: (done) => confirmMembers(world, server, done),
     isServer: spaces.isServer,
     need: server.need,
     exists,
@@ -148,6 +149,12 @@ export function startObjectStorage(
       pool.close()
     },
   }
+}
+
+/** A data server may lead the object metadata space for long after it has lost its metadata feed. */
+function confirmMembers({ clock }: World, server: Server, done: Done<void>): void {
+  if (server.homeServers() === undefined) done(ok())
+  else server.spaces.refresh(clock.monotonicMs() + REFRESH_AFTER_MS, done)
 }
 
 type Knowledge = 'nameCopies' | 'missingNameCopies' | 'refresh' | 'secretOf' | 'prepare' | 'users'

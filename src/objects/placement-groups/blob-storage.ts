@@ -42,7 +42,7 @@ const TIMEOUT_MS = 10_000
 export type BlobStorageContext = MetadataSpaceContext &
   Pick<PeersContext, 'lineTo'> &
   Pick<GroupScanContext, 'pageRecords'> &
-  Pick<RebalancerContext, 'leads' | 'plan'> & {
+  Pick<RebalancerContext, 'leads' | 'plan' | 'confirmMembers'> & {
     readonly world: World
     readonly tasks: Tasks
     readonly self: MemberId
@@ -78,7 +78,7 @@ export type BlobStorage = {
 export function createBlobStorage(given: BlobStorageContext): BlobStorage {
   const own = createClosableClock(given.world.clock)
   const context = { ...given, world: { ...given.world, clock: own.clock } }
-  const { world, tasks, self, places, leads, plan, openChunks, roomBytes, store, followers } = context
+  const { world, tasks, self, places, leads, openChunks, roomBytes, store, followers } = context
   const files = createMetadataSpace(context)
   const peers = createPeers(context)
   let chunks: ChunkStore | undefined
@@ -135,7 +135,7 @@ export function createBlobStorage(given: BlobStorageContext): BlobStorage {
         const working = [
           collectGarbage({ ...context, files }),
           expirePins({ world, tasks, files, leads, leastRoomBytes: capacity.minFreeBytes }),
-          rebalanceGroups({ world, tasks, map, leads, plan, rooms: capacity }),
+          rebalanceGroups({ ...context, map, rooms: capacity }),
         ]
         ends.push(reconciler.close, ...working.map(({ end }) => end))
         map.start()

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import type { MemberId, Result } from '../../platform/base/index.ts'
-import { groupId, memberId, ok } from '../../platform/base/index.ts'
+import { err, failure, groupId, memberId, ok } from '../../platform/base/index.ts'
 import { SEED } from '../../platform/base/property-seed.testkit.ts'
 import { PLACEMENT_GROUPS } from '../../storage/blobs/index.ts'
 import { createSimulation } from '../../lab/index.ts'
@@ -74,13 +74,43 @@ test('all moves off a server that is in every placement group start at once', ()
   }
   const sites = SERVERS.slice(0, 3).map((server) => site(server, { isDrained: server === going }))
   const tasks = createTasks(world)
-  rebalanceGroups({ world, tasks, map, leads: () => true, rooms: ENDLESS, plan: () => planFor(sites, shards) })
+  const plan = (): readonly Plan[] => planFor(sites, shards)
+  rebalanceGroups({ world, tasks, map, leads: () => true, confirmMembers: (done) => done(ok()), rooms: ENDLESS, plan })
   simulation.run({ untilMs: simulation.nowMs + 1_000 })
   tasks.close()
   assert.deepEqual(
     [writes, shards.filter(({ copies }) => copies[2]?.state === 'leaving').length],
     [PLACEMENT_GROUPS, PLACEMENT_GROUPS],
   )
+})
+
+test('a planner with a stale member list evicts no replica', () => {
+  const simulation = createSimulation({ seed: 1 })
+  const { world } = simulation.process('a')
+  const shards = [{ ...whole(...SERVERS.slice(1)), number: 0, revision: 1 }]
+  /** The planner has missed the join of the last server, which already holds a replica. */
+  let sites = SERVERS.slice(0, 3).map((server) => site(server))
+  assert.equal(planFor(sites, shards).length, 1)
+  let isFed = false
+  let writes = 0
+  const tasks = createTasks(world)
+  rebalanceGroups({
+    world,
+    tasks,
+    map: { all: () => shards, get: (number) => shards[number], change: () => void writes++ },
+    leads: () => true,
+    confirmMembers(done) {
+      if (isFed) sites = SERVERS.map((server) => site(server))
+      done(isFed ? ok() : err(failure('no-leader', 'no home server answers')))
+    },
+    rooms: ENDLESS,
+    plan: () => planFor(sites, shards),
+  })
+  simulation.run({ untilMs: simulation.nowMs + 10_000 })
+  isFed = true
+  simulation.run({ untilMs: simulation.nowMs + 120_000 })
+  tasks.close()
+  assert.deepEqual([writes, sites.length], [0, 4])
 })
 
 /** `server` is 0-based. A server's anti-entropy pass and its report of the result are separate steps. */

@@ -3,7 +3,7 @@
  * do. Moves are planned in bulk, because a server may be in all 256 groups, and each round replans from the current
  * state.
  */
-import type { MemberId } from '../../platform/base/index.ts'
+import type { Done, MemberId } from '../../platform/base/index.ts'
 import { groupId, ok, whenAll, DEFAULT_REPLICAS } from '../../platform/base/index.ts'
 import type { SpaceRecord } from '../../protocol/wire/index.ts'
 import type { StepDone, Task, Tasks } from '../../platform/tasks/index.ts'
@@ -29,12 +29,18 @@ export type RebalancerContext = {
   readonly tasks: Tasks
   readonly map: Pick<PlacementMap, 'all' | 'get' | 'change'>
   readonly leads: () => boolean
+  /**
+   * Calls back once this server knows the current members. With a stale list, the planner would evict the replicas of
+   * servers that have joined since, and place replicas on servers that were drained or removed.
+   */
+  readonly confirmMembers: (done: Done<void>) => void
   readonly rooms: Pick<CapacityTracker, 'ask'>
   /** Plans the next replica changes. `ageMs` returns how long a replica has been in its replica set. */
   readonly plan: (spaces: readonly SpaceRecord[], ageMs: (copy: MemberId) => number, room?: Capacity) => readonly Plan[]
 }
 
-export function rebalanceGroups({ world, tasks, map, leads, rooms, plan }: RebalancerContext): Task {
+export function rebalanceGroups(context: RebalancerContext): Task {
+  const { world, tasks, map, leads, confirmMembers, rooms, plan } = context
   const { clock } = world
   const listedMs = new Map<MemberId, number>()
   let noted: readonly PlacementGroup[] = []
@@ -71,7 +77,9 @@ export function rebalanceGroups({ world, tasks, map, leads, rooms, plan }: Rebal
     const isMoving = shards.some(({ copies }) => copies.some(({ state }) => state === 'joining'))
     if (!isMoving && planned().length === 0 && now < askedMs + CAPACITY_POLL_MS) return ended()
     askedMs = now
-    return rooms.ask((room) => applyPlans(planned(room), isMoving, ended))
+    return rooms.ask((room) =>
+      confirmMembers((confirmed) => (confirmed.ok ? applyPlans(planned(room), isMoving, ended) : ended(confirmed))),
+    )
   }
 
   const applyPlans = (plans: readonly Plan[], isMoving: boolean, ended: StepDone): void => {
