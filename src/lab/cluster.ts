@@ -32,6 +32,8 @@ export const movedAddresses = (count: number): readonly string[] =>
 
 export type { SimServer } from './sim-server.ts'
 
+export const isDataServer = ({ running }: SimServer): boolean => running?.status().role === 'data'
+
 export interface SimCluster {
   /** All servers, including those that joined later or were removed. */
   readonly servers: readonly SimServer[]
@@ -145,21 +147,30 @@ export function createSimCluster(
       const id = servers.find((one) => one.name === name)?.member?.id
       if (id !== undefined) lost.add(id)
     },
-    watched: (messages, name, lost) => ({
-      witness: allObservers([
-        memory.observer(name),
-        raftInvariants.observer(name, lost),
-        moments.observer(name),
-        homeMoments.observer(name),
-        moves.observer(),
-        holders.observer(name),
-        feed?.observer,
-        onlooker?.observer(name),
-      ]),
-      witnessOf: (space, self) => allObservers([spaceInvariants.observer(name, space, self), moments.observer(name)]),
-      ...(feed && { metadataWitness: feed.witness(name) }),
-      createLinks: memory.watch(name, reach.watch(messages.createLinks)),
-    }),
+    watched(messages, name, lost) {
+      const holder = holders.observer(name)
+      const witness = feed?.witness(name)
+      return {
+        witness: allObservers([
+          memory.observer(name),
+          raftInvariants.observer(name, lost),
+          moments.observer(name),
+          homeMoments.observer(name),
+          moves.observer(),
+          holder,
+          feed?.observer,
+          onlooker?.observer(name),
+        ]),
+        witnessOf: (space, self) => allObservers([spaceInvariants.observer(name, space, self), moments.observer(name)]),
+        ...(witness && {
+          metadataWitness(index, records) {
+            witness(index, records)
+            holder.fed(records)
+          },
+        }),
+        createLinks: memory.watch(name, reach.watch(messages.createLinks)),
+      }
+    },
     listen(name, world) {
       const heardBySpaces = spaceInvariants.listen(name, holders.listen(name, world))
       return withAlarms(name, heardBySpaces, simulation.process(name).disk, report)

@@ -13,8 +13,8 @@ import type { World } from '../../platform/world/index.ts'
 const HOME = spaceId(1)
 
 export interface ServingReplicas {
-  /** Returns a home group observer for one incarnation of a server. */
-  observer(name: string): ReplicaObserver
+  /** Returns a home group observer for one incarnation of a server. On a data server, call `fed` with its metadata. */
+  observer(name: string): ReplicaObserver & { fed(metadata: EngineReader): void }
   /** Wraps a server's World to track which replicas it serves. */
   listen(name: string, world: World): World
   /** Id of the replica that serves the space on this server; undefined if none or unknown. */
@@ -23,20 +23,28 @@ export interface ServingReplicas {
   versionVectorAt(name: string, space: string): ReadonlyMap<bigint, number> | undefined
 }
 
-type Incarnation = { readonly self: MemberId; engine: EngineReader | undefined; readonly serving: Set<MemberId> }
+/** `self` and `engine` are known only on a home server, and `metadata` only on one that started as a data server. */
+type Incarnation = { self?: MemberId; engine?: EngineReader; metadata?: EngineReader; readonly serving: Set<MemberId> }
 
 export function createServingReplicas(): ServingReplicas {
   const incarnations = new Map<string, Incarnation>()
   return {
-    observer: (name) => ({
-      started: (self) => void incarnations.set(name, { self, engine: undefined, serving: new Set() }),
-      ready() {},
-      persisted() {},
-      applied(_index, engine) {
-        const incarnation = incarnations.get(name)
-        if (incarnation !== undefined) incarnation.engine = engine
-      },
-    }),
+    observer(name) {
+      const own: Incarnation = { serving: new Set() }
+      return {
+        started(self) {
+          own.self = self
+          incarnations.set(name, own)
+        },
+        ready() {},
+        persisted() {},
+        applied: (_index, engine) => void (own.engine = engine),
+        fed(metadata) {
+          own.metadata = metadata
+          incarnations.set(name, own)
+        },
+      }
+    },
     listen: (name, world) => ({
       ...world,
       diagnostics: {
@@ -49,10 +57,10 @@ export function createServingReplicas(): ServingReplicas {
       },
     }),
     replicaAt(name, space) {
-      const { self, engine, serving } = incarnations.get(name) ?? {}
-      if (engine === undefined) return undefined
-      const record = openCatalogue(engine, HOME).spaces.find((one) => one.name === space)
-      const copy = record?.copies.findLast(({ server }) => server === self)
+      const { self, engine, metadata = engine, serving } = incarnations.get(name) ?? {}
+      if (metadata === undefined) return undefined
+      const record = openCatalogue(metadata, HOME).spaces.find((one) => one.name === space)
+      const copy = record?.copies.findLast(({ id, server }) => server === self || serving?.has(id) === true)
       return copy?.state === 'stays' && serving?.has(copy.id) === true ? copy.id : undefined
     },
     versionVectorAt(name, space) {

@@ -17,9 +17,11 @@ export async function checkAddressPersistence(stage: Stage, servers: readonly Si
   const known = await awaitAddresses(stage, servers, 'everything was mended')
   if (known.length > 0) return known
   const undos = servers.map((server) =>
-    server.configure?.(({ cluster = [] }) => ({
-      cluster: cluster.map(({ name }) => ({ name, address: name === server.name ? server.address : `${name}:2379` })),
-    })),
+    server.configure?.(({ cluster }) => {
+      const addressOf = (name: string): string => (name === server.name ? server.address : `${name}:2379`)
+      // A server that joined has no list of founders.
+      return cluster === undefined ? {} : { cluster: cluster.map(({ name }) => ({ name, address: addressOf(name) })) }
+    }),
   )
   for (const server of servers) server.crash({ keepWrites: true, silent: false })
   await simulation.sleep(POLL_INTERVAL_MS)

@@ -19,7 +19,7 @@ import {
   writeContinuously,
   writeKnown,
 } from './crdt-move-helpers.ts'
-import type { SimServer } from '../cluster.ts'
+import { isDataServer, type SimServer } from '../cluster.ts'
 
 /** How long the new replica's server stays partitioned from the existing replicas. */
 const APART_MS = 1_200
@@ -54,7 +54,9 @@ async function moveOne(trial: Trial): Promise<readonly string[]> {
   const { simulation, cluster } = stage
   const having = await letOthersLead(trial)
   const from = having[draws.integer(0, having.length)]
-  const to = servers.find((server) => !having.includes(server) && server !== cluster.leader())
+  const free = servers.filter((server) => !having.includes(server) && server !== cluster.leader())
+  // Prefer a data server: three home servers lose their quorum if one is isolated and the other two are partitioned.
+  const to = free.find(isDataServer) ?? free[0]
   const [old, member] = [from?.running?.memberId, to?.running?.memberId]
   // Skip the check if the cluster is too small to move a replica.
   if (from === undefined || to === undefined || old === undefined || member === undefined || having.length < 2)
@@ -92,9 +94,10 @@ async function moveOne(trial: Trial): Promise<readonly string[]> {
  * survivor has its last writes.
  */
 async function shrinkToOne(trial: Trial): Promise<readonly string[]> {
-  const { stage, client, space } = trial
+  const { stage, client, space, servers } = trial
   const having = await letOthersLead(trial)
-  if (having.length < 3) return []
+  // The home group needs a voter outside the partitioned replicas for its quorum.
+  if (having.length < 3 || servers.every((server) => having.includes(server) || isDataServer(server))) return []
   const endWrites = writeContinuously(trial, 'go')
   const heals = new Map(pairsOf(having).map((pair) => [pair, partition(trial, [pair])]))
   await stage.simulation.sleep(POLL_MS)

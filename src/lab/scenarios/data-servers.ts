@@ -4,7 +4,7 @@
  */
 import { SkeinError, text, utf8 } from '../../platform/base/index.ts'
 import { type Client, connectClient } from '../../client/index.ts'
-import type { SimServer } from '../cluster.ts'
+import { isDataServer, type SimServer } from '../cluster.ts'
 import type { FaultPlan } from '../faults/fault.ts'
 import type { Stage } from '../run-case.ts'
 import { drawCase, type Scenario, type Workload } from '../scenario.ts'
@@ -68,8 +68,6 @@ function drawLongAbsence(seed: number, { durationMs }: Workload): FaultPlan {
   const params = { targets: ['leader' as const], keepWrites: true, silent: false }
   return [{ kind: 'crash', atMs, untilMs: atMs + ABSENCE_MS, params }]
 }
-
-const isDataServer = ({ running }: SimServer): boolean => running?.status().role === 'data'
 
 /** Changes the metadata through one server, and at once looks for the change through another. */
 async function administer(stage: Stage, acknowledged: Acknowledged): Promise<void> {
