@@ -53,6 +53,7 @@ test('a server deletes no blobs of another generation of the metadata space', ()
       token: () => '',
       exists: () => true,
       places: () => [],
+      expected: () => 1,
       leads: () => false,
       followers: [],
       openChunks: (name: string) => (opened = createChunkStore(world, `files/${name}`)),
