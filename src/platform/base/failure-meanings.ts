@@ -33,7 +33,7 @@ const MEANINGS: Readonly<Record<FailureCode, string>> = {
   'member-not-found': 'The cluster has no such member.',
   'member-exists': 'A current or former member has this id. Ids are never reused.',
   'peer-url-exists': 'Another member has this address.',
-  'not-a-learner': 'The member is already a voter.',
+  'not-a-learner': 'The member is already a voter, or is a data server.',
   'learner-not-ready': 'The learner is not running, or has not caught up with the leader.',
   'too-many-learners': 'The cluster has reached its limit of learners.',
   'drain-undone': 'The drain was undone before all replicas had left the server.',
