@@ -10,7 +10,14 @@ import { createSimulation } from '../lab/index.ts'
 import { httpGet } from '../lab/http-get.ts'
 import type { TlsOptions } from '../platform/world/index.ts'
 import { yieldMacrotask } from '../platform/world/node/index.ts'
-import { encodeGetKeyRequest, GET_KEY_PATH } from '../protocol/wire/index.ts'
+import type { Metadata } from '../protocol/http/index.ts'
+import {
+  DESCRIBE_PATH,
+  encodeGetKeyRequest,
+  GET_KEY_PATH,
+  PROVE_KEY_PATH,
+  SPACE_METADATA,
+} from '../protocol/wire/index.ts'
 import { startServer } from './index.ts'
 
 const NAMES = ['A', 'B', 'C']
@@ -60,12 +67,13 @@ function call(
   tls: TlsOptions | undefined,
   path: string,
   message: Uint8Array = EMPTY,
+  metadata: Metadata = new Map(),
 ): Promise<string> {
   const { world } = simulation.process('client')
   const connection = createServerConnection(world, to, tls, 1_000)
   const deadlineMs = world.clock.monotonicMs() + 5_000
   return new Promise((resolve) =>
-    connection.call({ path, metadata: () => new Map(), message, deadlineMs }, ({ status }) => {
+    connection.call({ path, metadata: () => metadata, message, deadlineMs }, ({ status }) => {
       connection.close()
       resolve(status.code === 0 ? 'ok' : (status.metadata?.get('skein-code') ?? `gRPC ${status.code}`))
     }),
@@ -152,6 +160,17 @@ simulated('a peer port without TLS serves members only, and gives no key', async
     for await (const { bytes } of orders.maintenance.snapshot()) sizeBytes += bytes.length
     assert.ok(sizeBytes > 0)
   }
+})
+
+simulated('a peer port tells only members which spaces exist', async (simulation) => {
+  await start(simulation, 'A', { cluster: [{ name: 'A', address: 'A:2380' }] })
+  await connect(simulation, 'A').spaces.create('orders', { replicas: 1 })
+  assert.equal(await call(simulation, 'A:2380', undefined, DESCRIBE_PATH), 'ok')
+  for (const path of [DESCRIBE_PATH, PROVE_KEY_PATH])
+    for (const space of ['unknown', 'orders']) {
+      const metadata = new Map([[SPACE_METADATA, space]])
+      assert.equal(await call(simulation, 'A:2380', undefined, path, EMPTY, metadata), 'permission-denied')
+    }
 })
 
 simulated('the metrics port serves probes and metrics, and nothing else', async (simulation) => {

@@ -17,6 +17,7 @@ import {
   GET_KEY_PATH,
   MEMBER_METADATA,
   PROVE_KEY_PATH,
+  SPACE_METADATA,
 } from '../protocol/wire/index.ts'
 import { equalProofs, memberToken } from '../replication/transport/index.ts'
 import { asMember } from './connection-pool.ts'
@@ -42,8 +43,10 @@ export function peerServices(
     equalProofs(utf8(metadata.get(MEMBER_METADATA) ?? ''), token)
   const unary = new Map<string, UnaryHandler>()
   for (const [path, handler] of all.unary) {
-    const isOpen = path === DESCRIBE_PATH || path === PROVE_KEY_PATH
+    const isHandshake = path === DESCRIBE_PATH || path === PROVE_KEY_PATH
     unary.set(path, (message, call) => {
+      // A call that names a space would be routed, and the error for an unknown one lists all spaces.
+      const isOpen = isHandshake && !call.metadata.has(SPACE_METADATA)
       if (!isOpen && !isMember(call)) return call.fail(NO_MEMBER)
       // As in etcd, the operator adds a member before it starts. It cannot add itself.
       if (path === MEMBER_ADD && !call.metadata.has(FORWARDED_METADATA)) return call.fail(NOT_ADDED)
