@@ -228,6 +228,7 @@ function* revoke(state: StoreState, id: bigint): Work<Result<ApplyResponse>> {
   if (!leases.has(id)) return err(failure('lease-not-found', `there is no lease ${id}`, { etcd: 'ErrLeaseNotFound' }))
   const write = begin(state)
   let last: Uint8Array | undefined
+  const claims: Uint8Array[] = []
   const worked: IndexedQueue[] = []
   for (;;) {
     const keys: Uint8Array[] = []
@@ -235,13 +236,18 @@ function* revoke(state: StoreState, id: bigint): Work<Result<ApplyResponse>> {
     const mayBeMore = leases.visitKeys(id, last, most, (key) => keys.push(key))
     const deleted = write.deleteKeys(keys)
     for (const key of keys.slice(0, deleted)) {
-      countLostAttempt(write, queues, key)
+      if (queues.claimedBy(key).length > 0) claims.push(key)
       const queue = queues.workedBy(key, id)
       if (queue !== undefined) worked.push(queue)
     }
     if (deleted === keys.length && !mayBeMore) break
     last = keys[deleted - 1]
     yield* write.pause()
+  }
+  // Only after all deletions: time slices end at different keys on each replica, and must not affect the sub revisions.
+  for (const claim of claims) {
+    countLostAttempt(write, queues, claim)
+    if (sliceOf(state).left <= 0) yield* write.pause()
   }
   for (const queue of worked)
     while (unpackBatchesOf({ write, queues, queue }, leaseName(id)) > 0)

@@ -7,13 +7,14 @@ import { test } from 'node:test'
 import fc from 'fast-check'
 import { SEED } from '../../platform/base/property-seed.testkit.ts'
 import type { Result } from '../../platform/base/index.ts'
-import { EMPTY, spaceId, text, utf8 } from '../../platform/base/index.ts'
+import { crc32, EMPTY, spaceId, text, utf8 } from '../../platform/base/index.ts'
 import { deleteOp, putOp, rangeOp } from '../../../test/support/mvcc-requests.ts'
 import { createSortedEngine } from '../../../test/support/sorted-engine.ts'
 import type { Compare, KeyValue, RequestOp, ResponseOp, TxnResponse } from '../../protocol/etcd/index.ts'
 import { COMPARE_RESULT, COMPARE_TARGET, decodeTxnResponse, PACKED_ACTION } from '../../protocol/etcd/index.ts'
 import { batchName, siblingId } from '../../protocol/wire/index.ts'
 import type { ApplyResponse, MvccOperation } from './apply.ts'
+import type { KeysHash } from './hash.ts'
 import type { MvccStore } from './store.ts'
 import { openStore } from './store.ts'
 import { validateTxn } from './validate.ts'
@@ -37,6 +38,11 @@ class Replica {
   }
   #open(): MvccStore {
     return openStore(this.#engine, spaceId(1), { maxIndexed: this.#maxIndexed })
+  }
+  hash(): Result<KeysHash> {
+    const cursor = this.#store.hash(0, crc32)
+    while (!cursor.step(1_000));
+    return cursor.result()
   }
   apply(operation: MvccOperation): Result<ApplyResponse> {
     const slice = { writer: this.#engine.writer, left: this.#left }
@@ -84,6 +90,9 @@ class Subject {
   }
   one<Type extends ResponseOp['type']>(op: RequestOp & { type: Type }): Extract<ResponseOp, { type: Type }> {
     return this.run([op]).responses[0] as Extract<ResponseOp, { type: Type }>
+  }
+  hashes(): readonly Result<KeysHash>[] {
+    return this.#replicas.map((replica) => replica.hash())
   }
   name(): string {
     return `n${names++}`
@@ -284,6 +293,16 @@ test('a restore by value keeps the order of the segments, and new jobs go to the
   const values = drain(restored)
   const [lost, ...waiting] = [...subject.jobs, ...restored.jobs].map(({ value }) => value)
   assert.deepEqual(values.toSpliced(values.indexOf(lost ?? ''), 1), waiting)
+})
+
+test('a revoked lease counts its lost attempts in the same order, wherever a time slice ends', () => {
+  const subject = new Subject()
+  subject.enqueue(5)
+  assert.equal(subject.take(1n, 5, false).jobs.length, 5)
+  subject.apply({ type: 'leaseRevoke', request: { id: 1n } })
+  assert.equal(subject.pairs('about/').length, 5)
+  const [whole, sliced] = subject.hashes()
+  assert.deepEqual(sliced, whole)
 })
 
 test('the log entries of older releases see packed jobs as ordinary keys', () => {
