@@ -272,3 +272,17 @@ batchedTest('a slow job among quick ones holds up the prefetched others only bri
   assert.deepEqual(done.slice(2).toSorted(), names(20).toSorted())
   await Promise.all(workers.map(async (worker) => worker.stop()))
 })
+
+clusterTest('a producer whose role covers only jobs/ still pushes and counts', async (scene) => {
+  const { users } = scene.clients[0]
+  for (const name of ['root', 'eve']) await users.add(name, 'password')
+  await users.grant('root', 'root')
+  await users.roles.add('producers')
+  await users.roles.allow('producers', 'readwrite', { prefix: 'q/jobs/' })
+  await users.grant('eve', 'producers')
+  await users.enable()
+  const { queue, close } = watched(scene, { auth: { username: 'eve', password: 'password' } })
+  await queue.push('a')
+  assert.equal(await queue.size(), 1)
+  await close()
+})

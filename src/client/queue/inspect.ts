@@ -61,8 +61,15 @@ export async function countJobs(client: StoreCalls, records: Records, options?: 
 
 /** Counts the waiting and the active jobs. */
 export async function countReadyJobs(client: StoreCalls, records: Records, options?: CallOptions): Promise<number> {
-  const { counts, waiting, held } = await countWithPacked(client, records, [countOf(records.jobs)], options)
-  return (counts[0] ?? 0) + waiting + held
+  const count = countOf(records.jobs)
+  try {
+    const { counts, waiting, held } = await countWithPacked(client, records, [count], options)
+    return (counts[0] ?? 0) + waiting + held
+  } catch (error) {
+    // A producer's role may cover only `jobs/`, which was enough in older releases.
+    if (!(error instanceof SkeinError && error.code === 'permission-denied')) throw error
+    return (await commitUnconditionally(client, [count], options)).results[0]
+  }
 }
 
 /** Runs `reads` and, in a queue that was ever batched, counts the packed jobs at the same revision. */
