@@ -257,6 +257,17 @@ batchedTest('quick workers share a burst in few calls, with retention and a writ
   await Promise.all(workers.map(async (worker) => worker.stop()))
 })
 
+batchedTest('concurrent workers of one client prefetch from a backlog', async ({ queue, callsOf, simulation }) => {
+  await pushAll(queue, names(600))
+  const calls = await callsOf(async () => {
+    const worker = queue.work(async () => undefined, { concurrency: 3 })
+    await simulation.sleep(2_000)
+    await worker.stop()
+  })
+  assert.equal(await queue.size(), 0)
+  assert.ok(calls.length <= 60, `${calls.length} calls`)
+})
+
 batchedTest('a slow job among quick ones holds up the prefetched others only briefly', async (scene) => {
   const { queue, clients, simulation } = scene
   const done: string[] = []

@@ -205,7 +205,9 @@ async function processBatch(
   if (done.length === 0) return []
   const tookMs = clock.monotonicMs() - beganMs
   const writes = done.reduce((sum, { operations }) => sum + operations.length, 0)
-  const hasRoom = writes <= MAX_OPERATIONS && session.waiters.size === 0
+  // Waiting workers go first, unless there are jobs for all: quick workers would keep yielding, and never prefetch.
+  const hasBacklog = session.batching.isOn && session.served.waiting >= PREFETCH_THRESHOLD
+  const hasRoom = writes <= MAX_OPERATIONS && (session.waiters.size === 0 || hasBacklog)
   // An error in preparing to claim the next jobs must not keep the finished ones from being completed.
   const last = { jobs: holds.length, tookMs, writes }
   const next = hasRoom && !work.stopping.aborted ? await nextOf(session, last).catch(() => undefined) : undefined
