@@ -50,7 +50,7 @@ test('bash completes commands, their options and values', { skip: missing('bash'
       command.name,
     )
   }
-  assert.deepEqual(bashOffers(['skein', 'explain', 'no-']), ['no-leader'])
+  assert.deepEqual(bashOffers(['skein', 'explain', 'no-l']), ['no-leader'])
   assert.deepEqual(bashOffers(['skein', 'completion', '']), [...SHELLS])
   assert.deepEqual(bashOffers(['skein', 'kill', '']), ['leader'])
   assert.deepEqual(bashOffers(['skein', 'lab', 're']), ['replay'])
@@ -80,7 +80,7 @@ test('fish offers commands and options', { skip: missing('fish') }, () => {
     )
   assert.deepEqual(offers('skein st'), ['status'])
   assert.deepEqual(offers('skein up --ser'), ['--servers'])
-  assert.deepEqual(offers('skein explain no-'), ['no-leader'])
+  assert.deepEqual(offers('skein explain no-l'), ['no-leader'])
 })
 
 test('skein completion prints the script and validates the shell name', async () => {

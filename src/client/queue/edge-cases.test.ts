@@ -286,7 +286,13 @@ test('falls back to client-side dispatch if servers reject the wait, and passes 
   ] as const) {
     const served = { ...createServerDispatchState(), isOn: true }
     const awaitJob = async (): Promise<void> => Promise.reject(new SkeinError(failure(code, 'no')))
-    const session = { served, awaitJob, records: {}, world: { clock: { monotonicMs: () => 0 } } }
+    const session = {
+      served,
+      awaitJob,
+      records: {},
+      batching: { isOn: false },
+      world: { clock: { monotonicMs: () => 0 } },
+    }
     assert.deepEqual([await codeOf(awaitJobAtServers(session as never)), served.isOn], [outcome, outcome !== 'ok'])
   }
 })

@@ -34,9 +34,14 @@ test('the remaining attempts and the next backoff are those of BullMQ', () => {
   }
 })
 
+test('a job keeps both its custom id and its priority', () => {
+  const job = translate({}, { priority: '3' }, 'custom')
+  assert.ok(job.type === 'job')
+  assert.deepEqual([job.options.id, job.options.priority, job.losses], ['custom', -3, []])
+})
+
 test('every option that Skein lacks is a loss', () => {
   for (const [job, loss] of [
-    [translate({}, { priority: '3' }, 'custom'), /priority 3/],
     [translate({ attempts: 2, backoff: { type: 'mine' } }), /custom backoff/],
     [translate({ attempts: 2, backoff: { type: 'fixed', delay: 9, jitter: 0.5 } }), /jitter/],
     [translate({ attempts: 30, backoff: { type: 'exponential', delay: 1_000 } }), /beyond one day/],

@@ -131,7 +131,7 @@ test('after a load split, only later writes count towards the next', () => {
       settings: { electionTimeoutMs: 1_000, requestTimeoutMs: 5_000 },
       options: {},
       groups: { get: (group: number) => (group === PART ? replica : undefined) },
-      directory: { peers: [memberId(2n)] },
+      directory: { known: [memberId(2n)] },
       links: { isUp: () => true },
     },
     home: { spaces: () => spaces, drained: () => new Set() },

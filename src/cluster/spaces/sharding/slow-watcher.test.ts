@@ -78,6 +78,8 @@ clusterTest('a watcher that stops reading misses nothing over two splits', async
 clusterTest('a watcher on a congested connection drains the parent before it follows the child', async (scene) => {
   const users = await createUsers(scene)
   const watch = await users.watch()
+  // `started` resolves once the start revisions are known, which may be before the server has the watch.
+  while ((await openWatches(scene)) === 0) await scene.simulation.sleep(10)
   // The application reads all the time, so it is the server that has to hold changes back.
   const reading = users.read(watch, 42 * KEYS.length)
   const resume = scene.simulation.stopReading('bob')
@@ -93,10 +95,12 @@ clusterTest('a watcher on a congested connection drains the parent before it fol
 clusterTest('a watch resumes from its token before, at and after the last revision of a split', async (scene) => {
   const users = await createUsers(scene)
   const watch = await users.watch()
-  await users.write(2)
+  await users.write(1)
   const positions = []
-  for (const total of [4, 5, 6]) {
-    await users.read(watch, total)
+  // One change at a time, because changes that arrive together share a token.
+  for (const [i, key] of KEYS.entries()) {
+    await scene.clients[0].space('users', { kind: 'wide' }).put(key, 'small')
+    await users.read(watch, KEYS.length + i + 1)
     positions.push({ token: watch.token, versions: new Map(users.versions) })
   }
   assert.equal(new Set(positions.map(({ token }) => token)).size, 3)
