@@ -73,7 +73,13 @@ export async function showStatus(session: CommandSession, output: Output, asksAl
       ...(retention.length > 0 && { history: retention }),
     })
   else {
-    for (const line of render(standing, output, endpoints, { speaksTls: options.tls !== undefined, margin, large }))
+    const notes = retentionLines(retention, Date.now())
+    for (const line of render(standing, output, endpoints, {
+      speaksTls: options.tls !== undefined,
+      margin,
+      large,
+      notes,
+    }))
       output.print(line)
     for (const { what, fix } of examineRestore(standing, scrapes, (words) => lineFor(endpoints, words)))
       output.print(`${paint(output, 'red', what)} ${fix}`)
@@ -83,7 +89,6 @@ export async function showStatus(session: CommandSession, output: Output, asksAl
     const { problem, ...known } = surveyed
     const told = standing.asked.some(({ status }) => status !== undefined) && problem !== undefined
     for (const line of spaceLines(told ? surveyed : known, output, large !== undefined)) output.print(line)
-    for (const line of retentionLines(retention, Date.now())) output.print(line)
     for (const line of taskLines(standing, output)) output.print(line)
   }
   return isWritable(standing) ? EXIT.ok : EXIT.unreachable
@@ -181,6 +186,8 @@ type SummaryOptions = {
   readonly speaksTls?: boolean
   readonly margin?: Margin
   readonly large?: LargeCluster | undefined
+  /** Printed before the summary, which scripts may expect as a healthy cluster's last line. */
+  readonly notes?: readonly string[]
 }
 
 export function render(
@@ -197,7 +204,12 @@ export function render(
     const role = { leads: i === leader, takesPart: takesPart[i] === true, isBusy: busy.includes(server) }
     return rowOf(server, role, endpoints.directory)
   })
-  const lines = [...table(output, COLUMNS, rows), '', paint(output, style, summary(standing, endpoints, known))]
+  const lines = [
+    ...table(output, COLUMNS, rows),
+    '',
+    ...(known.notes ?? []),
+    paint(output, style, summary(standing, endpoints, known)),
+  ]
   const line = (words: string): string => commandLine(words, endpoints.directory)
   if (known.large) lines.push(`${describeLargeCluster(known.large)} To ask all: ${line('status --all')}`)
   return [...lines, ...aboutFollowing(standing, line), ...aboutVersions(standing)]
