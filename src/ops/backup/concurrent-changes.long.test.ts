@@ -167,7 +167,9 @@ test(
     await client.buckets.create('docs')
     const names = ['a', 'b', 'c', 'd']
     for (const name of names) assert.equal((await s3('PUT', `/photos/${name}`, LARGE))[0], 200)
-    assert.equal((await s3('PUT', '/docs/one', LARGE))[0], 200)
+    // Stored inline, so that the blob write that fails is a photo's, in whatever order they run.
+    const small = LARGE.slice(0, 10)
+    assert.equal((await s3('PUT', '/docs/one', small))[0], 200)
     const saved = await save()
     for (const path of ['/docs/one', ...names.map((name) => `/photos/${name}`)]) await s3('DELETE', path)
     for (const bucket of ['docs', 'photos']) await client.buckets.delete(bucket)
@@ -208,8 +210,8 @@ test(
     const again = await restore(saved, {}, failing)
     assert.ok(written < -6, 'what was back already is not sent again')
     assert.equal(again.files + again.kept.length, 5)
-    for (const path of ['/docs/one', ...names.map((name) => `/photos/${name}`)])
-      assert.deepEqual(await s3('GET', path), [200, LARGE])
+    for (const name of names) assert.deepEqual(await s3('GET', `/photos/${name}`), [200, LARGE])
+    assert.deepEqual(await s3('GET', '/docs/one'), [200, small])
     assert.equal((await s3('PUT', '/photos/new', LARGE))[0], 200)
 
     for (const name of [...names, 'new']) await s3('DELETE', `/photos/${name}`)
