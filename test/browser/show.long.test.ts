@@ -190,11 +190,13 @@ describe('the page of a run', { skip: missing('chromium') }, () => {
     const chosen = new Set<string>()
     const box = await page.locator('.diagram canvas').boundingBox()
     assert.ok(box !== null)
-    for (let x = 10; x < box.width && chosen.size < 4; x += 25) {
-      await page.mouse.click(box.x + x, box.y + 60)
-      await settled(page)
-      chosen.add(await textOf(page, '.event'))
-    }
+    // Several rows, because where the run's events lie changes with the servers' timing.
+    for (let y = 60; y < box.height && chosen.size < 4; y += 30)
+      for (let x = 10; x < box.width && chosen.size < 4; x += 50) {
+        await page.mouse.click(box.x + x, box.y + y)
+        await settled(page)
+        chosen.add(await textOf(page, '.event'))
+      }
     assert.ok(chosen.size >= 4, [...chosen].join('\n'))
     assert.deepEqual(complaints, [])
   })
