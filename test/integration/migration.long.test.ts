@@ -174,10 +174,10 @@ describe('from Redis', { skip: missing('redis-server') }, () => {
     await worker.getNextJob('token')
     await redis.del('bull:odd:stuck:lock')
     const lossy: Readonly<Record<string, JobsOptions>> = {
-      both: { priority: 1 },
       strategy: { attempts: 2, backoff: { type: 'mine' } },
     }
     for (const [jobId, options] of Object.entries(lossy)) await old.add(jobId, {}, { jobId, ...options })
+    await old.add('both', {}, { jobId: 'both', priority: 1 })
     await old.add('large', 'x'.repeat(1_600_000), { jobId: 'large' })
     await old.add('taken', {}, { jobId: 'taken' })
     await client.queue('odd', codecs.json()).push({ name: 'of Skein' }, { id: 'taken' })
@@ -196,12 +196,12 @@ describe('from Redis', { skip: missing('redis-server') }, () => {
     for (const more of [['--dry-run'], []]) {
       const ran = await run(url, 'import', 'bullmq', 'odd', ...more)
       assert.deepEqual([ran.code, named(ran)], [1, [...left, ...Object.keys(lossy)].toSorted()])
-      assert.match(ran.stdout, /^1 jobs .*\nbegin it with repeat\(\): report, 0 6 1 1 \*, tz Europe\/Berlin\n$/)
+      assert.match(ran.stdout, /^2 jobs .*\nbegin it with repeat\(\): report, 0 6 1 1 \*, tz Europe\/Berlin\n$/)
       assert.match(ran.stderr, /1 failed jobs stay in Redis/)
     }
     const ran = await run(url, 'import', 'bullmq', 'odd', '--lossy')
     assert.deepEqual(named(ran), left)
-    assert.match(ran.stderr, /job "both" loses its priority 1/)
+    assert.match(ran.stderr, /job "strategy" loses .*custom backoff/)
     for (const id of left) assert.ok(await old.getJob(id), id)
     assert.deepEqual(await drained('odd'), ['of Skein', 'fine', 'strategy', 'both'])
   })
