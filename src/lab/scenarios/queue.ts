@@ -38,8 +38,8 @@ const INEXACT_MS = 700
 /** Timeout of each `take` while the queue is drained at the end, when jobs may still be leased or delayed. */
 const WAIT_LIMIT_MS = 1_000
 
-/** Whether the other scenarios with jobs use a batched queue. */
-export const isBatchedSeed = (seed: number): boolean => seed % 3 === 0
+/** Whether the other scenarios with jobs use a batched queue. Odd seeds of `application` run below its feature level. */
+export const isBatchedSeed = (seed: number): boolean => seed % 6 === 0
 
 const queueOf = (client: Client): JobQueue<string> => client.queue('jobs', codecs.text)
 
