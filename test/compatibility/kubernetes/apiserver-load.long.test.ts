@@ -1,6 +1,6 @@
 /**
  * kube-apiserver under load: `npm test -- apiserver-load`. `SKEIN_MIB=1024` makes the large resource a gigabyte, which
- * needs about 16 GiB of memory for the apiservers.
+ * needs about 20 GiB of memory with `GOMEMLIMIT=5500MiB`. Without that limit, each apiserver grows beyond 8 GiB.
  */
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
