@@ -118,7 +118,7 @@ inEveryDispatchMode(
   },
 )
 
-inEveryDispatchMode('a worker that is refused asks seldom, and goes on within seconds once it may', async (scene) => {
+inEveryDispatchMode('a rejected worker backs off, and resumes within seconds once it is permitted', async (scene) => {
   const { simulation, clients } = scene
   const { users } = clients[0]
   for (const name of ['root', 'eve']) await users.add(name, 'password')

@@ -232,14 +232,14 @@ function startSplitTask(keeping: SpacesContext, name: string, replica: Replica):
     replica,
     copyOf: member.groups.get,
     keptMs: member.options.tuning?.givenKeptMs,
-    onCut: (heir) => recordSplit(keeping, name, heir),
+    onCut: (child) => recordSplit(keeping, name, child),
     electionTimeoutMs: member.settings.electionTimeoutMs,
   })
 }
 
 /** Records a completed split and its reason in the event history. */
-function recordSplit({ member, home }: SpacesContext, from: string, heir: GroupId): void {
-  const record = spaceNumbered(home.spaces(), heir)
+function recordSplit({ member, home }: SpacesContext, from: string, child: GroupId): void {
+  const record = spaceNumbered(home.spaces(), child)
   const reason = record?.copies[0]?.reason
   const why = reason === 'size' || reason === 'end' || reason === 'load' ? reason : 'asked'
   if (record !== undefined) member.past.record({ type: 'cut', part: record.name, from, why })

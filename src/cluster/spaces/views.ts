@@ -74,16 +74,16 @@ const AUTO_SPLIT_REASONS: ReadonlySet<string> = new Set<SplitReason>(['size', 'e
 /** The redirect to a child shard, even if the local catalogue does not list it yet. */
 export function movedTo(keeping: SpacesContext, space: string, gift: Handoff): ShardRedirect {
   const { home, member, served } = keeping
-  const { heir, start, end, revision } = gift
-  const record = spaceNumbered(home.spaces(), heir)
+  const { heir: child, start, end, revision } = gift
+  const record = spaceNumbered(home.spaces(), child)
   if (record !== undefined) return { part: viewOf(keeping, record), revision }
-  const name = shardNameOf(space, heir)
+  const name = shardNameOf(space, child)
   const part: SpaceView = {
     ...defaultSpace(keeping),
     name,
     partOf: space,
-    clusterId: generationIdOf(member.identity.current.cluster, heir),
-    leader: served.leaderOf({ number: heir, name }) ?? 0n,
+    clusterId: generationIdOf(member.identity.current.cluster, child),
+    leader: served.leaderOf({ number: child, name }) ?? 0n,
     partStart: start,
     partEnd: end,
     copies: served.holdersOf(name).map((server) => replicaViewOn(keeping, server)),
