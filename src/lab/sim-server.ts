@@ -191,10 +191,11 @@ function begin(server: ServerState): void {
   server.startsAgain = false
   // `running` may still refer to an earlier incarnation that crashed by itself.
   server.running = undefined
-  const { world } = process
   const wasFull = isFull(server)
   let self: bigint | undefined
   const settings = settingsOf(server)
+  const costFactor = settings.tuning?.load?.costFactor
+  const world = costFactor === undefined ? process.world : { ...process.world, cpu: process.cpu.model(costFactor) }
   startServer(
     shared.listen(name, world),
     settings,

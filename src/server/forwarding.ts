@@ -7,6 +7,7 @@ import { failure } from '../platform/base/index.ts'
 import type { CallResult, OpenStream } from '../client/index.ts'
 import { toStatus } from '../api/etcd/index.ts'
 import type { Call } from '../api/listener/index.ts'
+import type { Traffic } from '../cluster/member/index.ts'
 import type { Spaces } from '../cluster/spaces/index.ts'
 import type { GrpcStatus, Metadata } from '../protocol/http/index.ts'
 import { EMPTY } from '../platform/base/index.ts'
@@ -56,7 +57,7 @@ export interface Forwarder {
   close(): void
 }
 
-export function createForwarder(pool: Pool): Forwarder {
+export function createForwarder(pool: Pool, traffic: Pick<Traffic, 'relay' | 'send'>): Forwarder {
   const marked = (metadata: Metadata): Metadata => new Map([...metadata, [FORWARDED_METADATA, '1']])
 
   const forwarder: Forwarder = {
@@ -75,9 +76,11 @@ export function createForwarder(pool: Pool): Forwarder {
         const server = servers[at]
         if (call.cancelled) return
         if (server === undefined) return open === undefined ? onNoReplica() : call.fail(open)
+        traffic.relay(message.length)
         const { connection, release } = pool.lineTo(server)
         connection.call({ path, metadata: () => metadata, message, deadlineMs: untilMs }, (ended) => {
           release()
+          traffic.send(ended.message?.length ?? 0)
           const { status, outcome } = ended
           // On a `stale` error, try the next replica, which may be fresh enough. If none is, the client gets this
           // error.
@@ -107,6 +110,7 @@ export function createForwarder(pool: Pool): Forwarder {
       const cancel = connection.stream({ path, metadata: marked(metadata), deadlineMs: untilMs }, opened, {
         onMessage(message) {
           hasAnswered = true
+          traffic.relay(message.length)
           ends.onMessage(message)
         },
         onWritable: ends.onWritable,

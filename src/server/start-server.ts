@@ -96,7 +96,7 @@ export function startServer(
         )
         addStorage(metrics, files.figures(), server.spaces.margins())
         if (now !== undefined) addVitals(metrics, now)
-        return [...server.requests.metrics(), ...server.spaces.metrics(), ...metrics.list]
+        return [...server.requests.metrics(), ...server.spaces.metrics(), ...server.load.metrics(), ...metrics.list]
       },
     })
     const http = withHttpRules(local, options, server.requests)
@@ -104,7 +104,7 @@ export function startServer(
     // Whether connections between servers may use checksums. They stay off until the cluster feature level allows them;
     // read-only calls never raise it.
     const knowsSums = (): boolean => server.requests.status().level >= LEVELS.sums
-    const passOn = createForwarder(createPool(world, options, server.clusterKey, knowsSums))
+    const passOn = createForwarder(createPool(world, options, server.clusterKey, knowsSums), server.relayed)
     const home = routeDefault({ world, server, passOn }, local)
     const services = routeSpaces({
       world,

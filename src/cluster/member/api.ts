@@ -26,6 +26,7 @@ import { createQuota, freesOf, type Quota, quotaOf } from './storage/quota.ts'
 import { createReadiness } from './members/readiness.ts'
 import type { Requests } from './requests.ts'
 import { createSessionCheck } from './requests/session-check.ts'
+import { Traffic } from './requests/traffic.ts'
 import type { ServedSpace } from './served-space.ts'
 import type { StoredBytes } from './storage/stored-bytes.ts'
 import { createStoredBytes } from './storage/stored-bytes.ts'
@@ -49,7 +50,9 @@ export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Met
   const { clusterId, replica, leaderless, isJoining } = copy
   const readiness = createReadiness(world, settings, isJoining, replica)
   const users = openUsers(member, replica, clusterId)
-  const keys = createKeyRequests(world, requestTimeoutMs, replica, users)
+  const traffic = new Traffic(world.cpu)
+  member.traffic.groups.set(replica.group, traffic)
+  const keys = createKeyRequests(world, requestTimeoutMs, replica, users, traffic)
   const leases = createLeaseRequests(world, requestTimeoutMs, replica, users)
   const jobs = createJobWaiters(world, replica)
   const stored = storedOf(member, copy)
@@ -104,6 +107,7 @@ export function createSpaceApi(member: MemberState, copy: ServedSpace, home: Met
     requests,
     onLeader: () => readiness.look(),
     close() {
+      member.traffic.groups.delete(replica.group)
       upkeep.stop()
       quota.close()
       stored.close()

@@ -4,6 +4,7 @@ import { addressOfUrl } from '../../platform/world/index.ts'
 import { LEVELS, toHex } from '../../platform/base/index.ts'
 import { createLinks } from '../../replication/transport/index.ts'
 import { createTasks } from '../../platform/tasks/index.ts'
+import { Traffic } from './requests/traffic.ts'
 import { createMemberClocks } from './members/clocks.ts'
 import { createGroups } from './groups/groups.ts'
 import { HOME_GROUP } from './groups/home-group.ts'
@@ -69,6 +70,7 @@ export function createMember(context: MemberContext, first: Identity): MemberSta
     ...context,
     self,
     contact: contactOf(context),
+    traffic: { groups: new Map(), relayed: new Traffic(world.cpu) },
     identity,
     links,
     acceptPeer: accept,

@@ -10,7 +10,7 @@
  * the process. Source: docs/internals/raft.md.
  */
 export { LIMITS } from './limits.ts'
-export { advertisedBy, clientTlsOf, peerTlsOf } from './options.ts'
+export { advertisedBy, clientTlsOf, loadTuningOf, peerTlsOf } from './options.ts'
 export type { Caller, Credentials, AuthView, Users } from './users/users.ts'
 export { rootToken, rootTokenCheck, issueToken } from './users/tokens.ts'
 // Re-exported: permission checks and their errors are defined in `replication/replica`.
@@ -51,3 +51,4 @@ export type { ServedSpace } from './served-space.ts'
 export { createSessionCheck } from './requests/session-check.ts'
 export { isNewCluster } from './members/initial-feature-level.ts'
 export { isConnected } from './member.ts'
+export { Traffic, type TrafficCounts } from './requests/traffic.ts'

@@ -24,6 +24,7 @@ import type { EventExchange } from './history/event-exchange.ts'
 import type { Stopper } from './groups/graceful-shutdown.ts'
 import type { Storage } from './storage/storage.ts'
 import type { ServerTransport } from './groups/transport.ts'
+import type { ServerTraffic } from './requests/traffic.ts'
 import type { MemberOptions, ServerEvent } from './types.ts'
 
 export type MemberContext = {
@@ -54,6 +55,7 @@ export type MemberState = MemberContext & {
   readonly levels: Levels
   readonly clocks: MemberClocks
   readonly tasks: Tasks
+  readonly traffic: ServerTraffic
   readonly past: EventHistory
   readonly pastExchange: EventExchange
   readonly figures: MetricsHistory

@@ -10,7 +10,7 @@ import { CLUSTER_KEY_BYTES } from './storage/cluster-key.ts'
 import { clusterIdOf, memberIdOf } from './members/identity.ts'
 import type { BootstrapInfo } from './members/identity.ts'
 import { BCRYPT_COST } from './users/passwords.ts'
-import type { ServerOptions } from './types.ts'
+import type { ServerOptions, Tuning } from './types.ts'
 
 export type Settings = {
   readonly name: string
@@ -59,6 +59,10 @@ export function resolveOptions(options: ServerOptions): Result<Settings> {
     voters: options.voterCount ?? DEFAULT_VOTERS,
     site: { zone: options.zone ?? '', machine: options.machine ?? '' },
   })
+}
+
+export function loadTuningOf({ tuning }: Pick<ServerOptions, 'tuning'>): Required<Tuning['load']> {
+  return { costFactor: tuning?.load?.costFactor ?? 1, timeFactor: tuning?.load?.timeFactor ?? 1 }
 }
 
 /** The advertised address, if configured. */

@@ -205,8 +205,13 @@ export type Tuning = {
   readonly givenKeptMs: number
   /** Shard size that triggers a split. Default: half the quota, at most 1 GiB; `Infinity` disables it. */
   readonly cutBytes: number
-  /** Write rate that triggers a shard split. Default: 1,000. */
+  /** Write rate that triggers a shard split below the feature level `loads`. Default: 1,000. */
   readonly cutWritesPerSecond: number
+  /**
+   * For the lab, which cannot simulate real request rates. `costFactor` multiplies the CPU time of requests and the
+   * thresholds of waiting, and `timeFactor` the periods of rebalancing by load. Default: 1 for both.
+   */
+  readonly load: { readonly costFactor?: number; readonly timeFactor?: number }
   /** Cluster size above which a data server links only to home servers and its partners. Default: 16. */
   readonly fullMeshServers: number
   /** Progress notification interval for idle watches. Default, as in etcd: 600,000. */

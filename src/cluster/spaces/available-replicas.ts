@@ -8,8 +8,16 @@ import type { CrdtReplica, ReplicaLag } from '../../replication/crdt/index.ts'
 import { openCrdtReplica } from '../../replication/crdt/index.ts'
 import { authorizeValues, restoredInterval, spaceNumbered } from '../../replication/replica/index.ts'
 import type { ReplicaLagView, PeerFrame, SpaceRecord } from '../../protocol/wire/index.ts'
-import type { Directory, Groups, MemberContext, EventHistory, ServerTransport, Metadata } from '../member/index.ts'
-import { generationIdOf, LIMITS, quotaOf } from '../member/index.ts'
+import type {
+  Directory,
+  Groups,
+  MemberContext,
+  MemberState,
+  EventHistory,
+  ServerTransport,
+  Metadata,
+} from '../member/index.ts'
+import { generationIdOf, LIMITS, quotaOf, Traffic } from '../member/index.ts'
 import type { DeviceTokens } from './offline-tokens.ts'
 import { createDeviceTokens } from './offline-tokens.ts'
 import type { ValueReads } from './available-reads.ts'
@@ -79,6 +87,7 @@ export interface AvailableReplicas {
 }
 
 export type AvailableReplicasContext = Pick<MemberContext, 'world' | 'options' | 'storage'> & {
+  readonly traffic: MemberState['traffic']
   readonly self: MemberId
   readonly cluster: ClusterId
   readonly groups: Pick<Groups, 'recovered'>
@@ -125,6 +134,7 @@ export function createAvailableReplicas(context: AvailableReplicasContext): Avai
   const close = (space: GroupId): void => {
     const open = copies.get(space)
     copies.delete(space)
+    if (open !== undefined) context.traffic.groups.delete(space)
     open?.stopListening()
     open?.copy.close()
   }
@@ -161,6 +171,8 @@ export function createAvailableReplicas(context: AvailableReplicasContext): Avai
       openCrdtReplica(copyOptions, environment, (copy) => {
         beginning.delete(number)
         if (isClosed) return copy.close()
+        const traffic = new Traffic(world.cpu)
+        context.traffic.groups.set(number, traffic)
         const face: AvailableReplica = {
           name,
           clusterId: generationIdOf(cluster, number),
@@ -171,7 +183,7 @@ export function createAvailableReplicas(context: AvailableReplicasContext): Avai
             return authorizeValues(metadata.auth, caller, { name, rights: metadata.rightsIn(number) }, access)
           },
           write: copy.write,
-          ...readsOf(copy),
+          ...counted(readsOf(copy), traffic),
           watch: copy.watch,
           confirm: copy.confirm,
           waitFor: copy.waitFor,
@@ -249,6 +261,17 @@ export function createAvailableReplicas(context: AvailableReplicasContext): Avai
     },
   }
 }
+
+const counted = ({ read, list }: ValueReads, traffic: Traffic): ValueReads => ({
+  read(ask, reader, done) {
+    traffic.read()
+    read(ask, reader, done)
+  },
+  list(ask, reader, done) {
+    traffic.read()
+    list(ask, reader, done)
+  },
+})
 
 const EMPTY_REPLICA: ReplicationState = { hasAllOf: () => false, canGo: () => true, askAgain() {} }
 

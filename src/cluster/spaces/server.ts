@@ -20,6 +20,7 @@ import type {
   ServerEvent,
   ServerOptions,
   ServerStatus,
+  Traffic,
 } from '../member/index.ts'
 import { createLaggingReplicas, type LaggingReplicas } from './lagging-replicas.ts'
 import { createReplicaRebalancer } from './replica-rebalancer.ts'
@@ -32,6 +33,7 @@ import { createSpaces } from './spaces.ts'
 import { healHomeGroup } from './home-group-healer.ts'
 import { followPartners } from './partners.ts'
 import { rebalanceLeaders } from './leader-rebalancer.ts'
+import { type LoadMeter, startLoadMeter } from './load/load-meter.ts'
 import { startAutoSplit } from './sharding/auto-split.ts'
 import { shardHistoryOf } from './sharding/shard-history.ts'
 
@@ -45,6 +47,9 @@ export interface Server {
   /** On a data server, where to forward calls for `default`, in order of preference. Undefined on a home server. */
   homeServers(): readonly Address[] | undefined
   readonly spaces: Spaces
+  /** Counts the calls that this server forwards. */
+  readonly relayed: Traffic
+  readonly load: LoadMeter
   /** The local replicas that lag far behind. */
   readonly late: LaggingReplicas
   /** A clock with the cluster's median wall time. */
@@ -104,6 +109,7 @@ function serverOf({ member, home, held, listener: keeper, close }: OpenedMember<
   const mover = createReplicaRebalancer(keeping)
   const availableMoves = moveAvailableReplicas(keeping)
   const spaces = createSpaces(keeping, copies, mover, api.requests.users)
+  const load = startLoadMeter(keeping)
   rebalanceLeaders(keeping)
   const healing = healHomeGroup(keeping, mover)
   startAutoSplit(keeping, spaces)
@@ -127,6 +133,8 @@ function serverOf({ member, home, held, listener: keeper, close }: OpenedMember<
         ? member.dataServer?.sources().flatMap((id) => member.directory.addressOf(id) ?? [])
         : undefined,
     spaces,
+    relayed: member.traffic.relayed,
+    load,
     late,
     clock: member.clocks.agreed.clock,
     tasks: member.tasks,

@@ -1,10 +1,36 @@
 /**
  * Simulates CPU scheduling: a paused process (SIGSTOP) runs no turns, and a slow one takes time per turn. Turns queue
  * meanwhile, while the kernel's I/O and timers continue.
+ *
+ * A scenario may also model CPU time. Then each turn, received byte and request has a cost.
  */
+import type { Cpu, CpuWork } from '../../platform/world/index.ts'
 import type { Scheduler } from './scheduler.ts'
 
+/** CPU time of a turn, and of a received byte. Not scaled, so heartbeats and snapshots stay as cheap as they are. */
+const TURN_MS = 0.02
+const BYTE_MS = 0.000_01
+/** CPU time of requests before scaling. A turn with any of them pays `batch` once, so batching saves time. */
+export const REQUEST_MS: Readonly<Record<CpuWork | 'batch', number>> = {
+  write: 0.2,
+  apply: 0.15,
+  read: 0.15,
+  relay: 0.15,
+  batch: 0.05,
+}
+
+/** Totals since the process was created. `waitedMs` is the time that its turns spent queued. */
+export type CpuUsage = { readonly busyMs: number; readonly waitedMs: number; readonly turns: number }
+
 export interface SimCpu {
+  /** Starts modelling CPU time, with the cost of requests multiplied by `costFactor`. Returns the World's side. */
+  model(costFactor: number): Cpu
+  isModelled(): boolean
+  /** Adds the cost of received bytes to the next turn. */
+  received(sizeBytes: number): void
+  usage(): CpuUsage
+  /** What the model reports about the machine's other cores. */
+  isMachineFull: boolean
   /** Whether the process's next event-loop turn must wait because it is paused or busy. If so, call `wait`. */
   isHeld(): boolean
   /**
@@ -33,7 +59,11 @@ export interface SimCpu {
 export function createSimCpu(scheduler: Scheduler): SimCpu {
   const slownesses = new Set<{ readonly turnMs: number }>()
   let pauses = new Set<object>()
-  let waiting: (() => void)[] = []
+  let waiting: { readonly begin: () => void; readonly sinceMs: number }[] = []
+  let isModelled = false
+  let chargedMs = 0
+  let hasBatch = false
+  const used = { busyMs: 0, waitedMs: 0, turns: 0 }
   let turnMs = 0
   let busyUntilMs = 0
   /** True from when a queued `begin` callback is called until its turn starts. */
@@ -52,24 +82,53 @@ export function createSimCpu(scheduler: Scheduler): SimCpu {
       if (pauses.size > 0) return
       const next = waiting.shift()
       isCalled = true
-      next?.()
+      used.waitedMs += scheduler.nowMs - (next?.sinceMs ?? scheduler.nowMs)
+      next?.begin()
       isCalled = false
       schedule()
     })
   }
 
-  return {
+  const cpu: SimCpu = {
+    model(costFactor) {
+      isModelled = true
+      let last = { ...cpu.usage(), atMs: scheduler.nowMs }
+      return {
+        sample() {
+          const before = last
+          last = { ...cpu.usage(), atMs: scheduler.nowMs }
+          return { ...meansOf(before, last, last.atMs - before.atMs), isMachineFull: cpu.isMachineFull }
+        },
+        charge(work, count) {
+          chargedMs += costFactor * (count * REQUEST_MS[work] + (hasBatch ? 0 : REQUEST_MS.batch))
+          hasBatch = true
+        },
+      }
+    },
+    isModelled: () => isModelled,
+    received: (sizeBytes) => void (chargedMs += sizeBytes * BYTE_MS),
+    usage: () => ({ ...used, busyMs: used.busyMs - Math.max(0, busyUntilMs - scheduler.nowMs) }),
+    isMachineFull: false,
     isHeld: () => !isCalled && (pauses.size > 0 || waiting.length > 0 || busyUntilMs > scheduler.nowMs),
     isPaused: () => pauses.size > 0,
     wait(begin) {
-      waiting.push(begin)
+      waiting.push({ begin, sinceMs: scheduler.nowMs })
       schedule()
     },
     began() {
       isCalled = false
     },
     ended() {
-      if (turnMs > 0) busyUntilMs = scheduler.nowMs + turnMs
+      if (!isModelled) {
+        if (turnMs > 0) busyUntilMs = scheduler.nowMs + turnMs
+        return
+      }
+      const costMs = turnMs + TURN_MS + chargedMs
+      busyUntilMs = Math.max(busyUntilMs, scheduler.nowMs) + costMs
+      used.busyMs += costMs
+      used.turns++
+      chargedMs = 0
+      hasBatch = false
     },
     pause() {
       const one = {}
@@ -96,5 +155,18 @@ export function createSimCpu(scheduler: Scheduler): SimCpu {
       pauses = new Set()
       busyUntilMs = 0
     },
+  }
+  return cpu
+}
+
+/** The busy share and the mean wait of a turn between two readings. */
+export function meansOf(
+  before: CpuUsage,
+  after: CpuUsage,
+  periodMs: number,
+): { readonly busyShare: number; readonly waitMs: number } {
+  return {
+    busyShare: periodMs > 0 ? Math.min(1, (after.busyMs - before.busyMs) / periodMs) : 0,
+    waitMs: (after.waitedMs - before.waitedMs) / Math.max(1, after.turns - before.turns),
   }
 }

@@ -8,7 +8,7 @@ import { fakeHashes, HASH_MS } from './fake-hashes.ts'
 import { createHost, type SimCore, type SimHost } from './host.ts'
 import type { SimNetwork } from './network.ts'
 import type { RunObserver } from './run-observer.ts'
-import { createSimCpu } from './cpu.ts'
+import { createSimCpu, type SimCpu } from './cpu.ts'
 import { fakeHmac } from './fake-hmac.ts'
 import type { Traced, TraceKind } from './trace.ts'
 
@@ -50,6 +50,7 @@ export interface SimProcess {
   readonly world: World
   readonly disk: SimDisk
   readonly clock: SimClockState
+  readonly cpu: Pick<SimCpu, 'model' | 'usage' | 'isMachineFull'>
   /**
    * Pauses the process like SIGSTOP, until the returned function is called or it crashes. Peers stay connected, and
    * their data is buffered.
@@ -188,6 +189,7 @@ export function createSimProcess(
     },
     disk,
     clock,
+    cpu: pace,
     pause() {
       if (!host.alive) return () => {}
       note('fault', traced.id, 4)

@@ -375,7 +375,7 @@ export class SimSocket implements Connection {
     if (!this.#open || !this.#options.isReading()) return
     while (this.#inbox.length > 0 && !this.#paused && !this.gone) {
       if (this.#waits()) return
-      const bytes = this.#inbox.shift() as Uint8Array
+      const bytes = this.#read()
       const { handlers } = this
       if (!this.#closedByOwner && handlers !== undefined) {
         this.#trace('deliver', bytes.length, digestOf(bytes))
@@ -388,6 +388,15 @@ export class SimSocket implements Connection {
     this.#ending = true
     this.#transmit()
     this.#closeIfBothEnded()
+  }
+
+  /** With modelled CPU time, one read takes all that has arrived. That is how a busy server comes to batch. */
+  #read(): Uint8Array {
+    const { pace } = this.host
+    if (!pace.isModelled()) return this.#inbox.shift() as Uint8Array
+    const bytes = this.#joined(this.#inbox.splice(0))
+    pace.received(bytes.length)
+    return bytes
   }
 
   #waits(): boolean {

@@ -35,6 +35,7 @@ export type GatedFeature =
   | 'restores'
   | 'batches'
   | 'dataServers'
+  | 'loads'
 
 export const LEVELS: Readonly<Record<GatedFeature, number>> = {
   spaces: 1,
@@ -108,6 +109,8 @@ export const LEVELS: Readonly<Record<GatedFeature, number>> = {
    * feature level: below it, every new member is a home server.
    */
   dataServers: 24,
+  /** Rebalancing by load: load reports, and preferred leaders in the catalogue. No call requires this level. */
+  loads: 25,
 }
 
 /** The highest feature level that this version supports. Every version supports level 0. */

@@ -10,6 +10,7 @@
  */
 import type { InvariantViolation } from '../base/index.ts'
 import type { Clock } from './clock.ts'
+import type { Cpu } from './cpu.ts'
 import type { Diagnostics } from './diagnostics.ts'
 import type { Disk } from './disk.ts'
 import type { Network } from './network.ts'
@@ -23,6 +24,7 @@ import type { OffsetAt } from './time-zones.ts'
 
 export { addressOfUrl, addressProblem, formatAddress, isHostName, isLoopback, parseAddress } from './addresses.ts'
 export type { Clock, Timer } from './clock.ts'
+export type { Cpu, CpuSample, CpuWork } from './cpu.ts'
 export type { Diagnostics, LogFields, LogLevel } from './diagnostics.ts'
 export type { DirectoryLock, Disk, DiskFile } from './disk.ts'
 export { LOST_AND_FOUND, SECTOR_BYTES } from './disk.ts'
@@ -92,6 +94,8 @@ export interface World {
   readonly tracing?: Tracing
   /** Process metrics, and those of the disk holding `directory`, from the first call on. Undefined in the simulator. */
   readonly vitals?: (directory: string) => Vitals
+  /** Undefined in the simulator, unless a scenario models CPU time. */
+  readonly cpu?: Cpu
   /**
    * Returns the recently sampled space of the disk holding `directory`. The first call starts sampling, and the result
    * is undefined until a sample arrives.

@@ -488,3 +488,4 @@ export {
   segmentName,
   siblingId,
 } from './packed-jobs.ts'
+export type { KeyLoad, LoadReport, ReplicaLoad } from './load-report.ts'

@@ -6,6 +6,7 @@ import type { World } from '../../../platform/world/index.ts'
 import type { Read, Write } from '../requests.ts'
 import type { Users } from '../users/users.ts'
 import { createKeyReads, openKeyReads, startKeyRead } from './read-scheduler.ts'
+import { Traffic } from './traffic.ts'
 
 /** Maximum retries of a write that was rejected because users or roles changed between its proposal and apply. */
 const MAX_AUTH_RETRIES = 3
@@ -30,13 +31,15 @@ export function createKeyRequests(
   requestTimeoutMs: number,
   replica: Source,
   users: Pick<Users, 'callerOf' | 'refusalOfRead'>,
+  traffic: Traffic = new Traffic(undefined),
 ): KeyRequests {
   const deadline = (asked: number): number => Math.min(asked, world.clock.monotonicMs() + requestTimeoutMs)
-  const reads = createKeyReads({ world, source: replica, users, deadline })
+  const reads = createKeyReads({ world, source: replica, users, deadline, traffic })
 
   return {
     write(write, done) {
       const { kind, bytes, session, by } = write
+      traffic.write()
       const deadlineMs = deadline(write.deadlineMs)
       const propose = (attemptsLeft: number): void => {
         const caller = users.callerOf(by)

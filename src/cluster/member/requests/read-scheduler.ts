@@ -13,6 +13,7 @@ import { checkReadInShard } from '../../../replication/replica/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import type { RangeSink, Read } from '../requests.ts'
 import type { Users } from '../users/users.ts'
+import type { Traffic } from './traffic.ts'
 
 /** Time budget for all reads of a turn, and the records read between clock checks. */
 const SLICE_MS = 5
@@ -63,6 +64,7 @@ type KeyReadsContext = {
   readonly users: Pick<Users, 'refusalOfRead'>
   /** Caps a client's deadline by the request timeout, counted from now. */
   readonly deadline: (asked: number) => number
+  readonly traffic: Traffic
 }
 
 export type KeyReads = KeyReadsContext & {
@@ -233,6 +235,7 @@ function finish(reads: KeyReads, job: OpenRead, result: Result<Answer>): void {
   const { read } = job
   hold(reads, job, 0)
   job.sliced?.close()
+  if (result.ok) reads.traffic.send(result.value.body.length)
   // Check read permission again at the end, as it may have been revoked. A denial takes precedence over any other
   // error.
   const refusal = reads.users.refusalOfRead(read.by, read.request)
@@ -257,6 +260,7 @@ function stepRead(reads: KeyReads, job: OpenRead): Result<Answer> | undefined {
     restart(reads, job)
   }
   reads.looksLeft--
+  reads.traffic.read(job.read.request)
   if (job.sliced !== undefined && job.isLong) {
     // Slices leave before the final permission check.
     const refusal = reads.users.refusalOfRead(job.read.by, job.read.request)

@@ -14,6 +14,7 @@ import zlib from 'node:zlib'
 import type { InvariantViolation } from '../../base/index.ts'
 import type { Diagnostics, Tracing, World } from '../index.ts'
 import { createClock } from './clock.ts'
+import { createCpu } from './cpu.ts'
 import { silentDiagnostics } from './diagnostics.ts'
 import { createDisk } from './disk.ts'
 import { createDiskSpace } from './disk-space.ts'
@@ -65,6 +66,7 @@ export interface NodeWorld extends World {
 export function openNodeWorld(options: NodeWorldOptions): NodeWorld {
   const diagnostics = options.diagnostics ?? silentDiagnostics
   const turns = createTurns(options.onFail)
+  const { vitals, loopDelay } = createVitals(turns, diagnostics, options.directory ?? '.')
   return {
     clock: createClock(turns),
     network: createNetwork(turns, diagnostics),
@@ -83,7 +85,8 @@ export function openNodeWorld(options: NodeWorldOptions): NodeWorld {
     openSigner,
     ...(options.tracing !== undefined && { tracing: options.tracing }),
     diskSpace: createDiskSpace(options.directory ?? '.'),
-    vitals: createVitals(turns, diagnostics, options.directory ?? '.'),
+    vitals,
+    cpu: createCpu(loopDelay),
     zone,
     warn,
     fail: turns.fail,

@@ -25,7 +25,12 @@ const VIRTUAL_SIZE_FIELD = 20
 
 type SlowVitals = Pick<Vitals, 'virtualBytes' | 'openFiles' | 'diskFreeBytes' | 'diskSizeBytes'>
 
-export function createVitals(turns: Turns, diagnostics: Diagnostics, root: string): (directory: string) => Vitals {
+type ProcessMetrics = {
+  readonly vitals: (directory: string) => Vitals
+  readonly loopDelay: () => Vitals['loopDelaySeconds']
+}
+
+export function createVitals(turns: Turns, diagnostics: Diagnostics, root: string): ProcessMetrics {
   const loopDelaySeconds = new Histogram(BOUNDS)
   const turnSeconds = new Histogram(BOUNDS)
   const startSeconds = time().Date.now() / 1000 - process.uptime()
@@ -88,11 +93,16 @@ export function createVitals(turns: Turns, diagnostics: Diagnostics, root: strin
     )
   }
 
-  return (directory) => {
+  const loopDelay: ProcessMetrics['loopDelay'] = () => {
     if (!isMeasuring && !turns.stopped) {
       isMeasuring = true
       measure()
     }
+    return loopDelaySeconds
+  }
+
+  const vitals: ProcessMetrics['vitals'] = (directory) => {
+    loopDelay()
     sample(directory)
     const { userCPUTime, systemCPUTime } = process.resourceUsage()
     const memory = process.memoryUsage()
@@ -111,6 +121,7 @@ export function createVitals(turns: Turns, diagnostics: Diagnostics, root: strin
       clockJumps,
     }
   }
+  return { vitals, loopDelay }
 }
 
 /** Returns the soft limit of open files, or undefined if it cannot be read. */

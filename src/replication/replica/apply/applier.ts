@@ -407,6 +407,7 @@ function applyEntries(state: ApplierState, entries: readonly Entry[]): void {
   const hasMetadata = state.store.isWhole() && state.journal?.commit(state.appliedIndex) === true
   state.sliceSeconds.observe((world.clock.monotonicMs() - startMs) / 1000)
   if (batch.count === 0) return
+  world.cpu?.charge?.('apply', batch.count)
   const { term, config } = state.position
   state.logCompaction.onApplied({ index: state.appliedIndex, term, config }, batch.sizeBytes)
   if (state.fetched !== undefined) {

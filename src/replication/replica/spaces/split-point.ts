@@ -54,15 +54,15 @@ export function chooseSplitPoint(keys: readonly SampledKey[], isGrowing: boolean
 
 /** A load-based split must give each shard at least this fraction of the writes. */
 const MIN_WRITE_FRACTION = 1 / 4
-/** Minimum sampled writes for a load-based split. */
-const MIN_SAMPLED_WRITES = 40
+/** Minimum sampled keys for a load-based split. */
+export const MIN_SAMPLED_KEYS = 40
 
 /**
  * The partition key that halves the write load, or undefined. `writes` are sampled keys, oldest first. The split must
  * divide both the older and the newer half; otherwise the hot spot is just moving, as with date-based keys.
  */
 export function chooseLoadSplitPoint(writes: readonly Uint8Array[]): Uint8Array | undefined {
-  if (writes.length < MIN_SAMPLED_WRITES) return undefined
+  if (writes.length < MIN_SAMPLED_KEYS) return undefined
   const partitionKeys = writes.map(partitionKeyOf)
   const at = [...partitionKeys].sort(compareBytes)[Math.floor(partitionKeys.length / 2)] as Uint8Array
   const half = Math.floor(partitionKeys.length / 2)

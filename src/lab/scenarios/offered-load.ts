@@ -1,0 +1,134 @@
+/**
+ * Offers load to a sharded space whose servers model CPU time (`sim/cpu.ts`). Calls arrive at a fixed rate, however
+ * slowly they are answered, up to a bound on those in flight.
+ */
+import { SkeinError } from '../../platform/base/index.ts'
+import type { ServerOptions } from '../../cluster/member/index.ts'
+import type { Client } from '../../client/index.ts'
+import { codecs } from '../../client/index.ts'
+import { REQUEST_MS } from '../sim/cpu.ts'
+import type { Simulation } from '../sim/simulation.ts'
+
+const COST_FACTOR = 100
+const REPLICAS = 3
+const PARTITION_KEYS = 256
+/** Enough that an overloaded server waits, and few enough that it answers the client's pings in time. */
+const IN_FLIGHT = 48
+/** Long enough for an election among overloaded servers. */
+export const LOAD_TIMEOUT_MS = 60_000
+const IDLE_POLL_MS = 1_000
+
+/** Options for servers that model CPU time. A turn may take seconds, so the timeouts are long. */
+export function loadServerOptions(timeFactor: number = 1): Partial<ServerOptions> {
+  return {
+    electionTimeoutMs: 4_000,
+    heartbeatIntervalMs: 800,
+    tuning: { load: { costFactor: COST_FACTOR, timeFactor } },
+  }
+}
+
+export type LoadOffer = {
+  readonly simulation: Simulation
+  /** Its timeout should be `LOAD_TIMEOUT_MS`. */
+  readonly client: Client
+  readonly space: string
+  /** The load, as the number of servers that it would keep fully busy with perfect batching. Polled at each call. */
+  readonly servers: () => number
+  readonly isRunning: () => boolean
+  /** The fraction of calls that are reads. Default: 0. */
+  readonly readShare?: number
+  /** The fraction of calls that go to the partition key `HOT_PARTITION_KEY`. Default: 0. */
+  readonly hotShare?: number
+  readonly maxInFlight?: () => number
+}
+
+export const HOT_PARTITION_KEY = 'acme/'
+
+export interface OfferedLoad {
+  /** Resolves once `isRunning` is false and all calls have ended. */
+  readonly ended: Promise<void>
+  readonly counts: {
+    readonly answered: number
+    /** Calls that were not made, because too many were in flight. */
+    readonly shed: number
+  }
+  /** The errors of failed calls. */
+  readonly failures: readonly string[]
+  /** Reads that missed an acknowledged write. */
+  readonly problems: readonly string[]
+  /** Reads all keys, and describes each acknowledged write that is lost. */
+  findLost(): Promise<readonly string[]>
+}
+
+export function offerLoad(offer: LoadOffer): OfferedLoad {
+  const { simulation, readShare = 0, hotShare = 0, maxInFlight = () => IN_FLIGHT } = offer
+  const space = offer.client.space(offer.space, { kind: 'wide' }).with({ codec: codecs.json<number>() })
+  const draws = simulation.draws('load', offer.space)
+  const writeMs = REQUEST_MS.write + REPLICAS * REQUEST_MS.apply
+  const callMs = COST_FACTOR * (readShare * REQUEST_MS.read + (1 - readShare) * writeMs)
+  /** Each key has one write at a time, with growing values, so a read must return at least this. */
+  const acknowledged = new Map<string, number>()
+  const writing = new Set<string>()
+  const inFlight = new Set<Promise<void>>()
+  const counts = { answered: 0, shed: 0 }
+  const failures: string[] = []
+  const problems: string[] = []
+
+  const call = async (n: number): Promise<void> => {
+    const isHot = draws.fraction(4 * n) < hotShare
+    const prefix = isHot
+      ? HOT_PARTITION_KEY
+      : `${draws
+          .integer(4 * n + 1, PARTITION_KEYS)
+          .toString(16)
+          .padStart(2, '0')}/`
+    let key = `${prefix}0`
+    if (draws.fraction(4 * n + 2) < readShare) {
+      const least = acknowledged.get(key) ?? 0
+      const value = (await space.get(key))?.value ?? 0
+      if (value < least) problems.push(`stale: ${key} was read as ${value} after ${least} was acknowledged`)
+    } else {
+      for (let i = 1; writing.has(key); i++) key = `${prefix}${i}`
+      // A failed write may still take effect, so its key is not written again.
+      writing.add(key)
+      await space.put(key, n)
+      writing.delete(key)
+      acknowledged.set(key, n)
+    }
+    counts.answered++
+  }
+
+  const run = async (): Promise<void> => {
+    for (let n = 1; offer.isRunning(); n++) {
+      const servers = offer.servers()
+      await simulation.sleep(servers > 0 ? callMs / servers : IDLE_POLL_MS)
+      if (servers === 0) continue
+      if (inFlight.size >= maxInFlight()) {
+        counts.shed++
+        continue
+      }
+      const one: Promise<void> = call(n)
+        .catch((error: unknown) => {
+          if (!(error instanceof SkeinError)) throw error
+          failures.push(`${error.code}: ${error.message}`)
+        })
+        .then(() => void inFlight.delete(one))
+      inFlight.add(one)
+    }
+    await Promise.all(inFlight)
+  }
+
+  return {
+    ended: run(),
+    counts,
+    failures,
+    problems,
+    async findLost() {
+      const found = new Map<string, number>()
+      for await (const { key, value } of space.scan()) found.set(key, value)
+      return Array.from(acknowledged)
+        .filter(([key, value]) => (found.get(key) ?? 0) < value)
+        .map(([key, value]) => `lost: ${value} was acknowledged for ${key}, which has ${found.get(key)}`)
+    },
+  }
+}
