@@ -67,6 +67,11 @@ export async function startSkein(count: number, cli: string = SKEIN, more: reado
   )
 }
 
+/** The short hash of the commit that is checked out in `directory`. */
+export async function commitIn(directory: string): Promise<string> {
+  return (await run('git', ['-C', directory, 'rev-parse', '--short', 'HEAD'])).trim()
+}
+
 /** The installed etcd's name and version. Rejects if there is none. */
 export async function etcdVersion(): Promise<string> {
   const [, version] = /Version: (\S+)/.exec(await run('etcd', ['--version'])) ?? []

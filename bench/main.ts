@@ -12,6 +12,7 @@
  * - `counting [KEYS]`: counting keys, against etcd.
  * - `applications [JOBS [DIRECTORY]]`: queues, locks, sessions, rate limits and counters, against Redis and BullMQ,
  *   optionally with the servers built in DIRECTORY.
+ * - `backlog [JOBS]`: job throughput and server memory with a million waiting jobs.
  * - `devices`: offline sync, against tinybase and yjs.
  * - `files [listing | others | loss] [NAMES]`: listings, the effect of S3 traffic on other writes, and repair time.
  * - `listings [NAMES]`: listings in a bucket of a million objects.
@@ -20,10 +21,11 @@
  * - `crowd [SERVERS... | planner]`: traffic and memory by cluster size, and the planner at 1,000 servers.
  * - `wide [servers [COUNT...] | skein | redis | large [MIB] | scans]`: a sharded space, against Redis Cluster.
  * - `available [COUNTERS]`: an available space, against a strong one and Redis.
- * - `beside DIRECTORY`: this version against the one built in DIRECTORY.
+ * - `beside DIRECTORY [keys | queues]`: this version against the one built in DIRECTORY.
  */
 import { benchApplications } from './applications/index.ts'
 import { benchAvailable } from './available.ts'
+import { benchBacklog } from './backlog.ts'
 import { benchCounting } from './counting.ts'
 import { benchCrowd } from './crowd/index.ts'
 import { benchDevices } from './devices/index.ts'
@@ -47,13 +49,14 @@ if (what === undefined) await benchFigures(['keys'], effort, false)
 else if (what === 'figures')
   await benchFigures(count === undefined ? [] : [count, ...more], effort, process.argv.includes('--write'))
 else if (what === 'kubernetes') await benchFigures([what], effort, false)
-else if (what === 'beside' && count !== undefined) await benchBeside(count, effort)
+else if (what === 'beside' && count !== undefined) await benchBeside(count, more, effort)
 else if (effort === 'quick') throw new Error(`${what} has no --quick; --smoke runs it with a tiny load`)
 else if (what === 'mvcc') await benchMvcc(Number(count ?? 10_000_000))
 else if (what === 'operations') await benchOperations(count === undefined ? [] : [count, ...more], isSmoke)
 else if (what === 'histogram') benchHistogram()
 else if (what === 'counting') await benchCounting(Number(count ?? 180_000))
 else if (what === 'applications') await benchApplications(Number(count ?? 4_000), isSmoke, more[0])
+else if (what === 'backlog') await benchBacklog(Number(count ?? (isSmoke ? 1_000 : 1_000_000)))
 else if (what === 'available') await benchAvailable(Number(count ?? 1_000_000), isSmoke)
 else if (what === 'devices') await benchDevices(isSmoke)
 else if (what === 'files') await benchFiles(count === undefined ? [] : [count, ...more], isSmoke)

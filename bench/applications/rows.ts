@@ -73,14 +73,14 @@ function jobsRow(workers: number, jobs: number, backlog: number): Row {
 }
 
 /** Measures the latency from pushing a job until an idle worker starts it. */
-async function untilBegunMs(side: Side, workers: number, jobs: number): Promise<number> {
+export async function untilBegunMs(side: Side, workers: number, jobs: number, queue = 'idle'): Promise<number> {
   const pushedMs: number[] = []
   const tookMs: number[] = []
-  const stop = await side.work('idle', workers, (i) => tookMs.push(performance.now() - (pushedMs[i] ?? Number.NaN)))
+  const stop = await side.work(queue, workers, (i) => tookMs.push(performance.now() - (pushedMs[i] ?? Number.NaN)))
   await pause(SETTLING_MS)
   for (let i = 0; i < jobs; i++) {
     pushedMs[i] = performance.now()
-    await Promise.all([side.push('idle', i), pause(BETWEEN_JOBS_MS)])
+    await Promise.all([side.push(queue, i), pause(BETWEEN_JOBS_MS)])
   }
   await stop()
   return medianOf(tookMs)

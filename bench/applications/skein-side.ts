@@ -2,12 +2,17 @@
 import { promisify } from 'node:util'
 import session from 'express-session'
 import type { Client } from '../../src/index.ts'
-import { codecs, sessionStore, Skein } from '../../src/index.ts'
+import * as thisBuild from '../../src/index.ts'
 import type { Cluster } from '../cluster.ts'
 import type { Side } from './side.ts'
 import { LIMIT, LOCK_SECONDS, SESSION_SECONDS } from './side.ts'
 
-export function skeinSide({ endpoints }: Cluster, { batched = false }: { readonly batched?: boolean } = {}): Side {
+export type Library = typeof thisBuild
+/** `library` is the package whose client to use. */
+type Options = { readonly batched?: boolean; readonly library?: Library }
+
+export function skeinSide({ endpoints }: Cluster, { batched = false, library = thisBuild }: Options = {}): Side {
+  const { codecs, sessionStore, Skein } = library
   const connect = (): Client => Skein.connect({ endpoints, timeoutMs: 60_000 })
   const client = connect()
   const queueOf = (one: Client, name: string) => one.queue(name, codecs.json<number>())

@@ -6,6 +6,7 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync, writeFileSync } from 'node:fs'
+import { resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { Block } from './page.ts'
 import { setupOf, updatePage } from './page.ts'
@@ -15,17 +16,15 @@ import { SECTIONS } from './sections.ts'
 const CHILD = fileURLToPath(new URL('child.js', import.meta.url))
 const PAGE = new URL('../../../docs/performance.md', import.meta.url)
 /** About twice what the longest section takes on two idle cores. */
-const SECTION_LIMIT_MS = 240_000
+const SECTION_LIMIT_MS = 420_000
 
 export async function benchFigures(wanted: readonly string[], effort: Effort, shouldWrite: boolean): Promise<void> {
   const all = SECTIONS.map(({ name }) => name)
-  const unknown = wanted.find((name) => !all.includes(name))
-  if (unknown !== undefined) throw new Error(`unknown section ${unknown}: choose from ${all.join(', ')}`)
   if (shouldWrite && effort !== 'full') throw new Error(`--write cannot be combined with --${effort}`)
   const blocks: Block[] = []
   const failed: string[] = []
-  for (const name of wanted.length > 0 ? wanted : all) {
-    const block = await runSection([effort, name], SECTION_LIMIT_MS)
+  for (const name of chosen(wanted, all)) {
+    const block = await runSection([effort, name])
     if (block === undefined) failed.push(name)
     else {
       blocks.push(block)
@@ -39,22 +38,31 @@ export async function benchFigures(wanted: readonly string[], effort: Effort, sh
   }
 }
 
-/** Compares puts and gets with the version of Skein that is built in `directory`. */
-export async function benchBeside(directory: string, effort: Effort): Promise<void> {
-  const block = await runSection([effort, 'beside', directory])
-  if (block === undefined) process.exitCode = 1
-  else console.log(`Other programs used ${block.othersPercent} % of the cores.`)
+/** Compares with the version of Skein that is built in `directory`. */
+export async function benchBeside(directory: string, wanted: readonly string[], effort: Effort): Promise<void> {
+  const all = SECTIONS.filter(({ beside }) => beside !== undefined).map(({ name }) => name)
+  for (const name of chosen(wanted, all)) {
+    const block = await runSection([effort, name, resolve(directory)])
+    if (block === undefined) process.exitCode = 1
+    else console.log(`Other programs used ${block.othersPercent} % of the cores.`)
+  }
+}
+
+function chosen(wanted: readonly string[], all: readonly string[]): readonly string[] {
+  const unknown = wanted.find((name) => !all.includes(name))
+  if (unknown !== undefined) throw new Error(`unknown section ${unknown}: choose from ${all.join(', ')}`)
+  return wanted.length > 0 ? wanted : all
 }
 
 /** Prints the section. Returns undefined if it failed. */
-async function runSection(args: readonly [Effort, string, ...string[]], limitMs?: number): Promise<Block | undefined> {
+async function runSection(args: readonly [Effort, string, ...string[]]): Promise<Block | undefined> {
   const [, name] = args
   const startMs = performance.now()
-  console.error(`Measuring ${name}...`)
+  console.error(`Measuring ${name}, which takes up to four minutes...`)
   // Not `startProcess`, whose SIGKILL would keep the child from killing its servers.
   const child = spawn(process.execPath, [CHILD, ...args], {
     stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
-    timeout: limitMs,
+    timeout: SECTION_LIMIT_MS,
   })
   const received: Block[] = []
   child.once('message', (message) => received.push(message as Block))

@@ -4,10 +4,9 @@ import { Skein } from '../../src/index.ts'
 import { encodePutRequest, encodeRangeRequest, PUT_DEFAULTS, RANGE_DEFAULTS } from '../../src/protocol/etcd/index.ts'
 import type { GrpcLoad } from '../grpc-load.ts'
 import { openLoad } from '../grpc-load.ts'
-import { run } from '../cleanup.ts'
 import { keyOf, leaderOf, load, medianOf, quantile } from '../operations/row.ts'
 import type { Cluster } from '../cluster.ts'
-import { cpuMs, etcdVersion, startEtcd, startSkein } from '../cluster.ts'
+import { commitIn, cpuMs, etcdVersion, startEtcd, startSkein } from '../cluster.ts'
 import type { Effort, Result, Sample, Section } from './section.ts'
 import {
   CHECKPOINT_WAIT_MS,
@@ -28,8 +27,6 @@ const READ_ROUND_MS = 800
 const SMOKE_ROUND_MS = 200
 /** The JIT needs tens of thousands of calls. */
 const WARM_UP_MS = { puts: 4_000, gets: 2_000 } as const
-/** Two builds of Skein differ by a few percent, which takes more rounds to show. */
-const ROUNDS_BESIDE = 9
 
 type Shape = Pick<GrpcLoad, 'connections' | 'perConnection'>
 const HEAVIEST: Shape = { connections: 100, perConnection: 5 }
@@ -44,18 +41,17 @@ export const keys: Section = {
   name: 'keys',
   title: 'Puts and gets',
   measure: async (effort) =>
-    compare({ name: 'etcd', version: await etcdVersion(), cluster: await startEtcd(3) }, effort, ROUNDS[effort]),
+    compare({ name: 'etcd', version: await etcdVersion(), cluster: await startEtcd(3) }, effort),
+  beside: compareBuilds,
 }
 
-/** Compares with the version of Skein that is built in `directory`. */
-export async function compareBuilds(directory: string, effort: Effort): Promise<Result> {
-  const name = (await run('git', ['-C', directory, 'rev-parse', '--short', 'HEAD'])).trim()
+async function compareBuilds(directory: string, effort: Effort): Promise<Result> {
+  const name = await commitIn(directory)
   const cluster = await startSkein(3, join(directory, 'dist/src/cli/main.js'))
-  const rounds = { full: ROUNDS_BESIDE, quick: ROUNDS.full, smoke: ROUNDS.smoke }[effort]
-  return compare({ name, version: `Skein ${name}`, cluster }, effort, rounds)
+  return compare({ name, version: `Skein ${name}`, cluster }, effort)
 }
 
-async function compare(peer: Peer, effort: Effort, rounds: number): Promise<Result> {
+async function compare(peer: Peer, effort: Effort): Promise<Result> {
   const isSmoke = effort === 'smoke'
   const count = isSmoke ? LOADED_KEYS / 100 : LOADED_KEYS
   const sides = [await fill(await startSkein(3), count), await fill(peer.cluster, count)]
@@ -69,7 +65,7 @@ async function compare(peer: Peer, effort: Effort, rounds: number): Promise<Resu
     // The heaviest load comes first, so that the lightest, which makes few calls, finds the JIT warm.
     for (const shape of SHAPES.toReversed()) {
       const durationMs = kind === 'puts' ? WRITE_ROUND_MS : READ_ROUND_MS
-      const samples = await inTurns(sides, rounds, async (side) => round(side, shape, durationMs))
+      const samples = await inTurns(sides, ROUNDS[effort], async (side) => round(side, shape, durationMs))
       const p99s = samples.map((side) => shown(medianOf(side.map(({ p99Ms }) => p99Ms))))
       const inFlight = shown(shape.connections * shape.perConnection)
       rows.unshift([`${kind}, ${inFlight} in flight`, ...rateCells(samples), p99s.join(' / ')])

@@ -1,18 +1,23 @@
-/** Job throughput against a RabbitMQ quorum queue and BullMQ. */
+/** Job throughput against a RabbitMQ quorum queue and BullMQ, or another build of Skein. */
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
 import { redisSide } from '../applications/redis-side.ts'
+import { untilBegunMs } from '../applications/rows.ts'
 import type { Side } from '../applications/side.ts'
+import type { Library } from '../applications/skein-side.ts'
 import { skeinSide } from '../applications/skein-side.ts'
 import { run } from '../cleanup.ts'
 import { spentMs } from '../cpu-usage.ts'
-import { inParallel } from '../operations/row.ts'
-import { startSkein } from '../cluster.ts'
+import { inParallel, medianOf } from '../operations/row.ts'
+import { commitIn, startSkein } from '../cluster.ts'
 import { PREFETCH, startRabbitMq } from '../rabbitmq.ts'
 import { startRedis } from '../redis.ts'
-import type { Sample, Section } from './section.ts'
-import { CHECKPOINT_WAIT_MS, inTurns, RATE_LEGEND, rateCells, ROUNDS, sample } from './section.ts'
+import type { Effort, Result, Sample, Section } from './section.ts'
+import { CHECKPOINT_WAIT_MS, inTurns, RATE_LEGEND, rateCells, ROUNDS, sample, shown } from './section.ts'
 
 const JOBS = 3_000
 const WARM_UP_JOBS = 6_000
+const IDLE_JOBS = 40
 const PUSHES_IN_FLIGHT = 50
 const WORKERS: readonly number[] = [10, 50]
 
@@ -26,7 +31,6 @@ export const queues: Section = {
   name: 'queues',
   title: 'Queues',
   async measure(effort) {
-    const scale = effort === 'smoke' ? 1 / 50 : 1
     const [, redisVersion] = /v=(\S+)/.exec(await run('redis-server', ['--version'])) ?? []
     const [rabbit, redis, skein] = [await startRabbitMq(), await startRedis(), await startSkein(3)]
     const brokers: readonly Broker[] = [
@@ -37,12 +41,7 @@ export const queues: Section = {
     ]
     const table = [[RATE_LEGEND, 'Skein', 'RabbitMQ', 'BullMQ', 'ratio']]
     for (const workers of WORKERS) {
-      const pools = await Promise.all(brokers.map(async (broker) => startWorkers(broker, workers)))
-      const warmUpJobs = workers === WORKERS[0] ? WARM_UP_JOBS : JOBS / 3
-      await inTurns(pools, 1, async ({ round }) => round(warmUpJobs * scale))
-      const samples = await inTurns(pools, ROUNDS[effort], async ({ round }) => round(JOBS * scale))
-      for (const { stop } of pools) await stop()
-      const [ordinary = [], batched = [], ...peers] = samples
+      const [ordinary = [], batched = [], ...peers] = await measureRates(brokers, workers, effort)
       table.push([`batched queue, ${workers} workers`, ...rateCells([batched, ...peers])])
       table.push([`ordinary queue, ${workers} workers`, ...rateCells([ordinary, ...peers])])
     }
@@ -54,6 +53,46 @@ BullMQ uses one Redis with \`appendfsync always\`: durable, but not replicated.`
       table,
     }
   },
+  beside: compareBuilds,
+}
+
+/** The other build may lack batched queues. */
+async function compareBuilds(directory: string, effort: Effort): Promise<Result> {
+  const name = await commitIn(directory)
+  const library = (await import(pathToFileURL(join(directory, 'dist/src/index.js')).href)) as Library
+  const [ours, theirs] = [await startSkein(3), await startSkein(3, join(directory, 'dist/src/cli/main.js'))]
+  const brokers = [
+    { ...skeinSide(ours), pids: ours.pids, waitMs: CHECKPOINT_WAIT_MS },
+    { ...skeinSide(theirs, { library }), pids: theirs.pids, waitMs: CHECKPOINT_WAIT_MS },
+  ]
+  const table = [[RATE_LEGEND, 'Skein', name, 'ratio']]
+  for (const workers of WORKERS)
+    table.push([`ordinary queue, ${workers} workers`, ...rateCells(await measureRates(brokers, workers, effort))])
+  const idle = [...brokers, skeinSide(ours, { batched: true })].map((side, i) => ({ side, queue: `idle-${i}` }))
+  const jobs = effort === 'smoke' ? 2 : IDLE_JOBS
+  const delays = await inTurns(idle, ROUNDS[effort], async ({ side, queue }) => untilBegunMs(side, 50, jobs, queue))
+  const [ordinaryMs = Number.NaN, theirMs = Number.NaN, batchedMs = Number.NaN] = delays.map(medianOf)
+  for (const [kind, ms] of Object.entries({ ordinary: ordinaryMs, batched: batchedMs }))
+    table.push([`ms until an idle worker starts a job, ${kind}`, shown(ms), shown(theirMs), (theirMs / ms).toFixed(2)])
+  return {
+    peers: [`Skein ${name}`],
+    about: 'Each version uses its own client. A ratio above 1 favours this one.',
+    table,
+  }
+}
+
+async function measureRates(
+  brokers: readonly Broker[],
+  workers: number,
+  effort: Effort,
+): Promise<readonly (readonly Sample[])[]> {
+  const scale = effort === 'smoke' ? 1 / 50 : 1
+  const pools = await Promise.all(brokers.map(async (broker) => startWorkers(broker, workers)))
+  const warmUpJobs = workers === WORKERS[0] ? WARM_UP_JOBS : JOBS / 3
+  await inTurns(pools, 1, async ({ round }) => round(warmUpJobs * scale))
+  const samples = await inTurns(pools, ROUNDS[effort], async ({ round }) => round(JOBS * scale))
+  for (const { stop } of pools) await stop()
+  return samples
 }
 
 type Pool = { readonly round: (jobs: number) => Promise<Sample>; readonly stop: () => Promise<void> }

@@ -18,9 +18,11 @@ export type Section = {
   readonly name: string
   readonly title: string
   readonly measure: (effort: Effort) => Promise<Result>
+  /** Measures against the version of Skein that is built in `directory`, instead of the peers. */
+  readonly beside?: (directory: string, effort: Effort) => Promise<Result>
 }
 
-export const ROUNDS: Readonly<Record<Effort, number>> = { full: 3, quick: 1, smoke: 1 }
+export const ROUNDS: Readonly<Record<Effort, number>> = { full: 5, quick: 1, smoke: 1 }
 
 /** Skein checkpoints 2 s after a write. A round of writes must be longer, or its rate would omit that work. */
 export const WRITE_ROUND_MS = 2_500

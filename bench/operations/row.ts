@@ -105,7 +105,7 @@ async function again(write: () => Promise<unknown>): Promise<unknown> {
 }
 
 /** A process's current (`VmRSS`) or peak (`VmHWM`) resident memory, in MiB. */
-export function memoryMib(pid: number, field: 'VmRSS' | 'VmHWM' = 'VmRSS'): number {
+export function memoryMib(pid: number, field: 'VmRSS' | 'VmHWM' | 'RssAnon' = 'VmRSS'): number {
   const [, kib] = new RegExp(`^${field}:\\s+(\\d+) kB$`, 'm').exec(readFileSync(`/proc/${pid}/status`, 'utf8')) ?? []
   return Number(kib) / 1024
 }
