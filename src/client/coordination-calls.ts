@@ -165,7 +165,7 @@ export function createCoordination(
     doubleBarrier: (name, parties) =>
       rejectWritesIfMalformed([name], createDoubleBarrier(host(), below('double barrier', name), parties), ['enter']),
     counter: (name) =>
-      rejectWritesIfMalformed([name], createCounter(clientOf(), cells(), at('counter', name)), [
+      rejectWritesIfMalformed([name], createCounter(world, clientOf(), cells(), at('counter', name)), [
         'add',
         'compareAndSet',
       ]),

@@ -10,6 +10,8 @@ import { checkTypes } from '../option-type-checks.ts'
 import { readUsage } from './rate-limit-codec.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import type { CallOptions } from '../types.ts'
+import type { ClientEnvironment } from '../wait-scope.ts'
+import { createScope } from '../wait-scope.ts'
 
 export type AddOptions = CallOptions & {
   /**
@@ -64,7 +66,39 @@ function whole(value: number): number {
   throw new SkeinError(failure('invalid-request', `a counter counts whole numbers below 2^53, not ${String(value)}`))
 }
 
-export function createCounter(client: StoreCalls, cells: CasUpdater, name: Bytes): Counter {
+type AddStep = (count?: number) => Step<number, number>
+
+/** Lets one addition leave its batch. Once the batch has computed its step, the write may be under way. */
+async function abortably(
+  world: ClientEnvironment,
+  options: CallOptions,
+  step: AddStep,
+  change: (step: AddStep) => Promise<number>,
+): Promise<number> {
+  const scope = createScope(world, 'adding to a counter', options)
+  let mayBeSent = false
+  const aborted = (): unknown =>
+    mayBeSent
+      ? new SkeinError(failure('outcome-unknown', 'the addition was aborted, but may have been applied'), {
+          cause: scope.signal.reason,
+        })
+      : scope.signal.reason
+  try {
+    if (scope.signal.aborted) throw aborted()
+    return await new Promise((resolve, reject) => {
+      world.signals.on(scope.signal, () => reject(aborted()))
+      change((count) => {
+        if (scope.signal.aborted) throw aborted()
+        mayBeSent = true
+        return step(count)
+      }).then(resolve, reject)
+    })
+  } finally {
+    scope.end()
+  }
+}
+
+export function createCounter(world: ClientEnvironment, client: StoreCalls, cells: CasUpdater, name: Bytes): Counter {
   const codec = countOf(text(toBytes('the name', name)))
   const view = client.with({ codec })
   return {
@@ -84,7 +118,9 @@ export function createCounter(client: StoreCalls, cells: CasUpdater, name: Bytes
         const sum = whole(count + by)
         return { next: sum, answer: sum }
       }
-      return (await unwrapCollision(cells.change(toBytes('the name', name), codec, { ttlSeconds, step }))).answer
+      const change = async (given: typeof step): Promise<number> =>
+        (await unwrapCollision(cells.change(toBytes('the name', name), codec, { ttlSeconds, step: given }))).answer
+      return signal === undefined && timeoutMs === undefined ? change(step) : abortably(world, options, step, change)
     },
     async compareAndSet(expected, next, options) {
       const is = view.when(name)
