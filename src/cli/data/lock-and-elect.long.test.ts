@@ -96,6 +96,7 @@ describe('skein lock and skein elect', () => {
     assert.equal(again?.value, 'bad')
     await again?.fail(new Error('still bad'))
     assert.equal((await skein(['queue', 'shown', '--value', 'x', ...at])).code, 3)
+    assert.equal((await skein(['queue', '', '--batched', ...at])).code, 3)
     const changed = ['--retry', 'b', '--value', 'better']
     assert.equal((await skein(['queue', 'shown', ...changed, ...at])).stdout, '1 job retried\n')
     assert.equal((await queue.tryTake())?.value, 'better')

@@ -77,6 +77,8 @@ export async function queue(client: Client, parsed: Parsed, output: Output): Pro
       `usage: ${commandName()} queue [NAME] [--retry ID [--value TEXT] | --forget ID | --cancel ID | --pause | --resume | --batched | --unbatched]`,
     )
   if (name === undefined) return list(client, output)
+  // An unset shell variable must not create a queue.
+  if (name === '' && batches) usage('the name of a new queue cannot be empty')
   const jobs = client.queue(name, codecs.bytes)
   const isOne = cancelled !== undefined || [retried, forgotten].some((id) => id !== undefined && id !== 'all')
   // A queue may be made batched before its first job.
