@@ -3,7 +3,7 @@ import type { Done, Result } from '../../platform/base/index.ts'
 import { EMPTY, ok } from '../../platform/base/index.ts'
 import type { DiskFile } from '../../platform/world/index.ts'
 import type { ChunkContext } from './layout.ts'
-import { BLOCK_CHECKSUM_BYTES, verifyBlocks, damaged, pathOf, BLOCKS_PER_IO } from './layout.ts'
+import { BLOCK_CHECKSUM_BYTES, verifyBlocks, damaged, pathOf, BLOCKS_PER_READ } from './layout.ts'
 import type { ChunkName, BlobName, BlobReader } from './types.ts'
 
 export function readBlob(context: ChunkContext, blob: BlobName, from: number, to: number): BlobReader {
@@ -24,16 +24,19 @@ export function readBlob(context: ChunkContext, blob: BlobName, from: number, to
     if (!isClosed) done(result)
   }
 
-  const readBlocks = ({ name, file }: NonNullable<typeof open>, done: Done<Uint8Array>): void => {
+  const readBlocks = (chunk: NonNullable<typeof open>, done: Done<Uint8Array>, maxBlocks = BLOCKS_PER_READ): void => {
+    const { name, file } = chunk
     const within = at - name.number * sizes.chunkBytes
     const first = Math.floor(within / sizes.blockBytes)
     const wanted = Math.min(to - at, sizes.chunkBytes - within)
-    const blocks = Math.min(BLOCKS_PER_IO, Math.ceil((within + wanted) / sizes.blockBytes) - first)
+    const blocks = Math.min(maxBlocks, Math.ceil((within + wanted) / sizes.blockBytes) - first)
     const step = BLOCK_CHECKSUM_BYTES + sizes.blockBytes
     semaphore<Uint8Array>(
       (ended) => file.read(first * step, blocks * step, ended),
       (read) => {
         const content = read.ok ? verifyBlocks(context, name, first, read.value) : read
+        // Fail only at the corrupt block, since another replica may be corrupt in a block before it.
+        if (read.ok && !content.ok && blocks > 1) return readBlocks(chunk, done, 1)
         if (!content.ok) return end(done, content)
         const skip = within - first * sizes.blockBytes
         const count = Math.min(wanted, blocks * sizes.blockBytes - skip)

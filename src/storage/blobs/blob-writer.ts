@@ -3,10 +3,10 @@ import type { Done, Failure, Result } from '../../platform/base/index.ts'
 import type { ChunkFile } from './chunk-file.ts'
 import { openChunkFile } from './chunk-file.ts'
 import type { ChunkContext } from './layout.ts'
-import { directoryOf, BLOCKS_PER_IO } from './layout.ts'
+import { directoryOf, BLOCKS_PER_WRITE } from './layout.ts'
 import type { BlobEvents, BlobName, BlobWriter } from './types.ts'
 
-/** Backpressure starts when this many writes of `BLOCKS_PER_IO` blocks are buffered. */
+/** Backpressure starts when this many writes of `BLOCKS_PER_WRITE` blocks are buffered. */
 const MAX_BUFFERED_WRITES = 2
 
 type WriterEvents = BlobEvents & {
@@ -28,7 +28,7 @@ export function createBlobWriter(
   first: number = 0,
 ): BlobWriter & { readonly begin: Done<void>; readonly fail: (why: Failure) => void } {
   const { disk, sizes, semaphore } = context
-  const sliceBytes = BLOCKS_PER_IO * sizes.blockBytes
+  const sliceBytes = BLOCKS_PER_WRITE * sizes.blockBytes
   const queue = new ByteQueue()
   let file: ChunkFile | undefined
   let [chunks, writtenBytes] = [first, 0]

@@ -18,8 +18,9 @@ export const SIZES: Sizes = { chunkBytes: 8_388_608, blockBytes: 65_536 }
 
 /** Size of the checksum before each block. */
 export const BLOCK_CHECKSUM_BYTES = 4
-/** Number of checksummed blocks per disk read or write. */
-export const BLOCKS_PER_IO = 4
+/** Checksummed blocks per disk write, and per disk read, which is also what one call to a peer returns. */
+export const BLOCKS_PER_WRITE = 4
+export const BLOCKS_PER_READ = 16
 /** Suffix of incomplete chunk files. */
 export const TEMP_SUFFIX = '.new'
 

@@ -90,7 +90,8 @@ test('a completed blob survives a crash, and incomplete ones leave no partial ch
   assert.ok(counts.whole > 10 && counts.cut > 10, JSON.stringify(counts))
 })
 
-test('no byte of a corrupt block is returned', () => {
+test('no byte of a corrupt block is returned, but the blocks before it are', () => {
+  const reached = new Set<number>()
   for (const how of ['flip', 'misdirect'] as const) {
     for (let seed = 0; seed < 40; seed++) {
       const simulation = createSimulation({ seed })
@@ -114,8 +115,10 @@ test('no byte of a corrupt block is returned', () => {
         next()
       })
       assert.equal(outcome, 'data-corrupt')
+      reached.add(at)
     }
   }
+  assert.ok(reached.size > 1, 'the whole chunk fits one disk read, which must not fail as a whole')
 })
 
 test('a full disk fails the upload, and a dropped blob leaves no files', () => {
