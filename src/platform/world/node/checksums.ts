@@ -1,17 +1,32 @@
 /** Native checksums and hashes, for servers and for CLI commands that need no full World. */
 import { createHash, type Hash } from 'node:crypto'
+import { createRequire } from 'node:module'
 import zlib from 'node:zlib'
 import { crc32, memoizeRecent } from '../../base/index.ts'
 import type { World } from '../index.ts'
 
+type Checksum = World['checksum']
+
 /** Node.js has its own CRC-32 since version 20.15. */
-const nativeChecksum = (zlib as { crc32?: (bytes: Uint8Array, seed?: number) => number }).crc32
+const portableChecksum: Checksum = (zlib as { crc32?: Checksum }).crc32 ?? crc32
+/** For shorter input the addon's call costs more than its SIMD saves. */
+const MIN_SIMD_BYTES = 1_024
+
+/** The same CRC-32 as zlib's, several times faster. The addon is optional: a bundle or a rare platform lacks it. */
+const checksumFrom = memoizeRecent(1, (addon: string): Checksum => {
+  try {
+    return (createRequire(import.meta.url)(addon) as { readonly crc32: Checksum }).crc32
+  } catch {
+    return portableChecksum
+  }
+})
 
 const ALGORITHMS = 3
 const emptyDigest = memoizeRecent(ALGORITHMS, (name: string) => createHash(name).digest())
 
 export const nodeChecksums: Required<Pick<World, 'checksum' | 'hasher'>> = {
-  checksum: nativeChecksum ?? crc32,
+  checksum: (bytes, seed) =>
+    bytes.length < MIN_SIMD_BYTES ? portableChecksum(bytes, seed) : checksumFrom('@node-rs/crc32')(bytes, seed),
   hasher(name) {
     // Created with the first bytes: most S3 requests have no body, and a `Hash` object is costly to create and collect.
     let hash: Hash | undefined
