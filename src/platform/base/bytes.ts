@@ -3,6 +3,7 @@
 type Slice = (this: Uint8Array, start: number, end: number) => string
 type BufferLike = {
   compare(a: Uint8Array, b: Uint8Array): number
+  allocUnsafeSlow(sizeBytes: number): Uint8Array
   readonly prototype: { readonly latin1Slice?: Slice; readonly base64Slice?: Slice }
 }
 const native: BufferLike | undefined = (globalThis as { Buffer?: BufferLike }).Buffer
@@ -29,6 +30,15 @@ export function asBytes(value: unknown): Uint8Array | undefined {
   if (value instanceof Uint8Array) return value
   if (!ArrayBuffer.isView(value) || Object.prototype.toString.call(value) !== '[object Uint8Array]') return undefined
   return new Uint8Array(value.buffer, value.byteOffset, value.byteLength)
+}
+
+/** Zeroing a smaller array costs less than the call that avoids it. */
+const MIN_UNINITIALIZED_BYTES = 16_384
+
+/** A new array that may hold old memory. Only bytes that the caller has written may leave it. */
+export function uninitializedBytes(sizeBytes: number): Uint8Array {
+  if (native === undefined || sizeBytes < MIN_UNINITIALIZED_BYTES) return new Uint8Array(sizeBytes)
+  return new Uint8Array(native.allocUnsafeSlow(sizeBytes).buffer)
 }
 
 /** UTF-8 bytes of a string. */

@@ -25,6 +25,7 @@ export {
   strictText,
   text,
   toHex,
+  uninitializedBytes,
   utf8,
 } from './bytes.ts'
 export { callback, exceptionReporter } from './callbacks.ts'

@@ -2,6 +2,7 @@
  * Builds a RangeResponse without its header from encoded KeyValues. Each is copied once, into chunks of growing size,
  * so that a long range scan never recopies what it has already collected.
  */
+import { uninitializedBytes } from '../../platform/base/index.ts'
 import { varintSize, writeVarint } from './protobuf-writer.ts'
 
 const KVS_TAG = 0x12
@@ -77,7 +78,7 @@ export class RangeBody {
       at = writeVarint(chunk, at, count)
     }
     if (this.#full.length === 0) return chunk.subarray(0, at)
-    const whole = new Uint8Array(this.#fullBytes + at)
+    const whole = uninitializedBytes(this.#fullBytes + at)
     let offset = 0
     for (const part of this.#full) {
       whole.set(part, offset)
@@ -94,7 +95,7 @@ export class RangeBody {
       this.#fullBytes += this.#at
     }
     const grown = Math.min(MAX_CHUNK_BYTES, this.#fullBytes * 2)
-    this.#chunk = new Uint8Array(Math.max(grown, sizeBytes + TAIL_BYTES))
+    this.#chunk = uninitializedBytes(Math.max(grown, sizeBytes + TAIL_BYTES))
     this.#at = 0
     return this.#chunk
   }

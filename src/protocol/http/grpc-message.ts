@@ -1,5 +1,5 @@
 /** gRPC's format for messages, status texts and deadlines. Source: gRPC's PROTOCOL-HTTP2.md. */
-import { EMPTY, strictText, utf8 } from '../../platform/base/index.ts'
+import { EMPTY, strictText, uninitializedBytes, utf8 } from '../../platform/base/index.ts'
 import { GRPC_STATUS } from './grpc-types.ts'
 import { MAX_FRAME_BYTES } from './http2-constants.ts'
 
@@ -135,7 +135,7 @@ export class MessageReader {
       // Adding the length prefix to the doubled buffer size lets a 256 KiB message fit after one doubling.
       const doubled = 2 * this.part.length + PREFIX_BYTES
       const least = needed < MAX_FRAME_BYTES ? doubled : Math.max(INITIAL_BUFFER_BYTES, doubled)
-      const grown = new Uint8Array(Math.min(size, Math.max(needed, least)))
+      const grown = uninitializedBytes(Math.min(size, Math.max(needed, least)))
       grown.set(this.part.subarray(0, this.have))
       this.partial.held += grown.length - this.part.length
       this.part = grown

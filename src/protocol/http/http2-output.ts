@@ -4,7 +4,7 @@
  * times as much, in zeroing and copying.
  */
 
-import { EMPTY } from '../../platform/base/index.ts'
+import { EMPTY, uninitializedBytes } from '../../platform/base/index.ts'
 
 const INITIAL_BYTES = 4096
 /** An output buffer that has grown beyond this size is not reused. */
@@ -29,7 +29,7 @@ export class Output {
     if (this.used + count <= this.buffer.length) return
     const left = this.buffer.subarray(this.from, this.used)
     const isLarge = left.length >= MAX_REUSED_BYTES
-    this.buffer = new Uint8Array(
+    this.buffer = uninitializedBytes(
       isLarge ? Math.max(NEXT_BYTES, count) : Math.max(INITIAL_BYTES, 2 * (left.length + count)),
     )
     this.from = 0

@@ -56,7 +56,7 @@ export function openDatabases(world: World, directory: string, name: string, isN
   } as Parameters<typeof openLibrary>[0])
   const whenReported = serializeWrites((root as unknown as { readonly env: Writer }).env)
   const slots: Slot[] = []
-  const reading: ReadMode = { isHeadWanted: false }
+  const reading: ReadMode = { isHeadWanted: false, slab: undefined }
   for (let slot = 0; slot < SLOTS; slot++) {
     // Cast because the `lmdb` package's types lack the `encoder` option.
     const options = { name: nameOf(slot), ...BINARY, encoder: arenaEncoder(world.checksum, reading) } as {

@@ -2,6 +2,7 @@
 import type { Transaction } from 'lmdb'
 import { EMPTY } from '../../platform/base/index.ts'
 import type { Databases, Slot } from './lmdb-databases.ts'
+import { Slab } from './lmdb-values.ts'
 import type { Pair, ReadOptions } from './store.ts'
 
 export type Run = ReadOptions & { readonly start: Uint8Array }
@@ -21,7 +22,7 @@ function rangeOf(
   }
 }
 
-export function readRun({ slots, verify }: Databases, slot: number, run: Run, pinned?: Transaction): Pair[] {
+export function readRun({ slots, verify, reading }: Databases, slot: number, run: Run, pinned?: Transaction): Pair[] {
   const from = slots[slot] as Slot
   const pairs: Pair[] = []
   if (run.reverse && run.start.length === 0) return pairs
@@ -32,11 +33,16 @@ export function readRun({ slots, verify }: Databases, slot: number, run: Run, pi
   }
   const { maxBytes = Number.POSITIVE_INFINITY } = run
   let sizeBytes = 0
-  for (const { key, value: stored } of from.getRange(range)) {
-    const value = verify(key, stored)
-    pairs.push({ key, value })
-    sizeBytes += value.length
-    if (sizeBytes >= maxBytes) break
+  reading.slab = run.limit > 1 ? new Slab(run.limit) : undefined
+  try {
+    for (const { key, value: stored } of from.getRange(range)) {
+      const value = verify(key, stored)
+      pairs.push({ key, value })
+      sizeBytes += value.length
+      if (sizeBytes >= maxBytes) break
+    }
+  } finally {
+    reading.slab = undefined
   }
   return pairs
 }

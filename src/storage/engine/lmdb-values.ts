@@ -1,5 +1,5 @@
 /** Value encoding for LMDB, which has no checksums: each value is followed by a checksum of key and value. */
-import { invariant, readU32 } from '../../platform/base/index.ts'
+import { EMPTY, invariant, readU32, uninitializedBytes } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { CHECKSUM_BYTES } from './lmdb-check-pages.ts'
 import type { Pair } from './store.ts'
@@ -7,8 +7,40 @@ import { HEAD_BYTES } from './types.ts'
 
 const ARENA_BYTES = 256 * 1024
 
-/** Whether the current read needs only value prefixes. A shared flag, because LMDB passes its decoder only bytes. */
-export type ReadMode = { isHeadWanted: boolean }
+/** Describes the current read. Shared state, because LMDB passes its decoder only bytes. */
+export type ReadMode = {
+  /** Only value prefixes are needed. */
+  isHeadWanted: boolean
+  /** Set while many values are read. */
+  slab: Slab | undefined
+}
+
+const SLAB_BYTES = 65_536
+/** V8 keeps arrays up to this size on its heap, which is cheaper than a view of a slab. */
+const MAX_INLINE_BYTES = 64
+
+/** Shared memory for the values of one scan: V8 would allocate, zero and sweep each off-heap array separately. */
+export class Slab {
+  #free: Uint8Array = EMPTY
+  #at = 0
+  #valuesLeft: number
+
+  constructor(maxValues: number) {
+    this.#valuesLeft = maxValues
+  }
+
+  copy(bytes: Uint8Array, sizeBytes: number): Uint8Array {
+    if (this.#at + sizeBytes > this.#free.length) {
+      this.#free = uninitializedBytes(Math.max(sizeBytes, Math.min(SLAB_BYTES, sizeBytes * this.#valuesLeft)))
+      this.#at = 0
+    }
+    const value = this.#free.subarray(this.#at, this.#at + sizeBytes)
+    value.set(new Uint8Array(bytes.buffer, bytes.byteOffset, sizeBytes))
+    this.#at += sizeBytes
+    this.#valuesLeft--
+    return value
+  }
+}
 
 type Checksum = World['checksum']
 /** Returns the value of a stored pair after checking its checksum. */
@@ -27,9 +59,12 @@ export function verifyValue(checksum: Checksum, key: Uint8Array, { value, sum }:
  * Copies a value out of LMDB's buffer, without its checksum. A subarray of a full copy would be slower: V8 would have
  * to move the small array off-heap.
  */
-export function copyStored(bytes: Uint8Array, sizeBytes: number): Stored {
+export function copyStored(bytes: Uint8Array, sizeBytes: number, slab?: Slab): Stored {
   const end = sizeBytes - CHECKSUM_BYTES
-  const value = Uint8Array.prototype.slice.call(bytes, 0, Math.max(0, end))
+  const value =
+    slab !== undefined && end > MAX_INLINE_BYTES
+      ? slab.copy(bytes, end)
+      : Uint8Array.prototype.slice.call(bytes, 0, Math.max(0, end))
   return { value, sum: end < 0 ? undefined : readU32(bytes, end) }
 }
 
@@ -58,7 +93,7 @@ export function arenaEncoder(
     encode({ key, value }) {
       const sizeBytes = key.length + value.length + CHECKSUM_BYTES
       if (arena === undefined || at + sizeBytes > arena.length) {
-        arena = new Uint8Array(Math.max(ARENA_BYTES, sizeBytes))
+        arena = uninitializedBytes(Math.max(ARENA_BYTES, sizeBytes))
         view = viewOf(arena)
         at = 0
       }
@@ -73,7 +108,8 @@ export function arenaEncoder(
       arena.end = at
       return arena
     },
-    decode: (bytes, sizeBytes) => (reading.isHeadWanted ? headOf(bytes, sizeBytes) : copyStored(bytes, sizeBytes)),
+    decode: (bytes, sizeBytes) =>
+      reading.isHeadWanted ? headOf(bytes, sizeBytes) : copyStored(bytes, sizeBytes, reading.slab),
   }
 }
 

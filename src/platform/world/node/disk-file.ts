@@ -4,7 +4,7 @@
  */
 import fs from 'node:fs'
 import type { Done } from '../../base/index.ts'
-import { EMPTY, err, invariant, ok, type Failure, type Result } from '../../base/index.ts'
+import { EMPTY, err, invariant, ok, uninitializedBytes, type Failure, type Result } from '../../base/index.ts'
 import type { DiskFile } from '../index.ts'
 import { diskFailure, syncFailure } from './failures.ts'
 import { time } from './time.ts'
@@ -65,7 +65,7 @@ export function readAll(
   settled: (error: NodeJS.ErrnoException | null, bytes: Uint8Array) => void,
 ): void {
   // The buffer is uninitialized, so return only the bytes that were read.
-  const bytes = new Uint8Array(Buffer.allocUnsafeSlow(length).buffer)
+  const bytes = uninitializedBytes(length)
   let filled = 0
   function step(): void {
     if (filled === length) {
