@@ -29,10 +29,12 @@ import { GRPC_STATUS } from '../protocol/http/index.ts'
 import type { Address, TlsOptions, World } from '../platform/world/index.ts'
 import { addressOfUrl } from '../platform/world/index.ts'
 
+/** The time limit of a call at first. It grows with each attempt, because the cluster or this machine may be overloaded. */
 const CALL_MS = 3_000
+const LONGEST_CALL_MS = 15_000
 const DIAL_MS = 2_000
 const PAUSE_MS = 500
-/** Overall join timeout, after which the last error is returned. */
+/** Joining fails if no server could be reached for this long. A cluster that is only busy is asked until it answers. */
 const JOIN_TIMEOUT_MS = 30_000
 
 /** Errors on which joining is retried: the cluster admits concurrently joining servers one at a time. */
@@ -54,20 +56,23 @@ export function askToJoin(
   wrap = (connection: ServerConnection, _clusterKey: Uint8Array): ServerConnection => connection,
 ): AskToJoin {
   return ({ endpoints, address, name, clusterKey }, done) => {
-    const startMs = world.clock.monotonicMs()
+    let reachedMs = world.clock.monotonicMs()
+    let callMs = CALL_MS
     const ask = (at: number): void => {
       const endpoint = endpoints[at % endpoints.length] as Address
       const connection = wrap(createServerConnection(world, endpoint, tls, DIAL_MS), clusterKey)
       const scheme = tls === undefined ? 'http' : 'https'
-      joinVia(world, connection, { endpoint, address, name, scheme, clusterKey }, (answer) => {
+      joinVia(world, connection, { endpoint, address, name, scheme, clusterKey, callMs }, (answer) => {
         connection.close()
         if ('ok' in answer) return done(answer)
-        const { message } = answer.again
+        const { code, message } = answer.again
+        if (code !== 'unreachable') reachedMs = world.clock.monotonicMs()
+        if (code === 'timed-out' || code === 'outcome-unknown') callMs = Math.min(callMs + CALL_MS, LONGEST_CALL_MS)
         world.diagnostics.log('warn', 'not-joined-yet', { endpoint, message })
         // Warn that the server has not joined yet only once, after every endpoint has been tried.
-        if (at + 1 === endpoints.length)
-          warn(`it has not joined yet, and keeps trying for ${JOIN_TIMEOUT_MS / 1_000} s: ${message}`)
-        if (world.clock.monotonicMs() - startMs >= JOIN_TIMEOUT_MS) return done(err(answer.again))
+        const limit = code === 'unreachable' ? ` for ${JOIN_TIMEOUT_MS / 1_000} s` : ''
+        if (at + 1 === endpoints.length) warn(`it has not joined yet, and keeps trying${limit}: ${message}`)
+        if (world.clock.monotonicMs() - reachedMs >= JOIN_TIMEOUT_MS) return done(err(answer.again))
         world.clock.setTimer(at + 1 < endpoints.length ? 0 : PAUSE_MS, () => ask(at + 1))
         return undefined
       })
@@ -82,10 +87,11 @@ type JoinRequest = {
   readonly name: string
   readonly scheme: string
   readonly clusterKey: Uint8Array
+  readonly callMs: number
 }
 
 function joinVia(world: World, connection: ServerConnection, asked: JoinRequest, done: (answer: Answer) => void): void {
-  const { endpoint, address, name, scheme, clusterKey } = asked
+  const { endpoint, address, name, scheme, clusterKey, callMs } = asked
   let server: ServerIdentity
   let authorized: ReadonlyMap<string, string> = NO_METADATA
   const call = (path: string, message: Uint8Array, writes: boolean, answered: (bytes: Uint8Array) => void): void => {
@@ -93,7 +99,7 @@ function joinVia(world: World, connection: ServerConnection, asked: JoinRequest,
       server = introduced
       return authorized
     }
-    const deadlineMs = world.clock.monotonicMs() + CALL_MS
+    const deadlineMs = world.clock.monotonicMs() + callMs
     connection.call({ path, metadata, message, deadlineMs }, (ended: CallResult) => {
       if (ended.status.code === GRPC_STATUS.ok && ended.outcome === 'answered') return answered(ended.message ?? EMPTY)
       const { error, again, mayHaveEffect } = classifyFailure(endpoint, ended, writes)
@@ -126,7 +132,12 @@ function joinVia(world: World, connection: ServerConnection, asked: JoinRequest,
   }
 
   const add = (cluster: bigint, listed: readonly Member[]): void => {
-    const message = encodeMemberAddRequest({ peerUrls: [`${scheme}://${address}`], isLearner: false, isJoin: true })
+    const message = encodeMemberAddRequest({
+      peerUrls: [`${scheme}://${address}`],
+      isLearner: false,
+      isJoin: true,
+      name,
+    })
     call('/etcdserverpb.Cluster/MemberAdd', message, true, (bytes) => {
       const decoded = decodeMemberAddResponse(bytes)
       if (!decoded.ok) return done(decoded)

@@ -13,7 +13,7 @@ import {
   decodeMemberUpdateRequest,
   encodeMemberListResponse,
 } from '../../protocol/etcd/index.ts'
-import { MAX_MEMBER_URL_BYTES, MAX_MEMBER_URLS } from '../../protocol/wire/index.ts'
+import { MAX_MEMBER_NAME_BYTES, MAX_MEMBER_URL_BYTES, MAX_MEMBER_URLS } from '../../protocol/wire/index.ts'
 import { answer, rejectCall, sessionOf } from './call.ts'
 
 export function clusterHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler> {
@@ -51,13 +51,15 @@ export function clusterHandlers(requests: Requests): ReadonlyMap<string, UnaryHa
     ['/etcdserverpb.Cluster/MemberList', memberList],
     [
       '/etcdserverpb.Cluster/MemberAdd',
-      changing(decodeMemberAddRequest, ({ peerUrls, isLearner, replaces = 0n, isJoin = false }) => {
+      changing(decodeMemberAddRequest, ({ peerUrls, isLearner, replaces = 0n, isJoin = false, name = '' }) => {
         const urls = validateUrls(peerUrls)
         if (!urls.ok) return urls
         if (isLearner && replaces !== 0n)
           return err(failure('invalid-request', 'a permanent learner cannot replace a member'))
+        if (utf8(name).length > MAX_MEMBER_NAME_BYTES)
+          return err(failure('invalid-request', `a member's name has at most ${MAX_MEMBER_NAME_BYTES} bytes`))
         const replaced = replaces === 0n ? undefined : memberId(replaces)
-        return ok({ type: 'add', peerUrls: urls.value, isLearner, replaces: replaced, isJoin })
+        return ok({ type: 'add', peerUrls: urls.value, isLearner, replaces: replaced, isJoin, name })
       }),
     ],
     ['/etcdserverpb.Cluster/MemberRemove', changing(decodeMemberIdRequest, ({ id }) => byId('remove', id))],

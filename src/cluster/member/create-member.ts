@@ -180,13 +180,15 @@ const schemeOf = (tls: ServerOptions['tls']): string => (tls === undefined ? 'ht
 
 function memberAttributesOf(
   { options, settings }: MemberContext,
-  { member, instance, hasMoved }: Identity,
+  { member, instance, incarnation, hasMoved }: Identity,
 ): MemberAttributes {
   const { name, address } = settings
   return {
     id: member,
     name,
     instance,
+    incarnation,
+    site: settings.site,
     peerUrl: `${schemeOf(settings.peerTls)}://${address}`,
     clientUrls: options.listeners?.advertisedClientUrls ?? [`${schemeOf(options.tls)}://${address}`],
     hasMoved,

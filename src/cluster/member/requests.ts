@@ -96,6 +96,8 @@ export type MemberChangeRequest =
       readonly replaces: MemberId | undefined
       /** The new server itself asks, and becomes a data server if the cluster has enough voters. */
       readonly isJoin: boolean
+      /** The name of a server that asks itself, otherwise empty. */
+      readonly name: string
     }
   | { readonly type: 'remove' | 'promote'; readonly id: MemberId }
   | { readonly type: 'update'; readonly id: MemberId; readonly peerUrls: readonly string[] }

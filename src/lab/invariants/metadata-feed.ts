@@ -2,7 +2,7 @@
  * Invariants of the metadata feed: a data server's metadata equals the home group's at its index, is on disk before it is
  * used, and never goes back, not even after a restart.
  */
-import { crc32, spaceId } from '../../platform/base/index.ts'
+import { compareBytes, crc32, latin1, spaceId } from '../../platform/base/index.ts'
 import type { EngineReader } from '../../storage/engine/index.ts'
 import type { ReplicaObserver } from '../../replication/replica/index.ts'
 import { metadataIn } from '../../replication/replica/index.ts'
@@ -11,7 +11,7 @@ import { decodeStoredMetadata } from '../../protocol/wire/index.ts'
 import type { Simulation } from '../sim/simulation.ts'
 
 const HOME = spaceId(1)
-const FILE = 'data/metadata'
+const FILES = ['data/metadata', 'data/metadata-delta']
 const CHECKSUM_BYTES = 4
 /** The first record is the position. Its first byte tells whether that replica came from a snapshot. */
 const OWN_BYTES = 1
@@ -41,9 +41,15 @@ export function createMetadataFeedInvariants(
   const adopted = new Map<string, { readonly index: number; readonly digest: number }>()
 
   const digestOnDisk = (name: string): number | undefined => {
-    const file = simulation.process(name).disk.peek(FILE)
-    const stored = file && decodeStoredMetadata(file.subarray(CHECKSUM_BYTES))
-    return stored?.ok === true ? digestOf(stored.value.records) : undefined
+    const [snapshot, delta] = FILES.map((path) => {
+      const file = simulation.process(name).disk.peek(path)
+      const stored = file && decodeStoredMetadata(file.subarray(CHECKSUM_BYTES))
+      return stored?.ok === true ? stored.value : undefined
+    })
+    if (snapshot === undefined) return undefined
+    const written = [...snapshot.records, ...(delta?.since === snapshot.index ? delta.records : [])]
+    const last = new Map(written.map((record) => [latin1(record.key), record]))
+    return digestOf(Array.from(last.values()).filter(({ value }) => value !== undefined))
   }
 
   return {
@@ -84,7 +90,7 @@ export function createMetadataFeedInvariants(
 
 function digestOf(records: readonly MetadataRecord[]): number {
   let digest = 0
-  for (const [at, { key, value = key }] of records.entries())
+  for (const [at, { key, value = key }] of records.toSorted((a, b) => compareBytes(a.key, b.key)).entries())
     digest = crc32(value.subarray(at === 0 ? OWN_BYTES : 0), crc32(key, digest))
   return digest
 }

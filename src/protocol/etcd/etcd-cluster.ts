@@ -54,6 +54,7 @@ export const MEMBER_ADD_REQUEST: MessageCodec<MemberAddRequest> = message<Member
     isLearner: boolField(2),
     replaces: bigUint64Field(1001),
     isJoin: boolField(1002),
+    name: stringField(1003),
   },
 )
 

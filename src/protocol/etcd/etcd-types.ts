@@ -193,6 +193,8 @@ export type MemberAddRequest = {
   readonly replaces?: bigint
   /** Skein extension: the caller is the new server, and accepts becoming a data server. */
   readonly isJoin?: boolean
+  /** With `isJoin`, the server's name. */
+  readonly name?: string
 }
 export type MemberAddResponse = {
   readonly header?: ResponseHeader

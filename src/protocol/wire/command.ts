@@ -154,7 +154,7 @@ export function encodeCommand(command: Command): Uint8Array {
   return finishWriter(writer)[0] ?? EMPTY
 }
 
-/** Whether an encoded command changes the membership, and so shares its entry with a Raft configuration. */
+/** Whether an encoded command changes the membership, and so may need a Raft configuration. */
 export function isMemberCommand(bytes: Uint8Array): boolean {
   return bytes[1] === KIND.member
 }

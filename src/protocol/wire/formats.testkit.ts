@@ -150,6 +150,7 @@ const spaceRecords: Readonly<Record<string, SpaceRecord>> = {
   },
 }
 
+const details = { incarnation: 3n, zone: 'a', machine: 'm', level: 24 }
 const urls = ['http://10.0.0.1:7800', 'http://[::1]:7800']
 const memberChanges: Readonly<Record<string, MemberChange>> = {
   bootstrap: {
@@ -166,7 +167,8 @@ const memberChanges: Readonly<Record<string, MemberChange>> = {
   promote: { type: 'promote', id: A },
   publish: { type: 'publish', id: A, name: 'S1', peerUrls: [], clientUrls: urls, instance: INSTANCE },
   raise: { type: 'raise', level: 0x0102 },
-  join: { type: 'join', id: A, peerUrls: urls, voters: 5 },
+  join: { type: 'join', id: A, name: 'S1', peerUrls: urls, voters: 5 },
+  advertise: { type: 'advertise', id: A, name: 'S1', peerUrls: [], clientUrls: urls, instance: INSTANCE, ...details },
   enlist: { type: 'enlist', id: A },
   seat: { type: 'seat', id: A, replaces: B, voters: 5 },
 }
@@ -176,6 +178,7 @@ const memberRecords: Readonly<Record<string, MemberRecord>> = {
   started: { ...notStarted, name: 'S1', instance: INSTANCE, joining: false, replaces: undefined, leaves: false },
   leaving: { ...notStarted, name: 'S1', instance: INSTANCE, joining: false, replaces: undefined, leaves: true },
   'data server': { ...notStarted, joining: false, replaces: undefined, leaves: false, kind: 'data' },
+  detailed: { ...notStarted, joining: false, replaces: undefined, leaves: false, kind: 'data', ...details },
   'leaving standby': { ...notStarted, joining: false, replaces: undefined, leaves: true, kind: 'standby' },
 }
 
@@ -356,7 +359,7 @@ export const SAMPLES: readonly Sample[] = [
   ...samplesOf('record of a space', encodeSpaceRecord, decodeSpaceRecord, spaceRecords),
   ...samplesOf('change of members', encodeMemberChange, decodeMemberChange, memberChanges),
   ...samplesOf('metadata of a data server', encodeStoredMetadata, decodeStoredMetadata, {
-    'one record': { index: 258, records: [{ key: utf8('key'), value: utf8('value') }] },
+    'one record': { since: 3, index: 258, records: [{ key: utf8('key'), value: utf8('value') }] },
   }),
   ...samplesOf('record of a member', encodeMemberRecord, decodeMemberRecord, memberRecords),
   ...samplesOf('bounds of a part', encodeShardBounds, decodeShardBounds, { first: low, middle, last: high }),

@@ -129,6 +129,7 @@ export {
   decodeMemberRecord,
   encodeMemberChange,
   encodeMemberRecord,
+  MAX_MEMBER_NAME_BYTES,
   MAX_MEMBER_URL_BYTES,
   MAX_MEMBER_URLS,
 } from './member-change.ts'

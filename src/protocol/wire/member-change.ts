@@ -1,15 +1,16 @@
 /**
- * Membership changes, which share a log entry with the resulting Raft configuration, and member records. The formats
+ * Membership changes and member records. A change of the Raft configuration shares a log entry with it. The formats
  * are persisted and frozen; a change needs a new version number.
  *
  * Little-endian: version u8 (1), for a change its kind u8, then the fields in table order. Strings and lists have a u32
- * length prefix, an instance id a presence flag. A record's version (1 to 6) encodes `leaves` and `kind`.
+ * length prefix, an instance id a presence flag. A record's version (1 to 12) encodes `leaves`, `kind`, and
+ * whether the server's details follow.
  */
 import type { MemberId, Result } from '../../platform/base/index.ts'
 import { ok } from '../../platform/base/index.ts'
 import { getRaw, getU64, putRaw, putU64 } from './reader-writer.ts'
-import type { Codec } from './codec.ts'
-import { checked, flag, format, list, member, oneOf, optional, record, text, u16, u8 } from './codec.ts'
+import type { Codec, Fields } from './codec.ts'
+import { checked, flag, format, list, member, oneOf, optional, record, text, u16, u64, u8 } from './codec.ts'
 
 /** Limits on a member's name and each URL, in UTF-8 bytes, and on the number of URLs of each kind. */
 export const MAX_MEMBER_NAME_BYTES = 128
@@ -18,8 +19,21 @@ export const MAX_MEMBER_URLS = 8
 const MAX_BOOTSTRAP_MEMBERS = 64
 const INSTANCE_BYTES = 16
 
+/**
+ * What a server tells its peers when they connect. In a cluster with data servers most members never do, so it is in
+ * their records too. Needs the feature level `dataServers`.
+ */
+export type ServerDetails = {
+  /** The incarnation that published the details. An earlier one can no longer change the record. */
+  readonly incarnation: bigint
+  readonly zone: string
+  readonly machine: string
+  /** The highest feature level that the server supports. */
+  readonly level: number
+}
+
 /** Everything about a member but its role, which is in the Raft configuration. */
-export type MemberRecord = {
+export type MemberRecord = Partial<ServerDetails> & {
   /** The member's name. Empty until its server has started. */
   readonly name: string
   /** The addresses that peers connect to, as `http://HOST:PORT`. */
@@ -43,6 +57,15 @@ export type MemberRecord = {
   readonly kind?: 'data' | 'standby' | undefined
 }
 
+type Published = {
+  readonly id: MemberId
+  readonly name: string
+  /** Empty unless the address has changed. */
+  readonly peerUrls: readonly string[]
+  readonly clientUrls: readonly string[]
+  readonly instance: Uint8Array
+}
+
 export type MemberChange =
   /** Creates the cluster. Each server announces its addresses later, with `publish`. */
   | { readonly type: 'bootstrap'; readonly members: readonly { readonly id: MemberId; readonly name: string }[] }
@@ -60,20 +83,21 @@ export type MemberChange =
   /** Raises the cluster feature level (platform/base/feature-levels.ts). Written only if every member supports the new level. */
   | { readonly type: 'raise'; readonly level: number }
   /** Adds a server that asked to join: like `add` while fewer than `voters` vote, otherwise as a data server. */
-  | { readonly type: 'join'; readonly id: MemberId; readonly peerUrls: readonly string[]; readonly voters: number }
+  | {
+      readonly type: 'join'
+      readonly id: MemberId
+      readonly name: string
+      readonly peerUrls: readonly string[]
+      readonly voters: number
+    }
   /** Makes a data server a standby. */
   | { readonly type: 'enlist'; readonly id: MemberId }
   /** Gives a standby the vote of `replaces`, which becomes a standby, or a new one while fewer than `voters` vote. */
   | { readonly type: 'seat'; readonly id: MemberId; readonly replaces: MemberId | undefined; readonly voters: number }
-  /** A server announces its name and addresses. `peerUrls` is left empty, because it does not change. */
-  | {
-      readonly type: 'publish'
-      readonly id: MemberId
-      readonly name: string
-      readonly peerUrls: readonly string[]
-      readonly clientUrls: readonly string[]
-      readonly instance: Uint8Array
-    }
+  /** A server announces its name and addresses. */
+  | ({ readonly type: 'publish' } & Published)
+  /** Like `publish`, in a cluster with data servers. */
+  | ({ readonly type: 'advertise' } & Published & ServerDetails)
 
 const name = text(MAX_MEMBER_NAME_BYTES)
 const urls = list(text(MAX_MEMBER_URL_BYTES), 0, MAX_MEMBER_URLS)
@@ -90,6 +114,9 @@ const replaces: Codec<MemberId | undefined> = {
   leastBytes: 8,
 }
 
+const PUBLISHED: Fields<Published> = { id: member, name, peerUrls: urls, clientUrls: urls, instance }
+const DETAILS: Fields<ServerDetails> = { incarnation: u64, zone: text(), machine: text(), level: u16 }
+
 const CHANGE = format(
   'a membership change',
   1,
@@ -99,40 +126,51 @@ const CHANGE = format(
     remove: [3, { id: member }],
     update: [4, { id: member, peerUrls: urls }],
     promote: [5, { id: member }],
-    publish: [6, { id: member, name, peerUrls: urls, clientUrls: urls, instance }],
+    publish: [6, PUBLISHED],
     raise: [7, { level: u16 }],
-    join: [8, { id: member, peerUrls: urls, voters: u8 }],
+    join: [8, { id: member, name, peerUrls: urls, voters: u8 }],
     enlist: [9, { id: member }],
     seat: [10, { id: member, replaces, voters: u8 }],
+    advertise: [11, { ...PUBLISHED, ...DETAILS }],
   }),
 )
 
 const KINDS = [undefined, 'data', 'standby'] as const
 
-const RECORD = format(
-  'the record of a member',
-  undefined,
-  record<Omit<MemberRecord, 'leaves' | 'kind'> & { readonly version: number }>({
-    version: checked(u8, (version) => version >= 1 && version <= 2 * KINDS.length, 'unknown version'),
-    name,
-    peerUrls: urls,
-    clientUrls: urls,
-    instance: optional(instance),
-    joining: flag,
-    replaces,
-  }),
-)
+/** The number of versions without details. */
+const VERSIONS = 2 * KINDS.length
+
+type Stored = Pick<MemberRecord, 'name' | 'peerUrls' | 'clientUrls' | 'instance' | 'joining' | 'replaces'> & {
+  readonly version: number
+}
+const STORED: Fields<Stored> = {
+  version: checked(u8, (version) => version >= 1 && version <= 2 * VERSIONS, 'unknown version'),
+  name,
+  peerUrls: urls,
+  clientUrls: urls,
+  instance: optional(instance),
+  joining: flag,
+  replaces,
+}
+const WHAT = 'the record of a member'
+const RECORD = format(WHAT, undefined, record(STORED))
+const DETAILED_RECORD = format(WHAT, undefined, record<Stored & ServerDetails>({ ...STORED, ...DETAILS }))
 
 export const encodeMemberChange = (change: MemberChange): Uint8Array => CHANGE.encode(change)
 export const decodeMemberChange = (bytes: Uint8Array): Result<MemberChange> => CHANGE.decode(bytes)
-export const encodeMemberRecord = (written: MemberRecord): Uint8Array =>
-  RECORD.encode({ ...written, version: 1 + Number(written.leaves) + 2 * KINDS.indexOf(written.kind) })
+
+export function encodeMemberRecord(written: MemberRecord): Uint8Array {
+  const version = 1 + Number(written.leaves) + 2 * KINDS.indexOf(written.kind)
+  const { incarnation, zone = '', machine = '', level = 0 } = written
+  if (incarnation === undefined) return RECORD.encode({ ...written, version })
+  return DETAILED_RECORD.encode({ ...written, version: version + VERSIONS, incarnation, zone, machine, level })
+}
 
 /** Decodes a member record, or fails with protocol-error. The record shares no memory with `bytes`. */
 export function decodeMemberRecord(bytes: Uint8Array): Result<MemberRecord> {
-  const decoded = RECORD.decode(bytes)
+  const decoded = ((bytes[0] ?? 0) > VERSIONS ? DETAILED_RECORD : RECORD).decode(bytes)
   if (!decoded.ok) return decoded
   const { version, ...fields } = decoded.value
-  const kind = KINDS[(version - 1) >> 1]
+  const kind = KINDS[((version - 1) % VERSIONS) >> 1]
   return ok({ leaves: version % 2 === 0, ...fields, ...(kind && { kind }) })
 }

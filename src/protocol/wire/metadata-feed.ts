@@ -1,6 +1,6 @@
 /**
  * The metadata feed, by which a data server follows the home group's members, catalogue and users: its peer frames, and
- * the file in which the data server keeps the result. All need the feature level `dataServers`.
+ * the files in which the data server keeps the result. All need the feature level `dataServers`.
  */
 import type { FailureCode, MemberId, Result, Term } from '../../platform/base/index.ts'
 import type { Codec, Fields } from './codec.ts'
@@ -27,7 +27,7 @@ import { MAX_SESSION_ID_BYTES } from './command.ts'
 export type MetadataRecord = { readonly key: Uint8Array; readonly value: Uint8Array | undefined }
 
 export type MetadataQuery =
-  /** A long poll: answered once the metadata or the leader changes, at the latest after an election timeout. */
+  /** A long poll: answered after an election timeout, or earlier if the leader changes or a change is urgent. */
   | { readonly type: 'poll' }
   /** Answered after a ReadIndex barrier. */
   | { readonly type: 'confirm' }
@@ -118,10 +118,18 @@ export const metadataReplyFields = (failure: Codec<WireFailure | undefined>): Fi
   failure,
 })
 
-/** The whole metadata at a log index of the home group. */
-export type StoredMetadata = { readonly index: number; readonly records: readonly MetadataRecord[] }
+/** The metadata at a log index of the home group: a snapshot if `since` is 0, otherwise the delta from that index. */
+export type StoredMetadata = {
+  readonly since: number
+  readonly index: number
+  readonly records: readonly MetadataRecord[]
+}
 
-const STORED = format('the metadata of a data server', 1, record<StoredMetadata>({ index: count, records }))
+const STORED = format(
+  'the metadata of a data server',
+  1,
+  record<StoredMetadata>({ since: count, index: count, records }),
+)
 
 export const encodeStoredMetadata = (stored: StoredMetadata): Uint8Array => STORED.encode(stored)
 export const decodeStoredMetadata = (encoded: Uint8Array): Result<StoredMetadata> => STORED.decode(encoded)

@@ -53,7 +53,6 @@ export function replicaInterface(replica: ReplicaState): Replica {
       return () => void replica.jobListeners.delete(listener)
     },
     metadataSince: applier.metadataSince,
-    hasMetadataSince: applier.hasMetadataSince,
     timeMs: () => timeOf(replica),
     watches: applier.watches,
     whenWhole: (callback) => applier.whenWhole(callback),

@@ -9,9 +9,10 @@
  * replicas. Source: Raft dissertation (Ongaro 2014), chapters 3 to 6; etcd's raft `Ready` loop.
  */
 export type { Membership, MemberView } from './members/members.ts'
-export { createMembers, memberMessage } from './members/members.ts'
+export { createMembers, memberMessage, memberWithId } from './members/members.ts'
 export { isMisplacedWrite, loadBounds, checkReadInShard, checkShardOpen } from './spaces/shard-bounds.ts'
-export { type MetadataView, metadataIn, openMetadataView } from './metadata-journal.ts'
+export { metadataIn } from './metadata-journal.ts'
+export { createMetadataDecoder, type MetadataView, serversConcerned } from './metadata-view.ts'
 export { encodePosition, positionKey } from './metadata-records.ts'
 export { openCatalogue } from './spaces/catalogue.ts'
 export { type SplitStep, nextSplitSteps } from './spaces/split-steps.ts'

@@ -36,18 +36,18 @@ test('a delta has the metadata written or deleted since, and nothing else', () =
   writer.remove(user('a'))
   assert.ok(journal.isDirty() && journal.commit(13))
   const deleted = { key: user('a'), value: undefined }
-  assert.deepEqual(journal.since(10, 14).records, [{ key: user('b'), value: utf8('1') }, deleted])
+  assert.deepEqual(journal.since(10, 14).records, [deleted, { key: user('b'), value: utf8('1') }])
   assert.deepEqual(journal.since(11, 14), { index: 14, isSnapshot: false, records: [deleted] })
-  assert.deepEqual([journal.since(13, 14).records, journal.hasSince(13), journal.hasSince(12)], [[], false, true])
+  assert.deepEqual(journal.since(13, 14).records, [])
 })
 
 test('an index from before what the journal remembers gets a snapshot', () => {
   const { journal, writer } = open(10)
   assert.deepEqual([journal.since(9, 10).isSnapshot, journal.since(10, 10).isSnapshot], [true, false])
-  for (let n = 1; n <= 10_001; n++) {
+  for (let n = 1; n <= 20_001; n++) {
     writer.put(user(`${n}`), EMPTY)
     journal.commit(10 + n)
   }
-  assert.equal(journal.since(10, 10_011).isSnapshot, true)
-  assert.equal(journal.since(11, 10_011).records.length, 10_000)
+  assert.equal(journal.since(10_010, 20_011).isSnapshot, true)
+  assert.equal(journal.since(10_011, 20_011).records.length, 10_000)
 })

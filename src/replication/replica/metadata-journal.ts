@@ -2,33 +2,24 @@
  * The part of the home group's state that data servers follow: configuration, members, catalogue, users, and the
  * progress of a migration or restore. The journal remembers which of these records recent entries wrote, so that a data server gets a delta instead of a snapshot.
  */
-import type { Failure, SpaceId } from '../../platform/base/index.ts'
-import { EMPTY, invariant, latin1 } from '../../platform/base/index.ts'
+import type { SpaceId } from '../../platform/base/index.ts'
+import { EMPTY, latin1 } from '../../platform/base/index.ts'
 import type { EngineReader, EngineWriter } from '../../storage/engine/index.ts'
-import type { Config } from '../../raft/index.ts'
-import type { ClusterRestore, FollowRecord, MetadataRecord } from '../../protocol/wire/index.ts'
-import type { Auth } from './auth/auth.ts'
-import { openAuth } from './auth/auth.ts'
-import { checkClientsAllowed, loadFollow } from './etcd-mirror.ts'
-import type { Membership } from './members/members.ts'
-import { createMembers } from './members/members.ts'
+import type { MetadataRecord } from '../../protocol/wire/index.ts'
 import type { RecordKind } from './metadata-records.ts'
-import { kindOfRecord, readPosition, recordEnd, recordKey } from './metadata-records.ts'
-import type { Catalogue } from './spaces/catalogue.ts'
-import { openCatalogue } from './spaces/catalogue.ts'
-import { loadRestore, restoreRefusal } from './spaces/restoring.ts'
+import { kindOfRecord, recordEnd, recordKey } from './metadata-records.ts'
 import type { MetadataUpdate } from './types.ts'
 
-/** Keys that the journal remembers. A data server that has missed more gets a snapshot. */
-const MAX_KEYS = 10_000
+/** Writes that the journal remembers at least. A data server that has missed more gets a snapshot. */
+const KEPT_WRITES = 10_000
 
 /** The record types of each part of the metadata, in key order. */
-const PARTS = {
+export const PARTS: Readonly<Record<'members' | 'progress' | 'catalogue' | 'auth', readonly RecordKind[]>> = {
   members: ['position', 'member', 'memberRemoved'],
   progress: ['follow', 'restore'],
   catalogue: ['space', 'lastSpace', 'drained', 'spaceRoot', 'spaceRight', 'userNumber', 'lastUser', 'spaceReserved'],
   auth: ['auth', 'authUser', 'authRole'],
-} as const satisfies Record<string, readonly RecordKind[]>
+}
 const KINDS: ReadonlySet<RecordKind | undefined> = new Set(Object.values(PARTS).flat())
 
 export interface MetadataJournal {
@@ -38,8 +29,6 @@ export interface MetadataJournal {
   commit(index: number): boolean
   /** Whether keys were noted and not committed: the metadata is then between two indexes. */
   isDirty(): boolean
-  /** Whether the update from `since` has any records. */
-  hasSince(since: number): boolean
   /**
    * The update from `since` to the applied index. It has the current value of every key written in between, so it is
    * equally valid for metadata at any later index up to the applied one.
@@ -49,12 +38,11 @@ export interface MetadataJournal {
 
 /** Starts a journal at the applied index `firstIndex`. */
 export function createMetadataJournal(engine: EngineReader, space: SpaceId, firstIndex: number): MetadataJournal {
-  /** The last index at which each key was written, oldest first. */
-  const written = new Map<string, { readonly key: Uint8Array; readonly index: number }>()
+  /** Oldest first. */
+  const written: { readonly key: Uint8Array; readonly index: number }[] = []
   let noted: Uint8Array[] = []
   /** All keys written after this index are in `written`. */
   let floor = firstIndex
-  let lastIndex = firstIndex
   const note = (key: Uint8Array): void => {
     if (KINDS.has(kindOfRecord(key))) noted.push(key)
   }
@@ -73,26 +61,22 @@ export function createMetadataJournal(engine: EngineReader, space: SpaceId, firs
     }),
     commit(index) {
       if (noted.length === 0) return false
-      for (const key of noted) {
-        const name = latin1(key)
-        written.delete(name)
-        written.set(name, { key, index })
-      }
+      for (const key of noted) written.push({ key, index })
       noted = []
-      lastIndex = index
-      for (const [name, oldest] of written) {
-        if (written.size <= MAX_KEYS) break
-        written.delete(name)
-        floor = oldest.index
-      }
+      if (written.length > 2 * KEPT_WRITES)
+        floor = written.splice(0, written.length - KEPT_WRITES).at(-1)?.index ?? floor
       return true
     },
     isDirty: () => noted.length > 0,
-    hasSince: (since) => since < lastIndex,
     since(since, index) {
       if (since < floor) return { index, isSnapshot: true, records: metadataIn(engine, space) }
-      const changed = since >= lastIndex ? [] : Array.from(written.values()).filter((one) => one.index > since)
-      return { index, isSnapshot: false, records: changed.map(({ key }) => ({ key, value: engine.get(key) })) }
+      const first = written.findLastIndex((one) => one.index <= since) + 1
+      const keys = new Map(written.slice(first).map(({ key }) => [latin1(key), key]))
+      return {
+        index,
+        isSnapshot: false,
+        records: Array.from(keys.values(), (key) => ({ key, value: engine.get(key) })),
+      }
     },
   }
 }
@@ -106,53 +90,4 @@ export function metadataIn(reader: EngineReader, space: SpaceId): readonly Metad
     cursor.close()
   }
   return records
-}
-
-/** Decoded metadata. Read-only: a change creates a new view. */
-export type MetadataView = {
-  readonly config: Config
-  readonly membership: Membership
-  readonly catalogue: Omit<Catalogue, 'apply' | 'forgetUser'>
-  readonly auth: Auth
-  readonly progress: {
-    refusalOfClients(): Failure | undefined
-    following(): FollowRecord | undefined
-    clusterRestore(): ClusterRestore | undefined
-  }
-}
-
-/** Decodes the metadata in `reader`. Parts without a `changed` key are taken over from the earlier view. */
-export function openMetadataView(
-  reader: EngineReader,
-  space: SpaceId,
-  earlier?: { readonly view: MetadataView; readonly changed: readonly Uint8Array[] },
-): MetadataView {
-  const kinds = new Set(earlier?.changed.map(kindOfRecord))
-  const kept = (part: keyof typeof PARTS): MetadataView | undefined =>
-    PARTS[part].some((kind) => kinds.has(kind)) ? undefined : earlier?.view
-  const { config, membership } = kept('members') ?? membersIn(reader, space)
-  return {
-    config,
-    membership,
-    catalogue: kept('catalogue')?.catalogue ?? openCatalogue(reader, space),
-    auth: kept('auth')?.auth ?? openAuth(reader, space),
-    progress: kept('progress')?.progress ?? progressIn(reader, space),
-  }
-}
-
-function progressIn(reader: EngineReader, space: SpaceId): MetadataView['progress'] {
-  const [follow, restore] = [loadFollow(reader, space), loadRestore(reader, { space })]
-  return {
-    refusalOfClients: () => checkClientsAllowed(follow) ?? restoreRefusal(restore),
-    following: () => follow,
-    clusterRestore: () => restore?.cluster,
-  }
-}
-
-function membersIn(reader: EngineReader, space: SpaceId): Pick<MetadataView, 'config' | 'membership'> {
-  const position = readPosition(reader, space)
-  invariant(position !== undefined, 'metadata-has-position')
-  const members = createMembers(space)
-  members.load(reader, position.config)
-  return { config: position.config, membership: members.membership }
 }

@@ -283,8 +283,6 @@ export interface Replica {
   onJobs(listener: () => void): () => void
   /** Calls back with the records that bring metadata at the index `since` to the applied index. Never after `close`. */
   metadataSince(since: number, done: (update: MetadataUpdate) => void): void
-  /** Whether that update may have any records. */
-  hasMetadataSince(since: number): boolean
   /** The cluster's time as this server knows it, or 0 if there is none yet. */
   timeMs(): number
   /** Delivers every applied change to watchers, including changes that arrived in a snapshot. */

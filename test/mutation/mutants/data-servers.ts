@@ -3,6 +3,8 @@ import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
 const STORE = 'src/cluster/member/metadata/metadata-store.ts'
 const DATA_SERVER = 'src/cluster/member/metadata/data-server.ts'
+const ENTRIES = 'src/replication/replica/members/member-entries.ts'
+const ENTRIES_TEST = 'src/replication/replica/members/member-entries.test.ts'
 const scenario = 'data-servers'
 const file = 'src/cluster/member/metadata/data-servers.test.ts'
 
@@ -68,17 +70,19 @@ export const DATA_SERVER_MUTANTS: readonly Mutant[] = [
     test: { file, name: 'a data server without metadata serves no client until a home server has fed it' },
   },
   {
-    name: 'data-server-leaves-with-replicas',
-    mistake: 'the leader removes a replaced member that still has replicas',
-    edits: [
-      {
-        file: 'src/replication/replica/members/member-changes.ts',
-        text: '    !context.isSpaceGroup &&\n    (applier.catalogue',
-        replacement:
-          "    !context.isSpaceGroup &&\n    applier.members.records.get(server)?.kind !== 'data' &&\n    (applier.catalogue",
-      },
-    ],
-    test: { file, name: 'a data server leaves, or is replaced, only after its replicas have moved' },
+    name: 'removal-not-judged-when-applied',
+    mistake: 'a data server is removed although an entry before its removal gave it a replica',
+    edits: [{ file: ENTRIES, text: 'spacesOn(catalogue.spaces, id).length > 0', replacement: 'id < 0n' }],
+    test: {
+      file: ENTRIES_TEST,
+      name: 'a removal fails if the server is open, has a replica or has become a home server',
+    },
+  },
+  {
+    name: 'late-publish-applied',
+    mistake: 'what an earlier incarnation published replaces newer addresses',
+    edits: [{ file: ENTRIES, text: '< (record.incarnation ?? 0n)', replacement: '< 0n' }],
+    test: { file: ENTRIES_TEST, name: 'an earlier incarnation and another instance cannot change a record' },
   },
   {
     name: 'former-partner-kept',

@@ -168,8 +168,8 @@ export const LAB_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replication/replica/members/members.ts',
-        text: "scan(reader, space, 'memberRemoved')) removed.add(id)",
-        replacement: "scan(reader, space, 'memberRemoved')) if (id < 0n) removed.add(id)",
+        text: "'memberRemoved'), ({ id }) => id))",
+        replacement: "'memberRemoved'), ({ id }) => id).filter((id) => id < 0n))",
       },
     ],
     scenario: 'returned',

@@ -128,9 +128,8 @@ export const RARE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replication/replica/members/member-rules.ts',
-        text: "case 'update':\n      return checkPeerUrls(change.peerUrls, id, known, health.config) ?? ok(same)",
-        replacement:
-          "case 'update':\n      return checkPeerUrls(change.peerUrls, id, known, health.config) ?? ok(afterPromotion(id, record, health.config))",
+        text: "case 'update':\n      return unlessTaken(change.peerUrls, id)",
+        replacement: "case 'update':\n      return ok(afterPromotion(id, record, health.config))",
       },
     ],
     test: {
@@ -144,8 +143,9 @@ export const RARE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replication/replica/members/members.ts',
-        text: 'if (records.get(id) !== record) writer',
-        replacement: "if (records.get(id) !== record && change?.type !== 'update') writer",
+        text: 'else if (written.has(id)) this.#put',
+        replacement:
+          "else if (change?.type === 'update' && written.has(id)) this.#set(id, record)\n else if (written.has(id)) this.#put",
       },
     ],
     test: {

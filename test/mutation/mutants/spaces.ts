@@ -41,9 +41,9 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: CHANGES,
-        text: 'copies.some((copy) => copy.server === server))',
+        text: 'server).length > 0',
         replacement:
-          'copies.some((copy) => copy.server === server) && copies.filter((copy) => copy.server !== server && healthOf(raft.status()).isActive(copy.server)).length <= copies.length / 2)',
+          'server).some(({ copies }) => copies.filter((copy) => copy.server !== server && healthOf(raft.status()).isActive(copy.server)).length <= copies.length / 2)',
       },
     ],
     test: { ...LEAVING, name: 'a space whose replicas move during a server replacement keeps its quorum' },
@@ -260,8 +260,8 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/member/members/feature-levels.ts',
-        text: 'heard.get(member) ?? identity.current.peerLevels.get(member)',
-        replacement: 'heard.get(member)',
+        text: 'reported(member) ?? identity.current.peerLevels.get(member)',
+        replacement: 'reported(member)',
       },
     ],
     test: {

@@ -157,7 +157,7 @@ test('a peer’s version is the last reported one, or else derived from its feat
     home: () => undefined,
     requestTimeoutMs: 1,
     nowMs: () => 0,
-    links: { requireProtocol: () => undefined },
+    links: { requireProtocol: () => undefined, isUp: () => false },
     identity: { current, change: () => undefined },
   })
   assert.equal(levels.versionOf(memberId(8n)), undefined)

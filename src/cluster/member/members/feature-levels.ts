@@ -18,6 +18,7 @@ import {
 import type { Links, LinksOptions } from '../../../replication/transport/index.ts'
 import type { IdentityStore } from './identity-store.ts'
 import type { GroupLevels, Membership } from '../../../replication/replica/index.ts'
+import { memberWithId } from '../../../replication/replica/index.ts'
 import type { Metadata } from '../metadata/metadata.ts'
 import { encodeMemberChange } from '../../../protocol/wire/index.ts'
 
@@ -45,7 +46,7 @@ export interface Levels {
 
 export type LevelsContext = {
   readonly self: MemberId
-  readonly links: Pick<Links, 'requireProtocol'>
+  readonly links: Pick<Links, 'requireProtocol' | 'isUp'>
   readonly identity: Pick<IdentityStore, 'current' | 'change'>
   readonly home: () => Metadata | undefined
   readonly requestTimeoutMs: number
@@ -68,13 +69,25 @@ export function createLevels({ self, links, identity, home, requestTimeoutMs, no
   /** Callbacks waiting for an in-flight proposal to raise the cluster feature level, keyed by target level. */
   const raising = new Map<number, (() => void)[]>()
 
+  const recordOf = (member: MemberId) => {
+    const membership = home()?.status().membership
+    return membership && memberWithId(membership, member)
+  }
+  /** A data server may have been upgraded since its last link to this server, so its record counts unless one is up. */
+  const reported = (member: MemberId): number | undefined => {
+    const { kind, level } = recordOf(member) ?? {}
+    return kind === 'data' && !links.isUp(member, 'control')
+      ? (level ?? heard.get(member))
+      : (heard.get(member) ?? level)
+  }
+
   /** The members that reported a feature level below `level`. */
   const behind = ({ members }: Membership, level: number): Parameters<typeof needsUpgrade>[1] =>
     members
-      .filter(({ id }) => id !== self && (heard.get(id) ?? level) < level)
+      .filter(({ id }) => id !== self && (reported(id) ?? level) < level)
       .map(({ id, name, leaves }) => ({
         name: name || id.toString(16),
-        level: heard.get(id),
+        level: reported(id),
         version: versions.get(id),
         leavesAs: leaves ? id.toString(16) : undefined,
       }))
@@ -84,7 +97,7 @@ export function createLevels({ self, links, identity, home, requestTimeoutMs, no
    * every feature.
    */
   const lastReportedLevel = (member: MemberId): number | undefined =>
-    heard.get(member) ?? identity.current.peerLevels.get(member)
+    reported(member) ?? identity.current.peerLevels.get(member)
 
   const current = (): number => home()?.status().membership.level ?? identity.current.level
 
@@ -94,7 +107,7 @@ export function createLevels({ self, links, identity, home, requestTimeoutMs, no
     },
     get common() {
       const others = (home()?.status().membership.members ?? []).filter(({ id }) => id !== self)
-      return Math.max(current(), Math.min(MAX_SUPPORTED_LEVEL, ...others.map(({ id }) => heard.get(id) ?? 0)))
+      return Math.max(current(), Math.min(MAX_SUPPORTED_LEVEL, ...others.map(({ id }) => reported(id) ?? 0)))
     },
     need(name, deadlineMs, done) {
       const level = LEVELS[name]
@@ -141,7 +154,7 @@ export function createLevels({ self, links, identity, home, requestTimeoutMs, no
       heard.set(member, level)
       // Forget the peer's version on each handshake: it may have been downgraded to a release that does not report one.
       versions.delete(member)
-      if (identity.current.peerLevels.get(member) === level) return
+      if (identity.current.peerLevels.get(member) === level || recordOf(member)?.kind === 'data') return
       // Persist the peer's feature level, best effort: if the save fails (logged), the peer must report it again after
       // a restart.
       identity.change({ peerLevels: new Map([...identity.current.peerLevels, [member, level]]) }, () => undefined)
@@ -153,7 +166,7 @@ export function createLevels({ self, links, identity, home, requestTimeoutMs, no
     },
     ofGroup: (group) => ({
       of: lastReportedLevel,
-      hasSaid: (member) => heard.has(member),
+      hasSaid: (member) => reported(member) !== undefined,
       inForce(level) {
         inForce.set(group, level)
         const highest = Math.max(...inForce.values())

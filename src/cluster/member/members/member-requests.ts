@@ -104,5 +104,7 @@ function changeOf({ world, settings, levels }: MemberState, ask: MemberChangeReq
   const drawn = new DataView(random.buffer, random.byteOffset).getBigUint64(0)
   const id = memberId(drawn === 0n ? 1n : drawn)
   const mayBeData = ask.isJoin && !ask.isLearner && ask.replaces === undefined && levels.current >= LEVELS.dataServers
-  return mayBeData ? { type: 'join', id, peerUrls: ask.peerUrls, voters: settings.voters } : { ...ask, id }
+  return mayBeData
+    ? { type: 'join', id, name: ask.name, peerUrls: ask.peerUrls, voters: settings.voters }
+    : { ...ask, id }
 }

@@ -1,11 +1,12 @@
 /**
  * Publishes this server's name, addresses and instance id to the membership after it joins, and after a restart that
  * changed them. Addresses set by an operator are kept. An address change stays flagged on disk until published, so it
- * survives a crash.
+ * survives a crash. In a cluster with data servers, zone, machine and supported feature level are published too.
  */
 import type { MemberId } from '../../../platform/base/index.ts'
-import { equalBytes, ok } from '../../../platform/base/index.ts'
+import { equalBytes, MAX_SUPPORTED_LEVEL, ok } from '../../../platform/base/index.ts'
 import type { MemberView } from '../../../replication/replica/index.ts'
+import type { ServerSite } from '../../../protocol/wire/index.ts'
 import { encodeMemberChange } from '../../../protocol/wire/index.ts'
 import type { StepDone, Task, Tasks } from '../../../platform/tasks/index.ts'
 import { UNTIL_WOKEN } from '../../../platform/tasks/index.ts'
@@ -21,6 +22,8 @@ export type MemberAttributes = {
   readonly peerUrl: string
   readonly clientUrls: readonly string[]
   readonly instance: Uint8Array
+  readonly incarnation: bigint
+  readonly site: ServerSite
   /** Whether the cluster may still have an earlier address of this server. */
   readonly hasMoved: boolean
 }
@@ -31,7 +34,7 @@ export type PublishingContext = {
   readonly card: MemberAttributes
   /** Returns this server's entry in the membership. */
   readonly own: () => MemberView | undefined
-  readonly home: () => Pick<Metadata, 'propose'> | undefined
+  readonly home: () => Pick<Metadata, 'propose' | 'status'> | undefined
   readonly requestTimeoutMs: number
   /** Called once the membership has this server's new address. */
   readonly onAddressKnown: () => void
@@ -48,7 +51,10 @@ export function publishAttributes(context: PublishingContext): Task {
   const wanted = (): Uint8Array | undefined => {
     const entry = own()
     if (entry === undefined || entry.role === 'leaving') return undefined
-    const { id, name, peerUrl, clientUrls, instance } = card
+    const { id, name, peerUrl, clientUrls, instance, incarnation, site } = card
+    const members = home()?.status().membership.members ?? []
+    const needsDetails = entry.incarnation !== undefined || members.some(({ kind }) => kind !== undefined)
+    const hasDetails = entry.zone === site.zone && entry.machine === site.machine && entry.level === MAX_SUPPORTED_LEVEL
     // A server whose address changed always publishes it: after a restart, its local membership may lack the last
     // published address.
     const tellsPeers = entry.peerUrls.length === 0 || hasMoved
@@ -57,10 +63,12 @@ export function publishAttributes(context: PublishingContext): Task {
       entry.clientUrls.join() === clientUrls.join() &&
       entry.instance !== undefined &&
       equalBytes(entry.instance, instance)
-    if (isSame && !tellsPeers) return undefined
+    if (isSame && !tellsPeers && (hasDetails || !needsDetails)) return undefined
     const known = entry.peerUrls.includes(peerUrl) ? entry.peerUrls : [peerUrl]
     const peerUrls = tellsPeers ? known : []
-    return encodeMemberChange({ type: 'publish', id, name, peerUrls, clientUrls, instance })
+    const published = { id, name, peerUrls, clientUrls, instance }
+    if (!needsDetails) return encodeMemberChange({ type: 'publish', ...published })
+    return encodeMemberChange({ type: 'advertise', ...published, incarnation, ...site, level: MAX_SUPPORTED_LEVEL })
   }
 
   const step = (ended: StepDone): void => {

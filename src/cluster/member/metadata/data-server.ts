@@ -21,7 +21,7 @@ import type { MetadataStore } from './metadata-store.ts'
 import { createMetadataStore } from './metadata-store.ts'
 import type { DataServer, Metadata, MetadataStatus } from './metadata.ts'
 
-/** How long a server without metadata waits for a home server before its start fails. */
+/** How long a server without metadata waits for a home server before it warns. */
 const FIRST_METADATA_MS = 30_000
 /** Stands for the feed in `Levels.ofGroup`, so that a new home replica at level 0 does not lower the server's level. */
 const FEED_GROUP = groupId(0)
@@ -91,15 +91,19 @@ export function createDataServer(member: MemberState): DataServer {
   }
 }
 
-function awaitMetadata(state: State, untilMs: number, done: Done<void>): void {
-  const { world, settings, isLeaving } = state.member
+/** The server is a member by now, so it waits however long the cluster is busy or without a leader. */
+function awaitMetadata(state: State, warnAtMs: number, done: Done<void>): void {
+  const { world, settings, isLeaving, onEvent } = state.member
   if (state.store.view !== undefined) return done(ok())
   if (isLeaving) return done(err(failure('member-removed', 'this server was removed before it had any metadata')))
-  if (world.clock.monotonicMs() >= untilMs)
-    return done(
-      err(failure('no-leader', 'this data server has no metadata yet, and reaches no home server with a leader')),
-    )
-  return void world.clock.setTimer(settings.heartbeatIntervalMs / 4, () => awaitMetadata(state, untilMs, done))
+  const isLate = world.clock.monotonicMs() >= warnAtMs
+  if (isLate) {
+    const message = 'this data server has no metadata yet, and keeps waiting for a home server with a leader'
+    world.diagnostics.log('warn', 'no-metadata-yet', { message })
+    onEvent({ type: 'warning', message })
+  }
+  const again = (): void => awaitMetadata(state, isLate ? Number.POSITIVE_INFINITY : warnAtMs, done)
+  return void world.clock.setTimer(settings.heartbeatIntervalMs / 4, again)
 }
 
 function viewOf({ store: { view } }: State): MetadataView {

@@ -64,6 +64,33 @@ clusterTest(
   },
 )
 
+clusterTest('a server joins while a voter is down, and is promoted', {}, async (it) => {
+  const leader = await it.leader()
+  await it.simulation.sleep(2_000)
+  it.cluster.servers.find((server) => server !== leader)?.crash()
+  await it.simulation.sleep(2_000)
+  const joined = it.cluster.join('N1')
+  await it.until('it votes', () => votes(joined))
+  assert.equal(it.count('became-home-server'), 1)
+})
+
+clusterTest('a server that joins waits however long the cluster has no leader', THREE_AND_TWO, async (it) => {
+  const { home, data } = await started(it)
+  for (const server of [...home, data[0]]) server.crash({ keepWrites: true, silent: false })
+  data[0].process.restart()
+  data[0].process.world.disk.remove('data/metadata', () => undefined)
+  await it.simulation.sleep(3_000)
+  data[0].crash({ keepWrites: true, silent: false })
+  data[0].start()
+  await it.simulation.sleep(35_000)
+  home[0]?.start()
+  const joined = it.cluster.join('N1')
+  await it.simulation.sleep(35_000)
+  assert.deepEqual([joined.up, data[0].up, it.count('no-metadata-yet')], [true, true, 1])
+  for (const server of home) server.start()
+  await it.until('both serve', () => isData(joined) && isData(data[0]))
+})
+
 clusterTest('a write to default reaches no data server', THREE_AND_TWO, async (it) => {
   const { home, data } = await started(it)
   await it.simulation.sleep(1_000)

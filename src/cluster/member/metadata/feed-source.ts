@@ -1,10 +1,13 @@
 /**
  * The home server's side of the metadata feed. Every reply brings the data server's metadata to this replica's applied
  * index. Only applied state is sent, so any home server can feed, and nothing is ever taken back.
+ *
+ * A poll is held for an election timeout, so changes are batched, unless one concerns the data server.
  */
 import type { Failure, MemberId, Result } from '../../../platform/base/index.ts'
 import { EMPTY, failure, LEVELS, ok } from '../../../platform/base/index.ts'
 import type { Answer, MetadataUpdate, Replica } from '../../../replication/replica/index.ts'
+import { serversConcerned } from '../../../replication/replica/index.ts'
 import type { MetadataRecord, MetadataRequest } from '../../../protocol/wire/index.ts'
 import type { Timer, World } from '../../../platform/world/index.ts'
 import type { ServerTransport } from '../groups/transport.ts'
@@ -19,8 +22,10 @@ const NO_REPLICA = failure('no-leader', 'the server that was asked has no curren
 
 export interface FeedSource {
   onRequest(from: MemberId, request: MetadataRequest): void
-  /** Answers the waiting long polls. Call it when the metadata or the leader has changed. */
-  changed(): void
+  /** Answers all waiting polls. */
+  onLeader(): void
+  /** Answers the polls of the servers that the change concerns. */
+  onMetadata(): void
   close(): void
 }
 
@@ -38,6 +43,11 @@ export function createFeedSource({ world, settings, transport, home }: FeedSourc
   /** When the last successful ReadIndex barrier began. */
   let confirmedMs = Number.NEGATIVE_INFINITY
   let isRenewing = false
+  /** The index up to which changes have been examined. Undefined before the first poll. */
+  let examined: number | undefined
+  /** The index of the last change that concerned all servers, and of later ones that concerned single servers. */
+  let urgentForAll = 0
+  const urgentFor = new Map<MemberId, number>()
 
   const confirm = (replica: Replica, done: (result: Result<void>) => void): void => {
     const startMs = nowMs()
@@ -70,6 +80,17 @@ export function createFeedSource({ world, settings, transport, home }: FeedSourc
     reply(to, held.request)
   }
 
+  const examine = (replica: Replica): void =>
+    replica.metadataSince(examined ?? replica.status().appliedIndex, (update) => {
+      const servers = examined === undefined ? 'all' : serversConcerned(update)
+      examined = update.index
+      if (servers === 'all') {
+        urgentForAll = update.index
+        urgentFor.clear()
+      } else for (const server of servers) urgentFor.set(server, update.index)
+      for (const to of servers === 'all' ? Array.from(polls.keys()) : servers) release(to)
+    })
+
   const poll = (replica: Replica, from: MemberId, request: MetadataRequest): void => {
     if (!isRenewing && nowMs() - confirmedMs >= electionTimeoutMs) {
       isRenewing = true
@@ -77,7 +98,9 @@ export function createFeedSource({ world, settings, transport, home }: FeedSourc
     }
     polls.get(from)?.timer.cancel()
     polls.set(from, { request, timer: world.clock.setTimer(electionTimeoutMs, () => release(from)) })
-    if (replica.hasMetadataSince(request.since) || replica.status().leader === undefined) release(from)
+    if (examined === undefined) examine(replica)
+    else if (request.since < (urgentFor.get(from) ?? urgentForAll) || replica.status().leader === undefined)
+      release(from)
   }
 
   return {
@@ -99,7 +122,11 @@ export function createFeedSource({ world, settings, transport, home }: FeedSourc
       const deadlineMs = nowMs() + Math.min(timeoutMs, requestTimeoutMs)
       return replica.propose({ kind, bytes, session, deadlineMs }, (result) => reply(from, request, result))
     },
-    changed() {
+    onMetadata() {
+      const replica = home()
+      if (replica !== undefined && examined !== undefined) examine(replica)
+    },
+    onLeader() {
       for (const to of Array.from(polls.keys())) release(to)
     },
     close() {

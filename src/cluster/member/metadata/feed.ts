@@ -5,6 +5,7 @@
 import type { Done, Failure, MemberId, Result, Term } from '../../../platform/base/index.ts'
 import { err, failure, ok, term } from '../../../platform/base/index.ts'
 import type { Answer } from '../../../replication/replica/index.ts'
+import { memberWithId } from '../../../replication/replica/index.ts'
 import type { MetadataPosition, MetadataQuery } from '../../../protocol/wire/index.ts'
 import type { StepDone } from '../../../platform/tasks/index.ts'
 import { UNTIL_WOKEN } from '../../../platform/tasks/index.ts'
@@ -107,16 +108,21 @@ export function createFeed(context: FeedContext): Feed {
   }
 }
 
-/** Voters come first. Mixing in this server's id spreads the data servers over them. */
-function sourcesOf({ self, links, directory, store, source, failed }: FeedState): readonly MemberId[] {
-  const roles = new Map(store.view?.membership.members.map(({ id, role }) => [id, role]))
+/** Voters come first, and among them those in this server's zone. Rendezvous hashing spreads the data servers evenly. */
+function sourcesOf({ self, settings, links, directory, store, source, failed }: FeedState): readonly MemberId[] {
+  const viewOf = (id: MemberId) => store.view && memberWithId(store.view.membership, id)
   const connected = directory.peers.filter((id) => links.isUp(id, 'control'))
-  const home = connected.filter((id) => roles.get(id) !== 'data')
+  const home = connected.filter((id) => viewOf(id)?.role !== 'data')
+  const isNear = (id: MemberId): boolean => viewOf(id)?.zone === settings.site.zone
   const rank = (id: MemberId): number =>
-    id === source ? 0 : (failed.has(id) ? 3 : 1) + (roles.get(id) === 'voter' ? 0 : 1)
+    id === source ? 0 : (failed.has(id) ? 5 : 1) + (viewOf(id)?.role === 'voter' ? 0 : 2) + (isNear(id) ? 0 : 1)
   // If all home servers were replaced while this server was down, their successors may be data servers in its metadata.
-  return (home.length > 0 ? home : connected).sort((a, b) => rank(a) - rank(b) || ((a ^ self) < (b ^ self) ? -1 : 1))
+  return (home.length > 0 ? home : connected).sort((a, b) => rank(a) - rank(b) || weightOf(self, a) - weightOf(self, b))
 }
+
+/** Member ids are random, so a multiplicative hash is enough. */
+const weightOf = (self: MemberId, home: MemberId): number =>
+  Number(BigInt.asUintN(64, (self ^ home) * 0x9e37_79b9_7f4a_7c15n) >> 12n)
 
 function poll(feed: FeedState, ended: StepDone): void {
   // A barrier tests a new source, and is answered as soon as there is a leader again.

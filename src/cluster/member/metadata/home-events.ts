@@ -55,12 +55,12 @@ export function openHomeReplica(
   const environment: GroupEnvironment = {
     observer: options.witness,
     onChange(change) {
-      feedSource.changed()
+      feedSource.onLeader()
       if (!isIgnored()) events.onChange(change)
     },
     onSpaces: () => (isIgnored() ? undefined : events.onSpaces()),
     onMembers: (membership) => (isIgnored() ? undefined : events.onMembers(membership)),
-    onMetadata: feedSource.changed,
+    onMetadata: feedSource.onMetadata,
     mayHaveFiles: (server) => listener().mayHaveFiles(server),
   }
   const group = { group: HOME_GROUP, space: HOME_SPACE, self, incarnation, bootstrap: joined ? undefined : bootstrap }

@@ -1,30 +1,24 @@
 /**
- * A data server's read-only copy of the metadata, kept in one file that is replaced atomically.
+ * A data server's read-only copy of the metadata.
  *
  * Guarantees: (1) the metadata equals the home group's at `index`; (2) it never goes back, not even after a crash, which
  * could otherwise revive a deleted user: a change is durable before it is visible.
  */
-import type { Done, Result } from '../../../platform/base/index.ts'
-import { err, failure, ok, writeU32 } from '../../../platform/base/index.ts'
+import type { Done } from '../../../platform/base/index.ts'
+import { err, failure, ok } from '../../../platform/base/index.ts'
 import type { MetadataUpdate, MetadataView } from '../../../replication/replica/index.ts'
-import { openMetadataView } from '../../../replication/replica/index.ts'
-import type { StoredMetadata } from '../../../protocol/wire/index.ts'
-import { decodeStoredMetadata, encodeStoredMetadata } from '../../../protocol/wire/index.ts'
+import { createMetadataDecoder } from '../../../replication/replica/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import { HOME_SPACE } from '../groups/home-group.ts'
 import type { ServerOptions } from '../types.ts'
+import { openMetadataFiles } from './metadata-files.ts'
 import { EMPTY_TABLE, updateTable } from './record-table.ts'
-
-const FILE = 'metadata'
-/** Several times the largest metadata that the limits on users, permissions and spaces allow. */
-const MAX_FILE_BYTES = 134_217_728
-const CHECKSUM_BYTES = 4
 
 export interface MetadataStore {
   /** The home group's log index of the metadata, or 0 if there is none yet. */
   readonly index: number
   readonly view: MetadataView | undefined
-  /** Reads the file. Without an intact one the store stays empty, and the feed sends a snapshot. */
+  /** Reads the files. If one is damaged the store stays empty, and the feed sends a snapshot. */
   load(done: Done<void>): void
   /**
    * Applies an update that was requested at an index not above the present one. On success the metadata is at least as
@@ -33,7 +27,7 @@ export interface MetadataStore {
   apply(update: MetadataUpdate, done: Done<void>): void
   /** Applies nothing more, and calls back once no write is in progress. */
   close(done: () => void): void
-  /** Deletes the file of a closed store. */
+  /** Deletes the files of a closed store. */
   remove(done: () => void): void
 }
 
@@ -42,7 +36,8 @@ export function createMetadataStore(
   { dataDirectory, metadataWitness }: Pick<ServerOptions, 'dataDirectory' | 'metadataWitness'>,
   onChange: (before: MetadataView | undefined) => void,
 ): MetadataStore {
-  const path = `${dataDirectory}/${FILE}`
+  const files = openMetadataFiles(world, dataDirectory)
+  const decode = createMetadataDecoder(HOME_SPACE)
   let table = EMPTY_TABLE
   let index = 0
   let view: MetadataView | undefined
@@ -57,11 +52,14 @@ export function createMetadataStore(
     if (update.index <= index) return done(ok())
     const next = updateTable(table, update)
     const before = view
-    const after = openMetadataView(next.table, HOME_SPACE, before && { view: before, changed: next.changed })
     const adopt = (): void => {
       ;({ table } = next)
       ;({ index } = update)
-      view = after
+      if (next.changed.length > 0)
+        view = decode(
+          table,
+          next.changed.map(({ key }) => key),
+        )
       metadataWitness?.(index, table)
       if (next.changed.length > 0) onChange(before)
     }
@@ -70,7 +68,7 @@ export function createMetadataStore(
       return done(ok())
     }
     waiting = []
-    return world.disk.replace(path, encodeFile(world, { index: update.index, records: next.table.rows }), (saved) => {
+    return files.save(update.index, { changed: next.changed, all: next.table.rows }, (saved) => {
       const queued = waiting ?? []
       waiting = undefined
       if (saved.ok && !isClosed) adopt()
@@ -87,12 +85,13 @@ export function createMetadataStore(
       return view
     },
     load: (done) =>
-      world.disk.readWhole(path, MAX_FILE_BYTES, (read) => {
-        if (!read.ok) return done(read.error.code === 'not-found' ? ok() : read)
-        const stored = decodeFile(world, read.value)
-        if (stored.ok) return apply({ ...stored.value, isSnapshot: true }, done, true)
-        world.diagnostics.log('warn', 'metadata-damaged', { path, message: stored.error.message })
-        return done(ok())
+      files.load((stored) => {
+        if (!stored.ok) return done(stored)
+        const last = stored.value.at(-1)
+        if (last === undefined) return done(ok())
+        // Listeners must not see the snapshot without the delta.
+        const { rows } = stored.value.reduce((merged, update) => updateTable(merged, update).table, EMPTY_TABLE)
+        return apply({ index: last.index, isSnapshot: true, records: rows }, done, true)
       }),
     apply: (update, done) => apply(update, done),
     close(done) {
@@ -100,23 +99,6 @@ export function createMetadataStore(
       if (waiting === undefined) done()
       else waiting.push(done)
     },
-    remove: (done) => world.disk.remove(path, done),
+    remove: files.remove,
   }
-}
-
-function checksumOf(world: World, bytes: Uint8Array): Uint8Array {
-  const checksum = new Uint8Array(CHECKSUM_BYTES)
-  writeU32(checksum, 0, world.checksum(bytes))
-  return checksum
-}
-
-function encodeFile(world: World, stored: StoredMetadata): readonly Uint8Array[] {
-  const bytes = encodeStoredMetadata(stored)
-  return [checksumOf(world, bytes), bytes]
-}
-
-function decodeFile(world: World, file: Uint8Array): Result<StoredMetadata> {
-  const bytes = file.subarray(CHECKSUM_BYTES)
-  const isIntact = checksumOf(world, bytes).every((byte, at) => byte === file[at])
-  return isIntact ? decodeStoredMetadata(bytes) : err(failure('protocol-error', 'its checksum is wrong'))
 }

@@ -1,5 +1,5 @@
 /** An immutable, sorted table of records in memory, readable like a storage engine. */
-import { compareBytes, EMPTY, equalBytes, invariant, latin1 } from '../../../platform/base/index.ts'
+import { compareBytes, EMPTY, equalBytes, invariant } from '../../../platform/base/index.ts'
 import type { EngineReader } from '../../../storage/engine/index.ts'
 import type { MetadataRecord } from '../../../protocol/wire/index.ts'
 
@@ -9,35 +9,45 @@ export type RecordTable = EngineReader & { readonly rows: readonly Row[] }
 
 export const EMPTY_TABLE: RecordTable = tableOf([])
 
-/** Applies a delta, or replaces all rows with a snapshot's. Returns the new table and the keys that differ in it. */
+/** Applies a delta, or replaces all rows with a snapshot's. Returns the new table and the records that differ in it. */
 export function updateTable(
   table: RecordTable,
   { isSnapshot, records }: { readonly isSnapshot: boolean; readonly records: readonly MetadataRecord[] },
-): { readonly table: RecordTable; readonly changed: readonly Uint8Array[] } {
-  if (!isSnapshot && records.length === 0) return { table, changed: [] }
-  const given = new Set(records.map(({ key }) => latin1(key)))
-  const others = table.rows.filter(({ key }) => !given.has(latin1(key)))
-  const written = records.flatMap(({ key, value }) => (value === undefined ? [] : [{ key, value }]))
-  const differs = ({ key, value }: MetadataRecord): boolean => {
+): { readonly table: RecordTable; readonly changed: readonly MetadataRecord[] } {
+  const changed = records.filter(({ key, value }) => {
     const before = table.get(key)
     return before === undefined || value === undefined ? before !== value : !equalBytes(before, value)
+  })
+  if (isSnapshot) {
+    const next = tableOf(records.filter(isRow).sort((a, b) => compareBytes(a.key, b.key)))
+    const deleted = table.rows.filter(({ key }) => next.get(key) === undefined)
+    return { table: next, changed: [...changed, ...deleted.map(({ key }) => ({ key, value: undefined }))] }
   }
-  const rows = (isSnapshot ? written : [...others, ...written]).sort((a, b) => compareBytes(a.key, b.key))
-  const changed = [...records.filter(differs), ...(isSnapshot ? others : [])].map(({ key }) => key)
+  if (changed.length === 0) return { table, changed }
+  const rows = table.rows.slice()
+  for (const record of changed) {
+    const at = positionIn(rows, record.key)
+    const isThere = at < rows.length && equalBytes((rows[at] as Row).key, record.key)
+    rows.splice(at, Number(isThere), ...(isRow(record) ? [record] : []))
+  }
   return { table: tableOf(rows), changed }
 }
 
-function tableOf(rows: readonly Row[]): RecordTable {
-  /** The position of the first row at or after `key`. */
-  const find = (key: Uint8Array): number => {
-    let [low, high] = [0, rows.length]
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if (compareBytes((rows[middle] as Row).key, key) < 0) low = middle + 1
-      else high = middle
-    }
-    return low
+const isRow = (record: MetadataRecord): record is Row => record.value !== undefined
+
+/** The position of the first row at or after `key`. */
+function positionIn(rows: readonly Row[], key: Uint8Array): number {
+  let [low, high] = [0, rows.length]
+  while (low < high) {
+    const middle = (low + high) >>> 1
+    if (compareBytes((rows[middle] as Row).key, key) < 0) low = middle + 1
+    else high = middle
   }
+  return low
+}
+
+function tableOf(rows: readonly Row[]): RecordTable {
+  const find = (key: Uint8Array): number => positionIn(rows, key)
   return {
     rows,
     get(key) {

@@ -15,7 +15,7 @@ import { fileText, isLockFile } from '../../../platform/world/node/index.ts'
 
 export const DEFAULT_PORT = 7701
 export const DEFAULT_SERVERS = 5
-export const MAX_SERVERS = 128
+export const MAX_SERVERS = 1_000
 
 export type ClusterFile = {
   readonly servers: number

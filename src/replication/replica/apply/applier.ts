@@ -117,7 +117,6 @@ export interface Applier {
   whenWhole(callback: () => void): void
   /** See `Replica`. */
   readonly metadataSince: Replica['metadataSince']
-  readonly hasMetadataSince: Replica['hasMetadataSince']
   readonly oldVersions: Pick<VersionGcScheduler, 'whenRemoved'>
   /** Installs a received Raft snapshot. `done` is called once it is durable. */
   restore(staged: EngineRestore, meta: SnapshotMeta, done: () => void): void
@@ -217,7 +216,6 @@ export function createApplier(
     isWhole: () => state.store.isWhole(),
     whenWhole: (callback) => whenWhole(state, callback),
     metadataSince: (since, done) => metadataSince(state, since, done),
-    hasMetadataSince: (since) => state.journal?.hasSince(since) ?? true,
     restore: (staged, meta, done) => restore(state, staged, meta, done),
     close() {
       state.isClosed = true
@@ -381,6 +379,7 @@ function applyEntries(state: ApplierState, entries: readonly Entry[]): void {
   const answers: Answers = []
   const startMs = world.clock.monotonicMs()
   const configBefore = state.position.config
+  const membersBefore = state.members.changes
   const spacesBefore = state.catalogue.spaces
   const { auth } = state
   const authBefore = auth.changes
@@ -415,7 +414,7 @@ function applyEntries(state: ApplierState, entries: readonly Entry[]): void {
   }
   for (const answer of answers) handlers.onAnswer(answer.sequence, answer.result)
   handlers.onApplied(state.appliedIndex)
-  if (batch.config !== configBefore) handlers.onMembers()
+  if (state.members.changes !== membersBefore) handlers.onMembers()
   if (state.catalogue.spaces !== spacesBefore) handlers.onSpaces()
   if (state.auth !== auth || auth.changes !== authBefore) handlers.onAuth()
   if (hasMetadata) handlers.onMetadata()

@@ -22,6 +22,7 @@ import { authorizeWrite } from '../auth/authorization.ts'
 import type { Alarms } from '../maintenance/alarms.ts'
 import type { Auth } from '../auth/auth.ts'
 import type { Catalogue } from '../spaces/catalogue.ts'
+import { checkMemberEntry } from '../members/member-entries.ts'
 import type { Members } from '../members/members.ts'
 import type { Operation } from './operations.ts'
 import { operationOf, termOf } from './operations.ts'
@@ -160,15 +161,33 @@ function execute(state: AppliedState, command: Command, entry: Entry, slice: Sli
       return earlier
     }
   }
-  // A membership change is a plain entry only if an earlier attempt was applied. The session has dropped that attempt's
-  // result, so the response can only say that the change was made.
-  if (command.kind === 'member') return err(failure('session-stale', 'the membership change was made before'))
+  const result =
+    command.kind === 'member'
+      ? applyMemberEntry(state, command, entry, slice)
+      : applyRequest(state, command, entry, slice)
+  if (result?.ok === true && session !== undefined) {
+    const attempt = { session, print: fingerprint, index: entry.index, applied: result.value }
+    cacheResult(environment.engine, slice.writer, options.space, attempt)
+  }
+  return result
+}
+
+function applyMemberEntry(state: AppliedState, { body }: Command, entry: Entry, { writer }: Slice): Result<Answer> {
+  const change = decodeMemberChange(body)
+  invariant(change.ok, 'member-change-decodes', () => undecodableEntryMessage(entry, change))
+  const rejection = checkMemberEntry(change.value, state)
+  return rejection === undefined
+    ? ok({ body: state.members.applyEntry(change.value, writer), revision: 0 })
+    : err(rejection)
+}
+
+function applyRequest(state: AppliedState, command: Command, entry: Entry, slice: Slice): Result<Answer> | undefined {
   const operation = operationOf(command)
   // The request was validated before it was proposed, so a decoding failure is a bug or corruption.
   invariant(operation.ok, 'proposed-request-decodes', () => (operation.ok ? '' : operation.error.message))
   const leaderTerm = termOf(operation.value)
   if (leaderTerm !== undefined && leaderTerm !== entry.term) {
-    world.probe?.('word-of-deposed-leader-ignored')
+    state.world.probe?.('word-of-deposed-leader-ignored')
     return err(failure('not-leader', 'the server that proposed this no longer led when it entered the log'))
   }
   const result =
@@ -176,10 +195,6 @@ function execute(state: AppliedState, command: Command, entry: Entry, slice: Sli
       ? applyTimed(state, operation.value, command.user, slice)
       : applyOperation(state, operation.value, command.user, slice)
   if (result !== undefined && (operation.value.type === 'txn' || operation.value.type === 'do')) state.transactions++
-  if (result?.ok === true && session !== undefined) {
-    const attempt = { session, print: fingerprint, index: entry.index, applied: result.value }
-    cacheResult(environment.engine, slice.writer, options.space, attempt)
-  }
   return result
 }
 
@@ -222,7 +237,7 @@ function applyOperation(
   if (operation.type === 'space') {
     const misplaced = checkPlacement(operation.request, catalogue, members)
     if (misplaced !== undefined) return err(misplaced)
-    const result = catalogue.apply(operation.request, slice.writer, auth)
+    const result = catalogue.apply(operation.request, slice.writer, auth, members.config.level)
     return result.ok ? ok({ body: result.value, revision: store.revision }) : result
   }
   if (operation.type === 'auth') {

@@ -1,16 +1,16 @@
 /**
  * Membership changes on the leader. A change shares one log entry with its Raft configuration, so the member list and
  * the voters never differ. The leader validates it against exactly the state it will be applied to, so no other change
- * may be pending. The leader also promotes joining members that have caught up and removes replaced ones once drained.
+ * may be pending. Only the changes of data servers do not wait for each other: see `member-entries.ts`. The leader also promotes joining members that have caught up and removes replaced ones once drained.
  *
  * A removal may take effect long after validation, so it relies only on stable facts: the server accepts no new
  * replicas, and the catalogue lists none on it. A replica leaves the catalogue only after its group has removed it, so
  * no group loses a voter this way, whichever servers are reachable.
  */
 import type { Failure, MemberId, Result } from '../../../platform/base/index.ts'
-import { err, failure, MAX_SUPPORTED_LEVEL } from '../../../platform/base/index.ts'
+import { err, failure, LEVELS, MAX_SUPPORTED_LEVEL, memoize } from '../../../platform/base/index.ts'
 import type { Proposed, Raft, RaftInput, RaftStatus } from '../../../raft/index.ts'
-import type { Command, SpaceChange, SpaceReplica } from '../../../protocol/wire/index.ts'
+import type { Command, MemberChange, SpaceChange, SpaceReplica } from '../../../protocol/wire/index.ts'
 import {
   decodeCommand,
   decodeMemberChange,
@@ -19,7 +19,10 @@ import {
 } from '../../../protocol/wire/index.ts'
 import type { Applier } from '../apply/applier.ts'
 import type { Health } from './member-rules.ts'
-import { nextMemberStep, planChange, serversOf } from './member-rules.ts'
+import { countVoting, MAX_MEMBERS, nextMemberStep, planChange, serversOf } from './member-rules.ts'
+import { isMemberEntry } from './member-entries.ts'
+import type { Membership } from './members.ts'
+import { spacesOn } from '../spaces/space-records.ts'
 import type { ReplicaEnvironment } from '../types.ts'
 import type { PendingRequests } from '../proposals/pending-requests.ts'
 
@@ -65,6 +68,10 @@ const replicasIn = (change: SpaceChange): readonly SpaceReplica[] => {
   return 'copies' in change ? change.copies : []
 }
 
+const inTransit = memoize(({ members }: Membership) => members.filter(({ joining, leaves }) => joining || leaves))
+
+const notYet = (why: string): Result<never> => err(failure('config-change-refused', why))
+
 export function createMemberChanges(context: MemberChangesContext): MemberChanges {
   const { applier, electionTimeoutMs, nowMs: now, raft, self, step } = context
   let leadsSinceMs: number | undefined
@@ -72,6 +79,10 @@ export function createMemberChanges(context: MemberChangesContext): MemberChange
   let isChanging = false
   /** Log index of this leader's last catalogue change. */
   let lastCatalogueIndex = 0
+  /** Log index of this leader's last membership change without a configuration. */
+  let lastEntryIndex = 0
+  /** Until then such changes are held back, because a stream of them would starve a change of the configuration. */
+  let heldUntilMs = Number.NEGATIVE_INFINITY
 
   /** When each membership command that is waiting on other members was first requested. */
   const waiting = new Map<string, number>()
@@ -117,61 +128,84 @@ export function createMemberChanges(context: MemberChangesContext): MemberChange
     applier.appliedTerm === raft.status().term && applier.appliedIndex >= lastCatalogueIndex
 
   const hasReplicas = (server: MemberId): boolean =>
-    !context.isSpaceGroup &&
-    (applier.catalogue.spaces.some(({ copies }) => copies.some((copy) => copy.server === server)) ||
-      context.mayHaveFiles(server))
+    !context.isSpaceGroup && (spacesOn(applier.catalogue.spaces, server).length > 0 || context.mayHaveFiles(server))
 
-  const notYet = (why: string): Result<never> => err(failure('config-change-refused', why))
+  const nextJoinCheck = (): number =>
+    leadsSinceMs === undefined || isChanging || inTransit(applier.members.membership).length === 0
+      ? Number.POSITIVE_INFINITY
+      : joinCheckedMs + electionTimeoutMs * JOIN_CHECK_FRACTION
 
-  const nextJoinCheck = (): number => {
-    if (leadsSinceMs === undefined || isChanging) return Number.POSITIVE_INFINITY
-    for (const { joining, leaves } of applier.members.records.values()) {
-      if (joining || leaves) return joinCheckedMs + electionTimeoutMs * JOIN_CHECK_FRACTION
-    }
-    return Number.POSITIVE_INFINITY
+  const hasEntries = (): boolean => (applier.members.config.level ?? 0) >= LEVELS.dataServers
+
+  const proposeEntry = (bytes: Uint8Array, change: MemberChange): Result<Proposed | undefined> => {
+    if (now() < heldUntilMs) return notYet('a change of the home servers goes first')
+    // The proposal is retried while this holds. Whether the removal is safe is decided when it is applied.
+    if (change.type === 'remove' && hasReplicas(change.id)) return notYet('replicas on this member have to move first')
+    const proposed = step({ type: 'propose', data: [bytes] })
+    if (proposed.ok && proposed.value !== undefined) lastEntryIndex = proposed.value.firstIndex
+    return proposed
+  }
+
+  const proposeConfig = (
+    bytes: Uint8Array,
+    command: Command,
+    change: MemberChange,
+    ledMs: number,
+  ): Result<Proposed | undefined> => {
+    const status = raft.status()
+    if (!isSettled(status)) return notYet('another membership change is under way')
+    // An earlier attempt of the same command has been applied. The command goes into the log without a configuration,
+    // so that its caller gets the first attempt's result.
+    if (applier.isKnown(command)) return step({ type: 'propose', data: [bytes] })
+    // A configuration entry cannot fail when applied. It could otherwise promote a server that was just removed.
+    const knowsMembers =
+      !hasEntries() || (applier.appliedTerm === status.term && applier.appliedIndex >= lastEntryIndex)
+    heldUntilMs = knowsMembers ? Number.NEGATIVE_INFINITY : now() + electionTimeoutMs
+    // One of three servers may have just died; removing another would then lose the quorum, permanently if the dead
+    // one lost its disk. So a removal waits, up to an election timeout, for fresh responses from the remaining
+    // members.
+    const askedMs = change.type === 'remove' ? firstAskedMs(command) : undefined
+    // Check a departing server for replicas only after applying every change that may have placed some there.
+    const mayRemove = !context.isSpaceGroup && (change.type === 'remove' || change.type === 'promote')
+    if (!knowsMembers || (mayRemove && !knowsCatalogue()))
+      return notYet('this leader has yet to apply what is in its log')
+    const plan = planChange(change, applier.members, healthOf(status, askedMs))
+    if (plan.ok && change.type === 'remove' && hasReplicas(change.id))
+      return notYet('replicas on this member have to move first')
+    if (plan.ok) return step({ type: 'changeConfig', change: plan.value, context: bytes })
+    const { code } = plan.error
+    const mayPass = code === 'unhealthy-cluster' || code === 'learner-not-ready' || code === 'not-enough-started'
+    // A new leader has not heard from all live members yet and would count them as down.
+    if (mayPass && ledMs < electionTimeoutMs) return notYet('this leader has only begun to lead')
+    // While a voter is silent the server joins as a data server, unless all servers are to vote, and is promoted later.
+    if (code === 'unhealthy-cluster' && change.type === 'join' && change.voters < MAX_MEMBERS)
+      return proposeEntry(bytes, change)
+    if (code === 'unhealthy-cluster' && askedMs !== undefined && now() - askedMs < electionTimeoutMs)
+      return notYet('the staying members have not answered since the removal was asked for')
+    if (
+      change.type === 'raise' &&
+      mayBeHeard(status, change.level) &&
+      now() - firstAskedMs(command) < HEAR_TIMEOUTS * electionTimeoutMs
+    )
+      return notYet('not every member has connected and said what it knows')
+    return plan
   }
 
   return {
     propose(bytes) {
-      const status = raft.status()
-      if (leadsSinceMs === undefined || status.role !== 'leader')
+      if (leadsSinceMs === undefined || raft.status().role !== 'leader')
         return err(failure('not-leader', 'this server does not lead'))
-      if (!isSettled(status)) return notYet('another membership change is under way')
       const command = decodeCommand(bytes)
       if (!command.ok) return command
-      // An earlier attempt of the same command has been applied. The command goes into the log without a configuration,
-      // so that its caller gets the first attempt's result.
-      if (applier.isKnown(command.value)) return step({ type: 'propose', data: [bytes] })
-      const change = decodeMemberChange(command.value.body)
-      if (!change.ok) return change
-      // One of three servers may have just died; removing another would then lose the quorum, permanently if the dead
-      // one lost its disk. So a removal waits, up to an election timeout, for fresh responses from the remaining
-      // members.
-      const askedMs = change.value.type === 'remove' ? firstAskedMs(command.value) : undefined
-      // Check a departing server for replicas only after applying every change that may have placed some there.
-      if (
-        !context.isSpaceGroup &&
-        (change.value.type === 'remove' || change.value.type === 'promote') &&
-        !knowsCatalogue()
-      )
-        return notYet('this leader has yet to apply what is in its log')
-      const plan = planChange(change.value, applier.members, healthOf(status, askedMs))
-      if (plan.ok && change.value.type === 'remove' && hasReplicas(change.value.id))
-        return notYet('replicas on this member have to move first')
-      if (plan.ok) return step({ type: 'changeConfig', change: plan.value, context: bytes })
-      const { code } = plan.error
-      const mayPass = code === 'unhealthy-cluster' || code === 'learner-not-ready' || code === 'not-enough-started'
-      // A new leader has not heard from all live members yet and would count them as down.
-      if (mayPass && now() - leadsSinceMs < electionTimeoutMs) return notYet('this leader has only begun to lead')
-      if (code === 'unhealthy-cluster' && askedMs !== undefined && now() - askedMs < electionTimeoutMs)
-        return notYet('the staying members have not answered since the removal was asked for')
-      if (
-        change.value.type === 'raise' &&
-        mayBeHeard(status, change.value.level) &&
-        now() - firstAskedMs(command.value) < HEAR_TIMEOUTS * electionTimeoutMs
-      )
-        return notYet('not every member has connected and said what it knows')
-      return plan
+      const decoded = decodeMemberChange(command.value.body)
+      if (!decoded.ok) return decoded
+      const [change, { members }] = [decoded.value, applier]
+      const isEntry =
+        change.type === 'join' ? countVoting(members, members.config) >= change.voters : isMemberEntry(change, members)
+      if (isEntry && hasEntries()) return proposeEntry(bytes, change)
+      // The proposer has seen the feature level, and this leader is about to apply it.
+      if (isEntry) return notYet('this leader has yet to apply what is in its log')
+      return proposeConfig(bytes, command.value, change, now() - leadsSinceMs)
     },
     refuseCopies(command) {
       if (context.isSpaceGroup) return undefined
@@ -181,10 +215,11 @@ export function createMemberChanges(context: MemberChangesContext): MemberChange
       // Exclude outgoing voters of a joint configuration: they stop being members when it completes.
       const { voters, learners, learnersNext } = raft.status().config
       const staying = new Set([...voters, ...learners, ...learnersNext])
-      const listed = new Set(applier.catalogue.spaces.flatMap(({ copies }) => copies.map(({ id }) => id)))
+      const isListed = ({ id, server }: SpaceReplica): boolean =>
+        spacesOn(applier.catalogue.spaces, server).some(({ copies }) => copies.some((copy) => copy.id === id))
       const isData = (server: MemberId): boolean => applier.members.records.get(server)?.kind === 'data'
       const gone = replicasIn(change.value).find(
-        ({ id, server }) => !listed.has(id) && !staying.has(server) && !isData(server),
+        (copy) => !staying.has(copy.server) && !isData(copy.server) && !isListed(copy),
       )
       if (gone === undefined) return undefined
       return failure('member-not-found', `member ${gone.server.toString(16)} was to get a replica, and has just left`)

@@ -16,8 +16,8 @@ import type { MemberChange, MemberRecord } from '../../../protocol/wire/index.ts
 export const MAX_LEARNERS = 1
 export const MAX_JOINING = 4
 export const MAX_MEMBERS = 32
-/** The limit on home and data servers together. Each home server links to all of them. */
-export const MAX_SERVERS = 128
+/** The limit on home and data servers together. */
+export const MAX_SERVERS = 1_000
 /** Fraction of the leader's durable log that a learner needs for promotion: etcd's `readyPercent`. */
 const READY_FRACTION = 0.9
 
@@ -57,10 +57,12 @@ export function planChange(change: MemberChange, known: KnownMembers, health: He
   const same: ConfigChange = { voters, learners }
   if (change.type === 'bootstrap')
     return err(failure('protocol-error', 'a cluster that has begun cannot be begun again'))
-  if (change.type === 'join' && countVoting(known, health.config) < change.voters)
+  if (change.type === 'join')
     return planChange({ ...change, type: 'add', isLearner: false, replaces: undefined }, known, health)
-  if (change.type === 'join' || (change.type === 'add' && replacesNoVoter(change, known)))
-    return checkDataServer(change, known, health.config) ?? ok(same)
+  const unlessTaken = (urls: readonly string[], owner: MemberId): Result<ConfigChange> => {
+    const taken = checkPeerUrls(urls, owner, known, health.config)
+    return taken === undefined ? ok(same) : err(taken)
+  }
   if (change.type === 'add') {
     const refused = checkAdd(change, known, health)
     return refused ?? ok({ voters, learners: [...learners, change.id] })
@@ -82,7 +84,7 @@ export function planChange(change: MemberChange, known: KnownMembers, health: He
         ok({ voters: without(voters, id), learners: without(learners, id) })
       )
     case 'update':
-      return checkPeerUrls(change.peerUrls, id, known, health.config) ?? ok(same)
+      return unlessTaken(change.peerUrls, id)
     case 'promote':
       return promote(id, record, known, health)
     case 'enlist':
@@ -94,44 +96,19 @@ export function planChange(change: MemberChange, known: KnownMembers, health: He
     case 'seat':
       return seat(change, record, known, health)
     case 'publish':
+    case 'advertise':
       if (record.instance !== undefined && !equalBytes(record.instance, change.instance))
         return err(failure('wrong-instance', `member ${hex(id)} has another instance id than before`))
-      return checkPeerUrls(change.peerUrls, id, known, health.config) ?? ok(same)
+      return unlessTaken(change.peerUrls, id)
     default:
       return change satisfies never
   }
 }
 
 /** The voters, and the joining members that will add a vote. */
-function countVoting({ records }: KnownMembers, { voters }: Config): number {
-  const adding = [...records].filter(([id, one]) => one.joining && one.replaces === undefined && !voters.includes(id))
+export function countVoting({ records }: KnownMembers, { voters, learners }: Config): number {
+  const adding = learners.filter((id) => records.get(id)?.joining === true && records.get(id)?.replaces === undefined)
   return voters.length + adding.length
-}
-
-/** The replacement of a data server or a standby is a data server. */
-const replacesNoVoter = ({ replaces }: Extract<MemberChange, { type: 'add' }>, { records }: KnownMembers): boolean =>
-  replaces !== undefined && records.get(replaces)?.kind !== undefined
-
-/** A data server affects no quorum, so it may join while voters are down. */
-function checkDataServer(
-  {
-    id,
-    peerUrls,
-    replaces,
-  }: Pick<MemberRecord, 'peerUrls'> & { readonly id: MemberId; readonly replaces?: MemberId | undefined },
-  known: KnownMembers,
-  config: Config,
-): Result<never> | undefined {
-  const { records, removed } = known
-  if (records.has(id) || removed.has(id))
-    return err(failure('member-exists', `member ${hex(id)} is there, or has been`))
-  if (replaces !== undefined && isLeaving(replaces, known, config))
-    return err(
-      failure('member-exists', `${hex(replaces)} has been replaced already, and leaves once its replicas have moved`),
-    )
-  if (replaces === undefined && records.size >= MAX_SERVERS)
-    return err(failure('invalid-request', `the cluster has ${MAX_SERVERS} servers, which is the limit`))
-  return checkPeerUrls(peerUrls, replaces ?? id, known, config)
 }
 
 /**
@@ -210,7 +187,7 @@ function checkAdd(
     return err(failure('member-exists', `member ${hex(id)} is there, or has been`))
   // A server may take over the address of the member that it replaces.
   const taken = checkPeerUrls(peerUrls, replaces ?? id, known, health.config)
-  if (taken !== undefined) return taken
+  if (taken !== undefined) return err(taken)
   const all = [...records.values()]
   const joining = all.filter((record) => record.joining).length
   const learners = health.config.learners.filter(
@@ -328,16 +305,17 @@ function checkLevelRaise(level: number, known: KnownMembers, { config, levelOf }
 }
 
 /** Rejects peer URLs that another member uses, unless that member is leaving. */
-function checkPeerUrls(
+export function checkPeerUrls(
   urls: readonly string[],
   id: MemberId,
   known: KnownMembers,
   config: Config,
-): Result<never> | undefined {
+): Failure | undefined {
+  if (urls.length === 0) return undefined
   for (const [other, { peerUrls }] of known.records) {
     const taken = other === id ? undefined : urls.find((url) => peerUrls.includes(url))
     if (taken !== undefined && !isLeaving(other, known, config))
-      return err(failure('peer-url-exists', `${taken} is the address of member ${hex(other)}`))
+      return failure('peer-url-exists', `${taken} is the address of member ${hex(other)}`)
   }
   return undefined
 }

@@ -3,8 +3,8 @@
  * state, stored in the engine and included in snapshots. A home server has a record while the configuration
  * contains it, a data server until it is removed.
  */
-import type { MemberId, SpaceId, Writable } from '../../../platform/base/index.ts'
-import { invariant, memberId } from '../../../platform/base/index.ts'
+import type { MemberId, SpaceId } from '../../../platform/base/index.ts'
+import { invariant, memberId, memoize } from '../../../platform/base/index.ts'
 import type { EngineReader, EngineWriter } from '../../../storage/engine/index.ts'
 import type { Config } from '../../../raft/index.ts'
 import { membersOf } from '../../../raft/index.ts'
@@ -13,7 +13,6 @@ import type { MemberChange, MemberRecord } from '../../../protocol/wire/index.ts
 import { decodeMemberRecord, encodeMemberRecord } from '../../../protocol/wire/index.ts'
 import { encodeMemberAddResponse, encodeMemberListResponse } from '../../../protocol/etcd/index.ts'
 import type { KnownMembers } from './member-rules.ts'
-import { isLeaving } from './member-rules.ts'
 import { readU64, recordEnd, recordKey, u64 } from '../metadata-records.ts'
 
 /**
@@ -32,7 +31,7 @@ export type MemberView = MemberRecord & {
   readonly leaves: boolean
 }
 
-/** The cluster's members, removed ids and feature level. Immutable: each change creates a new object. */
+/** The cluster's members, removed ids and feature level. Immutable, and unchanged members keep their objects. */
 export type Membership = {
   readonly members: readonly MemberView[]
   readonly removed: ReadonlySet<MemberId>
@@ -40,14 +39,26 @@ export type Membership = {
   readonly level: number
 }
 
+const byId = memoize(({ members }: Membership) => new Map(members.map((view) => [view.id, view])))
+
+export const memberWithId = (membership: Membership, id: MemberId): MemberView | undefined => byId(membership).get(id)
+
 export interface Members extends KnownMembers {
   readonly membership: Membership
+  /** The applied Raft configuration. */
+  readonly config: Config
+  /** Increases with every change. Cheaper to compare than `membership`, which is built on demand. */
+  readonly changes: number
   /**
    * Applies a Raft configuration entry and returns etcd's response. `change` is undefined if no member record changes.
    */
   apply(change: MemberChange | undefined, config: Config, writer: EngineWriter): Uint8Array
+  /** Applies an ordinary entry that `checkMemberEntry` has accepted, and returns etcd's response. */
+  applyEntry(change: MemberChange, writer: EngineWriter): Uint8Array
   /** Loads the members and removed ids from the engine, at startup and after a snapshot install. */
   load(reader: EngineReader, config: Config): void
+  /** Like `load`, if only the records of these members and the configuration may have changed. */
+  reload(reader: EngineReader, config: Config, ids: Iterable<MemberId>): void
 }
 
 const NOTHING = new Uint8Array(0)
@@ -62,71 +73,133 @@ const NO_RECORD: MemberRecord = {
   leaves: false,
 }
 
-export function createMembers(space: SpaceId): Members {
-  let records = new Map<MemberId, MemberRecord>()
-  let removed = new Set<MemberId>()
+const NO_CONFIG: Config = { voters: [], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false }
 
-  const settle = (config: Config): void => {
-    members.records = records
-    members.removed = removed
-    const successors = new Map([...records].filter(([, { replaces }]) => replaces !== undefined))
-    members.membership = {
-      members: [...records]
-        .map(([id, record]): MemberView =>
-          Object.assign({}, record, {
-            id,
-            role: roleOf(id, record, config),
-            leaves: record.leaves || isLeaving(id, { records: successors }, config),
-          }),
-        )
-        .sort(byAddress),
-      removed,
-      level: config.level ?? 0,
+/** The member records, as a change reads and writes them. */
+type Records = {
+  get(id: MemberId): MemberRecord | undefined
+  set(id: MemberId, record: MemberRecord): void
+}
+
+/** A class, because `membership` is a getter that every request reads. */
+class AppliedMembers implements Members {
+  readonly records = new Map<MemberId, MemberRecord>()
+  removed: ReadonlySet<MemberId> = new Set()
+  config = NO_CONFIG
+  changes = 0
+  readonly #space: SpaceId
+  #built: Membership = { members: [], removed: this.removed, level: 0 }
+  #builtAt = 0
+  /** The members whose views in `#built` are outdated. */
+  readonly #stale = new Set<MemberId>()
+
+  constructor(space: SpaceId) {
+    this.#space = space
+  }
+
+  get membership(): Membership {
+    if (this.#builtAt === this.changes) return this.#built
+    const kept = this.#built.members.filter(({ id }) => !this.#stale.has(id))
+    // The sort finds `kept` in order, and only merges.
+    const members = [...kept, ...this.#viewsOf(this.#stale)].sort(byAddress)
+    this.#stale.clear()
+    this.#builtAt = this.changes
+    return (this.#built = { members, removed: this.removed, level: this.config.level ?? 0 })
+  }
+
+  apply(change: MemberChange | undefined, config: Config, writer: EngineWriter): Uint8Array {
+    const before = membersOf(this.config)
+    this.#setConfig(config)
+    const written = new Map<MemberId, MemberRecord>()
+    const get = (id: MemberId): MemberRecord | undefined => written.get(id) ?? this.records.get(id)
+    if (change !== undefined) merge({ get, set: (id, record) => written.set(id, record) }, change, config)
+    const present = new Set(membersOf(config))
+    for (const id of new Set([...before, ...written.keys()])) {
+      const record = get(id)
+      if (record === undefined) continue
+      if (!present.has(id) && record.kind !== 'data') this.#remove(id, writer)
+      else if (written.has(id)) this.#put(id, record, writer)
     }
+    // Record the id of a replica removed before it was ever added: a delayed proposal to add it may still arrive.
+    if (change?.type === 'remove' && !present.has(change.id) && !this.removed.has(change.id))
+      this.#remove(change.id, writer)
+    return change === undefined ? NOTHING : this.#responseTo(change)
   }
 
-  const members: Writable<Members> = {
-    records,
-    removed,
-    membership: { members: [], removed, level: 0 },
-    apply(change, config, writer) {
-      const next = new Map(records)
-      if (change !== undefined) merge(next, change, config)
-      const present = new Set(membersOf(config))
-      const gone = new Set(removed)
-      for (const [id, { kind }] of next) {
-        if (present.has(id) || kind === 'data') continue
-        next.delete(id)
-        gone.add(id)
-        writer.remove(recordKey(space, 'member', u64(id)))
-        writer.put(recordKey(space, 'memberRemoved', u64(id)), PRESENT)
-      }
-      if (change?.type === 'remove' && !present.has(change.id) && !gone.has(change.id)) {
-        // Record the id of a replica removed before it was ever added: a delayed proposal to add it may still arrive.
-        gone.add(change.id)
-        writer.put(recordKey(space, 'memberRemoved', u64(change.id)), PRESENT)
-      }
-      for (const [id, record] of next) {
-        if (records.get(id) !== record) writer.put(recordKey(space, 'member', u64(id)), encodeMemberRecord(record))
-      }
-      records = next
-      removed = gone
-      settle(config)
-      return change === undefined ? NOTHING : responseTo(change, members.membership)
-    },
-    load(reader, config) {
-      records = new Map()
-      removed = new Set()
-      for (const { id, value } of scan(reader, space, 'member')) {
-        const record = decodeMemberRecord(value)
-        invariant(record.ok, 'member-record', () => (record.ok ? '' : record.error.message))
-        records.set(id, record.value)
-      }
-      for (const { id } of scan(reader, space, 'memberRemoved')) removed.add(id)
-      settle(config)
-    },
+  applyEntry(change: MemberChange, writer: EngineWriter): Uint8Array {
+    return this.apply(change, this.config, writer)
   }
-  return members
+
+  load(reader: EngineReader, config: Config): void {
+    this.records.clear()
+    this.#built = { ...this.#built, members: [] }
+    for (const { id, value } of scan(reader, this.#space, 'member')) this.#set(id, recordIn(value))
+    this.removed = new Set(Array.from(scan(reader, this.#space, 'memberRemoved'), ({ id }) => id))
+    this.#setConfig(config)
+  }
+
+  reload(reader: EngineReader, config: Config, ids: Iterable<MemberId>): void {
+    const gone: MemberId[] = []
+    for (const id of ids) {
+      const value = reader.get(recordKey(this.#space, 'member', u64(id)))
+      this.#set(id, value && recordIn(value))
+      if (value === undefined) gone.push(id)
+    }
+    if (gone.length > 0) this.removed = new Set([...this.removed, ...gone])
+    this.#setConfig(config)
+  }
+
+  /** A home server's view depends on the configuration and on its successor's record. */
+  #setConfig(config: Config): void {
+    if (config !== this.config) for (const id of [...membersOf(this.config), ...membersOf(config)]) this.#stale.add(id)
+    this.config = config
+    this.changes++
+  }
+
+  #set(id: MemberId, record: MemberRecord | undefined): void {
+    if (record === undefined) this.records.delete(id)
+    else this.records.set(id, record)
+    this.#stale.add(id)
+  }
+
+  #put(id: MemberId, record: MemberRecord, writer: EngineWriter): void {
+    this.#set(id, record)
+    writer.put(recordKey(this.#space, 'member', u64(id)), encodeMemberRecord(record))
+  }
+
+  #remove(id: MemberId, writer: EngineWriter): void {
+    if (this.records.has(id)) writer.remove(recordKey(this.#space, 'member', u64(id)))
+    writer.put(recordKey(this.#space, 'memberRemoved', u64(id)), PRESENT)
+    this.#set(id, undefined)
+    this.removed = new Set(this.removed).add(id)
+  }
+
+  #viewsOf(ids: Iterable<MemberId>): MemberView[] {
+    const { records, config } = this
+    const replaced = new Set(config.voters.map((id) => records.get(id)?.replaces))
+    return Array.from(ids).flatMap((id) => {
+      const record = records.get(id)
+      if (record === undefined) return []
+      return { ...record, id, role: roleOf(id, record, config), leaves: record.leaves || replaced.has(id) }
+    })
+  }
+
+  /** Encodes etcd's response without the header. Equal on all replicas. Its list has only home servers. */
+  #responseTo(change: MemberChange): Uint8Array {
+    const home = this.#viewsOf(new Set(membersOf(this.config))).filter(({ role }) => role !== 'leaving')
+    const members = home.sort(byAddress).map(memberMessage)
+    if (change.type !== 'add' && change.type !== 'join') return encodeMemberListResponse({ members })
+    const [member] = this.#viewsOf([change.id]).map(memberMessage)
+    return encodeMemberAddResponse({ ...(member !== undefined && { member }), members })
+  }
+}
+
+export const createMembers = (space: SpaceId): Members => new AppliedMembers(space)
+
+function recordIn(value: Uint8Array): MemberRecord {
+  const record = decodeMemberRecord(value)
+  invariant(record.ok, 'member-record', () => (record.ok ? '' : record.error.message))
+  return record.value
 }
 
 /** The records of a new cluster's members, in the order of their keys. */
@@ -143,7 +216,7 @@ export function firstMembers(
 }
 
 /** Applies a membership change to the member records. The Raft configuration decides which home servers exist. */
-function merge(records: Map<MemberId, MemberRecord>, change: MemberChange, config: Config): void {
+function merge(records: Records, change: MemberChange, config: Config): void {
   switch (change.type) {
     case 'bootstrap':
       for (const { id, name } of change.members) records.set(id, { ...NO_RECORD, name })
@@ -159,7 +232,9 @@ function merge(records: Map<MemberId, MemberRecord>, change: MemberChange, confi
       return
     }
     case 'join':
-      return merge(records, { ...change, type: 'add', isLearner: false, replaces: undefined }, config)
+      merge(records, { ...change, type: 'add', isLearner: false, replaces: undefined }, config)
+      // A voter with a name counts as started.
+      return membersOf(config).includes(change.id) ? undefined : amend(records, change.id, { name: change.name })
     case 'enlist':
       return amend(records, change.id, { kind: 'standby' })
     case 'seat':
@@ -172,7 +247,8 @@ function merge(records: Map<MemberId, MemberRecord>, change: MemberChange, confi
       return
     case 'update':
     case 'promote':
-    case 'publish': {
+    case 'publish':
+    case 'advertise': {
       // A membership change that reached the log twice may be applied after its member was removed.
       const before = records.get(change.id)
       if (before === undefined) return
@@ -185,17 +261,13 @@ function merge(records: Map<MemberId, MemberRecord>, change: MemberChange, confi
   }
 }
 
-function amend(records: Map<MemberId, MemberRecord>, id: MemberId | undefined, fields: Partial<MemberRecord>): void {
+function amend(records: Records, id: MemberId | undefined, fields: Partial<MemberRecord>): void {
   const record = id === undefined ? undefined : records.get(id)
   if (id !== undefined && record !== undefined) records.set(id, { ...record, ...fields })
 }
 
 /** Marks a replaced member as leaving if it stays on as a learner until its replicas have moved. */
-function markLeaving(
-  records: Map<MemberId, MemberRecord>,
-  replaced: MemberId | undefined,
-  { learners, learnersNext }: Config,
-): void {
+function markLeaving(records: Records, replaced: MemberId | undefined, { learners, learnersNext }: Config): void {
   const record = replaced === undefined ? undefined : records.get(replaced)
   if (replaced === undefined || record === undefined) return
   if (learners.includes(replaced) || learnersNext.includes(replaced)) records.set(replaced, { ...record, leaves: true })
@@ -203,17 +275,17 @@ function markLeaving(
 
 function changed(
   before: MemberRecord,
-  change: Extract<MemberChange, { type: 'update' | 'promote' | 'publish' }>,
+  change: Extract<MemberChange, { type: 'update' | 'promote' | 'publish' | 'advertise' }>,
 ): MemberRecord {
   switch (change.type) {
     case 'update':
       return { ...before, peerUrls: change.peerUrls }
     case 'promote':
       return { ...before, joining: false, replaces: undefined, kind: undefined }
-    case 'publish': {
-      const { name, clientUrls, instance } = change
-      const peerUrls = change.peerUrls.length > 0 ? change.peerUrls : before.peerUrls
-      return { ...before, name, clientUrls, instance, peerUrls }
+    case 'publish':
+    case 'advertise': {
+      const { type: _, id: __, peerUrls, ...published } = change
+      return { ...before, ...published, peerUrls: peerUrls.length > 0 ? peerUrls : before.peerUrls }
     }
     default:
       return change satisfies never
@@ -249,15 +321,6 @@ export function memberMessage(view: MemberView): Member {
     ...(leaves && { leaves }),
     ...(role === 'data' && { isData: true }),
   }
-}
-
-/** Encodes etcd's response to a membership change, without the header. Equal on all replicas. Its list has only home servers. */
-function responseTo(change: MemberChange, { members }: Membership): Uint8Array {
-  const staying = members.filter(({ role }) => role !== 'leaving').map(memberMessage)
-  const home = staying.filter(({ isData }) => isData !== true)
-  if (change.type !== 'add' && change.type !== 'join') return encodeMemberListResponse({ members: home })
-  const member = staying.find(({ id }) => id === change.id)
-  return encodeMemberAddResponse({ ...(member !== undefined && { member }), members: home })
 }
 
 function* scan(

@@ -17,6 +17,8 @@ type Records = {
   readonly spaces: readonly SpaceRecord[]
   /** The highest number ever assigned to a space or shard. */
   readonly last: number
+  /** The cluster feature level at this entry. */
+  readonly level: number | undefined
   readonly add: (record: SpaceRecord, writer: EngineWriter) => Uint8Array
   readonly replace: (before: SpaceRecord, record: SpaceRecord, writer: EngineWriter) => Uint8Array
   readonly remove: (record: SpaceRecord, writer: EngineWriter) => void
@@ -32,7 +34,7 @@ export function applySplitChange(
   const found = spaces.find(({ number }) => number === change.number)
   if (change.type === 'settle') return ok(settle(records, found, change.isOpen, writer))
   if (found === undefined) return err(failure('space-unknown', `there is no shard with the number ${change.number}`))
-  const rejection = checkSplit(spaces, found, change, last + 1)
+  const rejection = checkSplit(records, found, change)
   if (rejection !== undefined) return err(rejection)
   // Bump the parent shard's record version, so that a duplicate split request is rejected.
   records.replace(found, { ...found, version: found.version + 1 }, writer)
@@ -53,10 +55,9 @@ function settle(records: Records, child: SpaceRecord | undefined, isOpen: boolea
 }
 
 function checkSplit(
-  spaces: readonly SpaceRecord[],
+  { spaces, last, level }: Records,
   parent: SpaceRecord,
   { at, copies, version }: SplitChange,
-  number: number,
 ): Failure | undefined {
   const { name, part } = parent
   if (part === undefined) return failure('space-kind', `the space ${name} is not sharded, so it cannot be split`)
@@ -73,7 +74,11 @@ function checkSplit(
   // The child shard copies its keys from co-located parent replicas, so those must not be moving.
   if (moving !== undefined || !isOnSameServers(parent, copies))
     return failure('config-change-refused', `replicas of the shard ${name} are moving: split it afterwards`)
-  return checkSplitKey(at, keysOfShard(spaces, part), name) ?? checkShardLimit(spaces, 1) ?? checkSpaceNumber(number)
+  return (
+    checkSplitKey(at, keysOfShard(spaces, part), name) ??
+    checkShardLimit(spaces, 1, level) ??
+    checkSpaceNumber(last + 1)
+  )
 }
 
 function checkSplitKey(at: Uint8Array, keys: ReturnType<typeof keysOfShard>, name: string): Failure | undefined {

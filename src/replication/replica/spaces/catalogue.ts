@@ -15,9 +15,9 @@ import { unknownUser } from '../auth/auth-changes.ts'
 import { numberKey, readU64, recordEnd, recordKey, u64 } from '../metadata-records.ts'
 import { splittingShards, recordsOf, newShardRecords, checkNewSpace, checkShardLimit } from './space-records.ts'
 import { applySplitChange } from './catalogue-splits.ts'
-import type { UserPermissions } from './space-permissions.ts'
+import type { SpacePermissions, UserPermissions } from './space-permissions.ts'
 import { openSpacePermissions } from './space-permissions.ts'
-import type { UserNumbers } from './user-numbers.ts'
+import type { UserNumbers, WritableUserNumbers } from './user-numbers.ts'
 import { openUserNumbers } from './user-numbers.ts'
 
 /** The first group number assigned to a new space. Group 1 is the home group, which holds the catalogue. */
@@ -32,9 +32,10 @@ export interface Catalogue {
   /**
    * Applies a change inside the engine's `applyBatch` and returns the affected space's record (empty for a drain).
    * `users` are those of `default`; if it has auth enabled, a new space inherits that and root's password. Failures:
-   * space-exists, space-unknown, space-kind, too-many-spaces, config-change-refused, invalid-request.
+   * space-exists, space-unknown, space-kind, too-many-spaces, config-change-refused, invalid-request. Limits follow `level`, the
+   * cluster feature level at this entry.
    */
-  apply(change: SpaceChange, writer: EngineWriter, users: HomeUsers): Result<Uint8Array>
+  apply(change: SpaceChange, writer: EngineWriter, users: HomeUsers, level?: number): Result<Uint8Array>
   /** Per-user permissions on an available (CRDT) space. Root needs none. */
   rightsIn(space: GroupId): UserPermissions
   /** Numeric ids that have been assigned to users of the `default` space. */
@@ -54,12 +55,28 @@ export type HomeUsers = Pick<Auth, 'user' | 'rootPasswordHash'>
 
 type ChangeOf<Type extends SpaceChange['type']> = Extract<SpaceChange, { type: Type }>
 
-export function openCatalogue(engine: EngineReader, space: SpaceId): Catalogue {
-  let spaces = load(engine, space)
+/** The large parts of a catalogue, which a data server carries over from one update to the next. */
+export type CatalogueParts = {
+  readonly spaces: readonly SpaceRecord[]
+  readonly rights: SpacePermissions
+  readonly userNumbers: WritableUserNumbers
+}
+
+export const loadCatalogueParts = (engine: EngineReader, space: SpaceId): CatalogueParts => ({
+  spaces: load(engine, space),
+  rights: openSpacePermissions(engine, space),
+  userNumbers: openUserNumbers(engine, space),
+})
+
+export function openCatalogue(
+  engine: EngineReader,
+  space: SpaceId,
+  loaded: CatalogueParts = loadCatalogueParts(engine, space),
+): Catalogue {
+  const { rights, userNumbers } = loaded
+  let { spaces } = loaded
   let drained: ReadonlySet<MemberId> = loadDrained(engine, space)
   let last = lastNumber(engine, space)
-  const rights = openSpacePermissions(engine, space)
-  const userNumbers = openUserNumbers(engine, space)
 
   const create = (
     change: ChangeOf<'create' | 'reserve'>,
@@ -90,9 +107,13 @@ export function openCatalogue(engine: EngineReader, space: SpaceId): Catalogue {
    * Creates a sharded space. Its shards get consecutive group numbers and share the users of `default`, so none has its
    * own root user.
    */
-  const createWide = ({ name, parts }: ChangeOf<'createWide'>, writer: EngineWriter): Result<Uint8Array> => {
+  const createWide = (
+    { name, parts }: ChangeOf<'createWide'>,
+    writer: EngineWriter,
+    level?: number,
+  ): Result<Uint8Array> => {
     const first = groupId(last + 1)
-    const rejection = checkNewSpace(spaces, name, last + parts.length) ?? checkShardLimit(spaces, parts.length)
+    const rejection = checkNewSpace(spaces, name, last + parts.length) ?? checkShardLimit(spaces, parts.length, level)
     if (rejection !== undefined) return err(rejection)
     const [made = EMPTY] = newShardRecords(name, first, parts).map((record) => add(record, writer))
     return ok(made)
@@ -176,7 +197,7 @@ export function openCatalogue(engine: EngineReader, space: SpaceId): Catalogue {
       rights.forgetUser(user, writer)
       userNumbers.forget(user, writer)
     },
-    apply(change, writer, users) {
+    apply(change, writer, users, level) {
       switch (change.type) {
         case 'create':
         case 'reserve':
@@ -193,14 +214,14 @@ export function openCatalogue(engine: EngineReader, space: SpaceId): Catalogue {
         case 'lead':
           return lead(change, writer)
         case 'createWide':
-          return createWide(change, writer)
+          return createWide(change, writer, level)
         case 'numberUser':
           if (users.user(change.user) === undefined) return unknownUser(change.user)
           userNumbers.add(change.user, writer)
           return ok(EMPTY)
         case 'cut':
         case 'settle':
-          return applySplitChange({ spaces, last, add, replace, remove: removeRecord }, change, writer)
+          return applySplitChange({ spaces, last, level, add, replace, remove: removeRecord }, change, writer)
         default:
           return change satisfies never
       }
@@ -264,13 +285,15 @@ function isValidTransition(before: readonly SpaceReplica[], after: readonly Spac
 function load(engine: EngineReader, space: SpaceId): readonly SpaceRecord[] {
   const spaces: SpaceRecord[] = []
   const cursor = engine.scan(recordKey(space, 'space', EMPTY), recordEnd(space, 'space'))
-  while (cursor.next()) {
-    const record = decodeSpaceRecord(cursor.value)
-    invariant(record.ok, 'space-record', () => (record.ok ? '' : record.error.message))
-    spaces.push(record.value)
-  }
+  while (cursor.next()) spaces.push(spaceRecordIn(cursor.value))
   cursor.close()
   return spaces
+}
+
+export function spaceRecordIn(value: Uint8Array): SpaceRecord {
+  const record = decodeSpaceRecord(value)
+  invariant(record.ok, 'space-record', () => (record.ok ? '' : record.error.message))
+  return record.value
 }
 
 function loadDrained(engine: EngineReader, space: SpaceId): ReadonlySet<MemberId> {

@@ -2,14 +2,16 @@
  * Maps spaces to their catalogue records (one per shard for a sharded space), and enforces the limits on their number.
  */
 import type { Failure, GroupId, MemberId } from '../../../platform/base/index.ts'
-import { compareBytes, EMPTY, failure, groupId, memoize } from '../../../platform/base/index.ts'
+import { compareBytes, EMPTY, failure, groupId, LEVELS, memoize } from '../../../platform/base/index.ts'
 import type { NewShard, ShardBounds, SpaceRecord } from '../../../protocol/wire/index.ts'
 import { shardNameOf, shardedSpaceNameOf } from '../../../protocol/wire/index.ts'
 
 /** Maximum spaces per cluster. Each is a Raft group, whose heartbeats cost CPU time on every replica even when idle. */
 const MAX_SPACES = 500
 /** Maximum shards across all sharded spaces. Each sharded space also counts once towards `MAX_SPACES`. */
-const MAX_SHARDS = 500
+const MAX_SHARDS = 10_000
+/** The limit below the feature level `dataServers`. Replicas of older versions apply the same entries with it. */
+const OLDER_SHARD_LIMIT = 500
 /** Highest space or shard number: engine keys have two bytes for it. */
 const LAST_NUMBER = 65_535
 
@@ -32,13 +34,11 @@ export function checkSpaceNumber(highest: number): Failure | undefined {
   return failure('too-many-spaces', `the cluster has made ${LAST_NUMBER} spaces and shards in its lifetime`)
 }
 
-export function checkShardLimit(spaces: readonly SpaceRecord[], more: number): Failure | undefined {
+export function checkShardLimit(spaces: readonly SpaceRecord[], more: number, level = 0): Failure | undefined {
+  const limit = level >= LEVELS.dataServers ? MAX_SHARDS : OLDER_SHARD_LIMIT
   const count = spaces.filter(({ part }) => part !== undefined).length
-  if (count + more <= MAX_SHARDS) return undefined
-  return failure(
-    'too-many-spaces',
-    `sharded spaces have ${count} shards, and all of them together at most ${MAX_SHARDS}`,
-  )
+  if (count + more <= limit) return undefined
+  return failure('too-many-spaces', `sharded spaces have ${count} shards, and all of them together at most ${limit}`)
 }
 
 /**

@@ -1,0 +1,122 @@
+/**
+ * Membership changes that leave the Raft configuration as it is: those of data servers. They are ordinary log entries,
+ * so any number may be in flight, and they are validated when applied. Must be deterministic across replicas.
+ */
+import type { Failure, MemberId } from '../../../platform/base/index.ts'
+import { equalBytes, failure, LEVELS } from '../../../platform/base/index.ts'
+import type { MemberChange } from '../../../protocol/wire/index.ts'
+import type { Catalogue } from '../spaces/catalogue.ts'
+import { spacesOn } from '../spaces/space-records.ts'
+import { checkPeerUrls, isLeaving, MAX_SERVERS } from './member-rules.ts'
+import type { Members } from './members.ts'
+
+export type MemberEntryContext = {
+  readonly members: Pick<Members, 'records' | 'removed' | 'config'>
+  readonly catalogue: Pick<Catalogue, 'spaces' | 'drained'>
+}
+
+type ChangeOf<Type extends MemberChange['type']> = Extract<MemberChange, { type: Type }>
+
+const hex = (id: MemberId): string => id.toString(16)
+const notFound = (id: MemberId): Failure => failure('member-not-found', `there is no member ${hex(id)}`)
+
+/** The leader appends any other change without a configuration only if an earlier attempt of it was applied. */
+const MADE_BEFORE = failure('session-stale', 'the membership change was made before')
+
+/** Whether a change, other than a join, needs no configuration entry. */
+export function isMemberEntry(change: MemberChange, { records }: Pick<Members, 'records'>): boolean {
+  if (change.type === 'advertise') return true
+  // The replacement of a data server or a standby is a data server.
+  if (change.type === 'add') return change.replaces !== undefined && records.get(change.replaces)?.kind !== undefined
+  const isOfOne = change.type === 'publish' || change.type === 'update' || change.type === 'remove'
+  return isOfOne && records.get(change.id)?.kind === 'data'
+}
+
+/** Returns why an ordinary entry's change is rejected in the state that the earlier entries have produced. */
+export function checkMemberEntry(change: MemberChange, context: MemberEntryContext): Failure | undefined {
+  const { members } = context
+  if ((members.config.level ?? 0) < LEVELS.dataServers) return MADE_BEFORE
+  switch (change.type) {
+    case 'join':
+      return checkJoin(change, context)
+    case 'add':
+      return checkReplacement(change, context)
+    case 'remove':
+      return checkRemoval(change.id, context)
+    case 'update':
+    case 'publish':
+    case 'advertise':
+      return checkAttributes(change, context)
+    case 'bootstrap':
+    case 'promote':
+    case 'raise':
+    case 'enlist':
+    case 'seat':
+      return MADE_BEFORE
+    default:
+      return change satisfies never
+  }
+}
+
+function checkNewId(id: MemberId, { members: { records, removed } }: MemberEntryContext): Failure | undefined {
+  if (!records.has(id) && !removed.has(id)) return undefined
+  return failure('member-exists', `member ${hex(id)} is there, or has been`)
+}
+
+/** A data server affects no quorum, so it may join while voters are down. */
+function checkJoin({ id, name, peerUrls }: ChangeOf<'join'>, context: MemberEntryContext): Failure | undefined {
+  const { members } = context
+  // The address comes first: that error tells a server that its earlier attempt has succeeded.
+  const rejection = checkNewId(id, context) ?? checkPeerUrls(peerUrls, id, members, members.config)
+  if (rejection !== undefined) return rejection
+  if (members.records.size >= MAX_SERVERS)
+    return failure('invalid-request', `the cluster has ${MAX_SERVERS} servers, which is the limit`)
+  for (const [other, record] of members.records) {
+    if (name !== '' && record.name === name && !isLeaving(other, members, members.config))
+      return failure('invalid-request', `the cluster has a member ${name} already (${hex(other)})`)
+  }
+  return undefined
+}
+
+function checkReplacement(
+  { id, peerUrls, replaces }: ChangeOf<'add'>,
+  context: MemberEntryContext,
+): Failure | undefined {
+  const { members } = context
+  if (replaces === undefined) return MADE_BEFORE
+  const record = members.records.get(replaces)
+  if (record === undefined) return notFound(replaces)
+  if (record.kind === undefined)
+    return failure('config-change-refused', `${hex(replaces)} has just got a vote: repeat the request`)
+  if (record.leaves)
+    return failure(
+      'member-exists',
+      `${hex(replaces)} has been replaced already, and leaves once its replicas have moved`,
+    )
+  return checkNewId(id, context) ?? checkPeerUrls(peerUrls, replaces, members, members.config)
+}
+
+/** A server leaves only if it is closed to new replicas and has none, whatever the proposer believed. */
+function checkRemoval(id: MemberId, { members, catalogue }: MemberEntryContext): Failure | undefined {
+  const record = members.records.get(id)
+  if (record === undefined) return notFound(id)
+  const refuse = (why: string): Failure => failure('config-change-refused', `member ${hex(id)} ${why}`)
+  if (record.kind !== 'data') return refuse('has just become a home server: repeat the request')
+  if (!record.leaves && !catalogue.drained.has(id)) return refuse('is no longer drained: repeat the request')
+  return spacesOn(catalogue.spaces, id).length > 0 ? refuse('has replicas, which have to move first') : undefined
+}
+
+function checkAttributes(
+  change: ChangeOf<'update' | 'publish' | 'advertise'>,
+  { members }: MemberEntryContext,
+): Failure | undefined {
+  const { id, peerUrls } = change
+  const record = members.records.get(id)
+  if (record === undefined) return notFound(id)
+  if (change.type !== 'update' && record.instance !== undefined && !equalBytes(record.instance, change.instance))
+    return failure('wrong-instance', `member ${hex(id)} has another instance id than before`)
+  // A relayed proposal may arrive after the server has restarted with other addresses or another version.
+  if (change.type !== 'update' && (change.type === 'publish' ? 0n : change.incarnation) < (record.incarnation ?? 0n))
+    return failure('config-change-refused', `member ${hex(id)} has restarted since it published this`)
+  return checkPeerUrls(peerUrls, id, members, members.config)
+}
