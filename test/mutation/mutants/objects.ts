@@ -260,7 +260,10 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
         replacement: 'seedOf(context, name, number))))',
       },
     ],
-    test: { file: 'src/storage/blobs/store.test.ts', name: 'no byte of a corrupt block is returned' },
+    test: {
+      file: 'src/storage/blobs/store.test.ts',
+      name: 'no byte of a corrupt block is returned, but the blocks before it are',
+    },
   },
   {
     name: 'files-changed-on-the-way',
