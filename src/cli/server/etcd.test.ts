@@ -1,6 +1,8 @@
 /** Tests `skein etcd` with the command lines that programs give to their etcd. */
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
 import { mkdirSync } from 'node:fs'
+import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { freePortRange, skein, startSkein, temporaryDirectory } from '../cli.testkit.ts'
@@ -174,4 +176,14 @@ test('serves, persists its data, and leaves an etcd’s data directory untouched
   assert.equal(code, 1)
   assert.match(stderr, /old has the data of an etcd, which stays as it is\n {2}Stop that etcd, [^]*skein restore /)
   assert.match((await skein(['etcd', '-h'])).stdout, /run one server as a drop-in replacement/)
+})
+
+test('names the flags of etcd if a port is taken', async (t) => {
+  const taken = createServer().listen(0, '127.0.0.1')
+  t.after(() => void taken.close())
+  await once(taken, 'listening')
+  const url = `http://127.0.0.1:${(taken.address() as { port: number }).port}`
+  const urls = [`--listen-client-urls=${url}`, `--advertise-client-urls=${url}`]
+  const { stderr } = await skein(['etcd', '--data-dir', join(temporary.path, 'taken'), ...urls])
+  assert.match(stderr, /address-in-use[^]*--listen-\*-urls/)
 })

@@ -78,8 +78,10 @@ export function serve(
   })
 }
 
-/** Builds the error of a failed start. Adds a hint if joining failed because only one side uses TLS. */
-function notStarted(why: Failure, { join, tls }: ServerOptions): SkeinError {
+/** Builds the error of a failed start. Adds a hint if only one side of a join uses TLS, or names etcd's flags. */
+function notStarted(why: Failure, { join, tls, listeners }: ServerOptions): SkeinError {
+  if (why.code === 'address-in-use' && listeners !== undefined)
+    return new SkeinError({ ...why, hint: 'Stop it, or change the --listen-*-urls flag that names this address.' })
   const error = new SkeinError(why)
   const hint = join && why.code === 'unreachable' ? tlsHint(shortReason(error), tls !== undefined) : undefined
   return hint === undefined ? error : new SkeinError({ ...why, hint })
