@@ -58,9 +58,7 @@ export function createHealthChecker(
       const owed = minAppliedIndex(own, askedMs, checksAgainMs)
       const { appliedIndex } = running.status()
       if (owed > appliedIndex)
-        report(
-          `reports: ${name} says that it is ready with ${appliedIndex} applied, and ${owed} was committed long before`,
-        )
+        report(`reports: ${name} reports ready with ${appliedIndex} applied, but ${owed} was committed long before`)
       own.ready.push({ askedMs, heardMs: localMs() })
     }
     httpGet(world, address, '/readyz', hear, tls)
@@ -103,7 +101,7 @@ export function createHealthChecker(
     const ask = async (path: string): Promise<HttpReply | undefined> =>
       new Promise((resolve) => httpGet(world, server.address, path, resolve, tls))
     const [ready, metrics] = [await ask('/readyz'), await ask('/metrics')]
-    const told = `reports: ${server.name} says when everything was mended`
+    const told = `reports: ${server.name} reports after all faults were healed`
     if (ready?.status !== 200) return [`${told}: /readyz ${ready?.status} ${ready?.body.trim()}`]
     const status = server.running?.status()
     if (metrics === undefined || status === undefined) return [`${told} nothing`]
@@ -142,10 +140,10 @@ function misstatements(status: ServerStatus, facts: SimCluster['facts']): readon
   const [durable, committed] = [facts.durableOf(memberId), facts.highestCommitted()]
   return [
     ...(role !== 'data' && durable !== undefined && durableIndex > durable
-      ? [`says that it has ${durableIndex} on disk, where there is ${durable}`]
+      ? [`reports ${durableIndex} as durable, but its disk has ${durable}`]
       : []),
-    ...(commitIndex > committed ? [`says that ${commitIndex} is committed, and that is ${committed}`] : []),
-    ...(appliedIndex > commitIndex ? [`says that ${appliedIndex} is applied, and ${commitIndex} committed`] : []),
+    ...(commitIndex > committed ? [`reports ${commitIndex} as committed, but the commit index is ${committed}`] : []),
+    ...(appliedIndex > commitIndex ? [`reports ${appliedIndex} as applied, but only ${commitIndex} as committed`] : []),
   ]
 }
 

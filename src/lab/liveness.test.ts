@@ -31,7 +31,7 @@ test('a quorum makes progress under any minority fault, which is then healed', a
 test('healthy servers that commit nothing are reported as a livelock', async () => {
   const { problems } = await judged(1, true)
   assert.deepEqual(problems.map(checkOf), ['livelock'])
-  assert.match(problems[0] ?? '', /S\d, S\d, S\d are well and a majority.*while S\d, S\d are not/)
+  assert.match(problems[0] ?? '', /S\d, S\d, S\d are a healthy quorum.*while S\d, S\d are not/)
 })
 
 test('a member being removed uses up the fault budget of a three-server cluster', async () => {

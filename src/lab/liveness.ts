@@ -78,7 +78,7 @@ export async function checkLiveness(
   const names = (servers: readonly SimServer[]): string => servers.map(({ name }) => name).join(', ')
   const how = faults.map(({ kind, params }) => `${kind} ${JSON.stringify(params)}`).join(', ')
   return [
-    `livelock: ${names(healthy)} are well and a majority, and agree on nothing for ${PROGRESS_MS} ms while ${names(rest)} are not: ${how}`,
+    `livelock: ${names(healthy)} are a healthy quorum, but commit nothing for ${PROGRESS_MS} ms while ${names(rest)} are not: ${how}`,
   ]
 }
 

@@ -30,10 +30,10 @@ export const OUTAGES: readonly Outage[] = [
     name: 'cloudflare-2020',
     title: 'Cloudflare, 2 November 2020',
     happened:
-      'A switch failed by half for six minutes. One server of an etcd cluster did not reach the leader any more, but another one reached both. The first one called for elections again and again, and the cluster took no writes meanwhile. Databases that relied on it then promoted other primaries and had to copy everything anew. The API and the dashboard were disturbed for 6 hours and 33 minutes.',
+      'A switch partially failed for six minutes. One server of an etcd cluster could no longer reach the leader, but another one reached both. The first one kept starting elections, and the cluster accepted no writes meanwhile. Databases that relied on it then promoted other primaries and had to rebuild their replicas. The API and the dashboard were degraded for 6 hours and 33 minutes.',
     source: 'https://blog.cloudflare.com/a-byzantine-failure-in-the-real-world/',
     played:
-      'Three servers in one building. The leader and one follower do not hear each other for one minute instead of six, and the third server hears both. Clients reach all three. Half of the writes come from programs that have just begun, and do not know who leads.',
+      'Three servers in one building. The leader and one follower are partitioned for one minute instead of six, and the third server reaches both. Clients reach all three. Half of the writes come from new clients, which do not know the leader.',
     notPlayed: 'The databases that relied on etcd, and everything else behind the switch.',
     plan: [
       {
@@ -49,11 +49,11 @@ export const OUTAGES: readonly Outage[] = [
     name: 'github-2018',
     title: 'GitHub, 21 October 2018',
     happened:
-      'During maintenance the main data center on the East Coast was cut off for 43 seconds. Meanwhile a program made MySQL servers on the West Coast the primaries. Those in the east had taken writes that had never reached the west, so neither side had everything. It took 24 hours and 11 minutes until all was in order again.',
+      'During maintenance the main data center on the East Coast was partitioned for 43 seconds. Meanwhile automatic failover made MySQL servers on the West Coast the primaries. Those in the east had accepted writes that had never reached the west, so neither side had everything. Recovery took 24 hours and 11 minutes.',
     source: 'https://github.blog/2018-10-30-oct21-post-incident-analysis/',
     played:
-      'Three servers in Virginia, Ireland and Oregon. The one in Virginia leads, and is cut off from the other two for 43 seconds. In each region there are clients, which reach all servers. Half of the writes come from programs that have just begun.',
-    notPlayed: 'MySQL, which confirms a write before other regions have it; the load of GitHub; the repair.',
+      'Three servers in Virginia, Ireland and Oregon. The one in Virginia leads, and is partitioned from the other two for 43 seconds. In each region there are clients, which reach all servers. Half of the writes come from new clients.',
+    notPlayed: 'MySQL’s asynchronous replication between regions; GitHub’s load; the recovery.',
     plan: [
       {
         kind: 'isolate',

@@ -30,5 +30,5 @@ export function unexpectedCrashes({ findings }: Pick<Simulation, 'findings'>): r
 /** Reports a scenario that threw or hung. */
 export function describeAbortedRun(error: unknown): string {
   const why = error instanceof InvariantViolation ? error.detail : messageOf(error)
-  return `ends: the scenario did not end: ${why}`
+  return `ends: the scenario did not complete: ${why}`
 }

@@ -80,9 +80,9 @@ export function parseReproducer(text: string): Result<Reproducer> {
   try {
     json = JSON.parse(text)
   } catch (error) {
-    return refuse(`it is no JSON, or not all of it: ${(error as Error).message}`)
+    return refuse(`it is not JSON, or is truncated: ${(error as Error).message}`)
   }
-  if (typeof json !== 'object' || json === null) return refuse('it is no object')
+  if (typeof json !== 'object' || json === null) return refuse('it is not an object')
   const fields = json as Record<string, unknown>
   const { format, version, build, scenario, problem, traceHash, givenHash, search, seed, workload, plan } = fields
   if (format !== FORMAT) return refuse(`its format is not ${JSON.stringify(FORMAT)}`)
@@ -92,8 +92,8 @@ export function parseReproducer(text: string): Result<Reproducer> {
     const what = `the run was recorded in version ${JSON.stringify(version)} of the format, and this build reads ${VERSION}`
     return err(failure('version-mismatch', what))
   }
-  if (typeof build !== 'string' || typeof problem !== 'string') return refuse('build and problem must be texts')
-  if (traceHash !== undefined && typeof traceHash !== 'string') return refuse('traceHash must be a text')
+  if (typeof build !== 'string' || typeof problem !== 'string') return refuse('build and problem must be strings')
+  if (traceHash !== undefined && typeof traceHash !== 'string') return refuse('traceHash must be a string')
   if (typeof scenario !== 'string' || scenarioOf(scenario) === undefined)
     return refuse(`there is no scenario ${JSON.stringify(scenario)}`)
   if (!isCount(seed, 0, Number.MAX_SAFE_INTEGER)) return refuse('seed must be a whole number')

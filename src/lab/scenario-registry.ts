@@ -107,7 +107,7 @@ export async function runScenario(scenario: Scenario, given: Case, doors: Scenar
   const loss = expects === undefined ? 'none' : (scenario.lossOf?.(given, run) ?? 'acknowledged')
   if (expects !== undefined && loss !== 'none') {
     if (run.problems.some((problem) => expects.includes(checkOf(problem)))) return { ...run, problems: [] }
-    const blind = `blind: what was acknowledged is gone, and no check of ${expects.join(', ')} says so`
+    const blind = `blind: acknowledged writes were lost, and no check of ${expects.join(', ')} reports it`
     if (loss === 'acknowledged') return { ...run, problems: [blind, ...run.problems] }
   }
   if (run.answered > 0 || run.problems.length > 0) return run

@@ -41,7 +41,7 @@ export type TopologyName = 'lan' | 'regions' | 'edge' | 'mars'
 export const TOPOLOGIES: Readonly<Record<TopologyName, Topology>> = {
   lan: { summary: 'one building', electionTimeoutMs: 300, profile: () => LAN },
   regions: {
-    summary: 'five regions on four continents, 80 to 310 ms there and back',
+    summary: 'five regions on four continents, round trips of 80 to 310 ms',
     electionTimeoutMs: 1_000,
     profile(from, to) {
       const oneWayMs = (ROUND_TRIPS_MS[from % 5]?.[to % 5] ?? 1) / 2
@@ -58,7 +58,7 @@ export const TOPOLOGIES: Readonly<Record<TopologyName, Topology>> = {
         : { ...LAN, minMs: 10, typicalMs: 40, tailMs: 500, tailChance: 0.01, bytesPerMs: ACCESS_BYTES_PER_MS },
   },
   mars: {
-    summary: 'one machine is light-minutes away: it cannot take part, and must not disturb',
+    summary: 'one machine is light-minutes away: it cannot participate, and must not disrupt the others',
     electionTimeoutMs: 300,
     away: MARTIAN,
     profile(from, to) {

@@ -196,14 +196,14 @@ test('an invalid reproducer exits with 3 and the reason', async () => {
   const cases: readonly [string, RegExp][] = [
     [join(directory, 'none.json'), /there is no file/],
     [directory, /cannot be read/],
-    [file('cut.json', text.slice(0, 200)), /no JSON, or not all of it/],
+    [file('cut.json', text.slice(0, 200)), /not JSON, or is truncated/],
     [file('list.json', '[]'), /its format is not "skein-run"/],
     [
       file('newer.json', text.replace('"version": 1', '"version": 2')),
       /version 2 of the format, and this build reads 1/,
     ],
     [file('scenario.json', text.replace('"lock"', '"lok"')), /there is no scenario "lok"/],
-    [file('kind.json', text.replace('"stop"', '"flood"')), /fault 0 is of no known kind: "flood"/],
+    [file('kind.json', text.replace('"stop"', '"flood"')), /fault 0 has an unknown kind: "flood"/],
     [
       file('servers.json', text.replace('"servers":1', '"servers":0')),
       /workload\.servers must be a whole number from 1/,

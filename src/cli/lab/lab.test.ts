@@ -100,9 +100,9 @@ test('an invalid file or option exits with 3 and a hint', async () => {
     [[directory], /cannot be read: it is a directory\n.*Name the file in it/],
     [
       [cut],
-      /cut\.edn: line 1, column 2: what \{ opens here is never closed: is the file whole\?\n.*give --format and --model/,
+      /cut\.edn: line 1, column 2: what \{ opens here is never closed: is the file truncated\?\n.*give --format and --model/,
     ],
-    [[file('empty', '')], /no operation in it/],
+    [[file('empty', '')], /contains no operation/],
     [
       [file('binary', Uint8Array.of(0x1f, 0x8b, 8, 0))],
       /binary is packed by gzip, and damaged or cut off: .*\n.*gzip -dc/,
@@ -123,7 +123,7 @@ test('an invalid file or option exits with 3 and a hint', async () => {
       /deep\.jsonl: line 1: nested deeper than 200 levels\n/,
     ],
     [[file('cut.log', `${OK}INFO  jepsen.util - 1\t:inv`)], /cut\.log: line 5: not of the form/],
-    [[file('cut-early.log', `${OK}INFO  jep`)], /cut-early\.log: line 5: a line ends in its middle/],
+    [[file('cut-early.log', `${OK}INFO  jep`)], /cut-early\.log: line 5: an incomplete line/],
     [[good, '--model', 'kv'], /line 1: :write is not one of :get, :put, :append/],
     [[good, '--format', 'xml'], /--format is one of edn, jepsen-log, skein/],
     [[good, bad], /usage: /],

@@ -96,9 +96,9 @@ export async function differences(orders: MembershipRequests): Promise<readonly 
   const problems: string[] = []
   for (const { id, peerUrls } of typeof answer === 'string' ? [] : answer.members) {
     const [name, url] = [id.toString(16), newUrls.get(id)]
-    if (removedIds.has(id)) problems.push(`members: ${name} was removed, and is there again`)
+    if (removedIds.has(id)) problems.push(`members: ${name} was removed, but is a member again`)
     if (url !== undefined && !peerUrls.includes(url))
-      problems.push(`members: ${name} was to be at ${url}, and is at ${peerUrls.join()}`)
+      problems.push(`members: ${name} should be at ${url}, but is at ${peerUrls.join()}`)
   }
   return problems
 }

@@ -14,7 +14,7 @@ const MAX_TARGETS = 100
 
 export const FLAG: Field = { is: 'true or false', accepts: (value) => typeof value === 'boolean' }
 
-export const TARGET: Field = { is: 'the place of a server (0 for the first), "leader" or "there"', accepts: isTarget }
+export const TARGET: Field = { is: 'the index of a server (0 for the first), "leader" or "there"', accepts: isTarget }
 
 export const TARGETS: Field = listOf(TARGET)
 

@@ -48,7 +48,7 @@ test('an invalid plan is rejected with a reason', () => {
     [[{ kind: 'stop', atMs: 1 }], /no params/],
     [[{ kind: 'stop', atMs: 1, when: 'late', params: { target: 1 } }], /when of fault 0: it is not an object/],
     [[{ kind: 'stop', atMs: 1, when: { moment: 'dawn', afterMs: 0 }, params: { target: 1 } }], /moment must be one of/],
-    [[{ kind: 'stop', atMs: 1, params: {} }], /fault 0 is no stop: target must be the place of a server/],
+    [[{ kind: 'stop', atMs: 1, params: {} }], /fault 0 is not a valid stop: target must be the index of a server/],
     [[{ kind: 'stop', atMs: 1, params: { target: 'S1' } }], /target must be .*, not "S1"/],
     [[{ kind: 'stop', atMs: 1, params: { target: 1, hard: true } }], /there is no "hard"/],
     [[{ kind: 'crash', atMs: 1, params: { targets: [], keepWrites: true, silent: true } }], /a list of 1 to 100/],

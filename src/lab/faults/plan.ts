@@ -146,23 +146,23 @@ function drawTrigger(
 
 /** Validates a plan read from JSON. Fails with `invalid-request`, naming the bad fault. */
 export function parsePlan(json: unknown): Result<FaultPlan> {
-  const refuse = (why: string): Result<FaultPlan> => err(failure('invalid-request', `no plan of faults: ${why}`))
+  const refuse = (why: string): Result<FaultPlan> => err(failure('invalid-request', `invalid fault plan: ${why}`))
   if (!Array.isArray(json)) return refuse('it is not a list')
-  if (json.length > MAX_FAULTS) return refuse(`it has ${json.length} faults; at most ${MAX_FAULTS} are taken`)
+  if (json.length > MAX_FAULTS) return refuse(`it has ${json.length} faults; the limit is ${MAX_FAULTS}`)
   for (const [i, one] of (json as readonly unknown[]).entries()) {
     if (typeof one !== 'object' || one === null) return refuse(`fault ${i} is not an object`)
     const { kind, atMs, untilMs, when, params } = one as Record<string, unknown>
     if (!FAULT_KINDS.includes(kind as FaultKind))
-      return refuse(`fault ${i} is of no known kind: ${JSON.stringify(kind)}`)
+      return refuse(`fault ${i} has an unknown kind: ${JSON.stringify(kind)}`)
     if (!isTime(atMs)) return refuse(`fault ${i} has no time atMs`)
-    if (untilMs !== undefined && !isTime(untilMs)) return refuse(`untilMs of fault ${i} is no time`)
+    if (untilMs !== undefined && !isTime(untilMs)) return refuse(`untilMs of fault ${i} is not a time`)
     if (when !== undefined) {
       const wrong = typeof when === 'object' && when !== null ? validateParams(AIM, when) : 'it is not an object'
       if (wrong !== undefined) return refuse(`when of fault ${i}: ${wrong}`)
     }
     if (typeof params !== 'object' || params === null) return refuse(`fault ${i} has no params`)
     const wrong = validateParams(KINDS[kind as FaultKind].fields, params)
-    if (wrong !== undefined) return refuse(`fault ${i} is no ${kind as FaultKind}: ${wrong}`)
+    if (wrong !== undefined) return refuse(`fault ${i} is not a valid ${kind as FaultKind}: ${wrong}`)
   }
   return ok(json as FaultPlan)
 }

@@ -22,7 +22,7 @@ export function withAlarms(
       enabled: (level) => diagnostics.enabled(level),
       log(level, event, fields) {
         if (ALARMS.has(event) && !disk.hasFailed && disk.losses === 0)
-          report(`alarms: ${name} says ${event} although its disk is sound: ${String(fields?.['message'])}`)
+          report(`alarms: ${name} reports ${event} although its disk is intact: ${String(fields?.['message'])}`)
         diagnostics.log(level, event, fields)
       },
     },

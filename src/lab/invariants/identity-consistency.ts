@@ -11,7 +11,8 @@ export function checkIdentityFile(server: SimServer, members: readonly SimServer
   if (identity === undefined) return [`files: ${server.name} runs, and has no ${FILE}`]
   const { member, founded, joined, isData, peers } = identity
   const problems: string[] = []
-  if (!founded && isData !== true) problems.push(`files: ${server.name} takes part, and its ${FILE} does not say so`)
+  if (!founded && isData !== true)
+    problems.push(`files: ${server.name} participates, but its ${FILE} does not record that`)
   if (server.running !== undefined && server.running.memberId.toString(16) !== member)
     problems.push(`files: ${server.name} is not the member ${member} that its ${FILE} names`)
   for (const other of members) {
@@ -29,5 +30,5 @@ export function checkIdentityFile(server: SimServer, members: readonly SimServer
 export function checkRemovalPersisted(server: SimServer): readonly string[] {
   const identity = identityOf(server)
   if (identity === undefined || identity.removed || identity.lostDisk) return []
-  return [`files: ${server.name} has stopped because it was removed, and its ${FILE} does not say so`]
+  return [`files: ${server.name} has stopped because it was removed, but its ${FILE} does not record that`]
 }

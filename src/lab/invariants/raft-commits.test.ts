@@ -53,14 +53,20 @@ function told(
 
 test('a committed entry is durable on both halves of a joint configuration', () => {
   assert.deepEqual(told({ S1: 3, S2: 3, OLD: 0, NEW: 0 }, 3, JOINT), [])
-  assert.match(told({ S1: 0, S2: 3, OLD: 0, NEW: 3 }, 3, JOINT).join('\n'), /^raft commit-rule: .* without a quorum/)
+  assert.match(
+    told({ S1: 0, S2: 3, OLD: 0, NEW: 3 }, 3, JOINT).join('\n'),
+    /^raft commit-rule: .* before it is durable on a quorum/,
+  )
 })
 
 test('once the joint configuration has committed, later entries need only the new half', () => {
   assert.deepEqual(told({ S1: 2, S2: 3, OLD: 0, NEW: 3 }, 3, AFTER), [])
   assert.match(
     told({ S1: 1, S2: 3, OLD: 0, NEW: 3 }, 3, AFTER).join('\n'),
-    /joint configuration at 2 with one half only$/,
+    /joint configuration at 2 with only one of its two quorums$/,
   )
-  assert.match(told({ S1: 2, S2: 3, OLD: 0, NEW: 2 }, 3, AFTER).join('\n'), /commits 3 .* without a quorum/)
+  assert.match(
+    told({ S1: 2, S2: 3, OLD: 0, NEW: 2 }, 3, AFTER).join('\n'),
+    /commits 3 .* before it is durable on a quorum/,
+  )
 })

@@ -42,7 +42,7 @@ export function checkStateMachineSafety(
     if (now.term < theirs.inTerm) theirs.inTerm = now.term
     const isKnown = mine.digest !== undefined && theirs.digest !== undefined
     if (theirs.term !== mine.term || (isKnown && theirs.digest !== mine.digest))
-      report('raft state-machine', `${server.name} applies another entry at ${index} than somebody else`)
+      report('raft state-machine', `${server.name} applies another entry at ${index} than another replica`)
   }
   facts.highestCommitted = Math.max(facts.highestCommitted, to)
 }
@@ -79,8 +79,11 @@ export function checkCommitRule(
   if (!isCounted)
     report(
       'raft commit-rule',
-      `${server.name} commits ${now.commit} in term ${now.term} without a quorum that has it on disk`,
+      `${server.name} commits ${now.commit} in term ${now.term} before it is durable on a quorum`,
     )
   else if (joint > server.commit && joint <= now.commit && !isDurable(before, joint))
-    report('raft commit-rule', `${server.name} commits the joint configuration at ${joint} with one half only`)
+    report(
+      'raft commit-rule',
+      `${server.name} commits the joint configuration at ${joint} with only one of its two quorums`,
+    )
 }

@@ -14,11 +14,17 @@ export function checkLogs(
   if (first.index <= server.last && ready.snapshot === undefined) {
     const isLeader = server.role === 'leader' && now.role === 'leader' && server.term === now.term
     if (isLeader)
-      report('raft append-only', `${server.name} leads, and cuts its log at ${first.index} of ${server.last}`)
+      report('raft append-only', `${server.name} leads, and truncates its log at ${first.index} of ${server.last}`)
     if (first.index <= server.commit)
-      report('raft append-only', `${server.name} cuts its log at ${first.index}, and ${server.commit} is committed`)
+      report(
+        'raft append-only',
+        `${server.name} truncates its log at ${first.index}, and ${server.commit} is committed`,
+      )
     if (server.log.get(first.index)?.term === first.term)
-      report('raft append-only', `${server.name} cuts its log of ${server.last} at ${first.index} for the same entry`)
+      report(
+        'raft append-only',
+        `${server.name} truncates its log of ${server.last} at ${first.index} for the same entry`,
+      )
   }
   let before = server.log.get(first.index - 1)?.term
   for (const { entry, known } of entries) {
@@ -32,7 +38,7 @@ export function checkLogs(
       if (!isSame || !isAfterSame)
         report(
           'raft log-matching',
-          `${server.name} has another entry ${entry.index}/${entry.term}, or one after another, than somebody else`,
+          `${server.name} differs from another replica in entry ${entry.index}/${entry.term} or its predecessor`,
         )
     }
     if (other === undefined) others.push({ term: known.term, digest: known.digest, before })

@@ -15,7 +15,7 @@ export function checkMembership({ server, entries, now }: ObservedReady, report:
     if (entry.type !== 'config' || entry.term !== now.term) continue
     const decoded = decodeConfigEntry(entry.data)
     if (!decoded.ok)
-      return report('raft membership', `${server.name} appends what is no configuration at ${entry.index}`)
+      return report('raft membership', `${server.name} appends an invalid configuration at ${entry.index}`)
     const { config } = decoded.value
     const who = `${server.name} appends a configuration at ${entry.index} of term ${now.term}`
     if (beforeIndex > now.commit) report('raft membership', `${who}, and the one at ${beforeIndex} is not committed`)

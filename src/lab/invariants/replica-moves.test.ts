@@ -110,14 +110,14 @@ function replaced({
 test('a joining replica may move after 15 seconds of downtime, others only later', () => {
   assert.deepEqual(replaced({ state: 'joining', awayMs: 15_100 }), [])
   assert.deepEqual(replaced({ state: 'stays', awayMs: 600_000 }), [])
-  const early = /copy 48 on 2 goes because of "away", and that is not so/
+  const early = /replica 48 on 2 goes because of "away", which is not the case/
   assert.match(replaced({ state: 'joining', awayMs: 14_000 }).join('\n'), early)
   assert.match(replaced({ state: 'stays', awayMs: 15_100 }).join('\n'), early)
 })
 
 test('a replica may leave a server being replaced, even before the new leader has applied that', () => {
   assert.deepEqual(replaced({ state: 'stays', reason: 'drained', isGivenAway: true }), [])
-  const untrue = /copy 48 on 2 goes because of "drained", and that is not so/
+  const untrue = /replica 48 on 2 goes because of "drained", which is not the case/
   assert.match(replaced({ state: 'stays', reason: 'drained' }).join('\n'), untrue)
 })
 

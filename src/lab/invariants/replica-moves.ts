@@ -179,8 +179,8 @@ export function createMoves({
     for (const copy of [...going, ...coming]) {
       if (isJustified(copy, grounds)) continue
       const { id, server, reason } = copy
-      const what = `copy ${id.toString(16)} on ${server.toString(16)} ${going.includes(copy) ? 'goes' : 'comes'}`
-      report(`moves: of space ${before.name}, ${what} because of "${reason}", and that is not so`)
+      const what = `replica ${id.toString(16)} on ${server.toString(16)} ${going.includes(copy) ? 'goes' : 'comes'}`
+      report(`moves: of space ${before.name}, ${what} because of "${reason}", which is not the case`)
     }
   }
 

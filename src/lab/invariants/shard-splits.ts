@@ -25,7 +25,7 @@ export function createSplitInvariant(onProblem: (problem: string) => void): Spli
   const compared = new Set<string>()
 
   const compare = (server: string, shard: GroupId, child: GroupId, given: SplitRange, store: MvccStore): void => {
-    const copy = `${server}'s copy of part ${shard}`
+    const copy = `${server}'s replica of shard ${shard}`
     if (compared.has(`${copy} ${child}`)) return
     compared.add(`${copy} ${child}`)
     const digest = digestOf(store, given)
@@ -34,7 +34,7 @@ export function createSplitInvariant(onProblem: (problem: string) => void): Spli
     if (first === undefined) known.set(child, { ...given, server: copy, digest })
     else if (first.digest !== digest)
       onProblem(
-        `cuts: ${first.server} and ${copy} differ in the keys that part ${child} got at revision ${given.revision}`,
+        `cuts: ${first.server} and ${copy} differ in the keys that shard ${child} received at revision ${given.revision}`,
       )
   }
 

@@ -68,7 +68,7 @@ export function createSpaceInvariants(
     const back = replicasIn(config).filter((id) => group.deleted.has(id))
     for (const id of back)
       onProblem(
-        `copies: copy ${id.toString(16)} of space ${space} was deleted, and counts again from entry ${index} on`,
+        `copies: replica ${id.toString(16)} of space ${space} was deleted, but is a member again from entry ${index}`,
       )
   }
 
@@ -77,17 +77,19 @@ export function createSpaceInvariants(
     const record = named(space)
     if (record === undefined) return
     if (record.kind === 'available' && record.copies.some(({ id }) => id === copy))
-      onProblem(`copies: ${name} deletes copy ${copy.toString(16)} of space ${space}, which the catalogue lists`)
+      onProblem(`copies: ${name} deletes replica ${copy.toString(16)} of space ${space}, which the catalogue lists`)
     const group = groupOf(space)
     group.deleted.add(copy)
     if (group.agreed !== undefined && replicasIn(group.agreed.config).includes(copy))
-      onProblem(`copies: ${name} deletes copy ${copy.toString(16)} of space ${space}, which still counts in its group`)
+      onProblem(
+        `copies: ${name} deletes replica ${copy.toString(16)} of space ${space}, which is still a member of its group`,
+      )
   }
 
   return {
     observer(name, space, server) {
       const group = groupOf(space)
-      const observer = group.inside.observer(`${name}'s copy of space ${space}`)
+      const observer = group.inside.observer(`${name}'s replica of space ${space}`)
       return {
         ...observer,
         started(copy, start) {
@@ -134,7 +136,7 @@ export function createSpaceInvariants(
           const left = living.filter((server) => !removed.has(server))
           if (living.length > half.length / 2 && left.length <= half.length / 2)
             return [
-              `majority: space ${name} has ${half.length} copies that vote, and ${left.length} of their servers are still members`,
+              `majority: space ${name} has ${half.length} voting replicas, and ${left.length} of their servers are still members`,
             ]
         }
         return []

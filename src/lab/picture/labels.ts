@@ -80,12 +80,12 @@ function describeRaftMessage(message: RaftMessage): MessageLabel {
     case 'heartbeatReply':
       return { topic: 'heartbeat', text: `heard, term ${term}${roundOf(message.round)}` }
     case 'readIndex':
-      return { topic: 'read', text: `up to where must a read be? #${numberOf(message.context)}` }
+      return { topic: 'read', text: `read index? #${numberOf(message.context)}` }
     case 'readIndexReply':
       return {
         topic: 'read',
         text: message.refused
-          ? `cannot say #${numberOf(message.context)}`
+          ? `no read index #${numberOf(message.context)}`
           : `read at ${message.index} #${numberOf(message.context)}`,
       }
     case 'snapshot':
@@ -110,7 +110,7 @@ function describeOtherFrame(frame: Exclude<PeerFrame, { type: 'raft' }>): Messag
     case 'snapshotStart':
       return { topic: 'snapshot', text: `snapshot at ${frame.index}/t${frame.indexTerm} begins` }
     case 'snapshotChunk':
-      return { topic: 'snapshot', text: `part ${frame.sequence} of the snapshot, ${frame.pairs.length} pairs` }
+      return { topic: 'snapshot', text: `chunk ${frame.sequence} of the snapshot, ${frame.pairs.length} pairs` }
     case 'snapshotEnd':
       return { topic: 'snapshot', text: `the snapshot ends, ${frame.pairs} pairs` }
     case 'snapshotProgress':
@@ -121,9 +121,9 @@ function describeOtherFrame(frame: Exclude<PeerFrame, { type: 'raft' }>): Messag
         text: frame.accepted ? 'has the snapshot' : `refuses the snapshot: ${frame.failure?.code ?? ''}`,
       }
     case 'leaseAsks':
-      return { topic: 'read', text: `${frame.asks.length} questions about leases` }
+      return { topic: 'read', text: `${frame.asks.length} lease requests` }
     case 'leaseAnswers':
-      return { topic: 'read', text: `${frame.answers.length} answers about leases` }
+      return { topic: 'read', text: `${frame.answers.length} lease responses` }
     case 'hashRequest':
       return { topic: 'other', text: `which hash has revision ${frame.revision}?` }
     case 'hashReply':
@@ -138,11 +138,11 @@ function describeOtherFrame(frame: Exclude<PeerFrame, { type: 'raft' }>): Messag
     case 'version':
       return { topic: 'other', text: `runs version ${frame.version}` }
     case 'clock':
-      return { topic: 'other', text: `has a clock that shows ${frame.wallMs}` }
+      return { topic: 'other', text: `clock at ${frame.wallMs}` }
     case 'pastKnown':
-      return { topic: 'other', text: `remembers ${frame.runs.length} runs of servers` }
+      return { topic: 'other', text: `knows ${frame.runs.length} server incarnations` }
     case 'pastEvents':
-      return { topic: 'other', text: `tells ${frame.events.length} events of the past` }
+      return { topic: 'other', text: `sends ${frame.events.length} history events` }
     case 'metadataRequest':
       return { topic: 'other', text: `asks for the metadata since ${frame.since}` }
     case 'metadataRecords':
@@ -162,9 +162,9 @@ function describeOtherFrame(frame: Exclude<PeerFrame, { type: 'raft' }>): Messag
 
 function describeCrdtMessage(message: Extract<PeerFrame, { type: 'causal' }>['message']): string {
   if (message.type === 'changes') return `${message.changes.length} changes of an available space`
-  if (message.type === 'cells') return `${message.cells.length} cells to compare`
-  if (message.type === 'more') return `has compared ${message.taken} parts`
-  return message.type === 'have' ? 'says what its copy has' : 'what do I lack of the available space?'
+  if (message.type === 'cells') return `${message.cells.length} entries for anti-entropy`
+  if (message.type === 'more') return `has compared ${message.taken} chunks`
+  return message.type === 'have' ? 'sends its version vector' : 'requests missing changes'
 }
 
 /** Returns a short label for a Raft log entry: the proposed command or configuration. */
@@ -221,7 +221,7 @@ const REQUESTS: ReadonlyMap<string, Words> = new Map<string, Words>([
   ],
   [
     '/etcdserverpb.Lease/LeaseKeepAlive',
-    (bytes) => said(decodeLeaseKeepAliveRequest(bytes), ({ id }) => `keep lease ${hex(id)}`),
+    (bytes) => said(decodeLeaseKeepAliveRequest(bytes), ({ id }) => `renew lease ${hex(id)}`),
   ],
 ])
 
@@ -254,7 +254,7 @@ const ANSWERS: ReadonlyMap<string, Words> = new Map<string, Words>([
     '/etcdserverpb.Watch/Watch',
     (bytes) =>
       said(decodeWatchResponse(bytes), ({ header, created, canceled, events }) =>
-        created ? 'watches' : canceled ? 'ends the watch' : `${events.length} events${at(header?.revision)}`,
+        created ? 'watches' : canceled ? 'closes the watch' : `${events.length} events${at(header?.revision)}`,
       ),
   ],
   [
@@ -324,7 +324,7 @@ function describeOp(op: RequestOp): string {
 }
 
 function describeWatch(request: WatchRequest): string {
-  if (request.type !== 'create') return request.type === 'cancel' ? 'end a watch' : 'how far is the watch?'
+  if (request.type !== 'create') return request.type === 'cancel' ? 'cancel a watch' : 'watch progress?'
   const { startRevision } = request.create
   return `watch ${keys(request.create)}${startRevision === 0 ? '' : ` from ${startRevision}`}`
 }

@@ -147,7 +147,7 @@ async function listening(
       const said = (gone ?? processes[up.indexOf(false)])?.stderrTail.trim().split('\n').at(-1) ?? ''
       throw new SkeinError({
         ...failure('unreachable', `${target} does not start${said === '' ? '' : `: ${said}`}`),
-        hint: 'See that its program is installed: etcd is of Debian’s etcd-server, redis-server of redis-server.',
+        hint: 'Check that its program is installed: Debian’s packages are etcd-server and redis-server.',
       })
     }
     await pause(50)

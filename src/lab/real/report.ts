@@ -52,8 +52,8 @@ export function renderReport(result: ChaosResult, recorder: Pick<Recorder, 'buck
   const word = { yes: 'linearizable', no: 'not linearizable', unknown: 'unknown' }[verdict]
   const recovered =
     recoveredMs === undefined
-      ? 'no client was answered after all was mended'
-      : `answered again ${recoveredMs} ms after all was mended`
+      ? 'no client was answered after all faults were healed'
+      : `answered again ${recoveredMs} ms after all faults were healed`
   const rows = faults
     .map(
       ({ fromMs, toMs, what }) =>
@@ -137,8 +137,8 @@ function chart(buckets: readonly Bucket[], bucketMs: number, faults: readonly In
     }
   }
   const labels: readonly [number, number, string][] = [
-    [LEFT, 10, 'faults (hover for what they are)'],
-    [LEFT + 4, top + 12, 'latency of answers: median green, 99 of 100 orange, longest red'],
+    [LEFT, 10, 'faults (hover for details)'],
+    [LEFT + 4, top + 12, 'latency: median green, p99 orange, maximum red'],
     [
       LEFT + 4,
       answersTop - 6,

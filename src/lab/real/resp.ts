@@ -24,12 +24,12 @@ export function readReply(bytes: Buffer, at = 0): { readonly reply: Reply; reado
     case '$': {
       const length = Number(text)
       if (length === -1) return { reply: null, end: line + 2 }
-      if (!Number.isInteger(length) || length < 0 || length > MAX_LINE) throw new Error(`a text of ${text} bytes`)
+      if (!Number.isInteger(length) || length < 0 || length > MAX_LINE) throw new Error(`a string of ${text} bytes`)
       const end = line + 2 + length + 2
       return bytes.length < end ? undefined : { reply: bytes.toString('utf8', line + 2, end - 2), end }
     }
     default:
-      throw new Error('not a reply that is understood')
+      throw new Error('an unrecognised reply')
   }
 }
 
@@ -78,7 +78,7 @@ export function createRedis(port: number): Redis {
           })
         const timer = setTimeout(() => fail('no reply in time'), timeoutMs)
         mine.on('error', (error) => fail(error.message))
-        mine.on('close', () => fail('the connection has ended'))
+        mine.on('close', () => fail('the connection was closed'))
         mine.on('data', (bytes: Buffer) => {
           pending = Buffer.concat([pending, bytes])
           try {

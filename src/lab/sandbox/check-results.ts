@@ -30,7 +30,7 @@ export function runCheckSync(check: string, checker: () => unknown, atMs: number
     if (isObjectWith('then', said)) {
       // Prevents an unhandled rejection from the discarded promise.
       Promise.resolve(said).catch(() => {})
-      const why = 'it returned a promise, and is asked between two events, where nothing can be awaited'
+      const why = 'it returned a promise, but is called between two events, where nothing can be awaited'
       return { check, why: `${why}: let the scenario await, and keep what it learns in a variable` }
     }
     const why = problemIn(said)

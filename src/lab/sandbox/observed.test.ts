@@ -9,7 +9,7 @@ const reads = async (seen: Observed, ...values: readonly (string | number | null
 
 test('keys start with the `initial` option’s value, or absent', async () => {
   assert.equal(await reads(lab.observe(), undefined), '')
-  assert.match(await reads(lab.observe(), 0), /ann read 0 from x: nobody had written that, .* the option initial/)
+  assert.match(await reads(lab.observe(), 0), /ann read 0 from x: no client had written that, .* the option initial/)
   for (const initial of [0, null, '', 'old']) {
     assert.equal(await reads(lab.observe({ initial }), initial, initial), '')
     assert.match(await reads(lab.observe({ initial }), undefined), /ann read nothing from x/)

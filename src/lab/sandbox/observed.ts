@@ -80,7 +80,7 @@ export function observe(options: ObserveOptions = {}): Observed {
       const last = found.witness.at(-1) as Operation
       const before = found.witness.slice(-1 - SHOWN, -1)
       if (before.length === 0)
-        return `no order explains that ${describeOperation(last)}: nobody had written that, and it is not what the option initial says`
+        return `no order explains that ${describeOperation(last)}: no client had written that, and it is not what the option initial says`
       return [
         `no order explains that ${describeOperation(last)}; before that or at the same time`,
         ...before.map(describeOperation),
@@ -97,7 +97,7 @@ function textOf(value: Held | undefined): string | undefined {
   if (typeof value === 'string') return JSON.stringify(value)
   // Objects would all stringify alike, and compare as equal.
   if (value !== null && typeof value !== 'number' && typeof value !== 'boolean')
-    throw new TypeError(`lab.observe compares texts, numbers, booleans and null, not a value of type ${typeof value}`)
+    throw new TypeError(`lab.observe compares strings, numbers, booleans and null, not a value of type ${typeof value}`)
   return String(value)
 }
 

@@ -45,8 +45,8 @@ export async function shrinkFaults({ run, again, isLate, seconds, notebook }: Se
   const said = (): string => {
     const left = `${least.came.length} of ${run.came.length} faults left after ${notes.runs} runs with fewer`
     if (!isLate()) return `${left}; each of them is needed`
-    if (ended === 0) return `${left}; none ended in the ${seconds} s of this search`
-    return `${left}, and ${seconds} s were over${isKept ? '; the next search goes on from there' : ''}`
+    if (ended === 0) return `${left}; none completed in the ${seconds} s of this search`
+    return `${left}, and ${seconds} s were over${isKept ? '; the next search resumes from there' : ''}`
   }
 
   // Saved progress has only the faults, so rerun them. If they now pass, the code has changed: start over.

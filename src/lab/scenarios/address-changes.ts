@@ -27,7 +27,7 @@ const WITHOUT: ReadonlySet<FaultKind> = new Set(
 
 export const MOVED: Scenario = {
   name: 'moved',
-  summary: 'one to five servers that are at other addresses when they start again, one or all at once: as kv',
+  summary: 'one to five servers that restart at new addresses, one or all at once: as kv',
   draw(seed, changes) {
     const workload = { ...SHAPE, servers: SIZES[seed % SIZES.length] as number, ...changes }
     const { servers, durationMs } = workload

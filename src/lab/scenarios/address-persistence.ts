@@ -14,7 +14,7 @@ const CALL_MS = 2_000
 
 export async function checkAddressPersistence(stage: Stage, servers: readonly SimServer[]): Promise<readonly string[]> {
   const { simulation } = stage
-  const known = await awaitAddresses(stage, servers, 'everything was mended')
+  const known = await awaitAddresses(stage, servers, 'all faults were healed')
   if (known.length > 0) return known
   const undos = servers.map((server) =>
     server.configure?.(({ cluster }) => {
@@ -26,7 +26,7 @@ export async function checkAddressPersistence(stage: Stage, servers: readonly Si
   for (const server of servers) server.crash({ keepWrites: true, silent: false })
   await simulation.sleep(POLL_INTERVAL_MS)
   for (const server of servers) server.start()
-  const found = await awaitAddresses(stage, servers, 'all started again with their first lists')
+  const found = await awaitAddresses(stage, servers, 'all restarted with their initial member lists')
   for (const undo of undos) undo?.()
   return found
 }

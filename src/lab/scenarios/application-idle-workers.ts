@@ -47,7 +47,7 @@ export async function checkIdleWorkers(
   await Promise.all(workers.map(async ({ stopped }) => stopped.catch(ignore)))
   return isLate
     ? [
-        `job-late: a single job of ${Math.round(pushedMs)} ms is not begun after ${BEGUN_MS} ms, though a worker is idle`,
+        `job-late: a single job of ${Math.round(pushedMs)} ms has not started after ${BEGUN_MS} ms, although a worker is idle`,
       ]
     : []
 }

@@ -36,14 +36,14 @@ export async function checkLocks(
       try {
         const lock = await client.lock(key, { ttlSeconds: TTL_SECONDS, timeoutMs: WAIT_MS })
         const other = holders.get(key)
-        if (other !== undefined) problems.push(`lock-shared: ${other} and ${name} have ${key}`)
+        if (other !== undefined) problems.push(`lock-shared: ${other} and ${name} both hold ${key}`)
         holders.set(key, name)
         await simulation.sleep(draws.fraction(turn) * MAX_HOLD_MS)
         holders.delete(key)
         await lock.release()
       } catch (error) {
         if (!(error instanceof SkeinError)) throw error
-        problems.push(`lock-wait: ${name} does not get ${key}, which is held for moments only: ${error.message}`)
+        problems.push(`lock-wait: ${name} does not acquire ${key}, which is only held briefly: ${error.message}`)
       }
     }
     client.close()

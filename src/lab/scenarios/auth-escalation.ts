@@ -26,17 +26,17 @@ const ATTEMPTS: readonly Escalation[] = [
   cluster('change the address of a member', (client, { id }) => client.memberUpdate({ id, ...STRANGER })),
   cluster('choose the leader of the cluster', (client, { id }) => client.moveLeader(id)),
   cluster('defragment a whole server', (client, { address }) => client.maintenance.defragment(address)),
-  cluster('make a space', (client) => client.spaces.create('stolen')),
+  cluster('create a space', (client) => client.spaces.create('stolen')),
   cluster('delete a space', (client) => client.spaces.delete(TEAM)),
-  cluster('change the copies of a space', (client) => client.spaces.resize(TEAM, 1)),
+  cluster('change the replication factor of a space', (client) => client.spaces.resize(TEAM, 1)),
   cluster('drain a server', (client, { id }) => client.spaces.drain(id)),
   other('read a key of default', (client) => client.get(KEY)),
   other('write a key of default', (client) => client.put(KEY, 'x')),
   other('delete keys of default', (client) => client.deleteRange({ prefix: '' })),
   other('watch keys of default', (client) => client.watch({ prefix: '' }).started),
   other('list the users of default', (client) => client.users.list()),
-  other('make a user of default', (client) => client.users.add('thief', 'x')),
-  other('open default to everybody', (client) => client.users.disable()),
+  other('create a user of default', (client) => client.users.add('thief', 'x')),
+  other('disable authentication in default', (client) => client.users.disable()),
 ]
 
 export async function attemptEscalation(

@@ -22,10 +22,10 @@ type CallingUser = {
 
 const PEOPLE: readonly CallingUser[] = [
   { who: 'ann, by her certificate', certificate: ANN, isKeeper: true },
-  { who: 'bob, by his login', hasLogin: true, isKeeper: true },
+  { who: 'bob, by his auth token', hasLogin: true, isKeeper: true },
   { who: 'bob, who has logged in on the machine of root', certificate: 'root', hasLogin: true, isKeeper: true },
-  { who: 'somebody whose certificate has no name', isKeeper: false },
-  { who: 'somebody whose certificate names no user', certificate: 'eve', isKeeper: false },
+  { who: 'a client whose certificate has no name', isKeeper: false },
+  { who: 'a client whose certificate names no user', certificate: 'eve', isKeeper: false },
 ]
 
 /** Creates the users ann and bob, with read-write permission on the prefix `KEPT`. */

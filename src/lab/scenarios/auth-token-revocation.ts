@@ -18,7 +18,7 @@ const REVOCATIONS: readonly Revocation[] = [
   { what: 'has another password', end: async (users, name) => users.changePassword(name, 'second') },
   { what: 'was deleted', end: async (users, name) => users.delete(name) },
   {
-    what: 'was deleted, and somebody else has got the name',
+    what: 'was deleted and recreated',
     async end(users, name) {
       await users.delete(name)
       await users.add(name, PASSWORD)
@@ -61,12 +61,12 @@ export async function useRevokedToken(turn: OperationContext, { stage, problems,
   for (const { did, server, call } of attempts) {
     const outcome = await outcomeOf(call())
     if (outcome === 'refused') refused.login++
-    if (outcome === 'done') tell(`its earlier login can still ${did}${where} through ${server.name}`)
+    if (outcome === 'done') tell(`its earlier token can still ${did}${where} through ${server.name}`)
   }
   if (heard !== undefined) {
     await root.put(key, 'secret')
     await sleep(LISTEN_MS)
-    if (heard.values.includes('secret')) tell(`a watch of its earlier login still tells it what is new${where}`)
+    if (heard.values.includes('secret')) tell(`a watch with its earlier token still receives events${where}`)
   }
   before.close()
   after.close()

@@ -40,7 +40,7 @@ const WEIGHTS: Readonly<Partial<Record<FaultKind, number>>> = {
 const TEMPLATE: ScenarioTemplate<AuthState, readonly [stage: Stage]> = {
   name: 'users',
   summary:
-    'four servers whose spaces have users: nobody does what another one may, whatever server is asked and whoever was who before',
+    'four servers whose spaces have users: every server enforces each user’s permissions, also after users change',
   server: { tls: { cert: `sim-cert:${MACHINES}`, requestClientCert: true } },
   begin: (stage) => ({ stage, problems: [], refused: { trespass: 0, login: 0, caller: 0, joined: 0, narrow: 0 } }),
   async prepare(client, _rights, sleep) {

@@ -194,13 +194,13 @@ async function play(state: Omit<State, 'files'>): Promise<void> {
     restartServers(whole),
   ])
   const snapshots = await listSnapshots(machine(whole, 'last', WELL).context)
-  if (snapshots.length === 0 && state.tally.saved > 0) problems.push('restored: all moments are gone')
+  if (snapshots.length === 0 && state.tally.saved > 0) problems.push('restored: all snapshots are gone')
   for (const snapshot of snapshots) await checkRestore(whole, snapshot, `last-${snapshot.toLowerCase()}`)
 }
 
 export const BACKUPS: Scenario = {
   name: 'backups',
-  summary: 'backups, forgetting and restores run against each other and are interrupted: every listed moment is whole',
+  summary: 'backups, pruning and restores race and are interrupted: every listed snapshot is intact',
   draw: (seed, changes) => ({
     seed,
     plan: [],

@@ -19,8 +19,7 @@ const PARTS = ['log', 'both', 'both', 'engine', 'newest', 'newest', 'newest'] as
 
 export const BOOTSTRAP_CRASHES: Scenario = {
   name: 'young',
-  summary:
-    'three servers that crash from their first moment on, and one that comes back without some of its files: as kv',
+  summary: 'three servers that crash during bootstrap, and one that restarts without some of its files: as kv',
   draw(seed, changes) {
     const workload = { ...SHAPE, ...changes }
     const draws = drawsOf(seed, 'young', 'plan')

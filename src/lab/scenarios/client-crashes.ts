@@ -66,7 +66,7 @@ const ACTIONS: Readonly<Record<string, Action>> = {
     hold(job.token)
     return job.complete(result(client, job.value))
   },
-  async 'job, then give back'(client, _id, hold) {
+  async 'job, then requeue'(client, _id, hold) {
     const job = await client.queue('queue', codecs.text).take(options)
     hold(job.token)
     return job.giveBack()
@@ -76,7 +76,7 @@ const ACTIONS: Readonly<Record<string, Action>> = {
 export const CLIENT_CRASHES: Scenario = {
   name: 'holders',
   summary:
-    'clients die as they call something of a lock, an election or a job: the next ones get it, and each job is done',
+    'clients crash during calls on locks, elections and jobs: the next client takes over, and each job completes',
   draw: (seed, changes) => drawCase(seed, { ...SHAPE, ...changes }),
   run: async (given, doors) =>
     runCase(given, doors, { electionTimeoutMs: 300 }, (stage) => {
@@ -154,7 +154,9 @@ async function checkReleased({ stage, held, pushed }: State): Promise<void> {
       await take()
     } catch (error) {
       if (!(error instanceof SkeinError)) throw error
-      stage.problems.push(`heirs: nobody gets the ${what} of a dead client: ${error.code}: ${error.message}`)
+      stage.problems.push(
+        `heirs: no client takes over the ${what} of a crashed client: ${error.code}: ${error.message}`,
+      )
     }
   }
   await get('lock', async () => {
@@ -178,11 +180,11 @@ async function checkReleased({ stage, held, pushed }: State): Promise<void> {
     const done = new Map<string, number>()
     for await (const { key, version } of client.with({ codec: codecs.text, prefix: 'result/' }).scan())
       done.set(key, version)
-    for (const id of pushed) if (!done.has(id)) stage.problems.push(`queue-lost: nobody completed ${id}`)
+    for (const id of pushed) if (!done.has(id)) stage.problems.push(`queue-lost: no worker completed ${id}`)
     for (const [id, times] of done)
       if (times > 1) stage.problems.push(`queue-twice: ${id} was completed ${times} times`)
     const { count } = await client.range({ key: utf8('lock/'), rangeEnd: utf8('lock0'), countOnly: true })
-    if (count > 0) stage.problems.push(`heirs: ${count} places in the line for the lock outlive their holders`)
+    if (count > 0) stage.problems.push(`heirs: ${count} keys in the lock’s wait queue outlive their clients`)
   })
   client.close()
 }

@@ -22,7 +22,7 @@ const get = (client: Client) => (): Promise<number> => client.counter(NAME).get(
 
 export const COUNTER: ScenarioTemplate<State> = {
   name: 'counter',
-  summary: 'many add to a counter: no addition is lost, and none counts twice',
+  summary: 'clients increment a counter: no increment is lost, and none counts twice',
   begin: () => ({ least: 0, most: 0, told: [] }),
   async act({ client, id, fraction, integer }, state) {
     if (fraction(0) < 0.4) return ask(id, state, get(client))
@@ -40,5 +40,5 @@ export const COUNTER: ScenarioTemplate<State> = {
   check: ({ told }) =>
     told
       .filter(({ count, least, most }) => count < least || count > most)
-      .map(({ by, count, least, most }) => `counter: ${by} was told ${count}, and it is from ${least} to ${most}`),
+      .map(({ by, count, least, most }) => `counter: ${by} read ${count}, expected ${least} to ${most}`),
 }

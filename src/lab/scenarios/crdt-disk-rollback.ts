@@ -65,7 +65,7 @@ export async function checkDiskRollbacks(cuts: PartitionContext, strong: string)
   if (problems.length === 0) problems.push(...(await use(cuts, server, 'image-last', () => 0)))
   if (problems.length === 0) problems.push(...(await awaitNoMoves(cuts)))
   if (problems.length === 0)
-    problems.push(...(await awaitConvergence(cuts, `${server.name} was set back to an old image`)))
+    problems.push(...(await awaitConvergence(cuts, `${server.name} was rolled back to an old disk image`)))
   return { problems, setBack }
 }
 
@@ -101,7 +101,7 @@ async function use(
       } catch (error) {
         if (!(error instanceof SkeinError)) throw error
         if (simulation.nowMs > endMs)
-          return void problems.push(`writable: ${server.name} takes no write in ${value.space}: ${error.message}`)
+          return void problems.push(`writable: ${server.name} accepts no write in ${value.space}: ${error.message}`)
         await simulation.sleep(POLL_MS)
       }
     }

@@ -77,7 +77,7 @@ export function createLedger({ simulation, cluster }: Pick<Stage, 'simulation' |
   }
   const copyAt = (server: SimServer, space: string): string | undefined => {
     const copy = server.running === undefined ? undefined : cluster.copyAt(server.name, space)
-    return copy && `${server.name}, copy ${copy.toString(16)}${'*'.repeat(server.process.disk.losses)}`
+    return copy && `${server.name}, replica ${copy.toString(16)}${'*'.repeat(server.process.disk.losses)}`
   }
   /** Counts disk losses, plus departed servers that may have had unreplicated writes. */
   const losses = (): number =>

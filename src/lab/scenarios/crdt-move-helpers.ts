@@ -148,7 +148,7 @@ export async function awaitReplicas(
     if (info !== undefined && isRight(info)) return undefined
     if (simulation.nowMs > endMs) {
       const copies = info?.copies.map(({ name, state = 'stays' }) => `${name} ${state}`) ?? []
-      return `${CATCH_UP_MS} ms later the copies are ${copies.join(', ')}, while everybody writes`
+      return `${CATCH_UP_MS} ms later the replicas are ${copies.join(', ')}, while all clients write`
     }
     await simulation.sleep(POLL_MS)
   }

@@ -70,7 +70,7 @@ export async function checkPartitions(cuts: PartitionContext): Promise<readonly 
     await Promise.all(servers.map(act))
     heal()
     if (cuts.doMove) problems.push(...(await awaitNoMoves(cuts)))
-    problems.push(...(await awaitConvergence(cuts, `the end of cut ${cut}`)))
+    problems.push(...(await awaitConvergence(cuts, `the end of partition ${cut}`)))
   }
   return problems
 }
@@ -149,8 +149,8 @@ async function writeAlone(
       if (!hasReplica && simulation.nowMs < endMs) return must(call)
       // A failed write is no violation if the server's replica was meanwhile scheduled for removal.
       if (hasReplica && ledger.replicaAt(server, space) === undefined) return
-      const what = hasReplica ? `has a copy of ${space}` : `reaches a copy of ${space}`
-      problems.push(`writable: ${server.name} ${what} and does not take a write: ${error.code}: ${error.message}`)
+      const what = hasReplica ? `has a replica of ${space}` : `reaches a replica of ${space}`
+      problems.push(`writable: ${server.name} ${what} but does not accept a write: ${error.code}: ${error.message}`)
     }
   }
   const write = (value: Omit<Value, 'space'>, effect: Effect): Promise<void> =>
@@ -192,7 +192,7 @@ async function equal(
       seen.push({ name: server.name, all: await ledger.readAll(line, space) })
     }
     const [first] = seen
-    if (first === undefined) return [`copies: no server knows that it has a copy of ${space} after ${since}`]
+    if (first === undefined) return [`copies: no server knows that it has a replica of ${space} after ${since}`]
     const differences = seen.flatMap(({ name, all }) =>
       Array.from(all).flatMap(([cell, shown]) =>
         JSON.stringify(shown) === JSON.stringify(first.all.get(cell))

@@ -32,7 +32,7 @@ type State = {
 
 const TEMPLATE: ScenarioTemplate<State, readonly [stage: Stage]> = {
   name: 'copies',
-  summary: 'copies of an available space come and go while all write: nothing is lost, and new ones have everything',
+  summary: 'replicas of an available space are added and removed under writes: nothing is lost, and new ones catch up',
   server: {
     replaceAfterMs: REPLACE_AFTER_MS,
     // Short logs force new replicas to use a full-state transfer.

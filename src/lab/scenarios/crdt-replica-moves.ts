@@ -86,7 +86,7 @@ async function moveOne(trial: Trial): Promise<readonly string[]> {
   comeBack()
   await Promise.all([endWrites(), endLooks()])
   hurry()
-  return why === undefined ? [] : [`catches-up: ${to.name} is to have a copy, and ${why}`]
+  return why === undefined ? [] : [`catches-up: ${to.name} should have a replica, and ${why}`]
 }
 
 /**
@@ -112,9 +112,9 @@ async function shrinkToOne(trial: Trial): Promise<readonly string[]> {
   for (const heal of heals.values()) heal()
   const why = await awaitReplicas(trial, ({ copies }) => copies.length === 1)
   await endWrites()
-  if (why !== undefined) return [`goes: one copy is to stay, and ${why}`]
+  if (why !== undefined) return [`goes: one replica should remain, and ${why}`]
   // The surviving replica must now have every write of the deleted ones.
-  return awaitConvergence(trial, 'the end of all copies but one')
+  return awaitConvergence(trial, 'the removal of all replicas but one')
 }
 
 const pairsOf = (servers: readonly SimServer[]): readonly Pair[] =>
@@ -146,5 +146,5 @@ async function addSeveral(trial: Trial): Promise<readonly string[]> {
     ({ copies }) => copies.length > NEW_REPLICAS && copies.every(({ state }) => state === undefined),
   )
   await Promise.all(looks.map(async (end) => end()))
-  return why === undefined ? [] : [`catches-up: ${NEW_REPLICAS} servers are to have copies, and ${why}`]
+  return why === undefined ? [] : [`catches-up: ${NEW_REPLICAS} servers should have replicas, and ${why}`]
 }

@@ -16,7 +16,7 @@ test('available spaces under faults: every replica accepts writes, and all conve
     shows: ({ answered }, seed) => assert.ok(answered > 0, `seed ${seed}: no answer`),
   })
   assert.ok((tally['answered'] ?? 0) >= ANSWERS * seeds, `${tally['answered']} answers in ${seeds} runs`)
-  assert.ok((tally['setBack'] ?? 0) > 0, 'no server was set back to an old image of its disk')
+  assert.ok((tally['setBack'] ?? 0) > 0, 'no server was rolled back to an old disk image of its disk')
 })
 
 test('a space counts as fully replicated without a server that is being replaced', async () => {

@@ -47,7 +47,7 @@ const doMove = (seed: Stage['seed']): boolean => drawsOf(seed, 'available', 'mov
 const TEMPLATE: ScenarioTemplate<State, readonly [stage: Stage]> = {
   name: 'available',
   summary:
-    'available spaces beside a strong one: every copy takes writes in any partition, and all are equal soon afterwards',
+    'available spaces beside a strong one: every replica accepts writes in any partition, and all converge soon afterwards',
   server: (seed) => ({
     replaceAfterMs: REPLACE_AFTER_MS[doMove(seed) ? 0 : 1],
     tuning: {

@@ -20,7 +20,7 @@ const FIRST_FAULT_MS = 1_500
 
 export const LOST: Scenario = {
   name: 'lost',
-  summary: 'three servers, any of which find what was on their disks damaged: no answer is better than a wrong one',
+  summary: 'three servers, any of whose disks may be corrupted: no answer is better than a wrong one',
   draw(seed, changes) {
     const { workload } = KV.draw(seed, { ...SHAPE, isHopeless: true, ...changes })
     const without = new Set(FAULT_KINDS.filter((kind) => !NOTICED.has(kind)))
@@ -32,7 +32,7 @@ export const LOST: Scenario = {
 
 export const LYING: Scenario = broken(
   'lying',
-  'three servers whose disks say that they have synced, and a loss of power: the checks must see what is gone',
+  'three servers whose disks ignore fsync, and a power failure: the checkers must detect the lost writes',
   (fromMs, untilMs) => [
     { kind: 'lying-syncs', atMs: fromMs, params: { targets: EVERYBODY } },
     {
@@ -46,7 +46,7 @@ export const LYING: Scenario = broken(
 
 export const OLD: Scenario = broken(
   'old',
-  'three servers that are started from old images of their disks: the checks must see what is gone',
+  'three servers that restart from old disk images: the checkers must detect the lost writes',
   (fromMs, untilMs) => [{ kind: 'old-image', atMs: fromMs, untilMs, params: { targets: EVERYBODY } }],
 )
 

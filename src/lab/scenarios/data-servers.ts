@@ -135,7 +135,7 @@ async function checkSpaces({ simulation, cluster }: Stage, { spaces }: Acknowled
     }
   } catch (error) {
     if (!(error instanceof SkeinError)) throw error
-    problems.push(`alive: no answer though nothing is broken: ${error.code}: ${error.message}`)
+    problems.push(`alive: no answer although no fault is active: ${error.code}: ${error.message}`)
   }
   client.close()
   return problems

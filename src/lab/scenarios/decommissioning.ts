@@ -37,7 +37,7 @@ type State = { readonly stage: Stage; readonly made: Set<string>; readonly probl
 
 const TEMPLATE: ScenarioTemplate<State, readonly [stage: Stage]> = {
   name: 'leaving',
-  summary: 'servers are replaced, removed and drained while spaces are made, moved and cut: each keeps its majority',
+  summary: 'servers are replaced, removed and drained while spaces are created, moved and split: each keeps its quorum',
   server: { replaceAfterMs: REPLACE_AFTER_MS },
   begin: (stage) => ({ stage, made: new Set(STAYING.keys()), problems: [] }),
   async prepare(client, _state, sleep) {

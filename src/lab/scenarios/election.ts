@@ -26,7 +26,7 @@ async function ask(client: Client, by: string, { told }: State): Promise<void> {
 
 export const ELECTION: ScenarioTemplate<State> = {
   name: 'election',
-  summary: 'candidates lead one after the other: one at a time writes, and nobody is told of an earlier one later',
+  summary: 'candidates lead one after the other: one at a time writes, and observers see them in order',
   begin: () => ({ led: [], writes: [], told: [] }),
   async act({ client, id, fraction, sleep }, state) {
     if (fraction(0) < 0.5) return ask(client, id, state)
@@ -59,7 +59,7 @@ export const ELECTION: ScenarioTemplate<State> = {
         .map(({ token, revision }) => `leader-overlap: leader ${token} wrote at ${revision}, after a later one`),
       ...told
         .filter(({ token, known }) => token < known)
-        .map(({ by, token, known }) => `leader-order: ${by} was told of leader ${token}, when ${known} was known`),
+        .map(({ by, token, known }) => `leader-order: ${by} observed leader ${token}, when ${known} was known`),
     ]
   },
 }

@@ -44,14 +44,14 @@ const WEIGHTS: Readonly<Partial<Record<FaultKind, number>>> = {
 
 export const CLASH: Scenario = crowded(
   'clash',
-  'as kv, but short, and faults wait for the moments at which mistakes show',
+  'as kv, but short, and faults are timed for the moments that expose bugs',
   undefined,
   undefined,
 )
 
 export const REGROUP: Scenario = crowded(
   'regroup',
-  'as clash, while members come and go: faults wait for joint configurations most of all',
+  'as clash, during membership changes: faults target joint configurations',
   [60, 250],
   ['joint', 'joint', 'joint', 'regroups', 'regrouped', 'regrouped', 'leads', 'campaign', 'write', 'gives-state'],
 )

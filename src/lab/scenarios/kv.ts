@@ -61,7 +61,7 @@ const CHANGES_MS = [200, 900] as const
 export const KV: Scenario = {
   name: 'kv',
   summary:
-    'one to seven servers, clients that read, write, delete and compare-and-set: linearizable, alive, equal at the end',
+    'one to seven servers, clients that read, write, delete and compare-and-set: linearizable, live, converged at the end',
   draw: (seed, changes) =>
     maybeUseLeaseReads(
       drawCase(seed, { servers: oneOf(SIZES, seed), clients: CLIENTS, durationMs: 10_000, ...changes }),
@@ -71,7 +71,7 @@ export const KV: Scenario = {
 
 export const MEMBERS: Scenario = {
   name: 'members',
-  summary: 'one to five servers whose members come, go and are replaced meanwhile: as kv',
+  summary: 'one to five servers while members are added, removed and replaced: as kv',
   draw: (seed, changes) =>
     maybeUseLeaseReads(
       drawCase(
@@ -309,11 +309,12 @@ async function settle(table: ClientContext, servers: readonly SimServer[]): Prom
     for (let k = 0; k < KEYS; k++) {
       const answer = await perform(table.keysOf(client), table, 'settle', `k${k}`, { type: 'get' })
       if (answer === undefined)
-        problems.push(`alive: ${server.name} does not answer a read ${SETTLE_MS} ms after everything was mended`)
+        problems.push(`alive: ${server.name} does not answer a read ${SETTLE_MS} ms after all faults were healed`)
     }
     const put = { type: 'put', value: `settled-${server.name}` } as const
     const written = await perform(table.keysOf(client), table, 'settle', 'k0', put)
-    if (written === undefined) problems.push(`alive: ${server.name} does not take a write after everything was mended`)
+    if (written === undefined)
+      problems.push(`alive: ${server.name} does not accept a write after all faults were healed`)
     client.close()
   }
   // A linearizable read first catches each server up with the last write.

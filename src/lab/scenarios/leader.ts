@@ -31,7 +31,7 @@ type LeaderStage = Pick<Shared, 'simulation' | 'cluster' | 'problems'> & {
 export const LEADER: Scenario = {
   name: 'leader',
   summary:
-    'nobody writes: a leader that is cut off steps down, a server that comes back deposes nobody, and reads go on',
+    'no writes: a partitioned leader steps down, a rejoining server does not depose the leader, and reads continue',
   // At least three servers: with two, partitioning one away leaves no quorum.
   leastServers: 3,
   draw(seed, changes) {
@@ -91,7 +91,7 @@ async function loseLeader(stage: LeaderStage, draws: Draws, item: number): Promi
   for (const { name } of others) simulation.partition(name, old.name, { oneWay: isDeaf })
   await simulation.sleep((STEP_DOWN + 0.1) * timeoutMs)
   if (old.running?.status().role === 'leader')
-    problems.push(`steps-down: ${old.name} hears nobody for ${STEP_DOWN} election timeouts, and still leads`)
+    problems.push(`steps-down: ${old.name} hears no peer for ${STEP_DOWN} election timeouts, and still leads`)
   const next = await agreedLeader(stage, others)
   if (next !== undefined) await read(stage, next)
   await simulation.sleep(draws.fraction(item + 3) * 6 * timeoutMs)
@@ -144,7 +144,7 @@ async function read(stage: LeaderStage, server: SimServer): Promise<void> {
   } catch (error) {
     const why = error instanceof Error ? error.message : String(error)
     problems.push(
-      `reads-at-once: ${server.name} answers no read within ${limitMs} ms, though nothing is in its way: ${why}`,
+      `reads-at-once: ${server.name} answers no read within ${limitMs} ms, although no fault affects it: ${why}`,
     )
   }
   client.close()

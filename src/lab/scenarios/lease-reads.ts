@@ -21,7 +21,7 @@ const isRegrouped = (seed: Seed): boolean => Number(seed) % 2 === 0
 
 export const CLOCKS: Scenario = {
   name: 'clocks',
-  summary: 'as clash and regroup, while clients trust the clocks of servers, which are as wrong as they may be',
+  summary: 'as clash and regroup, with lease reads and the maximum clock drift allowed',
   draw: (seed, changes) => (isRegrouped(seed) ? REGROUP : CLASH).draw(seed, { ...changes, trustsClocks: true }),
   // Half the seeds use a space's own Raft group, whose followers campaign as soon as they lose the leader, unless a
   // leader lease forbids it.
@@ -30,7 +30,7 @@ export const CLOCKS: Scenario = {
 
 export const FROZEN: Scenario = {
   name: 'frozen',
-  summary: 'clients trust the clock of a leader that is cut off, and it stands still: the checks must see old answers',
+  summary: 'lease reads from a partitioned leader whose clock has stopped: the checkers must detect stale reads',
   expects: ['linearizable', 'revisions'],
   draw(seed, changes) {
     const { workload } = KV.draw(seed, { ...SHAPE, ...changes, trustsClocks: true })

@@ -72,7 +72,8 @@ const TUNING = {
 /** The lease scenario. Its statistics count leases that expired, were revoked, or survived a failover. */
 export const LEASE: Scenario = {
   name: 'lease',
-  summary: 'three servers, clients that hold leases: none ends early, none is immortal, its keys go in one revision',
+  summary:
+    'three servers, clients that hold leases: none expires early or never, and its keys are deleted in one revision',
   draw: (seed, changes) => drawCase(seed, { servers: 3, clients: 4, durationMs: 15_000, ...changes }, NEVER),
   async run(given, doors) {
     const character = drawsOf(given.seed, 'leases', 'character')

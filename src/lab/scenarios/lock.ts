@@ -56,7 +56,7 @@ type State = {
  */
 export const LOCK: Scenario = {
   name: 'lock',
-  summary: 'three servers, workers that lose a lock and write all the same: what compares fencing tokens refuses it',
+  summary: 'three servers, workers that lose a lock and still write: the check of fencing tokens rejects those writes',
   draw: (seed, changes) =>
     withHolderPartitions(drawCase(seed, { servers: 3, clients: 3, durationMs: 12_000, ...changes })),
   run: async (given, doors) =>
@@ -176,7 +176,7 @@ async function settle(names: readonly string[], { stage }: State): Promise<void>
         await lock.release()
       } catch (error) {
         const why = error instanceof Error ? error.message : String(error)
-        stage.problems.push(`alive: ${name} does not get the lock after everything was mended: ${why}`)
+        stage.problems.push(`alive: ${name} does not acquire the lock after all faults were healed: ${why}`)
       }
       client.close()
     }),

@@ -46,7 +46,7 @@ type State = {
 export const WAITING: Scenario = {
   name: 'waiting',
   summary:
-    'somebody waits for a lock or for leadership for hours, while servers restart and keep house, and gets it in turn',
+    'a client waits hours for a lock or for leadership, while servers restart and compact, and acquires it in turn',
   draw: (seed, changes) => ({
     seed,
     plan: [],
@@ -110,20 +110,20 @@ async function wait(state: State, durationMs: number): Promise<void> {
     },
     (error: unknown) => {
       if (!(error instanceof SkeinError)) throw error
-      problems.push(`turn: the one who waits gives up after ${minutes(simulation.nowMs - beganMs)}: ${error.message}`)
+      problems.push(`turn: the waiter gives up after ${minutes(simulation.nowMs - beganMs)}: ${error.message}`)
       return undefined
     },
   )
   const writing = writeNowAndThen(state, writer)
   await injectFaults(state, beganMs + durationMs)
-  if (gotMs < simulation.nowMs && !first.signal.aborted) problems.push('turn: two have it at the same time')
-  if (first.signal.aborted) problems.push('turn: the holder lost it, though nothing was in its way')
+  if (gotMs < simulation.nowMs && !first.signal.aborted) problems.push('turn: two clients hold it at the same time')
+  if (first.signal.aborted) problems.push('turn: the holder lost it, although no fault affected it')
   const releasedMs = simulation.nowMs
   await first.release()
   while (gotMs === Number.POSITIVE_INFINITY && problems.length === 0 && simulation.nowMs < releasedMs + TURN_MS)
     await simulation.sleep(POLL_MS)
   if (gotMs === Number.POSITIVE_INFINITY && problems.length === 0)
-    problems.push(`turn: it is free for ${minutes(TURN_MS)}, and the one who waits for it does not get it`)
+    problems.push(`turn: it is free for ${minutes(TURN_MS)}, but the waiter does not acquire it`)
   tally.hours = Math.round((releasedMs - beganMs) / HOUR_MS)
   state.isOver = true
   for (const client of [holder, waiter, writer]) client.close()

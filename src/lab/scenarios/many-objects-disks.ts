@@ -40,19 +40,21 @@ export function watchDisks(servers: readonly SimServer[], { files }: Pick<Bucket
     const wrong = Array.from(files).filter(([, content]) => isWrong(best.get(content) ?? 0))
     return wrong
       .slice(0, 1)
-      .map(([name, content]) => `${wrong.length} files, such as ${name}, which is on ${best.get(content) ?? 0} disks`)
+      .map(([name, content]) => `${wrong.length} objects, such as ${name}, which is on ${best.get(content) ?? 0} disks`)
   }
 
   return {
     unsafe: () =>
-      filesWith(count(), (disks) => disks < MIN_SAFE_REPLICAS).map((some) => `outlives: one loss could take ${some}`),
+      filesWith(count(), (disks) => disks < MIN_SAFE_REPLICAS).map(
+        (some) => `outlives: the loss of one disk could destroy ${some}`,
+      ),
     untidy() {
       const copies = count()
       const wrong = filesWith(copies, (disks) => disks !== DEFAULT_REPLICAS)
       return [
-        ...wrong.map((some) => `copies: the number of copies is wrong for ${some}`),
+        ...wrong.map((some) => `copies: the number of replicas is wrong for ${some}`),
         ...(copies.size > files.size
-          ? [`parts: the disks have the content of ${copies.size} files, and there are ${files.size}`]
+          ? [`parts: the disks have the content of ${copies.size} objects, but there are ${files.size}`]
           : []),
       ]
     },

@@ -142,7 +142,7 @@ async function miscounted({ client, stock }: Day): Promise<readonly string[]> {
   const bytes = servers.reduce((sum, server) => sum + server.bytes, 0)
   const wanted = stock.files.size * DEFAULT_REPLICAS
   if (parts === wanted && bytes === wanted * FILE_BYTES) return []
-  return [`counted: the servers have ${wanted} copies of ${FILE_BYTES} bytes, and count ${parts} with ${bytes} bytes`]
+  return [`counted: the servers have ${wanted} replicas of ${FILE_BYTES} bytes, and count ${parts} with ${bytes} bytes`]
 }
 
 async function checkFinalState(day: Day): Promise<void> {
@@ -180,7 +180,7 @@ async function play(state: State): Promise<number> {
 /** Builds the scenario with `count` objects. */
 export const manyFiles = (count: number): Scenario => ({
   name: 'many-files',
-  summary: 'very many large files outlive a day in which servers start again and copies move',
+  summary: 'many large objects survive a day in which servers restart and replicas move',
   leastServers: SERVERS,
   draw: (seed, changes) => ({
     seed,

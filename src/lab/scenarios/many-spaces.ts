@@ -30,7 +30,7 @@ type State = {
 const TEMPLATE: ScenarioTemplate<State> = {
   name: 'spaces',
   summary:
-    'six servers and several spaces that stay, or come and go: each linearizable, with all of its copies at the end',
+    'six servers and several spaces that stay, or come and go: each linearizable, and fully replicated at the end',
   server: { replaceAfterMs: REPLACE_AFTER_MS },
   begin: () => ({ records: new Map(NAMES.map((name) => [name, REGISTER.begin()])), lives: new Map(), problems: [] }),
   async prepare(client, _state, sleep) {

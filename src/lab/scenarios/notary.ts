@@ -107,7 +107,7 @@ async function live(state: State, world: World, first: number): Promise<never> {
       // A full disk may prevent the notary from opening its Merkle tree. Once it is open, only cluster errors are
       // expected.
       const isExpected = journal === undefined ? code === 'disk-full' : error.retryable || code === 'wrong-cluster'
-      if (!isExpected) problems.push(`notary: it does not go on: ${code}: ${message}`)
+      if (!isExpected) problems.push(`notary: it does not resume: ${code}: ${message}`)
     }
     client.close()
   }
@@ -166,7 +166,7 @@ async function compare(client: Client, { journal }: State, last: number): Promis
 
 const TEMPLATE: ScenarioTemplate<State, readonly [stage: Stage]> = {
   name: 'notary',
-  summary: 'a notary on a disk that is full now and then is killed again and again, and signs exactly what was written',
+  summary: 'a notary whose disk sometimes fills up is killed repeatedly, and signs exactly what was written',
   begin: (stage) => ({
     stage,
     draws: drawsOf(stage.seed, 'notary', 'lives'),

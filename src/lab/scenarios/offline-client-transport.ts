@@ -65,7 +65,7 @@ export function askSimulated(
         onDrain() {},
         onClose() {
           if (held !== '' && status !== undefined && !isOver) onLine(held)
-          end(status, 'the connection has ended')
+          end(status, 'the connection was closed')
         },
       }
     })

@@ -134,8 +134,7 @@ function write(
 
 const TEMPLATE: ScenarioTemplate<State, readonly [stage: Stage]> = {
   name: 'devices',
-  summary:
-    'devices write in and out of tunnels: nothing is lost, nothing counts twice, and all show the same afterwards',
+  summary: 'devices write online and offline: nothing is lost, nothing counts twice, and all converge afterwards',
   server: { replaceAfterMs: NEVER_MS },
   begin: (stage) => ({
     stage,
@@ -188,7 +187,7 @@ async function differences(client: Client, state: State): Promise<readonly strin
   for (const name of NAMES) {
     const values = await fresh(async () => space.register(name).all({ atMostStaleMs: 0 }))
     const sum = await fresh(async () => space.counter(name).get({ atMostStaleMs: 0 }))
-    if (values === undefined || sum === undefined) return ['alive: not all copies answer']
+    if (values === undefined || sum === undefined) return ['alive: not all replicas answer']
     const amounts = state.writes.amountsIn(name)
     const wantedSum = amounts.reduce((all, amount) => all + amount, 0n)
     if (BigInt(sum) !== wantedSum)

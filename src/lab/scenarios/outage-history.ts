@@ -81,7 +81,7 @@ function limitPowerLosses(plan: readonly Fault[], servers: number): readonly Fau
 
 export const OUTAGE_HISTORY: Scenario = {
   name: 'past',
-  summary: 'servers tell when nothing could be written: each outage that clients saw, and no other',
+  summary: 'servers report write outages: each outage that clients saw, and no other',
   draw(seed, changes) {
     const workload = { servers: SIZES[seed % SIZES.length] as number, clients: 1, durationMs: DURATION_MS, ...changes }
     const drawn = drawCase(seed, workload, NEVER)
@@ -186,8 +186,7 @@ async function outagesAccordingTo(
     return [name, text === undefined ? undefined : (JSON.parse(text) as EventHistoryResponse)] as const
   })
   const told = new Map(await Promise.all(answers))
-  for (const [name, answer] of told)
-    if (answer === undefined) problems.push(`silent: ${name} tells nothing of its past`)
+  for (const [name, answer] of told) if (answer === undefined) problems.push(`silent: ${name} returns no event history`)
   const past = mergeHistories(told, simulation.nowMs)
   const gaps = incidentReportOf(past).outages.flatMap((outage) => outage.gaps)
   const inSpace = (name: string): readonly Interval[] =>

@@ -41,7 +41,8 @@ type SeenWrites = {
 
 export const OUTAGE_REPLAYS: Scenario = {
   name: 'outages',
-  summary: 'servers stop hearing each other as in famous outages: no acknowledged write is lost, and no leader in vain',
+  summary:
+    'network partitions as in well-known outages: no acknowledged write is lost, and no leader is deposed needlessly',
   leastServers: 3,
   draw(seed, changes) {
     const { plan, workload } = OUTAGES[seed % OUTAGES.length] as Outage
@@ -80,7 +81,7 @@ export const OUTAGE_REPLAYS: Scenario = {
           const { acknowledged, kept: _, ...counts } = seen
           if (keepsLeader && counts.leaderChanges > 0)
             problems.push(
-              `undisturbed: the leader changed ${counts.leaderChanges} times, though a majority reached it all the time`,
+              `undisturbed: the leader changed ${counts.leaderChanges} times, although a quorum reached it throughout`,
             )
           const tally = { ...counts, acknowledged: acknowledged.length, lost: lost.length }
           return { answered: acknowledged.length, tally, problems }

@@ -33,7 +33,7 @@ const NAMES = Object.keys(CALLS)
 
 const TEMPLATE: ScenarioTemplate<State, readonly [stage: Stage]> = {
   name: 'half-cut',
-  summary: 'two servers do not hear each other, and the others hear both: no client that knows them all waits for long',
+  summary: 'a partial partition between two servers: no client that knows all endpoints waits for long',
   begin: (stage) => ({ stage, waits: [] }),
   async act({ client: steady, id, integer, fraction }, { stage, waits }) {
     const { simulation, cluster } = stage

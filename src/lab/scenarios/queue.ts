@@ -108,7 +108,7 @@ async function takeSeveral({ client, fraction, passedMs }: OperationContext, sta
 
 export const QUEUE: ScenarioTemplate<State, readonly [stage?: Stage]> = {
   name: 'queue',
-  summary: 'jobs are pushed and done by whoever is free: each that was acknowledged is completed, and once',
+  summary: 'clients push jobs and idle workers take them: each acknowledged job is completed exactly once',
   begin: (stage) => ({
     kind: KINDS[(stage?.seed ?? 1) % KINDS.length] as State['kind'],
     reached: { packed: 0, switches: 0 },
@@ -164,22 +164,23 @@ export const QUEUE: ScenarioTemplate<State, readonly [stage?: Stage]> = {
     return [
       ...[...acknowledged]
         .filter((id) => !results.has(id) && !dead.has(id) && !cancelled.has(id))
-        .map((id) => `queue-lost: nobody completed ${id}`),
+        .map((id) => `queue-lost: no worker completed ${id}`),
       ...done.filter(([, times]) => times > 1).map(([id, times]) => `queue-twice: ${id} was completed ${times} times`),
-      ...done
-        .filter(([id]) => !asked.has(id))
-        .map(([id]) => `queue-strange: ${id} was completed, and nobody pushed it`),
+      ...done.filter(([id]) => !asked.has(id)).map(([id]) => `queue-strange: ${id} was completed, but never pushed`),
       ...done
         .filter(([id]) => cancelled.get(id) === true)
         .map(([id]) => `queue-cancelled: ${id} was cancelled, and completed`),
       ...stillHeld.map((id) => `queue-held: ${id} was still held after its completion`),
       ...begun
         .filter(({ id, atMs }) => atMs < (asked.get(id)?.notBeforeMs ?? 0) - mostEarlyMs)
-        .map(({ id, atMs }) => `queue-early: ${id} was begun ${(asked.get(id)?.notBeforeMs ?? 0) - atMs} ms too early`),
+        .map(
+          ({ id, atMs }) => `queue-early: ${id} was started ${(asked.get(id)?.notBeforeMs ?? 0) - atMs} ms too early`,
+        ),
       ...[...tries]
         .filter(([id, times]) => times > (asked.get(id)?.attempts ?? 0))
         .map(
-          ([id, times]) => `queue-tries: ${id} was begun ${times} times, and ${asked.get(id)?.attempts} is the most`,
+          ([id, times]) =>
+            `queue-tries: ${id} was attempted ${times} times, but the limit is ${asked.get(id)?.attempts}`,
         ),
     ]
   },

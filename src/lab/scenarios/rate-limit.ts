@@ -31,7 +31,7 @@ const effectsOf = (client: Client): View<string> => client.with({ codec: codecs.
 
 export const RATE_LIMIT: ScenarioTemplate<State> = {
   name: 'limit',
-  summary: 'many ask for calls under a rate limit: as many are let through as it allows',
+  summary: 'clients compete under a rate limit: as many calls are admitted as it allows',
   begin: () => ({ allowed: 0, maybe: 0, refusedAt: undefined, answers: new Map(), problems: [] }),
   async act({ client, id, number }, state) {
     // Count the call as possibly admitted from its start: the server may order it before calls that complete earlier.
@@ -56,7 +56,7 @@ export const RATE_LIMIT: ScenarioTemplate<State> = {
     for (const [id, allowed] of state.answers)
       if (effects.has(id) !== allowed)
         state.problems.push(
-          `limit-effect: call ${id} was ${allowed ? 'let through, and its key is missing' : 'refused, and its key exists'}`,
+          `limit-effect: call ${id} was ${allowed ? 'admitted, but its key is missing' : 'refused, and its key exists'}`,
         )
     for (;;) {
       const { allowed } = await limiterOf(client).take('all')
@@ -66,12 +66,12 @@ export const RATE_LIMIT: ScenarioTemplate<State> = {
   },
   check: ({ allowed, maybe, refusedAt, problems }) => [
     ...problems,
-    ...(allowed > LIMIT ? [`limit-over: ${allowed} calls were let through, and ${LIMIT} are allowed`] : []),
+    ...(allowed > LIMIT ? [`limit-over: ${allowed} calls were admitted, and ${LIMIT} are allowed`] : []),
     ...(allowed + maybe < LIMIT
-      ? [`limit-under: only ${allowed} calls were let through, and ${maybe} may have been`]
+      ? [`limit-under: only ${allowed} calls were admitted, and ${maybe} may have been`]
       : []),
     ...(refusedAt !== undefined && refusedAt < LIMIT
-      ? [`limit-early: a call was refused when at most ${refusedAt} had been let through`]
+      ? [`limit-early: a call was refused when at most ${refusedAt} had been admitted`]
       : []),
   ],
 }

@@ -111,12 +111,12 @@ async function heldBy({ simulation }: Stage, { process, address }: SimServer): P
 async function excess({ stage, first, broken }: State, servers: readonly SimServer[]): Promise<readonly string[]> {
   const found = servers.map(async (server) => {
     const held = await heldBy(stage, server)
-    if (held === undefined) return [`held: ${server.name} does not say what it holds`]
+    if (held === undefined) return [`held: ${server.name} does not report its resources`]
     return Array.from(held).flatMap(([what, count]) => {
       const before = first.get(what) ?? 0
       return count <= before + SLACK
         ? []
-        : [`held: after ${broken} broken calls ${server.name} has ${count} of ${what}, and first there were ${before}`]
+        : [`held: after ${broken} aborted calls ${server.name} has ${count} of ${what}, but initially had ${before}`]
     })
   })
   return (await Promise.all(found)).flat()
@@ -124,8 +124,7 @@ async function excess({ stage, first, broken }: State, servers: readonly SimServ
 
 const TEMPLATE: ScenarioTemplate<State, readonly [stage: Stage]> = {
   name: 'broken',
-  summary:
-    'more than a thousand calls of all kinds are broken off in their middle, and no server holds more afterwards',
+  summary: 'more than a thousand calls of all kinds are aborted midway, and no server leaks resources',
   begin: (stage) => ({ stage, first: new Map(), problems: [], signer: { id: '', secret: '' }, broken: 0 }),
   async prepare(client, state, sleep) {
     state.signer = await openBucket(client, BUCKET, sleep)

@@ -53,7 +53,7 @@ export function sendS3Request(
           timer.cancel()
           const answer = parseResponse(concatBytes(parts), method === 'HEAD')
           if (answer !== undefined && answer.status < 500) return resolve(answer)
-          const why = answer === undefined ? 'no whole answer has come' : `the server answered ${answer.status}`
+          const why = answer === undefined ? 'the response is incomplete' : `the server answered ${answer.status}`
           return reject(new SkeinError(failure('outcome-unknown', why)))
         },
       }

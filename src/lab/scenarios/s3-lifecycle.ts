@@ -74,7 +74,7 @@ export function createLifecycleCheck(time: ClockAccuracy): LifecycleCheck {
   }
   const look = async (path: string, ask: SendS3): Promise<void> => {
     const { status } = await ask({ method: 'GET', path })
-    if (status === 404 && time.isRight()) problems.push(`rule: ${path} has ended on the day on which it was written`)
+    if (status === 404 && time.isRight()) problems.push(`rule: ${path} expired on the day on which it was written`)
   }
 
   return {
@@ -116,7 +116,7 @@ async function whatIsLeft(servers: readonly SimServer[], ask: SendS3): Promise<r
   const all = await listVersions('', ask, PAGE)
   if (all === undefined) return ['rule: no server lists the versions']
   const late = all.filter(({ path }) => path.startsWith(PREFIX))
-  if (late.length > 0) return [`rule: ${late.length} versions have not ended, such as ${late[0]?.path}`]
+  if (late.length > 0) return [`rule: ${late.length} versions have not expired, such as ${late[0]?.path}`]
   const listed = all.filter(({ sizeBytes }) => sizeBytes > INLINE_BYTES).length
   const stored = new Set(
     servers.flatMap(({ process: { disk } }) =>

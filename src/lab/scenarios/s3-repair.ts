@@ -40,8 +40,10 @@ function underReplicated({ files, servers }: FilesCheck, all: readonly SimServer
   const lost = mayLose ? files.filter(({ lostBytes }) => lostBytes === 0) : files
   const late = servers.filter((one) => one.isAway || one.late + one.unchecked > 0)
   return [
-    ...lost.map(({ key, lostBytes }) => `copies: ${key} cannot be read whole, and ${lostBytes} bytes of it are lost`),
-    ...(mayLose ? [] : late.map((one) => `copies: the server ${one.memberId.toString(16)} lacks ${one.late} parts`)),
+    ...lost.map(
+      ({ key, lostBytes }) => `copies: ${key} cannot be read completely, and ${lostBytes} bytes of it are lost`,
+    ),
+    ...(mayLose ? [] : late.map((one) => `copies: the server ${one.memberId.toString(16)} lacks ${one.late} blobs`)),
   ]
 }
 

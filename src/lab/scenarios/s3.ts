@@ -113,7 +113,8 @@ const timed = (time: ReturnType<typeof watchClocks>): Pick<State, 'past' | 'ende
 
 const TEMPLATE: ScenarioTemplate<State, readonly [stage: Stage]> = {
   name: 'files',
-  summary: 'clients keep files through S3’s API: reads are linearizable, one creator wins, and nothing old comes back',
+  summary:
+    'clients store objects through the S3 API: reads are linearizable, one creator wins, and no old content reappears',
   server: { tuning: { files: { dayMs: DAY_MS } } },
   begin: (stage) => ({
     stage,

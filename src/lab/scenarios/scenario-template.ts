@@ -171,7 +171,7 @@ async function settle({ simulation, cluster, problems }: Stage, act: (client: Cl
     await act(client)
   } catch (error) {
     if (!(error instanceof SkeinError)) throw error
-    problems.push(`alive: no answer though nothing is broken: ${error.code}: ${error.message}`)
+    problems.push(`alive: no answer although no fault is active: ${error.code}: ${error.message}`)
   }
   client.close()
 }

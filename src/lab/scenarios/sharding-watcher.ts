@@ -99,7 +99,7 @@ export function createShardedWatcher(
         })
         if (behind.length === 0) break
         if (simulation.nowMs >= endMs) {
-          problems.push(`watch: ${name} was never told the last change of ${behind.map(({ key }) => key).join(', ')}`)
+          problems.push(`watch: ${name} never received the last change of ${behind.map(({ key }) => key).join(', ')}`)
           break
         }
         await simulation.sleep(PAUSE_MS)

@@ -61,7 +61,7 @@ const usersOf = (client: Client): WideSpace<number> =>
 const TEMPLATE: ScenarioTemplate<State, readonly [stage: Stage]> = {
   name: 'wide',
   summary:
-    'one space in several parts: folders are linearizable, and scans and watches miss nothing and repeat nothing',
+    'one space in several shards: partition keys are linearizable, and scans and watches miss nothing and repeat nothing',
   server: { replaceAfterMs: REPLACE_AFTER_MS, tuning: { givenKeptMs: GIVEN_KEPT_MS, cutBytes: SPLIT_BYTES } },
   begin: (stage) => ({
     stage,
@@ -138,7 +138,7 @@ async function balance(users: WideSpace<number>, partitionKey: string, by: strin
   const balances = accounts.map((account) => account?.value ?? 0)
   const sum = balances.reduce((all, one) => all + one, 0)
   if (sum === OWNERS.length * EACH) return []
-  return [`sum: ${by} saw ${balances.join(' + ')} = ${sum} in the folder ${partitionKey}`]
+  return [`sum: ${by} saw ${balances.join(' + ')} = ${sum} under the partition key ${partitionKey}`]
 }
 
 /** Checks a cross-shard scan: keys ascend, and all accounts, which are never deleted, are present. */

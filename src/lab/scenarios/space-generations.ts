@@ -68,7 +68,7 @@ export function createSpaceGenerations(name: string): SpaceGenerations {
         throw told(error)
       })
     const isEarlier = header?.clusterId !== generation
-    if (isEarlier && isMended) problems.push(`space-content: ${name} is answered for by a life that was deleted`)
+    if (isEarlier && isMended) problems.push(`space-content: ${name} is served by a deleted generation`)
     if (isEarlier) return
     const [found] = kvs
     const value = found && text(found.value)
@@ -88,7 +88,7 @@ export function createSpaceGenerations(name: string): SpaceGenerations {
   const told = (error: unknown): unknown => {
     if (!(error instanceof SkeinError) || error.code !== 'space-unknown') return error
     if (mayVanish) stage = 'absent'
-    else problems.push(`space-lost: ${name} was made, and is not there: ${error.message}`)
+    else problems.push(`space-lost: ${name} was created, but does not exist: ${error.message}`)
     return error
   }
 

@@ -29,7 +29,7 @@ export async function awaitStablePlacement(
   for (;;) {
     const found = await look(client, dead !== undefined)
     if (found === undefined) {
-      if (isLate()) return [`leader: the home group has none ${REPAIR_TIMEOUT_MS} ms after the death of ${dead}`]
+      if (isLate()) return [`leader: the home group has none ${REPAIR_TIMEOUT_MS} ms after the crash of ${dead}`]
       await sleep(POLL_MS)
       continue
     }
@@ -50,7 +50,7 @@ export async function awaitStablePlacement(
     if (isLate())
       return wrong.length === 0
         ? [
-            `copies: they still move ${REPAIR_TIMEOUT_MS} ms after the end of all faults, though every space has its own`,
+            `copies: replicas still move ${REPAIR_TIMEOUT_MS} ms after the end of all faults, although every space is fully replicated`,
           ]
         : wrong.map((space) => complaint(space, dead))
     await sleep(POLL_MS)
@@ -100,7 +100,7 @@ export async function awaitSizeMetrics(
       ({ leader, sizeBytes }) => leader !== undefined && sizeBytes === undefined,
     )
     if (silent.length === 0) return []
-    if (isLate()) return silent.map(({ name }) => `figures: nobody says how large the space ${name} is`)
+    if (isLate()) return silent.map(({ name }) => `figures: no server reports the size of the space ${name}`)
     await sleep(POLL_MS)
   }
 }
@@ -132,6 +132,6 @@ function isFullyReplicated(
 
 function complaint({ name, wanted, copies }: SpaceInfo, dead: string | undefined): string {
   const there = copies.map((copy) => `${copy.name} ${copy.state ?? ''} ${copy.reason ?? ''}`.trim()).join(', ')
-  const since = dead === undefined ? 'the end of all faults' : `the death of ${dead}`
+  const since = dead === undefined ? 'the end of all faults' : `the crash of ${dead}`
   return `copies: ${REPAIR_TIMEOUT_MS} ms after ${since} space ${name}, which wants ${wanted}, has ${there}`
 }

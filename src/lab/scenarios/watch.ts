@@ -89,7 +89,7 @@ export const WATCH: Scenario = {
           const limit = simulation.sleep(SETTLE_MS).then(() => 'late' as const)
           const done = await Promise.race([Promise.all(watching), limit])
           if (done === 'late')
-            problems.push(`alive: not everybody was told revision ${state.last} within ${SETTLE_MS} ms`)
+            problems.push(`alive: not every watcher received revision ${state.last} within ${SETTLE_MS} ms`)
         },
         judge: () => ({
           answered: state.acknowledged.length,
@@ -170,7 +170,7 @@ async function lastWrite({ stage }: State): Promise<number> {
     return response.header?.revision ?? 0
   } catch (error) {
     stage.problems.push(
-      `alive: no write after everything was mended: ${error instanceof Error ? error.message : String(error)}`,
+      `alive: no write after all faults were healed: ${error instanceof Error ? error.message : String(error)}`,
     )
     return 0
   } finally {

@@ -129,10 +129,10 @@ test('valid histories pass, and each anomaly is reported by its own check', asyn
     { id: 'b', atMs: 300 },
     { id: 'b', atMs: 1000 },
   ]
-  const tries = /^queue-tries: b was begun 2 times, and 1 is the most/
+  const tries = /^queue-tries: b was attempted 2 times, but the limit is 1/
   isFound(
     QUEUE.check({ ...QUEUE.begin(), asked, acknowledged: jobs, dead: jobs, begun }),
-    /^queue-early: a was begun 701 ms/,
+    /^queue-early: a was started 701 ms/,
     tries,
   )
   isFound(QUEUE.check({ ...QUEUE.begin(), asked, acknowledged: jobs, dead: jobs, begun, aheadMs: [5, 6] }), tries)

@@ -108,8 +108,8 @@ test('watches of all keys: an undelivered revision is a gap', () => {
   const segments = [segment('w', HISTORY, 5)]
   const judged = checkWatches({ segments, acknowledged: ACKNOWLEDGED, compactAsked: 0, isEverything: true })
   assert.deepEqual(problemsOf(judged), [
-    'watch-order: w was told revision 7 when 6 was next',
-    'watch-order: w was told revision 9 when 8 was next',
+    'watch-order: w received revision 7, expected 6',
+    'watch-order: w received revision 9, expected 8',
   ])
 })
 
@@ -150,8 +150,8 @@ test('locks without tokens: two holders at once are found', () => {
   const [a, b, c] = [held('a', 0, 9), held('b', 2, 3), held('c', 5, 6)]
   assert.deepEqual(checkHoldings([c, b, held('d', 3, 5)]), [])
   assert.deepEqual(checkHoldings([c, b, a]), [
-    { problem: 'lock-overlap: a and b both had it', witness: [a, b] },
-    { problem: 'lock-overlap: a and c both had it', witness: [a, c] },
+    { problem: 'lock-overlap: a and b both held the lock', witness: [a, b] },
+    { problem: 'lock-overlap: a and c both held the lock', witness: [a, c] },
   ])
 })
 
@@ -167,7 +167,7 @@ test('locks: a write outside its holder’s turn, or with an empty wait queue, i
   assert.deepEqual(checks(checkTurns(line, [{ revision: 5, token: 4 }])), ['lock-overlap'])
   assert.deepEqual(checks(checkTurns(line, [{ revision: 8, token: 3 }])), ['lock-overlap'])
   assert.deepEqual(problemsOf(checkTurns(line, [{ revision: 10, token: 4 }])), [
-    'lock-overlap: token 4 wrote at revision 10, but the lock was held by nobody',
+    'lock-overlap: token 4 wrote at revision 10, but the lock was held by no client',
   ])
 })
 

@@ -84,11 +84,11 @@ function checkValues(read: Saw, shown: readonly string[], history: EntryHistory)
     if (begun.some((other) => replaces(other, put) && maySee(other, put))) continue
     const isCommon = read.hasCommon === true && isEverywhere(put, read)
     const check = read.isFinal ? 'write-lost' : read.hasAll ? 'stale-read' : isCommon ? 'incomplete' : 'own-write'
-    problems.push(`${check}: ${describe(read)}, without ${put.effect.value} that ${put.by} wrote and nobody replaced`)
+    problems.push(`${check}: ${describe(read)}, without ${put.effect.value} that ${put.by} wrote and no write replaced`)
   }
   for (const value of shown) {
     const origins = begun.filter(({ effect }) => effect.type === 'put' && effect.value === value)
-    if (origins.length === 0) problems.push(`strange-value: ${describe(read)}, and nobody wrote ${value}`)
+    if (origins.length === 0) problems.push(`strange-value: ${describe(read)}, but no client wrote ${value}`)
     else if (origins.every((put) => begun.some((other) => isThere(other, read) && hasReplaced(other, put, history))))
       problems.push(`removed-returns: ${describe(read)}, though ${value} had been replaced or removed there`)
   }
@@ -115,7 +115,7 @@ function checkSum(read: Saw, shown: number, { writes }: EntryHistory): readonly 
     most += isCounted ? amount : Math.max(0, amount)
   }
   if (shown >= least && shown <= most) return []
-  return [`counter: ${describe(read)}, and it is from ${least} to ${most}`]
+  return [`counter: ${describe(read)}, expected ${least} to ${most}`]
 }
 
 /** Whether the replica that served the read certainly has the write. */

@@ -41,7 +41,7 @@ export function checkLeaseEnd<One extends LeaseHold>(
   const leastMs = validUntilMs - ttlMs + ttlMs / fastestClock - ROUNDING_MS
   if (isRevoked || atMs >= leastMs) return []
   const early = `${(leastMs - atMs).toFixed(0)} ms early: ${what} at ${atMs.toFixed(0)} ms`
-  return [{ problem: `lease-early: lease ${lease} of ${holder}, ${ttlMs} ms, ended ${early}`, witness: [hold] }]
+  return [{ problem: `lease-early: lease ${lease} of ${holder}, ${ttlMs} ms, expired ${early}`, witness: [hold] }]
 }
 
 /**
@@ -59,7 +59,7 @@ export function checkLeaseKeys(
   for (let revision = 2; revision <= last; revision++) {
     const at = told.get(revision)
     if (at === undefined) {
-      found.push({ problem: `watch-complete: revision ${revision} was told to nobody`, witness: [] })
+      found.push({ problem: `watch-complete: no watcher received revision ${revision}`, witness: [] })
       continue
     }
     const deleted: string[] = []
@@ -68,7 +68,7 @@ export function checkLeaseKeys(
       if (type === 'delete') deleted.push(key)
       else if (ends.has(kv.lease))
         found.push({
-          problem: `lease-keys: ${key} was attached at ${revision} to a lease that had ended`,
+          problem: `lease-keys: ${key} was attached at ${revision} to a lease that had expired`,
           witness: [at],
         })
       else leaseOf.set(key, kv.lease)
@@ -85,6 +85,6 @@ export function checkLeaseKeys(
     ends.set(lease, at.atMs)
   }
   const left = [...leaseOf].filter(([key, of]) => of !== 0n && !kept.has(key)).map(([key]) => key)
-  if (left.length > 0) found.push({ problem: `lease-immortal: still there at the end: ${left.join()}`, witness: [] })
+  if (left.length > 0) found.push({ problem: `lease-immortal: not expired at the end: ${left.join()}`, witness: [] })
   return { found, ends }
 }

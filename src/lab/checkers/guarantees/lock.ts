@@ -76,7 +76,7 @@ export function checkHoldings<One extends Holding>(holdings: readonly One[]): re
   let last: One | undefined
   for (const one of holdings.toSorted((a, b) => a.from - b.from)) {
     if (last !== undefined && one.from < last.to)
-      found.push({ problem: `lock-overlap: ${last.holder} and ${one.holder} both had it`, witness: [last, one] })
+      found.push({ problem: `lock-overlap: ${last.holder} and ${one.holder} both held the lock`, witness: [last, one] })
     if (last === undefined || one.to > last.to) last = one
   }
   return found
@@ -102,7 +102,7 @@ export function checkTurns<One extends FencedWrite>(
     }
     const [first] = places.values()
     if (first === token) continue
-    const held = `but the lock was held by ${first ?? 'nobody'}`
+    const held = `but the lock was held by ${first ?? 'no client'}`
     found.push({ problem: `lock-overlap: token ${token} wrote at revision ${revision}, ${held}`, witness: [write] })
   }
   return found

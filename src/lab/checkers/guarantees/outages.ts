@@ -69,13 +69,15 @@ export function checkOutages({
   return [
     ...silences
       .filter((silence) => !told.some((one) => isTrue(one, silence)))
-      .map((silence) => `untold: ${describe(silence)} no write was acknowledged, and the servers tell ${listOf(told)}`),
+      .map(
+        (silence) => `untold: ${describe(silence)} no write was acknowledged, but the servers report ${listOf(told)}`,
+      ),
     ...told
       .filter((one) => one.toMs > first && one.fromMs < last && !perhaps.some((silence) => isTrue(one, silence)))
       .filter((one) => !isUnseen(one))
       .map((one) => {
-        const waited = `nobody waited longer than ${Math.round(longestIn(one))} ms then`
-        return `invented: the servers tell of an outage ${describe(one)}, and ${waited}; outages were ${listOf(perhaps)}`
+        const waited = `no client waited longer than ${Math.round(longestIn(one))} ms then`
+        return `invented: the servers report an outage ${describe(one)}, and ${waited}; outages were ${listOf(perhaps)}`
       }),
   ]
 }

@@ -32,14 +32,12 @@ function checkWindows({ kind, limit, windowMs }: Limit, calls: readonly LimitedC
     const firstMs = (kind === 'sliding' ? window - 1 : window) * windowMs
     const possible = countBetween(calls, firstMs, call.endedMs)
     if (possible < limit)
-      problems.push(`limit-early: ${describe(kind, call)} when at most ${possible} had been let through`)
+      problems.push(`limit-early: ${describe(kind, call)} when at most ${possible} had been admitted`)
   }
   if (kind === 'sliding') problems.push(...checkSlidingWindow({ kind, limit, windowMs }, calls))
   for (const [window, count] of allowed)
     if (count > limit)
-      problems.push(
-        `limit-over: ${count} calls were let through in window ${window} of ${kind}, and ${limit} are allowed`,
-      )
+      problems.push(`limit-over: ${count} calls were admitted in window ${window} of ${kind}, and ${limit} are allowed`)
   return problems
 }
 
@@ -56,7 +54,7 @@ function checkSlidingWindow({ limit, windowMs }: Limit, calls: readonly LimitedC
     const endMs = beganMs + windowMs * (1 - CLOCK_TOLERANCE)
     const count = allowed.filter((call) => call.beganMs >= beganMs && call.endedMs < endMs).length
     if (count > limit)
-      return [`limit-over: ${count} calls were let through in less than a sliding window, and ${limit} are allowed`]
+      return [`limit-over: ${count} calls were admitted in less than a sliding window, and ${limit} are allowed`]
   }
   return []
 }
@@ -73,7 +71,7 @@ function checkTokenBucket({ kind, limit, windowMs }: Limit, calls: readonly Limi
       const most = limit + ((call.endedMs - beganMs) * limit) / windowMs
       // The epsilon allows for floating-point error in the bucket's fractional tokens.
       if (count > most + 1e-6) {
-        problems.push(`limit-over: ${count} calls were let through in ${call.endedMs - beganMs} ms of ${kind}`)
+        problems.push(`limit-over: ${count} calls were admitted in ${call.endedMs - beganMs} ms of ${kind}`)
         break
       }
     }
@@ -82,7 +80,7 @@ function checkTokenBucket({ kind, limit, windowMs }: Limit, calls: readonly Limi
     if (call.allowed !== false) continue
     const possible = countBetween(calls, call.beganMs - windowMs, call.endedMs)
     if (possible < limit)
-      problems.push(`limit-early: ${describe(kind, call)} when at most ${possible} had been let through`)
+      problems.push(`limit-early: ${describe(kind, call)} when at most ${possible} had been admitted`)
   }
   return problems
 }

@@ -60,7 +60,7 @@ export function checkWatches({
     for (const [revision, of] of byRevision(segment.events)) {
       if (isEverything ? revision !== next : revision < next)
         found.push({
-          problem: `watch-order: ${segment.watcher} was told revision ${revision} when ${next} was next`,
+          problem: `watch-order: ${segment.watcher} received revision ${revision}, expected ${next}`,
           witness: [...(before === undefined ? [] : [before]), ...of],
         })
       before = of.at(-1)
@@ -69,7 +69,7 @@ export function checkWatches({
       const known = truth.get(revision)?.join()
       if (known !== undefined && known !== shown.join())
         found.push({
-          problem: `watch-agree: at ${revision} ${segment.watcher} was told ${shown.join()}, another ${known}`,
+          problem: `watch-agree: at ${revision} ${segment.watcher} received ${shown.join()}, another watcher ${known}`,
           witness: [...(events.get(revision) ?? []), ...of],
         })
       truth.set(revision, shown)
@@ -93,7 +93,7 @@ export function checkWatches({
     if (told === undefined) {
       if (isCovered(revision))
         found.push({
-          problem: `watch-complete: revision ${revision} was acknowledged and never told`,
+          problem: `watch-complete: revision ${revision} was acknowledged and never delivered`,
           witness: [write],
         })
       continue
@@ -102,7 +102,7 @@ export function checkWatches({
       const change = value === undefined ? `delete ${key}=` : `put ${key}=${value}`
       if (!told.includes(change))
         found.push({
-          problem: `watch-complete: ${change} was acknowledged at ${revision}, but watchers were told ${told.join()}`,
+          problem: `watch-complete: ${change} was acknowledged at ${revision}, but watchers received ${told.join()}`,
           witness: [write, ...(events.get(revision) ?? [])],
         })
     }
@@ -139,7 +139,7 @@ function checkFilter(
   const [was, should] = [events[at], expected[at]]
   return [
     {
-      problem: `watch-filter: ${watcher} asked for each ${only}, and was told ${words(was)} when ${words(should)} was next`,
+      problem: `watch-filter: ${watcher} asked for each ${only}, and received ${words(was)} when ${words(should)} was next`,
       witness: [was, should].filter((event) => event !== undefined),
     },
   ]
@@ -205,7 +205,7 @@ function checkPreviousValues(
       wrong(`before ${key} at ${revision} there was another version than ${prevKv.version}`)
     const before = all.get(prevKv.modRevision)?.find((one) => strictText(one.kv.key) === key)
     if (before !== undefined && strictText(before.kv.value) !== strictText(prevKv.value))
-      wrong(`before ${key} at ${revision} was told ${strictText(prevKv.value)}`, before)
+      wrong(`before ${key} at ${revision} received ${strictText(prevKv.value)}`, before)
     for (let at = prevKv.modRevision + 1; at < revision; at++) {
       const between = all.get(at)?.find((one) => strictText(one.kv.key) === key)
       if (between !== undefined)
@@ -232,7 +232,7 @@ function checkGaps(
     for (const [revision, shown] of truth)
       if (revision >= segment.from && revision < last && !told.has(revision))
         found.push({
-          problem: `watch-gap: ${segment.watcher} was not told revision ${revision}, but another one was told ${shown.join()}`,
+          problem: `watch-gap: ${segment.watcher} missed revision ${revision}, where another watcher received ${shown.join()}`,
           witness: events.get(revision) ?? [],
         })
   }

@@ -112,7 +112,7 @@ const STRICT: Kinds = {
 }
 
 function describe(edge: Edge): string {
-  if (!('version' in edge)) return 'the former had ended before the latter began'
+  if (!('version' in edge)) return 'the former completed before the latter began'
   const { kind, before } = edge
   const { key, value } = edge.version
   if (kind === 'wr') return `the latter read ${value} of ${key.name}, which the former wrote`

@@ -80,7 +80,7 @@ test('jepsen.independent registers are checked separately', () => {
   assert.equal(judge(`${failed}\n${inTurn(...both, 'read [7 nil] -> [7 3]')}`, 'edn', 'cas-register').verdict, 'yes')
   assert.match(
     problem(inTurn('read [7 nil] -> [8 0]'), 'edn'),
-    /line 2: .* ends :read on key 8, but it invoked that on 7/,
+    /line 2: .* completes :read on key 8, but it invoked that on 7/,
   )
   assert.match(problem(inTurn('read [7 nil] -> [7 0]', 'write 3 -> 3'), 'edn'), /line 3: 3 is not \[KEY VALUE\]/)
 })
@@ -101,9 +101,12 @@ test('a write’s value may appear only in its completion, but must not differ t
   assert.equal(found('write nil -> 3', 'read nil -> 3'), 'yes')
   assert.equal(found('write nil -> 3', 'read nil -> 4'), 'no')
   assert.equal(found('write 3 -> nil', 'cas nil -> [3 4]', 'cas [4 5] -> true', 'read nil -> 5'), 'yes')
-  assert.match(problem(inTurn('write 1 -> 7'), 'edn'), /^line 2: process 0 ends :write of 7, but on line 1 .* of 1$/)
-  assert.match(problem(inTurn('cas [0 1] -> [0 2]'), 'edn'), /^line 2: process 0 ends :cas of \[0 2\]/)
-  assert.match(problem(inTurn('put "a" -> "b"'), 'edn', 'kv'), /^line 2: process 0 ends :put of "b"/)
+  assert.match(
+    problem(inTurn('write 1 -> 7'), 'edn'),
+    /^line 2: process 0 completes :write of 7, but on line 1 .* of 1$/,
+  )
+  assert.match(problem(inTurn('cas [0 1] -> [0 2]'), 'edn'), /^line 2: process 0 completes :cas of \[0 2\]/)
+  assert.match(problem(inTurn('put "a" -> "b"'), 'edn', 'kv'), /^line 2: process 0 completes :put of "b"/)
   // An operation that failed, or has no known end, ends with an error. That need not repeat the request.
   const failed = (end: string): string => inTurn('write 1 -> :timed-out').replace(':ok', `:${end}`)
   for (const end of ['fail', 'info']) assert.equal(judge(failed(end), 'edn', 'register').verdict, 'yes')
@@ -112,18 +115,18 @@ test('a write’s value may appear only in its completion, but must not differ t
   const [x, y] = [',"key":"x"', ',"key":"y"']
   assert.match(
     problem(read(x, y), 'skein'),
-    /^line 2: process 0 ends :read on key "y", but it invoked that on key "x"$/,
+    /^line 2: process 0 completes :read on key "y", but it invoked that on key "x"$/,
   )
   assert.match(problem(read('', y), 'skein'), /invoked that without a key$/)
   assert.equal(judge(read(x, ''), 'skein', 'register').verdict, 'yes')
 })
 
 test('malformed input is rejected with its line number', () => {
-  assert.match(problem('', 'edn'), /no operation in it: is it of the format edn/)
-  assert.match(problem(EVENTS, 'jepsen-log'), /no operation in it/)
+  assert.match(problem('', 'edn'), /contains no operation: is its format edn/)
+  assert.match(problem(EVENTS, 'jepsen-log'), /contains no operation/)
   assert.match(
     problem(EVENTS.slice(0, 150), 'edn'),
-    /line 4, column 1: what \{ opens here is never closed: is the file whole/,
+    /line 4, column 1: what \{ opens here is never closed: is the file truncated/,
   )
   assert.match(problem('[{:process 0 :type :ok :f :read :value 1}]', 'edn'), /line 1.*did not invoke/)
   assert.match(problem('{:process 0 :type :begin :f :read}', 'edn'), /:type is not one of/)
@@ -234,7 +237,10 @@ test('EDN: chunked input parses like the whole text', () => {
     { seed: SEED, numRuns: 3_000 },
   )
   assert.equal(items(['[{:a 1}\n {:b ', '[2', '3]}\n', ' 4', '5]']), '1 {:a 1}; 2 {:b [23]}; 3 45')
-  assert.equal(items(['[1\n 2 ', '3']), '1 1; 2 2; 2 3; 1, 1: what [ opens here is never closed: is the file whole?')
+  assert.equal(
+    items(['[1\n 2 ', '3']),
+    '1 1; 2 2; 2 3; 1, 1: what [ opens here is never closed: is the file truncated?',
+  )
 })
 
 test('a history parses the same in all three formats', () => {

@@ -99,7 +99,7 @@ function counted(recorded: Iterable<Recorded>, format: Format): Iterable<Recorde
         count++
         yield one
       }
-      if (count === 0) throw new HistoryParseError(1, `there is no operation in it: is it of the format ${format}?`)
+      if (count === 0) throw new HistoryParseError(1, `it contains no operation: is its format ${format}?`)
     },
   }
 }

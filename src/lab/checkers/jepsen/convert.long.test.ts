@@ -121,8 +121,8 @@ test('a value that would be ambiguous in the target format is rejected', () => {
     [write('1.0'), /JSON does not keep the number 1\.0 as it is/],
     [write('#{1}'), /JSON cannot express #\{1\}/],
     [write('{1 2}'), /no map with the key 1/],
-    [`${write(':a')}${write('":a"').replace('0', '1')}`, /:a is a keyword and a text here/],
-    ['', /no operation in it/],
+    [`${write(':a')}${write('":a"').replace('0', '1')}`, /:a is both a keyword and a string here/],
+    ['', /contains no operation/],
   ]
   for (const [text, why] of cases) assert.throws(() => convert(text, { from: 'edn', to: 'skein' }), why)
   const spaced = '{"process":0,"type":"invoke","f":"to write"}'
@@ -133,9 +133,9 @@ test('a value that would be ambiguous in the target format is rejected', () => {
   const late = '{:process 0 :type :invoke :f :write :value nil}\n{:process 0 :type :ok :f :write :value 3}'
   assert.throws(
     () => convert(late, { from: 'edn', to: 'skein' }),
-    /line 1: this :write tells its value only at its end/,
+    /line 1: this :write has its value only in its completion/,
   )
-  assert.throws(() => convert(LOG, { from: 'jepsen-log', to: 'edn', absent: '(' }), /never closed|no value/)
+  assert.throws(() => convert(LOG, { from: 'jepsen-log', to: 'edn', absent: '(' }), /never closed|not an EDN value/)
 })
 
 test('a run’s operations are exported as a history of sequential processes', () => {

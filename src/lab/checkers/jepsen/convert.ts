@@ -127,7 +127,10 @@ function saidOf(event: Event, begun: Event | undefined): Edn {
 function askedOf({ type, f, value }: Event, begun: Event | undefined): Edn {
   if (begun === undefined) return value
   if (begun.value.kind !== 'nil' || type !== 'ok' || value.kind === 'nil' || f === 'delete') return begun.value
-  throw new HistoryParseError(begun.line, `this :${f} tells its value only at its end, but other checkers read it here`)
+  throw new HistoryParseError(
+    begun.line,
+    `this :${f} has its value only in its completion, but other checkers read it here`,
+  )
 }
 
 const FALSE: Edn = { kind: 'boolean', value: false }
@@ -198,5 +201,5 @@ function translateRegisters({ from, to, initial, absent, isWeaker = false }: Con
 function valueOf(text: string): Edn {
   const [form, ...more] = ednForms([text])
   if (form !== undefined && more.length === 0) return form.value
-  throw new HistoryParseError(1, `${JSON.stringify(text)} is no value of EDN`)
+  throw new HistoryParseError(1, `${JSON.stringify(text)} is not an EDN value`)
 }

@@ -58,7 +58,7 @@ test('locks without tokens are checked for mutual exclusion', () => {
   assert.equal(judge('lock', turns).verdict, 'yes')
   assert.deepEqual(found(judge('lock', [...acquire('a'), ...acquire('b'), ...release('a')])), [
     ...(['no', [1, 2, 3, 4]] as const),
-    'lock-overlap: a and b both had it (lines 1, 2, 3, 4)',
+    'lock-overlap: a and b both held the lock (lines 1, 2, 3, 4)',
   ])
   // A failed release leaves the lock held. An indeterminate one may have released it.
   const releaseAs = (end: string): readonly Event[] => [
@@ -71,12 +71,12 @@ test('locks without tokens are checked for mutual exclusion', () => {
   // A process that never releases a lock holds it to the end. It may acquire it again.
   assert.deepEqual(found(judge('lock', [...acquire('a'), ...acquire('b')])), [
     ...(['no', [1, 2, 3, 4]] as const),
-    'lock-overlap: a and b both had it (lines 1, 2, 3, 4)',
+    'lock-overlap: a and b both held the lock (lines 1, 2, 3, 4)',
   ])
   assert.equal(judge('lock', [...acquire('a'), ...acquire('a'), ...release('a'), ...acquire('b')]).verdict, 'yes')
   const unended = ['a', 'invoke', 'release', null, null] as const
   assert.equal(judge('lock', [...acquire('a'), unended, ...acquire('b')]).verdict, 'yes')
-  assert.deepEqual(found(judge('lock', release('a'))), ['unknown', [], 'nobody ever had a lock'])
+  assert.deepEqual(found(judge('lock', release('a'))), ['unknown', [], 'no process ever held a lock'])
 })
 
 test('elections: a term has one leader, and terms come in order', () => {
@@ -107,15 +107,12 @@ test('leases: early expiry, late expiry and reappearance are found', () => {
   )
   assert.deepEqual(found(judge('lease', lease(grant, look(900, false)))), [
     ...(['no', [1, 2, 3, 4]] as const),
-    'lease-early: lease "l" of a, 1000 ms, ended 93 ms early: it was gone at 905 ms (lines 1, 2, 3, 4)',
+    'lease-early: lease "l" of a, 1000 ms, expired 93 ms early: it was gone at 905 ms (lines 1, 2, 3, 4)',
   ])
   assert.equal(judge('lease', lease(grant, ['revoke', 300, 310], look(900, false))).verdict, 'yes')
   const late = lease(grant, look(4_010, true))
   assert.equal(judge('lease', late).verdict, 'yes')
-  assert.match(
-    judge('lease', late, { lateMs: 2_000 }).explanation[0] ?? '',
-    /lease-immortal: .* 3000 ms after its time/,
-  )
+  assert.match(judge('lease', late, { lateMs: 2_000 }).explanation[0] ?? '', /lease-immortal: .* 3000 ms after its TTL/)
   const revoked = lease(grant, ['revoke', 300, 310], look(400, true))
   assert.match(judge('lease', revoked).explanation[0] ?? '', /was there after it was revoked \(lines 3, 4, 5, 6\)/)
   assert.equal(judge('lease', lease(grant)).verdict, 'unknown')
@@ -166,22 +163,22 @@ test('watches: an event that is missing, repeated or different for others is fou
   assert.equal(judge('watch', [...writes, ...watch('a', ...all), ...watch('b', ...all)]).verdict, 'yes')
   assert.deepEqual(found(judge('watch', [...writes, ...watch('a', [[2, 'x', 'a,b']], [[4, 'x', null]])])), [
     ...(['no', [3, 4]] as const),
-    'watch-complete: revision 3 was acknowledged and never told (lines 3, 4)',
+    'watch-complete: revision 3 was acknowledged and never delivered (lines 3, 4)',
   ])
   const other = watch('b', [[2, 'x', 'c']])
   assert.match(
     judge('watch', [...watch('a', ...all), ...other]).explanation[0] ?? '',
-    /watch-agree: at 2 b was told put "x"="c"/,
+    /watch-agree: at 2 b received put "x"="c"/,
   )
   const deleted = (revision: number | null): readonly Event[] => done('w', 'delete', null, revision, 'x')
   const put = watch('a', [[5, 'x', 1]])
   assert.deepEqual(found(judge('watch', [...deleted(5), ...put])), [
     ...(['no', [1, 2, 5, 6]] as const),
-    'watch-complete: delete "x"= was acknowledged at 5, but watchers were told put "x"=1 (lines 1, 2, 5, 6)',
+    'watch-complete: delete "x"= was acknowledged at 5, but watchers received put "x"=1 (lines 1, 2, 5, 6)',
   ])
   assert.equal(judge('watch', [...deleted(null), ...put]).verdict, 'yes', 'there was nothing to delete')
   const again = watch('a', [[3, 'y', 1]], [[2, 'x', 'a,b']])
-  assert.match(judge('watch', again).explanation[0] ?? '', /watch-order: a was told revision 2 when 4 was next/)
+  assert.match(judge('watch', again).explanation[0] ?? '', /watch-order: a received revision 2, expected 4/)
   assert.equal(judge('watch', writes).verdict, 'unknown')
 })
 

@@ -17,14 +17,14 @@ function* uncommitted({ key, value, writer }: Version, reader: Transaction): Gen
   if (writer === undefined)
     yield {
       name: 'garbage-read',
-      explanation: `${key.name} was read with ${value}, which nobody wrote`,
+      explanation: `${key.name} was read with ${value}, which no transaction wrote`,
       lines: [reader.line],
     }
   // An indeterminate transaction counts as committed once its write is read.
   else if (writer.end === 'fail')
     yield {
       name: 'G1a',
-      explanation: `${key.name} was read with ${value}, which a transaction that failed wrote`,
+      explanation: `${key.name} was read with ${value}, which an aborted transaction wrote`,
       lines: [writer.line, reader.line],
     }
 }

@@ -15,6 +15,6 @@ export function atomOf(token: string): Edn | string {
   // Clojure ratios such as `1/3` stay symbols, because JavaScript numbers cannot represent them.
   if (!/^[+-]?\d/.test(token) || FRACTION.test(token)) return { kind: 'symbol', text: token }
   if (HEXADECIMAL.test(token)) return { kind: 'number', text: String(BigInt(token)) }
-  if (!NUMBER.test(token)) return `${token} is no number`
+  if (!NUMBER.test(token)) return `${token} is not a number`
   return { kind: 'number', text: token.replace(/[NM]$/, '').replace(/^\+/, '') }
 }

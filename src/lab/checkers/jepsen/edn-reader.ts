@@ -10,7 +10,7 @@ import { HistoryParseError } from './parse-error.ts'
 const MAX_FORM = 64 * 1024 * 1024
 const CLOSING: Readonly<Record<string, string>> = { '[': ']', '(': ')', '{': '}', '#{': '}' }
 const ESCAPES: Readonly<Record<string, string>> = { n: '\n', t: '\t', r: '\r', b: '\b', f: '\f', '"': '"', '\\': '\\' }
-const ENDS = 'the text ends where a value was expected: is the file whole?'
+const ENDS = 'the text ends where a value was expected: is the file truncated?'
 const LINE_FEED = 10
 const SPACE = 32
 const COMMA = 44
@@ -61,7 +61,7 @@ class Reader {
       yield* this.forms()
       return
     }
-    const start = this.malformed(this.at, `what ${opening} opens here is never closed: is the file whole?`)
+    const start = this.malformed(this.at, `what ${opening} opens here is never closed: is the file truncated?`)
     this.at++
     for (;;) {
       const char = this.next()
@@ -70,7 +70,7 @@ class Reader {
       yield { line: this.line, value: this.complete(() => this.form(1)) }
     }
     this.at++
-    if (this.next() !== undefined) throw this.malformed(this.at, 'there is more behind the end of the history')
+    if (this.next() !== undefined) throw this.malformed(this.at, 'unexpected data after the end of the history')
   }
 
   /** Skips to the next EDN value, and returns its first character; undefined at the end of the input. */
@@ -192,7 +192,8 @@ class Reader {
   private pattern(start: number): string {
     for (this.at++; this.text[this.at] !== '"'; this.at++) {
       if (this.text[this.at] === '\\') this.at++
-      if (this.at >= this.text.length) throw this.malformed(start, 'a pattern that is never closed: is the file whole?')
+      if (this.at >= this.text.length)
+        throw this.malformed(start, 'a pattern that is never closed: is the file truncated?')
     }
     return this.text.slice(start, ++this.at)
   }
@@ -217,7 +218,7 @@ class Reader {
       this.skip(depth)
       const char = this.text[this.at]
       if (char === undefined)
-        throw this.malformed(start, `what ${opening} opens here is never closed: is the file whole?`)
+        throw this.malformed(start, `what ${opening} opens here is never closed: is the file truncated?`)
       if (char === closing) {
         this.at++
         return items
@@ -242,7 +243,7 @@ class Reader {
       let char = this.text[this.at]
       while (char !== undefined && char !== '"' && char !== '\\') char = this.text[++this.at]
       value += this.text.slice(from, this.at)
-      if (char === undefined) throw this.malformed(start, 'a string that is never closed: is the file whole?')
+      if (char === undefined) throw this.malformed(start, 'a string that is never closed: is the file truncated?')
       this.at++
       if (char === '"') return value
       value += this.escape()
@@ -253,12 +254,12 @@ class Reader {
     const escape = this.text[this.at++]
     if (escape !== 'u') {
       const plain = ESCAPES[escape ?? '']
-      if (plain === undefined) throw this.malformed(this.at - 1, `\\${escape ?? ''} is no escape`)
+      if (plain === undefined) throw this.malformed(this.at - 1, `\\${escape ?? ''} is not a valid escape`)
       return plain
     }
     const hex = this.text.slice(this.at, this.at + 4)
     this.at += hex.length
-    if (!/^[0-9a-fA-F]{4}$/.test(hex)) throw this.malformed(this.at - hex.length, `\\u${hex} is no character`)
+    if (!/^[0-9a-fA-F]{4}$/.test(hex)) throw this.malformed(this.at - hex.length, `\\u${hex} is not a valid character`)
     return String.fromCharCode(Number.parseInt(hex, 16))
   }
 

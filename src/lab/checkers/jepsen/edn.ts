@@ -69,7 +69,7 @@ export function ednOf(value: unknown, line: number, depth = 1): Edn {
     if (Math.abs(value) > Number.MAX_SAFE_INTEGER)
       throw new HistoryParseError(
         line,
-        `a number beyond ${Number.MAX_SAFE_INTEGER}, which JSON does not keep: write it as a text`,
+        `a number beyond ${Number.MAX_SAFE_INTEGER}, which JSON does not keep: write it as a string`,
       )
     return { kind: 'number', text: String(value) }
   }

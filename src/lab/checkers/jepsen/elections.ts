@@ -39,5 +39,5 @@ export function checkRecordedElections(recorded: Iterable<Recorded>): Coordinati
     ].flat(),
   )
   const isLed = [...elections.all.values()].some(({ led }) => led.length > 0)
-  return { objects: elections.all.size, found, undecided: isLed ? undefined : 'nobody ever led' }
+  return { objects: elections.all.size, found, undecided: isLed ? undefined : 'no process ever became leader' }
 }

@@ -59,7 +59,7 @@ function createTaker(): (event: Event) => Event {
     if (type === 'ok' && f === 'read' && pair && key && printEdn(pair[0]) !== printEdn(key))
       throw new HistoryParseError(
         line,
-        `process ${process} ends :read on key ${printEdn(pair[0])}, but it invoked that on ${printEdn(key)}`,
+        `process ${process} completes :read on key ${printEdn(pair[0])}, but it invoked that on ${printEdn(key)}`,
       )
     if (key === undefined || pair === undefined || printEdn(pair[0]) !== printEdn(key)) return { ...event, key }
     return { ...event, key, value: pair[1] }

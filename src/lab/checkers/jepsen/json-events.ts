@@ -22,7 +22,7 @@ export function* readJsonEvents(chunks: Iterable<string>, timesPerMs: number): G
     const fields = fieldsOf(text, line)
     const { process, key, value, time } = fields
     if (process !== undefined && process !== null && typeof process !== 'number' && typeof process !== 'string')
-      throw new HistoryParseError(line, '"process" is neither a number nor a text')
+      throw new HistoryParseError(line, '"process" is neither a number nor a string')
     const client = String(process ?? UNNAMED)
     if (isNemesis(client)) continue
     const type = nameOf(fields['type'])
@@ -55,6 +55,6 @@ function nameOf(value: unknown): string | undefined {
 function whyNoEvent(fields: Readonly<Record<string, unknown>>): string {
   const list = Object.keys(fields).find((name) => Array.isArray(fields[name]))
   if (fields['type'] === undefined && list !== undefined)
-    return `an object without "type" is no event: if ${JSON.stringify(list)} has the events, write only these to the file`
+    return `an object without "type" is not an event: if ${JSON.stringify(list)} has the events, write only these to the file`
   return ':type is not one of :invoke, :ok, :fail, :info'
 }

@@ -28,7 +28,7 @@ export function* jsonObjects(chunks: Iterable<string>): Generator<JsonObject, vo
     for (let at = 0; at < chunk.length; at++) {
       const code = chunk.charCodeAt(at)
       if (code === LINE_FEED) {
-        if (isInText) throw new HistoryParseError(line, 'not JSON: a text that has no end on its line')
+        if (isInText) throw new HistoryParseError(line, 'not JSON: an unterminated string')
         line++
       } else if (isInText) {
         if (isEscaped) isEscaped = false
@@ -59,7 +59,7 @@ export function* jsonObjects(chunks: Iterable<string>): Generator<JsonObject, vo
 }
 
 function unclosed(opening: string, line: number): HistoryParseError {
-  return new HistoryParseError(line, `not JSON: what ${opening} opens here is never closed: is the file whole?`)
+  return new HistoryParseError(line, `not JSON: what ${opening} opens here is never closed: is the file truncated?`)
 }
 
 /** White space, a comma, or a byte-order mark, which is in the middle if two files were joined. */

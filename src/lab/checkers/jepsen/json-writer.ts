@@ -13,7 +13,7 @@ export function createJsonWriter(): (value: Edn, line: number) => string {
     if (said.startsWith(':')) {
       const before = colons.get(said) ?? isKeyword
       if (before !== isKeyword)
-        throw new HistoryParseError(line, `${said} is a keyword and a text here, which JSON cannot tell apart`)
+        throw new HistoryParseError(line, `${said} is both a keyword and a string here, which JSON cannot tell apart`)
       colons.set(said, isKeyword)
     }
     return JSON.stringify(said)

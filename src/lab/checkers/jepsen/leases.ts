@@ -49,14 +49,14 @@ export function checkRecordedLeases(
   }
   const found = [...leases.all].flatMap(([name, lease]) => checkLease(name, lease, lateMs))
   const isSeen = [...leases.all.values()].some(({ looks }) => looks.length > 0)
-  return { objects: leases.all.size, found, undecided: isSeen ? undefined : 'nobody ever looked whether one is there' }
+  return { objects: leases.all.size, found, undecided: isSeen ? undefined : 'no process ever looked up a lease' }
 }
 
 function timed(one: Recorded): TimedOperation {
   const { invokedMs, end, line } = one
   const endedMs = end === 'info' ? Number.POSITIVE_INFINITY : one.endedMs
   if (invokedMs === undefined || endedMs === undefined)
-    throw new HistoryParseError(line, 'an event without :time, by which leases are judged')
+    throw new HistoryParseError(line, 'an event without :time, which the lease checker needs')
   return { ...one, invokedMs, endedMs }
 }
 
@@ -153,7 +153,7 @@ function checkLease(name: string, lease: Lease, lateMs: number): readonly Eviden
       found.push({ problem: `lease-immortal: lease ${name} was there after it was revoked`, witness: [gone, look] })
     else if (lateBy > lateMs)
       found.push({
-        problem: `lease-immortal: lease ${name} was there ${lateBy.toFixed(0)} ms after its time`,
+        problem: `lease-immortal: lease ${name} was there ${lateBy.toFixed(0)} ms after its TTL`,
         witness: [latest, look],
       })
   }

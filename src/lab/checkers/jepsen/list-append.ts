@@ -91,7 +91,7 @@ function ordersOf(reads: readonly Transaction[], anomalies: Anomaly[]): Readonly
       const [short, long] =
         other === undefined || list.length > other.list.length ? [other?.list ?? [], list] : [list, other.list]
       if (!isPrefix(short, long)) {
-        const explanation = `${key.name} was read as ${shown(other?.list ?? [])} and as ${shown(list)}: neither is the beginning of the other`
+        const explanation = `${key.name} was read as ${shown(other?.list ?? [])} and as ${shown(list)}: neither is a prefix of the other`
         disordered.add(key)
         anomalies.push({ name: 'incompatible-order', explanation, lines: [other?.line ?? line, line] })
       } else if (long === list) longest.set(key, { list, line })

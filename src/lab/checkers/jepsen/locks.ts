@@ -64,5 +64,5 @@ export function checkRecordedLocks(recorded: Iterable<Recorded>): CoordinationRe
     ].flat()
   })
   const isHeld = [...locks.all.values()].some(({ given, had }) => given.length + had.length > 0)
-  return { objects: locks.all.size, found, undecided: isHeld ? undefined : 'nobody ever had a lock' }
+  return { objects: locks.all.size, found, undecided: isHeld ? undefined : 'no process ever held a lock' }
 }

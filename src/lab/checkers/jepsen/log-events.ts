@@ -39,7 +39,7 @@ export function* readLogEvents(chunks: Iterable<string>): Generator<FileEvent, v
     const parts = OPERATION.exec(content)
     if (parts === null) {
       if (content !== '' && BEGINNING.startsWith(content))
-        throw new HistoryParseError(line, 'a line ends in its middle: is the file whole?')
+        throw new HistoryParseError(line, 'an incomplete line: is the file truncated?')
       continue
     }
     const [, logged, bare, type, f, said] = parts

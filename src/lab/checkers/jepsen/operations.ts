@@ -72,20 +72,20 @@ export function matchInvocation(
     if (begun !== undefined)
       throw new HistoryParseError(
         line,
-        `process ${process} invokes while its operation of line ${begun.event.line} has not ended`,
+        `process ${process} invokes while its operation of line ${begun.event.line} has not completed`,
       )
     open.set(process, { event, at })
     return undefined
   }
   if (begun === undefined)
-    throw new HistoryParseError(line, `process ${process} ends an operation that it did not invoke`)
+    throw new HistoryParseError(line, `process ${process} completes an operation that it did not invoke`)
   if (begun.event.f !== f)
-    throw new HistoryParseError(line, `process ${process} ends :${f}, but it invoked :${begun.event.f}`)
+    throw new HistoryParseError(line, `process ${process} completes :${f}, but it invoked :${begun.event.f}`)
   const [from, to] = [begun.event.key, event.key].map((key) => (key === undefined ? undefined : printEdn(key)))
   // Many tools record an operation's key only at invocation, and a failed completion may name any key.
   if (type === 'ok' && to !== undefined && to !== from) {
     const where = from === undefined ? 'without a key' : `on key ${from}`
-    throw new HistoryParseError(line, `process ${process} ends :${f} on key ${to}, but it invoked that ${where}`)
+    throw new HistoryParseError(line, `process ${process} completes :${f} on key ${to}, but it invoked that ${where}`)
   }
   if (type === 'ok') validateResponse(model, begun.event, event)
   open.delete(process)

@@ -166,9 +166,9 @@ test('malformed JSON is rejected with its line number and a hint', () => {
     ['[{"process": 0, "type": "invoke", "f": "read"},\n', /^line 1: not JSON: what \[ opens here is never closed/],
     ['[\n{"process": 0, "type"', /^line 2: not JSON: what \{ opens here is never closed/],
     ['{"process": 0, "type: "invoke"}\n', /^line 1: not JSON/],
-    ['{"process": 0, "type": "invoke\n"}', /^line 1: not JSON: a text that has no end on its line/],
+    ['{"process": 0, "type": "invoke\n"}', /^line 1: not JSON: an unterminated string/],
     ['[0, "invoke"]', /^line 1: an event is an object/],
-    ['{"name": "t", "history": []}', /^line 1: an object without "type" is no event: if "history" has the events/],
+    ['{"name": "t", "history": []}', /^line 1: an object without "type" is not an event: if "history" has the events/],
     ['{"process": 0, "type": "begin"}', /^line 1: :type is not one of/],
   ]
   for (const [text, expected] of cases) assert.match(problem(text, 'skein'), expected)

@@ -185,7 +185,7 @@ export function searchLinearization<Call, Answer>(
     if (++steps > maxSteps) return { verdict: 'unknown', why: `no answer within ${maxSteps} steps` }
     if (dead.bytes > maxMemoryBytes) {
       const mebibytes = Math.ceil(maxMemoryBytes / MEBIBYTE)
-      return { verdict: 'unknown', why: `no answer within ${mebibytes} MiB of places to remember` }
+      return { verdict: 'unknown', why: `no answer within ${mebibytes} MiB of cached search states` }
     }
     if (dead.bytes === 0 || !dead.has(`${progress.text()}=${needs.nameOf(place.state)}`, used)) path.push(place)
     else for (const id of place.forced) giveBack(id)

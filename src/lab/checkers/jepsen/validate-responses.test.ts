@@ -65,8 +65,9 @@ test('a transaction’s completion adds its reads, and may be the only event wit
 })
 
 test('mismatched responses are rejected in all other models', () => {
-  const repeated = /^line 2: process a ends :\w+ of .*, but on line 1 it invoked that of/
-  const denied = /^line 2: process a ends :\w+ as ok with (?:false|0): what had no effect ends as fail$/
+  const repeated = /^line 2: process a completes :\w+ of .*, but on line 1 it invoked that of/
+  const denied =
+    /^line 2: process a completes :\w+ as ok with (?:false|0): an operation without effect completes as fail$/
   const cases: readonly [ModelName, Operation, RegExp][] = [
     ['register', ['write', 1, 2], repeated],
     ['register', ['delete', null, 5], /^line 2: a :delete answers true, false or nothing, not 5$/],

@@ -55,7 +55,7 @@ function echoesRequest(begun: Event, end: Event): void {
   const { process, f, line } = end
   throw new HistoryParseError(
     line,
-    `process ${process} ends :${f} of ${said}, but on line ${begun.line} it invoked that of ${asked}`,
+    `process ${process} completes :${f} of ${said}, but on line ${begun.line} it invoked that of ${asked}`,
   )
 }
 
@@ -74,7 +74,10 @@ function confirms(begun: Event, end: Event): void {
   const said = printEdn(end.value)
   if ((said !== 'false' && said !== '0') || said === printEdn(begun.value)) return
   const { process, f, line } = end
-  throw new HistoryParseError(line, `process ${process} ends :${f} as ok with ${said}: what had no effect ends as fail`)
+  throw new HistoryParseError(
+    line,
+    `process ${process} completes :${f} as ok with ${said}: an operation without effect completes as fail`,
+  )
 }
 
 /** A transaction's completion must repeat the reads and writes of its invocation. Only the values read may differ. */
@@ -85,7 +88,7 @@ function echoesSteps(begun: Event, end: Event): void {
   // Some tools record an empty transaction at invocation, and its reads and writes only at completion.
   if (asked.length === 0) return
   const refuse = (what: string): never => {
-    throw new HistoryParseError(end.line, `process ${end.process} ends ${what}`)
+    throw new HistoryParseError(end.line, `process ${end.process} completes ${what}`)
   }
   if (asked.length !== said.length)
     refuse(`a transaction of ${said.length} operations, but on line ${begun.line} it asked for ${asked.length}`)

@@ -60,7 +60,7 @@ export function checkRecordedWatches(recorded: Iterable<Recorded>): Coordination
     witness: witness.flatMap((one) => placeOf.get(one) ?? []),
   }))
   const isTold = segments.some(({ events }) => events.length > 0)
-  return { objects: 1, found, undecided: isTold ? undefined : 'nobody was ever told anything' }
+  return { objects: 1, found, undecided: isTold ? undefined : 'no watcher ever received an event' }
 }
 
 /**
