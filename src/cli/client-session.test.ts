@@ -6,12 +6,12 @@ test('hints at TLS if the port is open and TLS may be the problem', () => {
   const cases: [reason: string, speaksTls: boolean, hint: RegExp | undefined][] = [
     ['nothing listens there', false, undefined],
     ['nothing listens there', true, undefined],
-    ['127.0.0.1:7701 ended the connection', false, /If it speaks TLS, give its authority: --tls-ca/],
+    ['127.0.0.1:7701 ended the connection', false, /If it uses TLS, give its CA: --tls-ca/],
     ['the TLS handshake failed (EPROTO)', true, /perhaps without TLS: leave out --tls-ca/],
     ['read ECONNRESET', true, /perhaps without TLS/],
-    ['its TLS certificate is not trusted (SELF_SIGNED_CERT_IN_CHAIN)', true, /Give the authority that signed/],
+    ['its TLS certificate is not trusted (SELF_SIGNED_CERT_IN_CHAIN)', true, /Give the CA that signed/],
     ['its TLS certificate is for other names than this address', true, /subjectAltName/],
-    ['the client shows no certificate', true, /Show a certificate that the servers accept: --tls-cert/],
+    ['the client shows no certificate', true, /Present a certificate that the servers accept: --tls-cert/],
     ['the key is not the one that the certificate was made with', true, /Give --tls-key the key that belongs/],
   ]
   for (const [reason, speaksTls, hint] of cases) {

@@ -214,7 +214,7 @@ async function throwUnreachable({ endpoints, options }: CommandSession, error: S
   if (tls !== undefined) refuse('unreachable', `no server could be reached ${where}: ${reason}`, tls)
   if (TIMEOUT_PATTERN.test(reason)) {
     const given = options.timeoutMs === undefined ? '' : ` within ${options.timeoutMs} ms`
-    const hint = 'If they are busy, wait longer with --timeout-ms N. skein status says what is known of them.'
+    const hint = 'If they are busy, wait longer with --timeout-ms N. skein status shows their state.'
     refuse('unreachable', `no server answered ${where}${given}`, hint)
   }
   // Omit the reason if the connection was simply refused: "is it running?" already says that.
@@ -248,13 +248,13 @@ export function tlsHint(reason: string, speaksTls: boolean): string | undefined 
   if (known !== undefined) return known
   if (!speaksTls) {
     return /ended the connection|reset/.test(reason)
-      ? 'Something listens there. If it speaks TLS, give its authority: --tls-ca ca.pem'
+      ? 'Something listens there. If it uses TLS, give its CA: --tls-ca ca.pem'
       : undefined
   }
   if (reason.startsWith('the key is not'))
     return 'Give --tls-key the key that belongs to the certificate of --tls-cert.'
   if (reason.startsWith('the client'))
-    return 'Show a certificate that the servers accept: --tls-cert FILE --tls-key FILE'
+    return 'Present a certificate that the servers accept: --tls-cert FILE --tls-key FILE'
   return /TLS|ECONNRESET|reset|ended the connection|closed before/.test(reason)
     ? 'Something listens there, but perhaps without TLS: leave out --tls-ca and --tls-cert, or check the address.'
     : undefined

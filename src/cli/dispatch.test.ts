@@ -61,7 +61,7 @@ test('an operating system error is not reported as a bug', async (t) => {
   mkdirSync(join(directory, 'server.log'))
   const { code, stderr } = await run('doctor', directory)
   assert.equal(code, EXIT.refused)
-  assert.match(stderr, /^skein: EISDIR.*\n {2}This machine refused it, and no server/)
+  assert.match(stderr, /^skein: EISDIR.*\n {2}The error is local, not from a server/)
   const { error } = JSON.parse((await run('doctor', directory, '--json')).stderr) as { error: { code: string } }
   assert.equal(error.code, 'invalid-request')
 })

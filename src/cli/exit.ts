@@ -57,7 +57,7 @@ const CODE_BY_ERRNO: Readonly<Record<string, FailureCode>> = {
 function fromSystemError(error: unknown): unknown {
   const { code = '', syscall, message } = error instanceof Error ? (error as NodeJS.ErrnoException) : {}
   if (syscall === undefined || message === undefined || error instanceof SkeinError) return error
-  const hint = 'This machine refused it, and no server: see the path, its owner and its rights.'
+  const hint = 'The error is local, not from a server: check the path, its owner and its permissions.'
   return new SkeinError({ ...failure(CODE_BY_ERRNO[code] ?? 'invalid-request', message), hint })
 }
 

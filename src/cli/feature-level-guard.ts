@@ -44,9 +44,10 @@ export function levelGuard({ feature, isUncertain }: LevelNeed, output: Output, 
     if (isAnnounced || releases === '' || output.json || (isUncertain && confirm === undefined)) return
     isAnnounced = true
     output.progress(
-      `skein: this command ${isUncertain ? 'may need up to' : 'needs'} cluster feature ${describeLevel(needed)}, and the cluster has level ${level}. Raising it ends the way back to ${releases}.`,
+      `skein: this command ${isUncertain ? 'may need up to' : 'needs'} cluster feature ${describeLevel(needed)}, and the cluster has level ${level}. Raising it prevents a rollback to ${releases}.`,
     )
-    if (confirm !== undefined && !(await confirm())) refuse('cancelled', 'nothing was changed', 'To go on, add --yes.')
+    if (confirm !== undefined && !(await confirm()))
+      refuse('cancelled', 'nothing was changed', 'To continue, add --yes.')
   }
   return async (session, run) => {
     const before = await Promise.any(levelsOf(session)).catch(() => undefined)
@@ -65,7 +66,7 @@ export function levelGuard({ feature, isUncertain }: LevelNeed, output: Output, 
 function report(from: number, to: number, output: Output): void {
   const releases = lockedOut(from, to)
   if (releases === '') return
-  const message = `the cluster feature level has risen from ${from} to ${to}: there is no way back to ${releases}, and servers need ${firstVersionWith(to)} or newer`
+  const message = `the cluster feature level has risen from ${from} to ${to}: a rollback to ${releases} is no longer possible, and servers need ${firstVersionWith(to)} or newer`
   output.progress(output.json ? toJson({ event: 'level-raised', from, to, message }) : `skein: ${message}`)
 }
 

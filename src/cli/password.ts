@@ -33,7 +33,7 @@ export async function newPassword(user: string): Promise<string> {
       isTyped ? 'the password is empty' : `standard input has no password for ${user}`,
       'Type or pipe in a password. A user who logs in by a certificate is added with --no-password.',
     )
-  if (isTyped && password !== (await typed('Once more: '))) usage('the two passwords differ')
+  if (isTyped && password !== (await typed('Repeat it: '))) usage('the two passwords differ')
   return password
 }
 

@@ -33,7 +33,7 @@ export async function managePermissions<Right extends string>(
     return output.print(`${user} may no longer use ${name}.`)
   }
   const right = rights.find((one) => one === word)
-  if (right === undefined) return usage(`a right must be one of ${rights.join(', ')}, not ${JSON.stringify(word)}`)
+  if (right === undefined) return usage(`a permission must be one of ${rights.join(', ')}, not ${JSON.stringify(word)}`)
   await calls.allow(name, user, right)
   if (output.json) return output.object({ [what]: name, user, right })
   return output.print(`${user} may ${permissionText(right)} ${name}.`)

@@ -245,7 +245,9 @@ async function undelete(
   { prefix = '', dryRun = false, expired = false, onExpiration, ...options }: UndeleteOptions,
 ): Promise<readonly string[]> {
   if (!(withinMs >= 0 && withinMs <= Number.MAX_SAFE_INTEGER))
-    throw new SkeinError(failure('invalid-request', `files come back from a number of milliseconds, not ${withinMs}`))
+    throw new SkeinError(
+      failure('invalid-request', `the time to undelete from must be a number of milliseconds, not ${withinMs}`),
+    )
   const keys: string[] = []
   for (let after: Uint8Array = EMPTY; ;) {
     const request = {

@@ -44,7 +44,7 @@ const bytes: Codec<Uint8Array> = { name: 'bytes', encode: (value) => toBytes('th
 const utf8Text: Codec<string> = {
   name: 'text',
   encode(value) {
-    if (typeof value !== 'string') throw new TypeError(`a string is wanted, not ${typeof value}`)
+    if (typeof value !== 'string') throw new TypeError(`a string is required, not ${typeof value}`)
     return utf8(value)
   },
   decode(raw) {

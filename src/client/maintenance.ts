@@ -255,7 +255,7 @@ export function openSnapshot(
     },
     async return() {
       cancel()
-      end(failure('connection-lost', 'the backup was given up'))
+      end(failure('connection-lost', 'the backup was aborted'))
       return { done: true, value: undefined }
     },
   }

@@ -86,7 +86,7 @@ export function connectObjectBackup(world: World, options: ClientOptions): Objec
 function checkedBytes(answer: Uint8Array): Result<Uint8Array> {
   const bytes = answer.subarray(4)
   if (answer.length >= 4 && readU32(answer, 0) === crc32(bytes)) return ok(bytes)
-  return { ok: false, error: failure('data-corrupt', 'the content of a file was changed on its way') }
+  return { ok: false, error: failure('data-corrupt', 'the content of an object was corrupted in transit') }
 }
 
 const UPLOAD_TIMEOUT_MS = 86_400_000

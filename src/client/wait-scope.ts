@@ -93,7 +93,7 @@ export function createScope(world: ClientEnvironment, what: string, options: Wai
               ...failure('timed-out', `${what} took longer than ${timeoutMs} ms`),
               // Unlike a timed-out request, a timed-out wait leaves nothing behind, so it is safe to retry.
               retryable: true,
-              hint: 'Nothing was taken: ask again later, or wait longer.',
+              hint: 'Nothing was acquired: retry later, or wait longer.',
             }),
           ),
         )

@@ -166,7 +166,7 @@ test('a directory is exclusive to one process and one user', async () => {
   const phone = await open('shared')
   await assert.rejects(open('shared'), { code: 'data-in-use' })
   await phone.close()
-  await assert.rejects(open('shared', { person: 'bob' }), /somebody else/)
+  await assert.rejects(open('shared', { person: 'bob' }), /another person/)
   const again = await open('shared')
   await again.forget()
 })

@@ -57,7 +57,8 @@ test('the table knows the level that a command needs, and a script is told when 
     assert.equal(level(), Math.max(before, need === undefined ? 0 : LEVELS[need.feature]), line)
     const lost = RELEASED.find((release) => release.level >= before && release.level < level())
     if (lost === undefined) assert.equal(stderr, '', line)
-    else assert.match(stderr, new RegExp(`ends the way back to ${lost.version}[^]*risen from ${before} to ${level()}:`))
+    else
+      assert.match(stderr, new RegExp(`prevents a rollback to ${lost.version}[^]*risen from ${before} to ${level()}:`))
   }
   assert.equal(level(), MAX_SUPPORTED_LEVEL)
 })
@@ -95,7 +96,7 @@ test('a command runs only if the operator agrees', async (t) => {
     )
     return events.join('\n')
   }
-  assert.match(await run({ feature: 'auth' }, false), /way back to 0\.1\.0\.\nnothing was changed$/)
+  assert.match(await run({ feature: 'auth' }, false), /rollback to 0\.1\.0\.\nnothing was changed$/)
   assert.match(await run({ feature: 'kept', isUncertain: true }, true), /may need .* 0\.1\.0, 0\.2\.0, 0\.3\.0\.\nran$/)
   assert.equal(await run({ feature: 'kept', isUncertain: true }, undefined), 'ran')
 })

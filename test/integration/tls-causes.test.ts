@@ -82,7 +82,7 @@ describe('why TLS fails', { skip: missing('openssl') }, () => {
       [
         authority.issue('good'),
         createTestCa(t, 'another').ca,
-        { message: /is not trusted/, hint: /Give the authority that signed .*--tls-ca/ },
+        { message: /is not trusted/, hint: /Give the CA that signed .*--tls-ca/ },
       ],
     ]
     for (const [pair, trusted, told] of cases) {
@@ -96,7 +96,7 @@ describe('why TLS fails', { skip: missing('openssl') }, () => {
     const { ca } = authority
     const secure = await start(t, { tls: { ...textsOf(authority.issue('server')), ca: readFileSync(ca, 'utf8') } })
     const plain = await start(t)
-    const speaksTls = { message: /it speaks TLS, and this side does not/, hint: /Give the authority .*--tls-ca/ }
+    const speaksTls = { message: /it speaks TLS, and this side does not/, hint: /Give the CA .*--tls-ca/ }
     await assertReported(secure.address, undefined, undefined, speaksTls)
     await assertReported(plain.address, ca, undefined, { message: /it speaks no TLS/, hint: /Leave out --tls-ca/ })
     const env = { SKEIN_TLS_CA: ca }
@@ -120,7 +120,7 @@ describe('why TLS fails', { skip: missing('openssl') }, () => {
         createTestCa(t, 'another').issue('strange'),
         {
           message: /certificate "strange" .* unknown authority/,
-          hint: /issued by an authority in the --tls-ca of the server/,
+          hint: /issued by a CA in the --tls-ca of the server/,
         },
       ],
     ]

@@ -117,7 +117,7 @@ function decodeNewUser(bytes: Uint8Array): Result<UserAddRequest & { readonly pa
   const hash = fromBase64(hashedPassword)
   const passwordHash = hash === undefined ? '' : text(hash)
   if (BCRYPT_HASH.test(passwordHash)) return ok({ ...request.value, passwordHash })
-  return err(failure('invalid-request', 'hashedPassword must be a hash by bcrypt, in base64'))
+  return err(failure('invalid-request', 'hashedPassword must be a bcrypt hash, in base64'))
 }
 
 /** Users may read their own record. An anonymous call has the empty name, which no user can have. */

@@ -26,7 +26,7 @@ export function downgradeHandler(requests: Requests): UnaryHandler {
     if (!isCancel && target === undefined)
       return rejectCall(
         call,
-        named('ErrWrongDowngradeVersionFormat', `${JSON.stringify(version)} is no version like 3.4`),
+        named('ErrWrongDowngradeVersionFormat', `${JSON.stringify(version)} is not a version like 3.4`),
       )
     // The feature level is stored in the membership, so read the membership linearizably.
     return requests.members(true, call.deadlineMs, (confirmed) => {

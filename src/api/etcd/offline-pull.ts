@@ -87,7 +87,7 @@ function specOf(message: Uint8Array, token: DeviceToken): Result<WatchSpec> {
   const refusal = refusalOfPerson(token, request.value.person)
   if (refusal !== undefined) return err(refusal)
   if (prefixes.length === 0 || prefixes.length > MAX_PREFIXES)
-    return err(failure('invalid-request', `a device asks for 1 to ${MAX_PREFIXES} beginnings of names`))
+    return err(failure('invalid-request', `a device must request 1 to ${MAX_PREFIXES} prefixes`))
   const forbidden = prefixes.find((prefix) => ![...read, ...write].some((one) => startsWith(prefix, one)))
   if (forbidden !== undefined)
     return err(failure('permission-denied', `${person} may not read everything that is asked for`))

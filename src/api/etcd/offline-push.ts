@@ -110,8 +110,8 @@ export function refusalOfPerson({ person }: DeviceToken, asked: string): Failure
 function validateTokenRequest({ person, read, write, ttlSeconds }: DeviceTokenRequest): string | undefined {
   if (person === '' || utf8(person).length > MAX_PERSON_BYTES)
     return `the name of a person has 1 to ${MAX_PERSON_BYTES} bytes`
-  if (read.length + write.length === 0) return 'a token is for names that begin with something: name `read` or `write`'
-  if (read.length + write.length > MAX_PREFIXES) return `a token has at most ${MAX_PREFIXES} beginnings of names`
+  if (read.length + write.length === 0) return 'a token needs at least one prefix: name `read` or `write`'
+  if (read.length + write.length > MAX_PREFIXES) return `a token has at most ${MAX_PREFIXES} prefixes`
   if (ttlSeconds < 1 || ttlSeconds > MAX_TTL_SECONDS) return `ttlSeconds is from 1 to ${MAX_TTL_SECONDS}`
   return undefined
 }

@@ -26,7 +26,7 @@ const MAX_BACKUPS = 2
 const STOPPING = failure('stopping', 'this server is shutting down')
 const TOO_MANY = failure(
   'too-many-requests',
-  `${MAX_BACKUPS} backups are being taken from this server, of all spaces together, and it makes no more at once`,
+  `${MAX_BACKUPS} backups are being taken from this server, across all spaces, which is the limit`,
 )
 
 /** The backups in progress on a server, across all spaces. */
@@ -76,7 +76,7 @@ export function createSnapshotService(world: World, requests: Requests, all: Ope
     const wait = (): void => {
       stallTimer?.cancel()
       stallTimer = world.clock.setTimer(STALL_TIMEOUT_MS, () => {
-        if (!isOver) refuse(failure('timed-out', `nothing of the backup was taken for ${STALL_TIMEOUT_MS} ms`))
+        if (!isOver) refuse(failure('timed-out', `the client read nothing of the backup for ${STALL_TIMEOUT_MS} ms`))
       })
     }
     const pump = (): void => {

@@ -296,7 +296,7 @@ function sendEvents(
   }
   forget(open, watchId)
   open.source.cancel(watchId)
-  const cancelReason = `skein: the events of revision ${revision} have more than ${MAX_RESPONSE_BYTES} bytes, which is the most for a response: watch with fragments`
+  const cancelReason = `skein: the events of revision ${revision} have more than ${MAX_RESPONSE_BYTES} bytes, which is the limit for a response: watch with fragments`
   return sendControl(open, revision, { watchId, canceled: true, cancelReason })
 }
 

@@ -55,7 +55,7 @@ export function serveConsole(
   if (answer === undefined) return undefined
   if (!isOwnHost(request.fields.get('host'), hosts)) return rejectHost(connection, tellRefusal)
   if (answer.status !== 101) return answer
-  if (version === 2) return forbidden('WebSockets are spoken over HTTP/1.1 here.')
+  if (version === 2) return forbidden('WebSockets need HTTP/1.1 on this server.')
   const why = page.refusal()
   if (why !== undefined) return forbidden(why)
   // Browsers send the user's client certificate with any page's requests. So with mTLS, ignore the CORS list and

@@ -147,7 +147,7 @@ function accept(port: PortState, connection: Connection): ConnectionHandlers {
   evictOldestUndetected(port)
   undetected.add(connection)
   const timer = world.clock.setTimer(options.recogniseTimeoutMs, () => {
-    if (undetected.delete(connection)) handlers = reject(port, connection, 'it did not say in time what it speaks')
+    if (undetected.delete(connection)) handlers = reject(port, connection, 'it did not identify its protocol in time')
   })
   return {
     onData(bytes) {
@@ -182,7 +182,7 @@ function evictOldestUndetected(port: PortState): void {
   const [oldest] = undetected
   if (oldest === undefined) return
   undetected.delete(oldest)
-  reject(port, oldest, 'it has not said what it speaks, and others wait')
+  reject(port, oldest, 'it has not identified its protocol, and other connections are waiting')
 }
 
 function reject(port: PortState, connection: Connection, reason: string): ConnectionHandlers {

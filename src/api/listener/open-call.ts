@@ -163,7 +163,7 @@ export class OpenUnary extends CallBase implements Call, OpenCall {
   onMessage(message: Uint8Array): void {
     this.counters.received++
     if (this.message === undefined) this.message = message
-    else this.fail({ code: GRPC_STATUS.internal, message: 'a unary call carries one message, and this one more' })
+    else this.fail({ code: GRPC_STATUS.internal, message: 'a unary call must carry exactly one message' })
   }
 
   onHalfClose(): void {

@@ -71,13 +71,13 @@ test('a cluster is backed up to a bucket, and S3 errors are reported', async (t)
   const save = ['--all-spaces', '--files', '--endpoints', own.address]
   const wrong = await skein(['backup', place, ...save], { env: { ...env, AWS_SECRET_ACCESS_KEY: 'wrong' } })
   assert.equal(wrong.code, 1)
-  assert.match(wrong.stderr, /the bucket backups at .* refuses the access key: The signature does not fit/)
+  assert.match(wrong.stderr, /the bucket backups at .* refuses the access key: The signature does not match/)
   const missing = await skein(['backup', 's3://missing', ...save], { env })
   assert.equal(missing.code, 1)
   assert.match(missing.stderr, /there is no bucket missing at/)
   const nowhere = await skein(['backup', place, ...save], { env: { ...env, AWS_ENDPOINT_URL: '', AWS_REGION: '' } })
   assert.equal(nowhere.code, 3)
-  assert.match(nowhere.stderr, /where is the bucket\?/)
+  assert.match(nowhere.stderr, /the bucket’s endpoint is unknown/)
   const alone = await skein(['backup', place, '--endpoints', own.address], { env })
   assert.equal(alone.code, 3)
 
@@ -118,5 +118,5 @@ test('a cluster is saved into the bucket of a server that ignores conditions', {
     's3://backups/nightly',
     variables(`127.0.0.1:${port}`, { id: 'S3RVER', secret: 'S3RVER' }),
   )
-  assert.match(told, /does not know If-None-Match/)
+  assert.match(told, /does not support If-None-Match/)
 })

@@ -109,7 +109,7 @@ test('encrypted backups', async (t) => {
     await succeeds('restore', target, '--bucket', 'photos', ...key, ...at)
     assert.deepEqual((await s3('GET', '/photos/cat')).bytes, LARGE.subarray(0, 200_000))
     const advice = await succeeds('restore', target, '--up-data', path('new'), '--servers', '1', ...key)
-    assert.match(advice, /bring back the rest: .*--encryption-key-file/)
+    assert.match(advice, /restore the rest: .*--encryption-key-file/)
   })
 
   await t.test('reveal truncated and swapped content', async () => {
@@ -139,7 +139,7 @@ test('encrypted backups', async (t) => {
     await succeeds('backup', file, '--space', 'orders', ...key, ...at)
     assert.equal(found(monday), 0)
     for (const place of [monday, file]) {
-      assert.match(await succeeds('backup', 'status', place, ...key), /orders.skein is whole/)
+      assert.match(await succeeds('backup', 'status', place, ...key), /orders.skein is intact/)
       await fails(/is encrypted\n/, 'backup', 'status', place)
       await fails(/but the given key is/, 'restore', place, '--space', 'orders', ...wrong, ...at)
     }

@@ -63,7 +63,10 @@ test('corruption in a backup is detected, never restored, and repaired by the ne
   assert.match(one.stdout, /1 object with 195 KiB is back/, one.stderr)
   assert.deepEqual((await s3('GET', '/photos/cat')).bytes, LARGE.subarray(0, 200_000))
   assert.equal((await s3('PUT', '/photos/note', { body: 'newer' })).status, 200)
-  assert.match((await skein(['restore', target, '--bucket', 'photos', ...at])).stdout, /2 objects existed and stayed/)
+  assert.match(
+    (await skein(['restore', target, '--bucket', 'photos', ...at])).stdout,
+    /2 objects existed and were left unchanged/,
+  )
   assert.equal((await s3('GET', '/photos/note')).body, 'newer')
 
   assert.equal((await skein(['backup', 'list', target])).stdout.trim().split('\n').length, 5)
@@ -81,7 +84,7 @@ test('corruption in a backup is detected, never restored, and repaired by the ne
   rmSync(newest?.path ?? '')
   const partial = await skein(save)
   assert.equal(partial.code, 8, partial.stderr)
-  assert.match(partial.stdout, /No server could give 1 chunk/)
+  assert.match(partial.stdout, /No server could provide 1 chunk/)
 
   writeFileSync(join(target, 'cluster'), 'abc\n')
   const other = await skein(save)

@@ -25,7 +25,7 @@ export async function saveWithObjects(parsed: Parsed, output: Output, place: str
     try {
       const spaces = sourcesOf(client, found, parsed)
       const owner = `${hostname()} (process ${process.pid})`
-      const onWait = (): void => output.progress('another command may be writing there: looking for three minutes')
+      const onWait = (): void => output.progress('another command may be writing there: waiting up to three minutes')
       const report = await saveCluster({ world, target }, { cluster, spaces, files, owner, onWait, ...inS3 })
       printReport(output, report)
       if (report.isInsideCluster)
@@ -37,7 +37,9 @@ export async function saveWithObjects(parsed: Parsed, output: Output, place: str
       if (report.lostChunks > 0) return EXIT.withoutSome
       // Failing to record the backup's time does not fail the backup.
       await files.noteBackup().catch(({ message }: Error) => {
-        output.progress(`The cluster could not note the time of this backup, and may call the last one old: ${message}`)
+        output.progress(
+          `The cluster could not record the time of this backup, and may report the last one as old: ${message}`,
+        )
       })
       return EXIT.ok
     } finally {
@@ -68,7 +70,7 @@ function printReport(
   output.print(`  sent ${sentChunks} of ${count(chunks, 'chunk')}, ${formatSize(sentBytes)}`)
   if (lostChunks > 0)
     output.print(
-      `  No server could give ${count(lostChunks, 'chunk')}. skein backup check names the objects that need them.`,
+      `  No server could provide ${count(lostChunks, 'chunk')}. skein backup check names the objects that need them.`,
     )
   if (lacksFiles !== undefined) output.print(`  The objects are not in it: ${lacksFiles.message}`)
 }

@@ -112,7 +112,7 @@ test('a live cluster is backed up and restored with every key, revision and leas
 
   const twice = await skein(['restore', file, '--up-data', data])
   assert.equal(twice.code, 1)
-  assert.match(twice.stderr, /holds a cluster already/)
+  assert.match(twice.stderr, /already holds a cluster/)
 })
 
 test('one server, with the revision bumped: what was before is compacted', async (t) => {

@@ -48,7 +48,7 @@ export async function backup(parsed: Parsed, output: Output, withClients: WithCl
     usage('etcd cannot read an encrypted snapshot: give either --as etcd or --encryption-key-file')
   if (!isBucket(first)) warnInsideDataDirectory(first, output)
   if (parsed.flag('files')) {
-    if (!isAll) usage('--files goes with --all-spaces, because objects and their metadata belong together')
+    if (!isAll) usage('--files requires --all-spaces, because objects and their metadata belong together')
     const { saveWithObjects } = await import('./backup-objects.ts')
     return saveWithObjects(parsed, output, first)
   }
@@ -90,8 +90,8 @@ async function showStatus(place: string, parsed: Parsed, output: Output): Promis
   const verify = async (path: string, key: FileKey): Promise<number> => {
     requireFile(path)
     const { type, summary } = await verifyFile(path, key)
-    if (type === 'skein') return printSummary(output, path, summary, 'is whole')
-    return printEtcdSummary(output, path, `is whole: a ${summary.kind} of etcd ${summary.version}`, summary)
+    if (type === 'skein') return printSummary(output, path, summary, 'is intact')
+    return printEtcdSummary(output, path, `is intact: a ${summary.kind} of etcd ${summary.version}`, summary)
   }
   const files = allSpaceFilesIn(place)
   if (files.length === 0) return verify(place, { cipher })

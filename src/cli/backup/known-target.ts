@@ -18,12 +18,12 @@ export function isTarget(place: string): boolean {
 export function checkSelection(parsed: Parsed, place: string): void {
   const given = (names: readonly string[]): string | undefined => names.find((name) => parsed.text(name) !== undefined)
   const ofBucket = given(['prefix', 'file', 'to'])
-  if (ofBucket !== undefined && parsed.text('bucket') === undefined) usage(`--${ofBucket} goes with --bucket`)
+  if (ofBucket !== undefined && parsed.text('bucket') === undefined) usage(`--${ofBucket} requires --bucket`)
   const ofTarget = given(['at', 'bucket'])
   if (ofTarget !== undefined && !isTarget(place))
     refuse(
       'not-found',
       `${place} has no backups with objects, so --${ofTarget} selects nothing`,
-      'skein backup TARGET --all-spaces --files makes them.',
+      'skein backup TARGET --all-spaces --files creates them.',
     )
 }

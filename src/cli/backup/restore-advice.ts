@@ -40,9 +40,7 @@ export function adviseRest(parsed: Parsed, output: Output, { place, at }: Rest, 
     ...(at === undefined ? [] : ['--at', at]),
     ...given(parsed, ['bump-revision', 'encryption-key-file', ...Object.keys(S3_OPTIONS)]),
   ]
-  output.print(
-    `once it runs, bring back the rest: ${line('restore', place, '--all-spaces', ...options, ...connection)}`,
-  )
+  output.print(`once it runs, restore the rest: ${line('restore', place, '--all-spaces', ...options, ...connection)}`)
 }
 
 function connectionTo(parsed: Parsed, { addresses, directory, hasAuth }: NewCluster): readonly string[] {

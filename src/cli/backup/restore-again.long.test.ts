@@ -121,12 +121,12 @@ test('a partly restored space is never taken for a complete one', async (t) => {
     await client.spaces.create('orders')
     const half = client.space('orders')
     await half.put('skein/restoring', 'the digest of another moment')
-    assert.match(await run(`restore ${all} --all-spaces`, 1), /has half of another backup[^]*--at SNAPSHOT/)
+    assert.match(await run(`restore ${all} --all-spaces`, 1), /is partly restored from another backup[^]*--at SNAPSHOT/)
 
     // Everything is restored, but authentication is still off.
     await half.delete('skein/restoring')
     await half.put('ann/1', 'one')
-    assert.match(await run(`restore ${all} --all-spaces`, 1), /without logins[^]*auth enable --space orders/)
+    assert.match(await run(`restore ${all} --all-spaces`, 1), /without authentication[^]*auth enable --space orders/)
 
     // The restore was interrupted between creating a user and granting its roles.
     await half.users.add('ann', 'pa55')
@@ -135,6 +135,9 @@ test('a partly restored space is never taken for a complete one', async (t) => {
     await assert.rejects(half.get('ann/1'), { code: 'authentication-failed' })
     assert.match(await run('get ann/1 --space orders --user ann:pa55'), /one/)
     // The space is complete, so the restore continues with the others.
-    assert.match(await run(`restore ${all} --all-spaces`), /orders stays as it is: the space orders has logins already/)
+    assert.match(
+      await run(`restore ${all} --all-spaces`),
+      /orders stays as it is: the space orders already has authentication enabled/,
+    )
   })
 })

@@ -53,7 +53,7 @@ test('a cluster that is restored server by server has all replicated state of th
       () => false,
     ),
   )
-  await run(advised(printed, 'bring back the rest'), { env })
+  await run(advised(printed, 'restore the rest'), { env })
   assert.deepEqual(await read(address), before)
 })
 
@@ -66,7 +66,7 @@ test('a directory of --all-spaces restores a cluster, and the advice raises an o
     for (const value of ['1', '2']) await client.space('orders').put('a', value)
   })
   await run(['backup', saved, '--all-spaces', '--endpoints', old.endpoints.join(',')])
-  assert.equal((await run(['backup', 'status', saved])).match(/is whole/g)?.length, 2)
+  assert.equal((await run(['backup', 'status', saved])).match(/is intact/g)?.length, 2)
 
   const port = await freePortRange(1)
   const printed = await run([
@@ -83,7 +83,7 @@ test('a directory of --all-spaces restores a cluster, and the advice raises an o
   ])
   await startSkein(advised(printed, 'start it with')).line(/^ready/)
   await run(advised(printed, 'raise the level first'))
-  assert.match(await run(advised(printed, 'bring back the rest')), /orders has 1 key from .*, at revision 1003/)
+  assert.match(await run(advised(printed, 'restore the rest')), /orders has 1 key from .*, at revision 1003/)
   const restored = await withClient([`127.0.0.1:${port}`], async (client) => client.space('orders').get('a'))
   assert.equal(restored?.version, 2)
 })

@@ -52,7 +52,7 @@ export async function createCluster(
 
 function oneServer(world: World, parsed: Parsed): Create {
   if (parsed.text('cluster-key-file') !== undefined)
-    usage('--cluster-key-file goes with --up-data; skein server takes it as well')
+    usage('--cluster-key-file requires --up-data; skein server takes it as well')
   const need = (name: string): string =>
     parsed.text(name) ?? usage(`skein restore needs --${name}, or --up-data DIR, or --whole-cluster`)
   const directory = need('data')

@@ -89,16 +89,16 @@ function describeObjects(output: Output, { report, withKeys }: RestoredObjects, 
   if (whole !== undefined && buckets.length > 0 && whole.withRules !== true)
     output.print('  Backups of versions before 0.5.0 have no lifecycle rules. If the buckets had any, set them again.')
   if (kept.length > 0)
-    output.print(`  ${count(kept.length, 'object')} existed and stayed as they are. --force replaces them.`)
+    output.print(`  ${count(kept.length, 'object')} existed and were left unchanged. --force replaces them.`)
   if (lackOldVersions.length > 0)
     output.print(
-      `  ${count(lackOldVersions.length, 'object')} came without some old versions: the bucket keeps none, or has others in their place`,
+      `  ${count(lackOldVersions.length, 'object')} restored without some noncurrent versions: the bucket keeps none, or has others in their place`,
     )
   if (damaged.length > 0) output.print(`  Objects that are damaged in the backup: ${damaged.length}`)
   for (const { name, reason } of damaged) output.print(`    ${inOneLine(name)}: ${inOneLine(reason)}`)
   for (const bucket of staysClosed)
     output.print(
-      `  ${bucket} stays closed: an interrupted restore has brought back only some of its objects. Restore the whole bucket, or open it as it is: ${commandLine(`bucket open ${bucket}`)}`,
+      `  ${bucket} stays closed: an interrupted restore has restored only some of its objects. Restore the whole bucket, or open it as it is: ${commandLine(`bucket open ${bucket}`)}`,
     )
   if (missingUsers.length > 0)
     output.print(`  These users of the backup do not exist in this cluster: ${missingUsers.join(', ')}`)

@@ -81,7 +81,10 @@ test('a space is restored from its file, and all spaces from a directory', async
     assert.deepEqual(await all(), before)
     assert.equal(await run('get', 'cart', '--space', 'carts'), 'cart\n2\n')
     await client.space('orders').put('skein/restoring', 'another')
-    assert.match((await skein(['restore', file, '--space', 'orders', ...at])).stderr, /has half of another backup/)
+    assert.match(
+      (await skein(['restore', file, '--space', 'orders', ...at])).stderr,
+      /is partly restored from another backup/,
+    )
     await client.space('orders').delete('skein/restoring')
 
     const asCluster = await skein(['restore', file, '--up-data', join(directory.path, 'again')])

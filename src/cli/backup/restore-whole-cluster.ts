@@ -70,7 +70,7 @@ function conclude(output: Output, { snapshot }: RestoreSource, failed: readonly 
   if (output.json) output.object({ event: 'restored', snapshot: snapshot?.name, failed })
   else if (failed.length === 0) output.print('The restore of the cluster is complete.')
   else {
-    output.print(`The restore of the cluster has ended, but these are incomplete: ${failed.join(', ')}.`)
+    output.print(`The restore of the cluster has finished, but these are incomplete: ${failed.join(', ')}.`)
     output.print(
       '  Restore them with --space or --bucket, from an intact snapshot. Delete a space first if it is in use.',
     )

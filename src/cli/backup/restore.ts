@@ -61,12 +61,13 @@ export async function restore(parsed: Parsed, output: Output): Promise<number> {
       (name) => parsed.text(name) !== undefined || parsed.flag(name),
     )
   )
-    usage('--follow makes a cluster with the revisions of the etcd: give it with --up-data or --data alone')
+    usage('--follow creates a cluster with the revisions of the etcd: use it with --up-data or --data alone')
   const [file, ...more] = parsed.positionals
   const restoreCluster = async (): Promise<number> =>
     (await import('./restore-whole-cluster.ts')).restoreCluster(parsed, output)
   if (parsed.flag('abandon')) {
-    if (file !== undefined || !parsed.flag('whole-cluster')) usage('--abandon goes with --whole-cluster, and no backup')
+    if (file !== undefined || !parsed.flag('whole-cluster'))
+      usage('--abandon requires --whole-cluster, and takes no backup')
     return restoreCluster()
   }
   if (file === undefined || more.length > 0) usage('skein restore takes one backup file')

@@ -50,7 +50,9 @@ export function settingsOf(
   const region = parsed.text('region') ?? named('AWS_REGION', 'AWS_DEFAULT_REGION')
   // Require an endpoint or region, or a typo could send the backup to a stranger's bucket on AWS.
   if (address === undefined && region === undefined)
-    usage('where is the bucket? Give --endpoint-url URL or AWS_ENDPOINT_URL, or for AWS --region or AWS_REGION')
+    usage(
+      'the bucket’s endpoint is unknown. Give --endpoint-url URL or AWS_ENDPOINT_URL, or for AWS --region or AWS_REGION',
+    )
   const bundle = named('AWS_CA_BUNDLE')
   return {
     url: urlOf(address ?? `https://s3.${region}.amazonaws.com${region?.startsWith('cn-') === true ? '.cn' : ''}`),
@@ -64,7 +66,9 @@ export function settingsOf(
 function urlOf(address: string): URL {
   const url = URL.canParse(address) ? new URL(address) : undefined
   if (url === undefined || !/^https?:$/.test(url.protocol) || url.pathname !== '/')
-    return usage(`${JSON.stringify(address)} is no address of an S3 server: write http://HOST:PORT or https://HOST`)
+    return usage(
+      `${JSON.stringify(address)} is not the address of an S3 server: write http://HOST:PORT or https://HOST`,
+    )
   return url
 }
 

@@ -97,7 +97,7 @@ async function pruneSnapshots(context: BackupContext, parsed: Parsed, output: Ou
   if (parsed.text('space') !== undefined) usage('skein backup forget deletes whole backups, so it takes no --space')
   const report = await prune(context, {
     owner: `${hostname()} (process ${process.pid})`,
-    onWait: () => output.progress('another command may be writing there: looking for three minutes'),
+    onWait: () => output.progress('another command may be writing there: waiting up to three minutes'),
     ...(days !== undefined && { beforeMs: Date.now() - days * DAY_MS }),
     ...(moment !== undefined && { moment }),
   })

@@ -38,7 +38,7 @@ test('backup targets', async (t) => {
     const status = await skein(['backup', 'status', all])
     assert.equal(status.code, 1)
     assert.match(status.stderr, /carts\.skein/)
-    assert.match(status.stdout, /orders\.skein is whole/)
+    assert.match(status.stdout, /orders\.skein is intact/)
     await setSpaces([])
     const { code, stderr } = await skein(['restore', all, '--all-spaces', ...at])
     assert.equal(code, 1)

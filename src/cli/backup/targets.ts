@@ -25,7 +25,7 @@ function storageAt(place: string, parsed: Parsed, output: Output): (world: World
   const { url, ca, ...settings } = settingsOf(place, parsed)
   const onWeak = (): void =>
     output.progress(
-      `${url.host} does not know If-None-Match. So the command waits some seconds to see whether another one writes there as well.`,
+      `${url.host} does not support If-None-Match, so the command waits a few seconds to detect a concurrent writer.`,
     )
   let hasWarned = false
   const onDeleteMarker = (name: string): void => {

@@ -24,7 +24,7 @@ test('one sentence says whether every object is fully replicated', () => {
   )
   assert.equal(
     describeResult({ files: [{ ...file, lostBytes: 1024 }] }),
-    'One object cannot be read whole:\n  photos/cat.raw  1 KiB of 2 KiB lost',
+    'One object cannot be read completely:\n  photos/cat.raw  1 KiB of 2 KiB lost',
   )
 })
 
@@ -32,7 +32,7 @@ test('replicas that are not being repaired are reported with reason and fix', ()
   const full = { ...server, memberId: 2n, late: 4, isFull: true }
   assert.equal(
     describeResult({ servers: [server, full], missing: 2 }),
-    'Every object can be read, but some are under-replicated: 6 replicas are missing because the disk of S2 takes no more files (free space there, or add a server).',
+    'Every object can be read, but some are under-replicated: 6 replicas are missing because the disk of S2 takes no more objects (free space there, or add a server).',
   )
   assert.equal(describeResult({ servers: [server, { ...full, late: 0 }] }), 'Every object is fully replicated.')
 })

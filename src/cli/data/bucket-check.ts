@@ -92,7 +92,7 @@ function present(check: FilesCheck, nameOf: Names): string {
   const filled = servers.filter(({ isAway, isFull, late }) => !isAway && !isFull && late > 0)
   const unchecked = servers.filter((one) => !one.isAway && one.unchecked > 0)
   const copies = filled.reduce((sum, { late }) => sum + late, 0)
-  const whole = files.length > 0 ? capital(`${count(check)} cannot be read whole`) : undefined
+  const whole = files.length > 0 ? capital(`${count(check)} cannot be read completely`) : undefined
   const reasons = [
     ...(away.length > 0 ? [`${names(away, nameOf)} ${away.length === 1 ? 'is' : 'are'} away`] : []),
     ...(filled.length > 0
@@ -122,7 +122,7 @@ function lacking({ servers, missing }: FilesCheck, nameOf: Names): readonly stri
 export const describeFullDisks = (servers: readonly string[]): string =>
   `the ${servers.length === 1 ? 'disk' : 'disks'} of ${listed(servers)} ${
     servers.length === 1 ? 'takes' : 'take'
-  } no more files (free space there, or add a server)`
+  } no more objects (free space there, or add a server)`
 
 const capital = (text: string): string => text.slice(0, 1).toUpperCase() + text.slice(1)
 

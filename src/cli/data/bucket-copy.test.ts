@@ -101,7 +101,7 @@ test('reports a file that is deleted during the copy', async (t) => {
     return undefined
   })
   const { files, failed } = await copyFiles(folder, target)
-  assert.deepEqual([files, failed], [7, [{ name: first, reason: 'it is not there any more' }]])
+  assert.deepEqual([files, failed], [7, [{ name: first, reason: 'it no longer exists' }]])
   assert.equal(stored.size, 7)
 })
 
@@ -123,7 +123,7 @@ test('reports a source that is a file or does not exist', async (t) => {
   const folder = folderFor(t)
   writeFileSync(join(folder, 'a'), 'a')
   const { target } = await bucketFor(t)
-  await assert.rejects(copyFiles(join(folder, 'a'), target), { code: 'invalid-request', message: /a is no folder$/ })
+  await assert.rejects(copyFiles(join(folder, 'a'), target), { code: 'invalid-request', message: /a is not a folder$/ })
   await assert.rejects(copyFiles(join(folder, 'b'), target), { code: 'not-found' })
 })
 

@@ -28,7 +28,7 @@ export type Copied = {
 export async function copyFiles(folder: string, target: Target): Promise<Copied> {
   const listed = await filesBelow(folder).catch((error: NodeJS.ErrnoException) => {
     if (error.code === 'ENOTDIR')
-      refuse('invalid-request', `${folder} is no folder`, 'Name the folder that has the file.')
+      refuse('invalid-request', `${folder} is not a folder`, 'Name the folder that contains the file.')
     const code = error.code === 'EACCES' ? 'permission-denied' : 'not-found'
     return refuse(code, `${folder} cannot be read: ${error.message}`)
   })
@@ -53,7 +53,7 @@ export async function copyFiles(folder: string, target: Target): Promise<Copied>
 
 async function copyFile(file: FolderFile, target: Target): Promise<number | Pick<Failed, 'reason'>> {
   const name = strictText(file.name)
-  if (name === undefined) return { reason: 'its name is not UTF-8, as names in a bucket are' }
+  if (name === undefined) return { reason: 'its name is not UTF-8, which object keys must be' }
   return putFile(file, { name, place: `${target.place.replace(/\/?$/, '/')}${name}` }, target)
 }
 
@@ -123,7 +123,7 @@ function send(
         const { statusCode = 500, headers: answered } = response
         if (statusCode !== 200) return resolve(classifyError(statusCode, String(Buffer.concat(parts))))
         const isSame = answered.etag === `"${md5.digest('hex')}"`
-        return resolve(isSame ? undefined : { message: 'it has changed on its way', isTransient: true, of: 'file' })
+        return resolve(isSame ? undefined : { message: 'it was corrupted in transit', isTransient: true, of: 'file' })
       })
     })
     const fail = (error: Error): void => resolve({ message: error.message, isTransient: true, of: 'all' })

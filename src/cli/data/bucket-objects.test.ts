@@ -69,7 +69,7 @@ test('an object that is replaced or corrupted mid-download overwrites nothing an
   )
   for (const [addresses, reason] of [
     [[failing, changed], /was changed while it was read/],
-    [[wrong], /has changed on its way/],
+    [[wrong], /was corrupted in transit/],
   ] as const)
     await assert.rejects(getObject({ addresses, tls: undefined, signer }, 'photos/cat.jpg', path, OUTPUT), reason)
   const missing = await serving(t, (_request, response) => void response.writeHead(404).end())

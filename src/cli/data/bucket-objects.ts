@@ -36,7 +36,7 @@ export function parseObjectPath(text: string): ObjectPath {
 /** Parses `BUCKET/KEY`, and throws a usage error if it names a bucket or a folder. */
 function fileIn(text: string): ObjectPath {
   const place = parseObjectPath(text)
-  if (place.key === '' || place.key.endsWith('/')) usage(`${JSON.stringify(text)} names no file: write BUCKET/KEY`)
+  if (place.key === '' || place.key.endsWith('/')) usage(`${JSON.stringify(text)} names no object: write BUCKET/KEY`)
   return place
 }
 
@@ -152,8 +152,7 @@ async function saveFile(servers: Servers, text: string, to: string, output: Outp
 async function pathFor(to: string, name: string): Promise<string> {
   const found = await stat(to === '' ? name : to).catch(() => undefined)
   if (to !== '') return found?.isDirectory() === true ? join(to, name) : to
-  if (found !== undefined)
-    refuse('already-exists', `${inOneLine(name)} is here already`, 'Name the path that it is to have.')
+  if (found !== undefined) refuse('already-exists', `${inOneLine(name)} already exists`, 'Give a destination path.')
   return name
 }
 
@@ -180,7 +179,7 @@ async function receive(servers: Servers, place: string, write: (part: Uint8Array
     const parts = answer[Symbol.asyncIterator]()
     for (;;) {
       const next = await parts.next().catch((error: Error) => {
-        throw new TransientError(`the file was broken off: ${error.message}`)
+        throw new TransientError(`the download was interrupted: ${error.message}`)
       })
       if (next.done === true) break
       const part = next.value as Buffer
@@ -188,12 +187,12 @@ async function receive(servers: Servers, place: string, write: (part: Uint8Array
       await write(part)
       at += part.length
     }
-    if (at < end) throw new TransientError('the file was broken off')
+    if (at < end) throw new TransientError('the download was interrupted')
   }
   await requestWithRetry(servers, () => ({ method: 'GET', place, fields: rest() }), take)
   // The ETag of a multipart upload is not the content's MD5, so it cannot be verified.
   if (/^"[0-9a-f]{32}"$/.test(etag) && etag !== `"${md5.digest('hex')}"`)
-    throw new SkeinError(failure('connection-lost', `${inOneLine(place)} has changed on its way`))
+    throw new SkeinError(failure('connection-lost', `${inOneLine(place)} was corrupted in transit`))
   return at
 }
 
@@ -201,7 +200,7 @@ async function receive(servers: Servers, place: string, write: (part: Uint8Array
 export async function putObject(servers: Servers, from: string, text: string, output: Output): Promise<number> {
   const { bucket, key } = parseObjectPath(text)
   const isFolder = key === '' || key.endsWith('/')
-  if (isFolder && from === STANDARD) usage(`${JSON.stringify(text)} names no file: write BUCKET/KEY`)
+  if (isFolder && from === STANDARD) usage(`${JSON.stringify(text)} names no object: write BUCKET/KEY`)
   const place = isFolder ? `${bucket}/${key}${basename(from)}` : text
   const { path, remove } = from === STANDARD ? await savedInput() : { path: from, remove: () => {} }
   try {

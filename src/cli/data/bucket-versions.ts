@@ -17,7 +17,7 @@ const utcDay = (ms: number): string => new Date(ms).toISOString().slice(0, 10)
 export async function changeVersions(client: Client, bucket: string, word: string, output: Output): Promise<void> {
   const [, days] = /^(\d{1,5})d$/.exec(word) ?? []
   if (word !== '' && word !== 'off' && days === undefined)
-    return usage(`versions are kept for days, such as 30d, or not any more: off. This is neither: ${word}`)
+    return usage(`the retention must be a number of days, such as 30d, or off, not ${word}`)
   const change = days === undefined ? 'off' : { days: Number(days) }
   const versions = await (word === '' ? client.buckets.versions(bucket) : client.buckets.keepVersions(bucket, change))
   if (output.json) return output.object({ bucket, ...versions })
@@ -28,13 +28,13 @@ export async function changeVersions(client: Client, bucket: string, word: strin
 function describe(bucket: string, { state, days, rules = [] }: BucketVersions): string {
   const limit = days ?? Number.POSITIVE_INFINITY
   const hasEarlier = rules.some(({ noncurrentDays }) => noncurrentDays > 0 && noncurrentDays < limit)
-  const after = `They end after ${days === 1 ? '1 day' : `${days} days`}${hasEarlier ? ', or earlier by the rules below' : ''}.`
+  const after = `They expire after ${days === 1 ? '1 day' : `${days} days`}${hasEarlier ? ', or earlier by the rules below' : ''}.`
   const never = hasEarlier ? 'Only the rules below expire them.' : 'No lifecycle rule expires them.'
   const ends = days === undefined ? never : after
   if (state === 'never')
     return `${bucket} keeps no old versions. Keep them for 30 days: ${commandName()} bucket versions ${bucket} 30d`
-  if (state === 'off') return `${bucket} keeps no new versions any more, and still has those from before. ${ends}`
-  return `${bucket} keeps what is replaced or deleted. ${ends}`
+  if (state === 'off') return `${bucket} no longer keeps new versions, and still has the earlier ones. ${ends}`
+  return `${bucket} keeps overwritten and deleted versions. ${ends}`
 }
 
 export async function undelete(client: Client, place: string, parsed: Parsed, output: Output): Promise<number> {
@@ -61,13 +61,13 @@ export async function undelete(client: Client, place: string, parsed: Parsed, ou
       : await client.buckets.undelete(bucket, withinMs, { prefix, dryRun: true, expired: true })
     output.print(
       byRules.length === 0
-        ? `No file of ${inOneLine(place)} was deleted within that time.`
-        : `Only lifecycle rules deleted objects of ${inOneLine(place)} within that time. Add --expired to put them back.`,
+        ? `No object of ${inOneLine(place)} was deleted within that time.`
+        : `Only lifecycle rules deleted objects of ${inOneLine(place)} within that time. Add --expired to restore them.`,
     )
   } else {
     for (const key of keys) output.print(inOneLine(`${bucket}/${key}`))
     const files = keys.length === 1 ? '1 file' : `${keys.length} files`
-    output.print(isDryRun ? `${files} would come back.` : `${files} ${keys.length === 1 ? 'is' : 'are'} back.`)
+    output.print(isDryRun ? `${files} would be restored.` : `${files} ${keys.length === 1 ? 'is' : 'are'} back.`)
     for (const line of describeExpirations(expirations, utcDay)) output.print(inOneLine(line))
   }
   return EXIT.ok

@@ -99,8 +99,7 @@ export function bucket(parsed: Parsed, output: Output): Promise<number> {
     else if (form === 'create') {
       await client.buckets.create(name)
       if (output.json) output.object({ event: 'created', name })
-      else
-        output.print(`${name} is there. Programs for S3 use it with an access key: ${commandName()} access-key create`)
+      else output.print(`${name} exists. S3 clients need an access key: ${commandName()} access-key create`)
     } else {
       await requireBucket(client, name)
       await client.buckets.delete(name)
@@ -121,7 +120,8 @@ async function openRestored(
   try {
     const nobody = { record: new Uint8Array(0), readers: [], writers: [] }
     const { isNew } = await calls.restoreBucket({ bucket: name, ...nobody, opens: true })
-    if (!isNew) refuse('not-found', `no bucket ${name} waits for the end of a restore`, 'See all: skein bucket list')
+    if (!isNew)
+      refuse('not-found', `no bucket ${name} is blocked by an unfinished restore`, 'See all: skein bucket list')
     if (output.json) output.object({ event: 'opened', name })
     else output.print(`${name} can be used, with the objects that were restored.`)
     return EXIT.ok
@@ -212,7 +212,7 @@ export function accessKey(parsed: Parsed, output: Output): Promise<number> {
         )
       await client.accessKeys.revoke(word)
       if (output.json) output.object({ event: 'revoked', id: word })
-      else output.print(`${word} opens nothing any more.`)
+      else output.print(`${word} is revoked.`)
     } else {
       const keys = await client.accessKeys.list()
       if (output.json) output.object({ accessKeys: keys })
@@ -241,7 +241,7 @@ function howToUse({ id, secret }: { readonly id: string; readonly secret: string
     `export AWS_ENDPOINT_URL=${url}`,
     'export AWS_REGION=us-east-1',
     '',
-    'The secret is not shown again. Every server answers for all buckets. For rclone:',
+    'The secret is not shown again. Every server serves all buckets. For rclone:',
     `  rclone config create skein s3 provider=Other endpoint=${url} access_key_id=${id} secret_access_key=${secret}`,
   ]
 }

@@ -45,7 +45,7 @@ function howTo(): string {
 }
 
 function secondsOf(word: string): number {
-  if (!/^\d{1,15}$/.test(word)) usage(`a lease lasts a whole number of seconds, not ${JSON.stringify(word)}`)
+  if (!/^\d{1,15}$/.test(word)) usage(`a lease’s TTL must be a whole number of seconds, not ${JSON.stringify(word)}`)
   return Number(word)
 }
 

@@ -88,7 +88,7 @@ describe('skein lock and skein elect', () => {
     const job = await queue.take()
     await job.progress('half')
     const { stdout } = await skein(['queue', 'shown', ...at])
-    assert.match(stdout, /^0 wait, 1 at work, 1 later, 1 dead\n/)
+    assert.match(stdout, /^0 waiting, 1 active, 1 delayed, 1 dead-lettered\n/)
     assert.match(stdout, /^g +.+ \(pid \d+\) +20\S+ +"half"$/m)
     assert.match(stdout, /^b +1 +20\S+ +no such address$/m)
     assert.equal((await skein(['queue', 'shown', '--retry', 'all', ...at])).stdout, '1 job retried\n')

@@ -108,7 +108,7 @@ async function holding(
     if (!(error instanceof SkeinError)) throw error
     const isTooLate = timeoutMs !== undefined && error.code === 'timed-out'
     if (!isTooLate && !(isStopped && error.code === 'cancelled')) throw error
-    output.progress(`skein: ${isTooLate ? error.message : 'stopped while it waited'}; nothing is held`)
+    output.progress(`skein: ${isTooLate ? error.message : 'stopped while waiting'}; nothing is held`)
     return EXIT.refused
   } finally {
     signals.release()

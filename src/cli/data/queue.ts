@@ -102,7 +102,7 @@ export async function queue(client: Client, parsed: Parsed, output: Output): Pro
 async function checkName(client: Client, name: string, output: Output): Promise<void> {
   const prefix = `${name}/`
   if ((await client.range({ prefix, countOnly: true })).count > 0) return
-  const nothing = `no key begins with ${name}/jobs/ or the like`
+  const nothing = `no key begins with ${name}/jobs/ or another prefix of the queue`
   const watch = client.watch({ prefix, startRevision: 1, signal: AbortSignal.timeout(HISTORY_MS) })
   try {
     for await (const { events } of watch) if (events.length > 0) return
@@ -119,7 +119,7 @@ async function checkName(client: Client, name: string, output: Output): Promise<
 
 async function cancel(jobs: JobQueue<Uint8Array>, id: string, output: Output): Promise<number> {
   if (!(await jobs.cancel(id)))
-    refuse('not-found', `the job ${id} neither waits nor comes later`, 'A worker has it, or it is done or dead.')
+    refuse('not-found', `the job ${id} is neither waiting nor delayed`, 'It is active, completed or dead-lettered.')
   if (output.json) output.object({ cancelled: [id] })
   else output.print('1 job cancelled')
   return EXIT.ok
@@ -190,7 +190,7 @@ async function show(jobs: JobQueue<Uint8Array>, output: Output): Promise<void> {
   const { waiting } = counts
   const oldest = sinceMs === undefined ? '' : ` (the oldest for ${ageOf(sinceMs)})`
   output.print(
-    `${waiting} wait${oldest}, ${counts.active} at work, ${counts.delayed} later, ${counts.dead} dead${paused ? '; the queue is paused' : ''}${batched === true ? '; the queue is batched' : ''}`,
+    `${waiting} waiting${oldest}, ${counts.active} active, ${counts.delayed} delayed, ${counts.dead} dead-lettered${paused ? '; the queue is paused' : ''}${batched === true ? '; the queue is batched' : ''}`,
   )
   print(
     output,

@@ -98,7 +98,7 @@ function sendOnce(
       answer.resume()
       return reject(new TransientError(`${address} has answered ${statusCode}`))
     })
-    request.on('error', (error) => reject(new TransientError(`${address} cannot be asked: ${error.message}`)))
+    request.on('error', (error) => reject(new TransientError(`the request to ${address} failed: ${error.message}`)))
     request.end(body)
   })
 }
@@ -109,7 +109,7 @@ export async function bytesOf(answer: IncomingMessage): Promise<Uint8Array> {
   try {
     for await (const part of answer) parts.push(part as Buffer)
   } catch (error) {
-    throw new TransientError(`the answer was broken off: ${(error as Error).message}`)
+    throw new TransientError(`the response was interrupted: ${(error as Error).message}`)
   }
   return Buffer.concat(parts)
 }

@@ -52,8 +52,8 @@ test('malformed input is rejected with the offending line', () => {
   assert.match(refusal('\nfetch a'), /"fetch a" is not an operation/)
   assert.match(refusal('\nget a b c'), /"get a b c" is not an operation/)
   assert.match(refusal('\nget a --limt=3'), /is not an operation/)
-  assert.match(refusal('\n\n\nput a 1'), /has three parts, but this has more: put a 1/)
-  assert.match(refusal('value("a) = "b\\x"'), /is not a condition|is not a quoted text/)
+  assert.match(refusal('\n\n\nput a 1'), /has three sections, but this has more: put a 1/)
+  assert.match(refusal('value("a) = "b\\x"'), /is not a condition|is not a quoted string/)
 })
 
 test('single quotes enclose a word literally, and double quotes also take the escapes of JSON', () => {

@@ -35,7 +35,7 @@ export function parseTxn(input: string): TxnRequest {
   for (const raw of input.split('\n')) {
     const line = raw.trim()
     if (line === '') section++
-    else (sections[section] ?? usage(`a transaction has three parts, but this has more: ${line}`)).push(line)
+    else (sections[section] ?? usage(`a transaction has three sections, but this has more: ${line}`)).push(line)
   }
   const [compares = [], success = [], failure = []] = sections
   return {

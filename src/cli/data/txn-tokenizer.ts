@@ -37,12 +37,12 @@ export function wordsOf(line: string): readonly string[] {
 /** Removes a word's quotes and decodes its escapes. */
 export function unquote(word: string): Uint8Array {
   if (!/^["']/.test(word)) return utf8(word)
-  if (!IS_QUOTED.test(word)) usage(`${word} is not a quoted text`)
+  if (!IS_QUOTED.test(word)) usage(`${word} is not a quoted string`)
   const inner = word.slice(1, -1)
   if (word.startsWith("'")) return utf8(inner)
   return concatBytes(
     (inner.match(PIECE) ?? []).map(
-      (piece) => unescape(piece) ?? usage(`${word} is not a quoted text: it has ${piece}`),
+      (piece) => unescape(piece) ?? usage(`${word} is not a quoted string: it has ${piece}`),
     ),
   )
 }

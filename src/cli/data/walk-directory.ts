@@ -67,7 +67,7 @@ export function readable(name: Uint8Array): string {
 /** Explains why a file that was just listed cannot be read. */
 export function reasonOf(error: unknown): string {
   const { code, message } = error as NodeJS.ErrnoException
-  if (code === 'ENOENT') return 'it is not there any more'
+  if (code === 'ENOENT') return 'it no longer exists'
   // Keep Node.js's error message only up to its first comma: the rest repeats the path.
   return `it cannot be read: ${message.split(',', 1)[0]}`
 }

@@ -48,7 +48,7 @@ export async function runPartitionDemo(
   narrator.chapter('Five servers keep two spaces, each with a replica on every server.')
   await begin(client, places, narrator)
 
-  narrator.chapter('The network breaks in two.')
+  narrator.chapter('The network is partitioned.')
   const cut = FEW.flatMap((few) => MANY.flatMap((many) => cluster.link(few, many)))
   for (const { proxy } of cut) proxy.set({ type: 'cut' })
   await writeOnBothSides(places, narrator)
@@ -60,7 +60,7 @@ export async function runPartitionDemo(
 
 async function begin(client: Client, places: CapServers, { say: tell }: Narrator): Promise<void> {
   const copies = COUNT
-  await until('both spaces are made', async () => {
+  await until('both spaces are created', async () => {
     const known = (await client.spaces.list()).map(({ name }) => name)
     if (!known.includes('stock')) await client.spaces.create('stock', { copies })
     if (!known.includes('carts')) await client.spaces.create('carts', { copies, kind: 'available' })

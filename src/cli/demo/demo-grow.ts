@@ -99,7 +99,7 @@ async function untilHealed(
   )
   const seconds = secondsSince(began)
   narrator.say(
-    `SIGKILL stops ${lost.name}, which led ${ledBy(before, lost.name).join(' and ')} and had replicas of ${list(had)}. Another server leads at once. The replicas are rebuilt on other servers after 3 s; without --replace-after it would be 10 minutes. After ${seconds} s each space has its ${REPLICATION_FACTOR} copies:`,
+    `SIGKILL stops ${lost.name}, which led ${ledBy(before, lost.name).join(' and ')} and had replicas of ${list(had)}. Another server leads at once. The replicas are rebuilt on other servers after 3 s; without --replace-after it would be 10 minutes. After ${seconds} s each space has its ${REPLICATION_FACTOR} replicas:`,
     { killed: lost.name, copies: had, seconds: Number(seconds) },
   )
   showPlaces(spaces, left, narrator)

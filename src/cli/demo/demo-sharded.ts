@@ -35,7 +35,7 @@ export async function runShardedDemo(
   expect(leader !== undefined, 'the servers have found no leader')
   const users = client.space('users', { kind: 'wide' })
 
-  chapter(`Six servers make one space of ${SPLIT_KEYS.length + 1} shards.`)
+  chapter(`Six servers form one space of ${SPLIT_KEYS.length + 1} shards.`)
   await client.spaces.createWide('users', { cuts: SPLIT_KEYS })
   const shards = await untilLed(client)
   const most = Math.max(...cluster.servers.map(({ name }) => replicasOn(shards, name).length))

@@ -40,14 +40,14 @@ export async function runTrainDemo(
 ): Promise<void> {
   const endpoints = servers.map(({ address }) => address)
   const client = connect({ endpoints, timeoutMs: LIMIT_MS })
-  await until('the space for notes is made', async () => {
+  await until('the space for notes is created', async () => {
     const known = await client.spaces.list()
     if (!known.some(({ name }) => name === 'notes')) await client.spaces.create('notes', { kind: 'available' })
     return true
   })
   const space = client.space('notes', { kind: 'available' })
   const token = async (): Promise<string> => space.deviceToken({ person: 'ann', write: [FOLDER] })
-  await until('the servers sign for devices', token)
+  await until('the servers issue device tokens', token)
   for (const [name, text] of Object.entries(FIRST_NOTES)) await space.register(`${FOLDER}${name}`).put(text)
   const page = await openTrainPage({ server: endpoints[0] ?? '', token })
   stage.ends.push(async () => page.close())

@@ -52,9 +52,9 @@ export async function finish(
   }
   const { revision, hash, leases, users, tookMs } = compared
   output.print(`equal at revision ${revision}: all keys (checksum ${hash}), ${leases} leases, ${users} users`)
-  if (stopsWrites) output.print(`the etcd has taken no writes for ${tookMs} ms`)
-  output.print('the cluster answers clients now. Stop the etcd for good, and lead its clients here.')
-  output.print('the way back is a snapshot from now on: etcdctl snapshot save FILE')
+  if (stopsWrites) output.print(`the etcd has accepted no writes for ${tookMs} ms`)
+  output.print('the cluster now serves clients. Stop the etcd permanently, and point its clients here.')
+  output.print('a rollback now needs a snapshot: etcdctl snapshot save FILE')
   return EXIT.ok
 }
 
@@ -74,7 +74,7 @@ async function requireEtcdUnreachable(etcd: Client, session: CommandSession): Pr
   const open = reached.filter((address) => address !== undefined)
   if (open.length === 0) return
   const hint =
-    'Add --stop-writes, which stops its writes by an alarm. Or restart each of its members with another --listen-client-urls and the old --advertise-client-urls, and name one of the new addresses here.'
+    'Add --stop-writes, which blocks its writes with an alarm. Or restart each of its members with another --listen-client-urls and the old --advertise-client-urls, and name one of the new addresses here.'
   refuse('invalid-request', `clients still reach the etcd at ${open.join(', ')}`, hint)
 }
 
@@ -95,15 +95,15 @@ async function answers(client: Client, address: string, clusterId: bigint | unde
 
 const WHAT = {
   stopped:
-    'The etcd takes no more writes from now on, and both sides are compared. If they are equal, this cluster answers clients, and there is no way back but a snapshot. Programs that read from the etcd get old values until you stop it. If they are not equal, the etcd takes writes again.',
+    'The etcd now stops accepting writes, and both sides are compared. If they are equal, this cluster serves clients, and a rollback needs a snapshot. Programs that read from the etcd get stale values until you stop it. If they differ, the etcd accepts writes again.',
   hidden:
-    'Both sides are compared now. If they are equal, this cluster answers clients, and there is no way back but a snapshot.',
+    'Both sides are compared now. If they are equal, this cluster serves clients, and a rollback needs a snapshot.',
 } as const
 
 async function confirm(parsed: Parsed, output: Output): Promise<void> {
   if (parsed.flag('yes')) return
   output.progress(parsed.flag('stop-writes') ? WHAT.stopped : WHAT.hidden)
-  if (!process.stdin.isTTY) usage(`${commandLine('follow finish')} asks before it opens the cluster: add --yes`)
+  if (!process.stdin.isTTY) usage(`${commandLine('follow finish')} needs confirmation to open the cluster: add --yes`)
   const lines = createInterface({ input: process.stdin, output: process.stderr })
   const answer = await lines.question('Go on? (yes) ')
   lines.close()

@@ -106,7 +106,7 @@ test('skein follow migrates from a live etcd', { skip }, async (t) => {
   await untilTrue('clients write to the new cluster', () => (load.written[0] ?? 0) > before + 20)
   t.diagnostic(`clients waited for ${Math.round(load.takePauseMs())} ms`)
   await load.end()
-  assert.match((await skein(['follow', 'cancel', ...to])).stderr, /answers clients already/)
+  assert.match((await skein(['follow', 'cancel', ...to])).stderr, /already serves clients/)
 
   await checkLoad(client, load.written)
   const [count = 0] = load.written
@@ -138,7 +138,7 @@ test('skein follow finish re-enables the etcd’s writes if the users differ', {
   for (const change of ['passwd ann --interactive=false', 'delete ann']) {
     await ctl(old, `${user} user ${change}`, 'two\n')
     const different = await skein(['follow', 'finish', old, '--stop-writes', ...to, ...root])
-    assert.match(different.stderr, /the users and roles are not equal[^]*The etcd takes writes again/)
+    assert.match(different.stderr, /the users and roles are not equal[^]*The etcd accepts writes again/)
     await ctl(old, `${user} put a d`)
   }
   assert.match((await skein(['get', 'a', ...root, '--endpoints', own])).stderr, /follows an etcd/)

@@ -68,7 +68,7 @@ async function run(sides: Sides, output: Output): Promise<number> {
       const { phase } = await sides.skein.maintenance.follow({ type: 'look' })
       if (phase === 'following') throw error
       if (phase !== 'equal') {
-        output.print(phase === 'open' ? 'the cluster answers clients now' : 'the cluster was given up')
+        output.print(phase === 'open' ? 'the cluster now serves clients' : 'the migration was cancelled')
         return EXIT.ok
       }
     }
@@ -80,16 +80,16 @@ async function cancel(sides: Sides, knowsEtcd: boolean, parsed: Parsed, output: 
   if (known.phase === 'open')
     refuse(
       'invalid-request',
-      'the cluster answers clients already, and has writes that the etcd lacks',
-      'The way back is a snapshot: etcdctl snapshot save FILE, then etcdctl snapshot restore FILE.',
+      'the cluster already serves clients, and has writes that the etcd lacks',
+      'To roll back, use a snapshot: etcdctl snapshot save FILE, then etcdctl snapshot restore FILE.',
     )
   if (known.alarm !== 0n && !knowsEtcd)
     refuse(
       'invalid-request',
-      'skein follow finish was broken off, and the etcd may take no writes',
-      `Name an address of the etcd, so that it gets them back: ${followUp(parsed, ['follow', 'cancel', 'ADDRESS'])}`,
+      'skein follow finish was interrupted, and the etcd may reject writes',
+      `Name an address of the etcd, so that its writes are unblocked: ${followUp(parsed, ['follow', 'cancel', 'ADDRESS'])}`,
     )
   await transition(sides, known.alarm === 0n ? known : await unblockWrites(sides), { phase: 'cancelled' })
-  output.print('given up: the cluster refuses clients. The etcd is unchanged.')
+  output.print('cancelled: the cluster rejects clients. The etcd is unchanged.')
   return EXIT.ok
 }

@@ -34,7 +34,7 @@ export async function startWatchdog(settings: WatchdogSettings): Promise<Watchdo
   })
   if (said !== 'watching') {
     const why = typeof said === 'object' && said !== null && 'problem' in said ? `: ${String(said.problem)}` : ''
-    return refuse('internal', `the process that would watch over this one did not start${why}`)
+    return refuse('internal', `the watchdog process did not start${why}`)
   }
   const endMs = performance.now() + MAX_WRITE_BLOCK_MS
   return {

@@ -17,11 +17,11 @@ const NO_TEXT: readonly {
   readonly what: string
   readonly hint: string
 }[] = [
-  { magic: 'PK\u0003\u0004', at: 0, what: 'a zip archive', hint: 'Unpack it, and name the history in it.' },
-  { magic: 'ustar', at: 257, what: 'a tar archive', hint: 'Unpack it with tar -xf, and name the history in it.' },
-  { magic: '(\u00B5/\u00FD', at: 0, what: 'packed by zstd', hint: 'Unpack it first: zstd -d FILE' },
-  { magic: '\u00FD7zXZ', at: 0, what: 'packed by xz', hint: 'Unpack it first: xz -dk FILE' },
-  { magic: 'BZh', at: 0, what: 'packed by bzip2', hint: 'Unpack it first: bzip2 -dk FILE' },
+  { magic: 'PK\u0003\u0004', at: 0, what: 'a zip archive', hint: 'Extract it, and name the history in it.' },
+  { magic: 'ustar', at: 257, what: 'a tar archive', hint: 'Extract it with tar -xf, and name the history in it.' },
+  { magic: '(\u00B5/\u00FD', at: 0, what: 'compressed with zstd', hint: 'Decompress it first: zstd -d FILE' },
+  { magic: '\u00FD7zXZ', at: 0, what: 'compressed with xz', hint: 'Decompress it first: xz -dk FILE' },
+  { magic: 'BZh', at: 0, what: 'compressed with bzip2', hint: 'Decompress it first: bzip2 -dk FILE' },
   {
     magic: 'JEPSEN',
     at: 0,
@@ -31,7 +31,7 @@ const NO_TEXT: readonly {
 ]
 
 const NEITHER =
-  'Name the history itself, as text. If it is packed, unpack it first. If it has another encoding: iconv -f latin1 -t utf-8 FILE > history'
+  'Name the history itself, as text. If it is compressed, decompress it first. If it has another encoding: iconv -f latin1 -t utf-8 FILE > history'
 
 /**
  * Decodes a file's chunks to text. The first chunk must have at least `BEGINNING_BYTES`, unless the file is shorter.
@@ -80,8 +80,8 @@ function unpacked(file: string, beginning: Uint8Array, rest: Iterator<Uint8Array
   const tooLarge = (): never =>
     refuse(
       'request-too-large',
-      `${file} is packed, and has more than ${MAX_UNPACKED_BYTES} bytes`,
-      `Unpack it first: gunzip -k FILE`,
+      `${file} is compressed, and has more than ${MAX_UNPACKED_BYTES} bytes`,
+      `Decompress it first: gunzip -k FILE`,
     )
   // Copy each chunk, because the reader reuses its buffer.
   const chunks = [beginning.slice()]
@@ -98,8 +98,8 @@ function unpacked(file: string, beginning: Uint8Array, rest: Iterator<Uint8Array
     if (code === 'ERR_BUFFER_TOO_LARGE') tooLarge()
     return refuse(
       'invalid-request',
-      `${file} is packed by gzip, and damaged or cut off: ${message}`,
-      'Copy it again, or unpack what is there: gzip -dc FILE > history',
+      `${file} is compressed with gzip, and damaged or truncated: ${message}`,
+      'Copy it again, or decompress what is there: gzip -dc FILE > history',
     )
   }
 }

@@ -98,7 +98,7 @@ test('result files of several machines merge into one campaign, ignoring a torn 
     ['3 equal: not', '5 thread: it died: by itself', '4 deterministic: trace d on one machine, e on another'],
   )
   appendFileSync(second, '\n')
-  assert.throws(() => readResults([second]), /second: line 6 has only a part of a run/)
+  assert.throws(() => readResults([second]), /second: line 6 has an incomplete run/)
   // A machine crashed mid-line, and appended the next result to the same line.
   const third = join(directory, 'third')
   appendFileSync(third, '{"skein-run":1,"seed":')

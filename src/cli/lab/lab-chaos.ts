@@ -71,7 +71,7 @@ function print(result: ChaosResult, output: Output): void {
       ? `  recovery  no client got an answer after the faults had ended`
       : `  recovery  clients got answers ${recoveredMs} ms after the faults had ended`,
   )
-  if (deaths > 0) output.print(`  servers   ${deaths} ended by themselves`)
+  if (deaths > 0) output.print(`  servers   ${deaths} exited unexpectedly`)
   output.print(`  report    ${result.report}`)
   output.print(`  history   ${commandName()} lab check ${quote(result.history)}`)
 }

@@ -88,8 +88,8 @@ const wantedOf = (mutant: Mutant): string => (mutant.test === undefined ? mutant
 
 /** Messages for a test that does not pass on the unmutated code. */
 const UNSOUND: Readonly<Record<Exclude<Verdict, 'passed'>, string>> = {
-  failed: 'the test fails without the mistake as well',
-  late: 'the test does not end in time, even without the mistake',
+  failed: 'the test fails without the mutant as well',
+  late: 'the test times out, even without the mutant',
   missing: 'its file has no such test',
 }
 
@@ -98,8 +98,7 @@ function tested(workshop: MutantBuilder, mutant: Mutant, test: NamedTest): Hunte
   const sound = runNamedTest(workshop.install(undefined), test)
   const verdict = sound === 'passed' ? runNamedTest(workshop.install(mutant), test) : undefined
   const isFound = verdict === 'failed'
-  const problem =
-    sound !== 'passed' ? UNSOUND[sound] : verdict === 'late' ? 'with the mistake the test does not end in time' : ''
+  const problem = sound !== 'passed' ? UNSOUND[sound] : verdict === 'late' ? 'the test times out with the mutant' : ''
   return { seeds: 0, check: isFound ? test.name : undefined, problem }
 }
 

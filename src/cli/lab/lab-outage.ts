@@ -39,7 +39,7 @@ export async function labOutage(parsed: Parsed, output: Output): Promise<number>
 
 function printOutage({ title, happened, source, played, notPlayed }: Outage, output: Output): void {
   output.print(paint(output, 'bold', title))
-  const parts = { 'What happened': happened, 'What is played': played, 'What is not played': notPlayed }
+  const parts = { 'What happened': happened, 'What is simulated': played, 'What is not simulated': notPlayed }
   for (const [heading, text] of Object.entries(parts)) {
     output.print('')
     output.print(paint(output, 'bold', heading))
@@ -51,11 +51,11 @@ function printOutage({ title, happened, source, played, notPlayed }: Outage, out
 function observationLines(seen: Readonly<Record<string, number>>): readonly string[] {
   const { usualMs = 0, longestMs = 0, refused = 0, unknown = 0, acknowledged = 0, lost = 0, leaderChanges = 0 } = seen
   const rows: readonly (readonly [string, string])[] = [
-    ['longest wait for a write', `${longestMs} ms; before the fault ${usualMs} ms`],
+    ['maximum write latency', `${longestMs} ms; before the fault ${usualMs} ms`],
     ['refused writes', `${refused} of ${acknowledged + refused + unknown}`],
     ['writes with an unknown outcome', String(unknown)],
     ['acknowledged writes that were lost', `${lost} of ${acknowledged}`],
-    ['changes of the leader', String(leaderChanges)],
+    ['leader changes', String(leaderChanges)],
   ]
   return rows.map(([what, count]) => `${what.padEnd(36)}${count}`)
 }

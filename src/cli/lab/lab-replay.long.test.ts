@@ -187,7 +187,7 @@ test('Ctrl-C stops shrinking and keeps the smallest run so far', async () => {
   while (process.listenerCount('SIGINT') === 0) await new Promise((resolve) => setTimeout(resolve, 1))
   process.emit('SIGINT')
   const { code, out } = await shrinking
-  assert.match(out, /the command was ended during the first run/)
+  assert.match(out, /the command was stopped during the first run/)
   assert.equal(code, 1)
 })
 

@@ -25,7 +25,7 @@ export function appendResults(file: string, build: string): (result: Outcome | F
     try {
       appendFileSync(file, text)
     } catch (error) {
-      unwritable(file, error, '; then run the same command again, and it continues where it ended')
+      unwritable(file, error, '; then run the same command again, and it resumes where it stopped')
     }
   }
   // An empty append, to fail before any simulation starts if the results file is not writable.
@@ -116,7 +116,7 @@ function linesIn(file: string): readonly Line[] {
       read = JSON.parse(line.slice(at))
     } catch {
       // Tolerate a last line torn by a crash.
-      return i === lines.length - 1 ? [] : wrong('has only a part of a run')
+      return i === lines.length - 1 ? [] : wrong('has an incomplete run')
     }
     const bad = badField(read as Readonly<Record<string, unknown>>)
     return bad === undefined ? [read as Line] : wrong(`is not a run: its ${bad} is missing or wrong`)

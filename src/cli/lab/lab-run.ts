@@ -104,7 +104,7 @@ export async function labRun(parsed: Parsed, output: Output): Promise<number> {
   const end = (received: NodeJS.Signals): void => {
     signal = received
     stop()
-    output.progress('ending after the runs in progress; press Ctrl-C again to end at once')
+    output.progress('stopping after the runs in progress; press Ctrl-C again to exit at once')
   }
   process.once('SIGINT', end)
   process.once('SIGTERM', end)
@@ -138,9 +138,10 @@ function shardOf(text: string | undefined, runs: number): { readonly from: numbe
   const [, part, parts] = (/^(\d+)\/(\d+)$/.exec(text) ?? []).map(Number)
   if (part === undefined || parts === undefined || part >= parts)
     return usage(
-      `--shard must be a part, counted from 0, and the number of parts, like 0/10, not ${JSON.stringify(text)}`,
+      `--shard must be an index, counted from 0, and the number of shards, like 0/10, not ${JSON.stringify(text)}`,
     )
-  if (runs === Number.POSITIVE_INFINITY) return usage('--shard needs --seeds, the number of runs in all parts together')
+  if (runs === Number.POSITIVE_INFINITY)
+    return usage('--shard needs --seeds, the number of runs in all shards together')
   return { from: Math.floor((runs * part) / parts), to: Math.floor((runs * (part + 1)) / parts) }
 }
 

@@ -75,7 +75,7 @@ export async function labShrink(parsed: Parsed, output: Output): Promise<number>
     const first = await trial.run(larger, hangMs ?? totalMs)
     if (first === undefined) {
       const said = isStopped
-        ? 'the command was ended during the first run'
+        ? 'the command was stopped during the first run'
         : trial.isOver()
           ? `the first run takes longer than ${totalMs / 1_000} s: allow more with --minutes`
           : `the run does not fail by ${check}`
@@ -145,7 +145,7 @@ function report(shrunk: Shrunk, output: Output): void {
   const { file, page, problem, runs, isWhole, before, after } = shrunk
   output.print(paint(output, 'red', problem))
   output.print(`  ${words(before)}`)
-  const rest = isWhole ? 'nothing more can be left out' : 'the same command goes on from there'
+  const rest = isWhole ? 'nothing more can be left out' : 'the same command resumes from there'
   output.print(`  ${words(after)}, after ${runs} runs; ${rest}`)
   output.print(`  ${commandName()} lab replay ${quote(file)}`)
   output.print(`  ${page ?? 'no page, because the run does not finish'}`)

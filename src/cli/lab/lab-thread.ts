@@ -37,7 +37,7 @@ export function openLabThread(build: string = new URL('./lab-worker.js', import.
   const start = (): Worker => {
     tuneForSimulations()
     const started = new Worker(new URL(build), { resourceLimits: THREAD_LIMITS })
-    let died = 'it ended by itself'
+    let died = 'it exited unexpectedly'
     schedule = undefined
     started.on('message', (message: Outcome | Started) => {
       // Ignore a late message from a worker that has been terminated.

@@ -105,11 +105,11 @@ test('an invalid file or option exits with 3 and a hint', async () => {
     [[file('empty', '')], /contains no operation/],
     [
       [file('binary', Uint8Array.of(0x1f, 0x8b, 8, 0))],
-      /binary is packed by gzip, and damaged or cut off: .*\n.*gzip -dc/,
+      /binary is compressed with gzip, and damaged or truncated: .*\n.*gzip -dc/,
     ],
     [[file('latin', Uint8Array.of(0x7b, 0xe9, 0x7d))], /latin is not text: bytes 0 to 3 are not valid UTF-8\n.*iconv/],
     [[file('half', Uint8Array.of(0x7b, 0xc3))], /half ends in the middle of a character of UTF-8/],
-    [[file('history.zip', 'PK\u0003\u0004')], /history\.zip is a zip archive\n.*Unpack it/],
+    [[file('history.zip', 'PK\u0003\u0004')], /history\.zip is a zip archive\n.*Extract it/],
     [[file('history.tgz', gzipSync(`${'\0'.repeat(257)}ustar`))], /history\.tgz is a tar archive\n.*tar -xf/],
     [[file('test.jepsen', 'JEPSEN\0\0')], /test\.jepsen is Jepsen’s own storage.*\n.*history\.edn/],
     [[file('cut.jsonl', '{"process":0,"type":"invoke","f":"read"}\n{"proc')], /cut\.jsonl: line 2: not JSON/],

@@ -27,7 +27,7 @@ export async function rerun(
   const limitMs = limitOf(parsed) ?? RUN_LIMIT_MS
   const thread = openLabThread()
   const timer = setTimeout(() => {
-    output.progress(`still running; the run is ended after ${limitMs / 60_000} minutes, or after --minutes M`)
+    output.progress(`still running; the run is stopped after ${limitMs / 60_000} minutes, or after --minutes M`)
   }, NOTICE_AFTER_MS)
   try {
     const more = { ...(shown && { shown }), ...(about !== undefined && { about }) }

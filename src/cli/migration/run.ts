@@ -39,7 +39,7 @@ export async function runImportBullmq(parsed: Parsed, output: Output): Promise<n
     } else {
       output.print(`${moved} jobs ${dryRun ? 'would be moved' : 'moved'}`)
       for (const { key, fields } of schedulers)
-        output.print(inOneLine(`begin it with repeat(): ${describeScheduler(key, fields)}`))
+        output.print(inOneLine(`start it with repeat(): ${describeScheduler(key, fields)}`))
     }
     if (schedulers.length > 0 && !dryRun)
       reporter.notice(

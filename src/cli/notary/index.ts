@@ -64,7 +64,7 @@ function changeOf(parsed: Parsed, words: readonly string[], what: string): Chang
 
 /** Audits the cluster's uncompacted history against the notary's Merkle tree. Exits with 1 if they differ. */
 async function check(parsed: Parsed, output: Output): Promise<number> {
-  const directory = parsed.text('dir') ?? usage('say where the notary keeps its tree: --dir DIR')
+  const directory = parsed.text('dir') ?? usage('name the directory of the notary’s tree: --dir DIR')
   const world = openNodeWorld({
     onFail(violation) {
       throw violation

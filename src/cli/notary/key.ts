@@ -26,7 +26,7 @@ export async function readSignature(disk: Disk, directory: string, origin: strin
       ? refuse('not-found', `the key of the tree is lost: there is no ${path}`, LOST)
       : Promise.reject(error),
   )
-  const privateKey = privateKeyOf(pem) ?? refuse('data-mismatch', `${path} is no private key for Ed25519`, LOST)
+  const privateKey = privateKeyOf(pem) ?? refuse('data-mismatch', `${path} is not an Ed25519 private key`, LOST)
   const publicKey = createPublicKey(privateKey).export({ type: 'spki', format: 'der' })
   return {
     key: noteKey(origin, new Uint8Array(publicKey.subarray(-KEY_BYTES))),
@@ -35,7 +35,7 @@ export async function readSignature(disk: Disk, directory: string, origin: strin
 }
 
 const LOST =
-  'Bring the file back from a copy. Without it nobody can go on with the tree: begin a new one in another directory. Proofs that readers have stay valid.'
+  'Restore the file from a backup. Without it the notary cannot extend the tree: start a new one in another directory. Existing proofs stay valid.'
 
 function privateKeyOf(pem: Uint8Array): KeyObject | undefined {
   try {

@@ -28,7 +28,7 @@ const RETRY_MS = 1_000
 const LONG_RETRY_MS = 10_000
 
 export async function runNotary(parsed: Parsed, output: Output): Promise<number> {
-  const directory = parsed.text('dir') ?? usage('say where the notary keeps its tree: --dir DIR')
+  const directory = parsed.text('dir') ?? usage('name the directory of the notary’s tree: --dir DIR')
   const listen = parsed.text('listen') ?? LISTEN
   if (parseAddress(listen) === undefined) usage(`--listen takes HOST:PORT, not ${JSON.stringify(listen)}`)
   const world = openNodeWorld({
@@ -85,7 +85,7 @@ async function begin({ disk }: World, directory: string, parsed: Parsed): Promis
       available: async () =>
         refuse('space-kind', `${space} is an available space, whose changes have no order that a tree could keep`),
       wide: async () =>
-        refuse('space-kind', `${space} is a wide space, whose parts have no common order that a tree could keep`),
+        refuse('space-kind', `${space} is a sharded space, whose shards have no common order that a tree could keep`),
     },
   )
   const place = `${encodeURIComponent(space)}/${first}-${randomBytes(8).toString('hex')}`

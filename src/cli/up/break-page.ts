@@ -94,7 +94,7 @@ async function handleCommand(
     if (!isSame(request['secret'], secret))
       return {
         ok: false,
-        message: 'This address is not complete: open the one that skein up has printed, with all behind #.',
+        message: 'This address is not complete: open the one that skein up has printed, including the part after #.',
       }
     return { ok: true, state: await obey(commandIn(request)) }
   } catch (error) {

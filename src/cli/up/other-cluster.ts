@@ -38,7 +38,7 @@ export async function rejectOtherCluster({ directory, addresses }: Endpoints, co
   if (answer.id === clusterIdOf(cluster.token, members)) return
   refuse(
     'wrong-cluster',
-    `the cluster of ${directory} does not run, but another one answers at ${answer.address}`,
+    `the cluster of ${directory} is not running, but another one answers at ${answer.address}`,
     `Start it on other ports: ${commandLine(`up --port ${otherPort(cluster.port)}`, directory)} ; or use the other one: --endpoints ${answer.address}`,
   )
 }

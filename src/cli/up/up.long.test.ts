@@ -129,7 +129,7 @@ describe('skein up', { concurrency: false }, () => {
     assert.equal(same.code, 1)
     assert.match(
       same.stderr,
-      new RegExp(`runs already, at 127.0.0.1:${port} to ${port + 2}\n  See it with: skein status`),
+      new RegExp(`is already running, at 127.0.0.1:${port} to ${port + 2}\n  See it with: skein status`),
     )
     const ports = await skein(['up', '--servers', '3', '--port', String(port + 2), '--data', join(temporary.path, 'x')])
     assert.equal(ports.code, 1)
@@ -144,7 +144,7 @@ describe('skein up', { concurrency: false }, () => {
     for (const words of [['put', 'balance', '0'], ['get', 'balance'], ['status'], ['bench', '--requests', '1']]) {
       const ran = await skein([...words, '--data', other])
       assert.equal(ran.code, 1, ran.stdout)
-      assert.match(ran.stderr, /the cluster of .* does not run, but another one answers at .*\n {2}Start it on other/)
+      assert.match(ran.stderr, /the cluster of .* is not running, but another one answers at .*\n {2}Start it on other/)
     }
     // With a copy of its `cluster.json`, the cluster is recognised, although no supervisor runs this directory.
     writeFileSync(file, readFileSync(join(data, 'cluster.json')))
@@ -161,7 +161,7 @@ describe('skein up', { concurrency: false }, () => {
     assert.match(status.stdout, new RegExp(`${name} .* down +bring it back: skein restart ${name}`))
     const again = await skein(['kill', name, ...at])
     assert.equal(again.code, 1)
-    assert.match(again.stderr, new RegExp(`${name} does not run\n  Start it with: skein restart ${name}`))
+    assert.match(again.stderr, new RegExp(`${name} is not running\n  Start it with: skein restart ${name}`))
     const back = await skein(['restart', name, '--json', ...at])
     assert.equal(back.code, 0)
     const { pid, state } = JSON.parse(back.stdout) as { pid: number; state: string }
@@ -183,7 +183,7 @@ describe('skein up', { concurrency: false }, () => {
     assert.equal((await skein(['put', 'balance', '9', ...at])).code, 0)
     const status = await skein(['status', ...at])
     assert.match(status.stdout, new RegExp(`${name} .* paused +resume it: skein resume ${name}`))
-    assert.match((await skein(['pause', name, ...at])).stderr, /is paused already/)
+    assert.match((await skein(['pause', name, ...at])).stderr, /is already paused/)
     assert.equal((await skein(['resume', name, ...at])).code, 0)
     assert.match((await skein(['resume', name, ...at])).stderr, /is not paused/)
     const address = cluster.ready.servers.find((server) => server.name === name)?.address as string
@@ -200,7 +200,7 @@ describe('skein up', { concurrency: false }, () => {
     const name = follower()
     process.kill(pidOf(name), 'SIGTERM')
     await allEnd()
-    assert.match(cluster.stderr(), new RegExp(`stopping \\(${name} was told to stop`))
+    assert.match(cluster.stderr(), new RegExp(`stopping \\(${name} received a stop signal`))
     assert.equal((await cluster.ended()).code, 0)
   })
 
@@ -250,7 +250,7 @@ describe('skein up', { concurrency: false }, () => {
     const name = follower()
     process.kill(pidOf(name), 'SIGKILL')
     const down = JSON.parse(await cluster.line(/"event":"server-down"/)) as Record<string, unknown>
-    assert.deepEqual([down['server'], down['how']], [name, 'it was ended by SIGKILL'])
+    assert.deepEqual([down['server'], down['how']], [name, 'it was terminated by SIGKILL'])
     const { members } = statusOf(await skein(['status', '--json', ...at]))
     assert.equal(members.find((member) => member.name === name)?.process, 'down')
   })

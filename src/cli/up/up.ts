@@ -89,8 +89,8 @@ export async function up(parsed: Parsed, output: Output): Promise<number> {
     const { lostKey } = await cluster.save()
     if (lostKey) {
       output.progress(
-        `skein: WARNING: ${cluster.keyFile} was missing, and there is a new one now. Access keys, logins and tokens of devices ` +
-          'that were made before are refused. If you have a copy of the old file, stop the cluster and put it there.',
+        `skein: WARNING: ${cluster.keyFile} was missing, and there is a new one now. Access keys, auth tokens and device tokens ` +
+          'that were issued before are rejected. If you have a copy of the old file, stop the cluster and put it there.',
       )
     }
     const all = serversIn(cluster)
@@ -116,7 +116,8 @@ export async function up(parsed: Parsed, output: Output): Promise<number> {
         }
       },
       // Ctrl-C also signals the child servers, and one may report its SIGINT before this process receives its own.
-      onStopAsked: (name, why) => signals.ask(why === 'SIGINT' ? why : `${name} was told to stop, which stops all`),
+      onStopAsked: (name, why) =>
+        signals.ask(why === 'SIGINT' ? why : `${name} received a stop signal, which stops all servers`),
       onLine: (line) => output.progress(line),
     })
     supervisor = running
@@ -211,7 +212,7 @@ async function refuseToStartTwice(directory: string, error: unknown): Promise<ne
   const port = Number(servers[0]?.address.split(':').at(-1))
   return refuse(
     'data-in-use',
-    `the cluster of ${directory} runs already, at ${brief(servers.map(({ address }) => address))}`,
+    `the cluster of ${directory} is already running, at ${brief(servers.map(({ address }) => address))}`,
     `See it with: ${commandLine('status', directory)} ; or start another one: ${commandName()} up --data DIR --port ${otherPort(port)}`,
   )
 }

@@ -235,14 +235,14 @@ function wantedOf({ name, prefix }: Pick<AvailableWatchOptions, 'name' | 'prefix
   if (name === undefined) return { name: toBytes('the prefix', prefix ?? ''), prefix: true }
   const bytes = toBytes('the name', name)
   if (prefix === undefined && bytes.length > 0) return { name: bytes, prefix: false }
-  const why = prefix === undefined ? 'the name must not be empty' : 'either a name is given or a prefix, not both'
+  const why = prefix === undefined ? 'the name must not be empty' : 'give either a name or a prefix, not both'
   throw new SkeinError(failure('invalid-request', why))
 }
 
 function tokenOf(after: string | undefined): Uint8Array {
   const bytes = after === undefined ? EMPTY : fromBase64(after)
   if (bytes !== undefined) return bytes
-  throw new SkeinError(failure('invalid-request', 'the token is none that a watch has given'))
+  throw new SkeinError(failure('invalid-request', 'the token is not a resume token of a watch'))
 }
 
 function bytesOf({ name, element, values }: WireChange): number {

@@ -112,14 +112,14 @@ export function serveDevices<Request extends DeviceRequest>(
     if (!isKnown) return answer(outgoing, 404, 'There is nothing at this address.')
     if (call === 'token') return void sign(space, async () => allow(request), outgoing)
     if (incoming.method === 'OPTIONS') return end(outgoing, 204, CORS_HEADERS)
-    if (!isPost) return answer(outgoing, 405, 'Devices ask with POST.')
+    if (!isPost) return answer(outgoing, 405, 'Devices must use POST.')
     return readBody(request, incoming, (json) => {
       if (json === undefined) return sendError(outgoing, failure('request-too-large', 'the request is too large'))
       const value = parseJson(json)
       const type = call === 'push' ? 'DevicePushRequest' : 'DevicePullRequest'
       const message = value === undefined ? undefined : messageFromJson(type, value)
       if (message?.ok !== true)
-        return sendError(outgoing, message?.error ?? failure('invalid-request', 'this is no JSON'))
+        return sendError(outgoing, message?.error ?? failure('invalid-request', 'this is not JSON'))
       const token = String(incoming.headers['authorization'] ?? '').replace(/^bearer /i, '')
       return call === 'push'
         ? void push(space, token, message.value, outgoing)

@@ -22,7 +22,7 @@ export function createKeyCleanup(world: ClientEnvironment): KeyCleanup {
   return {
     async leave(key, lease, giveUp) {
       const name = latin1(key)
-      const scope = createScope(world, 'giving up a place', {})
+      const scope = createScope(world, 'deleting a waiter’s key', {})
       scope.abortOnLeaseLoss(lease)
       await new Promise<void>((tried) => {
         const left = scope

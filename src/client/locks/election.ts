@@ -106,7 +106,7 @@ export function createElection(host: CoordinationHost, name: Bytes): Election {
         // value.
         onTurn: async (place, signal) => proclaim(place, options.lease?.id ?? 0n, bytes, { signal }),
       })
-      if (held === undefined) throw new SkeinError(failure('internal', 'a candidate that waits was sent away'))
+      if (held === undefined) throw new SkeinError(failure('internal', 'a waiting candidate was turned away'))
       const place = { key: held.held.compare.key, token: held.token }
       return {
         ...held,

@@ -26,7 +26,7 @@ export type LockName = { readonly name: Bytes; readonly isShared: boolean }
 /** Acquires the lock, waiting if necessary. */
 export async function lock(host: CoordinationHost, wanted: LockName, options: LockOptions = {}): Promise<Lock> {
   const held = await acquire(host, { ...contestOf(host, wanted), options, waits: true })
-  if (held === undefined) throw new SkeinError(failure('internal', 'a lock that was waited for was not taken'))
+  if (held === undefined) throw new SkeinError(failure('internal', 'a blocking acquire returned without the lock'))
   return held
 }
 

@@ -143,7 +143,8 @@ export async function readRanges(
     { compare, success: ranges.map(rangeOp), failure: [] },
     options,
   )
-  if (!succeeded) throw new SkeinError(failure('lease-lost', 'the place in the line is gone, and its lease with it'))
+  if (!succeeded)
+    throw new SkeinError(failure('lease-lost', 'the key in the wait queue is gone, and its lease with it'))
   const found = responses.flatMap((response) => (response.type === 'range' ? [response.range] : []))
   return { found, revision: header?.revision ?? 0 }
 }

@@ -108,7 +108,7 @@ function encodeValue<T>(codec: TextCodec<T>, value: T, warn: Warn | undefined): 
   assertNotPromise('the value', value)
   const written: unknown = codec.stringify(value)
   if (typeof written !== 'string')
-    throw new SkeinError(failure('invalid-request', `the codec gives ${typeof written} for the value, and not a text`))
+    throw new SkeinError(failure('invalid-request', `the codec returned ${typeof written} for the value, not a string`))
   const loss = codec.stringify === JSON.stringify || written === '{}' ? jsonLossIn(value) : undefined
   if (loss === undefined) return written
   assertNotPromise(`the field ${loss.field} of the value`, loss.found)
@@ -150,7 +150,7 @@ export function createEdge(
         return new Promise<void>((resolve, reject) => {
           const settle = (): void => {
             if (isKept === true) resolve()
-            else reject(new SkeinError(failure('disk-failed', 'the storage of this device takes no more')))
+            else reject(new SkeinError(failure('disk-failed', 'the storage of this device has failed')))
           }
           if (isKept === undefined) waiting.push(settle)
           else settle()
@@ -173,7 +173,7 @@ export function createEdge(
   }
   const named = (name: string): string => {
     if (typeof name === 'string' && name !== '') return name
-    const why = name === '' ? 'must not be empty' : `is a text, not ${typeof name}`
+    const why = name === '' ? 'must not be empty' : `is a string, not ${typeof name}`
     throw new SkeinError(failure('invalid-request', `the name of a value ${why}`))
   }
 

@@ -57,7 +57,7 @@ test('the token callback is retried after any kind of failure', async () => {
   assert.match(edge.state.trouble ?? '', /the application gave no token: something that cannot be read/)
   edge.connect()
   await settled()
-  assert.match(edge.state.trouble ?? '', /the application gave no token: its function returned .*, not a text/)
+  assert.match(edge.state.trouble ?? '', /the application gave no token: its function returned .*, not a string/)
   edge.connect()
   await settled()
   assert.deepEqual(asked, ['good'])

@@ -68,7 +68,7 @@ test('another user’s store, or an unreadable one, is rejected, left unchanged 
   const before = new Map(store.records)
   let closed = 0
   store.close = () => void closed++
-  await assert.rejects(open({ store }, { person: 'bob' }), { code: 'permission-denied', message: /somebody else/ })
+  await assert.rejects(open({ store }, { person: 'bob' }), { code: 'permission-denied', message: /another person/ })
   store.load = (done) => done(undefined)
   await assert.rejects(open({ store }), { code: 'data-corrupt', message: /cannot be read/ })
   assert.deepEqual([closed, store.records], [2, before])
@@ -109,7 +109,7 @@ test('the token is cached until it is rejected', async () => {
     [{ token: 't' }, 'another object'],
   ] as const) {
     const wrong = await open({}, { token: () => token as unknown as string })
-    assert.match(wrong.edge.state.trouble ?? '', new RegExp(`returned ${told}, not a text`))
+    assert.match(wrong.edge.state.trouble ?? '', new RegExp(`returned ${told}, not a string`))
   }
 })
 
@@ -198,7 +198,7 @@ test('names and numbers that would not round-trip are rejected before writing', 
   const half = '😀'.slice(0, 1)
   const wrong: readonly (readonly [act: () => unknown, message: RegExp])[] = [
     [() => edge.register(''), /must not be empty/],
-    [() => edge.counter(7 as unknown as string), /is a text, not number/],
+    [() => edge.counter(7 as unknown as string), /is a string, not number/],
     [() => edge.set('a').add(''), /must not be empty/],
     [() => edge.register(half).put('a'), /lone surrogate/],
     [() => edge.counter(half).add(), /lone surrogate/],

@@ -39,8 +39,7 @@ export type Platform = Pick<DeviceEnvironment, 'clock' | 'random' | 'store' | 'w
 export function validateDeviceOptions({ url, person, keep }: DeviceOptions): void {
   const areTexts = [url, person, ...(Array.isArray(keep) ? keep : [undefined])].every((one) => typeof one === 'string')
   if (areTexts && keep.length > 0) return
-  const why =
-    'a device needs the texts url and person, and in keep the list of what it is to have, such as ["user/ann/"]'
+  const why = 'a device needs the strings url and person, and in keep a list of prefixes, such as ["user/ann/"]'
   throw new SkeinError(failure('invalid-request', why))
 }
 
@@ -60,7 +59,7 @@ export async function openOn(platform: Platform, { url, person, keep, token }: D
         return resolve(createEdge(device, store, listeners, throttleWarnings(platform.warn)))
       store.close(() => undefined)
       const isOther = device === 'other-person'
-      const why = isOther ? 'what somebody else has written is kept here' : 'what is kept here cannot be read'
+      const why = isOther ? 'this store has another person’s writes' : 'the stored data cannot be read'
       return reject(new SkeinError(failure(isOther ? 'permission-denied' : 'data-corrupt', why)))
     }
     const options = { person, keep, changed }
@@ -81,7 +80,7 @@ function cachedToken(ask: DeviceOptions['token']): Parameters<typeof createHttpR
     const answered = async (): Promise<string> => ask()
     answered().then(
       (token: unknown) => {
-        if (typeof token !== 'string') return done(undefined, `its function returned ${nameOf(token)}, not a text`)
+        if (typeof token !== 'string') return done(undefined, `its function returned ${nameOf(token)}, not a string`)
         last = token
         return done(token)
       },

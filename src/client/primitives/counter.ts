@@ -56,7 +56,7 @@ function countOf(name: string): Codec<number> {
 }
 
 function checked(value: number): number {
-  if (!Number.isSafeInteger(value)) throw new RangeError(`${value} is no whole number below 2^53`)
+  if (!Number.isSafeInteger(value)) throw new RangeError(`${value} is not a whole number below 2^53`)
   return value
 }
 

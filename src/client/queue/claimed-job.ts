@@ -198,7 +198,7 @@ export async function requeue(session: Session, hold: ClaimedJob, how: RequeueOp
       .commit()
   // Clear the cached list of free jobs: the requeued job is not on it, and may precede all that are.
   session.list.free.clear()
-  hold.end('the job was given back')
+  hold.end('the job was requeued')
   await leaving.leave(hold.place.key, hold.lease, async () => {
     await unpack(session, hold)
     try {
@@ -238,7 +238,7 @@ export async function postpone(session: Session, hold: ClaimedJob, about: JobMet
     .if(hold.held)
     .do(jobs.op.delete(id), ...releaseClaim(records, id, about), ...delayOperations(records, id, bytes, atMs))
     .commit()
-  hold.end('the time of the job has not come')
+  hold.end('the job is not due yet')
 }
 
 /** Writes the job's progress into its claim, where job listings show it. */

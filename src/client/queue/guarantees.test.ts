@@ -88,7 +88,7 @@ inEveryDispatchMode(
     )
     await simulation.sleep(3_000)
     assert.deepEqual(await queue.counts(), { waiting: 0, active: 0, delayed: 0, dead: 1 })
-    assert.match(warnings.join('\n'), /^[^\n]*dead job[^\n]*twice[^\n]*$/)
+    assert.match(warnings.join('\n'), /^[^\n]*dead-lettered job[^\n]*twice[^\n]*$/)
     await worker.stop()
   },
 )

@@ -220,7 +220,7 @@ export async function retryDeadJob(
     )
     .commit(options)
   if (!succeeded) {
-    const message = `the job ${id} was added again, or revived by another client, at the same time`
+    const message = `the job ${id} was added again, or requeued by another client, at the same time`
     throw new SkeinError(failure('already-exists', message))
   }
 }
@@ -237,5 +237,5 @@ export async function deleteDeadJob(
 }
 
 function missing(id: string): SkeinError {
-  return new SkeinError(failure('not-found', `there is no dead job ${id}`))
+  return new SkeinError(failure('not-found', `there is no dead-lettered job ${id}`))
 }

@@ -187,7 +187,7 @@ function queueOf<T>(parts: QueueDependencies, known: KnownQueue, codec: Codec<T>
     result: async (id, options = {}) => (await awaitResult({ ...parts, records }, id, options)) as never,
     async take(options = {}) {
       const job = await taking(options, true)
-      if (job === undefined) throw new SkeinError(failure('internal', 'a worker that waits was sent away'))
+      if (job === undefined) throw new SkeinError(failure('internal', 'a blocking take returned without a job'))
       return job
     },
     tryTake: async (options = {}) => taking(options, false),

@@ -302,7 +302,7 @@ function checkOptions(options: PushOptions): void {
   const bad = (message: string): never => {
     throw new SkeinError(failure('invalid-request', message))
   }
-  if (id !== undefined && typeof id !== 'string') bad(`the id of a job is a text, not ${String(id)}`)
+  if (id !== undefined && typeof id !== 'string') bad(`the id of a job is a string, not ${String(id)}`)
   if (id === '') bad('the id of a job must not be empty: leave it out, and the job is given one')
   if (id !== undefined && Boolean(priority) && isGeneratedId(id))
     bad(`the id ${id} has the form of a generated one, which sets its priority: choose another`)

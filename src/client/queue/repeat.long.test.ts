@@ -200,6 +200,6 @@ clusterTest('a dead-lettered job causes a warning if there is no onError', async
   })
   await scene.simulation.sleep(1_000)
   await worker.stop()
-  assert.deepEqual(warnings, [`error: the queue reports has a dead job: ${id}: no such address`])
+  assert.deepEqual(warnings, [`error: the queue reports has a dead-lettered job: ${id}: no such address`])
   client.close()
 })

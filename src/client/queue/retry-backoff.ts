@@ -31,7 +31,7 @@ export async function fail(session: Session, hold: ClaimedJob, error: unknown): 
     .if(hold.held)
     .do(jobs.op.delete(id), claims.op.delete(id), ...next)
     .commit()
-  hold.end(isDead ? 'the job has failed for the last time' : 'the job has failed, and is tried again later')
+  hold.end(isDead ? 'the job has failed for the last time' : 'the job has failed, and will be retried')
   if (!succeeded) throw lost(hold.job.key)
   return isDead
 }

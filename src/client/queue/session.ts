@@ -109,7 +109,11 @@ export function createSession(
 ): Session {
   return {
     ...parts,
-    deadJobReporter: createErrorReporter(parts.world, `the queue ${parts.records.name} has a dead job`, undefined),
+    deadJobReporter: createErrorReporter(
+      parts.world,
+      `the queue ${parts.records.name} has a dead-lettered job`,
+      undefined,
+    ),
     served: createServerDispatchState(),
     list: createFreeList(),
     waiters: new Set(),

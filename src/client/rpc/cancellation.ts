@@ -6,7 +6,7 @@ import { failure, SkeinError } from '../../platform/base/index.ts'
 export const CLOSED: Failure = {
   ...failure('connection-lost', 'the client is closed'),
   retryable: false,
-  hint: 'Ask with a client that is open.',
+  hint: 'Use a client that is open.',
 }
 
 /** The error for an aborted operation that had no effect. Its `cause` is the signal's reason. */

@@ -65,7 +65,7 @@ export function createCredentials(
       if (!(error instanceof SkeinError)) throw error
       if (error.message.includes(NOT_ENABLED)) return base
       if (!error.message.includes('authentication failed') || error.details['maybeProxy'] === true) throw error
-      const text = `the servers do not take the user ${JSON.stringify(of.username)} with this password`
+      const text = `the servers reject the user ${JSON.stringify(of.username)} with this password`
       throw new SkeinError({
         ...failure('authentication-failed', text),
         hint: 'Check the options username and password.',

@@ -60,7 +60,7 @@ export function createInvoker(world: World, parts: InvokerDependencies): Invoker
   /** Fetches an auth token, within the call's deadline and signal. */
   const fetched = ({ deadlineMs, signal }: CallRequest): Promise<Metadata> =>
     new Promise((resolve, reject) => {
-      const late = failure('unreachable', 'no server has taken the user and the password in time')
+      const late = failure('unreachable', 'no server accepted the user and the password in time')
       const leftMs = Math.max(0, deadlineMs - world.clock.monotonicMs())
       const timer = world.clock.setTimer(leftMs, () => reject(new SkeinError(late)))
       const unsubscribe = signals.on(signal, () => reject(cancelled('the call', signal)))

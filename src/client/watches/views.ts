@@ -116,7 +116,7 @@ export function createPartitionView<T>(
 function asyncChange(value: unknown): SkeinError {
   handleRejection(value)
   const error = failure('invalid-request', 'the function given to update returned a promise, and must return the value')
-  return new SkeinError({ ...error, hint: 'Await before the update what the function needs, and nothing in it.' })
+  return new SkeinError({ ...error, hint: 'Await what the function needs before the update, not inside it.' })
 }
 
 export function createNaming(given: Bytes | undefined): Naming {

@@ -42,7 +42,7 @@ test('an invalid plan is rejected with a reason', () => {
   const cases: readonly [unknown, RegExp][] = [
     [{}, /not a list/],
     [[1], /fault 0 is not an object/],
-    [[{ kind: 'flood', atMs: 1, params: {} }], /no known kind: "flood"/],
+    [[{ kind: 'flood', atMs: 1, params: {} }], /an unknown kind: "flood"/],
     [[{ kind: 'stop', atMs: -1, params: {} }], /no time atMs/],
     [[{ kind: 'stop', atMs: 1, untilMs: 'x', params: {} }], /untilMs of fault 0/],
     [[{ kind: 'stop', atMs: 1 }], /no params/],

@@ -218,7 +218,7 @@ function storeErrorOf(status: GrpcStatus): Result<never, StoreError> {
   if (code === 'space-unknown') return problem('InvalidAccessKeyId', 'This cluster has no access keys yet.')
   if (code === 'too-many-requests') return SLOW_DOWN
   if (code === 'quota-exceeded' || code === 'disk-full')
-    return problem('InsufficientStorage', 'The cluster has no room for this: delete objects, or raise its quota.')
+    return problem('InsufficientStorage', 'The cluster has no space for this: delete objects, or raise its quota.')
   if (code === 'stopping') return problem('ServiceUnavailable', 'The server is shutting down: try again.')
   if (isTransient(status))
     return problem(

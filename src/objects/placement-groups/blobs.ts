@@ -203,4 +203,4 @@ export function createBlobs(context: BlobsContext): Blobs {
   return { begin, giveUp, read, secure }
 }
 
-const TOO_FEW_SERVERS = failure('no-leader', 'too few servers that could take the content can be reached')
+const TOO_FEW_SERVERS = failure('no-leader', 'too few servers that could store the content can be reached')

@@ -70,7 +70,8 @@ export function readGroup(context: GroupScanContext, number: number, done: Done<
       const [first, ...others] = answers.value
       const shard = groupIn(first)
       // Without the placement group's record its replica set is unknown: fail, so that anti-entropy deletes no chunks.
-      if (shard === undefined) return done(err(failure('not-found', `nothing is known of the shard ${number}`)))
+      if (shard === undefined)
+        return done(err(failure('not-found', `nothing is known of the placement group ${number}`)))
       // The placement group's replica set changed between pages, so restart the scan.
       if (revision !== 0 && revision !== shard.revision) return readGroup(context, number, done)
       const left = open.flatMap(({ kind, from }, at): readonly PageStart[] => {

@@ -33,7 +33,7 @@ export type ServingContext = {
 const NOT_A_PEER = failure('permission-denied', 'only servers of this cluster may request blobs')
 /** The last message of a blob write stream, sent once the blob is on disk. Earlier, empty messages are acks. */
 const DONE: Readonly<Uint8Array> = Uint8Array.of(1)
-const CLOSED = failure('no-leader', 'this server does not know yet which files it has')
+const CLOSED = failure('no-leader', 'this server does not know yet which blobs it has')
 
 /** Validates the blob name strictly, because it becomes a file path. */
 function rangeIn(message: Uint8Array): Result<BlobRange> {

@@ -147,7 +147,7 @@ export function createPlacementMap({
         state: 'stays' as const,
         reason: 'created' as const,
       }))
-      if (copies.length === 0) return done(err(failure('no-leader', 'no server can take files now')))
+      if (copies.length === 0) return done(err(failure('no-leader', 'no server can store objects now')))
       all.push({ copies })
     }
     const request = {

@@ -130,7 +130,7 @@ function findOwner(
   }
   const user = asked || caller.name
   if (user !== caller.name && !caller.isRoot)
-    return done(err(failure('permission-denied', `the user ${caller.name} may not make access keys for others`)))
+    return done(err(failure('permission-denied', `the user ${caller.name} may not create access keys for others`)))
   return user === 'root' ? done(ok('root')) : users.number(user, untilMs, done)
 }
 

@@ -41,14 +41,14 @@ export function userOf(users: S3Users, accessKey: string): Result<number | undef
 
 const KEY_PREDATES_AUTH = s3Error(
   'AccessDenied',
-  'This access key was made before the cluster had users: root can make another.',
+  'This access key was created before authentication was enabled: root can create another.',
 )
 const USER_DELETED = s3Error('InvalidAccessKeyId', 'The user of this access key was deleted.')
 const USER_NOT_YET_KNOWN = s3Error(
   'ServiceUnavailable',
-  'This server has not heard of the user of this access key yet: try again.',
+  'This server does not know the user of this access key yet: try again.',
 )
-const USERS_STALE = s3Error('ServiceUnavailable', 'This server has not heard of the newest users yet: try again.')
+const USERS_STALE = s3Error('ServiceUnavailable', 'This server does not know the newest users yet: try again.')
 const CHANGED = s3Error('ServiceUnavailable', 'The permissions of this access key have just changed: try again.')
 
 /** Wraps the store for one request, to reauthorize the user on every read and write: an upload may take hours. */

@@ -43,7 +43,7 @@ export interface BodyDecoder {
 /** Rejects unsupported `STREAMING-*` payload types. */
 export function checkFraming(payload: string): Result<void, S3Error> {
   if (!isAwsChunked(payload) || KINDS.has(payload)) return ok()
-  return s3Error('NotImplemented', `Bodies of the kind ${payload} are not served here.`)
+  return s3Error('NotImplemented', `Bodies of the kind ${payload} are not supported.`)
 }
 
 /**
@@ -167,7 +167,7 @@ function malformed(why: string): Result<never, S3Error> {
 }
 
 function forged(): Result<never, S3Error> {
-  return s3Error('SignatureDoesNotMatch', 'The signature of a chunk does not fit its bytes.')
+  return s3Error('SignatureDoesNotMatch', 'The signature of a chunk does not match its bytes.')
 }
 
 /** Verifies chunk signatures. Each covers the previous one, so chunks cannot be dropped or reordered. */

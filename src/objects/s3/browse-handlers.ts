@@ -129,7 +129,7 @@ export function browseHandlers(context: BrowseContext): ReadonlyMap<string, Unar
 
 const SLASH = 0x2f
 const NO_OBJECT_NAMED: Failure = failure('invalid-request', 'an upload needs a bucket and a key')
-const NO_PERMISSION: Failure = failure('permission-denied', 'only who may read a bucket can look into it')
+const NO_PERMISSION: Failure = failure('permission-denied', 'browsing a bucket needs read permission')
 
 function listedAs(entry: Entry): ListedEntry {
   if ('group' in entry) return { name: fromLatin1(entry.group), sizeBytes: 0, modifiedMs: 0 }

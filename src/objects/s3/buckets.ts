@@ -77,8 +77,8 @@ export function makeBucket(
 ): void {
   if (!isBucketName(bucket)) {
     const rule =
-      '3 to 63 lower-case letters, digits, dots and hyphens, with a letter or digit at both ends of each part'
-    return done(s3Error('InvalidBucketName', `${JSON.stringify(bucket)} is no name of a bucket: it needs ${rule}.`))
+      '3 to 63 lower-case letters, digits, dots and hyphens, with a letter or digit at both ends of each label'
+    return done(s3Error('InvalidBucketName', `${JSON.stringify(bucket)} is not a valid bucket name: it needs ${rule}.`))
   }
   const guards = accessKey === undefined ? [] : [exists(accessKeyKey(accessKey))]
   const request = {
@@ -148,7 +148,7 @@ export const listBuckets: Operation = ({ store }, { accessKey, user, untilMs, pa
   const token = parameters.get('continuation-token')
   const before = token === undefined ? EMPTY : fromBase64(token)
   if (before === undefined)
-    return reply(s3Error('InvalidArgument', 'The continuation token is not one of this server.'))
+    return reply(s3Error('InvalidArgument', 'The continuation token was not issued by this server.'))
   const prefix = parameters.get('prefix')
   const isPaged = ['max-buckets', 'continuation-token', 'prefix', 'bucket-region'].some((name) => parameters.has(name))
   const answer = (buckets: Result<readonly Bucket[], S3Error>): void => {
@@ -182,7 +182,7 @@ const ONLY_ROOT = s3Error('AccessDenied', 'Only root may create and delete bucke
 /** The error for a request whose bucket is neither in the path nor in a recognized host name. */
 export const NO_BUCKET_NAMED: Result<never, S3Error> = s3Error(
   'NoSuchBucket',
-  'The request names no bucket that exists. If your program puts the bucket into the host name, set it to path style, or start the servers with --http-host and the name behind the bucket.',
+  'The request names no bucket that exists. If your program puts the bucket into the host name, set it to path style, or start the servers with --http-host and the domain that follows the bucket.',
 )
 
 /** Matches headers that only object requests have. */
@@ -238,7 +238,7 @@ export const bucketLocation: Operation = fixedResponse(ok(xmlResponse('LocationC
  * "not configured".
  */
 export const noReplication: Operation = fixedResponse(
-  s3Error('ReplicationConfigurationNotFoundError', 'The bucket is not copied to another one.'),
+  s3Error('ReplicationConfigurationNotFoundError', 'The bucket has no replication configuration.'),
 )
 export const noEncryption: Operation = fixedResponse(
   s3Error('ServerSideEncryptionConfigurationNotFoundError', 'Servers do not encrypt objects.'),

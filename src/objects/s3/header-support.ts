@@ -90,11 +90,11 @@ const SUPPORT: Readonly<Record<string, Support>> = {
   'x-amz-server-side-encryption-customer-*': KEYS,
   'x-amz-source-expected-bucket-owner': OWNER,
   'x-amz-storage-class': 'taken',
-  'x-amz-tagging': { set: 'set no tags, and write what they say into the metadata' },
+  'x-amz-tagging': { set: 'set no tags, and use the metadata instead' },
   'x-amz-tagging-directive': 'taken',
   'x-amz-transition-default-minimum-object-size': 'taken',
   'x-amz-website-redirect-location': 'taken',
-  'x-amz-write-offset-bytes': { set: 'send the whole object, or an upload in parts' },
+  'x-amz-write-offset-bytes': { set: 'send the whole object, or use a multipart upload' },
 
   'bucket-region': 'taken',
   'continuation-token': 'served',
@@ -150,7 +150,7 @@ export function checkSupported({
     const decision = supportOf(name)
     if (typeof decision !== 'object' || value === '') continue
     if (decision.fits?.some((fitting) => fitting.toLowerCase() === value.toLowerCase()) === true) continue
-    return s3Error('NotImplemented', `The request has ${name}, which is not served like this: ${decision.set}.`)
+    return s3Error('NotImplemented', `The request has ${name}, which is not supported in this form: ${decision.set}.`)
   }
   return ok()
 }

@@ -27,7 +27,7 @@ export const listAll: Operation = (context, req, reply) => {
   const token = parameters.get('continuation-token')
   const before = token === undefined ? undefined : fromBase64(token)
   if (token !== undefined && before === undefined)
-    return reply(s3Error('InvalidArgument', 'The continuation token is not one of this server.'))
+    return reply(s3Error('InvalidArgument', 'The continuation token was not issued by this server.'))
   const after = isV2 ? (before === undefined ? find('start-after') : latin1(before)) : parseMarker(req, 'marker')
   const wanted = { prefix: find('prefix'), delimiter: find('delimiter'), after, most: most.value }
   return listObjects(context, req, wanted, (page) => {

@@ -20,7 +20,7 @@ const textOf = ({ children }: Element, name: string): string => children.find((o
 export function readListPage(body: Uint8Array): Result<ListPage> {
   const read = readXml(body)
   if (!read.ok || read.value.name !== 'ListBucketResult')
-    return err(failure('protocol-error', 'the answer to ListObjectsV2 is no list: is this an S3 server?'))
+    return err(failure('protocol-error', 'the response to ListObjectsV2 is not a listing: is this an S3 server?'))
   const list = read.value
   const isEncoded = textOf(list, 'EncodingType') === 'url'
   const nameIn = (element: Element, field: string): string => {

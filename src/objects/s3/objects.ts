@@ -67,7 +67,7 @@ function respondWithObject(context: OperationContext, req: S3Request, found: Fou
   const isInBlobs = seen.blobs.length > 0
   const storedBytes = isInBlobs ? seen.blobs.reduce((sum, blob) => sum + blob.sizeBytes, 0) : bytes.length
   if (req.method !== 'HEAD' && storedBytes !== sizeBytes)
-    return reply(s3Error('InternalError', 'The content of the object has another length than its head says.'))
+    return reply(s3Error('InternalError', 'The content of the object has another length than its metadata says.'))
   const asked = requestedPart(req, head, seen)
   if (!asked.ok) return reply(asked)
   const wanted = wantsRange(req, head) ? req.fields.get('range') : undefined

@@ -85,5 +85,5 @@ export function parseRange(range: string | undefined, sizeBytes: number): Result
 }
 
 function unsatisfiable(sizeBytes: number): Result<never, S3Error> {
-  return s3Error('InvalidRange', `The object has ${sizeBytes} bytes, and the range begins behind them.`)
+  return s3Error('InvalidRange', `The object has ${sizeBytes} bytes, and the range begins after them.`)
 }

@@ -178,5 +178,5 @@ const TOO_SLOW = s3Error(
   `A client must send at least ${PACE_BYTES} bytes in ${PACE_MS / 1000} seconds.`,
 )
 const SLOW_DOWN = s3Error('SlowDown', 'Too many objects are sent at once: try again.')
-const FULL = s3Error('InsufficientStorage', 'The disk has no room for this: delete objects, or add a disk.')
+const FULL = s3Error('InsufficientStorage', 'The disk has no space for this: delete objects, or add a disk.')
 const UNSAVED = 'The content could not be stored on enough disks: try again.'

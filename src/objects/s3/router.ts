@@ -114,7 +114,7 @@ export function routeRequest(req: S3Request): Result<Route, S3Error> {
   const found = OPERATIONS.get(asked)
   const needsBucket = found === undefined && OPERATIONS.has(asked.replace(' all', ' bucket'))
   if (about !== 'object' && isUnresolvedVirtualHost(req, needsBucket)) return NO_BUCKET_NAMED
-  if (found === undefined) return s3Error('NotImplemented', `This operation is not served: ${asked}.`)
+  if (found === undefined) return s3Error('NotImplemented', `This operation is not supported: ${asked}.`)
   const decided = checkSupported(req)
   if (!decided.ok) return decided
   if (!fields.has('x-amz-copy-source')) return ok(found)

@@ -58,7 +58,10 @@ export function readSignature(request: HttpRequest, target: Target): Result<Sign
   return header === undefined ? fromQuery(request, target) : fromHeader(request, header)
 }
 
-const OLD_SIGNATURE = s3Error('InvalidRequest', `Only ${ALGORITHM} is served: set your program to Signature Version 4.`)
+const OLD_SIGNATURE = s3Error(
+  'InvalidRequest',
+  `Only ${ALGORITHM} is supported: set your program to Signature Version 4.`,
+)
 
 function fromHeader({ fields }: HttpRequest, header: string): Result<Signature, S3Error> {
   const malformed = (message: string): Result<never, S3Error> => s3Error('AuthorizationHeaderMalformed', message)
@@ -168,8 +171,8 @@ export function checkSignature(
     : ''
   const why =
     signature.expiresMs === undefined
-      ? 'The signature does not fit the request: check the secret of the access key.'
-      : 'The signature does not fit the request: the URL was signed for another method or host, with another secret, or was changed.'
+      ? 'The signature does not match the request: check the secret of the access key.'
+      : 'The signature does not match the request: the URL was signed for another method or host, with another secret, or was changed.'
   return s3Error('SignatureDoesNotMatch', why + proxied)
 }
 

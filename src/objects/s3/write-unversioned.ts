@@ -302,5 +302,5 @@ export const VERSIONED: Result<never, S3Error> = {
  */
 export const OUTDATED: Result<never, S3Error> = {
   ok: false,
-  error: { code: 'SlowDown', message: 'The content was given up before it was complete: try again.' },
+  error: { code: 'SlowDown', message: 'The content was abandoned before it was complete: try again.' },
 }

@@ -83,7 +83,7 @@ export async function checkTarget(context: BackupContext, only?: string): Promis
         },
       )
     } catch (error) {
-      damage.push({ moment, what: 'the moment', reason: reasonOf(error) })
+      damage.push({ moment, what: 'the snapshot', reason: reasonOf(error) })
     }
   }
   const moments = all.map(({ name }) => name)
@@ -118,7 +118,7 @@ async function record({ target }: BackupContext, names: ReadonlySet<string>): Pr
 
 const NO_BACKUP = {
   ...failure('not-found', 'there is no completed backup to check'),
-  hint: 'skein backup TARGET --all-spaces --files makes one.',
+  hint: 'skein backup TARGET --all-spaces --files creates one.',
 } as const
 
 /**

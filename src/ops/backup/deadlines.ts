@@ -58,6 +58,6 @@ export function withDeadlines({ clock }: Pick<World, 'clock'>, backend: Backend)
 }
 
 const TIMED_OUT = (ms: number): ConstructorParameters<typeof SkeinError>[0] => ({
-  ...failure('timed-out', `the place for backups has not done what it was asked for within ${ms / 1_000} seconds`),
-  hint: 'Look whether it can be reached, and begin again: what was sent is not sent again.',
+  ...failure('timed-out', `the backup target did not complete a request within ${ms / 1_000} seconds`),
+  hint: 'Check that it is reachable, and retry: what was sent is not sent again.',
 })

@@ -33,6 +33,6 @@ export async function emulateCreateIfAbsent(
 }
 
 const SLOW: ConstructorParameters<typeof SkeinError>[0] = {
-  ...failure('timed-out', 'the server is too slow to tell whether another command writes there as well'),
-  hint: 'Begin again. A server that knows the condition If-None-Match does not have this problem.',
+  ...failure('timed-out', 'the server is too slow to detect a concurrent writer'),
+  hint: 'Retry. A server that supports If-None-Match does not have this problem.',
 }

@@ -78,7 +78,8 @@ export async function takeLock(
   for (const name of await locksIn(target)) if (name < nameOf(before)) await target.delete(name)
   // Check that ours is still the highest lock number: after a pause, we may have recreated one that was superseded and
   // deleted.
-  if (!(await write(number, false, 'new')) || (await newest()) !== number) throw inUse('another command has just begun')
+  if (!(await write(number, false, 'new')) || (await newest()) !== number)
+    throw inUse('another command has just started')
 
   let sinceRenewal = stopwatch(world)
   let sinceCheck = sinceRenewal
@@ -88,7 +89,7 @@ export async function takeLock(
     const sinceAsked = stopwatch(world)
     const isLate = sinceRenewal() > VALID_MS
     if (isOver || isLate || (await newest()) !== number)
-      throw inUse('another command has taken over, because nothing was heard of this one for minutes')
+      throw inUse('another command has taken over, because this one did not renew its lock for minutes')
     sinceCheck = sinceAsked
   }
   const renewLater = (): void => {
@@ -159,6 +160,6 @@ function recordIn(json: string): LockRecord | undefined {
 
 function inUse(why: string): SkeinError {
   const hint =
-    'One command at a time writes to a target or forgets backups there. Try again when the other one has finished.'
+    'One command at a time writes to a target or prunes backups there. Try again when the other one has finished.'
   return new SkeinError({ ...failure('data-in-use', `the backups are in use: ${why}`), hint })
 }

@@ -45,7 +45,7 @@ export async function getPiece(context: BackupContext, id: string): Promise<Uint
   if (bytes !== undefined && idOf(context, bytes) === id) return bytes
   const why = bytes === undefined ? 'is missing' : 'is damaged'
   const hint = 'skein backup check TARGET finds everything that is damaged, and the next backup sends it again.'
-  throw new SkeinError({ ...failure('backup-damaged', `the backup is not whole: ${pieceName(id)} ${why}`), hint })
+  throw new SkeinError({ ...failure('backup-damaged', `the backup is damaged: ${pieceName(id)} ${why}`), hint })
 }
 
 /** Regroups a byte stream into pieces of `pieceBytes`. The last may be shorter. */

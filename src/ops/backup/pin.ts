@@ -102,5 +102,5 @@ export async function pinBlobs(
 const PIN_EXPIRED = (): SkeinError =>
   new SkeinError({
     ...failure('lease-lost', 'the cluster no longer keeps the objects that were deleted meanwhile'),
-    hint: 'Its disks are nearly full, or it has heard nothing from this command for minutes. Begin again: what was sent is not sent again.',
+    hint: 'Its disks are nearly full, or this command did not renew its pin for minutes. Retry: what was sent is not sent again.',
   })

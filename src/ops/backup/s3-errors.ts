@@ -75,8 +75,12 @@ export function errorFor(
       'Remove old snapshots with skein backup forget, or free space there.',
     )
   if (isRetryable(answer))
-    return withHint('unreachable', `${where} cannot do it now`, 'Begin again later: what was sent is not sent again.')
-  if (code === 'NoSuchBucket') return withHint('not-found', `there is no ${where.slice(4)}`, 'Make the bucket first.')
+    return withHint(
+      'unreachable',
+      `${where} is temporarily unavailable`,
+      'Retry later: what was sent is not sent again.',
+    )
+  if (code === 'NoSuchBucket') return withHint('not-found', `there is no ${where.slice(4)}`, 'Create the bucket first.')
   if (code === 'RequestTimeTooSkewed')
     return withHint('invalid-request', `${where} refuses the time of the request`, 'Set the clock of this machine.')
   if (code === 'InvalidObjectState')
@@ -90,6 +94,6 @@ export function errorFor(
   const isMisdirected = region !== '' && (status < 400 || code === 'AuthorizationHeaderMalformed')
   const hint = isMisdirected
     ? `The bucket is in another region: give --region ${region}.`
-    : 'See whether bucket, region and address are right.'
+    : 'Check the bucket, the region and the address.'
   return withHint('invalid-request', `${where} refuses the request`, hint)
 }

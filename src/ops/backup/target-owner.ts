@@ -24,6 +24,6 @@ export async function requireTarget(context: BackupContext): Promise<void> {
   if ((await context.target.get(OWNER_FILE)) !== undefined || (await listSnapshots(context)).length > 0) return
   throw new SkeinError({
     ...failure('not-found', 'there are no backups of this kind'),
-    hint: 'skein backup TARGET --all-spaces --files makes them.',
+    hint: 'skein backup TARGET --all-spaces --files creates them.',
   })
 }

@@ -39,7 +39,7 @@ export async function withWritesBlocked<T>(
     if (phase === 'open') throw error
     const cause = error instanceof SkeinError ? error : failure('internal', String(error))
     const { code, message, retryable, hint } = cause
-    const after = 'The etcd takes writes again, and the cluster follows it as before.'
+    const after = 'The etcd accepts writes again, and the cluster follows it as before.'
     throw new SkeinError({ code, message, retryable, hint: `${hint} ${after}` })
   } finally {
     await guard.end()

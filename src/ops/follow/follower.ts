@@ -53,7 +53,7 @@ export async function beginToFollow(sides: Sides): Promise<FollowState> {
   const { etcd, skein, pause, onTrouble } = sides
   for (;;) {
     const state = await skein.maintenance.follow({ type: 'look' })
-    if (state.phase === 'open') refuse('the cluster answers clients already, and follows no etcd any more')
+    if (state.phase === 'open') refuse('the cluster already serves clients, and no longer follows an etcd')
     const { header } = await etcd.range({ key: 'x', countOnly: true })
     const { clusterId = 0n, revision = 0 } = header ?? {}
     if (revision < state.revision)
@@ -90,7 +90,7 @@ export async function follow(follower: Follower, isEnough: (at: Progress) => boo
   try {
     for (;;) {
       const { header } = await again(async () => etcd.range({ key: 'x', countOnly: true }))
-      if (header?.clusterId !== state.etcd) refuse('another etcd answers than before')
+      if (header?.clusterId !== state.etcd) refuse('a different etcd answers than before')
       const at = header.revision
       const isBehind = (): boolean => revision < at
       for (let entries = 0, idle = 0; isBehind() && entries < ENTRIES_PER_POLL;) {
@@ -212,8 +212,11 @@ async function throwIfCompacted(sides: Sides, revision: number): Promise<void> {
 function explained(error: unknown): unknown {
   if (!(error instanceof SkeinError) || error.code !== 'compacted') return error
   const hint =
-    'Make a new cluster from a new snapshot. Let the etcd keep its history for longer meanwhile: --auto-compaction-retention.'
-  return new SkeinError({ ...failure('compacted', 'the etcd has cleared changes that the cluster still needs'), hint })
+    'Create a new cluster from a new snapshot. Let the etcd keep its history for longer meanwhile: --auto-compaction-retention.'
+  return new SkeinError({
+    ...failure('compacted', 'the etcd has compacted changes that the cluster still needs'),
+    hint,
+  })
 }
 
 function refuse(message: string): never {

@@ -76,7 +76,7 @@ export async function blockWrites(sides: Sides, known: FollowState, memberId: bi
   const standing = await retry(sides, async () => etcd.maintenance.alarms())
   if (standing.length > 0) {
     const hint = 'See what is wrong there: etcdctl alarm list. If nothing is: etcdctl alarm disarm'
-    throw new SkeinError({ ...failure('invalid-request', 'the etcd has an alarm already'), hint })
+    throw new SkeinError({ ...failure('invalid-request', 'the etcd already has an alarm'), hint })
   }
   const next = await transition(sides, known, { alarm: memberId })
   await retry(sides, async () => etcd.maintenance.raise({ memberId, alarm: ALARM_TYPE.corrupt }))

@@ -22,7 +22,7 @@ test('status shows the progress of an etcd migration', () => {
     aboutFollowing(standing(following), line).join('\n').replaceAll('\u00a0', ' ')
   assert.equal(
     say({ lastsMs: 5 * MINUTE_MS }),
-    'This cluster follows the etcd a1, and has refused clients for 5 min: at revision 88, 2 behind. Its follower was heard 900 ms ago.',
+    'This cluster follows the etcd a1, and has refused clients for 5 min: at revision 88, 2 behind. Its follower last reported 900 ms ago.',
   )
   assert.match(say({ phase: 'equal', seen: 88 }), /is equal to the etcd a1, .* nothing behind/)
   assert.match(say({ silentMs: 2 * MINUTE_MS }), /\nThe follower .* for 2 min. Start it again: skein follow ADDRESS$/)
@@ -30,7 +30,7 @@ test('status shows the progress of an etcd migration', () => {
     say({ etcd: 0n }),
     /^This cluster is to follow an etcd.*\nNo follower of the etcd has started yet. Start it: /,
   )
-  assert.match(say({ phase: 'cancelled' }), /was given up. It refuses clients.$/)
+  assert.match(say({ phase: 'cancelled' }), /was cancelled. It rejects clients.$/)
 })
 
 test('an etcd left with blocked writes is an error, but a cutover in progress is not', () => {

@@ -33,11 +33,11 @@ export function aboutFollowing(standing: ClusterState, line: Commands['line']): 
   const [finding] = examineFollowing(standing, line)
   const trouble = finding === undefined ? [] : [`${finding.what} ${finding.fix}`]
   if (state.phase === 'cancelled')
-    return ['This cluster was to take the place of an etcd, and was given up. It refuses clients.', ...trouble]
+    return ['This cluster’s migration from etcd was cancelled. It rejects clients.', ...trouble]
   if (state.etcd === 0n) return ['This cluster is to follow an etcd. Until then it refuses clients.', ...trouble]
   const etcd = state.etcd.toString(16)
   const is = state.phase === 'equal' ? `is equal to the etcd ${etcd}` : `follows the etcd ${etcd}`
-  const heard = isSilent(state) ? '' : ` Its follower was heard ${formatDuration(state.silentMs)} ago.`
+  const heard = isSilent(state) ? '' : ` Its follower last reported ${formatDuration(state.silentMs)} ago.`
   return [
     `This cluster ${is}, and has refused clients for ${formatDuration(state.lastsMs)}: ${distance(state)}.${heard}`,
     ...trouble,
@@ -71,14 +71,14 @@ export function examineFollowing(standing: ClusterState, line: Commands['line'])
   if (state === undefined) return []
   const evidence = [
     `${state.phase}, ${distance(state)}`,
-    `nothing was heard of the follower for ${formatDuration(state.silentMs)}`,
+    `the follower has not reported for ${formatDuration(state.silentMs)}`,
   ]
   if (state.alarm !== 0n && (isSilent(state) || state.phase === 'cancelled'))
     return [
       {
         code: 'etcd-stopped',
         severity: 'error',
-        what: 'The etcd that this cluster follows may take no writes, because skein follow finish was interrupted.',
+        what: 'The etcd that this cluster follows may reject writes, because skein follow finish was interrupted.',
         evidence,
         fix: `Make the etcd writable again: ${line('follow cancel ADDRESS')}, or ${DISARM}`,
       },
@@ -90,7 +90,7 @@ export function examineFollowing(standing: ClusterState, line: Commands['line'])
       code: 'follower-missing',
       severity: 'warning',
       what: begun
-        ? `The follower of the etcd has not been heard for ${formatDuration(state.silentMs)}.`
+        ? `The follower of the etcd has not reported for ${formatDuration(state.silentMs)}.`
         : 'No follower of the etcd has started yet.',
       evidence,
       fix: `Start it${begun ? ' again' : ''}: ${line('follow ADDRESS')}`,

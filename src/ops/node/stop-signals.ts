@@ -31,7 +31,7 @@ export function listenForStop(): StopSignals {
     process.env['npm_lifecycle_event'] === undefined
       ? undefined
       : setInterval(() => {
-          if (process.ppid !== parent) ask('the parent ended')
+          if (process.ppid !== parent) ask('the parent exited')
         }, PARENT_CHECK_MS)
   watch?.unref()
   return {

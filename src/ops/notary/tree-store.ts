@@ -204,7 +204,7 @@ export async function openJournal(disk: Disk, directory: string, begun: TreeMeta
 
 function damaged(what: string): never {
   const hint =
-    'Proofs that readers have stay valid. Bring the directory back from a copy of its newest state, or begin a new tree in another directory.'
+    'Existing proofs stay valid. Restore the directory from a backup of its newest state, or start a new tree in another directory.'
   throw new SkeinError({ ...failure('data-mismatch', what), hint })
 }
 

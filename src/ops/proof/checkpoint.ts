@@ -20,7 +20,7 @@ export function checkpointText({ origin, size, root }: Checkpoint): string {
 /** Parses and verifies a signed checkpoint. Throws `proof-invalid` unless one of `keys` has signed it. */
 export async function readCheckpoint(note: string, keys: readonly NoteKey[]): Promise<Checkpoint> {
   const { text, key } = await readNote(note, keys)
-  const head = headOf(text) ?? invalid('the signed text is no checkpoint')
+  const head = headOf(text) ?? invalid('the signed text is not a checkpoint')
   return head.origin === key.name ? head : invalid(`the key of ${key.name} has signed a tree of another name`)
 }
 

@@ -22,7 +22,7 @@ const DELETE = 2
 
 export function hashOfChange({ key, value, revision }: Change): Uint8Array {
   if (!Number.isSafeInteger(revision) || revision < 1)
-    throw new SkeinError(failure('invalid-request', `a revision is a whole number from 1 on, not ${String(revision)}`))
+    throw new SkeinError(failure('invalid-request', `a revision is a whole number from 1, not ${String(revision)}`))
   const head = new DataView(new ArrayBuffer(10))
   head.setUint8(0, FORMAT)
   head.setUint8(1, value === undefined ? DELETE : PUT)

@@ -31,7 +31,7 @@ export function readKey(text: string): NoteKey {
   const [, name = '', id = '', encoded = ''] = /^([^\s+]+)\+([0-9a-f]{8})\+([A-Za-z0-9+/=]+)$/.exec(text.trim()) ?? []
   const bytes = decodeCanonicalBase64(encoded)
   if (name === '' || bytes === undefined) return invalid('a notary’s key is written as NAME+ID+KEY')
-  if (bytes.length !== KEY_BYTES + 1 || bytes[0] !== ED25519) return invalid('the key is not one for Ed25519')
+  if (bytes.length !== KEY_BYTES + 1 || bytes[0] !== ED25519) return invalid('the key is not an Ed25519 key')
   const key = noteKey(name, bytes.subarray(1))
   return toHex(key.id) === id ? key : invalid(`the key of ${name} is damaged: its id does not belong to it`)
 }

@@ -16,7 +16,7 @@ export const TLS_CAUSES = {
 } as const
 
 const SHOW =
-  'Show a certificate that the servers accept: --tls-cert FILE --tls-key FILE, or the options `cert` and `key` of `tls`.'
+  'Present a certificate that the servers accept: --tls-cert FILE --tls-key FILE, or the options `cert` and `key` of `tls`.'
 const CLOCK = 'If it is valid, correct the clock of'
 
 /** Patterns of TLS error messages, with their hints. The first match wins. */
@@ -32,7 +32,7 @@ const HINTS: readonly (readonly [words: string | RegExp, hint: string])[] = [
   ],
   [
     TLS_CAUSES.notTrusted,
-    'Give the authority that signed the servers’ certificates: --tls-ca ca.pem or SKEIN_TLS_CA, or the option `ca` of `tls`.',
+    'Give the CA that signed the servers’ certificates: --tls-ca ca.pem or SKEIN_TLS_CA, or the option `ca` of `tls`.',
   ],
   [TLS_CAUSES.refusesOurs, SHOW],
   [TLS_CAUSES.noVersion, 'Compare --tls-min-version and --cipher-suites of the server with what this side knows.'],
@@ -42,7 +42,7 @@ const HINTS: readonly (readonly [words: string | RegExp, hint: string])[] = [
   ],
   [
     TLS_CAUSES.speaksTls,
-    'Give the authority that signed its certificate: --tls-ca ca.pem or SKEIN_TLS_CA, or the option `ca` of `tls`.',
+    'Give the CA that signed its certificate: --tls-ca ca.pem or SKEIN_TLS_CA, or the option `ca` of `tls`.',
   ],
   [/server there shows .* was revoked/, 'Issue a new certificate for that server, and replace its files.'],
   ['shows no certificate', SHOW],
@@ -54,12 +54,12 @@ const HINTS: readonly (readonly [words: string | RegExp, hint: string])[] = [
   [/shows certificate .* for servers only/, 'Issue one whose extendedKeyUsage has clientAuth too, or one without it.'],
   [
     /shows certificate .* (?:unknown authority|signed by itself)/,
-    'Show a certificate that was issued by an authority in the --tls-ca of the server.',
+    'Present a certificate that was issued by a CA in the --tls-ca of the server.',
   ],
-  [/shows certificate .* was revoked/, 'Issue a new certificate, and show that one.'],
+  [/shows certificate .* was revoked/, 'Issue a new certificate, and present that one.'],
   [
     /shows certificate .* none of the allowed names/,
-    'Show a certificate with one of the names that the server allows, or start the server with this name among them.',
+    'Present a certificate with one of the names that the server allows, or start the server with this name among them.',
   ],
 ]
 

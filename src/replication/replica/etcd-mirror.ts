@@ -44,7 +44,8 @@ export const isBeforeCutover = (record: FollowRecord | undefined): boolean =>
 /** The error returned to clients before cutover from etcd; undefined once the cluster serves clients. */
 export function checkClientsAllowed(record: FollowRecord | undefined): Failure | undefined {
   if (record === undefined || record.phase === 'open') return undefined
-  const why = record.phase === 'cancelled' ? 'was to take the place of an etcd, and was given up' : 'follows an etcd'
+  const why =
+    record.phase === 'cancelled' ? 'was to replace an etcd, but the migration was cancelled' : 'follows an etcd'
   return failure('following', `this cluster ${why}, and answers no clients yet`)
 }
 
@@ -138,6 +139,6 @@ function answerOf({ store, follow }: Following, nowMs: number, withLeases: boole
 }
 
 function notAMirror(): Failure {
-  const hint = 'Make one from a snapshot of the etcd: skein restore FILE --up-data DIR --follow'
-  return { ...failure('invalid-request', 'this cluster was not made to follow an etcd'), hint }
+  const hint = 'Create one from a snapshot of the etcd: skein restore FILE --up-data DIR --follow'
+  return { ...failure('invalid-request', 'this cluster was not created to follow an etcd'), hint }
 }

@@ -156,7 +156,7 @@ test('a corrupt record length is detected at once, whatever the size', () => {
 test('oversized lengths are rejected before any allocation', () => {
   const record = readerOf()
   read(record, [Uint8Array.of(0, 1, 0, 1), new Uint8Array(16)])
-  assert.match(record.failure?.message ?? '', /length was changed/)
+  assert.match(record.failure?.message ?? '', /length was modified/)
 
   const whole = writerOf().frames([[new Uint8Array(100)]])
   const frame = readerOf(99)

@@ -143,7 +143,7 @@ export function createFrameReader(tag: Tagger, maxFrameBytes: number): FrameRead
     const word = readU32(head, 0)
     const sizeBytes = recordLength(word)
     if (sizeBytes > MAX_RECORD_BYTES || word !== lengthWord(sizeBytes)) {
-      fail("a record's length was changed on its way")
+      fail("a record's length was modified in transit")
       return false
     }
     let whole: Uint8Array

@@ -211,7 +211,7 @@ export function createDiallerHandshake(
       // While this side is still checking the peer's instance id, the peer may only abort the handshake.
       const decoded = inbox.take(bytes, false)
       if (decoded.type === 'need-more') return WAIT
-      if (decoded.type !== 'message') return malformed('what answers is no member')
+      if (decoded.type !== 'message') return malformed('the peer is not a member')
       const { message, raw } = decoded
       if (message.type === 'refusal') return { type: 'refused', refusal: message }
       if (stage === 'challenge' && message.type === 'challenge') {

@@ -147,7 +147,7 @@ export function closeIfTooOld(link: Link): void {
   const { open, context, remote, lane } = link
   if (open === undefined || open.protocol >= context.party.lowest) return
   retire(link, open, 'reset')
-  const reason = failure('version-mismatch', 'the peer does not know what this cluster uses now')
+  const reason = failure('version-mismatch', 'the peer does not support the cluster’s feature level')
   context.world.endOfTurn(() => context.handlers.onDown(remote.id, lane, reason, link.heardMs))
   dialAfter(link, context.options.redialMaxMs)
 }

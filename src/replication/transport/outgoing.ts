@@ -80,7 +80,7 @@ export function dialOut(
   }
   const limit = (): Timer =>
     world.clock.setTimer(timeoutMs, () =>
-      fail(failure('unreachable', `${address} has not gone on with a handshake in ${timeoutMs} ms`), false),
+      fail(failure('unreachable', `${address} has not continued the handshake within ${timeoutMs} ms`), false),
     )
   let timer = limit()
   /** Restart the handshake timeout for each message: a distant peer may need nearly all of it for each reply. */

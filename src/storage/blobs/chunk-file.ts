@@ -17,7 +17,7 @@ export interface ChunkFile {
 }
 
 const NO_SPACE: Result<never> = err(
-  failure('disk-full', 'files leave the rest of the disk to the log and the database'),
+  failure('disk-full', 'the rest of the disk is reserved for the log and the database'),
 )
 
 export function openChunkFile(context: ChunkContext, name: ChunkName, done: Done<ChunkFile>): void {

@@ -77,7 +77,7 @@ test('defragmentation shrinks the file during concurrent reads, batches and a pi
   for (let round = 1; round <= 3; round++) {
     const defragmenting = told<void>((done) => engine.defragment(done))
     const second = told<void>((done) => engine.defragment(done))
-    await assert.rejects(second, /being compacted already/)
+    await assert.rejects(second, /already being compacted/)
     put(engine, 2 + round, 10_000 * round, 10_000 * round + 50, utf8(`round ${round}`))
     const checkpointed = told<void>((done) => engine.checkpoint(done))
     // Reads continue during defragmentation.

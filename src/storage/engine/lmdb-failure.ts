@@ -10,7 +10,7 @@ const PROBE_PART: Uint8Array = new Uint8Array(256 * 1024)
 const PROBE_PARTS = 32
 const FULL = /MDB_MAP_FULL|ENOSPC|EDQUOT|No space left|quota exceeded/i
 /** Stands in for a missing LMDB error. Treated like a short write, so a free-space probe decides. */
-const UNKNOWN_IO_ERROR = new Error('Input/output error, of which the library said no more')
+const UNKNOWN_IO_ERROR = new Error('Input/output error, without details from the library')
 
 /**
  * Finds the cause of a rejected commit. For some errors lmdb never settles `commitError`, so stop waiting once it has

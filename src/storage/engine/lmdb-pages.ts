@@ -74,7 +74,7 @@ export function metaAt(view: DataView, at: number): Meta | string | { readonly n
   if (view.getUint16(at + 18, true) !== META || view.getUint32(from, true) !== MAGIC) return 'a meta page of LMDB'
   const version = view.getUint32(from + 4, true)
   if (version !== FORMAT) return version > FORMAT ? { newer: version } : `a meta page of LMDB's format ${FORMAT}`
-  if (view.getUint32(from + 24, true) !== PAGE_BYTES) return `a meta page that tells of pages of ${PAGE_BYTES} bytes`
+  if (view.getUint32(from + 24, true) !== PAGE_BYTES) return `a meta page with a page size of ${PAGE_BYTES} bytes`
   const [free, main] = [treeAt(view, from + 24), treeAt(view, from + 24 + TREE_BYTES)] as [Tree, Tree]
   return {
     free,

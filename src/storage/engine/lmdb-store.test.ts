@@ -111,7 +111,7 @@ test('defragmentation includes all in-flight commits and loses no later ones', a
     const copied = told<void>((done) => store.compact(done))
     await assert.rejects(
       told<void>((done) => store.compact(done)),
-      /being compacted already/,
+      /already being compacted/,
     )
     begin(8)
     await Promise.all([...commits, copied])

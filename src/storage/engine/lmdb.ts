@@ -173,7 +173,7 @@ function storeOver(world: World, directory: string, databases: Databases): Store
     inUseBytes: () => (commits.live.sizes.inUseBytes ??= pagesInUse(commits.live) * PAGE_BYTES),
     compact(done) {
       if (isCompacting || commits.gate !== undefined)
-        return world.endOfTurn(() => done(err(failure('too-many-requests', 'the engine is being compacted already'))))
+        return world.endOfTurn(() => done(err(failure('too-many-requests', 'the engine is already being compacted'))))
       isCompacting = true
       const end = (result: Result<void>): void => {
         isCompacting = false

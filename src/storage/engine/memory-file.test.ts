@@ -42,7 +42,7 @@ test('the file has the documented format, and is rejected if any byte is changed
     for (const damaged of [bytes.subarray(0, at), bytes.map((byte, i) => (i === at ? byte ^ 1 : byte))])
       assert.match(verdictOn(damaged), /^engine-damaged: file: /)
   assert.match(verdictOn(summed(Buffer.from(bytes).fill(2, 4, 5))), /^data-newer/)
-  assert.match(verdictOn(summed(Buffer.from(bytes).fill(0, 0, 1))), /it is no checkpoint$/)
+  assert.match(verdictOn(summed(Buffer.from(bytes).fill(0, 0, 1))), /it is not a checkpoint$/)
   assert.match(verdictOn(summed(Buffer.concat([bytes, utf8('more')]))), /its length is wrong$/)
 })
 

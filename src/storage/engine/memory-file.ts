@@ -78,7 +78,7 @@ export function parse(world: World, bytes: Uint8Array, path: string): Result<Con
   const damaged = (why: string): Result<Content> => err(failure('engine-damaged', `${path}: ${why}`, { file: path }))
   if (bytes.length < 24) return damaged(`the file has only ${bytes.length} bytes`)
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-  if (view.getUint32(0, true) !== MAGIC) return damaged('it is no checkpoint')
+  if (view.getUint32(0, true) !== MAGIC) return damaged('it is not a checkpoint')
   const end = bytes.length - 4
   if (world.checksum(bytes.subarray(0, end)) !== view.getUint32(end, true)) return damaged('its checksum is wrong')
   const format = view.getUint32(4, true)

@@ -5,7 +5,7 @@ import { failure } from '../../platform/base/index.ts'
 export function damaged(file: string, offset: number, why: string): Failure {
   return failure(
     'log-damaged',
-    `${file} at offset ${offset}: ${why}; what this server acknowledged may be lost, so it stays out`,
+    `${file} at offset ${offset}: ${why}; what this server acknowledged may be lost, so it does not rejoin`,
     { file, offset },
   )
 }

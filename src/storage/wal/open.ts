@@ -75,7 +75,7 @@ function settleTail(world: World, file: DiskFile, found: RecoveredLog, done: Don
       const at = rewrite.offset === 0 ? SECTOR_BYTES : 0
       if (payloadAt(world, read.value, at, last.salt) === undefined)
         return done(
-          err(damaged(file.path, rewrite.offset + at, 'the last batch was sound a moment ago, and is not now')),
+          err(damaged(file.path, rewrite.offset + at, 'the last batch was valid a moment ago, and is now corrupt')),
         )
       return file.write(rewrite.offset, [read.value], (written) => {
         if (!written.ok) return done(written)

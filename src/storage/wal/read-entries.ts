@@ -39,7 +39,7 @@ export function readExtent(
         const payload = payloadAt(world, read.value, at, segment.salt)
         const records = payload === undefined ? undefined : decodeRecords(payload, group)
         if (payload === undefined || records === undefined)
-          return done(err(damaged(file.path, offset + at, 'a batch that was sound is so no longer')))
+          return done(err(damaged(file.path, offset + at, 'a batch that was valid is now corrupt')))
         for (const record of records) {
           if (record.type === 'base') entries.clear()
           if (record.type !== (isMoved ? 'moved' : 'entries')) continue

@@ -127,7 +127,7 @@ class Recovery {
 
   private header(number: number, header: SegmentHeader | undefined, isLast: boolean): boolean {
     if (header === undefined) {
-      if (!isLast) this.refuse(number, 0, 'the segment has no sound header')
+      if (!isLast) this.refuse(number, 0, 'the segment has no valid header')
       return isLast
     }
     if (header.format > FORMAT) {
@@ -149,7 +149,9 @@ class Recovery {
     const position = { segment, offset, sizeBytes: batchBytes(payload.length) }
     const records = decodeRecords(payload)
     const wrong =
-      records === undefined ? 'a sound batch holds what this version cannot read' : this.apply(records, position)
+      records === undefined
+        ? 'a valid batch holds records that this version cannot read'
+        : this.apply(records, position)
     if (wrong !== undefined) {
       this.refuse(segment.number, offset, wrong)
       return false
@@ -179,7 +181,7 @@ class Recovery {
       if (end.numberThere !== undefined && end.numberThere <= chained)
         return this.refuse(end.number, end.offset, `it begins with batch ${end.numberThere}, after batch ${chained}`)
       if (!mayBeUnfinished)
-        return this.refuse(end.number, hasHeader ? end.offset : 0, 'the segment has no sound beginning')
+        return this.refuse(end.number, hasHeader ? end.offset : 0, 'the segment has no valid beginning')
       return this.finish(end.number)
     }
     if (end.witnessed > chained) return this.refuse(end.number, end.offset, lost(end.witnessed))

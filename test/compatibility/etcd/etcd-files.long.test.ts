@@ -119,7 +119,7 @@ describe('files of etcd 3.4', { skip }, () => {
     const status = await skein(['backup', 'status', snapshot])
     assert.match(
       status.stdout,
-      /is whole: a snapshot of etcd 3\.4 or older\n.*\n {2}11 keys in \d+ versions, 2 leases, 2 users/,
+      /is intact: a snapshot of etcd 3\.4 or older\n.*\n {2}11 keys in \d+ versions, 2 leases, 2 users/,
     )
     const back = join(directory.path, 'back.db')
     await restored('from-snapshot', snapshot, async (endpoint) => {

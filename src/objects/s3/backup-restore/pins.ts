@@ -22,7 +22,7 @@ export function changePin(
   done: Done<PinResponse>,
 ): void {
   const key = pinKey(id)
-  if (!isRandomId(id)) return done(err(failure('invalid-request', 'the id of a hold has 32 hex digits')))
+  if (!isRandomId(id)) return done(err(failure('invalid-request', 'the id of a pin has 32 hex digits')))
   if (act === 'begin') {
     // Idempotent: a retry finds the pin created by the first attempt.
     const request = { compare: [unchanged(key, 0)], success: [putOp(key, EMPTY)], failure: [rangeOp(range(key))] }
@@ -36,7 +36,8 @@ export function changePin(
     })
   }
   const isEnd = act === 'end'
-  if (!isEnd && act !== 'renew') return done(err(failure('invalid-request', 'a hold can begin, be renewed, or end')))
+  if (!isEnd && act !== 'renew')
+    return done(err(failure('invalid-request', 'a pin can be created, renewed or released')))
   const success = [isEnd ? deleteOp(key) : putOp(key, EMPTY)]
   return store.commit({ compare: [exists(key)], success, failure: [] }, { untilMs, frees: true }, (changed) => {
     if (!changed.ok) return done(err(failureOf(changed.error)))

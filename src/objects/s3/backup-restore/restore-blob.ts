@@ -87,4 +87,4 @@ export const restoreBlobHandler =
     }
   }
 
-const UNNAMED = failure('invalid-request', 'the first message must name a hold and a file')
+const UNNAMED = failure('invalid-request', 'the first message must name a pin and a blob')

@@ -49,7 +49,7 @@ export function restoreObject(
   const list = file.blobs.length === 0 ? undefined : decodeBlobList(file.blobs)
   if (!head.ok) return done(head)
   if (list?.ok === false) return done(list)
-  if (!isRandomId(hold) || !isRandomId(file.file)) return done(err(failure('invalid-request', 'no hold was named')))
+  if (!isRandomId(hold) || !isRandomId(file.file)) return done(err(failure('invalid-request', 'no pin was named')))
   const content = list === undefined ? { bytes: file.content } : list.value
   /**
    * In an unversioned bucket content is stored under keys without a version id, so drop the version fields from the

@@ -16,8 +16,11 @@ import { rulesKey } from './keys.ts'
 const RANDOM_BYTES = 12
 /** Without this response header, Terraform waits for minutes and then fails. */
 const SIZES = [['x-amz-transition-default-minimum-object-size', 'all_storage_classes_128K']] as const
-const NO_RULES = s3Error('NoSuchLifecycleConfiguration', 'The bucket has no rules that end objects.')
-const ONLY_ROOT: Result<never, S3Error> = s3Error('AccessDenied', 'Only root may say when objects of a bucket end.')
+const NO_RULES = s3Error('NoSuchLifecycleConfiguration', 'The bucket has no lifecycle configuration.')
+const ONLY_ROOT: Result<never, S3Error> = s3Error(
+  'AccessDenied',
+  'Only root may change the lifecycle rules of a bucket.',
+)
 
 export const getLifecycle: Operation = ({ store }, req, reply) =>
   store.read([...guardRanges(req), range(rulesKey(req.bucket))], req.untilMs, (answers) => {

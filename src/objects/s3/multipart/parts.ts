@@ -95,7 +95,7 @@ function addPart(
   })
 }
 
-const TOO_LATE = s3Error('SlowDown', 'The part was given up before it was complete: send it again.')
+const TOO_LATE = s3Error('SlowDown', 'The part was abandoned before it was complete: send it again.')
 
 export const copyPart: Operation = (context, req, reply) => {
   const number = partNumberOf(req)

@@ -24,7 +24,7 @@ import { addVersionOps } from './version-ops.ts'
 /** Sentinel: versioning was never enabled, so use the unversioned write path. */
 export const UNVERSIONED: Result<never, S3Error> = s3Error(
   'SlowDown',
-  'The bucket keeps no versions any more: try again.',
+  'The bucket no longer keeps versions: try again.',
 )
 
 const RANDOM_BYTES = 8

@@ -113,4 +113,4 @@ export function versioningHandlers(context: OperationContext, users: S3Users): R
 const MISSING: Failure = failure('invalid-request', 'there is no such bucket')
 const MAX_DAYS = 36_500
 const NO_DAYS: Failure = failure('invalid-request', `versions are kept for 1 to ${MAX_DAYS} days`)
-const NO_PERMISSION: Failure = failure('permission-denied', 'only who may write to a bucket can put files back')
+const NO_PERMISSION: Failure = failure('permission-denied', 'undeleting objects needs write permission on the bucket')

@@ -35,7 +35,7 @@ export const getVersioning: Operation = ({ store }, req, reply) =>
     return reply(ok(xmlResponse('VersioningConfiguration', [['Status', status]])))
   })
 
-const ONLY_ROOT = s3Error('AccessDenied', 'Only root may say whether a bucket keeps versions.')
+const ONLY_ROOT = s3Error('AccessDenied', 'Only root may change the versioning of a bucket.')
 
 /** The S3 API reference uses both `MfaDelete` and `MFADelete`. */
 const SHAPE: XmlSchema = { children: { VersioningConfiguration: ['Status', 'MfaDelete', 'MFADelete'] }, repeated: [] }
@@ -52,7 +52,7 @@ export const putVersioning: BodyOperation = (context, req, { bytes }, reply) => 
   const violation = schemaViolation(xml.value, SHAPE)
   if (violation !== undefined) return reply(err(violation))
   if (find('MfaDelete') === 'Enabled' || find('MFADelete') === 'Enabled')
-    return reply(s3Error('NotImplemented', 'Deletions cannot ask for a second factor, so MfaDelete must be left out.'))
+    return reply(s3Error('NotImplemented', 'MFA delete is not supported, so MfaDelete must be left out.'))
   return context.store.read(guardRanges(req), req.untilMs, (answers) => {
     const rest = answers.ok ? checkGuards(req, answers.value) : answers
     if (!rest.ok) return reply(rest)
@@ -110,5 +110,5 @@ export function setVersioning(
 /** Converts a failed feature level check for versioning into an S3 error. */
 export function featureLevelError({ code, message }: Failure): Result<never, S3Error> {
   if (code === 'unimplemented') return s3Error('NotImplemented', message)
-  return s3Error('ServiceUnavailable', `The cluster cannot say now whether all servers know versions: ${message}`)
+  return s3Error('ServiceUnavailable', `The cluster cannot confirm now that all servers support versioning: ${message}`)
 }

@@ -28,7 +28,7 @@ import { UNVERSIONED } from './add-version.ts'
 
 const ONLY_ROOT: Result<never, S3Error> = s3Error(
   'AccessDenied',
-  'Only root may delete single versions of a bucket that keeps them. Without a version, the object can be put back.',
+  'Only root may delete single versions of a bucket that keeps them. Without a version, the object can be restored.',
 )
 
 /**

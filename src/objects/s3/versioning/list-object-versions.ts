@@ -51,7 +51,7 @@ function parseListing(req: S3Request): Result<VersionListingRequest, S3Error> {
     return s3Error('InvalidArgument', 'A version-id-marker needs the key-marker that came with it.')
   // Older releases returned `null` as the version id marker, because an object had only one version.
   const id = version === '' || version === NULL_VERSION ? MAX_VERSION_ID : version
-  if (!isVersionId(id)) return s3Error('InvalidArgument', 'The version-id-marker is not one of this server.')
+  if (!isVersionId(id)) return s3Error('InvalidArgument', 'The version-id-marker was not issued by this server.')
   const afterVersion = after === '' ? '' : versionSortKey(after, id)
   return ok({ prefix: find('prefix'), delimiter: find('delimiter'), after, afterVersion, most: most.value })
 }

@@ -65,8 +65,7 @@ function unreadable(path: string, error: unknown): undefined {
   const { code = '', message } = error as NodeJS.ErrnoException
   if (['EIO', 'EBADMSG', 'EUCLEAN', 'EISDIR'].includes(code))
     refuse('backup-damaged', `${path} cannot be read: ${message}`)
-  if (code === 'EACCES')
-    refuse('permission-denied', `${path} cannot be read: ${message}`, 'See its owner and its mode.')
+  if (code === 'EACCES') refuse('permission-denied', `${path} cannot be read: ${message}`, 'Check its owner and mode.')
   return unlessMissing(error)
 }
 

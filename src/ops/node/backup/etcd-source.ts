@@ -56,7 +56,7 @@ export async function withBackup<T>(
   } finally {
     closeSync(file)
   }
-  if (isDirectory) refuse('backup-damaged', `${database} is no file of bbolt`)
+  if (isDirectory) refuse('backup-damaged', `${database} is not a bbolt file`)
   return use(path)
 }
 
@@ -135,7 +135,10 @@ function rejectUnappliedWal(dataDirectory: string, db: ReturnType<typeof openBol
   const missing = firstMissing(log, applied, (id) => leases.has(id))
   if (missing === undefined) return
   const hint = 'Start that etcd once more, save a snapshot of it, and name its file here: etcdctl snapshot save FILE'
-  damaged(`its log may have changes that its database lacks, from entry ${missing} on: etcd did not end in order`, hint)
+  damaged(
+    `its log may have changes that its database lacks, from entry ${missing} on: etcd did not shut down cleanly`,
+    hint,
+  )
 }
 
 function damaged(message: string, hint?: string): never {

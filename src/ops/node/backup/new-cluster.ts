@@ -31,7 +31,7 @@ export async function restoreLocalCluster(
   const local = await openClusterDirectory(world, directory, wanted)
   try {
     if (local.found)
-      refuse('already-exists', `${directory} holds a cluster already`, 'Choose a new directory with --up-data.')
+      refuse('already-exists', `${directory} already holds a cluster`, 'Choose a new directory with --up-data.')
     const cluster = addressesOf(local).map((_, i) => ({ name: serverName(i), address: serverAddress(local, i) }))
     let summary: BackupSummary | undefined
     try {

@@ -44,7 +44,7 @@ const deleteHint = (name: string, connection: string): string =>
 export function rejectOtherBackup(name: string, connection: string): never {
   return refuse(
     'already-exists',
-    `the space ${name} has half of another backup`,
+    `the space ${name} is partly restored from another backup`,
     `Repeat the restore from the backup with which it began, for example with --at SNAPSHOT, or ${deleteHint(name, connection)}`,
   )
 }
@@ -66,7 +66,7 @@ export function restoreMarker(
         // restored and in use.
         const isRefused = error instanceof SkeinError && error.code === 'authentication-failed'
         if (!isRefused || name === 'default' || (await requiresAuth(client))) throw error
-        throw inUse(`the space ${name} has logins already`, hint)
+        throw inUse(`the space ${name} already has authentication enabled`, hint)
       })
       if (found !== undefined && found !== backup) rejectOtherBackup(name, connection)
       const content = found === undefined ? await space.content() : undefined

@@ -233,8 +233,8 @@ async function rejectIfAuthMissing(
   if (hasAuthEnabled(file.users) && !(await requiresAuth(space)))
     refuse(
       'already-exists',
-      `the space ${name} is in use without logins, although it has them in the backup`,
-      `Everybody can use it now. Turn them on: ${commandLine(`auth enable --space ${name}${connection}`)}`,
+      `the space ${name} is in use without authentication, although the backup has it enabled`,
+      `Any client can use it now. Enable authentication: ${commandLine(`auth enable --space ${name}${connection}`)}`,
     )
 }
 

@@ -25,11 +25,11 @@ export function s3Sender(url: URL, ca: string | undefined): S3Bucket['send'] {
           const headers = new Map(Object.entries(response.headers).map(([name, value]) => [name, String(value)]))
           if (response.complete)
             resolve({ status: response.statusCode ?? 0, body: Buffer.concat(parts), fields: headers })
-          else fail(new Error('the answer is not whole'))
+          else fail(new Error('the response is incomplete'))
         })
       })
       request.on('error', fail)
-      request.on('timeout', () => request.destroy(new Error('nothing was heard for a minute')))
+      request.on('timeout', () => request.destroy(new Error('no data arrived for a minute')))
       request.end(body)
     })
 }

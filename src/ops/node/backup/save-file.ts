@@ -57,7 +57,7 @@ export async function saveFile(source: SpaceSource, file: string, options: SaveF
       return verifyFile(unfinished, options)
     })
     if (options.isForEtcd && saved.type !== 'etcd')
-      refuse('unimplemented', `${file} was not written, because no etcd could take it`, WHY_NOT_ETCD)
+      refuse('unimplemented', `${file} was not written, because etcd could not load it`, WHY_NOT_ETCD)
     // The backup lacks committed writes: the server that sent it was partitioned from the quorum.
     if (saved.summary.revision < least)
       refuse(

@@ -15,7 +15,7 @@ import { leaseTimes } from '../../follow/index.ts'
 export type Side = { readonly client: Client; readonly endpoint: string }
 
 const DIGEST_BYTES = 32
-const SNAPSHOT_HINT = 'Begin again with a new snapshot of the etcd. Until then nothing has changed for its clients.'
+const SNAPSHOT_HINT = 'Start again with a new snapshot of the etcd. Until then nothing has changed for its clients.'
 
 /**
  * Checks that etcd and Skein have the same HashKV at `revision`, and returns it. Undefined if either has compacted that

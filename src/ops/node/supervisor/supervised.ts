@@ -85,7 +85,7 @@ function ended(slot: Supervised, end: ChildEnd, events: SupervisedEvents): void 
   slot.state = 'down'
   slot.child = undefined
   const { error, signal, code } = end
-  const how = error?.message ?? (signal === null ? `it ended with exit code ${code}` : `it was ended by ${signal}`)
+  const how = error?.message ?? (signal === null ? `it exited with code ${code}` : `it was terminated by ${signal}`)
   for (const notify of slot.serving.splice(0))
     notify(error ?? new SkeinError(failure('internal', `${slot.name} did not come up: ${how}`)))
   for (const notify of slot.gone.splice(0)) notify()

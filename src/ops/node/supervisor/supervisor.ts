@@ -131,7 +131,7 @@ export function createSupervisor(options: SupervisorOptions): Supervisor {
 
   const needsProcess = ({ name, child }: Supervised): Child =>
     child ??
-    refuse('invalid-request', `${name} does not run`, `Start it with: ${commandLine(`restart ${name}`, directory)}`)
+    refuse('invalid-request', `${name} is not running`, `Start it with: ${commandLine(`restart ${name}`, directory)}`)
 
   return {
     get servers() {
@@ -152,7 +152,7 @@ export function createSupervisor(options: SupervisorOptions): Supervisor {
     pause: async (name) =>
       inTurn(name, async (slot) => {
         const child = needsProcess(slot)
-        if (slot.state === 'paused') alreadySo(slot, 'is paused already', 'Resume it with', 'resume')
+        if (slot.state === 'paused') alreadySo(slot, 'is already paused', 'Resume it with', 'resume')
         child.pause()
         slot.state = 'paused'
       }),

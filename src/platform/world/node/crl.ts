@@ -56,7 +56,7 @@ function read(bytes: Buffer): Element {
   const isLong = first >= 0x80
   const start = isLong ? 2 + (first & 0x7f) : 2
   const end = start + (isLong ? bytes.readUIntBE(2, first & 0x7f) : first)
-  if (end > bytes.length) throw new RangeError('the list of revoked certificates is cut short')
+  if (end > bytes.length) throw new RangeError('the list of revoked certificates is truncated')
   return { tag, content: bytes.subarray(start, end), rest: bytes.subarray(end) }
 }
 

@@ -126,7 +126,7 @@ export function applyConfig(state: AppliedState, entry: Entry, writer: EngineWri
  */
 function undecodableEntryMessage({ index }: Entry, decoded: Result<unknown>): string {
   const why = decoded.ok ? '' : decoded.error.message
-  return `entry ${index} of the log is not understood: ${why}. If a newer version wrote it, install that version on this server: its data is whole`
+  return `entry ${index} of the log is not understood: ${why}. If a newer version wrote it, install that version on this server: its data is intact`
 }
 
 /** Whether the command, or a retry of it in the same client session, is already applied. */

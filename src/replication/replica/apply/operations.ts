@@ -90,7 +90,7 @@ export function operationOf(command: Pick<Command, 'kind' | 'body' | 'timeMs'>):
       return request.ok ? ok({ type: 'follow', request: request.value, timeMs: command.timeMs ?? 0 }) : request
     }
     case 'member':
-      return err(failure('protocol-error', 'a membership change is nothing that the store does'))
+      return err(failure('protocol-error', 'the store does not apply membership changes'))
     default:
       return command.kind satisfies never
   }

@@ -133,7 +133,7 @@ function withPrincipal(
 function recordOf(auth: Auth, user: CommandUser | undefined): Result<UserRecord> {
   if (user === undefined) return err(NO_USER_NAMED)
   if (user.revision < auth.revision) {
-    const message = 'users or roles have changed since the server looked who calls'
+    const message = 'users or roles have changed since the server authenticated the caller'
     return err(failure('authentication-failed', message, { etcd: 'ErrAuthOldRevision' }))
   }
   const found = auth.user(user.name)

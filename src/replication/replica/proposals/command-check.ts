@@ -29,5 +29,5 @@ export function checkCommand(
   const isOfBeginning = operation.value.type === 'auth' && operation.value.request.type === 'begin'
   return termOf(operation.value) === undefined && !isOfBeginning
     ? undefined
-    : failure('protocol-error', 'only a leader says this, and only to itself')
+    : failure('protocol-error', 'only a leader proposes this, and only locally')
 }

@@ -91,13 +91,13 @@ export function createProposals(
       if (pending.size >= limits.maxPending || next - oldest() >= WINDOW_SIZE - 1) {
         return failure(
           'too-many-requests',
-          `${pending.size} writes of this server wait for agreement, the limit is ${limits.maxPending}`,
+          `${pending.size} writes of this server are waiting to be committed, the limit is ${limits.maxPending}`,
         )
       }
       if (pending.size > 0 && sizeBytes + commandBytes > limits.maxBytes) {
         return failure(
           'too-many-requests',
-          `${sizeBytes} bytes of writes wait for agreement, the limit is ${limits.maxBytes}`,
+          `${sizeBytes} bytes of writes are waiting to be committed, the limit is ${limits.maxBytes}`,
         )
       }
       return undefined

@@ -146,7 +146,7 @@ export function* backupOfEtcd(
 
 function rejectUnknownBuckets(db: BoltFile): void {
   const unknown = db.buckets.filter((name) => !ETCD_BUCKETS.includes(name as EtcdBucket))
-  if (!db.buckets.includes('key')) throw damaged('it is a file of bbolt, but none of etcd')
+  if (!db.buckets.includes('key')) throw damaged('it is a bbolt file, but not an etcd database')
   if (unknown.length === 0) return
   const what = `it was written by a newer etcd: this version of Skein does not know ${unknown.map((name) => JSON.stringify(name)).join(', ')}`
   throw refused('data-newer', what, 'Use a newer version of Skein, or copy the keys with etcdctl make-mirror.')
@@ -161,7 +161,7 @@ type EtcdChange = Parameters<ReturnType<typeof createImport>['add']>[0]
 function* changesOf(db: BoltFile, onRevision?: (main: number) => void): Generator<EtcdChange> {
   for (const { key, value } of db.pairs('key')) {
     const at = decodeRevision(key)
-    if (at === undefined) throw damaged('a key in it is no revision')
+    if (at === undefined) throw damaged('a key in it is not a revision')
     onRevision?.(at.main)
     if (value.length === 0) continue
     const pair = read(decodeKeyValue(value), 'a pair')

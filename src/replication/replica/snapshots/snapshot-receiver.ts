@@ -150,7 +150,7 @@ function startTimer(receiver: SnapshotReceiver): Timer {
   const { world, options } = receiver
   return world.clock.setTimer(options.snapshotTimeoutMs, () => {
     world.probe?.('snapshot-dropped')
-    world.diagnostics.log('warn', 'snapshot-dropped', { from: receiver.incoming?.from, why: 'it does not go on' })
+    world.diagnostics.log('warn', 'snapshot-dropped', { from: receiver.incoming?.from, why: 'it makes no progress' })
     drop(receiver)
   })
 }

@@ -160,7 +160,7 @@ function step(state: RestoreState, entry: RestoreEntry, slice: Slice): Result<Re
   return entry.type === 'records' ? add(state, restore, entry, slice) : finish(state, restore, entry, slice.writer)
 }
 
-const OTHER_BACKUP = failure('already-exists', 'the space has half of another backup')
+const OTHER_BACKUP = failure('already-exists', 'the space is partly restored from another backup')
 const invalid = (message: string): Result<never> => err(failure('invalid-request', message))
 
 function save(state: RestoreState, record: RestoreRecord, writer: EngineWriter): void {
