@@ -4,7 +4,7 @@ import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 export const APPLICATION_MUTANTS: readonly Mutant[] = [
   {
     name: 'limit-of-last-window',
-    mistake: 'what a caller used in one window of a rate limit still counts in the next one',
+    mistake: 'a caller’s usage in one window of a rate limit still counts in the next one',
     edits: [
       {
         file: 'src/client/primitives/rate-limit-algorithms.ts',
@@ -18,8 +18,7 @@ export const APPLICATION_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'job-taken-unawares',
-    mistake:
-      'a job stays with a worker that does not know of it, because the answer was lost with which it got the job',
+    mistake: 'a job stays claimed by a worker that does not know of it, because the response to the claim was lost',
     edits: [
       {
         file: 'src/client/queue/client-dispatch.ts',
@@ -33,7 +32,7 @@ export const APPLICATION_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'limit-counts-last-call',
-    mistake: 'of the calls that a large rate limit notes together only the last ones count',
+    mistake: 'of the calls that a large rate limit records together, only the last ones count',
     edits: [
       {
         file: 'src/client/primitives/rate-limit-algorithms.ts',
@@ -76,7 +75,7 @@ export const APPLICATION_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'watch-outlives-its-call',
-    mistake: 'the watches of a client that has gone are kept, and told of all changes',
+    mistake: 'the watches of a disconnected client are kept, and still receive events',
     edits: [
       { file: 'src/api/etcd/watch-stream.ts', text: 'onCancel: () => close(open),', replacement: 'onCancel() {},' },
     ],

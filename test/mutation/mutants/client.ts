@@ -6,7 +6,7 @@ const LINE = 'src/client/locks/wait-queue.ts'
 export const CLIENT_MUTANTS: readonly Mutant[] = [
   {
     name: 'duplicate-after-retry',
-    mistake: 'a write that its client sends again takes effect again',
+    mistake: 'a write that its client retries takes effect twice',
     edits: [
       {
         file: 'src/replication/replica/apply/apply-command.ts',
@@ -20,7 +20,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'number-of-another',
-    mistake: 'a write under a number of a session that stands for another one gets that one’s answer, and no effect',
+    mistake: 'a write that reuses a session’s sequence number gets the earlier write’s response, and has no effect',
     edits: [
       {
         file: 'src/replication/replica/proposals/sessions.ts',
@@ -34,7 +34,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'resent-under-new-number',
-    mistake: 'the client numbers a write anew when it sends it again',
+    mistake: 'the client retries a write under a new sequence number',
     edits: [
       {
         file: 'src/client/rpc/write-tracker.ts',
@@ -48,7 +48,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'resent-without-session',
-    mistake: 'the client sends a write again that no server can recognise',
+    mistake: 'the client retries a write that no server can deduplicate',
     edits: [
       {
         file: 'src/client/rpc/write-tracker.ts',
@@ -82,7 +82,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'late-server-waited-for',
-    mistake: 'the client waits for a server that is cut off from the leader, though others would answer',
+    mistake: 'the client waits for a server that is partitioned from the leader, although others would answer',
     edits: [
       {
         file: 'src/client/rpc/attempts.ts',
@@ -96,7 +96,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'waiter-gives-up-after-compaction',
-    mistake: 'whoever waits for a lock gives up if he was cut off while the history since then was compacted',
+    mistake: 'a lock’s waiter gives up if the history was compacted while it was partitioned',
     edits: [
       {
         file: 'src/client/wait-scope.ts',
@@ -110,7 +110,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'watch-lost-on-failover',
-    mistake: 'a watch goes on at the next server from that server’s revision, not from its own',
+    mistake: 'after a failover, a watch resumes from the new server’s revision, not from its own',
     edits: [
       {
         file: 'src/client/watches/watch.ts',
@@ -124,7 +124,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'watch-resumes-one-early',
-    mistake: 'a watch asks the next server for the last revision again, and takes what it knows',
+    mistake: 'after a failover, a watch requests its last revision again and delivers duplicates',
     edits: [
       {
         file: 'src/client/watches/watch.ts',
@@ -139,7 +139,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'lease-counted-from-answer',
-    mistake: 'the client counts a lease from the answer, not from the question',
+    mistake: 'the client counts a lease’s TTL from the response, not from the request',
     edits: [
       {
         file: 'src/client/leases/leases.ts',
@@ -154,7 +154,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'lock-after-any-change',
-    mistake: 'whoever waits for a lock takes it when the one before it in the line is gone, whoever holds it',
+    mistake: 'a waiter takes the lock when its predecessor in the queue is gone, although another client holds it',
     edits: [
       {
         file: LINE,
@@ -183,7 +183,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'lock-neighbour-unseen',
-    mistake: 'who takes its place in the line right after another does not see that one',
+    mistake: 'a client that joins the wait queue right after another does not see that one',
     edits: [
       {
         file: 'src/protocol/wire/lock-keys.ts',
@@ -232,7 +232,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'job-before-its-time',
-    mistake: 'jobs with a delay are given to the first who asks',
+    mistake: 'delayed jobs are delivered before they are due',
     edits: [
       {
         file: 'src/client/queue/client-dispatch.ts',
@@ -256,7 +256,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'job-tried-once-more',
-    mistake: 'a job is tried once more than it may be',
+    mistake: 'a job gets one attempt more than its limit',
     edits: [
       {
         file: 'src/client/queue/key-layout.ts',
@@ -270,7 +270,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'counter-not-compared',
-    mistake: 'a counter is written whatever others have made of it meanwhile',
+    mistake: 'a counter is written without comparing it, so concurrent updates are lost',
     edits: [
       {
         file: 'src/client/primitives/cas-updates.ts',

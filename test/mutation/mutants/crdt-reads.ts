@@ -29,7 +29,7 @@ export const CRDT_READ_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'available-own-writes-missed',
-    mistake: 'a copy answers a client without waiting for what that one wrote elsewhere',
+    mistake: 'a replica answers a client without waiting for that client’s writes to other replicas',
     edits: [
       {
         file: 'src/replication/crdt/read-your-writes.ts',
@@ -44,7 +44,7 @@ export const CRDT_READ_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'available-stops-untold',
-    mistake: 'a server stops before other copies have what it took last',
+    mistake: 'a server stops before other replicas have its latest writes',
     edits: [
       { file: 'src/cluster/spaces/available-replicas.ts', text: 'let open = copies.size', replacement: 'let open = 0' },
     ],
@@ -55,7 +55,7 @@ export const CRDT_READ_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'available-lost-told-late',
-    mistake: 'what only a lost copy has told is passed on as late as other changes',
+    mistake: 'changes that came only from a lost replica are relayed as late as other changes',
     edits: [
       {
         file: 'src/replication/crdt/anti-entropy-responder.ts',
@@ -70,7 +70,7 @@ export const CRDT_READ_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'available-watch-over-cut',
-    mistake: 'a watch goes on from a log that was cut, as if it had everything',
+    mistake: 'a watch resumes from a truncated log as if it were complete',
     edits: [
       {
         file: 'src/replication/crdt/watches.ts',
@@ -82,7 +82,7 @@ export const CRDT_READ_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'available-fresh-since-answer',
-    mistake: 'a copy counts its freshness from when it got an answer, and not from when it asked',
+    mistake: 'a replica counts its freshness from the response, not from its request',
     edits: [
       {
         file: 'src/replication/crdt/bounded-staleness.ts',
@@ -94,7 +94,7 @@ export const CRDT_READ_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'available-fresh-without-writes',
-    mistake: 'a copy counts as fresh once it has heard what another one has, without having it',
+    mistake: 'a replica counts as fresh once it has a peer’s version vector, without the writes',
     edits: [
       {
         file: 'src/replication/crdt/bounded-staleness.ts',
@@ -106,7 +106,7 @@ export const CRDT_READ_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'available-time-left-misread',
-    mistake: 'the time that is left is taken for a time of the copy’s own clock',
+    mistake: 'a remaining TTL is read as a time on the replica’s own clock',
     edits: [
       {
         file: 'src/replication/crdt/ttl.ts',
@@ -118,7 +118,7 @@ export const CRDT_READ_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'available-addition-ends-early',
-    mistake: 'an addition joins a life of its counter that ends before the addition may',
+    mistake: 'an increment joins a generation of its counter that expires before the increment should',
     edits: [
       {
         file: 'src/replication/crdt/draft.ts',

@@ -11,7 +11,7 @@ const FOUND_BY = {
 export const CRDT_MUTANTS: readonly Mutant[] = [
   {
     name: 'available-counter-forgets-server',
-    mistake: 'a comparison keeps one share of a counter, and forgets what other servers have added',
+    mistake: 'anti-entropy keeps one share of a counter, and drops the increments of other servers',
     edits: [
       {
         file: 'src/replication/crdt/crdt-values.ts',
@@ -23,7 +23,7 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'available-addition-lost',
-    mistake: 'a deletion removes also what was written without its having seen it',
+    mistake: 'a deletion also removes concurrent writes that it has not observed',
     edits: [
       {
         file: 'src/replication/crdt/crdt-values.ts',
@@ -35,7 +35,7 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'available-removed-returns',
-    mistake: 'a comparison takes values from the other copy that were removed here',
+    mistake: 'anti-entropy restores values from the other replica that were removed here',
     edits: [
       {
         file: 'src/replication/crdt/crdt-values.ts',
@@ -47,7 +47,7 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'available-removal-missed',
-    mistake: 'a comparison keeps values here that were removed at the other copy',
+    mistake: 'anti-entropy keeps values here that were removed at the other replica',
     edits: [
       {
         file: 'src/replication/crdt/crdt-values.ts',
@@ -59,7 +59,7 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'available-dot-used-twice',
-    mistake: 'a server goes on with the run of its last start, so that a disk that is set back names writes again',
+    mistake: 'a server keeps its actor id across a restart, so a disk that is rolled back reuses dots',
     edits: [
       {
         file: 'src/replication/crdt/recovery.ts',
@@ -72,7 +72,7 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
   {
     name: 'available-torn-log-trusted',
     mistake:
-      'a copy goes on with a log that has lost its end, and writes entries that the next start takes for applied',
+      'a replica continues a log that has lost its tail, and writes entries that the next start treats as applied',
     edits: [
       {
         file: 'src/replication/crdt/recovery.ts',
@@ -84,7 +84,7 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'available-vector-ahead',
-    mistake: 'a copy takes over the vector of another one that it only asks',
+    mistake: 'a replica adopts the version vector of a peer that only sent a request',
     edits: [
       {
         file: 'src/replication/crdt/anti-entropy.ts',
@@ -96,7 +96,7 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'available-gap-ignored',
-    mistake: 'a copy answers from a log that was cut, as if it had everything',
+    mistake: 'a replica answers from a truncated log as if it were complete',
     edits: [
       {
         file: 'src/replication/crdt/anti-entropy-responder.ts',
@@ -108,7 +108,7 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'available-writes-lost-in-comparison',
-    mistake: 'what a copy took while it compared is not applied to the result',
+    mistake: 'writes that a replica accepts during anti-entropy are not applied to the result',
     edits: [
       {
         file: 'src/replication/crdt/full-sync-receiver.ts',
@@ -120,7 +120,7 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'available-answer-before-disk',
-    mistake: 'a write is answered before it is in the log',
+    mistake: 'a write is acknowledged before it is in the log',
     edits: [
       {
         file: 'src/replication/crdt/writes.ts',
@@ -133,7 +133,7 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'available-life-by-server',
-    mistake: 'a counter that was deleted counts additions on that were on their way',
+    mistake: 'a deleted counter continues to count increments that were in flight',
     edits: [
       {
         file: 'src/replication/crdt/crdt-values.ts',
@@ -145,7 +145,7 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'available-unknown-not-asked-back',
-    mistake: 'a copy that begins in the place of another one is taken for that, and not asked',
+    mistake: 'a replica that replaces another is mistaken for it, and not asked for its changes',
     edits: [
       {
         file: 'src/replication/crdt/anti-entropy.ts',
@@ -160,7 +160,7 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'available-unlisted-asked-once',
-    mistake: 'a copy that the catalogue does not list yet is asked once only',
+    mistake: 'a replica that the catalogue does not list yet is asked once only',
     edits: [
       {
         file: 'src/replication/crdt/anti-entropy.ts',
@@ -175,7 +175,7 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'available-needs-leader',
-    mistake: 'a copy takes no writes while the home group has no leader',
+    mistake: 'a replica accepts no writes while the home group has no leader',
     edits: [
       {
         file: 'src/cluster/spaces/available-replicas.ts',
@@ -189,7 +189,7 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'available-runs-counted',
-    mistake: 'a server numbers its runs on its disk, so that one that is set back names writes again',
+    mistake: 'a server derives its actor ids from a counter on disk, so a rollback reuses dots',
     edits: [
       {
         file: 'src/cluster/spaces/member-events.ts',
@@ -205,7 +205,7 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'available-last-writer-wins',
-    mistake: 'a text replaces others that its server had not seen',
+    mistake: 'a register’s value replaces concurrent ones that its server has not observed',
     edits: [
       {
         file: 'src/replication/crdt/crdt-values.ts',
@@ -219,7 +219,7 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'available-leaves-unconfirmed',
-    mistake: 'a copy is deleted before another one has everything that it has',
+    mistake: 'a replica is deleted before another one has all its writes',
     edits: [
       {
         file: 'src/cluster/spaces/available-moves.ts',
@@ -234,7 +234,7 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'available-leaves-while-writing',
-    mistake: 'a copy that leaves does not count what is on its way to the disk, which is acknowledged and then deleted',
+    mistake: 'a leaving replica ignores writes that are being synced, which are acknowledged and then deleted',
     edits: [
       {
         file: 'src/replication/crdt/replica.ts',
@@ -249,7 +249,7 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'available-unlisted-deleted',
-    mistake: 'a copy that vanished from the catalogue is deleted with what it took while its server was cut off',
+    mistake: 'a replica that left the catalogue is deleted with the writes that it accepted during a partition',
     edits: [
       {
         file: 'src/cluster/spaces/replica-reconciler.ts',
@@ -264,7 +264,7 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'available-comparison-begun-anew',
-    mistake: 'a copy that takes over the state of another one asks that again, which makes it begin anew',
+    mistake: 'a replica that is receiving a peer’s state requests it again, which restarts the transfer',
     edits: [
       {
         file: 'src/replication/crdt/anti-entropy.ts',
@@ -279,7 +279,7 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'available-early-question-answered',
-    mistake: 'a copy begins its answer anew for a question that was sent before the answer arrived',
+    mistake: 'a replica restarts its response for a request that was sent before the response arrived',
     edits: [
       {
         file: 'src/replication/crdt/anti-entropy.ts',
@@ -294,7 +294,7 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'available-not-asked-after-cut',
-    mistake: 'a copy does not ask others for what it lacks when it reaches them again',
+    mistake: 'a replica does not start anti-entropy when a partition heals',
     edits: [
       {
         file: 'src/replication/crdt/anti-entropy.ts',

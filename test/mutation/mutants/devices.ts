@@ -19,7 +19,7 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
   {
     name: 'device-late-attempt',
     mistake:
-      'a copy takes an attempt that it has refused before, although the device has sent the writes elsewhere since',
+      'a replica accepts an attempt that it rejected before, although the device has since sent the writes elsewhere',
     edits: [
       {
         file: 'src/replication/crdt/offline-clients.ts',
@@ -34,7 +34,7 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'device-replaces-unseen',
-    mistake: 'a write of a device replaces everything that the copy has, also what the device had not seen',
+    mistake: 'a device’s write replaces all values of the replica, including those that the device has not observed',
     edits: [
       {
         file: 'src/replication/crdt/offline-clients.ts',
@@ -46,7 +46,7 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'device-asks-anybody',
-    mistake: 'a batch without an answer goes to the next server that the device reaches',
+    mistake: 'an unanswered batch goes to the next server that the device reaches',
     edits: [
       {
         file: 'src/client/offline/push.ts',
@@ -59,7 +59,7 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'device-taken-write-vanishes',
-    mistake: 'a write leaves the screen when a server has taken it, and comes back with the news of others',
+    mistake: 'a write disappears from the device when a server accepts it, and reappears with the next pull',
     edits: [
       {
         file: 'src/client/offline/push-responses.ts',
@@ -75,7 +75,7 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
   {
     name: 'device-batch-lost-unasked',
     mistake:
-      'a copy that was started again decides alone what became of a batch, although its log may have lost it and others may have it',
+      'a restarted replica decides a batch’s outcome alone, although its log may have lost the batch and others may have it',
     edits: [
       {
         file: 'src/replication/crdt/offline-clients.ts',
@@ -87,7 +87,7 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'device-forgets-too-early',
-    mistake: 'a device forgets a write that it has read back, although only one copy has it',
+    mistake: 'a device forgets a write that it has read back, although only one replica has it',
     edits: [
       {
         file: 'src/client/offline/retained-writes.ts',
@@ -99,7 +99,7 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'device-forgets-own-write',
-    mistake: 'after a disk was lost, a device sends a text again that its next one had replaced, and both stay',
+    mistake: 'after a disk is lost, a device resends a value that its next one replaced, and both remain',
     edits: [
       {
         file: 'src/client/offline/push-responses.ts',
@@ -115,7 +115,7 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'device-decided-elsewhere',
-    mistake: 'a server answers for the one that was asked, which may still take the batch',
+    mistake: 'a server answers for the addressed one, which may still accept the batch',
     edits: [
       {
         file: 'src/api/etcd/offline-push.ts',
@@ -130,7 +130,7 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'device-noted-later',
-    mistake: 'what a device has sent is noted in an entry of the log after that of its writes',
+    mistake: 'a device’s batch number is recorded in a later log entry than its writes',
     edits: [
       {
         file: 'src/replication/crdt/offline-clients.ts',
@@ -159,7 +159,7 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'device-batch-grows',
-    mistake: 'a new write joins the batch that was sent already',
+    mistake: 'a new write joins a batch that was already sent',
     edits: [
       {
         file: 'src/client/offline/batches.ts',
@@ -171,7 +171,7 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'device-number-not-stored',
-    mistake: 'a device goes on under the same id when its store has failed, so that numbers are used twice',
+    mistake: 'a device keeps its id after its store has failed, so batch numbers are reused',
     edits: [
       {
         file: 'src/client/offline/client-ids.ts',
@@ -186,7 +186,7 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'device-store-not-in-order',
-    mistake: 'a slow store takes what is newer, although it has not taken what was before',
+    mistake: 'a slow store saves newer data although it has not saved earlier data',
     edits: [
       {
         file: 'src/client/offline/device.ts',

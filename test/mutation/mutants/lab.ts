@@ -9,7 +9,7 @@ const READINESS = 'src/cluster/member/members/readiness.ts'
 export const LAB_MUTANTS: readonly Mutant[] = [
   {
     name: 'ready-for-ever',
-    mistake: 'a server that had caught up once calls itself ready, however far behind it is',
+    mistake: 'a server that has caught up once reports ready, however far it lags',
     edits: [
       {
         file: READINESS,
@@ -24,7 +24,7 @@ export const LAB_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'durable-before-the-disk',
-    mistake: 'the status calls durable what is still being written',
+    mistake: 'the status reports entries as durable while they are still being written',
     edits: [
       {
         file: 'src/replication/replica/facade.ts',
@@ -52,7 +52,7 @@ export const LAB_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'peers-remembered-late',
-    mistake: 'a server answers a peer while it is still writing down which instance that is',
+    mistake: 'a server answers a peer while it is still persisting that peer’s instance id',
     edits: [
       {
         file: 'src/cluster/member/members/peer-events.ts',
@@ -66,7 +66,7 @@ export const LAB_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'beginning-not-noted',
-    mistake: 'a server takes part without noting that it does, and after a restart would not miss its log',
+    mistake: 'a server participates without recording it, and would not notice a missing log after a restart',
     edits: [
       {
         file: 'src/cluster/member/metadata/home-events.ts',
@@ -80,7 +80,7 @@ export const LAB_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'missing-log-unnoticed',
-    mistake: 'a server whose log is gone begins again, and votes although it has forgotten its promises',
+    mistake: 'a server whose log is gone starts empty, and votes although it has lost its term and vote',
     edits: [
       {
         file: 'src/cluster/member/open-member.ts',
@@ -94,7 +94,7 @@ export const LAB_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'farewell-forgotten',
-    mistake: 'a server that was removed stops without noting it',
+    mistake: 'a server that was removed stops without recording it',
     edits: [
       {
         file: 'src/cluster/member/members/removal.ts',
@@ -108,7 +108,7 @@ export const LAB_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'list-at-start-ignored',
-    mistake: 'a server looks for the others only where they were before, and not where its list says that they are',
+    mistake: 'a server dials only its peers’ earlier addresses, not those in its member list',
     edits: [
       {
         file: 'src/cluster/member/members/directory.ts',
@@ -122,7 +122,7 @@ export const LAB_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'move-not-told',
-    mistake: 'a server that has moved does not tell its new address, so that all others remember the old one',
+    mistake: 'a server that has moved does not publish its new address, so all others keep the old one',
     edits: [
       {
         file: 'src/cluster/member/members/publish-addresses.ts',
@@ -136,7 +136,7 @@ export const LAB_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'move-forgotten-in-restart',
-    mistake: 'a server that restarts before it could tell its new address never tells it',
+    mistake: 'a server that restarts before it could publish its new address never publishes it',
     edits: [
       {
         file: 'src/cluster/member/members/identity.ts',
@@ -150,7 +150,7 @@ export const LAB_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'agreed-addresses-ignored',
-    mistake: 'a server looks for the others where its list says, and not where they have told that they are',
+    mistake: 'a server dials the addresses in its member list, not those that its peers have published',
     edits: [
       {
         file: 'src/cluster/member/members/directory.ts',
@@ -164,7 +164,7 @@ export const LAB_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'removal-forgotten-in-restart',
-    mistake: 'servers that restart forget who was removed, so that one that was down then is never told',
+    mistake: 'restarted servers forget removed members, so one that was down never learns of its removal',
     edits: [
       {
         file: 'src/replication/replica/members/members.ts',
@@ -178,7 +178,7 @@ export const LAB_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'newcomer-not-readdressed',
-    mistake: 'the address of a member that has not started yet cannot be changed, and nobody says so',
+    mistake: 'a change to the address of a member that has not started is silently ignored',
     edits: [
       {
         file: 'src/replication/replica/members/members.ts',
@@ -192,7 +192,7 @@ export const LAB_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'proclaimed-without-lease',
-    mistake: 'what an elected client proclaims does not end with its lease',
+    mistake: 'the value that an elected client proclaims does not expire with its lease',
     edits: [
       {
         file: 'src/client/locks/election.ts',
@@ -222,7 +222,7 @@ export const LAB_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'short-outage-untold',
-    mistake: 'a time without writes is told only if it is longer than five seconds',
+    mistake: 'an outage is reported only if it is longer than five seconds',
     edits: [
       { file: 'src/ops/health/incidents.ts', text: 'const OUTAGE_MS = 1_000', replacement: 'const OUTAGE_MS = 5_000' },
     ],

@@ -21,7 +21,7 @@ export const LEASE_READ_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'lease-without-promises',
-    mistake: 'a leader answers by its clock, whatever the others have promised',
+    mistake: 'a leader serves lease reads whether or not its followers have granted the lease',
     edits: [{ file: LEADER_LEASE, text: '&& leaseHolds(core) ? core.commit', replacement: '? core.commit' }],
     scenario: 'clocks',
     check: 'linearizable',
@@ -29,7 +29,7 @@ export const LEASE_READ_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'promise-forgotten',
-    mistake: 'a follower promises to help no election, and does not keep that',
+    mistake: 'a follower grants a leader lease, and still votes within it',
     edits: [
       { file: LEADER_LEASE, text: 'Math.max(core.leaseGrantedUntil, core.now + durationMs)', replacement: 'core.now' },
     ],

@@ -16,7 +16,7 @@ export const NOTARY_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'notary-old-root-believed',
-    mistake: 'a reader takes the old root from the proof, and does not compare it with the one that he has kept',
+    mistake: 'a verifier takes the old root from the proof, and does not compare it with its own',
     edits: [
       {
         file: 'src/ops/proof/verify.ts',
@@ -31,7 +31,7 @@ export const NOTARY_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'notary-begins-behind',
-    mistake: 'after a restart a notary goes on behind the last signed change, whatever stands at its revision now',
+    mistake: 'after a restart, a notary resumes after the last signed change without verifying that revision',
     edits: [
       {
         file: 'src/ops/notary/follow.ts',
@@ -62,7 +62,7 @@ export const NOTARY_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'notary-adds-twice',
-    mistake: 'changes that a full disk has taken, but not their signature, are added once more when it has room',
+    mistake: 'changes that were stored without their signature on a full disk are appended again once it has space',
     edits: [
       {
         file: 'src/ops/notary/tree-store.ts',
@@ -76,7 +76,7 @@ export const NOTARY_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'notary-doubts-what-is-new',
-    mistake: 'a notary that starts again compares changes that it has signed since with a reading from before',
+    mistake: 'a restarted notary compares changes that it has signed since with an earlier read',
     edits: [
       {
         file: 'src/ops/notary/audit.ts',

@@ -4,7 +4,7 @@ import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 export const MANY_OBJECTS_MUTANTS: readonly Mutant[] = [
   {
     name: 'many-files-first-page-compared',
-    mistake: 'a server reads only the first page of the records of a shard, and takes all other files for surplus',
+    mistake: 'a server reads only the first page of a placement group’s records, and treats all other blobs as orphans',
     edits: [
       {
         file: 'src/objects/placement-groups/group-scan.ts',
@@ -18,7 +18,7 @@ export const MANY_OBJECTS_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'many-files-few-shards-a-day',
-    mistake: 'the daily comparison ends after as many shards as are compared at once',
+    mistake: 'the daily anti-entropy stops after its first batch of placement groups',
     edits: [
       {
         file: 'src/objects/placement-groups/anti-entropy-scheduler.ts',
@@ -32,7 +32,7 @@ export const MANY_OBJECTS_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'many-files-first-page-ended',
-    mistake: 'the rules of a bucket are applied only to the first page of its files',
+    mistake: 'lifecycle rules are applied only to the first page of a bucket’s objects',
     edits: [
       { file: 'src/objects/s3/lifecycle/bucket-scan.ts', text: 'isOver: !isTruncated', replacement: 'isOver: true' },
     ],
@@ -42,7 +42,7 @@ export const MANY_OBJECTS_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'many-files-check-ends-early',
-    mistake: 'a check that has found too many files for one answer says that there are no more',
+    mistake: 'a check that finds too many objects for one response reports that there are no more',
     edits: [
       {
         file: 'src/objects/s3/check-objects.ts',

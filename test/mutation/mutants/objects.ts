@@ -10,7 +10,7 @@ const found = (check: string, seeds: number): { scenario: string; check: string;
 export const OBJECT_MUTANTS: readonly Mutant[] = [
   {
     name: 'files-condition-judged-before',
-    mistake: 'the condition of a write is judged before the transaction, and not in it',
+    mistake: 'a write’s precondition is evaluated before the transaction, not in it',
     edits: [
       {
         file: 'src/objects/s3/write-unversioned.ts',
@@ -22,8 +22,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'files-winner-locked-out',
-    mistake:
-      'a client that has created an object, and asks again because the answer was lost, is told that there is one',
+    mistake: 'a client that retries a successful create after a lost response is refused because the object exists',
     edits: [
       {
         file: 'src/objects/s3/write-unversioned.ts',
@@ -35,7 +34,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'files-late-write-counts',
-    mistake: 'a write that was held up between the servers replaces what its client has written since',
+    mistake: 'a write that was delayed between servers overwrites its client’s later write',
     edits: [
       {
         file: 'src/objects/s3/write-unversioned.ts',
@@ -50,7 +49,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'files-read-from-any-copy',
-    mistake: 'an object is read from a copy that may be behind',
+    mistake: 'an object is read from a replica that may be stale',
     edits: [
       {
         file: 'src/objects/metadata/transactions.ts',
@@ -70,7 +69,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'files-one-disk-while-growing',
-    mistake: 'one disk is enough for a blob until a second copy has everything',
+    mistake: 'one disk is enough for a blob until a second replica has caught up',
     edits: [
       {
         file: 'src/objects/placement-groups/records.ts',
@@ -85,7 +84,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'files-removed-after-a-stale-read',
-    mistake: 'a file is removed because a copy of the space that may be behind has no record of it',
+    mistake: 'a blob is removed because a replica of the metadata that may be stale has no record of it',
     edits: [
       {
         file: 'src/objects/placement-groups/group-scan.ts',
@@ -100,7 +99,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'files-of-another-life-removed',
-    mistake: 'the content of an earlier life of the space is taken for surplus',
+    mistake: 'blobs of an earlier generation of the space are treated as orphans',
     edits: [
       {
         file: 'src/objects/placement-groups/blob-storage.ts',
@@ -115,7 +114,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'files-copy-stays-early',
-    mistake: 'a copy of a shard counts as whole before it has every blob',
+    mistake: 'a replica of a placement group counts as complete before it has every blob',
     edits: [
       {
         file: 'src/objects/placement-groups/reconciler.ts',
@@ -130,7 +129,8 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'files-part-not-compared',
-    mistake: 'an object names a blob without a look at whether it still exists, and whether its shard has moved',
+    mistake:
+      'an object refers to a blob without checking that it still exists, and that its placement group has not moved',
     edits: [
       {
         file: 'src/objects/s3/write-unversioned.ts',
@@ -232,7 +232,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'files-name-not-durable',
-    mistake: 'a chunk is answered before the directory with its name is on disk',
+    mistake: 'a chunk is acknowledged before its directory entry is durable',
     edits: [
       {
         file: 'src/storage/blobs/blob-writer.ts',
@@ -267,7 +267,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'files-changed-on-the-way',
-    mistake: 'a server takes what another one sends without comparing the checksum',
+    mistake: 'a server stores data from a peer without verifying the checksum',
     edits: [
       {
         file: 'src/protocol/wire/checksummed-stream.ts',
@@ -282,7 +282,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'files-moved-to-full-disk',
-    mistake: 'a copy of files moves to a server that takes no more of them',
+    mistake: 'a replica of a placement group moves to a server whose disk is full',
     edits: [
       {
         file: 'src/objects/placement-groups/capacity.ts',
@@ -297,7 +297,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'files-late-part-stays',
-    mistake: 'a blob that comes after its record has gone stays for a day',
+    mistake: 'a blob that arrives after its record was deleted stays for a day',
     edits: [
       {
         file: 'src/objects/placement-groups/deletions.ts',
@@ -312,7 +312,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'backup-forgets-too-much',
-    mistake: 'forgetting old backups also removes the content of files that later ones need',
+    mistake: 'pruning old backups also removes the content of objects that later ones need',
     edits: [
       {
         file: 'src/ops/backup/prune.ts',
@@ -358,7 +358,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'backup-reads-names-once',
-    mistake: 'a backup lacks the files that were deleted while it was made',
+    mistake: 'a backup lacks the objects that were deleted while it ran',
     edits: [
       {
         file: 'src/ops/backup/save.ts',
@@ -372,7 +372,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'backup-lock-sleeps',
-    mistake: 'a command whose machine has slept goes on removing content, although another one has taken over',
+    mistake: 'a command whose machine was suspended continues to remove content after another one has taken over',
     edits: [
       {
         file: 'src/ops/backup/context.ts',

@@ -118,7 +118,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'job-of-ended-claim',
-    mistake: 'a job whose claim has ended with its lease is not free again',
+    mistake: 'a job whose claim has expired with its lease is not free again',
     edits: [
       {
         file: 'src/storage/mvcc/queue-index.ts',
@@ -130,7 +130,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'index-not-taken-back',
-    mistake: 'the index of free jobs stays as it is when a write is taken back',
+    mistake: 'the index of free jobs is not rolled back with a write',
     edits: [
       { file: 'src/storage/mvcc/rollback.ts', text: 'queues.follow(writer, key, newest, before)', replacement: '' },
     ],
@@ -138,7 +138,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'job-given-back-and-taken',
-    mistake: 'the transaction that gives a job back takes it again',
+    mistake: 'the transaction that requeues a job claims it again',
     edits: [{ file: 'src/storage/mvcc/dequeue.ts', text: ' || write.hasChanged(claims)', replacement: '' }],
     test: TAKEN,
   },
@@ -156,7 +156,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'time-goes-back',
-    mistake: 'a new leader goes by the clocks alone, also if a later time was applied before',
+    mistake: 'a new leader uses only the clocks, even if a later time was already applied',
     edits: [
       {
         file: 'src/replication/replica/cluster-time.ts',

@@ -94,7 +94,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'change-without-joint',
-    mistake: 'one voter takes the place of another in a single step',
+    mistake: 'one voter replaces another in a single step',
     edits: [
       {
         file: 'src/raft/config.ts',
@@ -108,7 +108,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'change-while-open',
-    mistake: 'a membership change is begun before the last one is committed',
+    mistake: 'a membership change starts before the last one is committed',
     edits: [
       {
         file: PROPOSALS,
@@ -135,7 +135,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'vote-not-persisted',
-    mistake: 'a vote is not on disk when it is given: after a crash it is given again',
+    mistake: 'a vote is granted without being persisted, and is granted again after a crash',
     edits: [
       {
         file: READIES,
@@ -205,7 +205,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'committed-truncated',
-    mistake: 'an append that comes late cuts off what is committed',
+    mistake: 'a delayed append truncates committed entries',
     edits: [
       {
         file: APPENDS,
@@ -229,7 +229,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'uncommitted-truncated',
-    mistake: 'an append that comes late cuts off what came after it and was acknowledged',
+    mistake: 'a delayed append truncates later entries that were acknowledged',
     edits: [
       {
         file: APPENDS,
@@ -259,7 +259,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'heartbeat-commits-all',
-    mistake: 'a heartbeat commits at a follower what it may not have',
+    mistake: 'a heartbeat commits entries that the follower may not have',
     edits: [
       {
         file: 'src/raft/replication.ts',
@@ -287,7 +287,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'read-unconfirmed',
-    mistake: 'a leader answers reads without making certain that it still leads',
+    mistake: 'a leader answers reads without confirming its term with a quorum',
     edits: [{ file: READS, text: 'reads.confirm(quorumRound(core))', replacement: 'reads.confirm(Number.MAX_VALUE)' }],
     scenario: 'clash',
     check: 'revisions',
@@ -312,7 +312,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'no-prevote',
-    mistake: 'PreVote is left out: a server that was cut off deposes a working leader',
+    mistake: 'PreVote is left out: a server that was partitioned deposes a healthy leader',
     edits: [{ file: LIMITS, text: 'preVote: true', replacement: 'preVote: false' }],
     scenario: 'leader',
     check: 'undisturbed',
@@ -320,7 +320,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'elections-without-end',
-    mistake: 'a server that does not hear the leader calls for elections again and again, and others vote',
+    mistake: 'a server that does not hear the leader keeps starting elections, and others vote',
     edits: [
       { file: LIMITS, text: 'preVote: true', replacement: 'preVote: false' },
       {
@@ -335,7 +335,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'acknowledged-alone',
-    mistake: 'the leader acknowledges what no other server has yet, as databases do that copy later',
+    mistake: 'the leader acknowledges entries that no other server has yet, as in asynchronous replication',
     edits: [
       {
         file: COMMIT,
@@ -350,7 +350,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'no-check-quorum',
-    mistake: 'CheckQuorum is left out: a leader that is cut off does not step down',
+    mistake: 'CheckQuorum is left out: a partitioned leader does not step down',
     edits: [{ file: LIMITS, text: 'checkQuorum: true', replacement: 'checkQuorum: false' }],
     scenario: 'leader',
     check: 'steps-down',
@@ -358,7 +358,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'no-stickiness',
-    mistake: 'whoever hears a working leader helps to depose it',
+    mistake: 'a follower that hears a healthy leader votes to depose it',
     edits: [
       {
         file: ELECTION,

@@ -502,7 +502,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'split-hides-dropped-change',
-    mistake: 'a watch is not told that the last change before a split was dropped',
+    mistake: 'a watch is not notified that the last change before a split was dropped',
     edits: [
       {
         file: 'src/storage/mvcc/range-transfer.ts',

@@ -53,7 +53,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'late-called-failed',
-    mistake: 'a write that was not agreed in time is reported as one without effect',
+    mistake: 'a write that was not committed in time is reported as having no effect',
     edits: [
       {
         file: PROPOSALS,
@@ -68,7 +68,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'stopping-called-failed',
-    mistake: 'a server that stops reports open writes as ones without effect',
+    mistake: 'a server that stops reports pending writes as having no effect',
     edits: [
       {
         file: PROPOSALS,
@@ -97,7 +97,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'snapshot-labelled-older',
-    mistake: 'a snapshot says that it is of the log’s beginning and not of the state’s index',
+    mistake: 'a snapshot is labelled with the log’s first index, not with the state’s index',
     edits: [
       {
         file: 'src/replication/replica/snapshots/snapshot-sender.ts',
@@ -112,7 +112,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'snapshot-reset-unmarked',
-    mistake: 'after a crash between the new state and the log’s reset to it nothing tells of that',
+    mistake: 'nothing records a crash between installing a snapshot and resetting the log',
     edits: [
       {
         file: 'src/replication/replica/snapshots/snapshot-sender.ts',
@@ -127,7 +127,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'lease-expired-by-deposed',
-    mistake: 'what a deposed leader says about a lease’s end takes effect',
+    mistake: 'a lease expiry that a deposed leader proposes takes effect',
     edits: [
       {
         file: COMMANDS,
@@ -142,7 +142,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'lease-expired-by-follower',
-    mistake: 'followers, who hear of no keep-alive, expire leases',
+    mistake: 'followers, which receive no keep-alives, expire leases',
     edits: [
       {
         file: COMMANDS,
@@ -161,7 +161,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'lease-renewed-unconfirmed',
-    mistake: 'a leader keeps leases alive without making certain that it still leads',
+    mistake: 'a leader renews leases without confirming its term with a quorum',
     edits: [
       {
         file: KEEPER,
@@ -177,7 +177,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'lease-renewed-too-late',
-    mistake: 'a lease is kept alive after its end was proposed',
+    mistake: 'a lease is renewed after its expiry was proposed',
     edits: [
       {
         file: 'src/replication/replica/leases/lessor.ts',
@@ -192,7 +192,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'lease-forgotten-by-new-leader',
-    mistake: 'a new leader does not take in the leases that there are',
+    mistake: 'a new leader does not track the existing leases',
     edits: [
       {
         file: KEEPER,
@@ -221,8 +221,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'slow-answer-to-read-ignored',
-    mistake:
-      'an answer to a read counts for nothing once the question was repeated: far from the leader none ever counts',
+    mistake: 'a ReadIndex response is ignored once the request was repeated, so a distant follower never serves a read',
     edits: [
       {
         file: 'src/replication/replica/reads.ts',

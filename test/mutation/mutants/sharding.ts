@@ -22,7 +22,7 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
   {
     name: 'wide-token-ahead-of-reader',
     mistake:
-      'the token of a watch counts what still waits for its reader, so a slow reader that begins anew misses changes',
+      'a watch’s resume token covers events that are still buffered, so a slow reader that resumes misses changes',
     edits: [
       {
         file: 'src/client/sharded/sharded-watch.ts',
@@ -36,8 +36,7 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'cut-changes-from-last-page',
-    mistake:
-      'a new part gets only what has changed since its last page, and keeps old values of keys from earlier pages',
+    mistake: 'a child shard gets only the changes since its last page, and keeps stale values from earlier pages',
     edits: [
       {
         file: 'src/replication/replica/spaces/split-steps.ts',
@@ -49,7 +48,7 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'cut-removes-old-versions',
-    mistake: 'a part forgets a deletion during a cut, and the key lives on in the new part',
+    mistake: 'a parent shard forgets a deletion during a split, and the key survives in the child',
     edits: [
       {
         file: 'src/replication/replica/spaces/splits.ts',
@@ -61,7 +60,7 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'cut-dropped-after-give',
-    mistake: 'a cut is given up although the keys have been given already, and nobody has them any more',
+    mistake: 'a split is aborted after the keys were handed over, so no shard has them',
     edits: [
       {
         file: 'src/replication/replica/spaces/splits.ts',
@@ -73,7 +72,7 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'cut-discards-before-open',
-    mistake: 'a part deletes keys before the new part is open',
+    mistake: 'a parent shard deletes keys before the child is open',
     edits: [
       {
         file: 'src/replication/replica/spaces/splits.ts',
@@ -85,7 +84,7 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'cut-refuses-repeated-writes',
-    mistake: 'a write that took effect before a cut is refused when it is sent again, and the client writes once more',
+    mistake: 'the retry of a write that took effect before a split is refused, and the client writes again',
     edits: [
       {
         file: 'src/replication/replica/apply/apply-command.ts',
@@ -101,7 +100,7 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'cut-unseen-by-long-reads',
-    mistake: 'a read that began before a cut says that keys do not exist, because the part has deleted them',
+    mistake: 'a read that began before a split reports keys as missing, because the parent has deleted them',
     edits: [
       {
         file: 'src/cluster/member/requests/read-scheduler.ts',
@@ -117,7 +116,7 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'wide-part-writes-anything',
-    mistake: 'a part takes writes of keys that another part has, where nobody finds them',
+    mistake: 'a shard accepts writes to keys of another shard, where no read finds them',
     edits: [
       {
         file: 'src/replication/replica/apply/apply-command.ts',
@@ -129,7 +128,7 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'wide-part-reads-anything',
-    mistake: 'a part says that keys do not exist, although another part has them',
+    mistake: 'a shard reports keys as missing, although another shard has them',
     edits: [
       {
         file: 'src/cluster/member/requests/read-scheduler.ts',
@@ -142,7 +141,7 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'wide-transaction-over-folders',
-    mistake: 'a transaction over two folders works as long as one part has both, and fails after a cut',
+    mistake: 'a transaction over two partition keys works while one shard has both, and fails after a split',
     edits: [
       {
         file: 'src/protocol/wire/partition-keys.ts',
@@ -157,7 +156,7 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'wide-scan-repeats-last-key',
-    mistake: 'a scan that begins anew in a part reads the last key again',
+    mistake: 'a scan that resumes in a shard reads the last key again',
     edits: [
       {
         file: 'src/client/sharded/sharded-scan.ts',
@@ -172,7 +171,7 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'wide-token-repeats',
-    mistake: 'a watch that goes on from a token tells the last changes again',
+    mistake: 'a watch that resumes from a token delivers the last changes again',
     edits: [
       {
         file: 'src/client/sharded/sharded-watch.ts',
@@ -187,7 +186,7 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'wide-heir-watched-too-late',
-    mistake: 'a watch goes on in the part that has got its keys at the revision that the earlier part has reached',
+    mistake: 'a watch resumes in the child shard at the revision that the parent has reached',
     edits: [
       {
         file: 'src/client/sharded/sharded-watch.ts',
@@ -202,7 +201,7 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'wide-refusal-doubted',
-    mistake: 'a write whose first answer was lost fails if its key has moved, although no part has carried it out',
+    mistake: 'a write whose first response was lost fails if its key has moved, although no shard has applied it',
     edits: [
       {
         file: 'src/client/rpc/attempts.ts',
@@ -217,7 +216,7 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'growth-cuts-what-is-left',
-    mistake: 'after a cut has led all new keys to another part, the earlier one is cut again and again',
+    mistake: 'after a split has directed all new keys to the child, the parent is split repeatedly',
     edits: [
       {
         file: 'src/cluster/spaces/sharding/auto-split.ts',
@@ -229,7 +228,7 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'growth-stops-when-full',
-    mistake: 'a part that is full of data is not cut, although only that makes room',
+    mistake: 'a full shard is not split, although only that frees space',
     edits: [
       {
         file: 'src/cluster/spaces/sharding/auto-split.ts',
@@ -241,7 +240,7 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'growth-asks-without-pause',
-    mistake: 'a part that cannot be cut now asks for it every second',
+    mistake: 'a shard that cannot be split now requests it every second',
     edits: [
       {
         file: 'src/cluster/spaces/sharding/auto-split.ts',
@@ -254,7 +253,7 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
   {
     name: 'growth-copies-what-stays',
     mistake:
-      'a part whose keys are dates is cut in its middle, so that half of it is copied and the next cut comes as soon',
+      'a shard whose keys are dates is split in the middle, so half of it is copied and the next split comes as soon',
     edits: [
       {
         file: 'src/replication/replica/spaces/split-point.ts',
@@ -266,7 +265,7 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'load-cut-follows-writes',
-    mistake: 'a part is cut for its writes although these only move on to the new part',
+    mistake: 'a shard is split for its write load although the load only moves to the child',
     edits: [
       {
         file: 'src/replication/replica/spaces/split-point.ts',
@@ -281,7 +280,7 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'load-cut-helps-nobody',
-    mistake: 'a part is cut for its writes although every other server has as much to do',
+    mistake: 'a shard is split for its write load although every other server is as busy',
     edits: [
       {
         file: 'src/cluster/spaces/sharding/hot-shards.ts',
@@ -296,7 +295,7 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'growth-fails-writers',
-    mistake: 'writes into a part that is being cut fail instead of waiting for the room',
+    mistake: 'writes to a shard that is being split fail instead of waiting for space',
     edits: [{ file: 'src/client/classify-error.ts', text: "  'part-full',\n", replacement: '' }],
     test: {
       file: 'src/cluster/spaces/sharding/auto-split.long.test.ts',
@@ -305,7 +304,7 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'growth-stops-all-writes',
-    mistake: 'a full part refuses smaller values as well, so that nobody can make room by them',
+    mistake: 'a full shard also rejects smaller values, so clients cannot free space with them',
     edits: [
       {
         file: 'src/cluster/member/storage/shard-quota.ts',

@@ -9,7 +9,7 @@ const LEAVING = { file: 'src/replication/replica/members/replacement-model.test.
 export const SPACES_MUTANTS: readonly Mutant[] = [
   {
     name: 'space-deleted-by-name',
-    mistake: 'a late deletion also deletes a space that was made under the same name since',
+    mistake: 'a delayed deletion also deletes a space that was created under the same name since',
     edits: [
       {
         file: 'src/replication/replica/spaces/space-records.ts',
@@ -24,7 +24,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'space-placement-of-old-catalogue',
-    mistake: 'a placement that was computed from an old catalogue counts, and can bring back a copy whose data is gone',
+    mistake: 'a placement from a stale catalogue is applied, and can bring back a replica whose data is gone',
     edits: [
       {
         file: 'src/replication/replica/spaces/catalogue.ts',
@@ -37,7 +37,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
   {
     name: 'server-leaves-if-others-answer',
     mistake:
-      'a server leaves the cluster if the other copies of its spaces answer at that moment, which may change before it has left',
+      'a server leaves the cluster if the other replicas of its spaces answer at that moment, which may change before it has left',
     edits: [
       {
         file: CHANGES,
@@ -58,7 +58,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'space-made-on-leaving-server',
-    mistake: 'a new space gets a copy on a server that is a member only in the old half of a joint configuration',
+    mistake: 'a new space gets a replica on a server that is a member only in the old half of a joint configuration',
     edits: [
       {
         file: CHANGES,
@@ -70,7 +70,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'server-leaves-before-new-space-is-known',
-    mistake: 'a server leaves although a change that gives it a copy is in the log and not applied',
+    mistake: 'a server leaves although a change that gives it a replica is in the log and not applied',
     edits: [
       {
         file: CHANGES,
@@ -82,7 +82,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'space-copy-takes-place-of-earlier',
-    mistake: 'a copy answers what was meant for an earlier copy on the same server',
+    mistake: 'a replica answers what was meant for an earlier replica on the same server',
     edits: [
       {
         file: 'src/cluster/member/groups/groups.ts',
@@ -97,7 +97,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'space-copy-unlisted-unheard',
-    mistake: 'a server with an old catalogue does not hear the copies that are new since, so their space has no leader',
+    mistake: 'a server with a stale catalogue ignores newer replicas, so their space has no leader',
     edits: [
       {
         file: 'src/cluster/member/groups/replica-addresses.ts',
@@ -112,7 +112,8 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'space-copy-deleted-early',
-    mistake: 'a server deletes its copy as soon as that is to leave, while it still counts in its group',
+    mistake:
+      'a server deletes its replica as soon as that is marked as leaving, while it is still a member of its group',
     edits: [
       {
         file: 'src/cluster/spaces/replica-reconciler.ts',
@@ -126,7 +127,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'space-copy-forgotten-early',
-    mistake: 'a copy that leaves vanishes from the catalogue before its group has agreed to go on without it',
+    mistake: 'a leaving replica is dropped from the catalogue before its group has committed its removal',
     edits: [
       {
         file: 'src/cluster/spaces/reconfigure.ts',
@@ -140,7 +141,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'space-catalogue-not-confirmed',
-    mistake: 'a server deletes copies by a catalogue that may be old: after a restart also those that were made lately',
+    mistake: 'a server deletes replicas by a catalogue that may be stale, after a restart even recently created ones',
     edits: [
       {
         file: 'src/cluster/spaces/replica-reconciler.ts',
@@ -155,7 +156,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
   {
     name: 'space-copy-not-noted',
     mistake:
-      'a copy takes part before its server has noted it: after a crash it begins again, with nothing of what it promised',
+      'a replica participates before its server has recorded it: after a crash it starts empty, without its term and vote',
     edits: [
       {
         file: 'src/cluster/spaces/replica-reconciler.ts',
@@ -169,7 +170,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'space-copies-of-dead-left',
-    mistake: 'copies on a server that stays away are not made again',
+    mistake: 'replicas on a server that stays down are not rebuilt',
     edits: [
       {
         file: 'src/cluster/placement/plan.ts',
@@ -183,7 +184,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'space-copies-of-absent-moved',
-    mistake: 'copies move away from a server that has just been lost, and may be back at once',
+    mistake: 'replicas move away from a server that has just been lost, and may be back at once',
     edits: [
       {
         file: 'src/cluster/placement/plan.ts',
@@ -197,7 +198,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'space-copies-moved-for-nothing',
-    mistake: 'copies move between servers that have equally many',
+    mistake: 'replicas move between servers that have equally many',
     edits: [
       {
         file: 'src/cluster/placement/plan.ts',
@@ -241,7 +242,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'space-right-outlives-user',
-    mistake: 'whoever gets the name of a deleted user may use the available spaces that this one could use',
+    mistake: 'a new user with a deleted user’s name inherits its permissions on available spaces',
     edits: [
       {
         file: 'src/replication/replica/apply/apply-command.ts',
@@ -256,7 +257,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'level-of-absent-forgotten',
-    mistake: 'a server forgets in a restart what the others know, so that one that is down holds up every new function',
+    mistake: 'a restarted server forgets its peers’ feature levels, so one that is down blocks every new feature',
     edits: [
       {
         file: 'src/cluster/member/members/feature-levels.ts',
@@ -271,7 +272,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'level-refused-too-early',
-    mistake: 'a function is refused right after the start of a cluster, because not every member has connected yet',
+    mistake: 'a feature is refused right after a cluster starts, because not every member has connected yet',
     edits: [
       {
         file: 'src/replication/replica/members/member-changes.ts',
@@ -287,7 +288,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
   {
     name: 'space-lost-write-called-refused',
     mistake:
-      'a write that was passed on and lost its answer is called refused, because another server refuses it later',
+      'a forwarded write whose response was lost is reported as refused, because another server refuses it later',
     edits: [{ file: 'src/server/forwarding.ts', text: 'call.fail(open ?? status)', replacement: 'call.fail(status)' }],
     test: {
       file: 'src/cluster/spaces/forwarding.test.ts',

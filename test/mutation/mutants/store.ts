@@ -50,7 +50,7 @@ export const STORE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'revision-reused',
-    mistake: 'a server that starts again begins one revision too low',
+    mistake: 'a restarted server starts one revision too low',
     edits: [
       {
         file: 'src/storage/mvcc/store.ts',
@@ -92,7 +92,7 @@ export const STORE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'version-not-counted',
-    mistake: 'a change of a key does not count its version up',
+    mistake: 'a change of a key does not increment its version',
     edits: [
       {
         file: 'src/storage/mvcc/write.ts',
@@ -120,7 +120,7 @@ export const STORE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'key-keeps-old-lease',
-    mistake: 'a key that is given to another lease stays with the first one as well',
+    mistake: 'a key that is attached to another lease stays attached to the first one as well',
     edits: [
       {
         file: 'src/storage/mvcc/rollback.ts',
@@ -134,7 +134,7 @@ export const STORE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'watch-misses-snapshot',
-    mistake: 'watchers are not told what a received snapshot skipped',
+    mistake: 'watchers miss the changes that a received snapshot skipped',
     edits: [{ file: HUB, text: 'hub.store = next\n      markAllUnsynced(hub)', replacement: 'hub.store = next' }],
     test: {
       file: 'src/storage/mvcc/watch.test.ts',
@@ -143,7 +143,7 @@ export const STORE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'watch-ignores-filter',
-    mistake: 'who wants only puts, or only deletions, is told of both',
+    mistake: 'a watch for only puts, or only deletes, receives both',
     edits: [
       {
         file: DELIVERY,
@@ -157,7 +157,7 @@ export const STORE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'watch-progress-too-early',
-    mistake: 'a watch that is behind is told that it has been told everything',
+    mistake: 'a lagging watch is notified that it has caught up',
     edits: [
       {
         file: HUB,
@@ -172,13 +172,13 @@ export const STORE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'watch-twice-at-the-seam',
-    mistake: 'a watcher that has caught up is told the last slice again',
+    mistake: 'a watcher that has caught up receives the last slice again',
     edits: [{ file: DELIVERY, text: 'watcher.next = through + 1', replacement: 'watcher.next = through' }],
     test: { file: 'src/storage/mvcc/watch.test.ts', name: 'history of any size is delivered in time slices' },
   },
   {
     name: 'prev-kv-of-now',
-    mistake: 'the previous value told from history is the new one',
+    mistake: 'an event from history has the new value as its previous one',
     edits: [{ file: DELIVERY, text: 'store.valueAt(key, main - 1)', replacement: 'store.valueAt(key, main)' }],
     scenario: 'watch',
     check: 'watch-previous',
@@ -186,7 +186,7 @@ export const STORE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'progress-before-start',
-    mistake: 'a watch is told of progress from before its start revision',
+    mistake: 'a watch is notified of progress from before its start revision',
     edits: [
       {
         file: 'src/api/etcd/watch-stream.ts',

@@ -4,7 +4,7 @@ import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 export const TRANSPORT_MUTANTS: readonly Mutant[] = [
   {
     name: 'changed-record-taken',
-    mistake: 'members do not look at the tags of what they are sent: whatever somebody on the line changed is taken',
+    mistake: 'members do not verify authentication tags, and accept records that were modified in transit',
     edits: [
       {
         file: 'src/replication/transport/framing.ts',

@@ -39,7 +39,7 @@ export const USERS_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'writer-compares-values',
-    mistake: 'a transaction tells whoever may only write whether a key has a certain value',
+    mistake: 'a transaction reveals to a write-only user whether a key has a certain value',
     edits: [
       {
         file: 'src/replication/replica/auth/authorization.ts',
@@ -51,7 +51,7 @@ export const USERS_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'writer-reads-available-space',
-    mistake: 'whoever may only write an available space can read it too',
+    mistake: 'a write-only user of an available space can also read it',
     edits: [
       {
         file: 'src/api/etcd/authorization.ts',
@@ -63,7 +63,7 @@ export const USERS_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'login-outlives-password',
-    mistake: 'a login goes on after the password was changed, and after the name was given to somebody else',
+    mistake: 'an auth token stays valid after the password was changed, and after the user was recreated',
     edits: [
       {
         file: USERS,
@@ -75,7 +75,7 @@ export const USERS_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'watch-outlives-login',
-    mistake: 'a watch goes on although the login that opened it has ended',
+    mistake: 'a watch continues although the auth token that opened it is no longer valid',
     edits: [
       {
         file: USERS,
@@ -87,7 +87,7 @@ export const USERS_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'write-by-former-rights',
-    mistake: 'a write counts if its user had the right when its server looked, although users have changed since',
+    mistake: 'a write is applied with the permissions that its server checked, although users have changed since',
     edits: [
       {
         file: 'src/replication/replica/auth/authorization.ts',
@@ -99,7 +99,7 @@ export const USERS_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'right-shortened-by-another',
-    mistake: 'a right that lies within another one takes away what comes after it',
+    mistake: 'a permission that lies within another one cuts off the rest of that range',
     edits: [
       {
         file: 'src/replication/replica/auth/permissions.ts',
@@ -111,7 +111,7 @@ export const USERS_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'caller-is-the-server-that-passes-on',
-    mistake: 'a call that was passed on counts as one of the server that has passed it on',
+    mistake: 'a forwarded call gets the identity of the forwarding server',
     edits: [
       {
         file: USERS,
@@ -123,7 +123,7 @@ export const USERS_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'caller-not-vouched-for',
-    mistake: 'a server that passes a call on does not say who has shown it a certificate',
+    mistake: 'a forwarding server does not pass on the name in the client’s certificate',
     edits: [
       {
         file: 'src/server/forwarding.ts',
@@ -135,8 +135,7 @@ export const USERS_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'caller-by-certificate-alone',
-    mistake:
-      'a server that passes a call on vouches for the name on the certificate, although the caller has logged in',
+    mistake: 'a forwarding server vouches for the name in the certificate, although the caller has an auth token',
     edits: [
       {
         file: 'src/server/forwarding.ts',
@@ -148,7 +147,7 @@ export const USERS_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'takeover-ignores-permissions',
-    mistake: 'a cluster takes the place of an etcd although the permissions of a role have changed there',
+    mistake: 'a cluster replaces an etcd although the permissions of a role have changed there',
     edits: [
       {
         file: 'src/ops/node/follow/comparison.ts',

@@ -25,7 +25,7 @@ export const WAL_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'newest-segment-not-missed',
-    mistake: 'a log that has lost its newest segment counts as whole',
+    mistake: 'a log that has lost its newest segment counts as intact',
     edits: [
       {
         file: 'src/storage/wal/recovery.ts',
@@ -39,7 +39,7 @@ export const WAL_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'full-disk-acknowledged',
-    mistake: 'a batch that the full disk did not take is acknowledged',
+    mistake: 'a batch that failed on a full disk is acknowledged',
     edits: [
       {
         file: 'src/storage/wal/log.ts',
@@ -53,8 +53,7 @@ export const WAL_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'refused-batch-left',
-    mistake:
-      'what a full disk has refused and kept stays at the end of a finished segment, and counts as the next batch',
+    mistake: 'a partial write on a full disk stays at the end of a finished segment, and counts as the next batch',
     edits: [
       {
         file: 'src/storage/wal/writer.ts',
@@ -69,7 +68,7 @@ export const WAL_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'append-overtakes-read',
-    mistake: 'a read of the log that an append overtakes calls the log damaged',
+    mistake: 'a read of the log that an append overtakes reports corruption',
     edits: [
       {
         file: 'src/storage/wal/read-entries.ts',
@@ -82,7 +81,7 @@ export const WAL_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'checksum-ignored',
-    mistake: 'a batch whose payload is torn is taken for a sound one',
+    mistake: 'a batch whose payload is torn is accepted as valid',
     edits: [
       {
         file: SCAN,
@@ -96,7 +95,7 @@ export const WAL_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'torn-tail-cut-too-far',
-    mistake: 'the last sound batch is cut off together with a torn tail',
+    mistake: 'the last valid batch is truncated together with a torn tail',
     edits: [
       {
         file: 'src/storage/wal/open.ts',
@@ -112,7 +111,7 @@ export const WAL_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'damage-cut',
-    mistake: 'damage to what was known to be durable is cut off like a torn tail',
+    mistake: 'corruption of data that was known to be durable is truncated like a torn tail',
     edits: [
       {
         file: 'src/storage/wal/recovery.ts',
@@ -127,7 +126,7 @@ export const WAL_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'last-batch-not-rewritten',
-    mistake: 'recovery tells of a last batch that may never have been synced',
+    mistake: 'recovery reports a last batch that may never have been synced',
     edits: [
       {
         file: 'src/storage/wal/open.ts',
