@@ -13,7 +13,7 @@ import {
 } from '../../src/client/index.ts'
 import type { Member } from '../../src/protocol/etcd/index.ts'
 import { addressOfUrl, type World } from '../../src/platform/world/index.ts'
-import { aboutMember, type LargeCluster, MAX_SMALL_CLUSTER, summariseCluster } from '../../src/ops/health/index.ts'
+import { aboutMember, type LargeCluster, summariseCluster } from '../../src/ops/health/index.ts'
 import { fetchFromServer, createMetricsReader, type ReadMetrics } from './metrics.ts'
 import { byName } from './escape.ts'
 
@@ -55,12 +55,6 @@ export interface Cluster {
   login(space: string, user?: UserOptions): Promise<void>
   /** Calls `listener` when clients are replaced. `isLogin` means that permissions may have changed. */
   onChange(listener: (isLogin: boolean) => void): () => void
-}
-
-async function summarise(home: Client, members: readonly Member[]): Promise<LargeCluster | undefined> {
-  if (members.length <= MAX_SMALL_CLUSTER) return undefined
-  const spaces = await home.spaces.list({ timeoutMs: REQUEST_TIMEOUT_MS, serializable: true }).catch(() => undefined)
-  return summariseCluster(members, spaces)
 }
 
 /** `told` are seed addresses from the page's HTML, used only if `own` fails before returning the member list. */
@@ -129,7 +123,7 @@ export function createCluster(world: World, own: string, isSecure: boolean, told
     const [list, told] = await Promise.allSettled([home.memberList({ timeoutMs: REQUEST_TIMEOUT_MS }), status])
     if (told.status === 'fulfilled') ownId ??= told.value?.header?.memberId
     if (list.status === 'fulfilled') {
-      large = await summarise(home, list.value.members)
+      large = await summariseCluster(home, list.value.members, REQUEST_TIMEOUT_MS)
       servers = (large?.examined ?? list.value.members).map(serverOf)
     } else if (servers.length === 0) {
       fallBackToSeeds()

@@ -60,7 +60,9 @@ export async function surveyCluster(session: Omit<CommandSession, 'world'>, asks
     membersFrom(connect, options, endpoints.addresses),
     processesOf(endpoints.directory),
   ])
-  const large = asksAll || all.length <= MAX_SMALL_CLUSTER ? undefined : await summarise(session, all)
+  const large = asksAll
+    ? undefined
+    : await summariseCluster(connect({ ...options, endpoints: endpoints.addresses }), all, SLOW_TIMEOUT_MS)
   const members = large?.examined ?? all
   const advertised = new Set(large && all.flatMap(addressesOf))
   const given = endpoints.addresses.filter((address) => !advertised.has(address))
@@ -85,15 +87,6 @@ export async function surveyCluster(session: Omit<CommandSession, 'world'>, asks
     found = await survey()
   }
   return { ...found, ...(large && { large }) }
-}
-
-async function summarise(
-  { connect, options, endpoints }: Omit<CommandSession, 'world'>,
-  members: readonly Member[],
-): Promise<LargeCluster> {
-  const client = connect({ ...options, endpoints: endpoints.addresses })
-  const spaces = await client.spaces.list({ timeoutMs: SLOW_TIMEOUT_MS, serializable: true }).catch(() => undefined)
-  return summariseCluster(members, spaces)
 }
 
 /** True if fewer than a quorum responded and some of the others may only be slow. */

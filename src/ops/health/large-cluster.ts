@@ -2,7 +2,8 @@
  * Chooses which servers of a large cluster to examine. Asking all takes time in proportion to their number, so one
  * server's view, from the list of spaces, picks the worst and summarises the rest.
  */
-import type { SpaceInfo } from '../../client/index.ts'
+import { SkeinError } from '../../platform/base/index.ts'
+import type { Client, SpaceInfo } from '../../client/index.ts'
 import type { Member } from '../../protocol/etcd/index.ts'
 import { aboutMember } from './examine.ts'
 import type { Finding } from './findings.ts'
@@ -19,15 +20,31 @@ export type LargeCluster = {
   /** The names of all servers that the responding server cannot reach, and of those with a full disk. */
   readonly away: readonly string[]
   readonly full: readonly string[]
-  /** False if the spaces could not be listed, so that nothing is known about the unexamined servers. */
-  readonly isKnown: boolean
+  /** Why the spaces could not be listed, if so. Nothing is then known about the unexamined servers. */
+  readonly problem: string | undefined
+}
+
+/** Summarises a large cluster from one list of spaces. Undefined for a small one, whose servers are all examined. */
+export async function summariseCluster(
+  client: { readonly spaces: Pick<Client['spaces'], 'list'> },
+  members: readonly Member[],
+  timeoutMs: number,
+): Promise<LargeCluster | undefined> {
+  if (members.length <= MAX_SMALL_CLUSTER) return undefined
+  try {
+    return summaryOf(members, await client.spaces.list({ timeoutMs, serializable: true }))
+  } catch (error) {
+    if (!(error instanceof SkeinError)) throw error
+    // The voters are still worth examining: they tell why the list failed.
+    return { ...summaryOf(members, []), problem: error.message }
+  }
 }
 
 /** Ranks unreachable servers first, then full disks, membership changes, and the most replicas. */
-export function summariseCluster(members: readonly Member[], spaces: readonly SpaceInfo[] | undefined): LargeCluster {
+function summaryOf(members: readonly Member[], spaces: readonly SpaceInfo[]): LargeCluster {
   const [away, full] = [new Set<bigint>(), new Set<bigint>()]
   const replicas = new Map<bigint, number>()
-  for (const { copies, dataServers = [] } of spaces ?? [])
+  for (const { copies, dataServers = [] } of spaces)
     for (const { memberId, isAway, isFull } of [...copies, ...dataServers]) {
       replicas.set(memberId, (replicas.get(memberId) ?? 0) + 1)
       if (isAway === true) away.add(memberId)
@@ -48,18 +65,29 @@ export function summariseCluster(members: readonly Member[], spaces: readonly Sp
     examined: members.filter((member) => !skipped.has(member)),
     away: namesIn(away),
     full: namesIn(full),
-    isKnown: spaces !== undefined,
+    problem: undefined,
   }
 }
 
 /** For example `1000 servers: 3 unreachable, 0 with a full disk. Examined: the voters and the 20 worst others.` */
-export function describeLargeCluster({ servers, away, full, isKnown }: LargeCluster): string {
-  const state = isKnown ? `${away.length} unreachable, ${full.length} with a full disk` : 'the state of most is unknown'
+export function describeLargeCluster({ servers, away, full, problem }: LargeCluster): string {
+  const state =
+    problem === undefined
+      ? `${away.length} unreachable, ${full.length} with a full disk`
+      : `the state of most is unknown (${problem})`
   return `${servers} servers: ${state}. Examined: the voters and the ${WORST_COUNT} worst others.`
 }
 
 /** Reports failed servers for which there was no room among the examined ones. */
-export function examineUnexamined({ examined, away, full }: LargeCluster, line: (words: string) => string): Finding[] {
+export function examineUnexamined(
+  { examined, away, full, problem }: LargeCluster,
+  line: (words: string) => string,
+): Finding[] {
+  const fix = `Examine every server: ${line('doctor --all')}`
+  if (problem !== undefined) {
+    const what = 'Most servers were not examined, and the list of spaces, which tells their state, could not be read.'
+    return [{ code: 'more-servers-failing', severity: 'warning', what, evidence: [problem], fix }]
+  }
   const known = new Set(examined.map((member) => aboutMember(member).name))
   const names = [...new Set([...away, ...full])].filter((name) => !known.has(name))
   if (names.length === 0) return []
@@ -69,7 +97,7 @@ export function examineUnexamined({ examined, away, full }: LargeCluster, line: 
       severity: 'error',
       what: `${names.length} more ${names.length === 1 ? 'server is' : 'servers are'} unreachable or out of disk space.`,
       evidence: [`${names.slice(0, WORST_COUNT).join(', ')}${names.length > WORST_COUNT ? ', …' : ''}`],
-      fix: `Examine every server: ${line('doctor --all')}`,
+      fix,
     },
   ]
 }
