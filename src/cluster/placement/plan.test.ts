@@ -6,7 +6,7 @@ import { groupId, memberId } from '../../platform/base/index.ts'
 import type { SpaceReplica, SpaceRecord } from '../../protocol/wire/index.ts'
 import type { PlacementServer } from './server-selection.ts'
 import { placeNew } from './server-selection.ts'
-import type { PlacementContext } from './plan.ts'
+import type { PlacementContext, Plan } from './plan.ts'
 import { planMove, planMoves } from './plan.ts'
 
 const site = (server: number, more: Partial<PlacementServer> = {}): PlacementServer => ({
@@ -240,4 +240,50 @@ test('a full disk sheds a few replicas at a time to a large one, and two small d
     Array.from({ length: 4 }, () => '1 full'),
   )
   assert.deepEqual(plans([0, 100, 100, 100]), [])
+})
+
+const perServer: PlacementContext['perServer'] = { leaderOf: ({ copies }) => copies[0]?.server, startAt: 0 }
+const targetsOf = (plans: readonly Plan[]): readonly MemberId[] =>
+  plans.flatMap(({ copies }) => copies.flatMap(({ server, state }) => (state === 'joining' ? [server] : [])))
+const mostOf = (servers: readonly unknown[]): number =>
+  Math.max(0, ...servers.map((server) => servers.filter((other) => other === server).length))
+const sitesUpTo = (count: number, more: (server: number) => Partial<PlacementServer> = () => ({})): PlacementServer[] =>
+  Array.from({ length: count }, (_, at) => site(at + 1, more(at + 1)))
+
+test('with limits for each server, each sends two replicas and receives two', () => {
+  const sites = sitesUpTo(30, (server) => ({ awayMs: server === 30 ? 700_000 : 0 }))
+  const spaces = Array.from({ length: 50 }, (_, at) => space(at + 2, [1 + (at % 10), 11 + (at % 10), 30]))
+  const plans = planMoves({ ...context(sites, spaces), perServer }, 100)
+  assert.equal(plans.length, 20)
+  assert.equal(mostOf(plans.map(({ space: { copies } }) => copies[0]?.server)), 2)
+  assert.equal(mostOf(targetsOf(plans)), 2)
+  const moving = spaces.map((one) => ({ ...one, ...plans.find((plan) => plan.space === one) }))
+  assert.deepEqual(planMoves({ ...context(sites, moving), perServer }, 100), [])
+})
+
+test('a drained replica waits for a busy target, and does not leave without a successor', () => {
+  const sites = sitesUpTo(4, (server) => ({ isDrained: server === 3 }))
+  const spaces = Array.from({ length: 6 }, (_, at) => space(at + 2, at % 2 === 0 ? [1, 2, 3] : [2, 1, 3]))
+  const plans = planMoves({ ...context(sites, spaces), perServer }, 100)
+  assert.deepEqual([plans.length, targetsOf(plans)], [2, [4n, 4n]])
+})
+
+test('with over two fifths of the servers away, repairs go on and rebalancing stops', () => {
+  const reasons = (away: number): readonly unknown[] => {
+    const sites = sitesUpTo(10, (server) => ({ awayMs: server > 10 - away ? 700_000 : 0 }))
+    const spaces = [space(2, [4, 1, 10]), ...Array.from({ length: 6 }, (_, at) => space(at + 3, [1, 2, 3]))]
+    return [
+      ...new Set(planMoves({ ...context(sites, spaces), perServer }, 100).map(({ copies }) => copies.at(-1)?.reason)),
+    ]
+  }
+  assert.deepEqual([reasons(4), reasons(5)], [['away', 'balance'], ['away']])
+})
+
+test('a server with twelve partners prefers them to a stranger that has as many replicas', () => {
+  const sites = sitesUpTo(40, (server) => ({ awayMs: server === 40 ? 700_000 : 0 }))
+  const others = (partners: number): SpaceRecord[] =>
+    Array.from({ length: 38 }, (_, at) => space(at + 3, at >= 38 - partners ? [1, at + 2] : [at + 2]))
+  const targetWith = (partners: number) =>
+    targetsOf(planMoves(context(sites, [space(2, [1, 40]), ...others(partners)]), 1))
+  assert.deepEqual([targetWith(10), targetWith(11)], [[2n], [29n]])
 })

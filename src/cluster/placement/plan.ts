@@ -14,6 +14,8 @@ import {
   siteOf,
   sitesOf,
 } from './server-selection.ts'
+import type { MoveLimits, MoveLimitsContext } from './move-limits.ts'
+import { createMoveLimits, isBraking, isOnItsWay } from './move-limits.ts'
 import type { ReplicaList } from './replica-lifecycle.ts'
 import { addJoining, markLeaving, moveReplica } from './replica-lifecycle.ts'
 import type { Loads, Capacity } from './server-load.ts'
@@ -33,6 +35,11 @@ export type PlacementContext = {
   /** Maximum concurrent replica moves. Default: `MAX_MOVES`. */
   readonly mostMoves?: number
   /**
+   * In a cluster with data servers: limits moves for each server instead, and enables the brake. A turn makes a limited
+   * number of searches, and begins at the fraction `startAt` of the spaces, so that hopeless ones cannot use them all.
+   */
+  readonly perServer?: Pick<MoveLimitsContext, 'leaderOf'> & { readonly startAt: number }
+  /**
    * Whether a replica may be placed again on a server that it is leaving. False for Raft groups, whose replica ids are
    * never reused.
    */
@@ -44,9 +51,10 @@ export type PlacementContext = {
 /** A space's new replica list. */
 export type Plan = { readonly space: SpaceRecord; readonly copies: readonly SpaceReplica[] }
 
-/** Maximum concurrent replica moves. A move older than `MOVE_MS` no longer counts, so that others can start. */
+/** Maximum concurrent replica moves in a cluster without data servers. */
 const MAX_MOVES = 8
-const MOVE_MS = 60_000
+/** With limits for each server, the searches for a target in one turn. Each reads all servers. */
+const MAX_SEARCHES = 48
 /**
  * Extra fraction of the concurrent move limit reserved for repairing under-replication, so that repairs do not queue
  * behind rebalancing.
@@ -75,8 +83,46 @@ const isUsable = ({ awayMs, isDrained }: PlacementServer): boolean => awayMs ===
 /** Whether a move repairs under-replication. */
 const isRepair = (reason: ReplicaReason): boolean => reason === 'away' || reason === 'number'
 
-/** Whether the concurrency limit allows another replica move for this reason. */
-type CanStartMove = (reason: ReplicaReason) => boolean
+/** What the limits on concurrent moves allow in this turn. */
+type Gate = Pick<MoveLimits, 'canReceive' | 'book'> & {
+  canStart(space: SpaceRecord, reason: ReplicaReason): boolean
+  /** Whether moves that repair nothing may start. */
+  canRebalance(): boolean
+  /** Notes a search for a target, and whether a repair must wait for the one that it found. */
+  searched(mustWait?: boolean): void
+}
+
+function globalGate({ ageMs, mostMoves = MAX_MOVES }: PlacementContext, spaces: readonly SpaceRecord[]): Gate {
+  const isMoving = (copies: ReplicaList): boolean => copies.some((copy) => isOnItsWay(copy, ageMs))
+  let moves = spaces.filter(({ copies }) => isMoving(copies)).length
+  return {
+    canStart: (_space, reason) => moves < mostMoves + (isRepair(reason) ? Math.ceil(mostMoves * REPAIR_RESERVE) : 0),
+    canRebalance: () => moves < mostMoves,
+    canReceive: () => true,
+    searched: () => undefined,
+    book: (space, copies) => void (isMoving(copies) && !isMoving(space.copies) && moves++),
+  }
+}
+
+/** Repairs come first: while one waits for a server, no rebalancing starts that could take its place. */
+function perServerGate(limits: MoveLimits, sites: readonly PlacementServer[]): Gate {
+  let searches = 0
+  let isHeld = isBraking(sites)
+  return {
+    canStart(space, reason) {
+      const canSend = limits.canSend(space)
+      isHeld ||= !canSend && isRepair(reason)
+      return canSend && searches < MAX_SEARCHES
+    },
+    canRebalance: () => !isHeld && searches < MAX_SEARCHES,
+    canReceive: limits.canReceive,
+    searched(mustWait = false) {
+      searches++
+      isHeld ||= mustWait
+    },
+    book: (space, copies) => limits.book(space, copies),
+  }
+}
 
 /** Returns the most urgent catalogue change, or undefined if all replicas are well placed. */
 export const planMove = (context: PlacementContext): Plan | undefined => planMoves(context, 1)[0]
@@ -85,20 +131,21 @@ export const planMove = (context: PlacementContext): Plan | undefined => planMov
  * Returns up to `most` changes of replica lists that can run concurrently, most urgent first, at most one per space.
  */
 export function planMoves(context: PlacementContext, most: number): readonly Plan[] {
-  const { ageMs, mostMoves = MAX_MOVES } = context
+  const { perServer } = context
   const splitting = splittingShards(context.spaces)
-  const spaces = splitting.size === 0 ? context.spaces : context.spaces.filter(({ number }) => !splitting.has(number))
+  const all = splitting.size === 0 ? context.spaces : context.spaces.filter(({ number }) => !splitting.has(number))
+  const first = Math.floor((perServer?.startAt ?? 0) * all.length)
+  const spaces = first === 0 ? all : all.slice(first).concat(all.slice(0, first))
   // Compute server loads only once: planning runs every second for hundreds of spaces.
   const loads = createLoads(context.spaces, context.capacity)
-  const isMoving = (copies: ReplicaList): boolean =>
-    copies.some(({ id, state }) => state === 'joining' && ageMs(id) < MOVE_MS)
-  let moves = spaces.filter(({ copies }) => isMoving(copies)).length
-  const canStartMove: CanStartMove = (reason) =>
-    moves < mostMoves + (isRepair(reason) ? Math.ceil(mostMoves * REPAIR_RESERVE) : 0)
+  const gate =
+    perServer === undefined
+      ? globalGate(context, spaces)
+      : perServerGate(createMoveLimits({ ...context, ...perServer }), context.sites)
   const plans = new Map<SpaceRecord, Plan>()
   const add = ({ space, copies }: Plan): void => {
     plans.set(space, { space, copies })
-    if (isMoving(copies) && !isMoving(space.copies)) moves++
+    gate.book(space, copies)
     loads.replace(space.number, space.copies, copies)
   }
   const settled: Settled[] = []
@@ -108,18 +155,18 @@ export function planMoves(context: PlacementContext, most: number): readonly Pla
     const holders = sitesOf(context.sites, space.copies)
     const isSettled = space.copies.every(({ state }) => state === 'stays')
     const isWhole = holders.length === space.wanted && holders.length === space.copies.length && holders.every(isUsable)
-    const copies = isSettled && isWhole ? undefined : planRepair(space, context, loads, canStartMove)
+    const copies = isSettled && isWhole ? undefined : planRepair(space, context, loads, gate)
     if (copies !== undefined) add({ space, copies })
     else if (isSettled) settled.push({ space, holders })
   }
-  const spreading = spreadMoves(context, settled, loads)
+  const spreading = spreadMoves(context, settled, loads, gate)
   const unplannedOn: SpacesOn = (site) =>
-    (spacesBySite(settled).get(site) ?? []).filter(({ space }) => !plans.has(space))
-  while (plans.size < most && canStartMove('balance')) {
+    (spacesBySite(settled).get(site) ?? []).filter(({ space }) => !plans.has(space) && gate.canStart(space, 'balance'))
+  while (plans.size < most && gate.canRebalance()) {
     const next =
       spreading.next().value ??
-      planFullDiskMove(context, unplannedOn, loads) ??
-      planBalance(context, unplannedOn, loads)
+      planFullDiskMove(context, unplannedOn, loads, gate) ??
+      planBalance(context, unplannedOn, loads, gate)
     if (next === undefined) break
     add(next)
   }
@@ -143,29 +190,24 @@ export function planRequestedMove(
 }
 
 /** Replaces lost or drained replicas, and adds or removes replicas to reach the replication factor. */
-function planRepair(
-  space: SpaceRecord,
-  context: PlacementContext,
-  loads: Loads,
-  canStartMove: CanStartMove,
-): ReplicaList | undefined {
+function planRepair(space: SpaceRecord, context: PlacementContext, loads: Loads, gate: Gate): ReplicaList | undefined {
   const { wanted, copies } = space
-  const { sites, drawId } = context
+  const { sites, mayReturn, drawId } = context
+  const { canReceive } = gate
   const staying = copies.filter(({ state }) => state !== 'leaving')
-  const better = (reason: ReplicaReason, without?: SpaceReplica): MemberId | undefined =>
-    canStartMove(reason) && copies.length < MAX_LISTED_REPLICAS
-      ? chooseServerFor(
-          space,
-          staying.filter((copy) => copy !== without),
-          context,
-          loads,
-        )
-      : undefined
+  const canStartMove = (reason: ReplicaReason): boolean => gate.canStart(space, reason)
+  const better = (reason: ReplicaReason, without?: SpaceReplica): MemberId | undefined => {
+    if (!canStartMove(reason) || copies.length >= MAX_LISTED_REPLICAS) return undefined
+    const others = staying.filter((copy) => copy !== without)
+    const to = chooseServerFor(space, others, { sites, mayReturn, canReceive }, loads)
+    gate.searched(to !== undefined && !canReceive(to) && isRepair(reason))
+    return to
+  }
   for (const copy of staying) {
     const reason = evictionReason(copy, context)
     if (reason === undefined) continue
     const to = better(reason, copy)
-    if (to !== undefined) return moveReplica(copies, copy, to, reason, drawId)
+    if (to !== undefined) return canReceive(to) ? moveReplica(copies, copy, to, reason, drawId) : undefined
     // An unreachable server may return, so its replica waits for a replacement. A drained replica leaves even without
     // one, and the space stays under-replicated until a server is available.
     const mustGo = reason === 'drained' || isBlockingDrain(copy, space, context)
@@ -175,7 +217,7 @@ function planRepair(
   }
   if (staying.length < wanted) {
     const to = better('number')
-    if (to !== undefined) return addJoining(copies, to, 'number', drawId)
+    if (to !== undefined) return canReceive(to) ? addJoining(copies, to, 'number', drawId) : undefined
     const unpaired = staying.some(({ state }) => state === 'joining') ? undefined : copies.find(waitsForSuccessor)
     // The only server that could take a new replica still has a leaving one, so let that leave without waiting for its
     // replacement.
@@ -281,6 +323,7 @@ function* spreadMoves(
   { sites, drawId }: PlacementContext,
   settled: readonly Settled[],
   loads: Loads,
+  gate: Gate,
 ): Generator<Plan, undefined> {
   // Fast path: most clusters configure no failure domains.
   if (sites.every(({ zone, machine }) => zone === '' && machine === '')) return
@@ -289,11 +332,12 @@ function* spreadMoves(
       const overlap = failureDomainOverlap(site, holders, site)
       if (overlap === 0) continue
       const others = holders.filter((one) => one !== site)
-      if (overlap <= leastOverlap(sites, others)) continue
+      if (overlap <= leastOverlap(sites, others) || !gate.canStart(space, 'apart')) continue
       const old = replicaOn(space, site.server)
       const staying = space.copies.filter((copy) => copy !== old)
-      const better = chooseServerFor(space, staying, { sites }, loads)
-      const next = better === undefined ? undefined : siteOf(sites, better)
+      const better = chooseServerFor(space, staying, { sites, canReceive: gate.canReceive }, loads)
+      gate.searched()
+      const next = better === undefined || !gate.canReceive(better) ? undefined : siteOf(sites, better)
       if (next === undefined || failureDomainOverlap(next, others) >= overlap) continue
       // Do not move the replica to a server that has not reported its zone yet: it would wrongly look like a separate
       // failure domain.
@@ -312,6 +356,7 @@ function planFullDiskMove(
   { sites, capacity: room, drawId }: PlacementContext,
   spacesOn: SpacesOn,
   loads: Loads,
+  { canReceive }: Gate,
 ): Plan | undefined {
   if (room === undefined) return undefined
   for (const full of sites) {
@@ -319,8 +364,8 @@ function planFullDiskMove(
     for (const { space } of spacesOn(full)) {
       const old = replicaOn(space, full.server)
       const staying = space.copies.filter((copy) => copy !== old)
-      const next = chooseServerFor(space, staying, { sites }, loads)
-      if (next === undefined || !loads.fits(next, space.number, HEADROOM_FACTOR)) continue
+      const next = chooseServerFor(space, staying, { sites, canReceive }, loads)
+      if (next === undefined || !canReceive(next) || !loads.fits(next, space.number, HEADROOM_FACTOR)) continue
       return { space, copies: moveReplica(space.copies, old, next, 'full', drawId) }
     }
   }
@@ -330,17 +375,17 @@ function planFullDiskMove(
 /**
  * Moves one replica from the server with the most replicas to the one with the fewest. Their actual load is not known.
  */
-function planBalance(context: PlacementContext, spacesOn: SpacesOn, loads: Loads): Plan | undefined {
+function planBalance(context: PlacementContext, spacesOn: SpacesOn, loads: Loads, gate: Gate): Plan | undefined {
   const byLoad = context.sites
     .filter(isUsable)
     .map((site) => ({ site, load: loads.of(site.server) }))
     .sort((a, b) => a.load - b.load || compareIds(a.site.server, b.site.server))
+  const targets = byLoad.filter(({ site }) => !site.isFull && site.isIsolated !== true && gate.canReceive(site.server))
   for (const full of byLoad.toReversed()) {
     // With zones of unequal size, most pairs of servers fail for the target's zone alone, so check each zone once.
     const byZone = new Map<string, readonly Settled[]>()
-    for (const { site: empty, load } of byLoad) {
+    for (const { site: empty, load } of targets) {
       if (full.load < IMBALANCE * (load + 1)) break
-      if (empty.isFull) continue
       let movable = byZone.get(empty.zone)
       if (movable === undefined)
         byZone.set(empty.zone, (movable = movableToZone(context, spacesOn(full.site), full.site, empty.zone)))

@@ -12,6 +12,8 @@ export type Capacity = {
 export type Loads = {
   /** The server's replica count once all moves are done. */
   readonly of: (server: MemberId) => number
+  /** The replica lists that include the server. */
+  readonly listsOn: (server: MemberId) => readonly (readonly SpaceReplica[])[]
   /** Number of replicas leaving the server. */
   readonly leaving: (server: MemberId) => number
   /** Whether the server has capacity for `times` the space's size, on top of its incoming replicas. */
@@ -22,17 +24,20 @@ export type Loads = {
   readonly replace: (space: GroupId, before: readonly SpaceReplica[], after: readonly SpaceReplica[]) => void
 }
 
+type Count = { staying: number; leaving: number; comingBytes: number; readonly lists: (readonly SpaceReplica[])[] }
+
 const UNLIMITED: Capacity = { of: () => Number.POSITIVE_INFINITY, sizeOf: () => 0 }
 
 export function createLoads(
   spaces: readonly Pick<SpaceRecord, 'number' | 'copies'>[],
   { of: freeBytesOf, sizeOf }: Capacity = UNLIMITED,
 ): Loads {
-  const counts = new Map<MemberId, { staying: number; leaving: number; comingBytes: number }>()
+  const counts = new Map<MemberId, Count>()
   const count = (space: GroupId, copies: readonly SpaceReplica[], by: number): void => {
     for (const { state, server } of copies) {
       let load = counts.get(server)
-      if (load === undefined) counts.set(server, (load = { staying: 0, leaving: 0, comingBytes: 0 }))
+      if (load === undefined) counts.set(server, (load = { staying: 0, leaving: 0, comingBytes: 0, lists: [] }))
+      if (by > 0) load.lists.push(copies)
       if (state === 'leaving') load.leaving += by
       else load.staying += by
       if (state === 'joining') load.comingBytes += by * sizeOf(space)
@@ -41,6 +46,7 @@ export function createLoads(
   for (const { number, copies } of spaces) count(number, copies, 1)
   return {
     of: (server) => counts.get(server)?.staying ?? 0,
+    listsOn: (server) => counts.get(server)?.lists ?? [],
     leaving: (server) => counts.get(server)?.leaving ?? 0,
     fits: (server, space, times = 1) =>
       freeBytesOf(server) - (counts.get(server)?.comingBytes ?? 0) >= times * sizeOf(space),

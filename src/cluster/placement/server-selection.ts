@@ -1,12 +1,13 @@
 /**
  * Chooses servers for replicas: prefers a zone and machine that the space's other replicas do not use, then the server
- * with the fewest replicas.
+ * with the fewest replicas, among their partners if they have enough.
  */
 import type { MemberId } from '../../platform/base/index.ts'
 import { memberId, memoize } from '../../platform/base/index.ts'
 import type { SpaceRecord } from '../../protocol/wire/index.ts'
 import { MAX_LISTED_REPLICAS } from '../../protocol/wire/index.ts'
 import type { Address, World } from '../../platform/world/index.ts'
+import { partnerCost } from './partner-preference.ts'
 import type { ReplicaList } from './replica-lifecycle.ts'
 import type { Loads } from './server-load.ts'
 
@@ -19,6 +20,8 @@ export type PlacementServer = {
   readonly isDrained: boolean
   /** True if the server's disk is full: existing replicas stay, but no new one can catch up there. */
   readonly isFull: boolean
+  /** Only its partners reach it. It keeps its replicas, but would not learn of a new one. */
+  readonly isIsolated?: boolean
   /**
    * The server's failure domains. Empty if not configured; servers with an empty name do not count as sharing a domain.
    */
@@ -28,6 +31,8 @@ export type PlacementServer = {
 
 /** A server and its address, if it has announced one. */
 export type AddressedServer = PlacementServer & { readonly address: Address | undefined }
+
+type Servers = readonly { readonly server: MemberId }[]
 
 const MACHINE_WEIGHT = MAX_LISTED_REPLICAS + 1
 /** An unusable server is worse than any sharing of failure domains. */
@@ -57,11 +62,14 @@ export function createPlacer(
   spaces: readonly Pick<SpaceRecord, 'copies'>[],
 ): (wanted: number) => readonly MemberId[] {
   const counts = new Map(
-    sites.filter(({ isDrained }) => !isDrained).map((site) => [site.server, { site, replicas: 0, firsts: 0 }]),
+    sites
+      .filter(({ isDrained }) => !isDrained)
+      .map((site) => [site.server, { site, replicas: 0, firsts: 0, lists: [] as Servers[] }]),
   )
   for (const { copies } of spaces)
     for (const copy of copies) {
       const count = counts.get(copy.server)
+      count?.lists.push(copies)
       if (count !== undefined && copy.state !== 'leaving') count.replicas++
       if (count !== undefined && copy === copies[0]) count.firsts++
     }
@@ -70,14 +78,17 @@ export function createPlacer(
     const chosen: typeof candidates = []
     while (chosen.length < wanted) {
       const others = chosen.map(({ site }) => site)
+      const workOf = partnerCost(others, (server) => counts.get(server)?.lists ?? [])
       let best: (typeof candidates)[number] | undefined
-      let bestCost = Infinity
+      let [bestCost, bestWork] = [Infinity, Infinity]
       for (const one of candidates) {
         const cost = penalty(one.site) * PENALTY_WEIGHT + failureDomainOverlap(one.site, others)
-        if (cost > bestCost || (cost === bestCost && one.replicas >= (best?.replicas ?? 0)) || chosen.includes(one))
-          continue
+        if (cost > bestCost || (cost === bestCost && one.replicas >= bestWork) || chosen.includes(one)) continue
+        const work = workOf(one.site.server, one.replicas)
+        if (cost === bestCost && work >= bestWork) continue
         best = one
         bestCost = cost
+        bestWork = work
       }
       if (best === undefined) break
       chosen.push(best)
@@ -85,14 +96,14 @@ export function createPlacer(
     chosen.sort(
       (a, b) => penalty(a.site) - penalty(b.site) || a.firsts - b.firsts || compareIds(a.site.server, b.site.server),
     )
-    for (const one of chosen) one.replicas++
+    const list = chosen.map(({ site }) => site)
+    for (const one of chosen) {
+      one.replicas++
+      one.lists.push(list)
+    }
     if (chosen[0] !== undefined) chosen[0].firsts++
     return chosen.map(({ site }) => site.server)
   }
-}
-
-function minBy<T>(all: readonly T[], compare: (a: T, b: T) => number): T | undefined {
-  return all.length === 0 ? undefined : all.reduce((best, one) => (compare(one, best) < 0 ? one : best))
 }
 
 const sitesById = memoize((sites: readonly PlacementServer[]) => new Map(sites.map((site) => [site.server, site])))
@@ -109,7 +120,7 @@ export function sitesOf(sites: readonly PlacementServer[], copies: ReplicaList):
 
 /** The servers that can take a new replica now. */
 const openSites = memoize((sites: readonly PlacementServer[]) =>
-  sites.filter(({ awayMs, isDrained, isFull }) => awayMs === 0 && !isDrained && !isFull),
+  sites.filter((site) => !site.isDrained && penalty(site) === 0),
 )
 
 const openDomains = memoize((sites: readonly PlacementServer[]) => ({
@@ -134,7 +145,8 @@ function fewestIn(others: readonly PlacementServer[], domain: 'zone' | 'machine'
 }
 
 /** Placement penalty: an unreachable or full server is chosen last, both for a replica and as initial leader. */
-const penalty = ({ awayMs, isFull }: PlacementServer): number => (awayMs > 0 ? 2 : isFull ? 1 : 0)
+const penalty = ({ awayMs, isFull, isIsolated }: PlacementServer): number =>
+  awayMs > 0 || isIsolated === true ? 2 : isFull ? 1 : 0
 
 /** Whether the server can take a replica of the space: it never holds two, even during a move. */
 export const canHostReplica = (server: MemberId, copies: ReplicaList, mayReturn: boolean = false): boolean =>
@@ -142,27 +154,41 @@ export const canHostReplica = (server: MemberId, copies: ReplicaList, mayReturn:
 
 /**
  * Returns the best server for another replica. A server that can take back its leaving replica already has the data and
- * counts as unloaded, unless that replica left a full disk and so was never complete.
+ * counts as unloaded, unless that replica left a full disk and so was never complete. Of equally safe servers, one that
+ * `canReceive` wins; the caller waits if the result cannot.
  */
 export function chooseServerFor(
   { number, copies }: SpaceRecord,
   staying: ReplicaList,
-  { sites, mayReturn = false }: { readonly sites: readonly PlacementServer[]; readonly mayReturn?: boolean },
+  { sites, mayReturn = false, canReceive }: Choice,
   loads: Loads,
 ): MemberId | undefined {
   const others = sitesOf(sites, staying)
+  const workOf = partnerCost(others, loads.listsOn)
   const hasData = (server: MemberId): boolean =>
     copies.some((copy) => copy.server === server && copy.state === 'leaving' && copy.reason !== 'full')
-  const candidates = openSites(sites)
-    .filter(
-      ({ server }) => canHostReplica(server, copies, mayReturn) && (hasData(server) || loads.fits(server, number)),
-    )
-    .map((site) => ({
-      server: site.server,
-      overlap: failureDomainOverlap(site, others),
-      work: hasData(site.server) ? 0 : loads.of(site.server),
-    }))
-  return minBy(candidates, (a, b) => a.overlap - b.overlap || a.work - b.work || compareIds(a.server, b.server))?.server
+  let best: MemberId | undefined
+  let [bestCost, bestWork] = [Infinity, Infinity]
+  for (const site of openSites(sites)) {
+    const { server } = site
+    const overlap = 2 * failureDomainOverlap(site, others)
+    if (overlap > bestCost || !canHostReplica(server, copies, mayReturn)) continue
+    const isBack = mayReturn && hasData(server)
+    const cost = canReceive?.(server) === false ? overlap + 1 : overlap
+    const work = isBack ? 0 : workOf(server, loads.of(server))
+    const isBetter = best === undefined || (cost - bestCost || work - bestWork || compareIds(server, best)) < 0
+    if (!isBetter || !(isBack || loads.fits(server, number))) continue
+    best = server
+    bestCost = cost
+    bestWork = work
+  }
+  return best
+}
+
+type Choice = {
+  readonly sites: readonly PlacementServer[]
+  readonly mayReturn?: boolean | undefined
+  readonly canReceive?: (server: MemberId) => boolean
 }
 
 /**
