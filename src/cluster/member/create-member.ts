@@ -57,8 +57,8 @@ export function createMember(context: MemberContext, first: Identity): MemberSta
   const home = (): Metadata | undefined => metadataOf(member)
   const levels = createLevels({ self, links, identity, home, requestTimeoutMs, nowMs: () => world.clock.monotonicMs() })
   const tasks = createTasks(world)
-  const clocks = createMemberClocks({ world, tasks, self, home, peers: () => directory.peers, levels, transport })
-  const remembered = openHistory(context, first, { tasks, transport, clocks })
+  const clocks = createMemberClocks({ world, tasks, self, home, directory, levels, transport })
+  const remembered = openHistory(context, first, { tasks, transport, clocks, directory })
   const groups = createGroups(world, storage, transport, levels.ofGroup, {
     tasks,
     clocks: () => clocks.look(),
@@ -154,9 +154,9 @@ const historyCallbacks = ({ past, jobs }: Pick<MemberState, 'past' | 'jobs'>) =>
 function openHistory(
   { world, options, settings }: MemberContext,
   { member, incarnation }: Identity,
-  { tasks, transport, clocks }: Pick<MemberState, 'tasks' | 'transport' | 'clocks'>,
+  { tasks, transport, clocks, directory }: Pick<MemberState, 'tasks' | 'transport' | 'clocks' | 'directory'>,
 ): Pick<MemberState, 'past' | 'pastExchange' | 'figures' | 'days' | 'jobs'> {
-  const pastExchange = createEventExchange({ tasks, transport, past: () => past })
+  const pastExchange = createEventExchange({ self: member, tasks, transport, directory, past: () => past })
   const past = createEventHistory({
     world,
     directory: options.dataDirectory,

@@ -6,7 +6,7 @@ import type { PeerFrame, ServerSite } from '../../protocol/wire/index.ts'
 
 /** Callbacks for a member's events. None is called before `createMember` has returned. */
 export interface MemberListener {
-  onFrame(from: MemberId, frame: Extract<PeerFrame, { type: 'spaces' | 'causal' | 'reports' | 'reportsRequest' }>): void
+  onFrame(from: MemberId, frame: Extract<PeerFrame, { type: 'spaces' | 'causal' | 'reports' | 'report' }>): void
   onUp(peer: MemberId, lane: Lane): void
   onDown(peer: MemberId, lane: Lane): void
   /** The bulk connection to this peer is writable again. */
@@ -22,7 +22,7 @@ export interface MemberListener {
   readonly mayHaveFiles: NonNullable<ReplicaEnvironment['mayHaveFiles']>
   /** A server's zone and machine, if it has reported them. */
   siteOf(server: MemberId): ServerSite | undefined
-  /** Whether a home server reaches a member that this server does not dial. True while nothing is known. */
+  /** With sparse links, whether reports or marks show that a member runs, although this server has no link to it. */
   isReportedUp(server: MemberId): boolean
   /** The member is closing: its groups are closed, its peer connections still open. */
   close(): void

@@ -86,11 +86,11 @@ export type MemberState = MemberContext & {
   isClosed: boolean
 }
 
-/** Whether a member is known to be running: by a link, or by a home server's report if this server needs no link. */
+/** Whether a member is known to be running: by a link or, with sparse links, by reports or marks. */
 export function isConnected({ self, links, directory, listener }: MemberState, server: MemberId): boolean {
-  return (
-    server === self ||
-    links.isUp(server, 'control') ||
-    (directory.isOptional(server) && listener().isReportedUp(server))
-  )
+  return server === self || links.isUp(server, 'control') || (directory.isSparse() && listener().isReportedUp(server))
 }
+
+/** Whether this is a data server of a large cluster, which hears only from its partners and one home server. */
+export const hasPartialView = ({ directory, self }: Pick<MemberState, 'directory' | 'self'>): boolean =>
+  directory.isSparse() && directory.roleOf(self) === 'data'

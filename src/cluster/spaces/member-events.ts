@@ -2,19 +2,22 @@
  * Dispatches a member's events to the spaces module. It tracks peers' replicas from the first connection on;
  * `SpaceListener.begin` adds the components that need the recovered home group.
  */
+import type { MemberId } from '../../platform/base/index.ts'
 import { LEVELS } from '../../platform/base/index.ts'
-import type { ServedReplica } from '../../protocol/wire/index.ts'
+import type { ServedReplica, ServerMark } from '../../protocol/wire/index.ts'
 import { createAvailableReplicas } from './available-replicas.ts'
-import { HOME_GROUP } from '../member/index.ts'
+import { hasPartialView, HOME_GROUP } from '../member/index.ts'
 import type { MemberListener, MemberState } from '../member/index.ts'
 import { createReplicaLocations } from './replica-locations.ts'
-import type { Reports } from './reports.ts'
+import type { ReportCollector } from './reports.ts'
 import { createReports } from './reports.ts'
 import type { SpaceStatsTracker } from './space-stats.ts'
 import type { SpacesContext } from './context.ts'
 
 /** The components that receive a member's events once the home group is recovered. */
 export type ListenerComponents = Pick<MemberListener, 'onLeader' | 'onMembers' | 'onSpaces'> & {
+  /** The link to a home server has closed. */
+  readonly onHomeLost: () => void
   readonly figures: Pick<SpaceStatsTracker, 'of' | 'sizeOf'>
   /** The serving local replicas. */
   readonly served: () => readonly ServedReplica[]
@@ -24,7 +27,7 @@ export type BlobLocations = Pick<MemberListener, 'hasFiles' | 'mayHaveFiles'>
 
 export type SpaceListener = MemberListener &
   Pick<SpacesContext, 'served' | 'available'> & {
-    readonly reports: Pick<Reports, 'look'>
+    readonly reports: ReportCollector
     begin(parts: ListenerComponents): void
     /** Registers the functions that tell which servers store blobs. */
     followFiles(files: BlobLocations): void
@@ -35,6 +38,7 @@ export function createSpaceListener(member: MemberState): SpaceListener {
   let parts: ListenerComponents | undefined
   let isDiskFull = false
   let files: BlobLocations = { hasFiles: () => false, mayHaveFiles: () => false }
+  const markOf = (server: MemberId): ServerMark | undefined => member.metadata()?.marks().get(server)
   const served = createReplicaLocations({
     world,
     self,
@@ -44,6 +48,8 @@ export function createSpaceListener(member: MemberState): SpaceListener {
       isFull: () => isDiskFull,
       figures: () => parts?.figures.of(HOME_GROUP),
     },
+    isMarkedFull: (server) =>
+      hasPartialView(member) && directory.isOptional(server) ? markOf(server) === 'full' : undefined,
     peers: () => directory.peers,
     isAllowed: () => identity.current.level >= LEVELS.spaces,
     send: (to, frame) => transport.send(to, frame),
@@ -67,21 +73,34 @@ export function createSpaceListener(member: MemberState): SpaceListener {
     served,
     available,
     reports,
-    isReportedUp: reports.isReportedUp,
+    isReportedUp(server) {
+      const role = directory.roleOf(server)
+      if (!hasPartialView(member)) return role === 'data' && reports.reachOf(server) !== 'none'
+      return role !== undefined && directory.isOptional(server) && markOf(server) !== 'away'
+    },
     begin: (begun) => void (parts = begun),
     followFiles: (asked) => void (files = asked),
     onFrame(from, frame) {
       if (frame.type === 'causal') available.onFrame(from, frame)
       else reports.onFrame(from, frame)
     },
-    onUp: (peer, lane) => (lane === 'bulk' ? available : served).onUp(peer),
-    onDown: (peer, lane) => (lane === 'bulk' ? available : reports).onDown(peer),
+    onUp(peer, lane) {
+      if (lane === 'bulk') return available.onUp(peer)
+      served.onUp(peer)
+      return reports.onUp(peer)
+    },
+    onDown(peer, lane) {
+      if (lane === 'bulk') return available.onDown(peer)
+      reports.onDown(peer)
+      return hasPartialView(member) && directory.roleOf(peer) !== 'data' ? parts?.onHomeLost() : undefined
+    },
     onDrain: (peer) => available.onDrain(peer),
     onLeader: () => parts?.onLeader(),
     onMembers() {
       // Announce the local replicas again: the cluster feature level may now allow an announcement that was suppressed
       // before.
       served.changed()
+      reports.onMembers()
       parts?.onMembers()
     },
     onSpaces: () => parts?.onSpaces(),

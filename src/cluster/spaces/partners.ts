@@ -1,4 +1,8 @@
-/** Keeps a data server linked to its partners: the servers with which it shares a space. */
+/**
+ * Chooses the servers that this one dials if links are sparse: its partners, with which it shares a space, and on a data
+ * server one home server. The leader also dials the members that no home server feeds, because all home servers that
+ * such a member knows may have been replaced.
+ */
 import type { MemberId } from '../../platform/base/index.ts'
 import { ok } from '../../platform/base/index.ts'
 import type { Task } from '../../platform/tasks/index.ts'
@@ -6,29 +10,58 @@ import { UNTIL_WOKEN } from '../../platform/tasks/index.ts'
 import { spaceNumbered, spacesOn } from '../../replication/replica/index.ts'
 import type { HostedReplicas } from '../member/index.ts'
 import type { SpacesContext } from './context.ts'
-import type { Reports } from './reports.ts'
+import type { Reporter } from './reporter.ts'
 
-/** Starts the task. Wake it after each change of the catalogue. */
+/** Starts the task. Wake it after each change of the members or the catalogue, and when a home server's link closes. */
 export function followPartners(
-  { member, home }: SpacesContext,
+  keeping: SpacesContext,
   held: Pick<HostedReplicas, 'list'>,
-  reports: Pick<Reports, 'look'>,
+  reporter: Pick<Reporter, 'look'>,
 ): Task {
+  const { member, home } = keeping
   const { self, directory, tasks, settings } = member
-  const partners = (): ReadonlySet<MemberId> => {
+  const feeders = createFeederChoice(keeping)
+  const partners = (): readonly MemberId[] => {
     // A replica that the catalogue no longer lists may still have writes to hand over.
     const stored = held.list.flatMap(({ space }) => spaceNumbered(home.spaces(), space) ?? [])
     const shared = [...spacesOn(home.spaces(), self), ...stored]
-    return new Set(shared.flatMap(({ copies }) => copies.map(({ server }) => server)))
+    return shared.flatMap(({ copies }) => copies.map(({ server }) => server))
   }
+  const unfed = (): readonly MemberId[] =>
+    home.status().role === 'leader'
+      ? Array.from(home.marks()).flatMap(([id, mark]) => (mark === 'full' ? [] : [id]))
+      : []
   return tasks.begin({
     name: 'follow-partners',
     everyMs: settings.electionTimeoutMs,
     step(ended) {
-      if (member.dataServer === undefined) return ended(ok(), UNTIL_WOKEN)
-      directory.setPartners(partners())
-      reports.look()
+      if (!directory.hasDataServers()) return ended(ok(), UNTIL_WOKEN)
+      directory.setNeeded([...partners(), ...(directory.roleOf(self) === 'data' ? feeders() : unfed())])
+      reporter.look()
       return ended()
     },
   })
+}
+
+/**
+ * Returns the home servers that a data server needs: the one that feeds it, or else one more for each election timeout
+ * without a leader. A plain election thus makes few data servers dial.
+ */
+function createFeederChoice({ member, served }: SpacesContext): () => readonly MemberId[] {
+  const { world, self, directory, links, settings } = member
+  let last: MemberId | undefined
+  let fedMs = world.clock.monotonicMs()
+  const rank = (id: MemberId): number =>
+    (directory.roleOf(id) === 'voter' ? 0 : 2) + (served.siteOf(id).zone === settings.site.zone ? 0 : 1)
+  return () => {
+    const source = member.dataServer?.source()
+    const nowMs = world.clock.monotonicMs()
+    if (source !== undefined) [last, fedMs] = [source, nowMs]
+    const isLinked = last !== undefined && links.isUp(last, 'control')
+    const more = Math.floor((nowMs - fedMs) / settings.electionTimeoutMs) + (isLinked ? 0 : 1)
+    // Mixing in this server's id spreads the data servers over the home servers.
+    const others = more === 0 ? [] : directory.homeServers().filter((id) => id !== last)
+    others.sort((a, b) => rank(a) - rank(b) || ((a ^ self) < (b ^ self) ? -1 : 1))
+    return [...(last === undefined ? [] : [last]), ...others.slice(0, more)]
+  }
 }

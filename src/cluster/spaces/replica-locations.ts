@@ -77,6 +77,8 @@ export type ReplicaLocationsContext = {
     readonly site: ServerSite
     readonly isFull: () => boolean
   }
+  /** The catalogue's word on the disk of a server that this one does not hear from. Undefined for any other. */
+  readonly isMarkedFull?: (server: MemberId) => boolean | undefined
   /** Whether the cluster feature level guarantees that every member understands replica announcements. */
   readonly isAllowed: () => boolean
   readonly peers: () => readonly MemberId[]
@@ -87,6 +89,7 @@ export function createReplicaLocations({
   world,
   self,
   own,
+  isMarkedFull,
   isAllowed,
   peers,
   send,
@@ -191,7 +194,7 @@ export function createReplicaLocations({
       (member === self ? ownPorts : ports.get(member))?.find((port) => port.name === name)?.address,
     siteOf: (member) => (member === self ? own.site : sites.get(member)) ?? NOWHERE,
     hasSite: (member) => member === self || sites.has(member),
-    isFull: (member) => (member === self ? own.isFull() : full.has(member)),
+    isFull: (member) => (member === self ? own.isFull() : (isMarkedFull?.(member) ?? full.has(member))),
     version: () => all().leaderChanges() + siteChanges,
     close() {
       isClosed = true

@@ -6,9 +6,10 @@
  * timers, which only delays moves.
  */
 import type { MemberId } from '../../platform/base/index.ts'
-import { isConnected } from '../member/index.ts'
+import { hasPartialView, isConnected } from '../member/index.ts'
 import { ok, whenAll, memoize } from '../../platform/base/index.ts'
 import type { MemberView } from '../../replication/replica/index.ts'
+import { spaceNumbered } from '../../replication/replica/index.ts'
 import type { SpaceChange, SpaceRecord } from '../../protocol/wire/index.ts'
 import { encodeSpaceChange } from '../../protocol/wire/index.ts'
 import type { StepDone } from '../../platform/tasks/index.ts'
@@ -16,13 +17,15 @@ import { UNTIL_WOKEN } from '../../platform/tasks/index.ts'
 import { createPeerDowntime } from './peer-downtime.ts'
 import { createReplicaAges } from './replica-ages.ts'
 import type { SpacesContext } from './context.ts'
-import type { PlacementContext, Plan, PlacementServer } from '../placement/index.ts'
-import { randomReplicaId, planMoves } from '../placement/index.ts'
+import type { Capacity, PlacementContext, Plan, PlacementServer } from '../placement/index.ts'
+import { isBraking, randomReplicaId, planMoves } from '../placement/index.ts'
 
 /**
  * Maximum spaces whose replica lists are changed concurrently. Across regions each catalogue change takes about 200 ms.
  */
 const MAX_CONCURRENT_MOVES = 16
+/** The fraction of a disk that moves leave free, for the growth of the replicas there. */
+const DISK_RESERVE = 0.1
 
 export interface ReplicaRebalancer {
   /** Plans the next replica moves. Call it after each catalogue change. */
@@ -34,6 +37,8 @@ export interface ReplicaRebalancer {
    * joining.
    */
   expected(): number
+  /** The room on each server's disk by its last report, and the size of each space. Only a home server knows them. */
+  readonly capacity: Capacity
 }
 
 const holdersIn = memoize(
@@ -48,13 +53,17 @@ const placing = ({ space: { number, version, wanted }, copies }: Plan): SpaceCha
   copies,
 })
 
-export function createReplicaRebalancer({ member, home, served }: SpacesContext): ReplicaRebalancer {
-  const { world, settings, tasks } = member
+export function createReplicaRebalancer({ member, home, served, reports }: SpacesContext): ReplicaRebalancer {
+  const { world, settings, directory, tasks } = member
   const { electionTimeoutMs, replaceAfterMs } = settings
   const nowMs = (): number => world.clock.monotonicMs()
   const isUp = (id: MemberId): boolean => isConnected(member, id)
   const absences = createPeerDowntime(nowMs, isUp, electionTimeoutMs)
   const ages = createReplicaAges(nowMs)
+
+  const isIsolated = (id: MemberId): boolean =>
+    directory.isSparse() &&
+    (hasPartialView(member) ? home.marks().get(id) === 'isolated' : reports.reachOf(id) === 'partners')
 
   const sites = (): readonly PlacementServer[] => {
     const { members } = home.status().membership
@@ -77,6 +86,7 @@ export function createReplicaRebalancer({ member, home, served }: SpacesContext)
         awayMs: absences.awayMs(id),
         isDrained: drained.has(id) || replaced.has(id) || leaves,
         isFull: served.isFull(id),
+        isIsolated: isIsolated(id),
         zone: served.siteOf(id).zone,
         machine: served.siteOf(id).machine,
       }))
@@ -89,18 +99,40 @@ export function createReplicaRebalancer({ member, home, served }: SpacesContext)
     return members.filter(({ id, role }) => role !== 'leaving' && !replaced.has(id) && !drained.has(id)).length
   }
 
+  const capacity: Capacity = {
+    of(server) {
+      const { freeBytes = 0, totalBytes = 0 } = { ...reports.of(server) }
+      return totalBytes === 0 ? Number.POSITIVE_INFINITY : Math.max(0, freeBytes - totalBytes * DISK_RESERVE)
+    },
+    sizeOf(number) {
+      const space = spaceNumbered(home.spaces(), number)
+      return (space && served.figuresOf(space)?.sizeBytes) ?? 0
+    },
+  }
+
   const step = (ended: StepDone): void => {
     if (home.spaces().length === 0) return ended(ok(), UNTIL_WOKEN)
-    absences.look(sites().map(({ server }) => server))
+    // A data server times absences because it may lead the object metadata space. Any other server seems to run.
+    if (hasPartialView(member)) {
+      absences.look([...home.marks().keys(), ...directory.peers])
+      return ended()
+    }
+    const now = sites()
+    absences.look(now.map(({ server }) => server))
     ages.look(home.spaces())
     if (home.status().role !== 'leader') return ended()
     const context: PlacementContext = {
-      sites: sites(),
+      sites: now,
       spaces: home.spaces(),
       replaceAfterMs,
       ageMs: ages.ageMs,
       isLed: (space) => space.kind === 'available' || served.leaderOf(space) !== undefined,
       drawId: () => randomReplicaId(world),
+      ...(directory.hasDataServers() && {
+        perServer: { leaderOf: served.leaderOf, startAt: world.random.fraction() },
+        // The servers that are left may not have room for all replicas.
+        ...(isBraking(now) && { capacity }),
+      }),
     }
     const plans = planMoves(context, MAX_CONCURRENT_MOVES)
     if (plans.length > 0) return write(plans.map(placing), ended)
@@ -124,5 +156,5 @@ export function createReplicaRebalancer({ member, home, served }: SpacesContext)
     backoff: { firstMs: electionTimeoutMs, longestMs: electionTimeoutMs },
     step,
   })
-  return { wake: moving.wake, sites, expected }
+  return { wake: moving.wake, sites, expected, capacity }
 }

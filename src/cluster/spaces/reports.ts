@@ -1,142 +1,197 @@
 /**
- * Relays announcements across sparse links. A home server is linked to every member. A data server subscribes to the one
- * that feeds it metadata, and so learns the leaders, zones and absence of the servers that it has no link to.
+ * A home server's view of all servers: their reports, their announcements, and who reaches them.
  *
- * Reports are hints: they freeze while no home server is reachable, and a server that this one dials is judged by its
- * link alone.
+ * With sparse links a data server is linked to one home server, which relays what it hears to the other home servers in
+ * batches. All of them keep the view, so that a new leader can plan at once, and any can list the spaces.
  */
 import type { MemberId } from '../../platform/base/index.ts'
-import { concatBytes, equalBytes } from '../../platform/base/index.ts'
-import type { Announcement, PeerFrame, ServerReport } from '../../protocol/wire/index.ts'
-import { encodePeerFrame } from '../../protocol/wire/index.ts'
+import type { Announcement, PeerFrame, RelayedReport, Report } from '../../protocol/wire/index.ts'
 import type { MemberState } from '../member/index.ts'
 import type { ReplicaLocations } from './replica-locations.ts'
 
-/** Batching window. Each batch costs one frame for each subscriber. */
-const GATHER_MS = 250
-/** Sizes and write rates change all the time under load, so changes of them alone wait this long. */
-const FIGURES_MS = 15_000
+export const REPORT_EVERY_MS = 5_000
+/** A report counts for this long. */
+const FRESH_MS = 3 * REPORT_EVERY_MS
+/** Batching windows of the relay, in election timeouts: for links and announcements, which route calls, and for reports. */
+const NEWS_TIMEOUTS = 1 / 4
+const REPORT_TIMEOUTS = 1
+
+/** `atMs` is the time of arrival, on the monotonic clock. */
+export type ReceivedReport = Report & { readonly atMs: number }
 
 export interface Reports {
-  onFrame(from: MemberId, frame: Extract<PeerFrame, { type: 'spaces' | 'reports' | 'reportsRequest' }>): void
+  /** The server's last report. Undefined if it is stale or no home server reaches the server, never "no load". */
+  of(server: MemberId): ReceivedReport | undefined
+  all(): ReadonlyMap<MemberId, ReceivedReport>
+  /** Who has a link to the server: a home server, only its partners, or none of them. */
+  reachOf(server: MemberId): 'home' | 'partners' | 'none'
+}
+
+export interface ReportCollector extends Reports {
+  onFrame(from: MemberId, frame: Extract<PeerFrame, { type: 'spaces' | 'report' | 'reports' }>): void
+  onUp(peer: MemberId): void
   onDown(peer: MemberId): void
-  /** Follows changes of the feed's source and of the dialled servers. Call it regularly. */
-  look(): void
-  readonly isReportedUp: (server: MemberId) => boolean
+  onMembers(): void
   close(): void
 }
 
-type BySender = Map<MemberId, Announcement>
+/** What one link to a server has delivered. */
+type Heard = { announcement: Announcement | undefined; report: ReceivedReport | undefined }
 
-export function createReports(member: MemberState, served: Pick<ReplicaLocations, 'heard' | 'forget'>): Reports {
-  const { directory, transport } = member
-  const direct: BySender = new Map()
-  const applied: BySender = new Map()
-  /** Undefined until the first snapshot. */
-  let relayed: BySender | undefined
-  let source: MemberId | undefined
-  let peers = directory.peers
+export function createReports(
+  member: MemberState,
+  served: Pick<ReplicaLocations, 'heard' | 'forget'>,
+): ReportCollector {
+  const { world, self, directory, links } = member
+  const direct = new Map<MemberId, Heard>()
+  /** By the home server that has the link. */
+  const relayed = new Map<MemberId, Map<MemberId, Heard>>()
+  const reports = new Map<MemberId, ReceivedReport>()
+  /** The servers that the reports name as reached. Computed on demand. */
+  let reached: ReadonlySet<MemberId> | undefined
+  let wasSparse = false
   const relay = createRelay(member, direct)
 
-  const apply = (server: MemberId): void => {
-    const now = direct.get(server) ?? (directory.isOptional(server) ? relayed?.get(server) : undefined)
-    if (now === applied.get(server)) return
-    put(applied, { server, announcement: now })
-    if (now === undefined) served.forget(server)
-    else served.heard(server, now)
+  const heardOf = (server: MemberId): Heard | undefined => {
+    let heard = direct.get(server)
+    for (const all of relayed.values()) heard ??= all.get(server)
+    return heard
   }
-  const applyAll = (): void => {
-    for (const server of new Set([...applied.keys(), ...(relayed?.keys() ?? [])])) apply(server)
+  const note = (all: Map<MemberId, Heard>, server: MemberId, news: Partial<Omit<RelayedReport, 'server'>>): void => {
+    const heard = all.get(server) ?? { announcement: undefined, report: undefined }
+    all.set(server, heard)
+    if (news.report !== undefined) {
+      heard.report = { ...news.report, atMs: world.clock.monotonicMs() }
+      reports.set(server, heard.report)
+      reached = undefined
+    }
+    if (news.announcement === undefined) return
+    heard.announcement = news.announcement
+    // A relayed announcement may be older than one that came directly.
+    if (all === direct || !direct.has(server)) served.heard(server, news.announcement)
   }
-  const setDirect = (server: MemberId, announcement: Announcement | undefined): void => {
-    relay.changed(server, direct.get(server), announcement)
-    put(direct, { server, announcement })
-    apply(server)
+  const lose = (all: Map<MemberId, Heard>, server: MemberId): void => {
+    all.delete(server)
+    const other = heardOf(server)
+    if (other?.announcement !== undefined) return served.heard(server, other.announcement)
+    if (reports.delete(server)) reached = undefined
+    return served.forget(server)
   }
+  const onRelayed = (from: MemberId, isSnapshot: boolean, news: readonly RelayedReport[]): void => {
+    const all = relayed.get(from) ?? new Map<MemberId, Heard>()
+    relayed.set(from, all)
+    const gone = new Set(isSnapshot ? all.keys() : [])
+    for (const one of news) {
+      if (one.server === self) continue
+      if (one.isLinked) gone.delete(one.server)
+      else gone.add(one.server)
+      if (one.isLinked) note(all, one.server, one)
+    }
+    for (const server of gone) lose(all, server)
+  }
+  const dropRelayed = (home: MemberId): void => {
+    onRelayed(home, true, [])
+    relayed.delete(home)
+  }
+  const isFresh = ({ atMs }: ReceivedReport): boolean => world.clock.monotonicMs() - atMs <= FRESH_MS
 
   return {
+    of(server) {
+      const report = reports.get(server)
+      return report !== undefined && isFresh(report) ? report : undefined
+    },
+    all: () => new Map(Array.from(reports).filter(([, report]) => isFresh(report))),
+    reachOf(server) {
+      if (server === self || links.isUp(server, 'control') || heardOf(server) !== undefined) return 'home'
+      reached ??= new Set(Array.from(reports.values()).flatMap((report) => report.reached))
+      return reached.has(server) ? 'partners' : 'none'
+    },
     onFrame(from, frame) {
-      if (frame.type === 'spaces') return setDirect(from, frame)
-      if (frame.type === 'reportsRequest') return frame.isWanted ? relay.add(from) : relay.remove(from)
-      if (from !== source) return undefined
-      if (frame.isSnapshot || relayed === undefined) relayed = new Map()
-      for (const report of frame.reports) put(relayed, report)
-      if (frame.isSnapshot) return applyAll()
-      return frame.reports.forEach(({ server }) => apply(server))
+      if (frame.type === 'reports') return onRelayed(from, frame.isSnapshot, frame.reports)
+      note(direct, from, frame.type === 'spaces' ? { announcement: frame } : frame)
+      return relay.changed(from, frame.type === 'spaces')
     },
+    onUp: (peer) => (directory.roleOf(peer) === 'data' ? undefined : relay.look()),
     onDown(peer) {
-      if (peer === source) source = undefined
-      relay.remove(peer)
-      setDirect(peer, undefined)
+      dropRelayed(peer)
+      lose(direct, peer)
+      relay.lost(peer)
     },
-    look() {
-      if (peers !== directory.peers) applyAll()
-      peers = directory.peers
-      const next = directory.isSparse() ? member.dataServer?.source() : undefined
-      if (next === source || (next === undefined && directory.isSparse())) return
-      if (source !== undefined) transport.send(source, { type: 'reportsRequest', isWanted: false })
-      const isSent = next !== undefined && transport.send(next, { type: 'reportsRequest', isWanted: true }) === 'sent'
-      source = isSent ? next : undefined
+    onMembers() {
+      if (wasSparse && !directory.isSparse()) for (const home of Array.from(relayed.keys())) dropRelayed(home)
+      wasSparse = directory.isSparse()
+      relay.look()
     },
-    isReportedUp: (server) => relayed?.has(server) ?? true,
     close: relay.close,
   }
 }
 
-function put(all: BySender, { server, announcement }: ServerReport): void {
-  if (announcement === undefined) all.delete(server)
-  else all.set(server, announcement)
-}
-
-/** The home server's side. */
-function createRelay({ world, transport }: MemberState, direct: BySender) {
-  /** For each subscriber, whether it has every earlier frame. If not, it needs a snapshot. */
-  const subscribers = new Map<MemberId, boolean>()
-  const changed = new Set<MemberId>()
+/** Sends what this home server hears from data servers to the other home servers. */
+function createRelay(
+  { world, self, settings, directory, transport }: MemberState,
+  direct: ReadonlyMap<MemberId, Heard>,
+) {
+  /** The home servers that have every earlier frame. Any other needs a snapshot. */
+  const current = new Set<MemberId>()
+  /** For each server with news, whether its announcement is among them. */
+  const changed = new Map<MemberId, boolean>()
   let due: { readonly atMs: number; readonly cancel: () => void } | undefined
+  let isClosed = false
 
-  const reportsOf = (servers: Iterable<MemberId>): ServerReport[] =>
-    Array.from(servers, (server) => ({ server, announcement: direct.get(server) }))
+  const isRelaying = (): boolean => !isClosed && directory.isSparse() && directory.roleOf(self) !== 'data'
+  const isRelayed = (server: MemberId): boolean => server !== self && !directory.homeServers().includes(server)
+  const newsOf = (server: MemberId, isWhole: boolean): RelayedReport => {
+    const heard = direct.get(server)
+    const announcement = isWhole ? heard?.announcement : undefined
+    return { server, isLinked: heard !== undefined, announcement, report: heard?.report }
+  }
   const flush = (): void => {
     due = undefined
-    const delta = reportsOf(changed)
+    const delta = Array.from(changed, ([server, isWhole]) => newsOf(server, isWhole))
     changed.clear()
-    for (const [to, isCurrent] of subscribers) {
-      if (isCurrent && delta.length === 0) continue
-      const reports = isCurrent ? delta : reportsOf(direct.keys())
-      const isSent = transport.send(to, { type: 'reports', isSnapshot: !isCurrent, reports }) === 'sent'
-      subscribers.set(to, isSent)
-      if (!isSent) flushWithin(GATHER_MS)
+    for (const to of directory.homeServers()) {
+      const isSnapshot = !current.has(to)
+      if (!isSnapshot && delta.length === 0) continue
+      const fed = isSnapshot ? Array.from(direct.keys()).filter(isRelayed) : []
+      const reports = isSnapshot ? fed.map((server) => newsOf(server, true)) : delta
+      const outcome = transport.send(to, { type: 'reports', isSnapshot, reports })
+      if (outcome === 'sent') current.add(to)
+      else current.delete(to)
+      if (outcome === 'full') flushWithin(REPORT_TIMEOUTS)
     }
   }
-  const flushWithin = (ms: number): void => {
-    const atMs = world.clock.monotonicMs() + ms
+  const flushWithin = (timeouts: number): void => {
+    const delayMs = timeouts * settings.electionTimeoutMs
+    const atMs = world.clock.monotonicMs() + delayMs
     if (due !== undefined && due.atMs <= atMs) return
     due?.cancel()
-    const timer = world.clock.setTimer(ms, flush)
+    const timer = world.clock.setTimer(delayMs, flush)
     due = { atMs, cancel: () => timer.cancel() }
   }
+  const note = (server: MemberId, isWhole: boolean): void => {
+    if (!isRelaying() || !isRelayed(server)) return
+    changed.set(server, isWhole || changed.get(server) === true)
+    flushWithin(isWhole ? NEWS_TIMEOUTS : REPORT_TIMEOUTS)
+  }
+  let homes = ''
 
   return {
-    add(subscriber: MemberId): void {
-      subscribers.set(subscriber, false)
-      flushWithin(GATHER_MS)
+    changed: note,
+    lost(peer: MemberId): void {
+      current.delete(peer)
+      note(peer, true)
     },
-    remove: (subscriber: MemberId): void => void subscribers.delete(subscriber),
-    changed(server: MemberId, before: Announcement | undefined, now: Announcement | undefined): void {
-      if (subscribers.size === 0) return
-      changed.add(server)
-      const isMinor = before && now && equalBytes(withoutFigures(before), withoutFigures(now))
-      flushWithin(isMinor === true ? FIGURES_MS : GATHER_MS)
+    /** Sends the snapshots that are due. */
+    look(): void {
+      const now = isRelaying() ? directory.homeServers().join() : ''
+      // A snapshot drops a server that has become a home server, and is judged by its own links from now on.
+      if (now !== homes) current.clear()
+      homes = now
+      if (isRelaying()) flushWithin(NEWS_TIMEOUTS)
     },
     close(): void {
-      subscribers.clear()
+      isClosed = true
       due?.cancel()
     },
   }
-}
-
-function withoutFigures(announcement: Announcement): Uint8Array {
-  const copies = announcement.copies.map((replica) => Object.assign({}, replica, { figures: undefined }))
-  return concatBytes(encodePeerFrame({ ...announcement, type: 'spaces', copies, figures: undefined }))
 }

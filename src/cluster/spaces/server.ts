@@ -4,7 +4,7 @@ import { ok } from '../../platform/base/index.ts'
 import type { Tasks } from '../../platform/tasks/index.ts'
 import type { Address, Connection, ConnectionHandlers, World } from '../../platform/world/index.ts'
 import type { EventHistoryQuery } from '../../protocol/wire/index.ts'
-import { createDefaultApi, historyOf, openMember, historyViewOf } from '../member/index.ts'
+import { createDefaultApi, hasPartialView, historyOf, openMember, historyViewOf } from '../member/index.ts'
 import { moveAvailableReplicas } from './available-moves.ts'
 import { createReplicaReconciler } from './replica-reconciler.ts'
 import type {
@@ -31,6 +31,8 @@ import { createSpaceListener } from './member-events.ts'
 import type { Spaces } from './spaces.ts'
 import { createSpaces } from './spaces.ts'
 import { healHomeGroup } from './home-group-healer.ts'
+import { markAbsences } from './absence-marker.ts'
+import { startReporter } from './reporter.ts'
 import { followPartners } from './partners.ts'
 import { rebalanceLeaders } from './leader-rebalancer.ts'
 import { type LoadMeter, startLoadMeter } from './load/load-meter.ts'
@@ -64,6 +66,8 @@ export interface Server {
   readonly keepFigures: (values: readonly number[], buckets: readonly number[]) => void
   /** This server's view of the cluster's event history. */
   readonly remembered: () => HistoryView
+  /** False on a data server of a large cluster, which knows only its own events. */
+  readonly knowsAllEvents: () => boolean
   readonly days: DailyDowntime
   readonly jobs: Pick<JobCounts, 'keepOnly'>
   /** Calls `ended` with the API of each local replica that stops serving, so that its streams can be closed. */
@@ -100,8 +104,8 @@ export function openServer(
 }
 
 function serverOf({ member, home, held, listener: keeper, close }: OpenedMember<SpaceListener>): Server {
-  const { served, available } = keeper
-  const keeping = { member, home, served, available }
+  const { served, available, reports } = keeper
+  const keeping = { member, home, served, available, reports }
   let onCopyEnd: (requests: Requests) => void = () => undefined
   const api = createDefaultApi(member, home, () => served.homeFiguresOf(home.status().leader ?? member.self)?.sizeBytes)
   const figures = createSpaceStatsTracker(keeping)
@@ -114,7 +118,12 @@ function serverOf({ member, home, held, listener: keeper, close }: OpenedMember<
   const healing = healHomeGroup(keeping, mover)
   startAutoSplit(keeping, spaces)
   const late = createLaggingReplicas(keeping)
-  const partners = followPartners(keeping, held, keeper.reports)
+  const reporter = startReporter(keeping, copies.served, reports)
+  const partners = followPartners(keeping, held, reporter)
+  const marking = markAbsences(keeping)
+  const onMembers = (): void => {
+    for (const task of [healing, partners, marking]) task.wake()
+  }
   const onSpaces = (): void => {
     partners.wake()
     copies.look()
@@ -122,7 +131,14 @@ function serverOf({ member, home, held, listener: keeper, close }: OpenedMember<
     availableMoves.wake()
     served.changed()
   }
-  keeper.begin({ served: copies.served, figures, onSpaces, onLeader: api.onLeader, onMembers: healing.wake })
+  keeper.begin({
+    served: copies.served,
+    figures,
+    onSpaces,
+    onLeader: api.onLeader,
+    onMembers,
+    onHomeLost: partners.wake,
+  })
   onSpaces()
   return {
     memberId: member.self,
@@ -143,6 +159,7 @@ function serverOf({ member, home, held, listener: keeper, close }: OpenedMember<
     figures: createServerStats(keeping),
     keepFigures: member.figures.add,
     remembered: () => historyViewOf(member),
+    knowsAllEvents: () => !hasPartialView(member),
     days: member.days,
     jobs: member.jobs,
     onCopyEnd: (ended) => void (onCopyEnd = ended),

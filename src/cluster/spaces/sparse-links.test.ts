@@ -1,4 +1,4 @@
-/** Data servers that link only to home servers and partners, and learn of the others by reports. */
+/** Data servers that link only to one home server and their partners. */
 import assert from 'node:assert/strict'
 import type { Client } from '../../client/index.ts'
 import { connectClient, httpGetText } from '../../client/index.ts'

@@ -149,8 +149,10 @@ function describeOtherFrame(frame: Exclude<PeerFrame, { type: 'raft' }>): Messag
       return { topic: 'other', text: `${frame.records.length} metadata records` }
     case 'metadataReply':
       return { topic: 'other', text: `has the metadata at ${frame.position?.index ?? 0}` }
-    case 'reportsRequest':
-      return { topic: 'other', text: frame.isWanted ? 'subscribes to reports' : 'unsubscribes from reports' }
+    case 'clocks':
+      return { topic: 'other', text: 'clocks of the voters' }
+    case 'report':
+      return { topic: 'other', text: 'report' }
     case 'reports':
       return { topic: 'other', text: `reports on ${frame.reports.length} servers` }
     case 'stopping':

@@ -130,6 +130,13 @@ const spaceChanges: Readonly<Record<string, SpaceChange>> = {
   'lead from a zone': { type: 'lead', number: G, zone: 'eu-1a' },
   'lead from any zone': { type: 'lead', number: G, zone: '' },
   'number a user': { type: 'numberUser', user: 'ann' },
+  mark: {
+    type: 'mark',
+    marks: [
+      { server: A, mark: 'away' },
+      { server: B, mark: undefined },
+    ],
+  },
 }
 
 const space: SpaceRecord = { number: G, name: 'orders', version: 9, ...one, founders: [A, B] }

@@ -188,6 +188,7 @@ export type {
   SpaceReplica,
   SpaceRecord,
 } from './space-change.ts'
+export { type MarkChange, type ServerMark, SERVER_MARKS } from './space-change.ts'
 export { decodeSpaceChange, decodeSpaceRecord, encodeSpaceChange, encodeSpaceRecord } from './space-change.ts'
 export {
   failureMargin,
@@ -347,7 +348,7 @@ export {
   etcdNumber,
 } from './etcd-snapshot.ts'
 export { createPeerEncoder, decodePeerFrame, encodePeerFrame } from './peer-frame.ts'
-export type { Announcement, ServerReport } from './peer-types.ts'
+export type { Announcement, RelayedReport, ReplicaReport, Report } from './peer-types.ts'
 export { MAX_LEASE_QUERIES, MAX_SPACE_PORTS } from './peer-types.ts'
 export type {
   LeaseAnswer,

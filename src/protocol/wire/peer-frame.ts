@@ -13,7 +13,8 @@ import { METADATA_RECORDS_FIELDS, METADATA_REQUEST_FIELDS, metadataReplyFields }
 import type { Writer } from './reader-writer.ts'
 import { fault, finishReader, finishWriter, getU8, putU8, startReader, startWriter } from './reader-writer.ts'
 import { getRaftMessage, MIN_RAFT_MESSAGE_BYTES, putRaftMessage } from './peer-raft.ts'
-import { SERVER_REPORT, SPACES_FRAME_FIELDS } from './peer-space.ts'
+import { SPACES_FRAME_FIELDS } from './peer-space.ts'
+import { RELAYED_REPORT, REPORT_FIELDS } from './report.ts'
 import type { LeaseAnswer, LeaseQuery, PeerFrame, SnapshotPair } from './peer-types.ts'
 import { MAX_LEASE_QUERIES, MAX_TEXT_CHARS } from './peer-types.ts'
 import type { Codec, Fields } from './codec.ts'
@@ -43,6 +44,7 @@ const MAX_VERSION_BYTES = 64
 
 type RaftMessages = Extract<PeerFrame, { readonly type: 'raft' }>['messages']
 type HistoryPosition = Extract<PeerFrame, { readonly type: 'pastKnown' }>['runs'][number]
+type VoterClock = Extract<PeerFrame, { readonly type: 'clocks' }>['clocks'][number]
 type HashResult = NonNullable<Extract<PeerFrame, { readonly type: 'hashReply' }>['result']>
 
 const raftMessage: Codec<RaftMessages[number]> = {
@@ -120,8 +122,9 @@ const FRAME = oneOf<PeerFrame>('kind of frame', {
   metadataRequest: [30, METADATA_REQUEST_FIELDS],
   metadataRecords: [31, METADATA_RECORDS_FIELDS],
   metadataReply: [32, metadataReplyFields(failure)],
-  reportsRequest: [33, { isWanted: flag }],
-  reports: [34, { isSnapshot: flag, reports: list(SERVER_REPORT) }],
+  report: [33, REPORT_FIELDS],
+  reports: [34, { isSnapshot: flag, reports: list(RELAYED_REPORT) }],
+  clocks: [40, { clocks: list(record<VoterClock>({ server: member, wallMs: count })) }],
 })
 
 /** Returns the frame as buffers to be concatenated. Large byte strings are not copied. */

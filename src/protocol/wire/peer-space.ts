@@ -1,6 +1,6 @@
 /** Encodes the `spaces` peer frame, in which a server advertises its replicas. See peer-types.ts for the fields. */
 import type { GroupId } from '../../platform/base/index.ts'
-import type { Announcement, ServedReplica, ServerReport, ServerSite, SpaceStats, SpacePort } from './peer-types.ts'
+import type { Announcement, ServedReplica, ServerSite, SpaceStats, SpacePort } from './peer-types.ts'
 import { MAX_SPACE_PORTS } from './peer-types.ts'
 import { spaceName } from './space-change.ts'
 import { isFailureDomainName } from './space-rules.ts'
@@ -34,7 +34,4 @@ export const SPACES_FRAME_FIELDS: Fields<Announcement> = {
   fullFolders: unsplittableShards,
 }
 
-export const SERVER_REPORT: Codec<ServerReport> = record<ServerReport>({
-  server: member,
-  announcement: optional(record<Announcement>({ ...SPACES_FRAME_FIELDS, fullFolders: groups })),
-})
+export const ANNOUNCEMENT: Codec<Announcement> = record<Announcement>({ ...SPACES_FRAME_FIELDS, fullFolders: groups })

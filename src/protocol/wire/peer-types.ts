@@ -176,10 +176,12 @@ export type PeerFrame =
   /** Events of the event history as JSON lines: see history-event.ts. */
   | { readonly type: 'pastEvents'; readonly events: readonly string[] }
   | MetadataFrame
-  /** A data server starts or ends its subscription to a home server's `reports`. */
-  | { readonly type: 'reportsRequest'; readonly isWanted: boolean }
-  /** Relays other servers' `spaces` frames to a data server that has no links to them. A snapshot replaces all. */
-  | { readonly type: 'reports'; readonly isSnapshot: boolean; readonly reports: readonly ServerReport[] }
+  /** The sender's periodic report, to the home servers that it is linked to. */
+  | { readonly type: 'report'; readonly report: Report }
+  /** What a home server has heard from the data servers linked to it. A snapshot replaces all its earlier frames. */
+  | { readonly type: 'reports'; readonly isSnapshot: boolean; readonly reports: readonly RelayedReport[] }
+  /** The voters' wall clocks as a home server knows them, for a data server that has no links to them. */
+  | { readonly type: 'clocks'; readonly clocks: readonly { readonly server: MemberId; readonly wallMs: number }[] }
   /** The sender is shutting down gracefully. It must not become leader, and its absence is not a failure. */
   | { readonly type: 'stopping' }
 
@@ -199,5 +201,34 @@ export type Announcement = {
   readonly fullFolders: readonly GroupId[]
 }
 
-/** A server's last announcement, or undefined if the sender has lost its connection to it. */
-export type ServerReport = { readonly server: MemberId; readonly announcement: Announcement | undefined }
+/** What a server tells the home servers about itself every few seconds. Fractions travel as thousandths. */
+export type Report = {
+  /** The share of time in which its event loop was busy, and the loop's mean delay. */
+  readonly load: { readonly busyShare: number; readonly waitMs: number }
+  /** Its disk. Both are 0 if unknown. */
+  readonly freeBytes: number
+  readonly totalBytes: number
+  /** With sparse links, the data servers that a data server is linked to. */
+  readonly reached: readonly MemberId[]
+  /** Including that of the home group. */
+  readonly replicas: readonly ReplicaReport[]
+}
+
+export type ReplicaReport = {
+  readonly space: GroupId
+  readonly term: Term
+  /** The leader's server. */
+  readonly leader: MemberId | undefined
+  /** 0 unless this replica measures it, as a leader does. */
+  readonly sizeBytes: number
+  /** This replica's part of its server's load. */
+  readonly load: number
+}
+
+/** News of one server. `announcement` is undefined if it is unchanged. */
+export type RelayedReport = {
+  readonly server: MemberId
+  readonly isLinked: boolean
+  readonly announcement: Announcement | undefined
+  readonly report: Report | undefined
+}

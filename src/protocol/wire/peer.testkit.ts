@@ -193,6 +193,24 @@ const announcement = {
   fullFolders: fc.array(group, { maxLength: 3 }),
 }
 
+const thousandths = fc.nat().map((value) => value / 1_000)
+const report = fc.record({
+  load: fc.record({ busyShare: thousandths, waitMs: thousandths }),
+  freeBytes: count,
+  totalBytes: count,
+  reached: fc.array(member, { maxLength: 3 }),
+  replicas: fc.array(
+    fc.record({
+      space: group,
+      term: terms,
+      leader: fc.option(member, { nil: undefined }),
+      sizeBytes: count,
+      load: thousandths,
+    }),
+    { maxLength: 3 },
+  ),
+})
+
 const frameByType: { readonly [K in PeerFrame['type']]: fc.Arbitrary<PeerFrame> } = {
   raft: fc.record({
     type: fc.constant('raft' as const),
@@ -346,12 +364,21 @@ const frameByType: { readonly [K in PeerFrame['type']]: fc.Arbitrary<PeerFrame> 
     ),
     body: bytes,
   }),
-  reportsRequest: fc.record({ type: fc.constant('reportsRequest' as const), isWanted: fc.boolean() }),
+  clocks: fc.record({
+    type: fc.constant('clocks' as const),
+    clocks: fc.array(fc.record({ server: member, wallMs: count }), { maxLength: 3 }),
+  }),
+  report: fc.record({ type: fc.constant('report' as const), report }),
   reports: fc.record({
     type: fc.constant('reports' as const),
     isSnapshot: fc.boolean(),
     reports: fc.array(
-      fc.record({ server: member, announcement: fc.option(fc.record(announcement), { nil: undefined }) }),
+      fc.record({
+        server: member,
+        isLinked: fc.boolean(),
+        announcement: fc.option(fc.record(announcement), { nil: undefined }),
+        report: fc.option(report, { nil: undefined }),
+      }),
       { maxLength: 2 },
     ),
   }),
@@ -557,8 +584,22 @@ export const exampleFrames: { readonly [K in PeerFrame['type']]: PeerFrame } = {
     body: utf8('body'),
     failure: { code: 'no-leader', message: 'why' },
   },
-  reportsRequest: { type: 'reportsRequest', isWanted: true },
-  reports: { type: 'reports', isSnapshot: false, reports: [{ server: A, announcement: undefined }] },
+  clocks: { type: 'clocks', clocks: [{ server: A, wallMs: 7 }] },
+  report: {
+    type: 'report',
+    report: {
+      load: { busyShare: 0.25, waitMs: 1.5 },
+      freeBytes: 5,
+      totalBytes: 9,
+      reached: [A],
+      replicas: [{ space: groupId(2), term: term(3), leader: A, sizeBytes: 4, load: 0.125 }],
+    },
+  },
+  reports: {
+    type: 'reports',
+    isSnapshot: false,
+    reports: [{ server: A, isLinked: false, announcement: undefined, report: undefined }],
+  },
   stopping: { type: 'stopping' },
 }
 

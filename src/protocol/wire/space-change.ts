@@ -125,6 +125,13 @@ export type SpaceChange =
   | { readonly type: 'lead'; readonly number: GroupId; readonly zone: string }
   /** Assigns a user of `default` a numeric id, which records in other spaces can refer to. */
   | { readonly type: 'numberUser'; readonly user: string }
+  /** Sets or clears the marks of servers. Requires the feature level `dataServers`. */
+  | { readonly type: 'mark'; readonly marks: readonly MarkChange[] }
+
+/** `away`: neither a home server nor a partner reaches the server. `isolated`: only partners do. `full`: its disk is. */
+export const SERVER_MARKS = ['away', 'isolated', 'full'] as const
+export type ServerMark = (typeof SERVER_MARKS)[number]
+export type MarkChange = { readonly server: MemberId; readonly mark: ServerMark | undefined }
 
 export type NewShard = ShardBounds & Pick<SpaceRecord, 'wanted' | 'copies'>
 
@@ -184,6 +191,7 @@ const CHANGE = oneOf<SpaceChange>('kind of change', {
   cut: [9, { number: group, version: u32, at: ownBytes, ...REPLICAS }],
   settle: [10, { number: group, isOpen: flag }],
   reserve: [11, { name: spaceName, ...REPLICAS }],
+  mark: [20, { marks: list(record<MarkChange>({ server: member, mark: word('mark', [undefined, ...SERVER_MARKS]) })) }],
 })
 
 export function encodeSpaceChange(change: SpaceChange): Uint8Array {

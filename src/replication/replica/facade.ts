@@ -35,6 +35,7 @@ export function replicaInterface(replica: ReplicaState): Replica {
     following: () => applier.follow,
     spaces: () => applier.catalogue.spaces,
     drained: () => applier.catalogue.drained,
+    marks: () => applier.catalogue.marks,
     rootOf: (space) => applier.catalogue.rootOf(space),
     isReserved: (space) => applier.catalogue.isReserved(space),
     rightsIn: (space) => applier.catalogue.rightsIn(space),

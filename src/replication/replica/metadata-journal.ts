@@ -17,7 +17,17 @@ const KEPT_WRITES = 10_000
 export const PARTS: Readonly<Record<'members' | 'progress' | 'catalogue' | 'auth', readonly RecordKind[]>> = {
   members: ['position', 'member', 'memberRemoved'],
   progress: ['follow', 'restore'],
-  catalogue: ['space', 'lastSpace', 'drained', 'spaceRoot', 'spaceRight', 'userNumber', 'lastUser', 'spaceReserved'],
+  catalogue: [
+    'space',
+    'lastSpace',
+    'drained',
+    'spaceRoot',
+    'spaceRight',
+    'userNumber',
+    'lastUser',
+    'spaceReserved',
+    'mark',
+  ],
   auth: ['auth', 'authUser', 'authRole'],
 }
 const KINDS: ReadonlySet<RecordKind | undefined> = new Set(Object.values(PARTS).flat())

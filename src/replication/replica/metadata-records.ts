@@ -43,6 +43,7 @@ const KIND = {
   userNumber: 53,
   lastUser: 54,
   spaceReserved: 55,
+  mark: 56,
   auth: 64,
   authUser: 65,
   authRole: 66,

@@ -56,7 +56,8 @@ export function onFrame(replica: ReplicaState, from: MemberId, frame: PeerFrame)
     case 'pastKnown':
     case 'pastEvents':
     case 'reports':
-    case 'reportsRequest':
+    case 'report':
+    case 'clocks':
     case 'metadataRequest':
     case 'metadataRecords':
     case 'metadataReply':

@@ -24,6 +24,7 @@ import type {
 import type { Auth } from './auth/auth.ts'
 import type { Clocks } from './cluster-time.ts'
 import type { UserPermissions } from './spaces/space-permissions.ts'
+import type { ServerMarks } from './spaces/server-marks.ts'
 import type { UserNumbers } from './spaces/user-numbers.ts'
 import type { Config, RaftMessage, RaftOptions, RaftStart, RaftBasicStatus, Ready, Role } from '../../raft/index.ts'
 import type { AlarmMember } from '../../protocol/etcd/index.ts'
@@ -264,6 +265,8 @@ export interface Replica {
   spaces(): readonly SpaceRecord[]
   /** Drained servers, which must hold no replicas. Draining a server counts as a catalogue change. */
   drained(): ReadonlySet<MemberId>
+  /** The servers that the catalogue marks as away or full. */
+  marks(): ServerMarks
   /** The initial password hash of a space's root user. Undefined if the space starts without authentication. */
   rootOf(space: GroupId): string | undefined
   /** Whether the space was created for a restore from backup. */

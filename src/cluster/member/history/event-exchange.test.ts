@@ -33,6 +33,8 @@ function stage(name: string, act: (stage: Stage) => Promise<void>): void {
       const { world } = machine
       const id = memberId(BigInt(machines.indexOf(machine) + 1))
       const exchange = createEventExchange({
+        self: memberId(99n),
+        directory: { isSparse: () => false, roleOf: () => 'voter' },
         tasks: createTasks(world),
         transport: {
           send(to, frame) {

@@ -1,6 +1,9 @@
 /**
  * Replicates the event history between servers, so that each knows all events, even from its own downtime. New events
  * are pushed at once. Anti-entropy on connect and every minute repairs gaps, after the local file is loaded.
+ *
+ * With sparse links only the home servers know all events. A data server sends its own to its home server, which passes
+ * them on to the others.
  */
 import type { MemberId } from '../../../platform/base/index.ts'
 import { LEVELS, protocolOf } from '../../../platform/base/index.ts'
@@ -8,6 +11,7 @@ import type { Tasks } from '../../../platform/tasks/index.ts'
 import type { HistoryEvent, PeerFrame } from '../../../protocol/wire/index.ts'
 import { decodeHistoryEvent, encodeHistoryEvent } from '../../../protocol/wire/index.ts'
 import type { ServerTransport } from '../groups/transport.ts'
+import type { Directory } from '../members/directory.ts'
 import type { EventHistory } from './event-history.ts'
 
 const COMPARE_EVERY_MS = 60_000
@@ -23,12 +27,20 @@ export interface EventExchange {
 }
 
 type ExchangeContext = {
+  readonly self: MemberId
+  readonly directory: Pick<Directory, 'isSparse' | 'roleOf'>
   readonly tasks: Tasks
   readonly transport: Pick<ServerTransport, 'send'>
   readonly past: () => Pick<EventHistory, 'hear' | 'known' | 'missing' | 'whenRead'>
 }
 
-export function createEventExchange({ tasks, transport, past }: ExchangeContext): EventExchange {
+/** An incarnation's id begins with its member's. */
+function isOf(member: MemberId): (one: { readonly run: string }) => boolean {
+  const prefix = `${member.toString(16)}.`
+  return ({ run }) => run.startsWith(prefix)
+}
+
+export function createEventExchange({ self, directory, tasks, transport, past }: ExchangeContext): EventExchange {
   /** Connected peers whose version supports the event exchange. */
   const peers = new Set<MemberId>()
   /**
@@ -36,8 +48,13 @@ export function createEventExchange({ tasks, transport, past }: ExchangeContext)
    * which avoids gaps.
    */
   const current = new Set<MemberId>()
+  const hasOnlyOwn = (id: MemberId): boolean => directory.isSparse() && directory.roleOf(id) === 'data'
   const compare = (peer: MemberId): void =>
-    past().whenRead(() => void transport.send(peer, { type: 'pastKnown', ...past().known() }))
+    past().whenRead(() => {
+      if (hasOnlyOwn(self)) return
+      const { sinceMs, runs } = past().known()
+      transport.send(peer, { type: 'pastKnown', sinceMs, runs: hasOnlyOwn(peer) ? runs.filter(isOf(peer)) : runs })
+    })
   const send = (peer: MemberId, events: readonly HistoryEvent[]): void => {
     for (let from = 0; from < events.length; from += EVENTS_PER_FRAME) {
       const texts = events.slice(from, from + EVENTS_PER_FRAME).map(encodeHistoryEvent)
@@ -52,17 +69,25 @@ export function createEventExchange({ tasks, transport, past }: ExchangeContext)
       ended()
     },
   })
+  const tell = (events: readonly HistoryEvent[]): void => {
+    for (const peer of current) {
+      if (hasOnlyOwn(peer)) current.delete(peer)
+      else send(peer, events)
+    }
+  }
   return {
-    tell(events) {
-      for (const peer of current) send(peer, events)
-    },
+    tell,
     onFrame(from, frame) {
       if (frame.type === 'pastKnown')
         return past().whenRead(() => {
+          if (hasOnlyOwn(from)) return
           current.add(from)
-          send(from, past().missing(frame))
+          const missing = past().missing(frame)
+          send(from, hasOnlyOwn(self) ? missing.filter(isOf(self)) : missing)
         })
-      return past().hear(frame.events.flatMap((text) => decodeHistoryEvent(text) ?? []))
+      const events = frame.events.flatMap((text) => decodeHistoryEvent(text) ?? [])
+      past().hear(events)
+      return hasOnlyOwn(from) ? tell(events) : undefined
     },
     onUp(peer, protocol) {
       if (protocol < protocolOf(LEVELS.events)) return

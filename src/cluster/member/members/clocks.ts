@@ -1,6 +1,7 @@
 /**
  * Tracks the members' wall clocks, exchanged on connect and periodically. Offsets are kept against the local monotonic
- * clock, so stepping the local wall clock changes only this server's entry.
+ * clock, so stepping the local wall clock changes only this server's entry. With sparse links, a home server
+ * relays the voters' clocks to the data servers that it is linked to.
  */
 import type { MemberId } from '../../../platform/base/index.ts'
 import { LEVELS } from '../../../platform/base/index.ts'
@@ -9,12 +10,15 @@ import { medianOf } from '../../../replication/replica/index.ts'
 import type { StepDone, Tasks } from '../../../platform/tasks/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import type { Metadata } from '../metadata/metadata.ts'
+import type { Directory } from './directory.ts'
 import type { Levels } from './feature-levels.ts'
 import type { ServerTransport } from '../groups/transport.ts'
 
 const SEND_EVERY_MS = 10_000
 /** Interval for checking whether the cluster has reached the feature level at which members exchange their clocks. */
 const POLL_MS = 1_000
+
+const encodable = (wallMs: number): number => Math.max(0, Math.floor(wallMs))
 
 export interface MemberClocks {
   /**
@@ -35,7 +39,7 @@ export type ClocksContext = {
   readonly tasks: Tasks
   readonly self: MemberId
   readonly home: () => Pick<Metadata, 'status'> | undefined
-  readonly peers: () => readonly MemberId[]
+  readonly directory: Pick<Directory, 'peers' | 'isSparse' | 'roleOf'>
   readonly levels: Pick<Levels, 'current'>
   readonly transport: Pick<ServerTransport, 'send'>
 }
@@ -45,7 +49,7 @@ export function createMemberClocks({
   tasks,
   self,
   home,
-  peers,
+  directory,
   levels,
   transport,
 }: ClocksContext): MemberClocks {
@@ -55,14 +59,33 @@ export function createMemberClocks({
   let sentMs = Number.NEGATIVE_INFINITY
 
   const isAllowed = (): boolean => levels.current >= LEVELS.commands
+  const isData = (id: MemberId): boolean => directory.roleOf(id) === 'data'
+  const voters = (): readonly MemberId[] => home()?.status().config.voters ?? []
+  const votersClocks = (): { readonly server: MemberId; readonly wallMs: number }[] =>
+    voters().flatMap((server) => {
+      const aheadMs = ahead.get(server)
+      if (server === self) return [{ server, wallMs: clock.wallMs() }]
+      return aheadMs === undefined ? [] : [{ server, wallMs: clock.monotonicMs() + aheadMs }]
+    })
   const sendClock = (to: readonly MemberId[]): void => {
-    const frame = { type: 'clock', wallMs: Math.max(0, Math.floor(clock.wallMs())) } as const
-    for (const peer of to) transport.send(peer, frame)
+    const frame = { type: 'clock', wallMs: encodable(clock.wallMs()) } as const
+    const isRelaying = directory.isSparse() && !isData(self)
+    const clocks = isRelaying ? votersClocks().map(({ server, wallMs }) => ({ server, wallMs: encodable(wallMs) })) : []
+    for (const peer of to) transport.send(peer, isRelaying && isData(peer) ? { type: 'clocks', clocks } : frame)
   }
+  /** The voters whose clocks were last relayed. A data server may lack a majority until it hears of another one. */
+  let relayed = ''
   const step = (ended: StepDone): void => {
-    if (isAllowed() && clock.monotonicMs() - sentMs >= SEND_EVERY_MS) {
+    const known =
+      directory.isSparse() && !isData(self)
+        ? voters()
+            .filter((id) => ahead.has(id))
+            .join()
+        : ''
+    if (isAllowed() && (clock.monotonicMs() - sentMs >= SEND_EVERY_MS || known !== relayed)) {
       sentMs = clock.monotonicMs()
-      sendClock(peers())
+      relayed = known
+      sendClock(directory.peers)
     }
     ended()
   }
@@ -70,7 +93,7 @@ export function createMemberClocks({
 
   const look = (): Clocks => {
     const nowMs = clock.monotonicMs()
-    const ids = home()?.status().config.voters ?? []
+    const ids = voters()
     const known = ids.flatMap((id) => {
       const aheadMs = ahead.get(id)
       if (id === self) return [clock.wallMs()]

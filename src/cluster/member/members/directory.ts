@@ -24,18 +24,23 @@ const MAX_GUESTS = 8
 const REMOVED_LINGER_MS = 1_000
 
 const membersById = memoize(({ members }: Membership) => new Map(members.map((view) => [view.id, view])))
+const homeServersIn = memoize(({ members }: Membership) =>
+  members.flatMap(({ id, role }) => (role === 'data' ? [] : [id])),
+)
 
-export interface Directory extends Pick<SparseLinks, 'isSparse' | 'isOptional'> {
+export interface Directory extends Pick<SparseLinks, 'isSparse' | 'isOptional' | 'noteFed'> {
   /** Updates the directory. Call with each newly applied membership. */
   changed(membership: Membership): void
-  /**
-   * The ids of the servers that this one dials, and of its guests and visitors.
-   */
+  /** The ids of the servers that this one dials, and of its guests and visitors. */
   readonly peers: readonly MemberId[]
   /** The ids of all other servers. With sparse links these are more than `peers`. */
   readonly known: readonly MemberId[]
-  /** Sets the servers with which this one shares a space. Call it regularly, because it also drops visitors. */
-  setPartners(partners: ReadonlySet<MemberId>): void
+  /** Sets the servers to dial if links are sparse. Call it regularly, because it also drops links. */
+  setNeeded(needed: Iterable<MemberId>): void
+  /** The other members with a replica of the home group. */
+  homeServers(): readonly MemberId[]
+  hasDataServers(): boolean
+  roleOf(id: MemberId): MemberView['role'] | undefined
   readonly names: ReadonlyMap<MemberId, string>
   nameOf(id: MemberId): string
   /** The address at which this server connects to another member. */
@@ -77,11 +82,11 @@ export function createDirectory(context: DirectoryContext): Directory {
   let farewell: Timer | undefined
   /** Removed members that stay connected until they learn of their removal. */
   let parting: readonly Peer[] = []
-  let names = new Map<MemberId, string>()
-  let peers: ReadonlyMap<MemberId, Peer> = new Map()
   let linked: readonly Peer[] = []
   let peerIds: readonly MemberId[] = []
-  const sparse = createSparseLinks({ self, links, fullMeshServers, world })
+  let homes: readonly MemberId[] = []
+  const viewOf = (id: MemberId): MemberView | undefined => membersById(membership).get(id)
+  const sparse = createSparseLinks({ world, links, fullMeshServers })
 
   /** Fallback addresses of a member, from the startup options and the bootstrap list. */
   const knownAddresses = (id: MemberId, name: string): readonly Address[] => [
@@ -101,43 +106,41 @@ export function createDirectory(context: DirectoryContext): Directory {
     return { id, address, alternatives, instance: identity().peers.get(id) ?? agreed }
   }
 
-  /**
-   * The members as peers to dial. A replacement may reuse a leaving member's name and address, which then refer to the
-   * replacement.
-   */
-  const membersAsPeers = (): readonly Peer[] => {
-    const known = membership.members.map(({ id, name, peerUrls }) => addressesOf(id, name, peerUrls))
-    const taken = new Set(known.filter((_, at) => membership.members[at]?.leaves === false).flat())
-    return membership.members.map(({ id, instance, leaves }, at) => {
-      const addresses = known[at] ?? []
-      return peerOf(id, leaves ? addresses.filter((address) => !taken.has(address)) : addresses, instance)
-    })
+  /** A replacement may reuse a leaving member's name and address, which then refer to the replacement. */
+  const memberAsPeer = ({ id, name, peerUrls, instance, leaves }: MemberView): Peer => {
+    const addresses = addressesOf(id, name, peerUrls)
+    if (!leaves) return peerOf(id, addresses, instance)
+    const taken = new Set(
+      membership.members.flatMap((one) => (one.leaves ? [] : addressesOf(one.id, one.name, one.peerUrls))),
+    )
+    return peerOf(
+      id,
+      addresses.filter((address) => !taken.has(address)),
+      instance,
+    )
   }
 
   /** Bootstrap members that are neither in the applied membership nor removed. */
-  const unknown = (ids: ReadonlySet<MemberId>): readonly InitialMember[] =>
+  const unknown = (): readonly InitialMember[] =>
     // A membership that contains this server supersedes the bootstrap list.
-    ids.has(self) ? [] : identity().bootstrap.filter(({ id }) => !ids.has(id) && !membership.removed.has(id))
+    viewOf(self) === undefined
+      ? identity().bootstrap.filter(({ id }) => id !== self && !viewOf(id) && !membership.removed.has(id))
+      : []
 
+  /** With sparse links this takes time in the number of links, not of members. */
   const compute = (): void => {
-    const ids = new Set(membership.members.map(({ id }) => id))
-    const first = unknown(ids)
-    for (const id of guests) if (ids.has(id)) sparse.admit(id)
-    guests = guests.filter((id) => !ids.has(id) && !membership.removed.has(id))
-    names = new Map([
-      ...identity().bootstrap.map(({ id, name }): [MemberId, string] => [id, name]),
-      ...membership.members.map(({ id, name }): [MemberId, string] => [id, name]),
-    ])
-    const now = [...membersAsPeers(), ...first.map(({ id, name }) => peerOf(id, addressesOf(id, name, [])))].filter(
-      ({ id }) => id !== self,
-    )
-    const added = guests
-      .filter((id) => now.every((peer) => peer.id !== id))
-      .map((id): Peer => ({ id, address: undefined, instance: identity().peers.get(id) }))
-    const all = new Map([...now, ...added].map((peer) => [peer.id, peer]))
-    const gone = linked.filter(({ id }) => membership.removed.has(id) && !all.has(id))
-    peers = all
-    linked = sparse.select([...all.values()], membersById(membership))
+    for (const id of guests) if (viewOf(id) !== undefined) sparse.admit(id)
+    guests = guests.filter((id) => viewOf(id) === undefined && !membership.removed.has(id))
+    const views = sparse.isSparse() ? sparse.linked().flatMap((id) => viewOf(id) ?? []) : membership.members
+    const now = [
+      ...views
+        .filter(({ id }) => id !== self)
+        .map((view) => (sparse.isOptional(view.id) ? peerOf(view.id, [], view.instance) : memberAsPeer(view))),
+      ...unknown().map(({ id, name }) => peerOf(id, addressesOf(id, name, []))),
+    ]
+    const added = guests.filter((id) => now.every((peer) => peer.id !== id)).map((id) => peerOf(id, []))
+    const gone = linked.filter(({ id }) => membership.removed.has(id) && viewOf(id) === undefined)
+    linked = [...now, ...added]
     peerIds = linked.map(({ id }) => id)
     if (gone.length > 0) part(gone)
   }
@@ -159,27 +162,36 @@ export function createDirectory(context: DirectoryContext): Directory {
   return {
     changed(next) {
       membership = next
+      homes = homeServersIn(next).filter((id) => id !== self)
+      sparse.changed(next.members.length, homeServersIn(next), viewOf(self), peerIds)
       setPeers()
     },
     get peers() {
       return peerIds
     },
     get known() {
-      return [...peers.keys()]
+      return sparse.isSparse() ? membership.members.flatMap(({ id }) => (id === self ? [] : [id])) : peerIds
     },
     isSparse: sparse.isSparse,
     isOptional: sparse.isOptional,
-    setPartners(partners) {
-      if (sparse.setPartners(partners)) setPeers()
+    noteFed: sparse.noteFed,
+    setNeeded(needed) {
+      if (sparse.setNeeded(needed)) setPeers()
     },
+    homeServers: () => homes,
+    hasDataServers: () => homeServersIn(membership).length < membership.members.length,
+    roleOf: (id) => viewOf(id)?.role,
     get names() {
-      return names
+      return new Map([...identity().bootstrap, ...membership.members].map(({ id, name }) => [id, name]))
     },
     // Falls back to the bootstrap list, because the leader may be known before any membership is applied locally.
-    nameOf: (id) => names.get(id) ?? identity().bootstrap.find((first) => first.id === id)?.name ?? id.toString(16),
-    addressOf: (id) => peers.get(id)?.address,
+    nameOf: (id) => viewOf(id)?.name ?? identity().bootstrap.find((first) => first.id === id)?.name ?? id.toString(16),
+    addressOf(id) {
+      const view = sparse.isSparse() && id !== self ? viewOf(id) : undefined
+      return (view === undefined ? linked.find((peer) => peer.id === id) : memberAsPeer(view))?.address
+    },
     get own() {
-      return membersById(membership).get(self)
+      return viewOf(self)
     },
     list() {
       const url = (address: Address): string => `${scheme}://${address}`

@@ -8,6 +8,7 @@ import { isRemovalRejected } from '../../../replication/replica/index.ts'
 import { encodeSpaceChange, OBJECT_METADATA_SPACE } from '../../../protocol/wire/index.ts'
 import type { Metadata } from '../metadata/metadata.ts'
 import type { MemberState } from '../member.ts'
+import { isConnected } from '../member.ts'
 
 /** Interval for checking whether a draining member still has replicas. */
 const POLL_MS = 50
@@ -25,12 +26,13 @@ const ifLost = (name: string, id: MemberId): string =>
  * it. Errors: config-change-refused (names the spaces), and those of any write.
  */
 export function drainMember(
-  { world, settings, directory, links, self, listener }: MemberState,
+  state: MemberState,
   home: Metadata,
   id: MemberId,
   deadlineMs: number,
   done: (result: Result<Drained>) => void,
 ): void {
+  const { world, settings, directory, listener } = state
   const untilMs = Math.min(deadlineMs, world.clock.monotonicMs() + settings.requestTimeoutMs)
   const spacesThere = (): readonly string[] => {
     const names = home
@@ -43,9 +45,7 @@ export function drainMember(
   }
   /** Whether the member being drained is unreachable and may hold unreplicated writes of an available space. */
   const isWaitedFor = (): boolean =>
-    id !== self &&
-    !links.isUp(id, 'control') &&
-    !directory.isOptional(id) &&
+    !isConnected(state, id) &&
     home.spaces().some(({ kind, copies }) => kind === 'available' && copies.some(({ server }) => server === id))
   const drain = (isDrained: boolean, then: (result: Result<unknown>) => void): void => {
     const bytes = encodeSpaceChange({ type: 'drain', server: id, isDrained })
@@ -68,7 +68,7 @@ export function drainMember(
   return home.linearizable(untilMs, (fresh) => {
     if (!fresh.ok) return done(fresh)
     const { config, membership } = home.status()
-    const isActive = (member: MemberId): boolean => member === self || links.isUp(member, 'control')
+    const isActive = (member: MemberId): boolean => isConnected(state, member)
     // Do not drain the member if the leader is going to reject its removal anyway.
     if (isRemovalRejected(id, membership.members, { config, isActive })) return done(ok({ undo: () => undefined }))
     if (home.drained().has(id)) return wait(() => undefined)

@@ -18,11 +18,13 @@ export function linksHandlers(member: () => MemberState): LinksHandlers {
     onFrame(from, _lane, bytes) {
       const { transport, stopper, groups, levels, listener, clocks, pastExchange, feedSource, dataServer } = member()
       const frame = transport.decode(from, bytes)
+      if (frame?.type === 'metadataRequest') member().directory.noteFed(from)
       if (frame?.type === 'stopping') stopper.peerStops(from)
       else if (frame?.type === 'spaces' || frame?.type === 'causal') listener().onFrame(from, frame)
-      else if (frame?.type === 'reports' || frame?.type === 'reportsRequest') listener().onFrame(from, frame)
+      else if (frame?.type === 'reports' || frame?.type === 'report') listener().onFrame(from, frame)
       else if (frame?.type === 'version') levels.heardVersion(from, frame.version)
       else if (frame?.type === 'clock') clocks.heard(from, frame.wallMs)
+      else if (frame?.type === 'clocks') for (const { server, wallMs } of frame.clocks) clocks.heard(server, wallMs)
       else if (frame?.type === 'pastKnown' || frame?.type === 'pastEvents') pastExchange.onFrame(from, frame)
       else if (frame?.type === 'metadataRequest') feedSource.onRequest(from, frame)
       else if (frame?.type === 'metadataRecords' || frame?.type === 'metadataReply') dataServer?.onFrame(from, frame)
@@ -54,8 +56,8 @@ export function linksHandlers(member: () => MemberState): LinksHandlers {
       if (lane !== 'control') return
       member().dataServer?.onDown(peer)
       pastExchange.onDown(peer)
-      // Sparse links come and go with replicas, and the home servers witness every server.
-      if (directory.isSparse()) return
+      // The sparse links of data servers come and go. The leader records their absence when it marks them.
+      if (directory.isSparse() && [peer, member().self].some((id) => directory.roleOf(id) === 'data')) return
       away.add(peer)
       past.record({ type: 'away', server: directory.nameOf(peer), sinceMs: heardMs })
     },

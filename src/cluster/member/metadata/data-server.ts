@@ -172,6 +172,7 @@ function metadataOf(state: State): Metadata {
   return {
     spaces: () => state.home?.spaces() ?? catalogue().spaces,
     drained: (): ReadonlySet<MemberId> => state.home?.drained() ?? catalogue().drained,
+    marks: () => state.home?.marks() ?? catalogue().marks,
     rootOf: (space) => (state.home ?? catalogue()).rootOf(space),
     isReserved: (space) => (state.home ?? catalogue()).isReserved(space),
     rightsIn: (space) => (state.home ?? catalogue()).rightsIn(space),

@@ -15,6 +15,7 @@ export interface Metadata extends Pick<
   Replica,
   | 'spaces'
   | 'drained'
+  | 'marks'
   | 'rootOf'
   | 'isReserved'
   | 'rightsIn'

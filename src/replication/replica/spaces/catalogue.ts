@@ -16,6 +16,8 @@ import { numberKey, readU64, recordEnd, recordKey, u64 } from '../metadata-recor
 import { splittingShards, recordsOf, newShardRecords, checkNewSpace, checkShardLimit } from './space-records.ts'
 import { applySplitChange } from './catalogue-splits.ts'
 import type { SpacePermissions, UserPermissions } from './space-permissions.ts'
+import type { ServerMarks } from './server-marks.ts'
+import { applyMarks, loadMarks } from './server-marks.ts'
 import { openSpacePermissions } from './space-permissions.ts'
 import type { UserNumbers, WritableUserNumbers } from './user-numbers.ts'
 import { openUserNumbers } from './user-numbers.ts'
@@ -29,6 +31,8 @@ export interface Catalogue {
   readonly spaces: readonly SpaceRecord[]
   /** Drained servers, which must hold no replicas. Each change creates a new set. */
   readonly drained: ReadonlySet<MemberId>
+  /** Each change creates a new map. */
+  readonly marks: ServerMarks
   /**
    * Applies a change inside the engine's `applyBatch` and returns the affected space's record (empty for a drain).
    * `users` are those of `default`; if it has auth enabled, a new space inherits that and root's password. Failures:
@@ -76,6 +80,7 @@ export function openCatalogue(
   const { rights, userNumbers } = loaded
   let { spaces } = loaded
   let drained: ReadonlySet<MemberId> = loadDrained(engine, space)
+  let marks = loadMarks(engine, space)
   let last = lastNumber(engine, space)
 
   const create = (
@@ -186,6 +191,9 @@ export function openCatalogue(
     get drained() {
       return drained
     },
+    get marks() {
+      return marks
+    },
     rootOf(number) {
       const stored = engine.get(numberKey(space, 'spaceRoot', number))
       return stored === undefined ? undefined : text(stored)
@@ -208,6 +216,9 @@ export function openCatalogue(
           return place(change, writer)
         case 'drain':
           drain(change, writer)
+          return ok(EMPTY)
+        case 'mark':
+          marks = applyMarks(marks, change.marks, space, writer)
           return ok(EMPTY)
         case 'allow':
           return allow(change, writer, users)

@@ -1,0 +1,33 @@
+/**
+ * Reports: what each server tells the home servers about itself every few seconds, and the frames that carry them. All
+ * need the feature level `dataServers`.
+ */
+import type { Codec, Fields } from './codec.ts'
+import { count, flag, group, list, member, optional, record, term } from './codec.ts'
+import { ANNOUNCEMENT } from './peer-space.ts'
+import type { RelayedReport, ReplicaReport, Report } from './peer-types.ts'
+
+const thousandths: Codec<number> = {
+  put: (writer, value) => count.put(writer, Math.round(value * 1_000)),
+  get: (reader) => count.get(reader) / 1_000,
+  leastBytes: count.leastBytes,
+}
+
+const REPORT = record<Report>({
+  load: record<Report['load']>({ busyShare: thousandths, waitMs: thousandths }),
+  freeBytes: count,
+  totalBytes: count,
+  reached: list(member),
+  replicas: list(
+    record<ReplicaReport>({ space: group, term, leader: optional(member), sizeBytes: count, load: thousandths }),
+  ),
+})
+
+export const REPORT_FIELDS: Fields<{ readonly report: Report }> = { report: REPORT }
+
+export const RELAYED_REPORT: Codec<RelayedReport> = record<RelayedReport>({
+  server: member,
+  isLinked: flag,
+  announcement: optional(ANNOUNCEMENT),
+  report: optional(REPORT),
+})
