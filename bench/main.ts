@@ -18,7 +18,7 @@
  * - `listings [NAMES]`: listings in a bucket of a million objects.
  * - `versions [COUNT]`: listings of a million versions or delete markers.
  * - `scaling [WRITES]`: throughput by server count.
- * - `crowd [SERVERS... | planner]`: traffic and memory by cluster size, and the planner at 1,000 servers.
+ * - `crowd [SERVERS... | planner | real] [--write]`: large simulated clusters, their planner, and 40 real processes.
  * - `wide [servers [COUNT...] | skein | redis | large [MIB] | scans]`: a sharded space, against Redis Cluster.
  * - `available [COUNTERS]`: an available space, against a strong one and Redis.
  * - `beside DIRECTORY [keys | queues]`: this version against the one built in DIRECTORY.
@@ -64,7 +64,8 @@ else if (what === 'listings') await benchListings(Number(count ?? (isSmoke ? 20_
 else if (what === 'versions') await benchVersions(Number(count ?? (isSmoke ? 20_000 : 1_000_000)))
 else if (what === 'scaling')
   await benchScaling(SPACES, isSmoke ? 1_200 : Number(count ?? 12_000), isSmoke ? SIZES.slice(0, 2) : SIZES)
-else if (what === 'crowd') await benchCrowd(count === undefined ? [] : [count, ...more], isSmoke)
+else if (what === 'crowd')
+  await benchCrowd(count === undefined ? [] : [count, ...more], isSmoke, process.argv.includes('--write'))
 else if (what === 'wide') await benchWide(isSmoke, count, more.map(Number))
 else if (what === 'lab' && count === 'scenarios') await benchScenarios(Number(more[0] ?? 1), more.slice(1))
 else if (what === 'lab') await benchLab(isSmoke)

@@ -1,30 +1,64 @@
-/** `npm run bench -- crowd`: what a server costs as the cluster grows, and how long the planner takes in a large one. */
-import { measureCluster } from './simulated.ts'
+/**
+ * `npm run bench -- crowd`: what a server costs as the cluster grows, and how a large cluster copes with failures. With
+ * `--write` it updates the cells that it has measured in docs/performance.md.
+ */
+import { readFileSync, writeFileSync } from 'node:fs'
+import { tableOf } from '../figures/page.ts'
 import { measurePlanner } from './planner.ts'
+import { measureProcesses } from './real.ts'
+import { measureCluster } from './simulated.ts'
 
-const SIZES = [3, 12, 32, 64, 128]
+const PAGE = new URL('../../../docs/performance.md', import.meta.url)
+const DEFAULT_WORDS = ['7', '100', 'planner', 'real']
+/** The smallest cluster with a data server that can lose a zone and still hold three replicas. */
+const MIN_SERVERS = 7
 
-function print(rows: readonly (readonly string[])[]): void {
-  const [head = []] = rows
-  for (const row of rows.toSpliced(
-    1,
-    0,
-    head.map(() => '---'),
-  ))
-    console.log(`| ${row.join(' | ')} |`)
-  console.log()
+type Table = readonly (readonly string[])[]
+const SIMULATED = 'simulated servers'
+const OTHERS = 'real time'
+
+/** Sets the cells of one column, and adds the rows and the column that the table lacks. */
+function withColumn(table: Table, column: string, cells: ReadonlyMap<string, string>): Table {
+  const [old = [], ...rows] = table
+  const header = old.includes(column) ? old : [...old, column]
+  const added = Array.from(cells.keys(), (name) => [name]).filter(([name]) => rows.every(([known]) => known !== name))
+  const filled = (row: readonly string[]): string[] =>
+    header.map((title, at) => (title === column ? cells.get(row[0] ?? '') : undefined) ?? row[at] ?? '')
+  return [header, ...[...rows, ...added].map(filled)]
 }
 
-/** `words` are cluster sizes or `planner`. Default: both parts. */
-export async function benchCrowd(words: readonly string[], isSmoke: boolean): Promise<void> {
-  const given = words.filter((word) => word !== 'planner').map(Number)
-  if (given.some((size) => !Number.isInteger(size) || size < 3))
-    throw new Error('crowd takes numbers of servers from 3, or planner')
-  const sizes = words.length > 0 ? given : isSmoke ? [3] : SIZES
-  const columns: ReadonlyMap<string, string>[] = []
-  for (const size of sizes) columns.push(await measureCluster(size))
-  const names = [...(columns[0]?.keys() ?? [])]
-  if (columns.length > 0) print(names.map((name) => [name].concat(columns.map((column) => column.get(name) ?? ''))))
-  if (words.length === 0 || words.includes('planner'))
-    print(isSmoke ? measurePlanner(30, 100) : measurePlanner(1_000, 10_000))
+function write(corner: string, column: string, cells: ReadonlyMap<string, string>): void {
+  const page = readFileSync(PAGE, 'utf8')
+  const [found] = new RegExp(`^\\| ${corner} .*(\\n\\|.*)*`, 'm').exec(page) ?? []
+  if (found === undefined) throw new Error(`docs/performance.md has no table "${corner}"`)
+  const lines = found.split('\n').toSpliced(1, 1)
+  const old = lines.map((line) =>
+    line
+      .split('|')
+      .slice(1, -1)
+      .map((cell) => cell.trim()),
+  )
+  writeFileSync(
+    PAGE,
+    page.replace(found, () => tableOf(withColumn(old, column, cells))),
+  )
+}
+
+/** `words` are numbers of simulated servers, `planner` or `real`. 1,000 servers need `--max-old-space-size=10000`. */
+export async function benchCrowd(words: readonly string[], isSmoke: boolean, shouldWrite: boolean): Promise<void> {
+  const isKnown = (word: string): boolean =>
+    ['planner', 'real'].includes(word) || (/^\d+$/.test(word) && Number(word) >= MIN_SERVERS)
+  if (!words.every(isKnown)) throw new Error(`crowd takes numbers of servers from ${MIN_SERVERS}, planner or real`)
+  if (isSmoke && shouldWrite) throw new Error('--write cannot be combined with --smoke')
+  const tables = new Map<string, Table>()
+  const add = (corner: string, column: string, cells: ReadonlyMap<string, string>): void => {
+    tables.set(corner, withColumn(tables.get(corner) ?? [[corner]], column, cells))
+    if (shouldWrite) write(corner, column, cells)
+  }
+  for (const word of words.length > 0 ? words : isSmoke ? ['7', 'planner'] : DEFAULT_WORDS) {
+    if (word === 'planner') add(OTHERS, 'measured', isSmoke ? measurePlanner(30, 100) : measurePlanner(1_000, 10_000))
+    else if (word === 'real') add(OTHERS, 'measured', await measureProcesses(isSmoke ? 12 : 40))
+    else add(SIMULATED, Number(word).toLocaleString('en'), await measureCluster(Number(word)))
+  }
+  for (const table of tables.values()) console.log(`${tableOf(table)}\n`)
 }

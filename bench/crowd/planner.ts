@@ -34,7 +34,7 @@ function shardsOn(sites: Sites, count: number): readonly SpaceRecord[] {
 }
 
 /** The median and longest turn. CPU time includes the garbage collector's threads, so elapsed time bounds it. */
-function timed(turn: () => unknown): readonly string[] {
+function timed(turn: () => unknown): readonly number[] {
   const times = Array.from({ length: WARM_TURNS + TURNS }, () => {
     const [before, beganMs] = [process.cpuUsage(), performance.now()]
     turn()
@@ -42,17 +42,21 @@ function timed(turn: () => unknown): readonly string[] {
     return Math.min((user + system) / 1_000, performance.now() - beganMs)
   })
   const sorted = times.slice(WARM_TURNS).sort((a, b) => a - b)
-  return [sorted[TURNS / 2], sorted.at(-1)].map((ms = 0) => ms.toFixed(1))
+  return [sorted[TURNS / 2], sorted.at(-1)].map((ms = 0) => ms)
 }
 
-export function measurePlanner(servers: number, shards: number): readonly (readonly string[])[] {
-  const plan = (sites: Sites, spaces: readonly SpaceRecord[]): readonly string[] =>
+export function measurePlanner(servers: number, shards: number): ReadonlyMap<string, string> {
+  const plan = (sites: Sites, spaces: readonly SpaceRecord[]): readonly number[] =>
     timed(() => {
       // Copied, because the planner caches indexes by the lists' identity.
       const lists = { sites: [...sites], spaces: [...spaces] }
-      planMoves({ ...lists, replaceAfterMs: 10_000, ageMs: () => 0, isLed: () => true, drawId: () => memberId(1n) }, 16)
+      const perServer = { leaderOf: ({ copies }: SpaceRecord) => copies[0]?.server, startAt: 0.5 }
+      planMoves(
+        { ...lists, perServer, replaceAfterMs: 10_000, ageMs: () => 0, isLed: () => true, drawId: () => memberId(1n) },
+        16,
+      )
     })
-  const atRest = (sites: Sites): readonly string[] => plan(sites, shardsOn(sites, shards))
+  const atRest = (sites: Sites): readonly number[] => plan(sites, shardsOn(sites, shards))
   const sites = serversIn(servers, 'abc')
   const spaces = shardsOn(sites, shards)
   const zoneLost = sites.map((site) => (site.zone === 'c' ? { ...site, awayMs: 60_000 } : site))
@@ -64,8 +68,7 @@ export function measurePlanner(servers: number, shards: number): readonly (reado
     const place = createPlacer(sites, spaces)
     for (let made = 0; made < 100; made++) place(3)
   }
-  return [
-    [`planner, ${servers} servers and ${shards} shards`, 'median turn, ms', 'longest'],
+  const turns: readonly (readonly [string, ...number[]])[] = [
     ['at rest', ...plan(sites, spaces)],
     ['two zones', ...atRest(serversIn(servers, 'ab'))],
     ['zones of unequal size', ...atRest(serversIn(servers, 'aabc'))],
@@ -74,4 +77,9 @@ export function measurePlanner(servers: number, shards: number): readonly (reado
     ['balancing leaders', ...timed(() => planLeaderTransfer(ids, led))],
     ['placing 100 new shards', ...timed(create)],
   ]
+  for (const [what, median = 0, most = 0] of turns)
+    console.error(`${what}: ${median.toFixed(1)} ms, at most ${most.toFixed(1)}`)
+  const longest = Math.max(...turns.map(([, , most = 0]) => most))
+  const size = `${servers.toLocaleString('en')} servers, ${shards.toLocaleString('en')} shards`
+  return new Map([[`longest turn of the planner, ${size}`, `${longest.toFixed(0)} ms`]])
 }

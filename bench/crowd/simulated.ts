@@ -1,22 +1,20 @@
-/** Measures a simulated cluster with as many shards as servers. It runs without the lab's invariants, which cost more. */
+/** Measures a simulated cluster with as many shards as servers: it forms, idles, loses its leader, then a zone. */
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import type { Client } from '../../src/client/index.ts'
-import { connectClient } from '../../src/client/index.ts'
-import type { Simulation } from '../../src/lab/index.ts'
-import { createSimulation } from '../../src/lab/index.ts'
-import { LEVELS } from '../../src/platform/base/index.ts'
-import { yieldMacrotask } from '../../src/platform/world/node/index.ts'
-import type { RunningServer, ServerOptions } from '../../src/cluster/member/index.ts'
-import { startServer } from '../../src/server/index.ts'
+import type { Crowd } from './sim-crowd.ts'
+import { createCrowd } from './sim-crowd.ts'
 
-const VOTERS = 5
-const ZONES = 3
-const SETTLE_MS = 8_000
-const IDLE_SECONDS = 5
+/** Longer than links outlast their need. */
+const SETTLE_MS = 14_000
+/** A multiple of every period of an idle server, except that of a minute. */
+const IDLE_SECONDS = 10
 const PUTS = 50
 const SHARDS_PER_SPACE = 100
-const MAX_SHARDS = 500
+/** How many servers get a write when the home leader is lost. */
+const PROBED_SERVERS = 24
+
+type Rows = readonly (readonly [name: string, value: number, digits: number])[]
 
 function heapMib(): number {
   setFlagsFromString('--expose-gc')
@@ -30,100 +28,140 @@ function cpuSeconds(): number {
   return (user + system) / 1e6
 }
 
-type Formed = { readonly leader: () => string | undefined; readonly joinMs: number }
-
-/** Founds the cluster, then lets all other servers join at once. */
-async function form(simulation: Simulation, names: readonly string[]): Promise<Formed> {
-  const running = new Map<string, RunningServer>()
-  const cluster = names.slice(0, VOTERS).map((name) => ({ name, address: `${name}:2379` }))
-  const join = cluster.map(({ address }) => address)
-  const common = {
-    dataDirectory: 'data',
-    clusterKey: new Uint8Array(32).fill(9),
-    engine: 'memory',
-    insecure: true,
-  } as const
-  const start = (name: string, how: Pick<ServerOptions, 'cluster' | 'join'>): void => {
-    const { world } = simulation.process(name, { callbacksOnly: true })
-    const options = { ...common, ...how, name, listen: `${name}:2379`, zone: `zone-${names.indexOf(name) % ZONES}` }
-    startServer(
-      world,
-      options,
-      () => undefined,
-      (started) => {
-        if (!started.ok) throw new Error(`${name}: ${started.error.message}`)
-        running.set(name, started.value)
-      },
-    )
-  }
-  const leader = (): string | undefined => names.find((name) => running.get(name)?.status().role === 'leader')
-  for (const { name } of cluster) start(name, { cluster })
-  const isFounded = ({ name }: { readonly name: string }): boolean =>
-    (running.get(name)?.status().level ?? 0) >= LEVELS.dataServers
-  while (!cluster.every(isFounded)) await simulation.sleep(100)
-  const beganMs = simulation.nowMs
-  for (const name of names.slice(VOTERS)) start(name, { join })
-  while (running.size < names.length) await simulation.sleep(100)
-  const joinMs = simulation.nowMs - beganMs
-  await simulation.sleep(SETTLE_MS / 2)
-  return { leader, joinMs }
-}
-
-async function createShards(client: Client, count: number): Promise<void> {
-  for (let made = 0; made < count; made += SHARDS_PER_SPACE) {
-    const length = Math.min(count - made, SHARDS_PER_SPACE) - 1
-    await client.spaces.createWide(`users-${made}`, { cuts: Array.from({ length }, (_, at) => `${1_001 + at}/`) })
-  }
-}
-
-/** Returns one column of the table, by row name. */
-export async function measureCluster(count: number): Promise<ReadonlyMap<string, string>> {
-  const emptyMib = heapMib()
-  const names = Array.from({ length: count }, (_, at) => `S${at + 1}`)
-  const messages = new Map<string, number>()
-  let bytes = 0
-  const simulation = createSimulation({
-    seed: 1,
-    yieldMacrotask,
-    onEvent({ kind, process, amount }) {
-      if (kind !== 'deliver') return
-      messages.set(process, (messages.get(process) ?? 0) + 1)
-      bytes += amount
-    },
+/** Each space and the keys that lie in its shards, one in each. */
+function layoutOf(shards: number): readonly { readonly space: string; readonly keys: readonly string[] }[] {
+  return Array.from({ length: Math.ceil(shards / SHARDS_PER_SPACE) }, (_, at) => {
+    const length = Math.min(shards - at * SHARDS_PER_SPACE, SHARDS_PER_SPACE)
+    return { space: `users-${at}`, keys: Array.from({ length }, (__, shard) => `${1_000 + shard}/`) }
   })
-  const endpoints = names.slice(0, 3).map((name) => `${name}:2379`)
-  const client = connectClient(simulation.process('client').world, { endpoints, timeoutMs: 60_000 })
-  const measure = async (): Promise<ReadonlyMap<string, string>> => {
-    const { leader, joinMs } = await form(simulation, names)
-    await createShards(client, Math.min(count, MAX_SHARDS))
-    await simulation.sleep(SETTLE_MS)
-    messages.clear()
-    const [idleBytes, idleCpu] = [bytes, cpuSeconds()]
-    await simulation.sleep(IDLE_SECONDS * 1_000)
-    const [bytesPerMs, cpu] = [(bytes - idleBytes) / IDLE_SECONDS / 1_000, (cpuSeconds() - idleCpu) / IDLE_SECONDS]
-    const rateOf = (name = ''): number => (messages.get(name) ?? 0) / IDLE_SECONDS
-    const rates = names
-      .filter((name) => name !== leader())
-      .map((name) => rateOf(name))
-      .sort((a, b) => a - b)
-    const atLeader = rateOf(leader())
-    const sockets = names.reduce((sum, name) => sum + simulation.process(name).held().connections, 0)
-    const [putBytes, putMs] = [bytes, simulation.nowMs]
-    for (let put = 0; put < PUTS; put++) await client.put(`key${put}`, 'x'.repeat(1_024))
-    await simulation.sleep(1_000)
-    const perPut = (bytes - putBytes - bytesPerMs * (simulation.nowMs - putMs)) / PUTS
+}
+
+const rolesOf = ({ running }: Crowd, isData: boolean): readonly string[] =>
+  Array.from(running).flatMap(([name, server]) => ((server.status().role === 'data') === isData ? [name] : []))
+
+async function measureIdle(crowd: Crowd, client: Client): Promise<Rows> {
+  const { simulation, traffic, peers } = crowd
+  traffic.messages.clear()
+  const [idleBytes, idleCpu] = [traffic.bytes, cpuSeconds()]
+  await simulation.sleep(IDLE_SECONDS * 1_000)
+  const [bytesPerMs, cpu] = [(traffic.bytes - idleBytes) / IDLE_SECONDS / 1_000, cpuSeconds() - idleCpu]
+  const rateOf = (name: string): number => (traffic.messages.get(name) ?? 0) / IDLE_SECONDS
+  const [data, homes] = [rolesOf(crowd, true), rolesOf(crowd, false)]
+  const sum = (values: readonly number[]): number => values.reduce((all, one) => all + one, 0)
+  const rows: Rows = [
+    ['idle data server: peers, at most', Math.max(...data.map((name) => peers.get(name)?.size ?? 0)), 0],
+    ['its messages a second, at most', Math.max(...data.map(rateOf)), 0],
+    ['those of all home servers, per data server', sum(homes.map(rateOf)) / data.length, 1],
+  ]
+  const [putBytes, putMs] = [traffic.bytes, simulation.nowMs]
+  // A large cluster's idle traffic would drown that of the puts, so the two windows must be equally long.
+  for (let put = 0; put < PUTS; put++) await client.put(`key${put}`, 'x'.repeat(1_024))
+  await simulation.sleep(putMs + IDLE_SECONDS * 1_000 - simulation.nowMs)
+  const perPut = (traffic.bytes - putBytes - bytesPerMs * (simulation.nowMs - putMs)) / PUTS
+  return [
+    ...rows,
+    ['KB sent for a put of 1 KiB to `default`', perPut / 1_000, 1],
+    ['simulator: CPU s for an idle second', cpu / IDLE_SECONDS, 2],
+  ]
+}
+
+async function loseLeader(crowd: Crowd): Promise<Rows> {
+  const { simulation } = crowd
+  const leader = crowd.homeLeader() ?? ''
+  const homes = rolesOf(crowd, false).filter((name) => name !== leader)
+  // The servers that the leader feeds wait longest.
+  const isFed = (name: string): number => Number(crowd.peers.get(name)?.has(leader))
+  const data = rolesOf(crowd, true).toSorted((a, b) => isFed(b) - isFed(a))
+  const clients = [...homes, ...data.slice(0, PROBED_SERVERS)].map((name) => crowd.connect([name]))
+  await Promise.all(clients.map(async (client) => client.put('probe', 'before')))
+  crowd.crash(leader)
+  const lostMs = simulation.nowMs
+  const seconds = await Promise.all(
+    clients.map(async (client) => {
+      await client.put('probe', 'after')
+      client.close()
+      return (simulation.nowMs - lostMs) / 1_000
+    }),
+  )
+  crowd.restart(leader)
+  await crowd.until('the old leader is back', () => crowd.running.get(leader)?.status().leader !== undefined)
+  return [
+    ['home leader lost: s until writes at home servers', Math.max(...seconds.slice(0, homes.length)), 1],
+    ['through any server', Math.max(...seconds), 1],
+  ]
+}
+
+/** The zone is that of the home leader. */
+async function loseZone(crowd: Crowd, shards: number): Promise<Rows> {
+  const zone = crowd.zoneOf(crowd.homeLeader() ?? '')
+  const lost = new Set(crowd.names.filter((name) => crowd.zoneOf(name) === zone))
+  for (const name of lost) crowd.crash(name)
+  const led = await crowd.until('all are led', () => crowd.leaders.size === shards && crowd.homeLeader() !== undefined)
+  const client = crowd.connect(rolesOf(crowd, false))
+  const isRepaired = async (): Promise<boolean> =>
+    (await client.spaces.list()).every(
+      ({ part, copies }) => part === undefined || (copies.length === 3 && !copies.some(({ name }) => lost.has(name))),
+    )
+  const repaired = await crowd.until('all are repaired', isRepaired, 1_000)
+  client.close()
+  return [
+    ['a zone lost: s until all groups are led', led, 1],
+    ['until all are repaired', led + repaired, 0],
+  ]
+}
+
+/** Returns one column of the table, by row name. Rejects if a server fails or an acknowledged write is lost. */
+export async function measureCluster(count: number): Promise<ReadonlyMap<string, string>> {
+  const [emptyMib, beganCpu] = [heapMib(), cpuSeconds()]
+  const crowd = createCrowd(count)
+  const { simulation } = crowd
+  const layout = layoutOf(count)
+  const log = (phase: string): void =>
+    console.error(
+      `${count} servers, ${(simulation.nowMs / 1_000).toFixed(0)} s, CPU ${(cpuSeconds() - beganCpu).toFixed(0)} s: ${phase}`,
+    )
+  /** With a client of its own, whose connections would otherwise count as idle traffic. */
+  const forEachKey = async (
+    call: (space: ReturnType<Client['space']>, key: string) => Promise<unknown>,
+  ): Promise<void> => {
+    const client = crowd.connect(rolesOf(crowd, false))
+    await Promise.all(layout.flatMap(({ space, keys }) => keys.map(async (key) => call(client.space(space), key))))
     client.close()
-    if (simulation.findings.length > 0) throw new Error(`${simulation.findings.length} invariants were violated`)
-    return new Map([
-      ['servers', `${count}`],
-      ['simulated seconds until all have joined', (joinMs / 1_000).toFixed(1)],
-      ['connections', `${Math.floor(sockets / 2)}`],
-      ['idle messages a second, to a server (median)', (rates[rates.length >> 1] ?? 0).toFixed(0)],
-      ['to the home leader', atLeader.toFixed(0)],
-      ['KB sent for a put of 1 KiB to default', (perPut / 1_000).toFixed(1)],
-      ['simulator: CPU seconds for an idle second', cpu.toFixed(2)],
-      ['MiB for a server', ((heapMib() - emptyMib) / count).toFixed(1)],
-    ])
   }
-  return simulation.runAsync(measure, { maxEvents: Number.MAX_SAFE_INTEGER, untilMs: 600_000 })
+  const measure = async (): Promise<Rows> => {
+    const joined = await crowd.form()
+    log('joined')
+    await crowd.until('five vote', () => rolesOf(crowd, false).length >= 5)
+    await simulation.sleep(2_000)
+    const client = crowd.connect(crowd.names.slice(0, 3))
+    for (const { space, keys } of layout) await client.spaces.createSharded(space, { splits: keys.slice(1) })
+    await crowd.until('all shards are led', () => crowd.leaders.size === count)
+    await forEachKey(async (space, key) => space.put(key, key))
+    log('written')
+    await simulation.sleep(SETTLE_MS)
+    const idle = await measureIdle(crowd, client)
+    client.close()
+    const mib = (heapMib() - emptyMib) / count
+    log(`idle ${idle.map(([, value, digits]) => value.toFixed(digits)).join(' ')}, ${mib.toFixed(1)} MiB each`)
+    const failover = await loseLeader(crowd)
+    await simulation.sleep(SETTLE_MS / 2)
+    log('leader replaced')
+    const zone = await loseZone(crowd, count)
+    log('repaired')
+    await forEachKey(async (space, key) => {
+      if ((await space.get(key)) !== key) throw new Error(`the write of ${key} was lost`)
+    })
+    await crowd.until('no server has failed', () => simulation.findings.length === 0)
+    return [
+      ['s until all have joined three', joined, 1],
+      ...idle.slice(0, -1),
+      ...failover,
+      ...zone,
+      ...idle.slice(-1),
+      ['CPU minutes for the whole run', (cpuSeconds() - beganCpu) / 60, 1],
+      ['MiB of heap per server', mib, 1],
+    ]
+  }
+  const rows = await simulation.runAsync(measure, { maxEvents: Number.MAX_SAFE_INTEGER, untilMs: 1_800_000 })
+  return new Map(rows.map(([name, value, digits]) => [name, value.toFixed(digits)]))
 }

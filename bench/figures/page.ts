@@ -19,14 +19,16 @@ export type Block = {
 }
 
 /** Pads the table as the formatter would. */
-export function markdownOf(title: string, { about, table }: Result): string {
+export function tableOf(table: Result['table']): string {
   const [header = [], ...rows] = table
   const widths = header.map((_, i) => Math.max(3, ...table.map((row) => row[i]?.length ?? 0)))
   const line = (cells: readonly string[]): string =>
     `| ${widths.map((width, i) => (cells[i] ?? '').padEnd(width)).join(' | ')} |`
-  const lines = [header, widths.map((width) => '-'.repeat(width)), ...rows].map(line)
-  return `## ${title}\n\n${about}\n\n${lines.join('\n')}`
+  return [header, widths.map((width) => '-'.repeat(width)), ...rows].map(line).join('\n')
 }
+
+export const markdownOf = (title: string, { about, table }: Result): string =>
+  `## ${title}\n\n${about}\n\n${tableOf(table)}`
 
 export function setupOf(blocks: readonly Block[], effort: Effort): string {
   const model = cpus()[0]?.model.trim() ?? 'unknown CPU'
