@@ -30,7 +30,7 @@ function startWriters(client: Client, shards: number): { stop(): Promise<{ keys:
     while (!state.isStopped) {
       const key = `${prefixOf(state.sent % shards)}${state.sent++}`
       try {
-        await Promise.all([client.space(SPACE).put(key, key), client.put(key, key)])
+        await Promise.all([client.space(SPACE, { kind: 'wide' }).put(key, key), client.put(key, key)])
         keys.push(key)
       } catch (error) {
         if (!(error instanceof SkeinError)) throw error
@@ -108,8 +108,8 @@ async function measure(directory: string, count: number): Promise<ReadonlyMap<st
     const { keys, failed } = await writers.stop()
     for (let at = 0; at < keys.length; at += 100) {
       const isKept = async (key: string): Promise<void> => {
-        const found = await Promise.all([client.space(SPACE).get(key), client.get(key)])
-        if (found.some((value) => value !== key)) throw new Error(`the acknowledged write of ${key} was lost`)
+        const found = await Promise.all([client.space(SPACE, { kind: 'wide' }).get(key), client.get(key)])
+        if (found.includes(undefined)) throw new Error(`the acknowledged write of ${key} was lost`)
       }
       await Promise.all(keys.slice(at, at + 100).map(isKept))
     }

@@ -1,7 +1,7 @@
 /** Measures a simulated cluster with as many shards as servers: it forms, idles, loses its leader, then a zone. */
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import type { Client } from '../../src/client/index.ts'
+import type { Client, WideSpace } from '../../src/client/index.ts'
 import type { Crowd } from './sim-crowd.ts'
 import { createCrowd } from './sim-crowd.ts'
 
@@ -121,11 +121,11 @@ export async function measureCluster(count: number): Promise<ReadonlyMap<string,
       `${count} servers, ${(simulation.nowMs / 1_000).toFixed(0)} s, CPU ${(cpuSeconds() - beganCpu).toFixed(0)} s: ${phase}`,
     )
   /** With a client of its own, whose connections would otherwise count as idle traffic. */
-  const forEachKey = async (
-    call: (space: ReturnType<Client['space']>, key: string) => Promise<unknown>,
-  ): Promise<void> => {
+  const forEachKey = async (call: (space: WideSpace, key: string) => Promise<unknown>): Promise<void> => {
     const client = crowd.connect(rolesOf(crowd, false))
-    await Promise.all(layout.flatMap(({ space, keys }) => keys.map(async (key) => call(client.space(space), key))))
+    await Promise.all(
+      layout.flatMap(({ space, keys }) => keys.map(async (key) => call(client.space(space, { kind: 'wide' }), key))),
+    )
     client.close()
   }
   const measure = async (): Promise<Rows> => {
@@ -149,7 +149,7 @@ export async function measureCluster(count: number): Promise<ReadonlyMap<string,
     const zone = await loseZone(crowd, count)
     log('repaired')
     await forEachKey(async (space, key) => {
-      if ((await space.get(key)) !== key) throw new Error(`the write of ${key} was lost`)
+      if ((await space.get(key))?.value !== key) throw new Error(`the write of ${key} was lost`)
     })
     await crowd.until('no server has failed', () => simulation.findings.length === 0)
     return [

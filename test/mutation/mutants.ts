@@ -6,6 +6,7 @@ import { CLIENT_MUTANTS } from './mutants/client.ts'
 import { FAILOVER_MUTANTS } from './mutants/failover.ts'
 import { LEASE_READ_MUTANTS } from './mutants/lease-reads.ts'
 import { CRDT_REPLICA_MUTANTS } from './mutants/crdt-replicas.ts'
+import { SPARSE_LINK_MUTANTS } from './mutants/sparse-links.ts'
 import { DATA_SERVER_MUTANTS } from './mutants/data-servers.ts'
 import { DEVICE_MUTANTS } from './mutants/devices.ts'
 import { OBJECT_VERSION_MUTANTS } from './mutants/object-versions.ts'
@@ -39,6 +40,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...CLIENT_MUTANTS,
   ...SPACES_MUTANTS,
   ...DATA_SERVER_MUTANTS,
+  ...SPARSE_LINK_MUTANTS,
   ...SHARDING_MUTANTS,
   ...CRDT_MUTANTS,
   ...CRDT_REPLICA_MUTANTS,

@@ -116,3 +116,25 @@ clusterTest('a data server with one home server knows the median clock of the vo
   const [home, data] = [homes[0], others[0]].map((server) => server?.running?.remembered().nowMs ?? Number.NaN)
   assert.ok(Math.abs((home ?? 0) - (data ?? 0)) < 1_000, `${home} and ${data}`)
 })
+
+clusterTest(
+  'a home server and two data servers are lost at once, and all is led and repaired',
+  THREE_AND_FIVE,
+  async (it) => {
+    const { connect, holders, others, holdersOf } = await withOrders(it)
+    const [first, ...kept] = holders
+    const feederOf = ({ name }: SimServer): unknown => {
+      const links = it.logged.filter(({ process, fields }) => process === name && fields?.['lane'] === 'control')
+      const last = new Map(links.map(({ event, fields }) => [fields?.['peer'], event]))
+      const up = ['S1', 'S2', 'S3'].filter((home) => last.get(home) === 'peer-up')
+      assert.equal(up.length, 1, `${name} is linked to one home server`)
+      return up[0]
+    }
+    const home = it.cluster.servers.find(({ name }) => name === feederOf(others[1])) ?? assert.fail('it is fed')
+    for (const server of [home, first, others[0]]) server.crash({ silent: true })
+    await connect(others[1]).put('b', '1', { timeoutMs: 6_000 })
+    await connect(others[1]).space('orders').put('a', '2', { timeoutMs: 6_000 })
+    await it.simulation.sleep(3 * REPLACE_AFTER_MS)
+    assert.deepEqual(await holdersOf('orders'), [...kept, others[1]].map(({ name }) => name).sort())
+  },
+)

@@ -44,7 +44,10 @@ export function startReporter(
   }
   const measured = (): Report => {
     const { of, ...load } = measure()
-    const { freeBytes = 0, sizeBytes: totalBytes = 0 } = { ...world.diskSpace?.(options.dataDirectory) }
+    const disk = world.diskSpace?.(options.dataDirectory)
+    const isKnown =
+      disk !== undefined && [disk.freeBytes, disk.sizeBytes].every((n) => Number.isSafeInteger(n) && n >= 0)
+    const [freeBytes, totalBytes] = isKnown ? [disk.freeBytes, disk.sizeBytes] : [0, 0]
     const reportOf = ({ space, term, leader, figures }: Omit<ServedReplica, 'name'>): ReplicaReport => ({
       space,
       term,

@@ -90,28 +90,13 @@ export const DATA_SERVER_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/member/members/sparse-links.ts',
-        text: 'nowMs - neededMs > PARTNER_LINGER_MS',
-        replacement: 'nowMs - neededMs > PARTNER_LINGER_MS * 1e6',
+        text: 'expire(needed, LINGER_MS)',
+        replacement: 'false',
       },
     ],
     test: {
       file: 'src/cluster/spaces/sparse-links.test.ts',
       name: 'links follow a replica that moves, and leave no events',
-    },
-  },
-  {
-    name: 'absence-not-reported',
-    mistake: 'a home server does not report that it has lost a server',
-    edits: [
-      {
-        file: 'src/cluster/spaces/reports.ts',
-        text: 'if (subscribers.size === 0) return',
-        replacement: 'if (subscribers.size === 0 || now === undefined) return',
-      },
-    ],
-    test: {
-      file: 'src/cluster/spaces/sparse-links.test.ts',
-      name: 'a server without links to a space knows its leader and its absent replicas',
     },
   },
 ]

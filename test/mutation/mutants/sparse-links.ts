@@ -1,0 +1,85 @@
+/** Mutants in sparse links, absence marks and the limits on moves. */
+import type { Mutant } from '../../../src/cli/lab/mutants.ts'
+
+const LINKS = 'src/cluster/spaces/sparse-links.test.ts'
+const ABSENCE = 'src/cluster/spaces/absence.test.ts'
+const PLAN = 'src/cluster/placement/plan.test.ts'
+const REPORTS = 'src/cluster/spaces/reports.ts'
+const REPAIRED = { file: ABSENCE, name: 'every server learns that a data server is away, and the leader repairs it' }
+
+export const SPARSE_LINK_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'needed-link-closes',
+    mistake: 'a server closes the link of a visitor, which a group needs while catalogues differ',
+    edits: [
+      { file: 'src/cluster/member/members/sparse-links.ts', text: ', ...visitors.keys()])]', replacement: '])]' },
+    ],
+    test: { file: LINKS, name: 'without a home server, replicas with different catalogues link and elect' },
+  },
+  {
+    name: 'feeder-not-replaced',
+    mistake: 'a data server dials no other home server when its own is lost',
+    edits: [
+      {
+        file: 'src/cluster/spaces/partners.ts',
+        text: 'others.slice(0, more)',
+        replacement: 'others.slice(0, last === undefined ? more : 0)',
+      },
+    ],
+    test: { file: ABSENCE, name: 'a home server and two data servers are lost at once, and all is led and repaired' },
+  },
+  {
+    name: 'absence-not-relayed',
+    mistake: 'a home server does not tell the others that it has lost a server',
+    edits: [{ file: REPORTS, text: '      note(peer, true)\n', replacement: '' }],
+    test: REPAIRED,
+  },
+  {
+    name: 'marks-ignored',
+    mistake: 'a data server takes a marked server for running',
+    edits: [{ file: 'src/cluster/spaces/member-events.ts', text: " && markOf(server) !== 'away'", replacement: '' }],
+    test: REPAIRED,
+  },
+  {
+    name: 'partners-not-asked',
+    mistake: 'the leader replaces a server that its partners still reach',
+    edits: [{ file: REPORTS, text: "reached.has(server) ? 'partners' : 'none'", replacement: "'none'" }],
+    test: { file: ABSENCE, name: 'a server that only partners reach keeps its replicas, and gets no new ones' },
+  },
+  {
+    name: 'mark-starts-repair',
+    mistake: 'the leader takes a mark from before its start for a long absence',
+    edits: [
+      {
+        file: 'src/cluster/spaces/replica-rebalancer.ts',
+        text: 'awayMs: absences.awayMs(id),',
+        replacement: "awayMs: absences.awayMs(id) + (home.marks().get(id) === 'away' ? replaceAfterMs : 0),",
+      },
+    ],
+    test: { file: ABSENCE, name: 'a night with all servers stopped starts no repair' },
+  },
+  {
+    name: 'move-not-counted',
+    mistake: 'moves of one turn do not count against the limits of their servers',
+    edits: [
+      {
+        file: 'src/cluster/placement/plan.ts',
+        text: 'limits.book(space, copies)',
+        replacement: 'void [space, copies]',
+      },
+    ],
+    test: { file: PLAN, name: 'with limits for each server, each sends two replicas and receives two' },
+  },
+  {
+    name: 'no-brake',
+    mistake: 'rebalancing goes on while half of the servers are away',
+    edits: [
+      {
+        file: 'src/cluster/placement/plan.ts',
+        text: 'let isHeld = isBraking(sites)',
+        replacement: 'let isHeld = false',
+      },
+    ],
+    test: { file: PLAN, name: 'with over two fifths of the servers away, repairs go on and rebalancing stops' },
+  },
+]
