@@ -17,6 +17,7 @@ import {
   PROVE_KEY_PATH,
   RESTORE_PATH,
   SPACE_METADATA,
+  SPACE_PATHS,
 } from '../protocol/wire/index.ts'
 import type { World } from '../platform/world/index.ts'
 import type { Forwarder } from './forwarding.ts'
@@ -35,13 +36,43 @@ const ANSWERED_HERE: ReadonlySet<string> = new Set([
   ...['List', 'Add', 'Remove', 'Update', 'Promote'].map((method) => `/etcdserverpb.Cluster/Member${method}`),
 ])
 
+/** How long a home server may take over a list before this server answers itself. */
+const LIST_TIMEOUT_MS = 2_000
+
 const NO_REPLICA = failure('space-elsewhere', 'no replica of default is served here')
 const NO_HOME_SERVER = failure('no-leader', 'no server that has a replica of the space default answers')
 
 export type DefaultRoutesContext = {
   readonly world: World
-  readonly server: Pick<Server, 'spaces' | 'homeServers'>
+  readonly server: Pick<Server, 'spaces' | 'homeServers' | 'hasPartialView'>
   readonly passOn: Forwarder
+}
+
+/** A shard passes calls about its users on to `default`, so the metadata may name another space. */
+const metadataFor = ({ spaces }: Pick<Server, 'spaces'>, call: Pick<Call, 'metadata' | 'commonName'>): Metadata =>
+  new Map(Array.from(vouchedMetadata(spaces, call, 'default')).filter(([key]) => key !== SPACE_METADATA))
+
+/**
+ * In a large cluster only home servers know all leaders and sizes, so a data server asks one for lists of spaces and
+ * shards. If none answers, it lists what it knows.
+ */
+export function routeLists(
+  { world, server, passOn }: DefaultRoutesContext,
+  handlers: ReadonlyMap<string, UnaryHandler>,
+): ReadonlyMap<string, UnaryHandler> {
+  const routed =
+    (path: string, handler: UnaryHandler): UnaryHandler =>
+    (message, call) => {
+      if (!server.hasPartialView() || call.metadata.has(FORWARDED_METADATA)) return handler(message, call)
+      const nowMs = world.clock.monotonicMs()
+      const untilMs = nowMs + Math.min(LIST_TIMEOUT_MS, (call.deadlineMs - nowMs) / 2)
+      const servers = server.homeServers()?.slice(0, 1) ?? []
+      const here = (): void => handler(message, call)
+      const metadata = metadataFor(server, call)
+      return passOn.unary({ path, servers, message, metadata, untilMs, call: overrideCall(call, { fail: here }) }, here)
+    }
+  const isList = (path: string): boolean => path === SPACE_PATHS.list || path === SPACE_PATHS.parts
+  return new Map(Array.from(handlers, ([path, handler]) => [path, isList(path) ? routed(path, handler) : handler]))
 }
 
 /** Wraps the services of `default` on a data server. They serve locally again if it becomes a home server. */
@@ -50,9 +81,7 @@ export function routeDefault({ world, server, passOn }: DefaultRoutesContext, lo
   const open = new Set<() => void>()
   const nowMs = (): number => world.clock.monotonicMs()
   const untilOf = (deadlineMs: number): number => Math.min(deadlineMs, nowMs() + ROUTE_TIMEOUT_MS)
-  /** A shard passes calls about its users on to `default`, so the metadata may name another space. */
-  const metadataOf = (call: Pick<Call, 'metadata' | 'commonName'>): Metadata =>
-    new Map(Array.from(vouchedMetadata(server.spaces, call, 'default')).filter(([key]) => key !== SPACE_METADATA))
+  const metadataOf = (call: Pick<Call, 'metadata' | 'commonName'>): Metadata => metadataFor(server, call)
   const wasForwarded = ({ metadata }: Pick<Call, 'metadata'>): boolean =>
     metadata.has(FORWARDED_METADATA) && (metadata.get(SPACE_METADATA) ?? 'default') === 'default'
 

@@ -14,8 +14,8 @@ export function startDowntimeCounter({
   days,
   jobs,
   remembered,
-  knowsAllEvents,
-}: Pick<Server, 'tasks' | 'days' | 'jobs' | 'remembered' | 'knowsAllEvents'>): void {
+  hasPartialView,
+}: Pick<Server, 'tasks' | 'days' | 'jobs' | 'remembered' | 'hasPartialView'>): void {
   /** Cursor into the event history, up to which all outages have been counted. */
   let mark: string | undefined
   tasks.begin({
@@ -24,7 +24,7 @@ export function startDowntimeCounter({
     step(ended) {
       const { mark: newest, nowMs, ...known } = remembered()
       if (newest !== mark) jobs.keepOnly(new Set(known.spaces.keys()))
-      if (newest !== mark && knowsAllEvents() && days.isReady())
+      if (newest !== mark && !hasPartialView() && days.isReady())
         mark = count({ ...known, fromMs: 0, toMs: nowMs }, days) ? newest : undefined
       return ended()
     },

@@ -25,7 +25,7 @@ import { admissionOf } from './peer-port.ts'
 import { openPorts } from './ports.ts'
 import { knownHosts } from './known-hosts.ts'
 import { createForwarder } from './forwarding.ts'
-import { routeDefault } from './default-routes.ts'
+import { routeDefault, routeLists } from './default-routes.ts'
 import { startDowntimeCounter } from './downtime-counter.ts'
 import { startMetricsSampler } from './metrics-sampler.ts'
 import { createPool } from './connection-pool.ts'
@@ -173,7 +173,7 @@ export function startServer(
         ...services.unary,
         ...files.services.unary,
         ...guardedSpaces(server.requests, [
-          ...spaceHandlers({ ...server.spaces, resize: files.resize }),
+          ...routeLists({ world, server, passOn }, spaceHandlers({ ...server.spaces, resize: files.resize })),
           ...files.unary,
         ]),
       ]),

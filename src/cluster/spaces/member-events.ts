@@ -50,6 +50,10 @@ export function createSpaceListener(member: MemberState): SpaceListener {
     },
     isMarkedFull: (server) =>
       hasPartialView(member) && directory.isOptional(server) ? markOf(server) === 'full' : undefined,
+    recordedSite(server) {
+      const { zone, machine = '' } = { ...(hasPartialView(member) && directory.viewOf(server)) }
+      return zone === undefined ? undefined : { zone, machine }
+    },
     peers: () => directory.peers,
     isAllowed: () => identity.current.level >= LEVELS.spaces,
     send: (to, frame) => transport.send(to, frame),

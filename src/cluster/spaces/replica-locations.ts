@@ -79,6 +79,8 @@ export type ReplicaLocationsContext = {
   }
   /** The catalogue's word on the disk of a server that this one does not hear from. Undefined for any other. */
   readonly isMarkedFull?: (server: MemberId) => boolean | undefined
+  /** Likewise the zone and machine in a server's member record. */
+  readonly recordedSite?: (server: MemberId) => ServerSite | undefined
   /** Whether the cluster feature level guarantees that every member understands replica announcements. */
   readonly isAllowed: () => boolean
   readonly peers: () => readonly MemberId[]
@@ -90,6 +92,7 @@ export function createReplicaLocations({
   self,
   own,
   isMarkedFull,
+  recordedSite,
   isAllowed,
   peers,
   send,
@@ -192,8 +195,8 @@ export function createReplicaLocations({
     },
     portOf: (member, name) =>
       (member === self ? ownPorts : ports.get(member))?.find((port) => port.name === name)?.address,
-    siteOf: (member) => (member === self ? own.site : sites.get(member)) ?? NOWHERE,
-    hasSite: (member) => member === self || sites.has(member),
+    siteOf: (member) => (member === self ? own.site : (recordedSite?.(member) ?? sites.get(member))) ?? NOWHERE,
+    hasSite: (member) => member === self || sites.has(member) || recordedSite?.(member) !== undefined,
     isFull: (member) => (member === self ? own.isFull() : (isMarkedFull?.(member) ?? full.has(member))),
     version: () => all().leaderChanges() + siteChanges,
     close() {

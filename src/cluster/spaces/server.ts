@@ -66,8 +66,8 @@ export interface Server {
   readonly keepFigures: (values: readonly number[], buckets: readonly number[]) => void
   /** This server's view of the cluster's event history. */
   readonly remembered: () => HistoryView
-  /** False on a data server of a large cluster, which knows only its own events. */
-  readonly knowsAllEvents: () => boolean
+  /** True on a data server of a large cluster, which knows only its own events, and its partners' leaders and sizes. */
+  readonly hasPartialView: () => boolean
   readonly days: DailyDowntime
   readonly jobs: Pick<JobCounts, 'keepOnly'>
   /** Calls `ended` with the API of each local replica that stops serving, so that its streams can be closed. */
@@ -159,7 +159,7 @@ function serverOf({ member, home, held, listener: keeper, close }: OpenedMember<
     figures: createServerStats(keeping),
     keepFigures: member.figures.add,
     remembered: () => historyViewOf(member),
-    knowsAllEvents: () => !hasPartialView(member),
+    hasPartialView: () => hasPartialView(member),
     days: member.days,
     jobs: member.jobs,
     onCopyEnd: (ended) => void (onCopyEnd = ended),

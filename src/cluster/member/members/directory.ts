@@ -9,7 +9,7 @@ import type { Failure, MemberId } from '../../../platform/base/index.ts'
 import { failure, memberId, memoize } from '../../../platform/base/index.ts'
 import type { Links, Peer } from '../../../replication/transport/index.ts'
 import type { Membership, MemberView } from '../../../replication/replica/index.ts'
-import { memberMessage } from '../../../replication/replica/index.ts'
+import { memberMessage, memberWithId } from '../../../replication/replica/index.ts'
 import type { Member } from '../../../protocol/etcd/index.ts'
 import type { Address, Timer, World } from '../../../platform/world/index.ts'
 import { addressOfUrl } from '../../../platform/world/index.ts'
@@ -23,7 +23,6 @@ const MAX_GUESTS = 8
 /** How long a removed member stays connected, so that it learns of its removal. */
 const REMOVED_LINGER_MS = 1_000
 
-const membersById = memoize(({ members }: Membership) => new Map(members.map((view) => [view.id, view])))
 const homeServersIn = memoize(({ members }: Membership) =>
   members.flatMap(({ id, role }) => (role === 'data' ? [] : [id])),
 )
@@ -40,6 +39,7 @@ export interface Directory extends Pick<SparseLinks, 'isSparse' | 'isOptional' |
   /** The other members with a replica of the home group. */
   homeServers(): readonly MemberId[]
   hasDataServers(): boolean
+  viewOf(id: MemberId): MemberView | undefined
   roleOf(id: MemberId): MemberView['role'] | undefined
   readonly names: ReadonlyMap<MemberId, string>
   nameOf(id: MemberId): string
@@ -85,7 +85,7 @@ export function createDirectory(context: DirectoryContext): Directory {
   let linked: readonly Peer[] = []
   let peerIds: readonly MemberId[] = []
   let homes: readonly MemberId[] = []
-  const viewOf = (id: MemberId): MemberView | undefined => membersById(membership).get(id)
+  const viewOf = (id: MemberId): MemberView | undefined => memberWithId(membership, id)
   const sparse = createSparseLinks({ world, links, fullMeshServers })
 
   /** Fallback addresses of a member, from the startup options and the bootstrap list. */
@@ -180,6 +180,7 @@ export function createDirectory(context: DirectoryContext): Directory {
     },
     homeServers: () => homes,
     hasDataServers: () => homeServersIn(membership).length < membership.members.length,
+    viewOf,
     roleOf: (id) => viewOf(id)?.role,
     get names() {
       return new Map([...identity().bootstrap, ...membership.members].map(({ id, name }) => [id, name]))
@@ -217,17 +218,17 @@ export function createDirectory(context: DirectoryContext): Directory {
       })
     },
     mayBeAt(address, id) {
-      const view = id === undefined ? undefined : membersById(membership).get(memberId(id))
+      const view = id === undefined ? undefined : viewOf(memberId(id))
       const first = identity().bootstrap.filter((member) => member.id === id)
       // Accept any address for an unknown member: it may have joined after the last membership change applied locally.
       if (view === undefined && first.length === 0) return true
       const urls = view?.peerUrls ?? []
       return urls.some((url) => addressOfUrl(url) === address) || first.some((member) => member.address === address)
     },
-    knows: (id) => membership.removed.has(id) || membersById(membership).has(id),
+    knows: (id) => membership.removed.has(id) || viewOf(id) !== undefined,
     admitGuest(id) {
       if (membership.removed.has(id) || id === self) return false
-      if (membersById(membership).has(id)) sparse.admit(id)
+      if (viewOf(id) !== undefined) sparse.admit(id)
       else guests = [...guests.filter((one) => one !== id), id].slice(-MAX_GUESTS)
       setPeers()
       return true
