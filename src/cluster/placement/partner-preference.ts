@@ -9,7 +9,7 @@ const MAX_PARTNERS = 12
 /** A stranger counts as this much fuller, plus one replica: too little for rebalancing to undo the choice. */
 const STRANGER_FRACTION = 0.1
 
-type Servers = readonly { readonly server: MemberId }[]
+export type Servers = readonly { readonly server: MemberId }[]
 
 /** The replica count of a candidate, raised if the space's other servers have enough partners without it. */
 export type PartnerCost = (candidate: MemberId, replicas: number) => number

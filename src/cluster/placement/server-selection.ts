@@ -7,7 +7,7 @@ import { memberId, memoize } from '../../platform/base/index.ts'
 import type { SpaceRecord } from '../../protocol/wire/index.ts'
 import { MAX_LISTED_REPLICAS } from '../../protocol/wire/index.ts'
 import type { Address, World } from '../../platform/world/index.ts'
-import { partnerCost } from './partner-preference.ts'
+import { partnerCost, type Servers } from './partner-preference.ts'
 import type { ReplicaList } from './replica-lifecycle.ts'
 import type { Loads } from './server-load.ts'
 
@@ -31,8 +31,6 @@ export type PlacementServer = {
 
 /** A server and its address, if it has announced one. */
 export type AddressedServer = PlacementServer & { readonly address: Address | undefined }
-
-type Servers = readonly { readonly server: MemberId }[]
 
 const MACHINE_WEIGHT = MAX_LISTED_REPLICAS + 1
 /** An unusable server is worse than any sharing of failure domains. */

@@ -7,6 +7,7 @@ import type { CrdtMessage, Change, Dot, DottedValue, VersionVector } from './crd
 import type { Command, CommandKind } from './command.ts'
 import type { LeaseCheckpoints, LeaseExpiry } from './lease-command.ts'
 import type { PeerFrame } from './peer-types.ts'
+import { arbitraryReport, exampleReport } from './report.testkit.ts'
 
 type Append = Extract<RaftMessage, { type: 'append' }>
 
@@ -193,24 +194,6 @@ const announcement = {
   fullFolders: fc.array(group, { maxLength: 3 }),
 }
 
-const thousandths = fc.nat().map((value) => value / 1_000)
-const report = fc.record({
-  load: fc.record({ busyShare: thousandths, waitMs: thousandths }),
-  freeBytes: count,
-  totalBytes: count,
-  reached: fc.array(member, { maxLength: 3 }),
-  replicas: fc.array(
-    fc.record({
-      space: group,
-      term: terms,
-      leader: fc.option(member, { nil: undefined }),
-      sizeBytes: count,
-      load: thousandths,
-    }),
-    { maxLength: 3 },
-  ),
-})
-
 const frameByType: { readonly [K in PeerFrame['type']]: fc.Arbitrary<PeerFrame> } = {
   raft: fc.record({
     type: fc.constant('raft' as const),
@@ -368,7 +351,7 @@ const frameByType: { readonly [K in PeerFrame['type']]: fc.Arbitrary<PeerFrame> 
     type: fc.constant('clocks' as const),
     clocks: fc.array(fc.record({ server: member, wallMs: count }), { maxLength: 3 }),
   }),
-  report: fc.record({ type: fc.constant('report' as const), report }),
+  report: fc.record({ type: fc.constant('report' as const), report: arbitraryReport }),
   reports: fc.record({
     type: fc.constant('reports' as const),
     isSnapshot: fc.boolean(),
@@ -377,7 +360,7 @@ const frameByType: { readonly [K in PeerFrame['type']]: fc.Arbitrary<PeerFrame> 
         server: member,
         isLinked: fc.boolean(),
         announcement: fc.option(fc.record(announcement), { nil: undefined }),
-        report: fc.option(report, { nil: undefined }),
+        report: fc.option(arbitraryReport, { nil: undefined }),
       }),
       { maxLength: 2 },
     ),
@@ -585,16 +568,7 @@ export const exampleFrames: { readonly [K in PeerFrame['type']]: PeerFrame } = {
     failure: { code: 'no-leader', message: 'why' },
   },
   clocks: { type: 'clocks', clocks: [{ server: A, wallMs: 7 }] },
-  report: {
-    type: 'report',
-    report: {
-      load: { busyShare: 0.25, waitMs: 1.5 },
-      freeBytes: 5,
-      totalBytes: 9,
-      reached: [A],
-      replicas: [{ space: groupId(2), term: term(3), leader: A, sizeBytes: 4, load: 0.125 }],
-    },
-  },
+  report: { type: 'report', report: exampleReport },
   reports: {
     type: 'reports',
     isSnapshot: false,
