@@ -1,0 +1,35 @@
+/** Generated reports and an example, for the tests of peer frames. */
+import fc from 'fast-check'
+import { groupId, memberId, term } from '../../platform/base/index.ts'
+import type { Report } from './peer-types.ts'
+
+const count = fc.maxSafeNat()
+const thousandths = fc.nat().map((value) => value / 1_000)
+const member = fc.bigInt({ min: 1n, max: 2n ** 64n - 1n }).map(memberId)
+
+export const arbitraryReport: fc.Arbitrary<Report> = fc.record({
+  load: fc.record({ busyShare: thousandths, waitMs: thousandths }),
+  freeBytes: count,
+  totalBytes: count,
+  reached: fc.array(member, { maxLength: 3 }),
+  replicas: fc.array(
+    fc.record({
+      space: fc.integer({ min: 1, max: 65_535 }).map(groupId),
+      term: count.map(term),
+      leader: fc.option(member, { nil: undefined }),
+      sizeBytes: count,
+      load: thousandths,
+    }),
+    { maxLength: 3 },
+  ),
+})
+
+const A = memberId(0xa1a2_a3a4_a5a6_a7a8n)
+
+export const exampleReport: Report = {
+  load: { busyShare: 0.25, waitMs: 1.5 },
+  freeBytes: 5,
+  totalBytes: 9,
+  reached: [A],
+  replicas: [{ space: groupId(2), term: term(3), leader: A, sizeBytes: 4, load: 0.125 }],
+}
