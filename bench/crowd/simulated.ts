@@ -9,7 +9,7 @@ import { createCrowd } from './sim-crowd.ts'
 const SETTLE_MS = 14_000
 /** A multiple of every period of an idle server, except that of a minute. */
 const IDLE_SECONDS = 10
-const PUTS = 50
+const PUTS = 1_000
 const SHARDS_PER_SPACE = 100
 /** How many servers get a write when the home leader is lost. */
 const PROBED_SERVERS = 24
