@@ -1,6 +1,6 @@
 /** The client's calls for the maintenance of a cluster: alarms, defragmentation, checksums and backups. */
 import type { Failure } from '../platform/base/index.ts'
-import { EMPTY, failure, ok, SkeinError } from '../platform/base/index.ts'
+import { EMPTY, failure, ok, refuse, SkeinError } from '../platform/base/index.ts'
 import type { AlarmMember, AlarmRequest, AlarmResponse, HashKvResponse } from '../protocol/etcd/index.ts'
 import type { Metadata } from '../protocol/http/index.ts'
 import {
@@ -20,6 +20,8 @@ import {
   encodeFollowEntry,
   encodeRestoreEntry,
   FINISH_UPGRADE_PATH,
+  SET_VOTERS_PATH,
+  encodeSetVotersRequest,
   FOLLOW_PATH,
   FORMAT_METADATA,
   RESTORE_PATH,
@@ -46,6 +48,11 @@ export interface Maintenance {
    * rejects with `unimplemented` and names it.
    */
   finishUpgrade(options?: CallOptions): Promise<void>
+  /**
+   * Sets how many servers vote in the home group, instead of their option `--voters`. The leader then promotes data
+   * servers, or makes voters learners, one at a time.
+   */
+  setVoters(count: number, options?: CallOptions): Promise<void>
   /** Sends one request of a live migration from etcd. Used by `skein follow`. */
   follow(entry: FollowEntry, options?: CallOptions): Promise<FollowState>
   /** Sends one request of `skein restore` to a strong space. These are idempotent, so they are retried like reads. */
@@ -114,6 +121,11 @@ export function createMaintenance(host: MaintenanceHost): Maintenance {
     },
     async finishUpgrade(options) {
       await host.call({ path: FINISH_UPGRADE_PATH, message: EMPTY, writes: true, decode: () => ok({}) }, options)
+    },
+    async setVoters(count, options) {
+      if (!Number.isSafeInteger(count) || count < 1) refuse('invalid-request', `a cluster cannot have ${count} voters`)
+      const message = encodeSetVotersRequest({ count })
+      await host.call({ path: SET_VOTERS_PATH, message, writes: true, decode: () => ok({}) }, options)
     },
     follow(entry, options) {
       const message = encodeFollowEntry(entry)

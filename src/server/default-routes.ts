@@ -16,6 +16,7 @@ import {
   FORWARDED_METADATA,
   PROVE_KEY_PATH,
   RESTORE_PATH,
+  SET_VOTERS_PATH,
   SPACE_METADATA,
   SPACE_PATHS,
 } from '../protocol/wire/index.ts'
@@ -32,6 +33,7 @@ const ANSWERED_HERE: ReadonlySet<string> = new Set([
   FINISH_UPGRADE_PATH,
   HEALTH_CHECK_PATH,
   PROVE_KEY_PATH,
+  SET_VOTERS_PATH,
   ...['Status', 'Defragment'].map((method) => `/etcdserverpb.Maintenance/${method}`),
   ...['List', 'Add', 'Remove', 'Update', 'Promote'].map((method) => `/etcdserverpb.Cluster/Member${method}`),
 ])

@@ -103,6 +103,8 @@ export function startObjectStorage(
     expected: spaces.expected,
     plan: spaces.planCopies,
     confirmMembers: (done) => confirmMembers(world, server, done),
+    closings: server.closings,
+    refresh: spaces.refresh,
     isServer: spaces.isServer,
     need: server.need,
     exists,

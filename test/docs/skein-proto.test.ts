@@ -33,6 +33,7 @@ const methods = services.flatMap((name) =>
 )
 
 const CODECS: Readonly<Record<string, Again>> = {
+  SetVotersRequest: again(wire.decodeSetVotersRequest, wire.encodeSetVotersRequest),
   AvailableWriteRequest: again(wire.decodeAvailableWrite, wire.encodeAvailableWrite),
   AvailableWriteResponse: again(wire.decodeAvailableWriteResponse, wire.encodeAvailableWriteResponse),
   AvailableReadRequest: again(wire.decodeAvailableRead, wire.encodeAvailableRead),
@@ -109,6 +110,7 @@ test('the .proto file and the servers have the same methods', () => {
     wire.HISTORY_PATH,
     wire.DESCRIBE_PATH,
     wire.FINISH_UPGRADE_PATH,
+    wire.SET_VOTERS_PATH,
   ]
   assert.deepEqual(methods.map(({ path }) => path).sort(), paths.sort())
 })

@@ -47,7 +47,7 @@ const WHO: ReadonlyMap<string, readonly Caller[]> = new Map([
   ...each('skein.v1.Server/', ROOT, 'Restore'),
   ...each('etcdserverpb.Cluster/', CLUSTER, 'MemberAdd MemberRemove MemberUpdate MemberPromote'),
   ...each('etcdserverpb.Maintenance/', CLUSTER, 'Downgrade Defragment MoveLeader'),
-  ...each('skein.v1.Server/', CLUSTER, 'FinishUpgrade Follow'),
+  ...each('skein.v1.Server/', CLUSTER, 'FinishUpgrade SetVoters Follow'),
 ])
 /** If `default` has no users, anyone may change the cluster, but these expensive RPCs still need the space's root. */
 const BURDENS = ['/etcdserverpb.Maintenance/Defragment', '/etcdserverpb.Maintenance/MoveLeader']

@@ -10,6 +10,8 @@ import {
   decodeFollowEntry,
   decodeProveKeyRequest,
   decodeRestoreEntry,
+  decodeSetVotersRequest,
+  SET_VOTERS_PATH,
   DESCRIBE_PATH,
   encodeDescribeResponse,
   encodeProveKeyResponse,
@@ -55,6 +57,16 @@ export function skeinHandlers(requests: Requests, clockMs: () => number): Readon
       if (result.ok) call.respond([EMPTY])
       else rejectCall(call, result.error)
     })
+  const setVoters: UnaryHandler = (bytes, call) => {
+    const request = decodeSetVotersRequest(bytes)
+    if (!request.ok) return rejectCall(call, request.error)
+    return requests.changeMembers(
+      { type: 'voters', count: request.value.count },
+      undefined,
+      call.deadlineMs,
+      (result) => (result.ok ? call.respond([EMPTY]) : rejectCall(call, result.error)),
+    )
+  }
   const follow: UnaryHandler = (bytes, call) => {
     const entry = decodeFollowEntry(bytes)
     if (!entry.ok) return rejectCall(call, entry.error)
@@ -84,6 +96,7 @@ export function skeinHandlers(requests: Requests, clockMs: () => number): Readon
     [RESTORE_PATH, restore],
     [FOLLOW_PATH, follow],
     [FINISH_UPGRADE_PATH, finishUpgrade],
+    [SET_VOTERS_PATH, setVoters],
     [DESCRIBE_PATH, describe],
     [PROVE_KEY_PATH, proveKey],
   ])

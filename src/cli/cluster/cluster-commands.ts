@@ -60,13 +60,14 @@ export const CLUSTER_COMMANDS: readonly Command[] = [
     group: 'cluster',
     summary: 'list, add, replace, remove, promote or update cluster members',
     usage:
-      'list | add [NAME] HOST:PORT | replace SERVER [NAME] HOST:PORT | remove SERVER | promote SERVER | update SERVER HOST:PORT',
+      'list | add [NAME] HOST:PORT | replace SERVER [NAME] HOST:PORT | remove SERVER | promote SERVER | update SERVER HOST:PORT | voters N',
     options: MEMBER_OPTIONS,
     details: [
       'SERVER is a name, an id or an address.',
       'add and replace print the command that starts the new server. It becomes a voter once it has caught up.',
       'replace swaps a dead server for a new one in one step (joint consensus), so the change never needs more live servers than before. Prefer it to remove and add.',
       'promote makes a learner a voter. update changes a server’s address.',
+      'voters sets how many servers vote. The leader promotes data servers, or makes voters learners, until that many do.',
       'A change that would put the quorum at risk is rejected.',
     ],
     examples: [
@@ -75,6 +76,7 @@ export const CLUSTER_COMMANDS: readonly Command[] = [
       'member replace S3 S6 10.0.0.6:7701',
       'member remove S3',
       'member update S2 10.0.0.22:7701',
+      'member voters 7',
     ],
     run: member,
   },

@@ -1,5 +1,5 @@
 /**
- * `skein member list | add | replace | remove | promote | update` changes the members of a running cluster. For a new
+ * `skein member list | add | replace | remove | promote | update | voters` changes the members of a running cluster. For a new
  * member, it prints the command that starts the server.
  */
 import { resolve } from 'node:path'
@@ -32,6 +32,7 @@ const FORMS = {
   remove: 'SERVER [--disk-lost]',
   promote: 'SERVER',
   update: 'SERVER HOST:PORT',
+  voters: 'N',
 } as const
 type MemberForm = keyof typeof FORMS
 /** How long `skein member remove` waits for the member's replicas to move to other servers. */
@@ -107,9 +108,26 @@ async function run(form: MemberForm, words: readonly string[], context: MemberCo
       else output.print(`The other servers now expect ${called(moved)} at ${second}: start it with --listen ${second}`)
       return EXIT.ok
     }
+    case 'voters':
+      if (words.length !== 1 || !/^\d{1,9}$/.test(first)) wrong()
+      await setVoters(context, Number(first))
+      return EXIT.ok
     default:
       return form satisfies never
   }
+}
+
+async function setVoters({ client, output }: MemberContext, count: number): Promise<void> {
+  const { members } = await client.memberList()
+  const voting = members.filter(
+    ({ isData, isLearner, joining }) => isData !== true && !isLearner && joining !== true,
+  ).length
+  await client.maintenance.setVoters(count)
+  if (output.json) return output.object({ event: 'voters', wanted: count, voting })
+  const moves =
+    count < voting ? 'The leader makes the others learners' : 'The leader promotes data servers as they are available'
+  const tolerance = `With ${count}, the cluster survives the loss of ${Math.floor((count - 1) / 2)}.`
+  return output.print(`Voters: ${voting} now, ${count} wanted. ${count === voting ? '' : `${moves}. `}${tolerance}`)
 }
 
 /** Errors after which a removal is retried: replicas are still moving, or a server did not respond meanwhile. */

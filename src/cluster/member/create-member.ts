@@ -12,6 +12,7 @@ import type { Identity } from './members/identity.ts'
 import { createIdentityStore } from './members/identity-store.ts'
 import { createLeaderless } from './groups/leaderless.ts'
 import { createLevels, protocols } from './members/feature-levels.ts'
+import { createLevelAnnouncements } from './members/level-announcements.ts'
 import { LIMITS } from './limits.ts'
 import type { MemberContext, MemberState } from './member.ts'
 import { createDataServer } from './metadata/data-server.ts'
@@ -77,6 +78,7 @@ export function createMember(context: MemberContext, first: Identity): MemberSta
     directory,
     transport,
     levels,
+    levelAnnouncements: createLevelAnnouncements({ links, identity, levels, tasks }),
     clocks,
     tasks,
     ...remembered,

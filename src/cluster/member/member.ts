@@ -10,6 +10,7 @@ import type { IdentityStore } from './members/identity-store.ts'
 import type { JwtSigner } from './users/jwt.ts'
 import type { Leaderless } from './groups/leaderless.ts'
 import type { Levels } from './members/feature-levels.ts'
+import type { LevelAnnouncements } from './members/level-announcements.ts'
 import type { MemberListener } from './member-listener.ts'
 import type { Directory } from './members/directory.ts'
 import type { FeedSource } from './metadata/feed-source.ts'
@@ -53,6 +54,7 @@ export type MemberState = MemberContext & {
   readonly transport: ServerTransport
   /** The feature levels of the cluster and its members. */
   readonly levels: Levels
+  readonly levelAnnouncements: LevelAnnouncements
   readonly clocks: MemberClocks
   readonly tasks: Tasks
   readonly traffic: ServerTraffic

@@ -41,7 +41,7 @@ const SPARE_COPY_DELAY_MS = { usual: 5, most: 100 } as const
 
 /** Validates options and applies defaults. Errors: invalid-request (names the option), insecure-address. */
 export function resolveOptions(options: ServerOptions): Result<Settings> {
-  const wrong = problem(options) ?? loginProblem(options) ?? votersProblem(options)
+  const wrong = problem(options) ?? loginProblem(options) ?? checkVoters(options.voterCount ?? DEFAULT_VOTERS)
   if (wrong !== undefined) return err(wrong)
   const electionTimeoutMs = options.electionTimeoutMs ?? 1000
   return ok({
@@ -124,7 +124,7 @@ function hostsProblem({ httpHosts = [] }: ServerOptions): string | undefined {
   return `a host for plain HTTP is a name without scheme and port, such as skein.example.com, not ${JSON.stringify(wrong)}`
 }
 
-function votersProblem({ voterCount: voters = DEFAULT_VOTERS }: ServerOptions): Failure | undefined {
+export function checkVoters(voters: number): Failure | undefined {
   if (Number.isInteger(voters) && voters >= 1 && voters <= MAX_MEMBERS) return undefined
   return failure('invalid-request', `the number of voters is a whole number from 1 to ${MAX_MEMBERS}, not ${voters}`)
 }

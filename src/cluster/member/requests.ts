@@ -99,6 +99,7 @@ export type MemberChangeRequest =
       /** The name of a server that asks itself, otherwise empty. */
       readonly name: string
     }
+  | { readonly type: 'voters'; readonly count: number }
   | { readonly type: 'remove' | 'promote'; readonly id: MemberId }
   | { readonly type: 'update'; readonly id: MemberId; readonly peerUrls: readonly string[] }
 

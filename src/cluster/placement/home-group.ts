@@ -21,6 +21,24 @@ export type HomeGroupStep =
   /** Gives a standby a vote: an additional one, or that of `replaces`. */
   | { readonly type: 'seat'; readonly id: MemberId; readonly replaces: MemberId | undefined; readonly voters: number }
 
+/** The voter that is spared best: one that is away, or else one that shares its failure domains. Never the leader. */
+export function spareVoter(voters: readonly PlacementServer[], leader: MemberId): MemberId | undefined {
+  const overlapOf = (one: PlacementServer): number =>
+    failureDomainOverlap(
+      one,
+      voters.filter((other) => other !== one),
+    )
+  return voters
+    .filter(({ server }) => server !== leader)
+    .sort(
+      (a, b) =>
+        b.awayMs - a.awayMs ||
+        Number(b.isDrained) - Number(a.isDrained) ||
+        overlapOf(b) - overlapOf(a) ||
+        compareIds(a.server, b.server),
+    )[0]?.server
+}
+
 /**
  * The next change of the home group: if it lacks a voter, has one that has been away for too long, or could be spread
  * over more failure domains. A vote only ever moves, so the number of voters never falls by itself.

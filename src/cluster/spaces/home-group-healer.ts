@@ -9,7 +9,7 @@ import { ok } from '../../platform/base/index.ts'
 import type { StepDone, Task } from '../../platform/tasks/index.ts'
 import { UNTIL_WOKEN } from '../../platform/tasks/index.ts'
 import { encodeMemberChange } from '../../protocol/wire/index.ts'
-import { planHomeGroup } from '../placement/index.ts'
+import { planHomeGroup, spareVoter } from '../placement/index.ts'
 import type { SpacesContext } from './context.ts'
 import { createPeerDowntime } from './peer-downtime.ts'
 import type { ReplicaRebalancer } from './replica-rebalancer.ts'
@@ -17,34 +17,41 @@ import type { ReplicaRebalancer } from './replica-rebalancer.ts'
 /** Starts the task that heals the home group. Wake it after each membership change. */
 export function healHomeGroup({ member, home, served }: SpacesContext, mover: Pick<ReplicaRebalancer, 'sites'>): Task {
   const { world, settings, tasks, directory } = member
-  const { electionTimeoutMs, replaceAfterMs, voters: wantedVoters } = settings
+  const { electionTimeoutMs, replaceAfterMs } = settings
   const nowMs = (): number => world.clock.monotonicMs()
   // Every home server measures downtime, so that a new leader can continue.
   const downtime = createPeerDowntime(nowMs, (id) => isConnected(member, id), electionTimeoutMs)
 
   const step = (ended: StepDone): void => {
     const { role, config, membership } = home.status()
-    const { members } = membership
+    const { members, wantedVoters = settings.voters } = membership
+    // Only an operator's word lowers the number of voters, never a server's option.
+    const hasTooMany = config.voters.length > (membership.wantedVoters ?? Number.POSITIVE_INFINITY)
     const kinds = new Map(members.flatMap(({ id, kind, instance }) => (kind && instance ? [[id, kind]] : [])))
     downtime.look(config.voters)
-    if (kinds.size === 0) return ended(ok(), UNTIL_WOKEN)
+    if (kinds.size === 0 && !hasTooMany) return ended(ok(), UNTIL_WOKEN)
     if (role !== 'leader') return ended()
     const sites = mover.sites()
     // A server that has just connected has not announced its zone yet, and would seem to be in a new one.
     if (sites.some(({ server, awayMs }) => awayMs === 0 && !served.hasSite(server))) return ended()
     const replaced = new Set<MemberId | undefined>(members.map(({ replaces }) => replaces))
-    const change = planHomeGroup({
-      voters: sites
-        .filter(({ server }) => config.voters.includes(server) && !replaced.has(server))
-        .map((site) => Object.assign({}, site, { awayMs: downtime.awayMs(site.server) })),
-      voting: members.filter((one) => one.role === 'voter' || (one.joining && one.replaces === undefined)).length,
-      candidates: sites
-        .filter(({ server }) => kinds.has(server))
-        .map((site) => Object.assign({ isStandby: kinds.get(site.server) === 'standby' }, site)),
-      leader: member.self,
-      wantedVoters,
-      replaceAfterMs,
-    })
+    const voters = sites
+      .filter(({ server }) => config.voters.includes(server) && !replaced.has(server))
+      .map((site) => Object.assign({}, site, { awayMs: downtime.awayMs(site.server) }))
+    const spare = hasTooMany ? spareVoter(voters, member.self) : undefined
+    const change =
+      spare !== undefined
+        ? ({ type: 'unseat', id: spare } as const)
+        : planHomeGroup({
+            voters,
+            voting: members.filter((one) => one.role === 'voter' || (one.joining && one.replaces === undefined)).length,
+            candidates: sites
+              .filter(({ server }) => kinds.has(server))
+              .map((site) => Object.assign({ isStandby: kinds.get(site.server) === 'standby' }, site)),
+            leader: member.self,
+            wantedVoters,
+            replaceAfterMs,
+          })
     if (change === undefined) return ended()
     const request = { kind: 'member', bytes: encodeMemberChange(change), session: undefined } as const
     return home.propose({ ...request, deadlineMs: nowMs() + 2 * electionTimeoutMs }, (result) => {

@@ -23,7 +23,10 @@ export type ListenerComponents = Pick<MemberListener, 'onLeader' | 'onMembers' |
   readonly served: () => readonly ServedReplica[]
 }
 
-export type BlobLocations = Pick<MemberListener, 'hasFiles' | 'mayHaveFiles'>
+export type BlobLocations = Pick<MemberListener, 'hasFiles' | 'mayHaveFiles'> & {
+  /** Called when a member may have been closed to new replicas. */
+  readonly onClosing: () => void
+}
 
 export type SpaceListener = MemberListener &
   Pick<SpacesContext, 'served' | 'available'> & {
@@ -37,7 +40,7 @@ export function createSpaceListener(member: MemberState): SpaceListener {
   const { world, self, settings, storage, identity, directory, transport } = member
   let parts: ListenerComponents | undefined
   let isDiskFull = false
-  let files: BlobLocations = { hasFiles: () => false, mayHaveFiles: () => false }
+  let files: BlobLocations = { hasFiles: () => false, mayHaveFiles: () => false, onClosing: () => undefined }
   const markOf = (server: MemberId): ServerMark | undefined => member.metadata()?.marks().get(server)
   const served = createReplicaLocations({
     world,
@@ -106,8 +109,12 @@ export function createSpaceListener(member: MemberState): SpaceListener {
       served.changed()
       reports.onMembers()
       parts?.onMembers()
+      files.onClosing()
     },
-    onSpaces: () => parts?.onSpaces(),
+    onSpaces() {
+      parts?.onSpaces()
+      files.onClosing()
+    },
     hasFiles: (server) => files.hasFiles(server),
     mayHaveFiles: (server) => files.mayHaveFiles(server),
     siteOf: (server) => (served.hasSite(server) ? served.siteOf(server) : undefined),

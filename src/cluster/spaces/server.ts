@@ -4,11 +4,19 @@ import { ok } from '../../platform/base/index.ts'
 import type { Tasks } from '../../platform/tasks/index.ts'
 import type { Address, Connection, ConnectionHandlers, World } from '../../platform/world/index.ts'
 import type { EventHistoryQuery } from '../../protocol/wire/index.ts'
-import { createDefaultApi, hasPartialView, historyOf, openMember, historyViewOf } from '../member/index.ts'
+import {
+  createClosings,
+  createDefaultApi,
+  hasPartialView,
+  historyOf,
+  openMember,
+  historyViewOf,
+} from '../member/index.ts'
 import { moveAvailableReplicas } from './available-moves.ts'
 import { createReplicaReconciler } from './replica-reconciler.ts'
 import type {
   AskToJoin,
+  Closings,
   FetchKey,
   DailyDowntime,
   JobCounts,
@@ -76,6 +84,7 @@ export interface Server {
    * Registers the functions that tell which servers store blobs. A member is not removed until its blobs have moved.
    */
   followFiles(files: BlobLocations): void
+  readonly closings: Closings
   acceptPeer(connection: Connection, firstBytes: Uint8Array): ConnectionHandlers
   status(): ServerStatus
   readonly need: Levels['need']
@@ -164,6 +173,7 @@ function serverOf({ member, home, held, listener: keeper, close }: OpenedMember<
     jobs: member.jobs,
     onCopyEnd: (ended) => void (onCopyEnd = ended),
     followFiles: keeper.followFiles,
+    closings: createClosings(member, home),
     acceptPeer: member.acceptPeer,
     status: () => api.requests.status(),
     need: member.levels.need,

@@ -135,6 +135,8 @@ function describeOtherFrame(frame: Exclude<PeerFrame, { type: 'raft' }>): Messag
       return { topic: 'other', text: `serves ${frame.copies.length} spaces` }
     case 'causal':
       return { topic: 'other', text: describeCrdtMessage(frame.message) }
+    case 'level':
+      return { topic: 'other', text: `announces feature level ${frame.level}` }
     case 'version':
       return { topic: 'other', text: `runs version ${frame.version}` }
     case 'clock':

@@ -73,6 +73,7 @@ export {
   NO_VERSION,
   BLOB_RECORDS,
   blobKey,
+  FENCE_KEY,
   GROUP_RECORDS,
   placementGroupKey,
   groupBlobPrefix,

@@ -193,6 +193,8 @@ export const garbageKey = ({ id }: BlobName): Uint8Array => fromLatin1(`${GARBAG
 export const PINS = 'h/'
 export const pinKey = (id: string): Uint8Array => fromLatin1(`${PINS}${id}`)
 
+/** See placement-groups/closing.ts. */
+export const FENCE_KEY: Uint8Array = fromLatin1('t/fence')
 export const LAST_BACKUP_KEY: Uint8Array = fromLatin1('t/backup')
 export const REPLICAS_PINNED_KEY: Uint8Array = fromLatin1('t/replicas')
 

@@ -10,6 +10,8 @@ import type { World } from '../../platform/world/index.ts'
 import type { BlobMetrics } from './metrics.ts'
 import { collectMetrics } from './metrics.ts'
 import { collectGarbage } from './garbage-collector.ts'
+import type { FenceContext } from './closing.ts'
+import { noteEmptiedServers, passFence } from './closing.ts'
 import { observeWrites } from './observe-writes.ts'
 import { expirePins } from './pin-expiry.ts'
 import { createInspection, listTallies } from './health.ts'
@@ -42,6 +44,7 @@ const TIMEOUT_MS = 10_000
 export type BlobStorageContext = MetadataSpaceContext &
   Pick<PeersContext, 'lineTo'> &
   Pick<GroupScanContext, 'pageRecords'> &
+  Pick<FenceContext, 'closings' | 'refresh'> &
   Pick<RebalancerContext, 'leads' | 'plan' | 'confirmMembers'> & {
     readonly world: World
     readonly tasks: Tasks
@@ -70,6 +73,7 @@ export type BlobStorage = {
   readonly hasFiles: (server: MemberId) => boolean
   /** Whether the given server may hold blob replicas. True until a fresh read of the placement map finds none. */
   readonly mayHaveFiles: (server: MemberId) => boolean
+  readonly onClosing: () => void
   /** Starts reconciling the local disk with the blob records now, if the object metadata space exists. */
   readonly look: () => void
   readonly close: () => void
@@ -88,8 +92,9 @@ export function createBlobStorage(given: BlobStorageContext): BlobStorage {
   let isClosed = false
   const ends: (() => void)[] = []
 
+  const fenced = { ...context, passFence: passFence.bind(undefined, { ...context, files }) }
   const map: PlacementMap = createPlacementMap({
-    ...context,
+    ...fenced,
     files,
     onChange(shard, before) {
       watches?.update([shard])
@@ -135,7 +140,7 @@ export function createBlobStorage(given: BlobStorageContext): BlobStorage {
         const working = [
           collectGarbage({ ...context, files }),
           expirePins({ world, tasks, files, leads, leastRoomBytes: capacity.minFreeBytes }),
-          rebalanceGroups({ ...context, map, rooms: capacity }),
+          rebalanceGroups({ ...fenced, map, rooms: capacity }),
         ]
         ends.push(reconciler.close, ...working.map(({ end }) => end))
         map.start()
@@ -160,6 +165,9 @@ export function createBlobStorage(given: BlobStorageContext): BlobStorage {
     },
   })
 
+  const noting = noteEmptiedServers({ ...context, files, isOn: map.isOn })
+  noting.wake()
+
   return {
     blobs: createBlobs({
       world,
@@ -177,10 +185,12 @@ export function createBlobStorage(given: BlobStorageContext): BlobStorage {
     metrics: () => collectMetrics(map, reconciler, context),
     hasFiles: map.isOn,
     mayHaveFiles: map.mayBeOn,
+    onClosing: noting.wake,
     look: opening.wake,
     close() {
       isClosed = true
       opening.end()
+      noting.end()
       map.close()
       files.close()
       for (const end of ends) end()

@@ -1,6 +1,6 @@
 /**
  * Checks whether a server that is leaving the cluster still has blob replicas. The cached placement map may be stale,
- * so the answer is yes until a fresh read says no.
+ * so the answer is yes until a fresh read says no. From the feature level `dataServers` on, `closing.ts` decides instead.
  */
 import type { MemberId } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'

@@ -46,6 +46,7 @@ const mapOf = (world: World, stage: Stage): PlacementMap =>
     } as unknown as Parameters<typeof createPlacementMap>[0]['files'],
     places: () => [],
     need() {},
+    passFence() {},
     onChange() {},
     onNew() {},
     onLoad() {},

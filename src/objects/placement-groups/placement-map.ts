@@ -2,7 +2,7 @@
  * The placement map: a watched cache of each placement group's replica set. Creates the records before the first blob
  * is written.
  */
-import type { GatedFeature, MemberId, Result } from '../../platform/base/index.ts'
+import type { AnyFailure, Done, GatedFeature, MemberId, Result } from '../../platform/base/index.ts'
 import { err, failure, latin1, ok, DEFAULT_REPLICAS } from '../../platform/base/index.ts'
 import { PLACEMENT_GROUPS } from '../../storage/blobs/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
@@ -15,10 +15,11 @@ import type { AddressedServer } from '../../cluster/placement/index.ts'
 import { randomReplicaId, placeNew } from '../../cluster/placement/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import type { MetadataSpace } from '../metadata/index.ts'
-import { putOp, GROUP_RECORDS, placementGroupKey, unchanged } from '../metadata/index.ts'
+import { FENCE_KEY, putOp, GROUP_RECORDS, placementGroupKey, unchanged } from '../metadata/index.ts'
 
 /** A transaction has at most 128 operations. */
 const MAX_BATCH = 64
+const RETRY_MS = 200
 const TIMEOUT_MS = 10_000
 
 export interface PlacementMap {
@@ -47,6 +48,8 @@ export type PlacementMapContext = {
   readonly files: MetadataSpace
   readonly places: () => readonly AddressedServer[]
   readonly need: (what: GatedFeature, deadlineMs: number, done: (result: Result<void>) => void) => void
+  /** See `closing.ts`. */
+  readonly passFence: (done: Done<number, AnyFailure>) => void
   /** Called when a known placement group changes. */
   readonly onChange: (shard: PlacementGroup, before: PlacementGroupRecord) => void
   /** Called for a placement group created after the initial load. */
@@ -60,6 +63,7 @@ export function createPlacementMap({
   files,
   places,
   need,
+  passFence,
   onChange,
   onNew,
   onLoad,
@@ -122,19 +126,25 @@ export function createPlacementMap({
     const ended = (result: Result<void>): void => {
       isMaking = false
       if (!result.ok) notify(result)
+      // The fence may have failed a transaction, and then no watch event follows.
+      else if (waiting.length > 0) world.clock.setTimer(RETRY_MS, settle)
     }
     need('chunks', untilMs(), (allowed) => {
       if (!allowed.ok) return ended(allowed)
       const missing = Array.from({ length: PLACEMENT_GROUPS }, (_, shard) => shard).filter(
         (shard) => !shards.has(shard),
       )
-      return makeSome(missing, Array.from(shards.values()), ended)
+      return passFence((fence) => {
+        if (!fence.ok) return ended(err(failure('no-leader', fence.error.message)))
+        return makeSome(missing, Array.from(shards.values()), fence.value, ended)
+      })
     })
   }
 
   const makeSome = (
     missing: readonly number[],
     known: readonly PlacementGroupRecord[],
+    fence: number,
     done: (result: Result<void>) => void,
   ): void => {
     const now = missing.slice(0, MAX_BATCH)
@@ -151,7 +161,7 @@ export function createPlacementMap({
       all.push({ copies })
     }
     const request = {
-      compare: now.map((shard) => unchanged(placementGroupKey(shard), 0)),
+      compare: [...now.map((shard) => unchanged(placementGroupKey(shard), 0)), unchanged(FENCE_KEY, fence)],
       success: now.map((shard, at) =>
         putOp(placementGroupKey(shard), encodePlacementGroup(all[known.length + at] as PlacementGroupRecord)),
       ),
@@ -159,7 +169,7 @@ export function createPlacementMap({
     }
     return files.commit(request, { untilMs: untilMs() }, (made) => {
       if (!made.ok) return done(err(failure('no-leader', made.error.message)))
-      return makeSome(missing.slice(MAX_BATCH), all, done)
+      return makeSome(missing.slice(MAX_BATCH), all, fence, done)
     })
   }
 

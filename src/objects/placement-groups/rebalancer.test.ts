@@ -17,6 +17,7 @@ import { planMoves, type Plan, type PlacementServer } from '../../cluster/placem
 const ENDLESS: Pick<CapacityTracker, 'ask'> = {
   ask: (done) => done({ of: () => Number.POSITIVE_INFINITY, sizeOf: () => 0 }),
 }
+const passFence = (done: (result: Result<number>) => void): void => done(ok(0))
 const SERVERS = [1n, 2n, 3n, 4n].map(memberId)
 const site = (server: MemberId, more: Partial<PlacementServer> = {}): PlacementServer => ({
   server,
@@ -75,7 +76,16 @@ test('all moves off a server that is in every placement group start at once', ()
   const sites = SERVERS.slice(0, 3).map((server) => site(server, { isDrained: server === going }))
   const tasks = createTasks(world)
   const plan = (): readonly Plan[] => planFor(sites, shards)
-  rebalanceGroups({ world, tasks, map, leads: () => true, confirmMembers: (done) => done(ok()), rooms: ENDLESS, plan })
+  rebalanceGroups({
+    world,
+    tasks,
+    map,
+    leads: () => true,
+    confirmMembers: (done) => done(ok()),
+    passFence,
+    rooms: ENDLESS,
+    plan,
+  })
   simulation.run({ untilMs: simulation.nowMs + 1_000 })
   tasks.close()
   assert.deepEqual(
@@ -99,6 +109,7 @@ test('a planner with a stale member list evicts no replica', () => {
     tasks,
     map: { all: () => shards, get: (number) => shards[number], change: () => void writes++ },
     leads: () => true,
+    passFence,
     confirmMembers(done) {
       if (isFed) sites = SERVERS.map((server) => site(server))
       done(isFed ? ok() : err(failure('no-leader', 'no home server answers')))

@@ -3,7 +3,7 @@
  * do. Moves are planned in bulk, because a server may be in all 256 groups, and each round replans from the current
  * state.
  */
-import type { Done, MemberId } from '../../platform/base/index.ts'
+import type { AnyFailure, Done, MemberId } from '../../platform/base/index.ts'
 import { groupId, ok, whenAll, DEFAULT_REPLICAS } from '../../platform/base/index.ts'
 import type { SpaceRecord } from '../../protocol/wire/index.ts'
 import type { StepDone, Task, Tasks } from '../../platform/tasks/index.ts'
@@ -34,13 +34,15 @@ export type RebalancerContext = {
    * servers that have joined since, and place replicas on servers that were drained or removed.
    */
   readonly confirmMembers: (done: Done<void>) => void
+  /** See `closing.ts`. */
+  readonly passFence: (done: Done<number, AnyFailure>) => void
   readonly rooms: Pick<CapacityTracker, 'ask'>
   /** Plans the next replica changes. `ageMs` returns how long a replica has been in its replica set. */
   readonly plan: (spaces: readonly SpaceRecord[], ageMs: (copy: MemberId) => number, room?: Capacity) => readonly Plan[]
 }
 
 export function rebalanceGroups(context: RebalancerContext): Task {
-  const { world, tasks, map, leads, confirmMembers, rooms, plan } = context
+  const { world, tasks, map, leads, confirmMembers, passFence, rooms, plan } = context
   const { clock } = world
   const listedMs = new Map<MemberId, number>()
   let noted: readonly PlacementGroup[] = []
@@ -78,18 +80,22 @@ export function rebalanceGroups(context: RebalancerContext): Task {
     if (!isMoving && planned().length === 0 && now < askedMs + CAPACITY_POLL_MS) return ended()
     askedMs = now
     return rooms.ask((room) =>
-      confirmMembers((confirmed) => (confirmed.ok ? applyPlans(planned(room), isMoving, ended) : ended(confirmed))),
+      confirmMembers((confirmed) => {
+        if (!confirmed.ok) return ended(confirmed)
+        if (planned(room).length === 0) return ended(ok(), isMoving ? MOVING_MS : POLL_MS)
+        return passFence((fence) => (fence.ok ? applyPlans(planned(room), fence.value, ended) : ended(fence)))
+      }),
     )
   }
 
-  const applyPlans = (plans: readonly Plan[], isMoving: boolean, ended: StepDone): void => {
-    if (plans.length === 0) return ended(ok(), isMoving ? MOVING_MS : POLL_MS)
+  const applyPlans = (plans: readonly Plan[], fence: number, ended: StepDone): void => {
+    if (plans.length === 0) return ended(ok(), MOVING_MS)
     const done = whenAll(plans.length, (result) => ended(result, WATCH_DELAY_MS))
     for (const { space, copies } of plans) {
       const shard = map.get(space.number)
       // A new replica set invalidates the earlier checks that each replica has all blobs.
       if (shard === undefined) done()
-      else map.change(shard, copies.map(unchecked), done)
+      else map.change(shard, copies.map(unchecked), done, fence)
     }
     return undefined
   }

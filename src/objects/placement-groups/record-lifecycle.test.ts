@@ -140,6 +140,7 @@ function mapOf(servers: readonly number[], more: Partial<PlacementMapContext> = 
     files: { ...files, follow },
     places: () => placesOf(...servers),
     need: (_what, untilMs, done) => done(untilMs <= around.nowMs + 15_000 ? ok() : assert.fail()),
+    passFence: (done) => done(ok(0)),
     onChange: (shard, before) => heard.push(`${shard.number} from ${before.copies.length} to ${shard.copies.length}`),
     onNew: ({ number }) => heard.push(`new ${number}`),
     onLoad: () => heard.push('load'),

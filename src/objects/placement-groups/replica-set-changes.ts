@@ -8,23 +8,28 @@ import type { World } from '../../platform/world/index.ts'
 import type { PlacementGroup, PlacementGroupRecord } from './records.ts'
 import { encodePlacementGroup } from './records.ts'
 import type { MetadataSpace } from '../metadata/index.ts'
-import { putOp, placementGroupKey, unchanged } from '../metadata/index.ts'
+import { FENCE_KEY, putOp, placementGroupKey, unchanged } from '../metadata/index.ts'
 
 /** Replica set changes per transaction: the limit is 128 operations, and each change is a nested txn with a put. */
 const MAX_BATCH = 64
 const TIMEOUT_MS = 10_000
 
-/** Compare-and-swaps a placement group's replica set. `done` gets an error only if the request itself failed. */
+/**
+ * Compare-and-swaps a placement group's replica set. A change that may add a replica names the revision from `passFence`.
+ * `done` gets an error only if the request itself failed.
+ */
 export type ChangeReplicas = (
   shard: PlacementGroup,
   copies: PlacementGroupRecord['copies'],
   done: Done<unknown, AnyFailure>,
+  fence?: number,
 ) => void
 
 type Change = {
   readonly shard: PlacementGroup
   readonly copies: PlacementGroupRecord['copies']
   readonly done: Done<unknown, AnyFailure>
+  readonly fence: number | undefined
 }
 
 export function createChanges(
@@ -48,17 +53,17 @@ export function createChanges(
     })
   }
 
-  return (shard, copies, done) => {
-    waiting = [...waiting, { shard, copies, done }]
+  return (shard, copies, done, fence) => {
+    waiting = [...waiting, { shard, copies, done, fence }]
     if (waiting.length === 1) endOfTurn(send)
   }
 }
 
 /** Each replica set change is a nested txn, so that a conflict on one placement group does not fail the batch. */
-function changeOp({ shard: { number, revision }, copies }: Change): RequestOp {
+function changeOp({ shard: { number, revision }, copies, fence }: Change): RequestOp {
   const key = placementGroupKey(number)
   const txn = {
-    compare: [unchanged(key, revision)],
+    compare: [unchanged(key, revision), ...(fence === undefined ? [] : [unchanged(FENCE_KEY, fence)])],
     success: [putOp(key, encodePlacementGroup({ copies }))],
     failure: [],
   }

@@ -14,7 +14,7 @@ import { PROVE_KEY_PATH } from './cluster-key-proof.ts'
 import { GET_KEY_PATH } from './peer-service.ts'
 import { RESTORE_PATH } from './restore.ts'
 import { DESCRIBE_PATH } from './session-handshake.ts'
-import { AWAIT_JOB_PATH, DO_PATH, FINISH_UPGRADE_PATH } from './store-service.ts'
+import { AWAIT_JOB_PATH, DO_PATH, FINISH_UPGRADE_PATH, SET_VOTERS_PATH } from './store-service.ts'
 import { SPACE_PATHS } from './space-service.ts'
 
 /**
@@ -100,6 +100,7 @@ const METHODS: Readonly<Record<CallEffect, readonly string[]>> = {
     '/v3electionpb.Election/Proclaim',
     '/v3electionpb.Election/Resign',
     FINISH_UPGRADE_PATH,
+    SET_VOTERS_PATH,
     AVAILABLE_PATHS.write,
     FILES_PATHS.createBucket,
     FILES_PATHS.deleteBucket,

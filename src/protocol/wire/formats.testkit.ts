@@ -176,6 +176,9 @@ const memberChanges: Readonly<Record<string, MemberChange>> = {
   raise: { type: 'raise', level: 0x0102 },
   join: { type: 'join', id: A, name: 'S1', peerUrls: urls, voters: 5 },
   advertise: { type: 'advertise', id: A, name: 'S1', peerUrls: [], clientUrls: urls, instance: INSTANCE, ...details },
+  emptied: { type: 'emptied', id: A, reopenings: 2 },
+  voters: { type: 'voters', count: 7 },
+  unseat: { type: 'unseat', id: A },
   enlist: { type: 'enlist', id: A },
   seat: { type: 'seat', id: A, replaces: B, voters: 5 },
 }
@@ -186,6 +189,7 @@ const memberRecords: Readonly<Record<string, MemberRecord>> = {
   leaving: { ...notStarted, name: 'S1', instance: INSTANCE, joining: false, replaces: undefined, leaves: true },
   'data server': { ...notStarted, joining: false, replaces: undefined, leaves: false, kind: 'data' },
   detailed: { ...notStarted, joining: false, replaces: undefined, leaves: false, kind: 'data', ...details },
+  emptied: { ...notStarted, leaves: true, reopenings: 2, isEmptied: true },
   'leaving standby': { ...notStarted, joining: false, replaces: undefined, leaves: true, kind: 'standby' },
 }
 

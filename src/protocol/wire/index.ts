@@ -77,6 +77,9 @@ export {
   DO_PATH,
   encodeAwaitJobRequest,
   FINISH_UPGRADE_PATH,
+  SET_VOTERS_PATH,
+  decodeSetVotersRequest,
+  encodeSetVotersRequest,
 } from './store-service.ts'
 export {
   decodeProveKeyRequest,

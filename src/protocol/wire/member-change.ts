@@ -4,13 +4,13 @@
  *
  * Little-endian: version u8 (1), for a change its kind u8, then the fields in table order. Strings and lists have a u32
  * length prefix, an instance id a presence flag. A record's version (1 to 12) encodes `leaves`, `kind`, and
- * whether the server's details follow.
+ * whether the fields for data servers follow.
  */
 import type { MemberId, Result } from '../../platform/base/index.ts'
 import { ok } from '../../platform/base/index.ts'
 import { getRaw, getU64, putRaw, putU64 } from './reader-writer.ts'
 import type { Codec, Fields } from './codec.ts'
-import { checked, flag, format, list, member, oneOf, optional, record, text, u16, u64, u8 } from './codec.ts'
+import { checked, count, flag, format, list, member, oneOf, optional, record, text, u16, u64, u8 } from './codec.ts'
 
 /** Limits on a member's name and each URL, in UTF-8 bytes, and on the number of URLs of each kind. */
 export const MAX_MEMBER_NAME_BYTES = 128
@@ -55,6 +55,10 @@ export type MemberRecord = Partial<ServerDetails> & {
    * vote. Absent for all other members. Needs the feature level `dataServers`.
    */
   readonly kind?: 'data' | 'standby' | undefined
+  /** How often a drain or replacement of the member was cancelled, from the feature level `dataServers` on. */
+  readonly reopenings?: number
+  /** The member is closed to new replicas, holds no blobs, and can get none before it is reopened. */
+  readonly isEmptied?: boolean
 }
 
 type Published = {
@@ -94,6 +98,12 @@ export type MemberChange =
   | { readonly type: 'enlist'; readonly id: MemberId }
   /** Gives a standby the vote of `replaces`, which becomes a standby, or a new one while fewer than `voters` vote. */
   | { readonly type: 'seat'; readonly id: MemberId; readonly replaces: MemberId | undefined; readonly voters: number }
+  /** Makes a voter a standby, while more vote than the operator has asked for. */
+  | { readonly type: 'unseat'; readonly id: MemberId }
+  /** Sets the number of voters, instead of each server's option. */
+  | { readonly type: 'voters'; readonly count: number }
+  /** Sets `isEmptied`, unless the member was reopened after the check began. */
+  | { readonly type: 'emptied'; readonly id: MemberId; readonly reopenings: number }
   /** A server announces its name and addresses. */
   | ({ readonly type: 'publish' } & Published)
   /** Like `publish`, in a cluster with data servers. */
@@ -132,12 +142,15 @@ const CHANGE = format(
     enlist: [9, { id: member }],
     seat: [10, { id: member, replaces, voters: u8 }],
     advertise: [11, { ...PUBLISHED, ...DETAILS }],
+    emptied: [12, { id: member, reopenings: count }],
+    voters: [13, { count: checked(u8, (voters) => voters > 0, 'no voters') }],
+    unseat: [14, { id: member }],
   }),
 )
 
 const KINDS = [undefined, 'data', 'standby'] as const
 
-/** The number of versions without details. */
+/** The number of versions without the fields for data servers. */
 const VERSIONS = 2 * KINDS.length
 
 type Stored = Pick<MemberRecord, 'name' | 'peerUrls' | 'clientUrls' | 'instance' | 'joining' | 'replaces'> & {
@@ -154,23 +167,36 @@ const STORED: Fields<Stored> = {
 }
 const WHAT = 'the record of a member'
 const RECORD = format(WHAT, undefined, record(STORED))
-const DETAILED_RECORD = format(WHAT, undefined, record<Stored & ServerDetails>({ ...STORED, ...DETAILS }))
+type Extension = {
+  readonly details: ServerDetails | undefined
+  readonly reopenings: number
+  readonly isEmptied: boolean
+}
+const EXTENDED_RECORD = format(
+  WHAT,
+  undefined,
+  record<Stored & Extension>({ ...STORED, details: optional(record(DETAILS)), reopenings: count, isEmptied: flag }),
+)
 
 export const encodeMemberChange = (change: MemberChange): Uint8Array => CHANGE.encode(change)
 export const decodeMemberChange = (bytes: Uint8Array): Result<MemberChange> => CHANGE.decode(bytes)
 
 export function encodeMemberRecord(written: MemberRecord): Uint8Array {
   const version = 1 + Number(written.leaves) + 2 * KINDS.indexOf(written.kind)
-  const { incarnation, zone = '', machine = '', level = 0 } = written
-  if (incarnation === undefined) return RECORD.encode({ ...written, version })
-  return DETAILED_RECORD.encode({ ...written, version: version + VERSIONS, incarnation, zone, machine, level })
+  const { incarnation, zone = '', machine = '', level = 0, reopenings = 0, isEmptied = false } = written
+  if (incarnation === undefined && reopenings === 0 && !isEmptied) return RECORD.encode({ ...written, version })
+  const details = incarnation === undefined ? undefined : { incarnation, zone, machine, level }
+  return EXTENDED_RECORD.encode({ ...written, version: version + VERSIONS, details, reopenings, isEmptied })
 }
 
 /** Decodes a member record, or fails with protocol-error. The record shares no memory with `bytes`. */
 export function decodeMemberRecord(bytes: Uint8Array): Result<MemberRecord> {
-  const decoded = ((bytes[0] ?? 0) > VERSIONS ? DETAILED_RECORD : RECORD).decode(bytes)
+  const decoded: Result<Stored & Partial<Extension>> = ((bytes[0] ?? 0) > VERSIONS ? EXTENDED_RECORD : RECORD).decode(
+    bytes,
+  )
   if (!decoded.ok) return decoded
-  const { version, ...fields } = decoded.value
+  const { version, details, reopenings = 0, isEmptied, ...fields } = decoded.value
   const kind = KINDS[((version - 1) % VERSIONS) >> 1]
-  return ok({ leaves: version % 2 === 0, ...fields, ...(kind && { kind }) })
+  const closing = { ...(reopenings > 0 && { reopenings }), ...(isEmptied === true && { isEmptied }) }
+  return ok({ leaves: version % 2 === 0, ...fields, ...(kind && { kind }), ...details, ...closing })
 }

@@ -105,6 +105,7 @@ const FRAME = oneOf<PeerFrame>('kind of frame', {
   ],
   spaces: [12, SPACES_FRAME_FIELDS],
   causal: [13, { group, message: crdtMessage }],
+  level: [35, { level: u32 }],
   version: [14, { version: text(MAX_VERSION_BYTES) }],
   hashRequest: [16, { group, id: count, revision: count }],
   hashReply: [

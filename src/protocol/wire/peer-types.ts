@@ -164,6 +164,8 @@ export type PeerFrame =
   | { readonly type: 'causal'; readonly group: GroupId; readonly message: CrdtMessage }
   /** The sender's release, such as `0.3.0`. Sent only to members that support the feature level `versions`. */
   | { readonly type: 'version'; readonly version: string }
+  /** A cluster feature level that some member has applied. Needs the feature level `dataServers`. */
+  | { readonly type: 'level'; readonly level: number }
   /**
    * The sender's version vector of the event history: per incarnation, the last event without gaps. It keeps no events
    * older than `sinceMs`. This frame and `pastEvents` require the feature level `events`.

@@ -296,6 +296,7 @@ const frameByType: { readonly [K in PeerFrame['type']]: fc.Arbitrary<PeerFrame> 
     ),
   }),
   spaces: fc.record({ type: fc.constant('spaces' as const), ...announcement }),
+  level: fc.record({ type: fc.constant('level' as const), level: fc.nat(65_535) }),
   version: fc.record({ type: fc.constant('version' as const), version: fc.string({ maxLength: 20 }) }),
   clock: fc.record({ type: fc.constant('clock' as const), wallMs: count }),
   pastKnown: fc.record({
@@ -554,6 +555,7 @@ export const exampleFrames: { readonly [K in PeerFrame['type']]: PeerFrame } = {
     },
   },
   version: { type: 'version', version: '0.3.0' },
+  level: { type: 'level', level: 25 },
   clock: { type: 'clock', wallMs: 1_700_000_000_000 },
   pastKnown: { type: 'pastKnown', sinceMs: 1_700_000_000_000, runs: [{ run: 'a.1', number: 7 }] },
   pastEvents: { type: 'pastEvents', events: ['{}'] },

@@ -15,7 +15,7 @@ const KEPT_WRITES = 10_000
 
 /** The record types of each part of the metadata, in key order. */
 export const PARTS: Readonly<Record<'members' | 'progress' | 'catalogue' | 'auth', readonly RecordKind[]>> = {
-  members: ['position', 'member', 'memberRemoved'],
+  members: ['position', 'member', 'memberRemoved', 'voters'],
   progress: ['follow', 'restore'],
   catalogue: [
     'space',

@@ -33,6 +33,7 @@ const KIND = {
   alarm: 16,
   member: 32,
   memberRemoved: 33,
+  voters: 34,
   follow: 40,
   restore: 41,
   space: 48,

@@ -52,6 +52,7 @@ export function onFrame(replica: ReplicaState, from: MemberId, frame: PeerFrame)
     case 'spaces':
     case 'causal':
     case 'version':
+    case 'level':
     case 'clock':
     case 'pastKnown':
     case 'pastEvents':

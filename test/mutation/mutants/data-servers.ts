@@ -79,6 +79,45 @@ export const DATA_SERVER_MUTANTS: readonly Mutant[] = [
     },
   },
   {
+    name: 'objects-ignore-closing',
+    mistake: 'a blob replica that was planned from old metadata is placed on a server that was found empty',
+    edits: [
+      {
+        file: 'src/objects/placement-groups/replica-set-changes.ts',
+        text: 'fence === undefined ?',
+        replacement: 'fence !== -1 ?',
+      },
+    ],
+    test: {
+      file: 'src/objects/placement-groups/closing.test.ts',
+      name: 'a replica that was planned before a server was found empty is not placed',
+    },
+  },
+  {
+    name: 'note-of-earlier-closing-counts',
+    mistake: 'a server that was reopened still counts as empty of blobs',
+    edits: [{ file: 'src/replication/replica/members/members.ts', text: ', isEmptied: false', replacement: '' }],
+    test: {
+      file: ENTRIES_TEST,
+      name: 'with objects, a removal needs the note that this closing has left the server empty',
+    },
+  },
+  {
+    name: 'level-not-announced',
+    mistake: 'a server does not announce a new feature level on its links',
+    edits: [
+      {
+        file: 'src/cluster/member/members/level-announcements.ts',
+        text: 'if (!announceToAll()) resendUntilSent()',
+        replacement: '',
+      },
+    ],
+    test: {
+      file: 'src/cluster/member/members/level-announcements.test.ts',
+      name: 'a partner with old metadata closes its link to an older server before it can relay a newer entry',
+    },
+  },
+  {
     name: 'late-publish-applied',
     mistake: 'what an earlier incarnation published replaces newer addresses',
     edits: [{ file: ENTRIES, text: '< (record.incarnation ?? 0n)', replacement: '< 0n' }],

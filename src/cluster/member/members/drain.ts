@@ -3,8 +3,8 @@
  * all replicas of a space or object.
  */
 import type { MemberId, Result } from '../../../platform/base/index.ts'
-import { err, failure, ok } from '../../../platform/base/index.ts'
-import { isRemovalRejected } from '../../../replication/replica/index.ts'
+import { err, failure, LEVELS, ok } from '../../../platform/base/index.ts'
+import { isRemovalRejected, mayHoldBlobs, memberWithId } from '../../../replication/replica/index.ts'
 import { encodeSpaceChange, OBJECT_METADATA_SPACE } from '../../../protocol/wire/index.ts'
 import type { Metadata } from '../metadata/metadata.ts'
 import type { MemberState } from '../member.ts'
@@ -34,14 +34,17 @@ export function drainMember(
 ): void {
   const { world, settings, directory, listener } = state
   const untilMs = Math.min(deadlineMs, world.clock.monotonicMs() + settings.requestTimeoutMs)
+  const hasBlobs = (): boolean => {
+    const { membership } = home.status()
+    if (membership.level < LEVELS.dataServers) return listener().mayHaveFiles(id)
+    return mayHoldBlobs(memberWithId(membership, id), home.spaces())
+  }
   const spacesThere = (): readonly string[] => {
     const names = home
       .spaces()
       .flatMap(({ name, copies }) => (copies.some(({ server }) => server === id) ? [name] : []))
     // Check for blobs separately: they are also stored on servers without a replica of the object metadata space.
-    return names.includes(OBJECT_METADATA_SPACE) || !listener().mayHaveFiles(id)
-      ? names
-      : [...names, OBJECT_METADATA_SPACE]
+    return names.includes(OBJECT_METADATA_SPACE) || !hasBlobs() ? names : [...names, OBJECT_METADATA_SPACE]
   }
   /** Whether the member being drained is unreachable and may hold unreplicated writes of an available space. */
   const isWaitedFor = (): boolean =>

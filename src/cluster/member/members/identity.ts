@@ -62,6 +62,8 @@ export type Identity = Omit<BootstrapInfo, 'members'> & {
    * directory, as they cannot read its WAL.
    */
   readonly level: number
+  /** The highest level that any member is known to have applied. Only in a cluster with data servers. */
+  readonly appliedLevel?: number
   readonly bootstrap: readonly InitialMember[]
   /** Peers' instance ids. Each is durable before that peer's first message is answered. */
   readonly peers: ReadonlyMap<MemberId, Uint8Array>
@@ -221,6 +223,7 @@ export function saveIdentity(
     removed: identity.removed,
     lostDisk: identity.lostDisk,
     ...(identity.level > 0 && { level: identity.level }),
+    ...(identity.appliedLevel !== undefined && { appliedLevel: identity.appliedLevel }),
     bootstrap: identity.bootstrap.map(({ id, name, address }) => ({ id: id.toString(16), name, address })),
     peers: Object.fromEntries([...identity.peers].map(([id, instance]) => [id.toString(16), toHex(instance)])),
     // Older Skein versions ignore `peerLevels`, and drop it when they rewrite the identity file.
@@ -306,6 +309,7 @@ function parse(world: World, bytes: Uint8Array, path: string): Result<Identity> 
     removed,
     lostDisk,
     level,
+    ...(Number.isSafeInteger(fields.get('appliedLevel')) && { appliedLevel: Number(fields.get('appliedLevel')) }),
     bootstrap,
     ...known.value,
   })

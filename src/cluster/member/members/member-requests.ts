@@ -8,6 +8,7 @@ import { drainMember } from './drain.ts'
 import { isNewCluster } from './initial-feature-level.ts'
 import type { Metadata } from '../metadata/metadata.ts'
 import type { MemberState } from '../member.ts'
+import { checkVoters } from '../options.ts'
 import type { MemberChangeRequest, Requests } from '../requests.ts'
 import { createSessionCheck } from '../requests/session-check.ts'
 import type { ServedSpace } from '../served-space.ts'
@@ -34,6 +35,11 @@ export function createMemberRequests(member: MemberState, home: Metadata): Membe
           if (stale !== undefined) told(err(stale))
           else home.propose({ kind: 'member', bytes, session, deadlineMs: limit(deadlineMs) }, told)
         })
+      }
+      if (ask.type === 'voters') {
+        const lacking = member.levels.current < LEVELS.dataServers ? member.levels.lacking('dataServers') : undefined
+        const rejection = checkVoters(ask.count) ?? lacking
+        if (rejection !== undefined) return done(err(rejection))
       }
       // Reject the promotion of a replaced member at once: the leader would do so only at the deadline, as most
       // membership rejections are transient.

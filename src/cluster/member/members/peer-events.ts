@@ -22,6 +22,7 @@ export function linksHandlers(member: () => MemberState): LinksHandlers {
       if (frame?.type === 'stopping') stopper.peerStops(from)
       else if (frame?.type === 'spaces' || frame?.type === 'causal') listener().onFrame(from, frame)
       else if (frame?.type === 'reports' || frame?.type === 'report') listener().onFrame(from, frame)
+      else if (frame?.type === 'level') member().levelAnnouncements.heard(frame.level)
       else if (frame?.type === 'version') levels.heardVersion(from, frame.version)
       else if (frame?.type === 'clock') clocks.heard(from, frame.wallMs)
       else if (frame?.type === 'clocks') for (const { server, wallMs } of frame.clocks) clocks.heard(server, wallMs)
@@ -33,6 +34,7 @@ export function linksHandlers(member: () => MemberState): LinksHandlers {
     onUp(peer, lane, protocol) {
       const { world, directory, transport, stopper, groups, levels, refused, listener, clocks, past, pastExchange } =
         member()
+      member().levelAnnouncements.onUp(peer, lane)
       refused.delete(peer)
       stopper.peerIsBack(peer)
       levels.heard(peer, protocol)

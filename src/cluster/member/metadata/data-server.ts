@@ -6,7 +6,7 @@
  * an empty log it could vote against what it had promised.
  */
 import type { Done, MemberId, Result } from '../../../platform/base/index.ts'
-import { err, failure, groupId, invariant, logIndex, ok } from '../../../platform/base/index.ts'
+import { err, failure, invariant, logIndex, ok } from '../../../platform/base/index.ts'
 import { membersOf } from '../../../raft/index.ts'
 import type { MetadataView, Replica } from '../../../replication/replica/index.ts'
 import type { StepDone } from '../../../platform/tasks/index.ts'
@@ -23,8 +23,6 @@ import type { DataServer, Metadata, MetadataStatus } from './metadata.ts'
 
 /** How long a server without metadata waits for a home server before it warns. */
 const FIRST_METADATA_MS = 30_000
-/** Stands for the feed in `Levels.ofGroup`, so that a new home replica at level 0 does not lower the server's level. */
-const FEED_GROUP = groupId(0)
 
 type State = {
   readonly member: MemberState
@@ -38,15 +36,12 @@ type State = {
 }
 
 export function createDataServer(member: MemberState): DataServer {
-  const { world, options, settings, tasks, levels, directory } = member
+  const { world, options, settings, tasks, directory } = member
   const events = homeEventsOf(member)
   let isOpen = false
   const store = createMetadataStore(world, options, (before) => {
     const { membership, catalogue } = viewOf(state)
-    if (membership !== before?.membership) {
-      levels.ofGroup(FEED_GROUP).inForce(membership.level)
-      events.onMembers(membership)
-    }
+    if (membership !== before?.membership) events.onMembers(membership)
     if (catalogue !== before?.catalogue) events.onSpaces()
     if (isOpen) enlisting.wake()
   })

@@ -150,6 +150,32 @@ clusterTest(
   },
 )
 
+clusterTest('the number of voters follows the operator, and never falls by itself', THREE_AND_TWO, async (it) => {
+  const { servers } = it.cluster
+  const { data } = await started(it)
+  const client = connect(it, data[0])
+  const reaches = async (count: number): Promise<void> => {
+    await it.until(`${count} vote`, () => servers.filter(votes).length === count)
+    await it.simulation.sleep(2_000)
+    assert.equal(servers.filter(votes).length, count)
+  }
+  await assert.rejects(client.maintenance.setVoters(33), { code: 'invalid-request' })
+  await client.maintenance.setVoters(5)
+  // Every server's option still says 3.
+  await reaches(5)
+  const leader = await it.leader()
+  const away = servers.find((server) => server !== leader && server !== data[0]) as SimServer
+  away.crash()
+  await it.simulation.sleep(1_000)
+  await client.maintenance.setVoters(3)
+  await reaches(3)
+  away.start()
+  await it.until('the absent server has lost its vote', () => away.running?.status().isLearner === true)
+  await client.memberAdd({ peerUrls: ['http://N1:2379'] })
+  it.cluster.join('N1')
+  await reaches(4)
+})
+
 const HEALING = { ...THREE_AND_TWO, server: { ...THREE_AND_TWO.server, replaceAfterMs: 3_000 } }
 
 clusterTest(

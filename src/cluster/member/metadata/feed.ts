@@ -201,7 +201,8 @@ function exchange(
     if (!reply.ok) return done(reply)
     const { position, records, body, failure: refusal } = reply.value
     const error = refusal && failure(refusal.code, refusal.message)
-    if (position === undefined) return done(err(error ?? NO_LEADER))
+    // A server that has lost its metadata must not start from that of a lagging home server, with deleted users.
+    if (position === undefined || (store.index === 0 && error !== undefined)) return done(err(error ?? NO_LEADER))
     return store.apply({ ...position, records }, (applied) => {
       if (applied.ok && to === feed.source) setStatus(feed, position)
       if (error !== undefined) return done(err(error))

@@ -28,6 +28,7 @@ export function homeEventsOf(member: MemberState): HomeEvents {
     },
     onSpaces: () => listener().onSpaces(),
     onMembers(membership) {
+      member.levelAnnouncements.onMembers(membership)
       directory.changed(membership)
       listener().onMembers()
       if (membership.removed.has(self)) leave(member, 'removed')

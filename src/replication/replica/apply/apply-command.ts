@@ -237,7 +237,10 @@ function applyOperation(
   if (operation.type === 'space') {
     const misplaced = checkPlacement(operation.request, catalogue, members)
     if (misplaced !== undefined) return err(misplaced)
+    const { drained } = catalogue
     const result = catalogue.apply(operation.request, slice.writer, auth, members.config.level)
+    if (catalogue.drained !== drained)
+      for (const id of drained) if (!catalogue.drained.has(id)) members.reopen(id, slice.writer)
     return result.ok ? ok({ body: result.value, revision: store.revision }) : result
   }
   if (operation.type === 'auth') {

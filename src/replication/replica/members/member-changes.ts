@@ -20,7 +20,7 @@ import {
 import type { Applier } from '../apply/applier.ts'
 import type { Health } from './member-rules.ts'
 import { countVoting, MAX_MEMBERS, nextMemberStep, planChange, serversOf } from './member-rules.ts'
-import { isMemberEntry } from './member-entries.ts'
+import { isMemberEntry, mayHoldBlobs } from './member-entries.ts'
 import type { Membership } from './members.ts'
 import { spacesOn } from '../spaces/space-records.ts'
 import type { ReplicaEnvironment } from '../types.ts'
@@ -127,8 +127,13 @@ export function createMemberChanges(context: MemberChangesContext): MemberChange
   const knowsCatalogue = (): boolean =>
     applier.appliedTerm === raft.status().term && applier.appliedIndex >= lastCatalogueIndex
 
+  const hasBlobs = (server: MemberId): boolean =>
+    hasEntries()
+      ? mayHoldBlobs(applier.members.records.get(server), applier.catalogue.spaces)
+      : context.mayHaveFiles(server)
+
   const hasReplicas = (server: MemberId): boolean =>
-    !context.isSpaceGroup && (spacesOn(applier.catalogue.spaces, server).length > 0 || context.mayHaveFiles(server))
+    !context.isSpaceGroup && (spacesOn(applier.catalogue.spaces, server).length > 0 || hasBlobs(server))
 
   const nextJoinCheck = (): number =>
     leadsSinceMs === undefined || isChanging || inTransit(applier.members.membership).length === 0
@@ -164,7 +169,7 @@ export function createMemberChanges(context: MemberChangesContext): MemberChange
     // One of three servers may have just died; removing another would then lose the quorum, permanently if the dead
     // one lost its disk. So a removal waits, up to an election timeout, for fresh responses from the remaining
     // members.
-    const askedMs = change.type === 'remove' ? firstAskedMs(command) : undefined
+    const askedMs = change.type === 'remove' || change.type === 'unseat' ? firstAskedMs(command) : undefined
     // Check a departing server for replicas only after applying every change that may have placed some there.
     const mayRemove = !context.isSpaceGroup && (change.type === 'remove' || change.type === 'promote')
     if (!knowsMembers || (mayRemove && !knowsCatalogue()))
@@ -201,7 +206,9 @@ export function createMemberChanges(context: MemberChangesContext): MemberChange
       if (!decoded.ok) return decoded
       const [change, { members }] = [decoded.value, applier]
       const isEntry =
-        change.type === 'join' ? countVoting(members, members.config) >= change.voters : isMemberEntry(change, members)
+        change.type === 'join'
+          ? countVoting(members, members.config) >= (members.wantedVoters ?? change.voters)
+          : isMemberEntry(change, members)
       if (isEntry && hasEntries()) return proposeEntry(bytes, change)
       // The proposer has seen the feature level, and this leader is about to apply it.
       if (isEntry) return notYet('this leader has yet to apply what is in its log')

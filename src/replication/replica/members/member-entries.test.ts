@@ -5,6 +5,7 @@ import type { MemberId } from '../../../platform/base/index.ts'
 import { groupId, LEVELS, memberId, spaceId } from '../../../platform/base/index.ts'
 import type { EngineWriter } from '../../../storage/engine/index.ts'
 import type { MemberChange, SpaceRecord } from '../../../protocol/wire/index.ts'
+import { OBJECT_METADATA_SPACE } from '../../../protocol/wire/index.ts'
 import { checkMemberEntry } from './member-entries.ts'
 import { MAX_SERVERS } from './member-rules.ts'
 import { createMembers, memberWithId } from './members.ts'
@@ -78,4 +79,19 @@ test('an earlier incarnation and another instance cannot change a record', () =>
   assert.match(advertise(1n, 'old'), /has restarted/)
   assert.match(advertise(3n, 'other', new Uint8Array(16).fill(1)), /another instance id/)
   assert.equal(memberWithId(members.membership, DATA)?.zone, 'new')
+})
+
+test('with objects, a removal needs the note that this closing has left the server empty', () => {
+  const { members, catalogue, apply } = open()
+  apply(join(2))
+  catalogue.drained.add(DATA)
+  catalogue.spaces = [
+    { number: groupId(2), name: OBJECT_METADATA_SPACE, wanted: 1, version: 1, copies: [], founders: [] },
+  ]
+  const note = (reopenings: number): string => apply({ type: 'emptied', id: DATA, reopenings })
+  assert.equal(note(0), 'ok')
+  members.reopen(DATA, NO_WRITER)
+  assert.match(note(0), /may have got blobs/)
+  assert.match(apply({ type: 'remove', id: DATA }), /may hold objects/)
+  assert.deepEqual([note(1), apply({ type: 'remove', id: DATA })], ['ok', 'ok'])
 })

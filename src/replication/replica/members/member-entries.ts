@@ -4,9 +4,10 @@
  */
 import type { Failure, MemberId } from '../../../platform/base/index.ts'
 import { equalBytes, failure, LEVELS } from '../../../platform/base/index.ts'
-import type { MemberChange } from '../../../protocol/wire/index.ts'
+import type { MemberChange, MemberRecord } from '../../../protocol/wire/index.ts'
+import { OBJECT_METADATA_SPACE } from '../../../protocol/wire/index.ts'
 import type { Catalogue } from '../spaces/catalogue.ts'
-import { spacesOn } from '../spaces/space-records.ts'
+import { spaceNamed, spacesOn } from '../spaces/space-records.ts'
 import { checkPeerUrls, isLeaving, MAX_SERVERS } from './member-rules.ts'
 import type { Members } from './members.ts'
 
@@ -25,7 +26,7 @@ const MADE_BEFORE = failure('session-stale', 'the membership change was made bef
 
 /** Whether a change, other than a join, needs no configuration entry. */
 export function isMemberEntry(change: MemberChange, { records }: Pick<Members, 'records'>): boolean {
-  if (change.type === 'advertise') return true
+  if (change.type === 'advertise' || change.type === 'emptied' || change.type === 'voters') return true
   // The replacement of a data server or a standby is a data server.
   if (change.type === 'add') return change.replaces !== undefined && records.get(change.replaces)?.kind !== undefined
   const isOfOne = change.type === 'publish' || change.type === 'update' || change.type === 'remove'
@@ -47,7 +48,15 @@ export function checkMemberEntry(change: MemberChange, context: MemberEntryConte
     case 'publish':
     case 'advertise':
       return checkAttributes(change, context)
+    case 'emptied':
+      if (!members.records.has(change.id)) return notFound(change.id)
+      return (members.records.get(change.id)?.reopenings ?? 0) === change.reopenings
+        ? undefined
+        : failure('config-change-refused', `member ${hex(change.id)} may have got blobs since it was found empty`)
+    case 'voters':
+      return undefined
     case 'bootstrap':
+    case 'unseat':
     case 'promote':
     case 'raise':
     case 'enlist':
@@ -96,6 +105,11 @@ function checkReplacement(
   return checkNewId(id, context) ?? checkPeerUrls(peerUrls, replaces, members, members.config)
 }
 
+/** From the feature level `dataServers` on, only the note in its record shows that a member holds no blobs. */
+export function mayHoldBlobs(record: MemberRecord | undefined, spaces: Catalogue['spaces']): boolean {
+  return record !== undefined && record.isEmptied !== true && spaceNamed(spaces, OBJECT_METADATA_SPACE) !== undefined
+}
+
 /** A server leaves only if it is closed to new replicas and has none, whatever the proposer believed. */
 function checkRemoval(id: MemberId, { members, catalogue }: MemberEntryContext): Failure | undefined {
   const record = members.records.get(id)
@@ -103,6 +117,7 @@ function checkRemoval(id: MemberId, { members, catalogue }: MemberEntryContext):
   const refuse = (why: string): Failure => failure('config-change-refused', `member ${hex(id)} ${why}`)
   if (record.kind !== 'data') return refuse('has just become a home server: repeat the request')
   if (!record.leaves && !catalogue.drained.has(id)) return refuse('is no longer drained: repeat the request')
+  if (mayHoldBlobs(record, catalogue.spaces)) return refuse('may hold objects, which have to move first')
   return spacesOn(catalogue.spaces, id).length > 0 ? refuse('has replicas, which have to move first') : undefined
 }
 

@@ -25,6 +25,8 @@ export type KnownMembers = {
   readonly records: ReadonlyMap<MemberId, MemberRecord>
   /** Ids of removed members; a member id is never reused. */
   readonly removed: ReadonlySet<MemberId>
+  /** The number of voters, if an operator has set it for the cluster. */
+  readonly wantedVoters?: number | undefined
 }
 
 /** The leader's current view of the Raft configuration and of each member's health. */
@@ -57,6 +59,8 @@ export function planChange(change: MemberChange, known: KnownMembers, health: He
   const same: ConfigChange = { voters, learners }
   if (change.type === 'bootstrap')
     return err(failure('protocol-error', 'a cluster that has begun cannot be begun again'))
+  if (change.type === 'voters' || change.type === 'emptied')
+    return err(failure('protocol-error', 'this change needs no configuration'))
   if (change.type === 'join')
     return planChange({ ...change, type: 'add', isLearner: false, replaces: undefined }, known, health)
   const unlessTaken = (urls: readonly string[], owner: MemberId): Result<ConfigChange> => {
@@ -95,6 +99,10 @@ export function planChange(change: MemberChange, known: KnownMembers, health: He
       return ok({ voters, learners: [...learners, id] })
     case 'seat':
       return seat(change, record, known, health)
+    case 'unseat':
+      if (!voters.includes(id) || id === health.self || voters.length <= (known.wantedVoters ?? MAX_MEMBERS))
+        return err(failure('not-a-learner', `member ${hex(id)} is no voter that can be spared`))
+      return checkRemove(id, known, health) ?? ok({ voters: without(voters, id), learners: [...learners, id] })
     case 'publish':
     case 'advertise':
       if (record.instance !== undefined && !equalBytes(record.instance, change.instance))
@@ -124,7 +132,7 @@ function seat(
   const { config, self } = health
   const isNeeded =
     replaces === undefined
-      ? countVoting(known, config) < wanted
+      ? countVoting(known, config) < (known.wantedVoters ?? wanted)
       : config.voters.includes(replaces) &&
         replaces !== self &&
         [...known.records].every(([one, other]) => other.replaces !== replaces && (one !== replaces || !other.joining))

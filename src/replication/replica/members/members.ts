@@ -4,7 +4,7 @@
  * contains it, a data server until it is removed.
  */
 import type { MemberId, SpaceId } from '../../../platform/base/index.ts'
-import { invariant, memberId, memoize } from '../../../platform/base/index.ts'
+import { invariant, LEVELS, memberId, memoize } from '../../../platform/base/index.ts'
 import type { EngineReader, EngineWriter } from '../../../storage/engine/index.ts'
 import type { Config } from '../../../raft/index.ts'
 import { membersOf } from '../../../raft/index.ts'
@@ -37,6 +37,8 @@ export type Membership = {
   readonly removed: ReadonlySet<MemberId>
   /** The cluster feature level: see platform/base/feature-levels.ts. */
   readonly level: number
+  /** The number of voters, if an operator has set it for the cluster. */
+  readonly wantedVoters?: number | undefined
 }
 
 const byId = memoize(({ members }: Membership) => new Map(members.map((view) => [view.id, view])))
@@ -55,6 +57,8 @@ export interface Members extends KnownMembers {
   apply(change: MemberChange | undefined, config: Config, writer: EngineWriter): Uint8Array
   /** Applies an ordinary entry that `checkMemberEntry` has accepted, and returns etcd's response. */
   applyEntry(change: MemberChange, writer: EngineWriter): Uint8Array
+  /** Records that a member's drain was cancelled, so that it may get blobs again. */
+  reopen(id: MemberId, writer: EngineWriter): void
   /** Loads the members and removed ids from the engine, at startup and after a snapshot install. */
   load(reader: EngineReader, config: Config): void
   /** Like `load`, if only the records of these members and the configuration may have changed. */
@@ -87,6 +91,7 @@ class AppliedMembers implements Members {
   removed: ReadonlySet<MemberId> = new Set()
   config = NO_CONFIG
   changes = 0
+  wantedVoters: number | undefined
   readonly #space: SpaceId
   #built: Membership = { members: [], removed: this.removed, level: 0 }
   #builtAt = 0
@@ -104,22 +109,31 @@ class AppliedMembers implements Members {
     const members = [...kept, ...this.#viewsOf(this.#stale)].sort(byAddress)
     this.#stale.clear()
     this.#builtAt = this.changes
-    return (this.#built = { members, removed: this.removed, level: this.config.level ?? 0 })
+    const { removed, config, wantedVoters } = this
+    return (this.#built = { members, removed, level: config.level ?? 0, ...(wantedVoters && { wantedVoters }) })
   }
 
   apply(change: MemberChange | undefined, config: Config, writer: EngineWriter): Uint8Array {
     const before = membersOf(this.config)
+    // A voter that an operator adds keeps its vote, even beyond the number that was set earlier.
+    const isMore =
+      config.voters.length > Math.max(this.config.voters.length, this.wantedVoters ?? Number.POSITIVE_INFINITY)
+    if (change?.type === 'voters') this.#setVoters(change.count, writer)
+    else if (isMore) this.#setVoters(config.voters.length, writer)
     this.#setConfig(config)
     const written = new Map<MemberId, MemberRecord>()
     const get = (id: MemberId): MemberRecord | undefined => written.get(id) ?? this.records.get(id)
     if (change !== undefined) merge({ get, set: (id, record) => written.set(id, record) }, change, config)
     const present = new Set(membersOf(config))
+    const reopened: MemberId[] = []
     for (const id of new Set([...before, ...written.keys()])) {
       const record = get(id)
+      if (record?.replaces !== undefined && !present.has(id)) reopened.push(record.replaces)
       if (record === undefined) continue
       if (!present.has(id) && record.kind !== 'data') this.#remove(id, writer)
       else if (written.has(id)) this.#put(id, record, writer)
     }
+    for (const id of reopened) this.reopen(id, writer)
     // Record the id of a replica removed before it was ever added: a delayed proposal to add it may still arrive.
     if (change?.type === 'remove' && !present.has(change.id) && !this.removed.has(change.id))
       this.#remove(change.id, writer)
@@ -130,12 +144,19 @@ class AppliedMembers implements Members {
     return this.apply(change, this.config, writer)
   }
 
+  reopen(id: MemberId, writer: EngineWriter): void {
+    const record = this.records.get(id)
+    if (record === undefined || (this.config.level ?? 0) < LEVELS.dataServers) return
+    this.#put(id, { ...record, reopenings: (record.reopenings ?? 0) + 1, isEmptied: false }, writer)
+    this.changes++
+  }
+
   load(reader: EngineReader, config: Config): void {
     this.records.clear()
     this.#built = { ...this.#built, members: [] }
     for (const { id, value } of scan(reader, this.#space, 'member')) this.#set(id, recordIn(value))
     this.removed = new Set(Array.from(scan(reader, this.#space, 'memberRemoved'), ({ id }) => id))
-    this.#setConfig(config)
+    this.reload(reader, config, [])
   }
 
   reload(reader: EngineReader, config: Config, ids: Iterable<MemberId>): void {
@@ -146,6 +167,7 @@ class AppliedMembers implements Members {
       if (value === undefined) gone.push(id)
     }
     if (gone.length > 0) this.removed = new Set([...this.removed, ...gone])
+    this.wantedVoters = reader.get(recordKey(this.#space, 'voters', NOTHING))?.[0]
     this.#setConfig(config)
   }
 
@@ -154,6 +176,11 @@ class AppliedMembers implements Members {
     if (config !== this.config) for (const id of [...membersOf(this.config), ...membersOf(config)]) this.#stale.add(id)
     this.config = config
     this.changes++
+  }
+
+  #setVoters(count: number, writer: EngineWriter): void {
+    this.wantedVoters = count
+    writer.put(recordKey(this.#space, 'voters', NOTHING), Uint8Array.of(count))
   }
 
   #set(id: MemberId, record: MemberRecord | undefined): void {
@@ -235,7 +262,10 @@ function merge(records: Records, change: MemberChange, config: Config): void {
       merge(records, { ...change, type: 'add', isLearner: false, replaces: undefined }, config)
       // A voter with a name counts as started.
       return membersOf(config).includes(change.id) ? undefined : amend(records, change.id, { name: change.name })
+    case 'emptied':
+      return amend(records, change.id, { isEmptied: true })
     case 'enlist':
+    case 'unseat':
       return amend(records, change.id, { kind: 'standby' })
     case 'seat':
       amend(records, change.id, { kind: undefined })
@@ -244,6 +274,7 @@ function merge(records: Records, change: MemberChange, config: Config): void {
       // Without its kind, a data server's record is dropped like any that the configuration lacks.
       return records.get(change.id)?.kind === 'data' ? amend(records, change.id, { kind: undefined }) : undefined
     case 'raise':
+    case 'voters':
       return
     case 'update':
     case 'promote':

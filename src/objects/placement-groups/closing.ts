@@ -1,0 +1,101 @@
+/**
+ * Lets a server leave without losing a blob replica. Any server may plan a replica from old metadata, and its
+ * transaction may arrive late, so it is not enough to find the server empty once.
+ *
+ * The leader of the object metadata space therefore first raises a fence there: the index of metadata in which the server
+ * is closed. A transaction that adds a replica was planned from metadata that is at least as new as the fence, and fails
+ * if the fence has changed. Only then does the leader read the records, and note in the member's record that it is empty.
+ */
+import type { AnyFailure, Done, MemberId } from '../../platform/base/index.ts'
+import { err, failure, fromLatin1, latin1, ok, whenAll } from '../../platform/base/index.ts'
+import type { Closings } from '../../cluster/member/index.ts'
+import type { StepDone, Task, Tasks } from '../../platform/tasks/index.ts'
+import { UNTIL_WOKEN } from '../../platform/tasks/index.ts'
+import type { World } from '../../platform/world/index.ts'
+import type { MetadataSpace } from '../metadata/index.ts'
+import { FENCE_KEY, GROUP_RECORDS, putOp, range, unchanged } from '../metadata/index.ts'
+import { hasReplicaOn } from './drain-check.ts'
+import { decodePlacementGroup } from './records.ts'
+
+const TIMEOUT_MS = 10_000
+/** How often the leader looks at closed servers, and how often other servers check whether they now lead. */
+const LEADER_POLL_MS = 100
+const POLL_MS = 1_000
+const UNREAD = failure('no-leader', 'the placement of objects could not be read')
+
+export type FenceContext = {
+  readonly world: Pick<World, 'clock'>
+  readonly files: Pick<MetadataSpace, 'exists' | 'read' | 'commit' | 'range'>
+  readonly closings: Closings
+  /** Calls back once the local metadata is current. */
+  readonly refresh: (deadlineMs: number, done: Done<void>) => void
+}
+
+type Fence = { readonly index: number; readonly revision: number }
+
+const untilMs = ({ world }: FenceContext): number => world.clock.monotonicMs() + TIMEOUT_MS
+
+function readFence(context: FenceContext, done: Done<Fence, AnyFailure>): void {
+  context.files.read([range(FENCE_KEY)], untilMs(context), (answers) => {
+    if (!answers.ok) return done(answers)
+    const stored = answers.value[0]?.kvs[0]
+    return done(
+      ok({ index: stored === undefined ? 0 : Number(latin1(stored.value)), revision: stored?.modRevision ?? 0 }),
+    )
+  })
+}
+
+/** Calls back once this server may plan new replicas, with the fence's revision, which their transaction must compare. */
+export function passFence(context: FenceContext, done: Done<number, AnyFailure>): void {
+  readFence(context, (fence) => {
+    if (!fence.ok) return done(fence)
+    const passed = ok(fence.value.revision)
+    if (context.closings.index() >= fence.value.index) return done(passed)
+    return context.refresh(untilMs(context), (fresh) => done(fresh.ok ? passed : fresh))
+  })
+}
+
+/** The fence never falls, although a deposed leader may have older metadata. */
+function raiseFence(context: FenceContext, index: number, done: Done<void, AnyFailure>): void {
+  readFence(context, (fence) => {
+    if (!fence.ok) return done(fence)
+    const put = putOp(FENCE_KEY, fromLatin1(`${Math.max(index, fence.value.index)}`))
+    const request = { compare: [unchanged(FENCE_KEY, fence.value.revision)], success: [put], failure: [] }
+    return context.files.commit(request, { untilMs: untilMs(context), frees: true }, (answer) => {
+      if (!answer.ok) return done(answer)
+      return answer.value.succeeded ? done(ok()) : raiseFence(context, index, done)
+    })
+  })
+}
+
+export type ClosingContext = FenceContext & {
+  readonly tasks: Tasks
+  readonly leads: () => boolean
+  /** Whether the cached placement map has a replica on the server. */
+  readonly isOn: (server: MemberId) => boolean
+}
+
+/** Starts the task that notes empty servers. Wake it after each change of the members or the catalogue. */
+export function noteEmptiedServers(context: ClosingContext): Task {
+  const { tasks, files, closings, leads, isOn } = context
+  const step = (ended: StepDone): void => {
+    const pending = files.exists() ? closings.pending() : []
+    if (pending.length === 0) return ended(ok(), UNTIL_WOKEN)
+    if (!leads()) return ended(ok(), POLL_MS)
+    const likely = pending.filter(({ id }) => !isOn(id))
+    if (likely.length === 0) return ended(ok(), LEADER_POLL_MS)
+    return raiseFence(context, closings.index(), (raised) => {
+      if (!raised.ok) return ended(raised)
+      return files.range(GROUP_RECORDS, untilMs(context), (answer) => {
+        if (answer === undefined) return ended(err(UNREAD))
+        const records = answer.kvs.map(({ value }) => decodePlacementGroup(value))
+        const empty = likely.filter(({ id }) => records.every((one) => one.ok && !hasReplicaOn(one.value, id)))
+        if (empty.length === 0) return ended(ok(), POLL_MS)
+        const noted = whenAll(empty.length, (result) => ended(result, LEADER_POLL_MS))
+        return empty.forEach((closing) => closings.noteEmptied(closing, noted))
+      })
+    })
+  }
+  const backoff = { firstMs: LEADER_POLL_MS, longestMs: POLL_MS }
+  return tasks.begin({ name: 'note-emptied-servers', everyMs: UNTIL_WOKEN, backoff, step })
+}
