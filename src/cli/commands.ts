@@ -10,6 +10,7 @@ import { withYesOption } from './feature-level-needs.ts'
 import { MIGRATION_COMMANDS } from './migration/commands.ts'
 import { SERVER_COMMANDS } from './server/server-commands.ts'
 import { CLUSTER_COMMANDS } from './cluster/cluster-commands.ts'
+import { SITE_COMMAND } from './site/commands.ts'
 import { DATA_COMMANDS } from './data/data-commands.ts'
 import { LOCAL_COMMANDS } from './up/local-commands.ts'
 
@@ -36,6 +37,7 @@ const TABLE: readonly Command[] = [
     run: keygen,
   },
   ...CLUSTER_COMMANDS,
+  SITE_COMMAND,
   ...DATA_COMMANDS,
   ...BUCKET_COMMANDS,
   ...MIGRATION_COMMANDS,

@@ -5,6 +5,7 @@ import type { AvailableSpace } from './available/available.ts'
 import { createAvailableSpace } from './available/available.ts'
 import { createAvailableWatches } from './available/available-watch.ts'
 import { createDeviceCalls } from './available/device-calls.ts'
+import { createExchanges } from './available/exchange.ts'
 import { createOwnWrites } from './available/read-your-writes.ts'
 import type { Calls } from './rpc/calls.ts'
 import { createCalls, streamServersOf } from './rpc/calls.ts'
@@ -150,9 +151,12 @@ function createAvailableSpaces(world: World, options: ClientOptions): OpenedSpac
     const warn = throttleWarnings(world.warn)
     const watches = createAvailableWatches({ rooms, signals: calls.signals, own: writes })
     const devices = createDeviceCalls(calls, rooms)
+    const exchanges = createExchanges(rooms)
+    const streams = { devices, exchange: exchanges.open }
     return {
-      space: availableWithNameChecks(createAvailableSpace(calls.call, watches, writes, devices, warn), warn),
+      space: availableWithNameChecks(createAvailableSpace(calls.call, watches, writes, streams, warn), warn),
       close() {
+        exchanges.close()
         watches.close()
         devices.close()
         calls.asker.close()

@@ -24,6 +24,7 @@ export type {
   Register,
 } from './available/available.ts'
 export type { AvailableBackup } from './available/available-backup.ts'
+export type { Exchange } from './available/exchange.ts'
 export type { AvailableChange } from './available/available-change.ts'
 export type { AvailableWatch, AvailableWatchOptions } from './available/available-watch.ts'
 export type { Bytes } from './bytes.ts'

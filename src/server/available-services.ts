@@ -1,6 +1,7 @@
 /** The RPC handlers of an available space's replica, for regular and offline clients. */
 import {
   availableHandlers,
+  createAvailableExchanges,
   createAvailableWatches,
   createDevicePulls,
   deviceHandlers,
@@ -23,12 +24,13 @@ export interface AvailableServices {
     copy: AvailableReplica,
     login: UnaryHandler | undefined,
   ): Pick<Services, 'unary'> & { readonly streaming: ReadonlyMap<string, StreamHandler> }
-  /** Closes all watch and offline-client pull streams at shutdown. */
+  /** Closes all streams at shutdown. */
   stop(): void
 }
 
 export function createAvailableServices(world: World): AvailableServices {
   const watches = createAvailableWatches()
+  const exchanges = createAvailableExchanges(world)
   const pulls = createDevicePulls(world)
   const wallMs = (): number => world.clock.wallMs()
   return {
@@ -46,12 +48,14 @@ export function createAvailableServices(world: World): AvailableServices {
         ]),
         streaming: new Map([
           [AVAILABLE_PATHS.watch, watches.handler(copy, users)],
+          [AVAILABLE_PATHS.exchange, exchanges.handler(copy, users)],
           [DEVICE_PATHS.pull, pulls.handler(copy, users)],
         ]),
       }
     },
     stop() {
       watches.stop()
+      exchanges.stop()
       pulls.stop()
     },
   }

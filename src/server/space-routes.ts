@@ -127,7 +127,7 @@ export function routeSpaces(context: RoutingContext): SpaceServices {
     ),
     streaming: new Map(
       Array.from(
-        [...home.streaming, [AVAILABLE_PATHS.watch, refusesWatch] as const, [DEVICE_PATHS.pull, refusesWatch] as const],
+        [...home.streaming, ...AVAILABLE_STREAMS.map((path) => [path, refusesWatch] as const)],
         ([path, handler]) => [path, streaming(path, handler)],
       ),
     ),
@@ -147,10 +147,11 @@ const FORWARD_ON_ERROR: ReadonlyMap<string, string> = new Map([
 ])
 
 const FOR_AVAILABLE: readonly string[] = [...Object.values(AVAILABLE_PATHS), ...Object.values(DEVICE_PATHS)]
+const AVAILABLE_STREAMS: readonly string[] = [AVAILABLE_PATHS.watch, AVAILABLE_PATHS.exchange, DEVICE_PATHS.pull]
 
 /** `default` is a strong space, so it rejects the RPCs of available spaces. */
 const onlyAvailable: ReadonlyMap<string, UnaryHandler> = new Map(
-  FOR_AVAILABLE.filter((path) => path !== AVAILABLE_PATHS.watch && path !== DEVICE_PATHS.pull).map((path) => [
+  FOR_AVAILABLE.filter((path) => !AVAILABLE_STREAMS.includes(path)).map((path) => [
     path,
     (_message, call) => call.fail(toStatus(otherKind('default', path))),
   ]),

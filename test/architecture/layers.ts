@@ -81,11 +81,13 @@ export const MODULES: Readonly<Record<string, readonly string[] | 'any'>> = {
   'ops/notary': ['client', 'ops/proof'],
   'ops/migration': ['client'],
   'ops/follow': ['client', ...PROTOCOL],
+  'ops/sites': ['client', 'ops/backup', 'replication/crdt', ...PROTOCOL],
   // Only `cli` imports these. They are separate modules so that a command loads only what it uses.
   'ops/node': [],
   'ops/node/supervisor': [...ON_NODE, 'ops/health'],
   'ops/node/doctor': [...ON_NODE, 'ops/health'],
   'ops/node/follow': [...ON_NODE, 'ops/follow'],
+  'ops/node/sites': [...ON_NODE, 'ops/sites'],
   'ops/node/backup-files': [...ON_NODE, 'ops/node/supervisor', 'cluster/member'],
   'ops/node/backup': [
     ...ON_NODE,

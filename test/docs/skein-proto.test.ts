@@ -41,6 +41,7 @@ const CODECS: Readonly<Record<string, Again>> = {
   AvailableWatchRequest: again(wire.decodeAvailableWatch, wire.encodeAvailableWatch),
   AvailableWatchResponse: again(wire.decodeAvailableWatchResponse, wire.encodeAvailableWatchResponse),
   AvailableDistanceResponse: again(wire.decodeAvailableLag, wire.encodeAvailableLag),
+  ExchangeFrame: again(wire.decodeExchangeFrame, wire.encodeExchangeFrame),
   DevicePushRequest: again(wire.decodeDevicePush, wire.encodeDevicePush),
   DevicePushResponse: again(wire.decodeDevicePushResponse, wire.encodeDevicePushResponse),
   DevicePullRequest: again(wire.decodeDevicePull, wire.encodeDevicePull),

@@ -131,3 +131,5 @@ function withRequireLeader(requests: Requests, handler: UnaryHandler): UnaryHand
     else handler(message, call)
   }
 }
+export { createAvailableExchanges } from './available-exchange.ts'
+export { exposition } from './prometheus.ts'

@@ -13,7 +13,7 @@ import { option } from '../options.ts'
 import { readOptionFile } from '../client-session.ts'
 
 export const S3_OPTIONS: OptionSpecs = {
-  'endpoint-url': option('URL', 'S3 endpoint of backups in s3://BUCKET/PREFIX (default: AWS_ENDPOINT_URL, else AWS)'),
+  'endpoint-url': option('URL', 'S3 endpoint of s3://BUCKET/PREFIX (default: AWS_ENDPOINT_URL, else AWS)'),
   region: option('NAME', 'S3 region (default: AWS_REGION, else us-east-1 for endpoints other than AWS)'),
   'access-key-file': option(
     'FILE',

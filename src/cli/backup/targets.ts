@@ -4,6 +4,7 @@ import { openBucket, withDeadlines, withEncryption } from '../../ops/backup/inde
 import type { World } from '../../platform/world/index.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
+import type { StorageOptions } from '../../ops/node/backup/index.ts'
 import { openDirectory, s3Sender } from '../../ops/node/backup/index.ts'
 import { cipherOf } from './encryption-key.ts'
 import { isBucket, settingsOf } from './s3-settings.ts'
@@ -20,8 +21,14 @@ export async function targetAt(place: string, parsed: Parsed, output: Output): P
   return async (world) => withEncryption(place, open(world), cipher)
 }
 
-function storageAt(place: string, parsed: Parsed, output: Output): (world: World) => Target {
-  if (!isBucket(place)) return (world) => withDeadlines(world, openDirectory(place))
+/** Like `targetAt`, without the encryption of backups. */
+export function storageAt(
+  place: string,
+  parsed: Parsed,
+  output: Output,
+  options: StorageOptions = {},
+): (world: World) => Target {
+  if (!isBucket(place)) return (world) => withDeadlines(world, openDirectory(place, undefined, options))
   const { url, ca, ...settings } = settingsOf(place, parsed)
   const onWeak = (): void =>
     output.progress(
@@ -38,6 +45,13 @@ function storageAt(place: string, parsed: Parsed, output: Output): (world: World
   return (world) =>
     withDeadlines(
       world,
-      openBucket({ ...settings, world, host: url.host, send: s3Sender(url, ca), onWeak, onDeleteMarker }),
+      openBucket({
+        ...settings,
+        world,
+        host: url.host,
+        send: s3Sender(url, ca, options.maxFileBytes),
+        onWeak,
+        onDeleteMarker,
+      }),
     )
 }

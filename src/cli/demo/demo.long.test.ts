@@ -80,6 +80,12 @@ test('two offline phones edit a note, and show both values after syncing', async
   assert.deepEqual(steps.find((step) => 'decided' in step)?.['decided'], [['Soup at nine'], ['Soup at nine']])
 })
 
+test('two clusters converge through a carrier that loses, damages and repeats files', async () => {
+  const steps = await runDemo('mars')
+  assert.deepEqual(steps.find((step) => 'apart' in step)?.['apart'], ['seeds,water: 11', ': 12'])
+  assert.equal(steps.find((step) => 'agreed' in step)?.['agreed'], 'seeds: 13')
+})
+
 test('Ctrl-C stops the demo and leaves no files', async () => {
   const running = startSkein(['demo'], { env, detached: true })
   await running.line(/leads/)

@@ -71,12 +71,19 @@ const TRAIN: Demo = {
     await runTrainDemo(await servers.begin(3), connect, narrator, stage)
   },
 }
+const MARS: Demo = {
+  servers: 1,
+  more: [],
+  run: async (_servers, connect, narrator, stage) =>
+    (await import('./demo-mars.ts')).runMarsDemo(connect, narrator, stage),
+}
 const DEMOS: ReadonlyMap<string, Demo> = new Map([
   ['', FAILOVER],
   ['grow', GROWTH],
   ['cap', PARTITION],
   ['wide', SHARDED],
   ['train', TRAIN],
+  ['mars', MARS],
 ])
 const INTERRUPTED = 130
 /** The maximum line width of the demo's output, in columns. */
@@ -84,7 +91,7 @@ const WIDTH = 80
 
 export async function demo(parsed: Parsed, output: Output): Promise<number> {
   const selected =
-    DEMOS.get(parsed.positionals.join(' ')) ?? usage(`usage: ${commandName()} demo [grow | cap | wide | train]`)
+    DEMOS.get(parsed.positionals.join(' ')) ?? usage(`usage: ${commandName()} demo [grow | cap | wide | train | mars]`)
   const signals = listenForStop()
   const { path: directory, remove } = temporaryDirectory('skein-demo-')
   const world = openNodeWorld({

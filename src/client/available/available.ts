@@ -22,6 +22,7 @@ import { isExact } from './available-change.ts'
 import type { AvailableBackup } from './available-backup.ts'
 import { createAvailableBackup } from './available-backup.ts'
 import type { DeviceCalls } from './device-calls.ts'
+import type { Exchange } from './exchange.ts'
 import type { AvailableWatch, AvailableWatches, AvailableWatchOptions } from './available-watch.ts'
 import type { Bytes } from '../bytes.ts'
 import { toBytes } from '../bytes.ts'
@@ -148,6 +149,8 @@ export interface AvailableSpace extends AvailableValues {
   deviceToken(options: DeviceTokenOptions): Promise<string>
   /** Proxies the calls of offline clients, for `serveDevices`. */
   readonly devices: DeviceCalls
+  /** Opens a stream of anti-entropy messages with one replica, used by `skein site`. Only for root. */
+  exchange(): Promise<Exchange>
 }
 
 type ValueName = Pick<AvailableOperation, 'type' | 'name' | 'map'>
@@ -167,7 +170,7 @@ export function createAvailableSpace(
   call: Call,
   watches: Pick<AvailableWatches, 'open' | 'all'>,
   own: OwnWrites,
-  devices: DeviceCalls,
+  streams: Pick<AvailableSpace, 'devices' | 'exchange'>,
   warn: Warn,
 ): AvailableSpace {
   const ask: Ask = {
@@ -222,7 +225,7 @@ export function createAvailableSpace(
   }
   const backup = createAvailableBackup(call, watches.all)
   const map: AvailableSpace['map'] = (name) => valuesIn(ask, named('the name of a map', name), [name])
-  return { ...valuesIn(ask, NONE), backup, distance, map, deviceToken, devices }
+  return { ...valuesIn(ask, NONE), backup, distance, map, deviceToken, ...streams }
 }
 
 /** Builds the value accessors of a map, or of the space's top level (then `map` and `maps` are empty). */

@@ -6,6 +6,7 @@ import { reconcileWrites } from './retained-writes.ts'
 import type { Records } from './records.ts'
 import { stage } from './records.ts'
 import { rejectAll } from './push-responses.ts'
+import { renewedIdentity } from './client-ids.ts'
 import { createBackoff } from './backoff.ts'
 import type { DeviceState } from './state.ts'
 import { commit } from './persistence.ts'
@@ -132,7 +133,8 @@ export function createPullStream(state: DeviceState, heard: (update: PullUpdate,
     rejectAll(state, records)
     for (const cell of state.mirror.applyUpdate(new Map(), [], true)) stage.cell(records, cell, [])
     stage.seen(records, state.mirror.seen)
-    state.identity = { ...state.identity, life, number: 0, safe: 0 }
+    // The new space may be another site's, which has this client's record: it would take a reused number for a duplicate.
+    state.identity = { ...state.identity, ...renewedIdentity(state, false), life }
     stage.identity(records, state.identity)
     commit(state, records)
     state.changed()

@@ -7,8 +7,8 @@ import { err, failure, ok } from '../../platform/base/index.ts'
 import type { CommandUser } from '../../protocol/wire/index.ts'
 import type { Caller, Credentials, Users } from '../member/index.ts'
 
-/** `any` requires read or write permission. */
-export type ValueAccess = 'read' | 'write' | 'any'
+/** `any` requires read or write permission, and `root` the role root. */
+export type ValueAccess = 'read' | 'write' | 'any' | 'root'
 
 export interface ValueUsers {
   /** Returns an error if the caller lacks the given permission on this available space. */

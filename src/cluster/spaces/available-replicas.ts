@@ -7,7 +7,8 @@ import { err, failure, ok, spaceId } from '../../platform/base/index.ts'
 import type { CrdtReplica, ReplicaLag } from '../../replication/crdt/index.ts'
 import { openCrdtReplica } from '../../replication/crdt/index.ts'
 import { authorizeValues, restoredInterval, spaceNumbered } from '../../replication/replica/index.ts'
-import type { ReplicaLagView, PeerFrame, SpaceRecord } from '../../protocol/wire/index.ts'
+import type { Dot, ReplicaLagView, PeerFrame, SpaceRecord } from '../../protocol/wire/index.ts'
+import { SITE_MARKER_KEY } from '../../protocol/wire/index.ts'
 import type {
   Directory,
   Groups,
@@ -25,7 +26,7 @@ import { createValueReads } from './available-reads.ts'
 import type { RefusalOfValues } from './available-auth.ts'
 
 /** The interface of a local replica of an available space. */
-export type AvailableReplica = Pick<CrdtReplica, 'write' | 'watch' | 'confirm' | 'waitFor' | 'devices'> &
+export type AvailableReplica = Pick<CrdtReplica, 'write' | 'watch' | 'confirm' | 'waitFor' | 'devices' | 'attach'> &
   ValueReads & {
     readonly name: string
     readonly clusterId: ClusterId
@@ -40,6 +41,10 @@ export type AvailableReplica = Pick<CrdtReplica, 'write' | 'watch' | 'confirm' |
     /** Returns the error `quota-exceeded` if a write of `addedBytes` would exceed the space's quota. */
     readonly refusalOfSize: (addedBytes: number) => Failure | undefined
     readonly deviceTokens: DeviceTokens
+    /** Whether the replica still serves clients. Long-lived streams that write must check it. */
+    readonly isServing: () => boolean
+    /** Reads the dots of the markers of a space that is shared with other sites. */
+    readonly siteMarkers: (done: (markers: Result<readonly Dot[]>) => void) => void
     /**
      * Whether the catalogue lists a replica on `server`. If not, that server's writes have been replicated, unless its
      * disk was lost.
@@ -148,7 +153,7 @@ export function createAvailableReplicas(context: AvailableReplicasContext): Avai
     unknown: lacks === undefined,
   })
 
-  return {
+  const replicas: AvailableReplicas = {
     open({ number, name }, done, beforeStart) {
       const { sendBulk } = transport.of(number)
       if (beforeStart !== undefined) beginning.add(number)
@@ -194,6 +199,9 @@ export function createAvailableReplicas(context: AvailableReplicasContext): Avai
           refusalOfSize: (added) => overQuota(sizeOf(number) ?? Math.max(0, copy.grownBytes), added, quotaBytes),
           devices: copy.devices,
           deviceTokens,
+          attach: copy.attach,
+          isServing: () => replicas.get(number) === face,
+          siteMarkers: (done) => readSiteMarkers(copy, done),
           isAt: (server) => listed(number).some((one) => one.server === server),
           distance: (done) => copy.measure((copies) => done(copies.map(distanceOf))),
         }
@@ -260,6 +268,11 @@ export function createAvailableReplicas(context: AvailableReplicasContext): Avai
       for (const space of Array.from(copies.keys())) close(space)
     },
   }
+  return replicas
+}
+
+function readSiteMarkers(copy: CrdtReplica, done: (markers: Result<readonly Dot[]>) => void): void {
+  copy.read(SITE_MARKER_KEY, (held) => done(held.ok ? ok(held.value.map(({ dot }) => dot)) : held))
 }
 
 const counted = ({ read, list }: ValueReads, traffic: Traffic): ValueReads => ({

@@ -18,9 +18,9 @@ export interface Target {
   delete(name: string): Promise<void>
   /**
    * Deletes temporary files that interrupted puts left, for names that match `isOwn`. Call it only under the backup
-   * lock.
+   * lock. It searches `directories`, by default those of a backup.
    */
-  readonly removeUnfinished?: (isOwn: (name: string) => boolean) => Promise<void>
+  readonly removeUnfinished?: (isOwn: (name: string) => boolean, directories?: readonly string[]) => Promise<void>
   readonly processes?: Processes
   /** Names a piece by its content, in 64 hex digits. The default is its SHA-256. */
   readonly pieceId?: (bytes: Uint8Array) => string

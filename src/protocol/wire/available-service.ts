@@ -23,6 +23,8 @@ export const AVAILABLE_PATHS = {
   watch: '/skein.v1.Available/Watch',
   /** Returns the replication lag of the space's replicas. The request has no fields. */
   distance: '/skein.v1.Available/Distance',
+  /** See `exchange-service.ts`. */
+  exchange: '/skein.v1.Available/Exchange',
 } as const
 
 export const VALUE_TYPE = { register: 0, counter: 1, set: 2 } as const

@@ -88,8 +88,8 @@ const METHODS: Readonly<Record<CallEffect, readonly string[]>> = {
     SPACE_PATHS.allow,
   ],
   // An offline client's push is deduplicated by its batch number; an etcd migration entry, by its revision or
-  // transition id.
-  sequenced: [RESTORE_PATH, DEVICE_PATHS.push, FOLLOW_PATH],
+  // transition id; an imported CRDT change, by its dot.
+  sequenced: [RESTORE_PATH, DEVICE_PATHS.push, FOLLOW_PATH, AVAILABLE_PATHS.exchange],
   'at-most-once': [
     // A reopened LeaseKeepAlive stream sends new renewals, and does not resend the old ones.
     ...etcd('Lease', 'LeaseKeepAlive'),

@@ -54,7 +54,7 @@ const dot: Codec<Dot> = {
   leastBytes: 16,
 }
 const dots = list(dot)
-const vector: Codec<VersionVector> = {
+export const vector: Codec<VersionVector> = {
   put(writer, value) {
     putU32(writer, value.size)
     for (const [run, number] of value) dot.put(writer, { run, number })
@@ -147,6 +147,7 @@ const CHANGES = format('changes of an available space', VERSION, changes)
 const ENTRY = format('a cell', VERSION, list(dottedValue))
 const EXPIRING_ENTRY = format('a cell', VERSION_WITH_EXPIRY, list(expiringValue))
 const VECTOR = format('a version vector', VERSION, vector)
+const EXCHANGED = format('an anti-entropy message', VERSION, crdtMessage)
 
 /** Encodes the CRDT changes of one log entry. */
 export const encodeChanges = (made: readonly Change[]): Uint8Array => CHANGES.encode(made)
@@ -158,6 +159,9 @@ export const decodeDottedValues = (encoded: Uint8Array): Result<readonly DottedV
   (encoded[0] === VERSION_WITH_EXPIRY ? EXPIRING_ENTRY : ENTRY).decode(encoded)
 export const encodeVector = (value: VersionVector): Uint8Array => VECTOR.encode(value)
 export const decodeVector = (encoded: Uint8Array): Result<VersionVector> => VECTOR.decode(encoded)
+/** Encodes an anti-entropy message for another site. */
+export const encodeCrdtMessage = (message: CrdtMessage): Uint8Array => EXCHANGED.encode(message)
+export const decodeCrdtMessage = (encoded: Uint8Array): Result<CrdtMessage> => EXCHANGED.decode(encoded)
 
 function putChanges(writer: Writer, made: readonly Change[]): void {
   let before: Dot | undefined

@@ -330,7 +330,20 @@ export {
   encodeChanges,
   encodeDottedValues,
   encodeVector,
+  decodeCrdtMessage,
+  encodeCrdtMessage,
 } from './crdt-codec.ts'
+export {
+  createReassembler,
+  decodeExchangeFrame,
+  encodeExchangeFrame,
+  EXCHANGE_WINDOW,
+  MAX_EXCHANGE_MESSAGE_BYTES,
+  SITE_MARKER_KEY,
+  toExchangeFrames,
+} from './exchange-service.ts'
+export type { Bundle, BundleId, HeldRange, Ledger, Payload, BundleReport } from './site-bundle.ts'
+export { BUNDLE, LEDGER, MAX_HELD_RANGES, PAYLOAD } from './site-bundle.ts'
 export type { BackupTrailer, BackupFormat, BackupHeader, BackupPair } from './backup-file.ts'
 export { createBackupDecoder, createBackupEncoder, FORMAT_METADATA } from './backup-file.ts'
 export type { HashFunctions } from './sha256.ts'

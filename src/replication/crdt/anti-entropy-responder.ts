@@ -83,7 +83,7 @@ export function createSyncResponder(
     if (isCompacted) return startFullSync(peer)
     const start = state.marks.findLast(({ vector }) => covers(theirs, vector)) ?? state.floor
     reading.add(peer)
-    return readFrom(peer, logIndex(start.index + 1))
+    return readFrom(peer, logIndex(start.index + 1), theirs)
   }
 
   const startFullSync = (peer: MemberId): void => {
@@ -91,7 +91,8 @@ export function createSyncResponder(
     else scheduleOnce(state, 'answer again', RETRY_MS, answerAll)
   }
 
-  const readFrom = (peer: MemberId, from: LogIndex): void => {
+  /** `asked` is the version vector for which the start in the log was chosen. */
+  const readFrom = (peer: MemberId, from: LogIndex, asked: VersionVector): void => {
     const last = engine.appliedIndex(options.group)
     if (from > last) return void reading.delete(peer)
     return log.read(options.group, from, last, RESPONSE_BYTES, (entries) => {
@@ -101,8 +102,14 @@ export function createSyncResponder(
         reading.delete(peer)
         return startFullSync(peer)
       }
+      // During the read, the peer may have asked for less, or a full-state merge may have added changes that are not in
+      // the log. These entries could then arrive before the changes that they follow.
+      if (!covers(theirs, asked) || !covers(theirs, state.floor.vector)) {
+        reading.delete(peer)
+        return answer(peer)
+      }
       const changes = entries.value.flatMap(changesOf).filter(({ dot }) => !includes(theirs, dot))
-      if (changes.length === 0) return readFrom(peer, logIndex(from + entries.value.length))
+      if (changes.length === 0) return readFrom(peer, logIndex(from + entries.value.length), asked)
       reading.delete(peer)
       // If the send buffer is full, the peer's sync request stays pending and is answered on drain.
       if (send(peer, { type: 'changes', changes }) !== 'full') waiting.delete(peer)

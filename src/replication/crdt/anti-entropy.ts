@@ -136,7 +136,7 @@ export function createAntiEntropy(context: AntiEntropyContext): AntiEntropy {
       answers.onNews(from, theirs)
       taking.add(from)
       let hasGap = false
-      const sizeBytes = changes.reduce((sum, change) => sum + sizeOf(change), 0)
+      const sizeBytes = sizeOfChanges(changes)
       const make = (draft: Draft): readonly Change[] => {
         const taken: Change[] = []
         for (const change of changes) {
@@ -187,6 +187,9 @@ export function newestOf(changes: readonly Change[]): VersionVector {
   for (const { dot } of changes) newest.set(dot.run, Math.max(dot.number, newest.get(dot.run) ?? 0))
   return newest
 }
+
+export const sizeOfChanges = (changes: readonly Change[]): number =>
+  changes.reduce((sum, change) => sum + sizeOf(change), 0)
 
 function sizeOf({ cell, replaces, effect }: Change): number {
   return 64 + cell.length + 16 * replaces.length + (effect.type === 'put' ? effect.bytes.length : 0)

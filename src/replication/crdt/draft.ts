@@ -98,6 +98,18 @@ export function createDraft(stored: (cell: Uint8Array) => readonly DottedValue[]
   }
 }
 
+/** Whether a replica with this version vector could take all the changes, in order, without a gap. */
+export function isCausallyReady(before: VersionVector, changes: readonly Change[]): boolean {
+  const vector = new Map(before)
+  for (const change of changes) {
+    if (includes(vector, change.dot)) continue
+    const { run, number } = change.dot
+    if (![{ run, number: number - 1 }, ...dependenciesOf(change)].every((dot) => includes(vector, dot))) return false
+    vector.set(run, number)
+  }
+  return true
+}
+
 /** Returns a predicate for the values that the operation overwrites, removes or increments. */
 function concerns(operation: Operation): (held: DottedValue) => boolean {
   const { type, seen } = operation

@@ -11,6 +11,8 @@ import { concatBytes, EMPTY } from '../../platform/base/index.ts'
 
 export const TYPES = { register: 1, counter: 2, set: 3 } as const
 export type CrdtType = keyof typeof TYPES
+/** Key type of offline clients' records. No CRDT type uses it, so watches and backups skip them. 5 is the site marker. */
+export const DEVICE = 4
 
 /** Identifies a register, counter or set. `map` names the enclosing map, and is empty at the top level. */
 export type ValueName = { readonly type: CrdtType; readonly name: Uint8Array; readonly map: Uint8Array }

@@ -19,5 +19,7 @@ export type { OfflineBatchResult, OfflineOperation } from './offline-client-type
 export type { Operation } from './draft.ts'
 export { latestFirst, sumOf } from './crdt-values.ts'
 export { readVector } from './state.ts'
-export type { CrdtReplica, ReplicaLag } from './types.ts'
+export { newestOf } from './anti-entropy.ts'
+export { covers, union } from './version-vector.ts'
+export type { CrdtReplica, ExternalPeer, ReplicaLag } from './types.ts'
 export type { Watching, WatchUpdate, WatchSpec } from './watch-types.ts'

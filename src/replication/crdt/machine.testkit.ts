@@ -60,6 +60,8 @@ export interface Machines {
   onTurn: () => void
   /** Runs all tasks due within `forMs`. */
   run(forMs: number): void
+  /** Runs the next task. If none is due by `endMs`, advances to that time and returns false. */
+  step(endMs: number): boolean
   cut(a: number, b: number): void
   heal(a: number, b: number): void
   /** Marks the connection's send buffer as full or not. Clearing it calls `onDrain` on both ends. */
@@ -265,21 +267,25 @@ export function createMachines(
     },
     run(forMs) {
       const endMs = nowMs + forMs
-      for (;;) {
-        const next = tasks.reduce<Task | undefined>(
-          (first, task) =>
-            first === undefined || task.atMs < first.atMs || (task.atMs === first.atMs && task.order < first.order)
-              ? task
-              : first,
-          undefined,
-        )
-        if (next === undefined || next.atMs > endMs) break
-        tasks = tasks.filter((task) => task !== next)
-        nowMs = Math.max(nowMs, next.atMs)
-        next.run()
-        machines.onTurn()
+      while (machines.step(endMs));
+    },
+    step(endMs) {
+      const next = tasks.reduce<Task | undefined>(
+        (first, task) =>
+          first === undefined || task.atMs < first.atMs || (task.atMs === first.atMs && task.order < first.order)
+            ? task
+            : first,
+        undefined,
+      )
+      if (next === undefined || next.atMs > endMs) {
+        nowMs = endMs
+        return false
       }
-      nowMs = endMs
+      tasks = tasks.filter((task) => task !== next)
+      nowMs = Math.max(nowMs, next.atMs)
+      next.run()
+      machines.onTurn()
+      return true
     },
     cut(a, b) {
       if (a % count === b % count || cuts.has(linkOf(at(a).id, at(b).id))) return

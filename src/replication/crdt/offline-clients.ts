@@ -16,13 +16,12 @@ import type { ReadYourWrites } from './read-your-writes.ts'
 import type { WriteAcks } from './write-acks.ts'
 import type { OfflineBatchResult, OfflineBatch, OfflineClients } from './offline-client-types.ts'
 import type { Draft, Operation } from './draft.ts'
+import { DEVICE } from './entry-keys.ts'
 import type { Freshness } from './bounded-staleness.ts'
 import type { CrdtState } from './state.ts'
 import { includes } from './version-vector.ts'
 import type { Writes } from './writes.ts'
 
-/** Key type of offline clients' records. No CRDT type uses it, so watches and backups skip them. */
-const DEVICE = 4
 const YEAR_MS = 366 * 86_400_000
 /**
  * Limit on offline clients whose old attempts are fenced off. Beyond it, a new incarnation token fences all earlier

@@ -2,6 +2,7 @@
 import type { Failure, Result } from '../../platform/base/index.ts'
 import { err, failure, ok } from '../../platform/base/index.ts'
 import type { Dot } from '../../protocol/wire/index.ts'
+import type { FullSyncReceiver } from './full-sync-receiver.ts'
 import { createFullSyncReceiver } from './full-sync-receiver.ts'
 import { createSyncResponder } from './anti-entropy-responder.ts'
 import { createReadYourWrites } from './read-your-writes.ts'
@@ -13,6 +14,8 @@ import { createLagTracker } from './replication-lag.ts'
 import { toLocalExpiryTimes } from './ttl.ts'
 import { createAntiEntropy } from './anti-entropy.ts'
 import { createExpiry } from './expiry.ts'
+import type { ExternalPeers } from './external-peers.ts'
+import { createExternalPeers, isExternal } from './external-peers.ts'
 import { createFreshness } from './bounded-staleness.ts'
 import { growthOf } from './size-estimate.ts'
 import { compactLog } from './log-compaction.ts'
@@ -32,14 +35,17 @@ export function openCrdtReplica(
   environment: CrdtEnvironment,
   done: (replica: CrdtReplica) => void,
 ): void {
-  recoverReplica(options, environment, (state) => {
-    const start = (): void => done(assembleReplica(state))
+  let external: ExternalPeers | undefined
+  const send: CrdtEnvironment['send'] = (to, message) =>
+    isExternal(to) ? (external?.send(to, message) ?? 'down') : environment.send(to, message)
+  recoverReplica(options, { ...environment, send }, (state) => {
+    const start = (): void => done(assembleReplica(state, (peers) => (external = peers)))
     if (environment.beforeStart === undefined) start()
     else environment.beforeStart(start)
   })
 }
 
-function assembleReplica(state: CrdtState): CrdtReplica {
+function assembleReplica(state: CrdtState, routeTo: (external: ExternalPeers) => void): CrdtReplica {
   const { options, environment } = state
   const { world, engine } = environment
   /** Number of accepted writes that are not yet durable. */
@@ -80,6 +86,7 @@ function assembleReplica(state: CrdtState): CrdtReplica {
       expiry.replaced()
       freshness.stored()
       arrivals.stored()
+      external.onFullSyncEnd(isAdopted)
     },
   })
   const freshness = createFreshness(state)
@@ -88,10 +95,7 @@ function assembleReplica(state: CrdtState): CrdtReplica {
   const expiry = createExpiry(state, writes, () => fullSyncReceiver.isReplacing)
   const lag = createLagTracker(state, freshness)
   const watches = createWatches(state, () => fullSyncReceiver.isReplacing)
-  const settled = <T>(read: () => T, done: (result: Result<T>) => void): void =>
-    fullSyncReceiver.whenWhole(() =>
-      done(state.isClosed ? err(failure('stopping', 'this replica is closing')) : ok(read())),
-    )
+  const settled = readsWhenWhole(state, fullSyncReceiver)
   /** Queues a write. The replica cannot be deleted until the write is durable. */
   const add = (write: LocalWrite): void => {
     unwritten++
@@ -102,6 +106,9 @@ function assembleReplica(state: CrdtState): CrdtReplica {
     writes.add({ ...write, done })
   }
   const devices = createOfflineClients(state, { add }, { freshness, arrivals, confirmations })
+  const transfers = { answers, sender: fullSyncSender, receiver: fullSyncReceiver }
+  const external = createExternalPeers({ state, writes: { add }, ...transfers, ownWrites: () => ownWrites })
+  routeTo(external)
 
   const replica: CrdtReplica = {
     get vector() {
@@ -116,6 +123,7 @@ function assembleReplica(state: CrdtState): CrdtReplica {
     list: (ask, done) => settled(() => list(state, ask), done),
     watch: (spec, sink) =>
       state.isClosed ? err(failure('stopping', 'this replica is closing')) : watches.open(spec, sink),
+    attach: external.attach,
     waitFor: arrivals.wait,
     within: freshness.within,
     confirm: confirmations.wait,
@@ -174,12 +182,14 @@ function assembleReplica(state: CrdtState): CrdtReplica {
     onEnginePressure: writes.onEnginePressure,
     onEngineDurable() {
       if (fullSyncReceiver.isReplacing || state.isClosed) return
+      if (external.needsLog) return
       compactLog(state, Math.min(fullSyncReceiver.neededFrom, fullSyncSender.neededFrom), exchange.isKnownToAll)
     },
     close() {
       state.isClosed = true
       fullSyncReceiver.close()
       fullSyncSender.close()
+      external.close()
       for (const timer of state.timers.values()) timer.cancel()
       writes.close()
       watches.close()
@@ -191,6 +201,12 @@ function assembleReplica(state: CrdtState): CrdtReplica {
   }
   exchange.updatePeers()
   return replica
+}
+
+/** Defers reads while the result of a full-state merge is installed. */
+function readsWhenWhole(state: CrdtState, { whenWhole }: Pick<FullSyncReceiver, 'whenWhole'>) {
+  return <T>(read: () => T, done: (result: Result<T>) => void): void =>
+    whenWhole(() => done(state.isClosed ? err(failure('stopping', 'this replica is closing')) : ok(read())))
 }
 
 /** Builds a queued write. Its changes are computed when it is dequeued, against the state at that time. */

@@ -1,5 +1,5 @@
 /** The interface between a CRDT replica and its server. */
-import type { GroupId, MemberId, Result } from '../../platform/base/index.ts'
+import type { Failure, GroupId, MemberId, Result } from '../../platform/base/index.ts'
 import type { Engine } from '../../storage/engine/index.ts'
 import type { RecoveredGroup, WriteAheadLog } from '../../storage/wal/index.ts'
 import type { CrdtMessage, Dot, DottedValue, VersionVector } from '../../protocol/wire/index.ts'
@@ -47,6 +47,14 @@ export type ReplicaLag = {
   readonly awayMs: number
 }
 
+/** Receives the replica's messages to an external peer. `end` is called if the replica detaches the peer. */
+export type ExternalSink = { readonly send: (message: CrdtMessage) => void; readonly end: (why: Failure) => void }
+
+export interface ExternalPeer {
+  onMessage(message: CrdtMessage): void
+  close(): void
+}
+
 export interface CrdtReplica {
   readonly vector: VersionVector
   /** Approximate growth of the stored values since the replica opened, excluding full-state merges. */
@@ -67,6 +75,8 @@ export interface CrdtReplica {
   list(ask: ListRequest, done: (result: Result<ListResult>) => void): void
   /** Opens a watch from now, or resumes one from a version vector. Failures: too-many-requests, stopping. */
   watch(spec: WatchSpec, sink: WatchSink): Result<Watching>
+  /** Adds a client as a peer: see `external-peers.ts`. Failures: too-many-requests, stopping. */
+  attach(sink: ExternalSink): Result<ExternalPeer>
   /**
    * Bounded staleness: calls back once this replica has every write that its peers had `ms` ago, or with the peers for
    * which that cannot be confirmed.

@@ -2,8 +2,10 @@
  * Validates a peer's message before it changes anything. No replica sends what is rejected here, so the peer is damaged
  * or hostile. Once stored, such a message would break an invariant at each start, and spread by anti-entropy.
  */
+import { equalBytes } from '../../platform/base/index.ts'
 import type { CrdtMessage, CrdtEntry, Change, Dot, VersionVector } from '../../protocol/wire/index.ts'
-import { MAX_ENTRY_KEY_BYTES } from './entry-keys.ts'
+import { SITE_MARKER_KEY } from '../../protocol/wire/index.ts'
+import { decodeEntryKey, DEVICE, MAX_ENTRY_KEY_BYTES } from './entry-keys.ts'
 import { includes } from './version-vector.ts'
 
 /** The largest sequence number, timestamp or TTL. It leaves room to add to them below 2^53, the limit of the encoding. */
@@ -36,6 +38,17 @@ export function whyInvalid(message: CrdtMessage, lastOwn: Dot): string | undefin
     default:
       return message satisfies never
   }
+}
+
+/** The further check for external peers. A member may send entries of an unknown type during a rolling upgrade. */
+export function whyNotImportable(message: CrdtMessage): string | undefined {
+  if (message.type === 'changes') return firstReason(message.changes, ({ cell }) => whyUnknownKey(cell))
+  return message.type === 'cells' ? firstReason(message.cells, ({ key }) => whyUnknownKey(key)) : undefined
+}
+
+function whyUnknownKey(key: Uint8Array): string | undefined {
+  const isKnown = key[0] === DEVICE || equalBytes(key, SITE_MARKER_KEY) || decodeEntryKey(key) !== undefined
+  return isKnown ? undefined : 'an entry has an unknown type'
 }
 
 function firstReason<T>(items: Iterable<T>, check: (item: T) => string | undefined): string | undefined {

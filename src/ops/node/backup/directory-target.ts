@@ -1,8 +1,10 @@
 /** Stores backups in a directory, which may be on a network file system. */
 import { randomBytes } from 'node:crypto'
 import type { Dirent } from 'node:fs'
+import { createReadStream } from 'node:fs'
 import { link, mkdir, open, readdir, readFile, rename, rm, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
+import { buffer } from 'node:stream/consumers'
 import type { Backend, Stored } from '../../backup/index.ts'
 import { refuse } from '../../../platform/base/index.ts'
 import { temporaryAt, unwritable } from '../index.ts'
@@ -11,18 +13,28 @@ import { processesAt } from './local-processes.ts'
 /** Matches the temporary file of a write that is in progress or was interrupted by a crash. */
 const UNFINISHED = /\.[0-9a-f]{16}\.new$/
 
+export type StorageOptions = {
+  /** Reading a larger file fails with `request-too-large`, whatever size its listing claimed. */
+  readonly maxFileBytes?: number
+  /** The mode of new files, before the umask. Default: 600. */
+  readonly fileMode?: number
+}
+
 /** Tests replace `hardLink` to simulate file systems without hard links. */
-export function openDirectory(root: string, hardLink: typeof link = link): Backend {
+export function openDirectory(root: string, hardLink: typeof link = link, options: StorageOptions = {}): Backend {
+  const { maxFileBytes, fileMode = 0o600 } = options
+  const read = (path: string): Promise<Uint8Array> =>
+    maxFileBytes === undefined ? readFile(path) : readAtMost(path, maxFileBytes)
   const pathOf = (name: string): string => join(root, ...name.split('/'))
   return {
     processes: processesAt(root),
-    get: (name) => readFile(pathOf(name)).catch((error: unknown) => unreadable(pathOf(name), error)),
+    get: (name) => read(pathOf(name)).catch((error: unknown) => unreadable(pathOf(name), error)),
     async put(name, bytes, only, limit) {
       const path = pathOf(name)
       const { path: unfinished, remove } = temporaryAt(`${path}.${randomBytes(8).toString('hex')}.new`)
       try {
         await mkdir(dirname(path), { recursive: true })
-        await writeDurably(unfinished, bytes)
+        await writeDurably(unfinished, bytes, fileMode)
         limit.check()
         if (only === 'new' && !(await claim(unfinished, path, hardLink))) return false
         if (only !== 'new') await rename(unfinished, path)
@@ -43,8 +55,8 @@ export function openDirectory(root: string, hardLink: typeof link = link): Backe
       }
       return found
     },
-    async removeUnfinished(isOwn) {
-      for (const directory of ['chunks', 'pieces', 'moments'])
+    async removeUnfinished(isOwn, directories = ['chunks', 'pieces', 'moments']) {
+      for (const directory of directories)
         for await (const name of namesBelow(root, directory))
           if (UNFINISHED.test(name) && isOwn(name.replace(UNFINISHED, ''))) await rm(pathOf(name), { force: true })
     },
@@ -57,7 +69,7 @@ export function openDirectory(root: string, hardLink: typeof link = link): Backe
 
 function unlessMissing(error: unknown): undefined {
   const { code } = error as NodeJS.ErrnoException
-  if (code !== 'ENOENT' && code !== 'ENOTDIR') throw error
+  if (code !== 'ENOENT' && code !== 'ENOTDIR' && code !== 'ELOOP') throw error
 }
 
 /** Reports an I/O error as damage to one file, so that a check or restore continues with the others. */
@@ -69,8 +81,13 @@ function unreadable(path: string, error: unknown): undefined {
   return unlessMissing(error)
 }
 
-async function writeDurably(path: string, bytes: Uint8Array): Promise<void> {
-  const file = await open(path, 'wx', 0o600)
+async function readAtMost(path: string, maxBytes: number): Promise<Uint8Array> {
+  const bytes = await buffer(createReadStream(path, { end: maxBytes, highWaterMark: 262_144 }))
+  return bytes.length > maxBytes ? refuse('request-too-large', `${path} has more than ${maxBytes} bytes`) : bytes
+}
+
+async function writeDurably(path: string, bytes: Uint8Array, mode: number): Promise<void> {
+  const file = await open(path, 'wx', mode)
   try {
     await file.writeFile(bytes)
     await file.sync()

@@ -6,6 +6,7 @@
  */
 export { createCipher } from './cipher.ts'
 export type { FileCipher } from './cipher.ts'
+export type { StorageOptions } from './directory-target.ts'
 export { openDirectory } from './directory-target.ts'
 export type { EtcdFileSummary } from './etcd-source.ts'
 export { keysOfDirectory } from './encrypted-files.ts'

@@ -61,6 +61,7 @@ export function restoreMarker(
   return {
     async begin(check) {
       const hint = `Choose another name, or ${deleteHint(name, connection)}`
+      if (kind === 'available') await rejectIfLinked(client, name, hint)
       const found = await space.get().catch(async (error: unknown) => {
         // A restore enables authentication last. So if this space requires it and `default` does not, it is fully
         // restored and in use.
@@ -78,6 +79,20 @@ export function restoreMarker(
     end: async () => void (await space.delete()),
     undoEnd: async () => void (await space.put(backup)),
   }
+}
+
+/** Restored values get new dots, so the other sites would count them again and resurrect what they have deleted. */
+async function rejectIfLinked(client: Client, name: string, hint: string): Promise<void> {
+  const exchange = await client
+    .space(name, { kind: 'available' })
+    .exchange()
+    .catch((error: unknown) => {
+      // A server without the call cannot have linked the space.
+      if (!(error instanceof SkeinError) || error.code !== 'unimplemented') throw error
+    })
+  exchange?.close()
+  if (exchange !== undefined && exchange.markers.length > 0)
+    throw inUse(`the space ${name} is linked with other sites, which would count restored values twice`, hint)
 }
 
 /** Whether a space has authentication enabled. A rejected status request counts as yes. */

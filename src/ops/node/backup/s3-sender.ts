@@ -6,7 +6,7 @@ import { failure, SkeinError } from '../../../platform/base/index.ts'
 
 const IDLE_TIMEOUT_MS = 60_000
 
-export function s3Sender(url: URL, ca: string | undefined): S3Bucket['send'] {
+export function s3Sender(url: URL, ca: string | undefined, maxBodyBytes: number = Infinity): S3Bucket['send'] {
   const isSecure = url.protocol === 'https:'
   const ask = isSecure ? httpsRequest : httpRequest
   const agent = isSecure
@@ -19,7 +19,13 @@ export function s3Sender(url: URL, ca: string | undefined): S3Bucket['send'] {
       const options = { method, path, headers: Object.fromEntries(fields), agent, timeout: IDLE_TIMEOUT_MS, signal }
       const request = ask(url, options, (response) => {
         const parts: Buffer[] = []
-        response.on('data', (part: Buffer) => void parts.push(part))
+        let sizeBytes = 0
+        response.on('data', (part: Buffer) => {
+          sizeBytes += part.length
+          if (sizeBytes <= maxBodyBytes) return void parts.push(part)
+          reject(new SkeinError(failure('request-too-large', `${url.host} sends more than ${maxBodyBytes} bytes`)))
+          request.destroy()
+        })
         response.on('error', fail)
         response.on('end', () => {
           const headers = new Map(Object.entries(response.headers).map(([name, value]) => [name, String(value)]))

@@ -102,11 +102,12 @@ export function authorizeValues(
   auth: Auth,
   user: CommandUser | undefined,
   { name, rights }: { readonly name: string; readonly rights: UserPermissions },
-  wanted: 'read' | 'write' | 'any',
+  wanted: 'read' | 'write' | 'any' | 'root',
 ): Failure | undefined {
   if (!auth.isEnabled) return undefined
   const found = recordOf(auth, user)
   if (!found.ok) return found.error
+  if (wanted === 'root' && !isRoot(found.value)) return denied(`only root may link the space ${name} with other sites`)
   const right = rights.get(found.value.name)
   if (isRoot(found.value) || right === 'readwrite') return undefined
   if (wanted === 'any' ? right !== undefined : right === wanted) return undefined

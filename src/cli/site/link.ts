@@ -1,0 +1,74 @@
+/** `skein site invite` and `skein site join`: create the two ends of a link. */
+import { existsSync } from 'node:fs'
+import { join as pathIn } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
+import type { Link } from '../../ops/node/sites/index.ts'
+import {
+  isSiteName,
+  LINK_FILE,
+  markerOf,
+  newLinkKey,
+  peerOf,
+  readLink,
+  readLinkKey,
+  writeSecret,
+} from '../../ops/node/sites/index.ts'
+import { joinSpace, markSpace } from '../../ops/sites/index.ts'
+import { spaceName, withClient } from '../client-session.ts'
+import { EXIT, refuse, usage } from '../exit.ts'
+import type { Parsed } from '../options.ts'
+import type { Output } from '../output.ts'
+import { printable } from '../printable.ts'
+import { argumentsOf, required, withLock } from './directory.ts'
+
+export async function invite(parsed: Parsed, output: Output): Promise<number> {
+  const [peer = ''] = argumentsOf(parsed, 'SITE')
+  const self = required(parsed, 'as', 'NAME')
+  const directory = required(parsed, 'dir', 'DIR')
+  const out = required(parsed, 'out', 'FILE')
+  const space = spaceName(parsed) ?? usage('skein site invite needs --space NAME')
+  for (const name of [peer, self])
+    if (!isSiteName(name)) usage(`a site's name has up to 32 of a-z, 0-9, - and _, unlike ${JSON.stringify(name)}`)
+  if (peer === self) usage('the two sites need different names')
+  const linkFile = pathIn(directory, LINK_FILE)
+  if (existsSync(linkFile)) rejectOtherLink(directory)
+  if (existsSync(out)) refuse('already-exists', `${out} exists already`)
+  return withClient(parsed, (client, { world }) =>
+    withLock(world, directory, async () => {
+      const marker = await markSpace(world, await client.space(space, { kind: 'available' }).exchange())
+      const key = newLinkKey(space, [self, peer], marker)
+      // The key file first: from it, `join` can complete this end after a crash.
+      writeSecret(out, key)
+      writeSecret(linkFile, { ...key, self })
+      if (output.json) output.object({ space, site: self, peer, keyFile: out })
+      else output.print(`Whoever has ${out} can read and change all of ${space}.`)
+      return EXIT.ok
+    }),
+  )
+}
+
+export async function join(parsed: Parsed, output: Output): Promise<number> {
+  const [file = ''] = argumentsOf(parsed, 'FILE')
+  const self = required(parsed, 'as', 'NAME')
+  const directory = required(parsed, 'dir', 'DIR')
+  const key = readLinkKey(file)
+  if (!key.sites.includes(self)) usage(`${file} links ${key.sites.join(' and ')}, so --as must name one of them`)
+  const link: Link = { ...key, space: parsed.text('space') ?? key.space, self }
+  const { space } = link
+  const linkFile = pathIn(directory, LINK_FILE)
+  return withClient(parsed, (client, { world }) =>
+    withLock(world, directory, async () => {
+      const isKnown = existsSync(linkFile)
+      if (isKnown && !isDeepStrictEqual(readLink(directory), link)) rejectOtherLink(directory)
+      await joinSpace(await client.space(space, { kind: 'available' }).exchange(), markerOf(link))
+      if (!isKnown) writeSecret(linkFile, link)
+      if (output.json) output.object({ space, site: self, peer: peerOf(link) })
+      else output.print(`${printable(space)} is linked with ${peerOf(link)}, and takes writes now.`)
+      return EXIT.ok
+    }),
+  )
+}
+
+function rejectOtherLink(directory: string): never {
+  return refuse('already-exists', `${directory} has another link`, 'Each link needs a --dir of its own.')
+}

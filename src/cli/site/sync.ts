@@ -1,0 +1,140 @@
+/** `skein site sync`: runs the agent of one end of a link. */
+import { statSync } from 'node:fs'
+import { utf8 } from '../../platform/base/index.ts'
+import type { Client } from '../../client/index.ts'
+import type { Target } from '../../ops/backup/index.ts'
+import { withDeadlines } from '../../ops/backup/index.ts'
+import { openDirectory } from '../../ops/node/backup/index.ts'
+import { listenForStop } from '../../ops/node/index.ts'
+import { createLinkCipher, linkIdOf, markerOf, peerOf, readLink } from '../../ops/node/sites/index.ts'
+import type { Agent } from '../../ops/sites/index.ts'
+import { MAX_BUNDLE_BYTES, openAgent } from '../../ops/sites/index.ts'
+import type { World } from '../../platform/world/index.ts'
+import { parseAddress } from '../../platform/world/index.ts'
+import { isBucket } from '../backup/s3-settings.ts'
+import { storageAt } from '../backup/targets.ts'
+import { withClient } from '../client-session.ts'
+import { durationMs } from '../duration.ts'
+import { EXIT, refuse, usage } from '../exit.ts'
+import type { Parsed } from '../options.ts'
+import type { Output } from '../output.ts'
+import { printable } from '../printable.ts'
+import { argumentsOf, required, withLock } from './directory.ts'
+import { serveMetrics } from './metrics.ts'
+import { printStatus, STATUS_FILE } from './status.ts'
+
+const MIN_EVERY_MS = 100
+const MAX_EVERY_MS = 7 * 86_400_000
+
+export async function sync(parsed: Parsed, output: Output): Promise<number> {
+  argumentsOf(parsed)
+  const directory = required(parsed, 'dir', 'DIR')
+  const everyMs = everyMsOf(parsed.text('every') ?? '1m')
+  const listen = parsed.text('listen')
+  const address = listen === undefined ? undefined : parseAddress(listen)
+  if (listen !== undefined && address === undefined) usage(`--listen takes HOST:PORT, not ${JSON.stringify(listen)}`)
+  const openCarrier = carrierAt(required(parsed, 'via', 'PLACE'), parsed, output)
+  const link = readLink(directory)
+  const log = (line: string): void =>
+    output.json ? output.object({ event: 'notice', message: line }) : output.progress(`skein site: ${printable(line)}`)
+  return withClient(parsed, (client, { world }) =>
+    withLock(world, directory, async () => {
+      const store = withDeadlines(world, openDirectory(directory))
+      await store.removeUnfinished?.((name) => ['./ledger', `./${STATUS_FILE}`].includes(name), ['.'])
+      const agent = await openAgent({
+        world,
+        store,
+        carrier: openCarrier(world),
+        outgoing: `${linkIdOf(link)}/${link.self}`,
+        incoming: `${linkIdOf(link)}/${peerOf(link)}`,
+        isQueue: parsed.flag('queue'),
+        cipher: createLinkCipher(link),
+        marker: markerOf(link),
+        exchange: () => client.space(link.space, { kind: 'available' }).exchange(),
+        spaceBytes: () => sizeOf(client, link.space),
+        everyMs,
+        log,
+      })
+      const saveStatus = statusSaver(store, agent)
+      const metrics = address && (await serveMetrics(address, link, agent))
+      try {
+        if (parsed.flag('full')) await agent.resendAll()
+        if (parsed.flag('once')) {
+          const errors = await agent.visit()
+          await saveStatus()
+          if (errors.length > 0) throw errors[0]
+          printStatus(link, agent.status(), output)
+          return agent.status().refusedTotal > 0 ? EXIT.refused : EXIT.ok
+        }
+        if (output.json) output.object({ event: 'ready', space: link.space, peer: peerOf(link), metrics: metrics?.url })
+        else output.print(`syncing ${link.space} with ${peerOf(link)}${metrics ? `; metrics at ${metrics.url}` : ''}`)
+        return await untilStopped(agent, saveStatus)
+      } finally {
+        agent.close()
+        metrics?.close()
+      }
+    }),
+  )
+}
+
+function everyMsOf(text: string): number {
+  // `durationMs` takes a bare number for hours, which nobody means here.
+  const ms = /^\d+$/.test(text) ? undefined : durationMs(text)
+  if (ms !== undefined && ms >= MIN_EVERY_MS && ms <= MAX_EVERY_MS) return ms
+  return usage(`--every takes a duration from 100ms to 168h, such as 30s, not ${JSON.stringify(text)}`)
+}
+
+function carrierAt(place: string, parsed: Parsed, output: Output): (world: World) => Target {
+  // Bundles are encrypted, and the program that carries them may run as another user.
+  const open = storageAt(place, parsed, output, { maxFileBytes: MAX_BUNDLE_BYTES, fileMode: 0o666 })
+  if (isBucket(place)) return open
+  // Creating the directory would put the bundles where an unplugged medium was mounted.
+  const requireDirectory = (): void => {
+    if (statSync(place, { throwIfNoEntry: false })?.isDirectory() !== true)
+      refuse('not-found', `the carrier ${place} is not there`, 'Mount or create that directory.')
+  }
+  return (world) => {
+    const target = open(world)
+    return {
+      ...target,
+      async list(prefix) {
+        requireDirectory()
+        return target.list(prefix)
+      },
+      async put(name, bytes) {
+        requireDirectory()
+        return target.put(name, bytes)
+      },
+    }
+  }
+}
+
+async function sizeOf(client: Client, space: string): Promise<number> {
+  const spaces = await client.spaces.list({ serializable: true })
+  return spaces.find(({ name }) => name === space)?.sizeBytes ?? Number.POSITIVE_INFINITY
+}
+
+/** Returns a function that writes the file for `skein site status`, if the status has changed. */
+function statusSaver(store: Target, agent: Agent): () => Promise<void> {
+  let saved = ''
+  return async () => {
+    const text = JSON.stringify(agent.status())
+    if (text !== saved) await store.put(STATUS_FILE, utf8(text))
+    saved = text
+  }
+}
+
+async function untilStopped(agent: Agent, afterVisit: () => Promise<void>): Promise<number> {
+  const signals = listenForStop()
+  void signals.asked.then(() => {
+    // A second signal ends the process, even if the carrier hangs.
+    signals.release()
+    return agent.close()
+  })
+  try {
+    await agent.run(afterVisit)
+    return EXIT.ok
+  } finally {
+    signals.release()
+  }
+}

@@ -1,0 +1,106 @@
+/**
+ * The client side of `Available/Exchange`: a stream of encoded anti-entropy messages with one replica. It fails over
+ * only until a replica has answered, because what the caller sends depends on that replica's version vector.
+ */
+import type { Failure } from '../../platform/base/index.ts'
+import { failure, SkeinError } from '../../platform/base/index.ts'
+import type { Dot } from '../../protocol/wire/index.ts'
+import { AVAILABLE_PATHS, createReassembler, decodeExchangeFrame, toExchangeFrames } from '../../protocol/wire/index.ts'
+import { CLOSED } from '../rpc/cancellation.ts'
+import { createFailoverStream, MAX_NEW_TOKENS } from '../rpc/failover-stream.ts'
+import type { StreamPool } from '../rpc/stream-pool.ts'
+
+/** Longer than a server searches for a replica, so that the client gets its error. */
+const OPEN_TIMEOUT_MS = 8_000
+
+export interface Exchange {
+  /** The dots of the site markers that the replica had when the stream opened. */
+  readonly markers: readonly Dot[]
+  send(message: Uint8Array): void
+  /** Resolves with the replica's next message. Rejects once the stream has closed, which a timeout also does. */
+  next(timeoutMs: number): Promise<Uint8Array>
+  close(): void
+}
+
+const LOST = failure('connection-lost', 'the stream to the replica broke')
+const TOO_OLD: Failure = {
+  ...failure('unimplemented', 'a server is too old to link sites'),
+  hint: 'Upgrade all servers of the cluster to Skein 0.5.0 or later.',
+}
+
+export function createExchanges(rooms: StreamPool): { open(): Promise<Exchange>; close(): void } {
+  const open = new Set<(why: Failure) => void>()
+  let isClosed = false
+  return {
+    open: () => (isClosed ? Promise.reject(new SkeinError(CLOSED)) : openExchange(rooms, open)),
+    close() {
+      isClosed = true
+      for (const end of Array.from(open)) end(CLOSED)
+    },
+  }
+}
+
+async function openExchange(rooms: StreamPool, open: Set<(why: Failure) => void>): Promise<Exchange> {
+  const slot = rooms.take()
+  const reassemble = createReassembler()
+  const received: Uint8Array[] = []
+  let markers: readonly Dot[] | undefined
+  let ended: Failure | undefined
+  /** A server's last transient rejection, which says more than a broken stream. */
+  let rejection: Failure | undefined
+  let attempts = 0
+  let wake = (): void => undefined
+
+  const end = (why: Failure): void => {
+    if (!open.delete(end)) return
+    ended = why.code === 'unimplemented' ? TOO_OLD : why
+    stream.close()
+    slot.release()
+    wake()
+  }
+  const until = async <T>(take: () => T | undefined): Promise<T> => {
+    for (;;) {
+      const taken = take()
+      if (taken !== undefined) return taken
+      if (ended !== undefined) throw new SkeinError(ended)
+      await new Promise<void>((resolve) => (wake = resolve))
+    }
+  }
+  const stream = createFailoverStream(slot.servers, {
+    path: AVAILABLE_PATHS.exchange,
+    openTimeoutMs: () => OPEN_TIMEOUT_MS,
+    isWanted: () => ended === undefined,
+    onOpen: () => stream.expectAnswer(OPEN_TIMEOUT_MS),
+    onMessage(frame) {
+      const read = markers === undefined ? decodeExchangeFrame(frame) : reassemble(frame)
+      if (!read.ok) return end(read.error)
+      if (read.value === undefined) return
+      if ('markers' in read.value) markers = read.value.markers
+      else received.push(read.value)
+      stream.expectAnswer(undefined)
+      wake()
+    },
+    givesUp(why) {
+      rejection = why
+      return markers !== undefined
+    },
+    onLost(refusal) {
+      if (refusal !== undefined || markers !== undefined) end(refusal ?? LOST)
+      else if (++attempts > slot.servers.connections.length + MAX_NEW_TOKENS)
+        end(rejection ?? failure('unreachable', 'no server of the cluster has answered'))
+    },
+  })
+  open.add(end)
+  stream.open()
+  return {
+    markers: await until(() => markers),
+    send(message) {
+      for (const frame of toExchangeFrames(message)) stream.send(frame)
+    },
+    next(timeoutMs) {
+      if (received.length === 0) stream.expectAnswer(timeoutMs)
+      return until(() => received.shift())
+    },
+    close: () => end(CLOSED),
+  }
+}

@@ -1,0 +1,66 @@
+/** Writes this site's files at the carrier: the bundles that are due, or else a heartbeat with only a report. */
+import type { Payload, BundleReport } from '../../protocol/wire/index.ts'
+import { BUNDLE } from '../../protocol/wire/index.ts'
+import type { AgentContext } from './context.ts'
+import { drawId } from './context.ts'
+import { fileNameOf, isOwnFile } from './file-names.ts'
+import type { Outbox } from './outbox.ts'
+
+/** Heartbeats reveal that the last bundle was lost. They come every ten visits, but at least this often. */
+const MAX_HEARTBEAT_MS = 600_000
+
+export interface CarrierWriter {
+  /** Requests a report even if no bundle is due, because there is something to acknowledge. */
+  acknowledge(): void
+  write(received: () => Promise<Pick<BundleReport, 'have' | 'held'>>): Promise<void>
+}
+
+export function createCarrierWriter(context: AgentContext, outbox: Outbox): CarrierWriter {
+  const { world, carrier, outgoing, isQueue, cipher, everyMs } = context
+  const { ledger } = outbox
+  const incarnation = drawId(world)
+  const pathOf = (name: string): string => `${outgoing}/${name}`
+  const isOwn = (path: string): boolean => isOwnFile(cipher, path.slice(outgoing.length + 1))
+  let heartbeat = ''
+  let heartbeatDueMs = Number.NEGATIVE_INFINITY
+  let isTidy = false
+
+  const put = async (report: BundleReport, payload: Payload | undefined): Promise<string> => {
+    const name = fileNameOf(cipher, report.tick, incarnation)
+    await carrier.put(pathOf(name), cipher.seal(BUNDLE.encode({ report, payload })))
+    heartbeatDueMs = world.clock.monotonicMs() + Math.min(MAX_HEARTBEAT_MS, 10 * everyMs)
+    return name
+  }
+
+  return {
+    acknowledge() {
+      heartbeatDueMs = Number.NEGATIVE_INFINITY
+    },
+    async write(received) {
+      if (!isTidy) await carrier.removeUnfinished?.(isOwn, [outgoing])
+      isTidy = true
+      const listed = new Set(isQueue ? [] : (await carrier.list(`${outgoing}/`)).map(({ name }) => name))
+      const isMissing = (name: string): boolean => name === '' || (!isQueue && !listed.has(pathOf(name)))
+      const due = outbox.bundles().filter(({ file }) => isMissing(file))
+      const isSilent = world.clock.monotonicMs() >= heartbeatDueMs || (!isQueue && isMissing(heartbeat))
+      if (due.length > 0 || isSilent) {
+        const report = { ...(await received()), seen: ledger.seen, isDrained: outbox.bundles().length === 0 }
+        // Reserve the ticks first: after a crash, a repeated tick would hide a newer report.
+        let { tick } = ledger
+        ledger.tick += Math.max(1, due.length)
+        await outbox.saveLedger()
+        if (due.length === 0) heartbeat = await put({ ...report, tick: ++tick }, undefined)
+        try {
+          for (const bundle of due) {
+            const payload = await outbox.read(bundle)
+            if (payload !== undefined) bundle.file = await put({ ...report, tick: ++tick }, payload)
+          }
+        } finally {
+          if (due.length > 0) await outbox.saveLedger()
+        }
+      }
+      const current = new Set([heartbeat, ...outbox.bundles().map(({ file }) => file)].map(pathOf))
+      for (const path of listed) if (!current.has(path) && isOwn(path)) await carrier.delete(path)
+    },
+  }
+}
