@@ -21,6 +21,7 @@
  * - `crowd [SERVERS... | planner | real] [--write]`: large simulated clusters, their planner, and 40 real processes.
  * - `wide [servers [COUNT...] | skein | redis | large [MIB] | scans]`: a sharded space, against Redis Cluster.
  * - `available [COUNTERS]`: an available space, against a strong one and Redis.
+ * - `sites [latency | blackout | loss | load | snapshot]`: a link between two clusters, against its targets.
  * - `beside DIRECTORY [keys | queues]`: this version against the one built in DIRECTORY.
  */
 import { benchApplications } from './applications/index.ts'
@@ -40,6 +41,7 @@ import { benchMvcc } from './mvcc.ts'
 import { benchOperations } from './operations/index.ts'
 import { SPACES } from './layouts.ts'
 import { benchScaling, SIZES } from './scaling.ts'
+import { benchSites } from './sites.ts'
 import { benchWide } from './sharding/index.ts'
 
 const isSmoke = process.argv.includes('--smoke')
@@ -58,6 +60,7 @@ else if (what === 'counting') await benchCounting(Number(count ?? 180_000))
 else if (what === 'applications') await benchApplications(Number(count ?? 4_000), isSmoke, more[0])
 else if (what === 'backlog') await benchBacklog(Number(count ?? (isSmoke ? 1_000 : 1_000_000)))
 else if (what === 'available') await benchAvailable(Number(count ?? 1_000_000), isSmoke)
+else if (what === 'sites') await benchSites(count === undefined ? [] : [count, ...more], isSmoke)
 else if (what === 'devices') await benchDevices(isSmoke)
 else if (what === 'files') await benchFiles(count === undefined ? [] : [count, ...more], isSmoke)
 else if (what === 'listings') await benchListings(Number(count ?? (isSmoke ? 20_000 : 1_000_000)))

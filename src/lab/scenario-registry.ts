@@ -38,6 +38,7 @@ import { OUTAGE_REPLAYS } from './scenarios/outage-replays.ts'
 import { OUTAGE_HISTORY } from './scenarios/outage-history.ts'
 import { QUEUE } from './scenarios/queue.ts'
 import { REGISTER } from './scenarios/register.ts'
+import { SITES } from './scenarios/sites.ts'
 import { SET } from './scenarios/set.ts'
 import { SPACES } from './scenarios/many-spaces.ts'
 import { RETURNED } from './scenarios/returning-servers.ts'
@@ -90,6 +91,7 @@ export const SCENARIOS: readonly Scenario[] = [
   OUTAGE_HISTORY,
   WAITING,
   NOTARY,
+  SITES,
 ]
 
 export function scenarioOf(name: string): Scenario | undefined {

@@ -4,6 +4,7 @@
  * `SKEIN_SEED` and `SKEIN_SEEDS`.
  */
 import assert from 'node:assert/strict'
+import { randomBytes } from 'node:crypto'
 import { test } from 'node:test'
 import type { Files, Weather } from '../../src/lab/scenarios/site-carrier.ts'
 import { EMPTY, latin1, utf8 } from '../../src/platform/base/index.ts'
@@ -202,37 +203,40 @@ test('three sites stay causally consistent and converge, whatever the carrier do
 })
 
 async function twoSites(isQueue: boolean, weather: Weather): Promise<Sites> {
-  const options = { seed: 1, sites: 2, replicas: 1, keepEntries: 50, everyMs: MINUTE_MS }
-  return linkedSites({ ...options, isQueue, weather, tuning: { pollMs: 10_000 } })
+  const options = { seed: 1, sites: 2, replicas: 1, keepEntries: 10, everyMs: MINUTE_MS }
+  return linkedSites({ ...options, isQueue, weather, tuning: { pollMs: MINUTE_MS } })
 }
 const calm = (): Weather => ({ delayMs: () => 20 * MINUTE_MS, loss: 0, duplication: 0, damage: 0 })
 
 test('a write crosses a link once: it is not echoed, and not resent in a blackout', async () => {
   for (const isQueue of [false, true]) {
-    let delayMs = 20 * MINUTE_MS
-    const { machines, ends, run } = await twoSites(isQueue, { ...calm(), delayMs: () => delayMs })
+    const { machines, ends, run } = await twoSites(isQueue, calm())
     const [earth, mars] = machines.all
-    for (let i = 0; i < 200; i++) {
-      // The carrier holds the later files back until all are written.
-      if (i >= 100) delayMs = (220 - i) * MINUTE_MS
-      const bytes = machines.random.bytes(10_000)
-      earth?.copy?.write([{ type: 'put', cell: register('r'), timeMs: 0, bytes }], () => undefined)
-      await run(MINUTE_MS)
+    const write = async (): Promise<void> => {
+      for (let i = 0; i < 50; i++) {
+        const bytes = randomBytes(20_000)
+        earth?.copy?.write([{ type: 'put', cell: register('r'), timeMs: 0, bytes }], () => undefined)
+        await run(MINUTE_MS)
+      }
     }
+    await write()
+    const release = ends[0]?.carrier.hold()
+    await write()
+    release?.()
     await run(60 * MINUTE_MS)
     assert.deepEqual(mars?.copy?.vector, earth?.copy?.vector)
     assert.deepEqual(
       ends.flatMap(({ log }) => log),
       [],
     )
-    assert.ok(Number(ends[0]?.carrier.tally.bytes) < 200 * 10_000 * 1.05)
+    assert.ok(Number(ends[0]?.carrier.tally.bytes) < 100 * 20_000 * 1.05)
   }
 })
 
 test('an agent that has lost its directory is heard again on an old link', async () => {
   const sites = await twoSites(true, calm())
   const [here, there] = sites.ends as readonly [End, End]
-  await sites.run(DAY_MS)
+  await sites.run(DAY_MS / 2)
   here.files = new Map()
   sites.start(here)
   put(sites.machines.all[1], 'news')

@@ -21,6 +21,7 @@ import { RAFT_MUTANTS } from './mutants/raft.ts'
 import { RARE_MUTANTS } from './mutants/rare.ts'
 import { REPLICA_MUTANTS } from './mutants/replica.ts'
 import { RESTORE_MUTANTS } from './mutants/restore.ts'
+import { SITE_MUTANTS } from './mutants/sites.ts'
 import { SPACES_MUTANTS } from './mutants/spaces.ts'
 import { STORE_MUTANTS } from './mutants/store.ts'
 import { USERS_MUTANTS } from './mutants/users.ts'
@@ -54,4 +55,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...OBJECT_VERSION_MUTANTS,
   ...NOTARY_MUTANTS,
   ...RESTORE_MUTANTS,
+  ...SITE_MUTANTS,
 ]

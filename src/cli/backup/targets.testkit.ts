@@ -42,7 +42,7 @@ export const variablesOf = (address: string, { id, secret }: Source['key']): Rea
 })
 
 export const EVERYTHING = ['--all-spaces', '--files'] as const
-const KEY = { id: `GK${'0'.repeat(24)}`, secret: '1'.repeat(64) }
+export const KEY: Source['key'] = { id: `GK${'0'.repeat(24)}`, secret: '1'.repeat(64) }
 
 export const lacks = (program: string): string | false =>
   process.env['CI'] !== 'true' && spawnSync(program, ['--version']).status !== 0 && `${program} is not installed`

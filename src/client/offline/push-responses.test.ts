@@ -59,6 +59,18 @@ test('pending writes are not sent to a recreated space', () => {
   assert.deepEqual([stage.device.state.refused.size, shown(stage), stage.sent.length], [1, [], 1])
 })
 
+test('a client takes a new id in another space, which may have replicated its record from another site', () => {
+  const stage = play()
+  add(stage, 1n)
+  stage.answer({ type: 'taken', results: [{ name: '5/1' }] })
+  stage.hear({ life: '2' })
+  stage.hear({ life: '2' })
+  add(stage, 1n)
+  const [first, last] = [stage.sent[0], stage.sent.at(-1)]
+  assert.deepEqual([first?.number, last?.number, last?.life], [1, 1, '2'])
+  assert.notEqual(last?.device, first?.device)
+})
+
 test('writes that all replicas lost with a disk are resent', () => {
   const stage = play()
   put(stage, 'b25l')

@@ -40,13 +40,18 @@ export type Weather = { delayMs: () => number; loss: number; duplication: number
 export interface SimCarrier {
   /** What the agents at the two ends see. */
   readonly ends: readonly [Target, Target]
-  readonly tally: { files: number; bytes: number; lost: number; damaged: number; duplicated: number }
+  /** `large` counts the files of more than a kilobyte, which heartbeats of small sites are not. */
+  readonly tally: { files: number; large: number; bytes: number; lost: number; damaged: number; duplicated: number }
+  /** Starts a blackout, in which files pile up at their senders. Returns a function that ends it. */
+  hold(): () => void
 }
 
 /** A queue takes files away from the sender. Otherwise the carrier mirrors each file once, and later its deletion. */
 export function createCarrier(clock: Clock, random: () => number, weather: Weather, isQueue: boolean): SimCarrier {
-  const tally = { files: 0, bytes: 0, lost: 0, damaged: 0, duplicated: 0 }
+  const tally = { files: 0, large: 0, bytes: 0, lost: 0, damaged: 0, duplicated: 0 }
+  let held: (() => void)[] | undefined
   const deliver = (to: Files, name: string, bytes: Uint8Array): void => {
+    if (held !== undefined) return void held.push(() => deliver(to, name, bytes))
     if (random() < weather.loss) return void tally.lost++
     const copy = Uint8Array.from(bytes)
     const isDamaged = random() < weather.damage
@@ -65,6 +70,7 @@ export function createCarrier(clock: Clock, random: () => number, weather: Weath
     ...memoryTarget(own),
     async put(name, bytes) {
       tally.files++
+      if (bytes.length > 1_024) tally.large++
       tally.bytes += bytes.length
       if (!isQueue) own.set(name, bytes)
       deliver(other, name, bytes)
@@ -79,7 +85,17 @@ export function createCarrier(clock: Clock, random: () => number, weather: Weath
     },
   })
   const [first, second] = [new Map(), new Map()]
-  return { ends: [endOf(first, second), endOf(second, first)], tally }
+  return {
+    ends: [endOf(first, second), endOf(second, first)],
+    tally,
+    hold() {
+      const backlog: (() => void)[] = (held = [])
+      return () => {
+        held = undefined
+        for (const send of backlog) send()
+      }
+    },
+  }
 }
 
 /** Detects damage, as the real cipher does, which needs Node.js. */

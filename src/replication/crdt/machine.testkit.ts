@@ -54,6 +54,8 @@ export interface Machines {
   readonly random: World['random']
   /** Maximum entries per log read. Small, so that most reads are partial. */
   entriesAtOnce: number
+  /** Added to the duration of each log read. */
+  readMs: number
   /** Called for each message sent. */
   onSent: (sent: Sent) => void
   /** Called after each step of any machine. */
@@ -176,7 +178,7 @@ export function createMachines(
       },
       read(_group, from, through, maxBytes, done) {
         assert.ok(from <= through, 'the log is asked for no entry')
-        world.clock.setTimer(random(), () => {
+        world.clock.setTimer(machines.readMs + random(), () => {
           const first = disk.base?.index ?? 0
           if (from <= first) return done(err(failure('compacted', `${from}`)))
           const found = disk.entries.filter(({ index }) => index >= from && index <= through)
@@ -260,6 +262,7 @@ export function createMachines(
     random: chance,
     clock: (isAlive) => clockOf((delayMs, run) => later(delayMs, () => isAlive() && run())),
     entriesAtOnce: 3,
+    readMs: 0,
     onSent() {},
     onTurn() {},
     get nowMs() {

@@ -1,0 +1,69 @@
+/** Mutants in the link between sites. */
+import type { Mutant } from '../../../src/cli/lab/mutants.ts'
+
+const file = 'test/integration/sites-simulation.long.test.ts'
+const SIMULATION = {
+  test: { file, name: 'three sites stay causally consistent and converge, whatever the carrier does' },
+} as const
+
+export const SITE_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'site-ignores-base',
+    mistake: 'an agent imports a delta before the replica has what precedes it',
+    edits: [{ file: 'src/ops/sites/inbox.ts', text: ' && covers(vector, header.base)', replacement: '' }],
+    ...SIMULATION,
+  },
+  {
+    name: 'site-partial-snapshot',
+    mistake: 'an agent takes a snapshot for complete once its last piece is there',
+    edits: [
+      {
+        file: 'src/ops/sites/records.ts',
+        text: 'if (all.every((piece) => piece !== undefined)) complete.push(all)',
+        replacement: 'complete.push(all.filter((piece) => piece !== undefined))',
+      },
+      { file: 'src/ops/sites/records.ts', text: ' || last.sequence >= pieces.size', replacement: '' },
+    ],
+    ...SIMULATION,
+  },
+  {
+    name: 'site-ignores-loss',
+    mistake: 'an agent does not notice that the other site has lost acknowledged writes',
+    edits: [{ file: 'src/ops/sites/outbox.ts', text: '!covers(have, ledger.acked)', replacement: 'have.size < 0' }],
+    ...SIMULATION,
+  },
+  {
+    name: 'site-no-tick-jump',
+    mistake: 'an agent that has lost its directory counts its ticks from zero',
+    edits: [{ file: 'src/ops/sites/outbox.ts', text: 'ledger.tick = Math.max(ledger.tick, seen)', replacement: '' }],
+    test: { file, name: 'an agent that has lost its directory is heard again on an old link' },
+  },
+  {
+    name: 'site-no-marker',
+    mistake: 'an agent uses a replica that lacks the marker, such as a restored one',
+    edits: [
+      {
+        file: 'src/ops/sites/replica-stream.ts',
+        text: 'if (covers(vector, marker)) return vector',
+        replacement: 'if (vector.size >= 0) return vector',
+      },
+    ],
+    ...SIMULATION,
+  },
+  {
+    name: 'site-echoes',
+    mistake: 'an agent sends back what the other site has sent',
+    edits: [{ file: 'src/ops/sites/outbox.ts', text: 'spool.cursor = union(spool.cursor, have)', replacement: '' }],
+    test: { file, name: 'a write crosses a link once: it is not echoed, and not resent in a blackout' },
+  },
+  {
+    name: 'site-never-resends',
+    mistake: 'an agent does not resend a bundle that the carrier has lost',
+    edits: [
+      { file: 'src/ops/sites/outbox.ts', text: 'tickOf(bundle.file) < seen', replacement: 'tickOf(bundle.file) < 0' },
+    ],
+    scenario: 'sites',
+    check: 'drained',
+    seeds: 4,
+  },
+]
