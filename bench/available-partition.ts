@@ -70,7 +70,9 @@ export async function measureHealing(counters: number): Promise<void> {
     const healed = await figuresOf(ports)
     const sent = (healed.bulkBytes - alone.bulkBytes) / MIB
     const missed = (counters - first).toLocaleString('en')
-    console.log(`A cut healed after ${missed} changes: equal after ${seconds.toFixed(1)} s and ${sent.toFixed(0)} MiB`)
+    console.log(
+      `A partition healed after ${missed} changes: converged after ${seconds.toFixed(1)} s and ${sent.toFixed(0)} MiB`,
+    )
     const disk = sizeOf(join(directory, 'S1')) / MIB
     const memory = healed.residentBytes / MIB
     console.log(
@@ -127,7 +129,7 @@ async function untilEqual(clients: readonly Client[], counters: number): Promise
     const space = client.space('counters', { kind: 'available' })
     for (const name of last) {
       while ((await space.counter(name).get()) !== 1) {
-        if (performance.now() > endMs) throw new Error(`the copies are not equal after ${LIMIT_MS} ms`)
+        if (performance.now() > endMs) throw new Error(`the replicas have not converged after ${LIMIT_MS} ms`)
         await pause(20)
       }
     }

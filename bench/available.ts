@@ -138,11 +138,11 @@ async function compare(cluster: Cluster, load: Load, redis: Redis): Promise<void
     const [, , , everywhere] = sides
     if (everywhere !== undefined) {
       const mostMs = await farthestMs(first, inParallel(load.calls, WIDTH, everywhere.write))
-      console.log(`While all three take as many writes as they can, copies are at most ${mostMs.toFixed(0)} ms behind`)
+      console.log(`While all three take as many writes as they can, replicas lag by at most ${mostMs.toFixed(0)} ms`)
     }
     const spread = await spreadMs(clients, load.timed / 10)
     console.log(
-      `Until all copies show a write: ${quantile(spread, 0.5).toFixed(1)} ms, 99 %: ${quantile(spread, 0.99).toFixed(1)} ms`,
+      `Until all replicas show a write: ${quantile(spread, 0.5).toFixed(1)} ms, p99: ${quantile(spread, 0.99).toFixed(1)} ms`,
     )
     await Promise.all([cluster.kill(1), cluster.kill(2)])
     print(
@@ -161,7 +161,7 @@ export async function benchAvailable(counters: number, isSmoke: boolean): Promis
   console.log(
     `Node.js ${process.versions.node}, values of 100 bytes, ${PER_SECOND} calls a second for latencies in ms${note}`,
   )
-  console.log('In brackets: as a part of a strong space at one server.')
+  console.log('In brackets: relative to a strong space at one server.')
   console.log('Strong: linearizable, three replicas. Available: eventually consistent. Redis: fsync, no replica.')
   const share = othersShare()
   const cluster = await startSkein(3)

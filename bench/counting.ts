@@ -83,7 +83,7 @@ export async function benchCounting(keys: number): Promise<void> {
       const { count } = await range(cluster, { countOnly: true })
       if (count !== keys) throw new Error(`${cluster.name} counts ${count} keys of ${keys}`)
     }
-    console.log(`${keys.toLocaleString('en')} keys with values of ${VALUE.length} bytes; processor time of the server`)
+    console.log(`${keys.toLocaleString('en')} keys with values of ${VALUE.length} bytes; CPU time of the server`)
     const works: readonly (readonly [string, (of: Cluster) => Promise<void>])[] = [
       [`${COUNTS} counts of nearly all keys, each of another range`, createCounts()],
       [`${PAGES} pages of ${PAGE} keys, as etcd's clients read them`, async (of) => pages(of, {})],

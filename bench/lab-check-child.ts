@@ -1,6 +1,6 @@
 /** Runs `skein lab check FILE --model MODEL` once, and reports its time and memory to the parent process. */
 import { runCommandLine } from '../src/cli/index.ts'
-import type { Judged } from './lab-check.ts'
+import type { CheckOutcome } from './lab-check.ts'
 
 const [file = '', model = ''] = process.argv.slice(2)
 const lines: string[] = []
@@ -17,11 +17,11 @@ const code = await runCommandLine(['lab', 'check', file, '--model', model], (jso
 }))
 const { userCPUTime, systemCPUTime, maxRSS } = process.resourceUsage()
 const said = (lines[0] ?? '').split('  ')[0] ?? ''
-const judged: Judged = {
+const checked: CheckOutcome = {
   code,
   said,
   wallMs: performance.now() - began,
   cpuMs: (userCPUTime + systemCPUTime) / 1_000,
   peakKib: maxRSS,
 }
-process.send?.(judged, () => process.disconnect())
+process.send?.(checked, () => process.disconnect())

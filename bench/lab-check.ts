@@ -12,7 +12,7 @@ import { makeDirectory, removeDirectory } from './cleanup.ts'
 
 const MEBIBYTE = 1024 * 1024
 
-export type Judged = {
+export type CheckOutcome = {
   readonly code: number
   readonly said: string
   readonly wallMs: number
@@ -52,14 +52,14 @@ export async function benchLabCheck(operations: number): Promise<void> {
     for (const { what, operations: count, model, next } of cases) {
       const file = join(directory, 'history.jsonl')
       writeHistory(file, count, next)
-      const tell = (name: string, { said, wallMs, cpuMs, peakKib }: Judged): void => {
+      const print = (name: string, { said, wallMs, cpuMs, peakKib }: CheckOutcome): void => {
         const sizes = [(statSync(file).size / MEBIBYTE).toFixed(0), (wallMs / 1_000).toFixed(1)]
         row(name, count, ...sizes, (cpuMs / 1_000).toFixed(1), (peakKib / 1_024).toFixed(0), said)
       }
-      tell(what, await judge(file, model, 0))
+      print(what, await runCheck(file, model, 0))
       // The same history with an anomaly appended must be rejected, to prove that the checker did its work.
       appendFileSync(file, wrongEnd(model))
-      tell('  with a wrong end', await judge(file, model, 1))
+      print('  with a wrong end', await runCheck(file, model, 1))
     }
   } finally {
     removeDirectory(directory)
@@ -70,7 +70,7 @@ export async function benchLabCheck(operations: number): Promise<void> {
 function wrongEnd(model: string): string {
   const write = model === 'append' ? 'append' : 'w'
   const seen = model === 'append' ? [1] : 1
-  const told: readonly { readonly f: string; readonly key?: string; readonly value: unknown }[] =
+  const operations: readonly { readonly f: string; readonly key?: string; readonly value: unknown }[] =
     model === 'register'
       ? [-1, -2, -1].map((value, i) => ({ f: i < 2 ? 'write' : 'read', key: 'k0', value }))
       : [
@@ -84,18 +84,18 @@ function wrongEnd(model: string): string {
           },
           { f: 'txn', value: [['r', 'b', seen]] },
         ]
-  const events = told.flatMap(({ f, key, value }) =>
+  const events = operations.flatMap(({ f, key, value }) =>
     ['invoke', 'ok'].map((type) => ({ process: 99, type, f, key, value })),
   )
   return events.map((event) => `${JSON.stringify(event)}\n`).join('')
 }
 
-async function judge(file: string, model: string, expected: number): Promise<Judged> {
+async function runCheck(file: string, model: string, expected: number): Promise<CheckOutcome> {
   const child = fork(fileURLToPath(new URL('./lab-check-child.js', import.meta.url)), [file, model])
-  const judged = await new Promise<Judged>((resolve, reject) => {
-    child.once('message', (message) => resolve(message as Judged))
+  const checked = await new Promise<CheckOutcome>((resolve, reject) => {
+    child.once('message', (message) => resolve(message as CheckOutcome))
     child.once('exit', (code) => reject(new Error(`the check ended with ${code} and said nothing`)))
   })
-  if (judged.code !== expected) throw new Error(`the verdict of ${model} should be ${expected}: ${judged.said}`)
-  return judged
+  if (checked.code !== expected) throw new Error(`the verdict of ${model} should be ${expected}: ${checked.said}`)
+  return checked
 }

@@ -36,7 +36,7 @@ const KEYS = 10
 const FIRST_FAULT_MS = 1_500
 const FAULTY_MS = 60_000
 const SMOKE_MS = 5_000
-const MENDED_MS = 2_500
+const HEALED_MS = 2_500
 const CLIENT_TIMEOUT_MS = 3_000
 /** The first seeds of a process only warm it up. The others are measured. */
 const WARMING_SEEDS = 3
@@ -102,17 +102,17 @@ export async function benchScenarios(rounds: number, names: readonly string[]): 
     },
     onFailure: ({ scenario, seed, problems }) => console.log(`${scenario} ${seed}: ${problems.join('; ')}`),
   }).done
-  const tell = (name: string, runs: typeof outcomes, ms: number): void => {
+  const print = (name: string, runs: typeof outcomes, ms: number): void => {
     const perHour = Math.round((runs.length / ms) * 3_600_000).toLocaleString('en')
     console.log(`${name}: ${(ms / 1_000).toFixed(1)} s, ${perHour} seeds an hour, trace ${traceHashOf(runs)}`)
   }
   let totalMs = 0
   for (const [name, ms] of spentMs) {
     const runs = outcomes.filter(({ scenario }) => scenario === name)
-    tell(name, runs, ms)
+    print(name, runs, ms)
     totalMs += ms
   }
-  tell('all', outcomes, totalMs)
+  print('all', outcomes, totalMs)
 }
 
 async function runSeed(seed: number, durationMs: number, onKind?: (kind: TraceKind) => void): Promise<ScenarioRun> {
@@ -126,7 +126,7 @@ async function runSeed(seed: number, durationMs: number, onKind?: (kind: TraceKi
     const history = createHistory()
     return {
       clients: several(CLIENTS, 'client', async (name) => work(stage, history, name)),
-      mendedMs: MENDED_MS,
+      mendedMs: HEALED_MS,
       judge() {
         const operations = history.operations()
         const { verdict } = checkLinearizable(operations)

@@ -17,7 +17,7 @@ export const SPACES: Layout = {
 }
 
 export const WIDE: Layout = {
-  words: 'one wide space with as many parts as servers',
+  words: 'one sharded space with as many shards as servers',
   async make(client, groups) {
     const cuts = Array.from({ length: groups - 1 }, (_, i) => folderOf(i + 1))
     await client.spaces.createWide('wide', { cuts })

@@ -57,9 +57,9 @@ async function openStore(directory: string): Promise<Store> {
   })
   /** Run callbacks in a microtask, so that the application's exceptions do not stop this World. */
   const outside =
-    <T extends readonly unknown[]>(done: (...told: T) => void) =>
-    (...told: T): void =>
-      void Promise.resolve().then(() => done(...told))
+    <T extends readonly unknown[]>(done: (...args: T) => void) =>
+    (...args: T): void =>
+      void Promise.resolve().then(() => done(...args))
   return {
     kept: store.kept,
     load: (done) => store.load(outside(done)),

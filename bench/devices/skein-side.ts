@@ -10,7 +10,7 @@ import { nameOf, textOf, untilTrue } from './side.ts'
 
 const SPACE = 'notes'
 const AT_ONCE = 100
-const NOBODY = 'http://127.0.0.1:9/skein/notes'
+const UNREACHABLE_URL = 'http://127.0.0.1:9/skein/notes'
 
 export async function skeinSide(): Promise<Side> {
   const cluster = await startSkein(3)
@@ -38,7 +38,7 @@ async function open(client: Client, url: string): Promise<BenchDevice> {
   let receivedBytes = 0
   let isOffline = false
   const ask: typeof fetchLines = (request, heard) =>
-    fetchLines(isOffline ? { ...request, url: NOBODY } : request, {
+    fetchLines(isOffline ? { ...request, url: UNREACHABLE_URL } : request, {
       ...heard,
       onLine(line) {
         receivedBytes += line.length + 1

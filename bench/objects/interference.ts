@@ -35,10 +35,10 @@ export async function measureOthers(target: S3Target, isSmoke: boolean): Promise
     await killProcess(traffic)
     return [
       { what: 'put of another space, median, ms', value: quantile(quiet, 0.5), digits: 1 },
-      { what: 'put of another space, 99 %, ms', value: quantile(quiet, 0.99), digits: 1 },
-      { what: 'the same beside files at full speed, median, ms', value: quantile(busy, 0.5), digits: 1 },
-      { what: 'the same beside files at full speed, 99 %, ms', value: quantile(busy, 0.99), digits: 1 },
-      { what: 'files put and also read meanwhile, MiB/s', value: rate, digits: 0 },
+      { what: 'put of another space, p99, ms', value: quantile(quiet, 0.99), digits: 1 },
+      { what: 'the same beside objects at full speed, median, ms', value: quantile(busy, 0.5), digits: 1 },
+      { what: 'the same beside objects at full speed, p99, ms', value: quantile(busy, 0.99), digits: 1 },
+      { what: 'objects put and read meanwhile, MiB/s', value: rate, digits: 0 },
     ]
   } finally {
     client.close()

@@ -47,13 +47,13 @@ export async function measureLoss(side: Side, s3: S3): Promise<readonly Figure[]
       .reduce((sum, bytes) => sum + bytes, 0)
   while (leftBytes() > 0) {
     if (performance.now() - began > LOSS_LIMIT_MS)
-      throw new Error(`${side.name} still lacks ${leftBytes()} bytes of copies`)
+      throw new Error(`${side.name} still lacks ${leftBytes()} bytes of replicas`)
     await pause(100)
   }
   const tookMs = performance.now() - began
   return [
-    { what: 'MiB of files on a server that is lost', value: lostBytes / MIB, digits: 0 },
-    { what: 'until they have three copies again, s', value: tookMs / 1_000, digits: 1 },
+    { what: 'MiB of objects on a server that is lost', value: lostBytes / MIB, digits: 0 },
+    { what: 'until they have three replicas again, s', value: tookMs / 1_000, digits: 1 },
   ]
 }
 

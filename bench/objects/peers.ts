@@ -7,7 +7,7 @@ import { makeDirectory, run, startProcess } from '../cleanup.ts'
 import { spentMs } from '../cpu-usage.ts'
 import { untilSuccess } from '../operations/row.ts'
 import type { ObjectStore } from './side.ts'
-import { COPIES, SERVERS } from './side.ts'
+import { REPLICAS, SERVERS } from './side.ts'
 
 export type Peer = ObjectStore & { readonly version: string }
 
@@ -27,7 +27,7 @@ export async function startGarage(): Promise<Peer> {
     const settings = {
       metadata_dir: join(directory, `meta-${node}`),
       data_dir: join(directory, `data-${node}`),
-      replication_factor: COPIES,
+      replication_factor: REPLICAS,
       metadata_fsync: true,
       data_fsync: true,
       // The objects are incompressible.

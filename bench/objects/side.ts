@@ -19,4 +19,4 @@ export type Side = ObjectStore & {
 }
 
 export const SERVERS = 4
-export const COPIES = 3
+export const REPLICAS = 3

@@ -53,10 +53,10 @@ export const snapshots: Row = {
     const below = isSkein ? { below: MOST_MIB } : {}
     return [
       { what: 'saving, s', value: saved.seconds, digits: 1 },
-      { what: 'most memory of the command that saves, MiB', value: saved.memoryMib, ...below },
+      { what: 'peak memory of the command that saves, MiB', value: saved.memoryMib, ...below },
       { what: 'size of the file, MiB', value: statSync(file).size / 1_048_576 },
       { what: 'making a server from it, s', value: restored.seconds, digits: 1 },
-      { what: 'most memory of the command that restores, MiB', value: restored.memoryMib, ...below },
+      { what: 'peak memory of the command that restores, MiB', value: restored.memoryMib, ...below },
     ]
   },
 }

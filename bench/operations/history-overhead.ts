@@ -20,7 +20,7 @@ export async function busySeconds({ endpoints }: Cluster): Promise<BusySeconds> 
   })
   const each = endpoints.map(async (address): Promise<BusySeconds> => {
     const text = await httpGetText(world, { address, path: '/metrics', timeoutMs: 10_000, maxBytes: 8 * 1024 * 1024 })
-    if (text === undefined) throw new Error(`${address} does not tell its metrics`)
+    if (text === undefined) throw new Error(`${address} does not serve its metrics`)
     const figures = parseMetrics(text)
     const tasks = figures.get('skein_task_busy_seconds_total') ?? []
     return {
@@ -28,8 +28,8 @@ export async function busySeconds({ endpoints }: Cluster): Promise<BusySeconds> 
       history: tasks.reduce((sum, { labels, value }) => sum + (TASKS.has(labels['task'] ?? '') ? value : 0), 0),
     }
   })
-  const told = await Promise.all(each)
+  const readings = await Promise.all(each)
   world.stop()
-  const sum = (of: keyof BusySeconds): number => told.reduce((so, one) => so + one[of], 0)
+  const sum = (of: keyof BusySeconds): number => readings.reduce((so, one) => so + one[of], 0)
   return { all: sum('all'), history: sum('history') }
 }

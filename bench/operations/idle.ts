@@ -19,7 +19,7 @@ const MEASURED_MS = 30_000
 
 export const idle: Row = {
   name: 'idle',
-  about: 'three servers with one key, 10 s after it was written; processor time from 40 s on',
+  about: 'three servers with one key, 10 s after it was written; CPU time from 40 s on',
   limitSeconds: 150,
   hasPeer: true,
   async measure({ start, connect, isSmoke }) {
@@ -30,7 +30,7 @@ export const idle: Row = {
     await pause(isSmoke ? 0 : REST_MS - IDLE_MS)
     return [
       { what: 'memory of the largest, MiB', value: most, below: 120 },
-      { what: 'processor time of a server, % of a core', value: await processorShare(cluster, isSmoke), digits: 2 },
+      { what: 'CPU time of a server, % of a core', value: await processorShare(cluster, isSmoke), digits: 2 },
     ]
   },
 }
@@ -65,7 +65,7 @@ export const idleThousand: Row = idleWith('idle-thousand', 1, MOST_SPACES, withP
 function idleWith(name: string, servers: number, spaces: number, fill: Fill, limitSeconds: number): Row {
   return {
     name,
-    about: `${servers === 1 ? 'one server' : `${servers} servers`} with ${spaces} spaces that nobody uses`,
+    about: `${servers === 1 ? 'one server' : `${servers} servers`} with ${spaces} idle spaces`,
     limitSeconds,
     hasPeer: false,
     async measure({ start, connect, isSmoke }) {
@@ -84,9 +84,9 @@ function idleWith(name: string, servers: number, spaces: number, fill: Fill, lim
       await fill(client, isSmoke ? 10 : spaces)
       const withThem = await share()
       return [
-        { what: 'processor time of a server without them, % of a core', value: without.all, digits: 2 },
+        { what: 'CPU time of a server without them, % of a core', value: without.all, digits: 2 },
         { what: 'with them', value: withThem.all, digits: 2 },
-        { what: 'of it for its history of itself, without them', value: without.history, digits: 3, below: 0.1 },
+        { what: 'of it for its event history, without them', value: without.history, digits: 3, below: 0.1 },
         { what: 'for its history, with them', value: withThem.history, digits: 3, below: 0.1 },
       ]
     },

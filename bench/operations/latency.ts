@@ -48,7 +48,7 @@ function figures(what: string, tookMs: readonly number[]): readonly Figure[] {
   if (tookMs.length < FEWEST_PUTS) throw new Error(`only ${tookMs.length} puts ${what}`)
   return [
     { what: `put ${what}, median, ms`, value: quantile(tookMs, 0.5), digits: 1 },
-    { what: `put ${what}, 99 %, ms`, value: quantile(tookMs, 0.99), digits: 1 },
+    { what: `put ${what}, p99, ms`, value: quantile(tookMs, 0.99), digits: 1 },
   ]
 }
 

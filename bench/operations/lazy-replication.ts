@@ -34,7 +34,7 @@ export const sparesOfFive: Row = sparesOf('spares-of-five', 5)
 function sparesOf(name: string, servers: number): Row {
   return {
     name,
-    about: `${servers} servers, spare copies at once and 5 ms later, in turns; and 10 times SIGKILL of a leader in the middle of writes`,
+    about: `${servers} servers, appends to spare replicas at once and 5 ms later, in turns; and 10 times SIGKILL of a leader in the middle of writes`,
     limitSeconds: 900,
     hasPeer: false,
     async measure(bench) {
@@ -51,16 +51,16 @@ function sparesOf(name: string, servers: number): Row {
         const turns = await inTurns(sides, isSmoke ? 1 : ROUNDS, async (side) =>
           writeMany(side, inFlight, isSmoke ? 50 : count),
         )
-        for (const [way, told] of turns) {
+        for (const [way, results] of turns) {
           const figure = (what: string, field: keyof Turn, digits: number): Figure => ({
             what: `${way}, ${inFlight} in flight: ${what}`,
-            value: medianOf(told.map((one) => one[field])),
+            value: medianOf(results.map((one) => one[field])),
             digits,
           })
           figures.push(
             figure('median, ms', 'medianMs', 2),
             figure('99 %, ms', 'slowMs', 2),
-            figure('servers’ processor time, µs', 'cpuUs', 0),
+            figure('servers’ CPU time, µs', 'cpuUs', 0),
           )
         }
       }
@@ -76,10 +76,10 @@ async function inTurns<T>(
   rounds: number,
   measure: (side: Side) => Promise<T>,
 ): Promise<ReadonlyMap<string, readonly T[]>> {
-  const told = new Map(sides.map(({ way }) => [way, [] as T[]]))
+  const results = new Map(sides.map(({ way }) => [way, [] as T[]]))
   for (let round = 0; round < rounds; round++)
-    for (const side of round % 2 === 0 ? sides : sides.toReversed()) told.get(side.way)?.push(await measure(side))
-  return told
+    for (const side of round % 2 === 0 ? sides : sides.toReversed()) results.get(side.way)?.push(await measure(side))
+  return results
 }
 
 async function writeMany({ cluster, client }: Side, inFlight: number, count: number): Promise<Turn> {

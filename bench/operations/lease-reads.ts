@@ -50,7 +50,7 @@ const WAYS = [
 
 export const clocks: Row = {
   name: 'clocks',
-  about: 'reads that trust clocks and ordinary ones, in turns; and 12 times SIGKILL of the leader of three after each',
+  about: 'lease reads and ReadIndex reads, in turns; and 12 times SIGKILL of the leader of three after each',
   limitSeconds: 600,
   hasPeer: false,
   async measure({ start, connect, isSmoke }) {
@@ -60,20 +60,20 @@ export const clocks: Row = {
     await client.spaces.create(SPACE)
     const figures: Figure[] = []
     for (const { inFlight, count } of LOADS) {
-      const turns = WAYS.map(({ way, trustClocks }) => ({ way, trustClocks, told: [] as Turn[] }))
+      const turns = WAYS.map(({ way, trustClocks }) => ({ way, trustClocks, results: [] as Turn[] }))
       for (let round = 0; round < (isSmoke ? 2 : ROUNDS); round++)
-        for (const { trustClocks, told } of round % 2 === 0 ? turns : turns.toReversed())
-          told.push(await readMany(cluster, client, { inFlight, count }, trustClocks))
-      for (const { way, told } of turns)
+        for (const { trustClocks, results } of round % 2 === 0 ? turns : turns.toReversed())
+          results.push(await readMany(cluster, client, { inFlight, count }, trustClocks))
+      for (const { way, results } of turns)
         figures.push(
           {
             what: `${way}, ${inFlight} in flight: median, ms`,
-            value: medianOf(told.map((one) => one.tookMs)),
+            value: medianOf(results.map((one) => one.tookMs)),
             digits: 2,
           },
           {
-            what: `${way}, ${inFlight} in flight: servers’ processor time a read, µs`,
-            value: medianOf(told.map((one) => one.cpuUs)),
+            what: `${way}, ${inFlight} in flight: servers’ CPU time a read, µs`,
+            value: medianOf(results.map((one) => one.cpuUs)),
           },
         )
     }

@@ -23,6 +23,6 @@ export const leases: Row = {
     const share = (cpuMs(cluster) - cpuBefore) / (performance.now() - began)
     const lost = kept.filter((lease) => lease.signal.aborted).length
     if (lost > 0) throw new Error(`${lost} leases were lost`)
-    return [{ what: 'processor of all three servers, % of one', value: share * 100, digits: 1 }]
+    return [{ what: 'CPU of all three servers, % of one', value: share * 100, digits: 1 }]
   },
 }

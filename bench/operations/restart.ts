@@ -25,9 +25,9 @@ export const restart: Row = {
       { what: 'all keys loaded, s', value: loadedMs / 1_000, digits: 1 },
       { what: 'restart until it answers, s', value: servingMs / 1_000, digits: 2, below: 10 },
       // An upper bound on the restart time on an otherwise idle machine.
-      { what: 'processor time that this took it, s', value: spentMs / 1_000, digits: 2 },
+      { what: 'CPU time that this took it, s', value: spentMs / 1_000, digits: 2 },
       {
-        what: 'most memory since, all keys counted once, MiB',
+        what: 'peak memory since, all keys counted once, MiB',
         value: peakMib,
         below: 1_024,
       },

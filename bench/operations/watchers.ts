@@ -22,8 +22,10 @@ export const watchers: Row = {
       return own
     })
     await inParallel(puts, 16, (i) => client.put(`watched/${i}`, VALUE))
-    const told = (await Promise.all(reading)).reduce((sum, own) => sum + own, 0)
-    if (told !== puts * WATCHERS) throw new Error(`${told} events were told, not ${puts * WATCHERS}`)
-    return [{ what: 'events a second, all watchers together', value: told / ((performance.now() - began) / 1_000) }]
+    const delivered = (await Promise.all(reading)).reduce((sum, own) => sum + own, 0)
+    if (delivered !== puts * WATCHERS) throw new Error(`${delivered} events were delivered, not ${puts * WATCHERS}`)
+    return [
+      { what: 'events a second, all watchers together', value: delivered / ((performance.now() - began) / 1_000) },
+    ]
   },
 }

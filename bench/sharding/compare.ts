@@ -21,7 +21,7 @@ const AFTER_MS = 3_000
 
 export async function compare(side: Side, isSmoke: boolean): Promise<void> {
   const share = othersShare()
-  const tell = (what: string, value: string): void => console.log(`${side.name}, ${what}: ${value}`)
+  const print = (what: string, value: string): void => console.log(`${side.name}, ${what}: ${value}`)
   const factor = isSmoke ? 0.1 : 1
   console.log(`${side.name}: ${side.about}`)
   try {
@@ -35,20 +35,20 @@ export async function compare(side: Side, isSmoke: boolean): Promise<void> {
     const spent = (): number => side.pids.reduce((sum, pid) => sum + spentMs(pid), 0)
     const [beganMs, before] = [performance.now(), spent()]
     await write(writes)
-    tell('writes a second', ((writes * 1_000) / (performance.now() - beganMs)).toFixed(0))
-    tell('processor time of all servers a write, µs', (((spent() - before) * 1_000) / writes).toFixed(0))
-    await measureMoves(side, keys, isSmoke ? 2 : MOVES, tell)
-    await measureLoss(side, tell)
-    tell('other programs took', `${(share() * 100).toFixed(0)} %`)
+    print('writes a second', ((writes * 1_000) / (performance.now() - beganMs)).toFixed(0))
+    print('CPU time of all servers a write, µs', (((spent() - before) * 1_000) / writes).toFixed(0))
+    await measureMoves(side, keys, isSmoke ? 2 : MOVES, print)
+    await measureLoss(side, print)
+    print('other programs took', `${(share() * 100).toFixed(0)} %`)
   } finally {
     await side.stop()
   }
 }
 
-type Tell = (what: string, value: string) => void
+type Print = (what: string, value: string) => void
 
 /** Half of the load goes to the keys that move. */
-async function measureMoves(side: Side, keys: readonly string[], moves: number, tell: Tell): Promise<void> {
+async function measureMoves(side: Side, keys: readonly string[], moves: number, print: Print): Promise<void> {
   const pauses: number[] = []
   const took: number[] = []
   const during: Written[] = []
@@ -74,22 +74,22 @@ async function measureMoves(side: Side, keys: readonly string[], moves: number, 
     const longestMs = Math.max(...moved.map(({ tookMs }) => tookMs))
     pauses.push(longestMs)
     const [all, longest] = [took.at(-1), longestMs].map((ms) => ms?.toFixed(0))
-    tell(`${moving.length} keys are handed over`, `after ${all} ms, and the longest write of one took ${longest} ms`)
+    print(`${moving.length} keys are handed over`, `after ${all} ms, and the longest write of one took ${longest} ms`)
     during.push(...moved)
     const { spread } = share
     if (spread !== undefined)
       after.push(...(await underLoad(side, (n) => keys[(n * 7) % keys.length] as string, spread, 0)))
   }
   const sorted = pauses.toSorted((a, b) => a - b)
-  tell(
+  print(
     'the longest writes, median and worst, ms',
     [quantile(sorted, 0.5), quantile(sorted, 1)].map((ms) => ms.toFixed(1)).join(', '),
   )
-  tell('all writes of such keys meanwhile', words(during))
-  if (after.length > 0) tell('all writes while the new copies then move to other servers', words(after))
+  print('all writes of such keys meanwhile', words(during))
+  if (after.length > 0) print('all writes while the new replicas then move to other servers', words(after))
 }
 
-async function measureLoss(side: Side, tell: Tell): Promise<void> {
+async function measureLoss(side: Side, print: Print): Promise<void> {
   let outageMs = 0
   const killed = await underLoad(
     side,
@@ -103,11 +103,11 @@ async function measureLoss(side: Side, tell: Tell): Promise<void> {
     },
     AFTER_MS,
   )
-  tell('a leader is killed, until its keys take writes again, ms', outageMs.toFixed(0))
-  tell('writes meanwhile', words(killed))
+  print('a leader is killed, until its keys take writes again, ms', outageMs.toFixed(0))
+  print('writes meanwhile', words(killed))
   const acknowledged = killed.filter(({ isAcknowledged }) => isAcknowledged)
   const found = await Promise.all(acknowledged.map(async ({ key }) => untilSuccess(async () => side.has(key))))
-  tell('acknowledged writes that were lost with it', String(found.filter((isThere) => !isThere).length))
+  print('acknowledged writes that were lost with it', String(found.filter((isThere) => !isThere).length))
 }
 
 type Written = { readonly key: string; readonly tookMs: number; readonly isAcknowledged: boolean }
@@ -148,5 +148,5 @@ function words(writes: readonly Written[]): string {
   const times = writes.map(({ tookMs }) => tookMs).toSorted((a, b) => a - b)
   const [median, late, worst] = [0.5, 0.99, 1].map((part) => quantile(times, part).toFixed(1))
   const failed = writes.filter(({ isAcknowledged }) => !isAcknowledged).length
-  return `median ${median} ms, 99 % ${late} ms, longest ${worst} ms, ${failed} of ${times.length} failed`
+  return `median ${median} ms, p99 ${late} ms, maximum ${worst} ms, ${failed} of ${times.length} failed`
 }

@@ -5,7 +5,7 @@
 import { WIDE } from '../layouts.ts'
 import { benchScaling, SIZES } from '../scaling.ts'
 import { compare } from './compare.ts'
-import { benchLargeCut } from './large-split.ts'
+import { benchLargeSplit } from './large-split.ts'
 import { startTheirs } from './redis-side.ts'
 import { benchScans } from './scans.ts'
 import { startOurs } from './skein-side.ts'
@@ -25,7 +25,7 @@ export async function benchWide(isSmoke: boolean, only?: string, amounts: readon
       ),
     skein: async () => compare(await startOurs(), isSmoke),
     redis: async () => compare(await startTheirs(), isSmoke),
-    large: async () => benchLargeCut(amounts[0] ?? (isSmoke ? 5 : LARGE_MIB)),
+    large: async () => benchLargeSplit(amounts[0] ?? (isSmoke ? 5 : LARGE_MIB)),
     scans: async () => benchScans(isSmoke ? SCANNED / 100 : SCANNED),
   }
   if (only !== undefined && !(only in all))

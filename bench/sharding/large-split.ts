@@ -12,7 +12,7 @@ const WIDTH = 8
 const REST_MS = 5_000
 
 /** The shard holds two partitions of `mib` each, and the child shard takes one. */
-export async function benchLargeCut(mib: number): Promise<void> {
+export async function benchLargeSplit(mib: number): Promise<void> {
   const { client, cluster, stop } = await connectOurs(3)
   try {
     await client.spaces.createWide('large')
@@ -38,9 +38,9 @@ export async function benchLargeCut(mib: number): Promise<void> {
     const values = [
       `${seconds.toFixed(1)} s`,
       `${received.toFixed(0)} MiB received by all servers`,
-      `${(more('processorMs') / 1_000).toFixed(1)} s of processor time`,
+      `${(more('processorMs') / 1_000).toFixed(1)} s of CPU time`,
     ]
-    console.log(`Skein, three servers, ${mib} MiB get a new part: ${values.join(', ')}`)
+    console.log(`Skein, three servers, a split of ${mib} MiB: ${values.join(', ')}`)
     console.log(`other programs took ${(share() * 100).toFixed(0)} %`)
   } finally {
     await stop()

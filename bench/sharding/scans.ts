@@ -29,7 +29,7 @@ export async function benchScans(keys: number): Promise<void> {
       const tookMs = performance.now() - beganMs
       if (found !== keys) throw new Error(`the scan found ${found} keys, and ${keys} were written`)
       console.log(
-        `Skein, a scan of ${keys} keys in ${parts === 1 ? 'one part' : `${parts} parts`}: ${tookMs.toFixed(0)} ms`,
+        `Skein, a scan of ${keys} keys in ${parts === 1 ? 'one shard' : `${parts} shards`}: ${tookMs.toFixed(0)} ms`,
       )
     }
   } finally {

@@ -91,7 +91,7 @@ export async function startOurs(): Promise<Side> {
     },
     has: async (key) => (await space.get(key)) !== undefined,
     async nextShare() {
-      if (moves === MOST_MOVES) throw new Error('each part has only one folder left')
+      if (moves === MOST_MOVES) throw new Error('each shard has only one partition key left')
       // The shards take turns, each splitting off its last partition.
       const [part, round] = [moves % PARTS, Math.floor(moves / PARTS)]
       moves++

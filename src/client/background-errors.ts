@@ -23,7 +23,7 @@ export function createErrorReporter(
   onError: ((error: unknown) => void) | undefined,
 ): ErrorReporter {
   let sinceMs: number | undefined
-  const toldMs = new Map<string, number>()
+  const reportedMs = new Map<string, number>()
   const report = onError && callback(warn, 'the function onError', onError)
   return {
     report(error) {
@@ -32,13 +32,13 @@ export function createErrorReporter(
       sinceMs ??= nowMs
       if (isTransient(error) && nowMs - sinceMs < TRANSIENT_GRACE_MS) return
       const code = error instanceof SkeinError ? error.code : 'error'
-      if (nowMs - (toldMs.get(code) ?? Number.NEGATIVE_INFINITY) < QUIET_MS) return
-      toldMs.set(code, nowMs)
+      if (nowMs - (reportedMs.get(code) ?? Number.NEGATIVE_INFINITY) < QUIET_MS) return
+      reportedMs.set(code, nowMs)
       warn?.(code, `${what}: ${messageOf(error)}`)
     },
     isOver() {
       sinceMs = undefined
-      toldMs.clear()
+      reportedMs.clear()
     },
   }
 }

@@ -112,8 +112,8 @@ function rejectionError(
     return { ...failure(code, `${message}: this is not an answer of an etcd server`, { ...details, httpStatus }), hint }
   }
   const detail = status.metadata?.get('skein-detail')
-  const told = failure(code, detail === undefined ? message : `${message}: ${decodeGrpcMessage(detail)}`, details)
-  const error = code === 'certificate-refused' ? withTlsHint(told) : told
+  const reported = failure(code, detail === undefined ? message : `${message}: ${decodeGrpcMessage(detail)}`, details)
+  const error = code === 'certificate-refused' ? withTlsHint(reported) : reported
   const way = code === said ? hintFor(code, error.message, writes) : undefined
   if (way !== undefined) return { ...error, hint: way }
   if (code !== 'outcome-unknown' || said !== 'quota-exceeded') return error

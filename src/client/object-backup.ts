@@ -102,7 +102,7 @@ async function writeBlob(
   const to = connections[balancer.pick(new Set()) ?? 0]
   if (to === undefined) throw new SkeinError(failure('unreachable', 'there is no server to ask'))
   const metadata = await new Promise<Metadata>((resolve, reject) =>
-    authorize((told) => (told instanceof Map ? resolve(told) : reject(new SkeinError(told as never)))),
+    authorize((result) => (result instanceof Map ? resolve(result) : reject(new SkeinError(result as never)))),
   )
   let stream: OpenStream | undefined
   let written: Uint8Array | undefined

@@ -281,8 +281,8 @@ function infosOf({ spaces }: SpacesResponse): readonly SpaceInfo[] {
       name,
       clusterId,
       wanted,
-      copies: copies.map(copyOf),
-      ...(space.dataServers.length > 0 && { dataServers: space.dataServers.map(copyOf) }),
+      copies: copies.map(replicaInfoOf),
+      ...(space.dataServers.length > 0 && { dataServers: space.dataServers.map(replicaInfoOf) }),
       leader: leader === 0n ? undefined : leader,
       kind: partOf !== '' ? 'wide' : isAvailable ? 'available' : 'strong',
       ...(partOf !== '' && { part: partInfoOf(space) }),
@@ -307,7 +307,16 @@ function userOf({ name, right: number }: SpaceUserView): readonly SpaceUser[] {
   return right === undefined || right === 'unknown' ? [] : [{ name, right }]
 }
 
-const copyOf = ({ memberId, name, state, reason, zone, machine, isAway, isFull }: SpaceReplicaView): SpaceCopyInfo => ({
+const replicaInfoOf = ({
+  memberId,
+  name,
+  state,
+  reason,
+  zone,
+  machine,
+  isAway,
+  isFull,
+}: SpaceReplicaView): SpaceCopyInfo => ({
   memberId,
   name,
   ...(state !== '' && { state, reason }),

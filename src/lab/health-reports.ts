@@ -87,10 +87,10 @@ export function createHealthChecker(
     async awaitHealthy(servers) {
       const endMs = simulation.nowMs + HEALTHY_TIMEOUT_MS
       for (;;) {
-        const told = await Promise.all(servers.map(async (server) => complaintsOf(server, servers)))
+        const reported = await Promise.all(servers.map(async (server) => complaintsOf(server, servers)))
         const kept = servers.flatMap((server) => checkIdentityFile(server, servers))
         const gone = cluster.servers.filter(({ removed }) => removed).flatMap(checkRemovalPersisted)
-        const problems = [...told.flat(), ...kept, ...gone]
+        const problems = [...reported.flat(), ...kept, ...gone]
         if (problems.length === 0 || simulation.nowMs >= endMs) return problems
         await simulation.sleep(POLL_INTERVAL_MS)
       }
@@ -101,13 +101,13 @@ export function createHealthChecker(
     const ask = async (path: string): Promise<HttpReply | undefined> =>
       new Promise((resolve) => httpGet(world, server.address, path, resolve, tls))
     const [ready, metrics] = [await ask('/readyz'), await ask('/metrics')]
-    const told = `reports: ${server.name} reports after all faults were healed`
-    if (ready?.status !== 200) return [`${told}: /readyz ${ready?.status} ${ready?.body.trim()}`]
+    const reported = `reports: ${server.name} reports after all faults were healed`
+    if (ready?.status !== 200) return [`${reported}: /readyz ${ready?.status} ${ready?.body.trim()}`]
     const status = server.running?.status()
-    if (metrics === undefined || status === undefined) return [`${told} nothing`]
+    if (metrics === undefined || status === undefined) return [`${reported} nothing`]
     return Object.entries(expectedMetrics(status, all.length))
       .filter(([name, value]) => !metrics.body.includes(`\n${name} ${value}\n`))
-      .map(([name, value]) => `${told}: ${lineOf(metrics.body, name)}, and not ${value}`)
+      .map(([name, value]) => `${reported}: ${lineOf(metrics.body, name)}, and not ${value}`)
   }
 }
 

@@ -53,23 +53,23 @@ export async function shrink(given: Case, operations: readonly string[], options
   }
   const keepWork = async (changes: Partial<Workload>): Promise<boolean> =>
     keep({ ...best, workload: { ...best.workload, ...changes } })
-  const telling = (step: ShrinkStep) => (share: number) => options.onProgress(step, share, best)
+  const progressOf = (step: ShrinkStep) => (share: number) => options.onProgress(step, share, best)
 
   const shorten = async (): Promise<void> => {
     for (const [i, part] of SHORTER.entries()) {
-      telling('duration')(i / SHORTER.length)
+      progressOf('duration')(i / SHORTER.length)
       while (await keepWork({ durationMs: Math.floor(best.workload.durationMs * part) })) if (isShort(best)) return
     }
   }
   const leaveServers = async (): Promise<void> => {
     const { servers } = best.workload
     for (let fewer = options.leastServers ?? 1; fewer < servers; fewer++) {
-      telling('servers')(fewer / servers)
+      progressOf('servers')(fewer / servers)
       if (await keepWork({ servers: fewer })) return
     }
   }
   const leaveFaults = async (): Promise<void> => {
-    await reduce(best.plan, async (plan) => keep({ ...best, plan }), telling('faults'))
+    await reduce(best.plan, async (plan) => keep({ ...best, plan }), progressOf('faults'))
   }
   const leaveClients = async (): Promise<void> => {
     const clientOf = (operation: string): string => operation.slice(0, operation.lastIndexOf(':'))
@@ -78,15 +78,15 @@ export async function shrink(given: Case, operations: readonly string[], options
     await reduce(
       clients,
       async (some) => keepWork({ only: all.filter((operation) => some.includes(clientOf(operation))) }),
-      telling('clients'),
+      progressOf('clients'),
     )
   }
   const leaveOperations = async (): Promise<void> => {
-    await reduce(done, async (only) => keepWork({ only }), telling('operations'))
+    await reduce(done, async (only) => keepWork({ only }), progressOf('operations'))
   }
   const simplify = async (): Promise<void> => {
     for (let at = 0; at < best.plan.length; at++) {
-      telling('details')(at / best.plan.length)
+      progressOf('details')(at / best.plan.length)
       const keepInstead = async (simpler: unknown): Promise<boolean> => {
         const plan = parsePlan(best.plan.map((fault, i) => (i === at ? simpler : fault)))
         return plan.ok && keep({ ...best, plan: plan.value })

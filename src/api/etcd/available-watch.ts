@@ -27,7 +27,7 @@ export interface AvailableWatches {
   /**
    * Creates the Watch handler for a replica. Read permission can be revoked, so it is rechecked before each response.
    */
-  handler(copy: AvailableReplica, users: Pick<ValueUsers, 'reading'>): StreamHandler
+  handler(replica: AvailableReplica, users: Pick<ValueUsers, 'reading'>): StreamHandler
   /** Closes all watches at shutdown. */
   stop(): void
 }
@@ -35,7 +35,7 @@ export interface AvailableWatches {
 export function createAvailableWatches(): AvailableWatches {
   const open = new Set<(why: Failure) => void>()
   return {
-    handler: (copy, users) => (call) => {
+    handler: (replica, users) => (call) => {
       let watching: Watching | undefined
       let isAsked = false
       let isOver = false
@@ -68,9 +68,9 @@ export function createAvailableWatches(): AvailableWatches {
             return false
           }
           // Wait for the client's own earlier writes, or the watch would report them as new when they replicate here.
-          copy.waitFor(spec.value.own, call.deadlineMs, () => {
+          replica.waitFor(spec.value.own, call.deadlineMs, () => {
             if (isOver) return
-            const opened = copy.watch(spec.value, { tell, end })
+            const opened = replica.watch(spec.value, { tell, end })
             if (!opened.ok) return end(opened.error)
             watching = opened.value
           })

@@ -40,22 +40,22 @@ const MAX_TTL_MS = 2 ** 47
 /** Memory budget for one page of set elements: up to 4,000, read in a few milliseconds. */
 const PAGE_BYTES = 262_144
 
-export function availableHandlers(copy: AvailableReplica, wallMs: () => number): ReadonlyMap<string, UnaryHandler> {
+export function availableHandlers(replica: AvailableReplica, wallMs: () => number): ReadonlyMap<string, UnaryHandler> {
   const write: UnaryHandler = (bytes, call) => {
     const request = decodeAvailableWrite(bytes)
     if (!request.ok) return rejectCall(call, request.error)
     const operations = operationsOf(request.value.operations, bytes.length, Math.max(0, Math.floor(wallMs())))
     if (!operations.ok) return rejectCall(call, operations.error)
     const isRemoval = operations.value.every(({ type }) => type === 'remove')
-    const full = isRemoval ? undefined : copy.refusalOfSize(bytes.length)
+    const full = isRemoval ? undefined : replica.refusalOfSize(bytes.length)
     if (full !== undefined) return rejectCall(call, full)
-    return afterOwnWrites(copy, request.value.own, call, (lacking) =>
-      copy.write(operations.value, (result) => {
+    return afterOwnWrites(replica, request.value.own, call, (lacking) =>
+      replica.write(operations.value, (result) => {
         if (!result.ok) return rejectCall(call, result.error)
         const name = result.value
         const respond = (copies: number): void =>
           call.respond([encodeAvailableWriteResponse({ copies, name, lacking })])
-        return request.value.copies > 1 ? copy.confirm(request.value.copies, respond) : respond(1)
+        return request.value.copies > 1 ? replica.confirm(request.value.copies, respond) : respond(1)
       }),
     )
   }
@@ -65,16 +65,16 @@ export function availableHandlers(copy: AvailableReplica, wallMs: () => number):
     const place = valueNameOf(request.value)
     if (!place.ok) return rejectCall(call, place.error)
     const { bounded, staleMs, own } = request.value
-    return afterOwnWrites(copy, own, call, (lacking) => {
-      const answer = (): void => find(copy, place.value, request.value, call, lacking)
+    return afterOwnWrites(replica, own, call, (lacking) => {
+      const answer = (): void => find(replica, place.value, request.value, call, lacking)
       if (!bounded) return answer()
-      return copy.fresh(staleMs, (fresh) => (fresh.ok ? answer() : rejectCall(call, fresh.error)))
+      return replica.fresh(staleMs, (fresh) => (fresh.ok ? answer() : rejectCall(call, fresh.error)))
     })
   }
   const distance: UnaryHandler = (_bytes, call) =>
-    copy.distance((copies) => call.respond([encodeAvailableLag({ copies })]))
+    replica.distance((copies) => call.respond([encodeAvailableLag({ copies })]))
   const describe: UnaryHandler = (_bytes, call) => {
-    const { clusterId, memberId } = copy
+    const { clusterId, memberId } = replica
     // An available space has no Raft log, so the `appliedIndex` from which client sessions start is reported as 0.
     const isHere = !call.metadata.has(FORWARDED_METADATA)
     call.respond([encodeDescribeResponse({ clusterId, memberId, appliedIndex: 0, isHere })])
@@ -92,13 +92,13 @@ export function availableHandlers(copy: AvailableReplica, wallMs: () => number):
  * still missing.
  */
 function afterOwnWrites(
-  copy: AvailableReplica,
+  replica: AvailableReplica,
   own: readonly Dot[] = [],
   call: Call,
   proceed: (lacking: readonly Dot[]) => void,
 ): void {
   if (own.length > MAX_OWN_WRITES) return rejectCall(call, tooManyOwnWrites(own))
-  return copy.waitFor(own, call.deadlineMs, (lacking) => (call.cancelled ? undefined : proceed(lacking)))
+  return replica.waitFor(own, call.deadlineMs, (lacking) => (call.cancelled ? undefined : proceed(lacking)))
 }
 
 export function tooManyOwnWrites({ length }: readonly Dot[]): Failure {
@@ -106,7 +106,7 @@ export function tooManyOwnWrites({ length }: readonly Dot[]): Failure {
 }
 
 function find(
-  copy: AvailableReplica,
+  replica: AvailableReplica,
   place: ValueName,
   { element, after }: AvailableReadRequest,
   call: Call,
@@ -121,7 +121,7 @@ function find(
   if (place.type !== 'set' || element.length > 0) {
     const cell = encodeEntryKey(place, place.type === 'set' ? element : undefined)
     if (cell.length > MAX_ENTRY_KEY_BYTES) return rejectCall(call, tooLong(cell))
-    return copy.read(cell, call, (held) => {
+    return replica.read(cell, call, (held) => {
       if (!held.ok) return respond(held)
       const values = latestFirst(held.value).map(({ bytes, timeMs }) => ({ value: bytes, timeMs }))
       const isOfSet = place.type === 'set' && values.length > 0
@@ -133,7 +133,7 @@ function find(
   const interval = setElementRange(place, after.length === 0 ? undefined : after)
   if (interval.start.length > MAX_ENTRY_KEY_BYTES + 1) return rejectCall(call, tooLong(interval.start))
   const ask = { ...interval, prefixBytes: encodeEntryKey(place).length, maxBytes: PAGE_BYTES }
-  return copy.list(ask, call, (listed) => {
+  return replica.list(ask, call, (listed) => {
     if (!listed.ok) return respond(listed)
     const values = listed.value.names.map((value) => ({ value, timeMs: 0 }))
     return respond(ok({ values, sum: 0n, more: listed.value.hasMore }))

@@ -17,7 +17,7 @@ const HEARTBEAT_MS = 15_000
 const MAX_PREFIXES = 64
 
 export interface DevicePulls {
-  handler(copy: AvailableReplica, users: DeviceUsers): StreamHandler
+  handler(replica: AvailableReplica, users: DeviceUsers): StreamHandler
   /** Closes all pull streams at shutdown. */
   stop(): void
 }
@@ -25,7 +25,7 @@ export interface DevicePulls {
 export function createDevicePulls({ clock }: Pick<World, 'clock'>): DevicePulls {
   const open = new Set<(why: Failure) => void>()
   return {
-    handler: (copy, users) => (call) => {
+    handler: (replica, users) => (call) => {
       let watching: Watching | undefined
       let silence: Timer | undefined
       let isOver = false
@@ -43,12 +43,12 @@ export function createDevicePulls({ clock }: Pick<World, 'clock'>): DevicePulls 
       open.add(end)
 
       const begin = (message: Uint8Array): void => {
-        const token = verifyDeviceToken(copy, users, call.metadata, clock.wallMs())
+        const token = verifyDeviceToken(replica, users, call.metadata, clock.wallMs())
         const asked = token.ok ? specOf(message, token.value) : token
         if (!token.ok || !asked.ok) return end(asked.ok ? failure('internal', 'no token') : asked.error)
-        const news = createResponseBuilder(copy, asked.value.after)
+        const news = createResponseBuilder(replica, asked.value.after)
         const send = (response: DevicePullResponse): boolean => {
-          const refusal = refusalOfToken(copy, users, token.value, clock.wallMs())
+          const refusal = refusalOfToken(replica, users, token.value, clock.wallMs())
           if (refusal !== undefined) {
             end(refusal)
             return false
@@ -57,7 +57,7 @@ export function createDevicePulls({ clock }: Pick<World, 'clock'>): DevicePulls 
           silence = clock.setTimer(HEARTBEAT_MS, () => send(news({ cells: [], vector: undefined, isReset: false })))
           return call.send(encodeDevicePullResponse(response))
         }
-        const opened = copy.watch(asked.value, { tell: (told) => send(news(told)), end })
+        const opened = replica.watch(asked.value, { tell: (updates) => send(news(updates)), end })
         if (!opened.ok) return end(opened.error)
         watching = opened.value
         return undefined
@@ -117,8 +117,8 @@ function createResponseBuilder(
       known.set(run, number)
       seen.push({ run, number })
     }
-    const told = cells.flatMap((cell) => cellOf(cell) ?? [])
-    return { life, server, door: devices.door, cells: told, seen, whole: vector !== undefined, reset: isReset }
+    const updates = cells.flatMap((cell) => cellOf(cell) ?? [])
+    return { life, server, door: devices.door, cells: updates, seen, whole: vector !== undefined, reset: isReset }
   }
 }
 

@@ -17,10 +17,10 @@ const FOREIGN_HOST: HttpReply = {
 
 export function rejectHost(
   { remoteAddress }: SessionContext['connection'],
-  tellRefusal: SessionContext['tellRefusal'],
+  logRejection: SessionContext['logRejection'],
 ): HttpReply {
   // Omit the host name from the log message: it may differ on every request.
-  tellRefusal(remoteAddress, 'it asks for a host name that is neither of this cluster nor in --http-host')
+  logRejection(remoteAddress, 'it asks for a host name that is neither of this cluster nor in --http-host')
   return FOREIGN_HOST
 }
 
@@ -39,12 +39,12 @@ function forbidden(why: string): HttpReply {
 /** The connection context needed to answer a plain HTTP request. */
 export type HttpContext = Pick<
   SessionContext,
-  'world' | 'compressed' | 'services' | 'demandsCertificates' | 'checksHost' | 'connection' | 'tellRefusal'
+  'world' | 'compressed' | 'services' | 'demandsCertificates' | 'checksHost' | 'connection' | 'logRejection'
 >
 
 /** Answers an HTTP request for the web console, or returns undefined if the path is not the console's. */
 export function serveConsole(
-  { services, demandsCertificates, connection, tellRefusal }: HttpContext,
+  { services, demandsCertificates, connection, logRejection }: HttpContext,
   version: 1 | 2,
   request: HttpRequest,
 ): HttpReply | undefined {
@@ -53,7 +53,7 @@ export function serveConsole(
   if (page === undefined || !/^\/(?:console(?:\/.*)?)?$/.test(path)) return undefined
   const answer = path === SOCKET_PATH ? acceptWebSocket(request) : page.answer(request.method, path, request.fields)
   if (answer === undefined) return undefined
-  if (!isOwnHost(request.fields.get('host'), hosts)) return rejectHost(connection, tellRefusal)
+  if (!isOwnHost(request.fields.get('host'), hosts)) return rejectHost(connection, logRejection)
   if (answer.status !== 101) return answer
   if (version === 2) return forbidden('WebSockets need HTTP/1.1 on this server.')
   const why = page.refusal()
@@ -67,7 +67,7 @@ export function serveConsole(
     needsTls: demandsCertificates,
   }
   if (isOwnOrigin(request.fields.get('origin'), request.fields.get('host'), known)) return answer
-  tellRefusal(connection.remoteAddress, describeRejectedOrigin(request))
+  logRejection(connection.remoteAddress, describeRejectedOrigin(request))
   return forbidden(
     'Pages of this origin may not connect to this server: start it with --cors and the origin to allow them.',
   )

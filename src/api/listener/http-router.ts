@@ -79,14 +79,14 @@ export function answerHttp(context: HttpContext, version: 1 | 2, request: HttpRe
 }
 
 function findReply(context: HttpContext, version: 1 | 2, request: HttpRequest): HttpReply {
-  const { services, checksHost, connection, tellRefusal } = context
+  const { services, checksHost, connection, logRejection } = context
   if (!isWhitelisted(request.fields.get('host'), services.hostWhitelist)) return NOT_WHITELISTED
   const page = serveConsole(context, version, request)
   if (page !== undefined) return page
   const reply = (): HttpReply => {
     if (request.method === 'OPTIONS' && services.cors !== undefined) return PREFLIGHT_OK
     if (checksHost && !isOwnHost(request.fields.get('host'), services.hosts ?? (() => [])))
-      return rejectHost(connection, tellRefusal)
+      return rejectHost(connection, logRejection)
     return findAnswer(services, version, request)
   }
   return { ...reply(), fields: [NO_SNIFFING, ...corsFields(services, request)] }
@@ -119,7 +119,7 @@ export function takeRequest(context: SessionContext, request: HttpRequest, out: 
     begin: (head) => out.begin({ ...head, fields: [NO_SNIFFING, ...fields] }),
   }
   if (fields.length === 0 && request.fields.has('origin')) {
-    context.tellRefusal(context.connection.remoteAddress, describeRejectedOrigin(request))
+    context.logRejection(context.connection.remoteAddress, describeRejectedOrigin(request))
     return replyAfterBody(shared, FORBIDDEN_ORIGIN)
   }
   if (route === 'unknown') return replyAfterBody(shared, NOT_FOUND)

@@ -51,7 +51,7 @@ type PortState = {
   readonly recognisePeer: (bytes: Uint8Array) => 'yes' | 'no' | 'need-more'
   /** The part of `SessionContext` that is the same for all sessions of this listener. */
   readonly shared: Pick<SessionContext, 'world' | 'limits' | 'times' | 'checksHost' | 'demandsCertificates'> &
-    Pick<SessionContext, 'methods' | 'flusher' | 'backlog' | 'tellRefusal' | 'compressed'>
+    Pick<SessionContext, 'methods' | 'flusher' | 'backlog' | 'logRejection' | 'compressed'>
   readonly counters: Readonly<Record<Protocol, SessionCounters>>
   readonly sessions: Set<PortSession>
   /** Sessions of clients whose certificate was rejected. */
@@ -76,7 +76,7 @@ export function openPort(
 ): void {
   const noCalls: SessionCounters = { openCalls: 0, calls: 0, receivedBytes: 0, sentBytes: 0 }
   const addresses = [options.listen, ...(options.alsoListen ?? [])]
-  const tellRefusal = createRejectionLog(world)
+  const logRejection = createRejectionLog(world)
   const callStats: CallStatsByKind = { writes: new CallStats(), reads: new CallStats() }
   const port: PortState = {
     world,
@@ -98,12 +98,12 @@ export function openPort(
       flusher: createFlusher(world),
       compressed: new WeakMap(),
       backlog: new Backlog(world.clock, options.maxUnreadBytes),
-      tellRefusal,
+      logRejection,
     },
     counters: { http1: { ...noCalls }, http2: { ...noCalls } },
     sessions: new Set(),
     untrustedSessions: new Set(),
-    untrustedClients: createUntrustedClients(services, tellRefusal),
+    untrustedClients: createUntrustedClients(services, logRejection),
     undetected: new Set(),
     peers: new Set(),
     accepted: 0,

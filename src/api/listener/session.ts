@@ -36,7 +36,7 @@ export type SessionContext = {
   readonly compressed: WeakMap<Uint8Array, Uint8Array>
   readonly backlog: Backlog
   readonly counters: SessionCounters
-  readonly tellRefusal: LogRejection
+  readonly logRejection: LogRejection
   /**
    * Starts a gRPC session over an upgraded WebSocket. `bytes` is the data received after the upgrade request. Returns
    * the handlers for all further connection events.

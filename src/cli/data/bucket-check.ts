@@ -91,12 +91,12 @@ function present(check: FilesCheck, nameOf: Names): string {
   const away = servers.filter(({ isAway }) => isAway)
   const filled = servers.filter(({ isAway, isFull, late }) => !isAway && !isFull && late > 0)
   const unchecked = servers.filter((one) => !one.isAway && one.unchecked > 0)
-  const copies = filled.reduce((sum, { late }) => sum + late, 0)
+  const replicas = filled.reduce((sum, { late }) => sum + late, 0)
   const whole = files.length > 0 ? capital(`${count(check)} cannot be read completely`) : undefined
   const reasons = [
     ...(away.length > 0 ? [`${names(away, nameOf)} ${away.length === 1 ? 'is' : 'are'} away`] : []),
     ...(filled.length > 0
-      ? [`${copies} ${copies === 1 ? 'replica is' : 'replicas are'} being rebuilt on ${names(filled, nameOf)}`]
+      ? [`${replicas} ${replicas === 1 ? 'replica is' : 'replicas are'} being rebuilt on ${names(filled, nameOf)}`]
       : []),
     ...(unchecked.length > 0
       ? [`${names(unchecked, nameOf)} still ${unchecked.length === 1 ? 'checks its' : 'check their'} objects`]
@@ -111,9 +111,9 @@ function present(check: FilesCheck, nameOf: Names): string {
 /** Describes missing object replicas that are not being repaired. If full disks are the cause, says how to fix that. */
 function lacking({ servers, missing }: FilesCheck, nameOf: Names): readonly string[] {
   const full = servers.filter(({ isAway, isFull }) => !isAway && isFull)
-  const copies = full.reduce((sum, { late }) => sum + late, missing)
-  if (copies === 0) return []
-  const what = `${copies} ${copies === 1 ? 'replica is' : 'replicas are'} missing`
+  const replicas = full.reduce((sum, { late }) => sum + late, missing)
+  if (replicas === 0) return []
+  const what = `${replicas} ${replicas === 1 ? 'replica is' : 'replicas are'} missing`
   if (full.length === 0) return [what]
   return [`${what} because ${describeFullDisks(full.map(({ memberId }) => nameOf(memberId)))}`]
 }

@@ -118,8 +118,8 @@ async function openRestored(
 ): Promise<number> {
   const calls = connectObjectBackup(world, { ...options, endpoints: endpoints.addresses })
   try {
-    const nobody = { record: new Uint8Array(0), readers: [], writers: [] }
-    const { isNew } = await calls.restoreBucket({ bucket: name, ...nobody, opens: true })
+    const noGrants = { record: new Uint8Array(0), readers: [], writers: [] }
+    const { isNew } = await calls.restoreBucket({ bucket: name, ...noGrants, opens: true })
     if (!isNew)
       refuse('not-found', `no bucket ${name} is blocked by an unfinished restore`, 'See all: skein bucket list')
     if (output.json) output.object({ event: 'opened', name })

@@ -58,7 +58,7 @@ export async function runPartitionDemo(
   await compareAll(places, narrator)
 }
 
-async function begin(client: Client, places: CapServers, { say: tell }: Narrator): Promise<void> {
+async function begin(client: Client, places: CapServers, { say }: Narrator): Promise<void> {
   const copies = COUNT
   await until('both spaces are created', async () => {
     const known = (await client.spaces.list()).map(({ name }) => name)
@@ -78,12 +78,12 @@ async function begin(client: Client, places: CapServers, { say: tell }: Narrator
     const views = await Promise.all(places.map(async ({ carts }) => carts.counter('views').get()))
     return views.every((one) => one === 10)
   })
-  tell('stock is strong: a quorum of its replicas agrees on each write, in one order.', { strong: 'stock' })
-  tell('carts is available: one replica is enough to write, and the others get it afterwards.', { available: 'carts' })
-  tell('Written through S1 and read through S5: 7 books in stock, and a book in Ann’s cart.', {})
+  say('stock is strong: a quorum of its replicas agrees on each write, in one order.', { strong: 'stock' })
+  say('carts is available: one replica is enough to write, and the others get it afterwards.', { available: 'carts' })
+  say('Written through S1 and read through S5: 7 books in stock, and a book in Ann’s cart.', {})
 }
 
-async function writeOnBothSides(places: CapServers, { say: tell, show }: Narrator): Promise<void> {
+async function writeOnBothSides(places: CapServers, { say, show }: Narrator): Promise<void> {
   const [s1, , s3] = places
   await until('two servers alone have no leader', async () => (await s1.stock.status(s1.address)).leader === 0n)
   await until('three servers have one', async () => (await s3.stock.status(s3.address)).leader !== 0n)
@@ -104,7 +104,7 @@ async function writeOnBothSides(places: CapServers, { say: tell, show }: Narrato
   await s3.carts.set('ann').delete('book')
   const [here, there] = await Promise.all([s1, s3].map(async ({ carts }) => carts.set('ann').values()))
   expect(here?.join() === 'book,pen' && there?.join() === 'lamp', `the carts are ${here?.join()} and ${there?.join()}`)
-  tell('S1 and S2 no longer reach S3, S4 and S5. Clients on both sides try to write:', {
+  say('S1 and S2 no longer reach S3, S4 and S5. Clients on both sides try to write:', {
     refused: refusal,
     carts: [here, there],
   })
@@ -116,12 +116,12 @@ async function writeOnBothSides(places: CapServers, { say: tell, show }: Narrato
       { cells: [{ text: 'carts (available)' }, done, done] },
     ],
   )
-  tell('This is the CAP theorem: during a network partition, a space can be consistent or available, but not both.', {})
-  tell('stock stays consistent. Two of five replicas refuse, because the other three may decide otherwise.', {})
-  tell('carts stays available. So for now S1 shows a book and a pen in Ann’s cart, and S3 shows a lamp.', {})
+  say('This is the CAP theorem: during a network partition, a space can be consistent or available, but not both.', {})
+  say('stock stays consistent. Two of five replicas refuse, because the other three may decide otherwise.', {})
+  say('carts stays available. So for now S1 shows a book and a pen in Ann’s cart, and S3 shows a lamp.', {})
 }
 
-async function compareAll(places: CapServers, { say: tell }: Narrator): Promise<void> {
+async function compareAll(places: CapServers, { say }: Narrator): Promise<void> {
   const began = performance.now()
   const all = async ({ carts }: DemoServer): Promise<string> => {
     const [items, notes] = [await carts.set('ann').values(), await carts.register('note').all()]
@@ -132,18 +132,18 @@ async function compareAll(places: CapServers, { say: tell }: Narrator): Promise<
     (await Promise.all(places.map(all))).every((one) => one === agreed),
   )
   const seconds = ((performance.now() - began) / 1000).toFixed(1)
-  tell(`After ${seconds} s all five replicas of carts have converged, without coordination.`, {
+  say(`After ${seconds} s all five replicas of carts have converged, without coordination.`, {
     seconds: Number(seconds),
     agreed: JSON.parse(agreed) as unknown,
   })
-  tell('Ann’s cart has the pen and the lamp. The book is gone, because S3 had seen it when it was taken out.', {})
-  tell('Her note was written on both sides. Both texts are kept, the later one first, until she writes again.', {})
-  tell('The counter has the views of both sides: 10 + 1 + 1 = 12.', {})
+  say('Ann’s cart has the pen and the lamp. The book is gone, because S3 had seen it when it was taken out.', {})
+  say('Her note was written on both sides. Both texts are kept, the later one first, until she writes again.', {})
+  say('The counter has the views of both sides: 10 + 1 + 1 = 12.', {})
   for (const { name, stock } of places) {
     const found = await until(`${name} reads the stock`, async () => stock.get('book'))
     expect(text(found.value) === '5', `${name} should have 5 books in stock, and has ${text(found.value)}`)
   }
-  tell('stock has lost nothing: each of the five servers answers with 5 books, and the refused write is nowhere.', {
+  say('stock has lost nothing: each of the five servers answers with 5 books, and the refused write is nowhere.', {
     stock: 5,
   })
 }

@@ -25,7 +25,7 @@ const LIMIT_MS = 15_000
 export async function runFailoverDemo(
   supervisor: Supervisor,
   connect: Connect,
-  { chapter, say: tell }: Narrator,
+  { chapter, say }: Narrator,
 ): Promise<void> {
   const { servers } = supervisor
   const addresses = servers.map((server) => server.address)
@@ -51,7 +51,7 @@ export async function runFailoverDemo(
   chapter('Five servers act as one.')
   const first = await leaderNow()
   const leader = server(first).name
-  tell(`${servers.map((one) => one.name).join(', ')} run as separate processes. ${leader} leads.`, { leader })
+  say(`${servers.map((one) => one.name).join(', ')} run as separate processes. ${leader} leads.`, { leader })
   const [writer, reader, through] = [server(first + 1), server(first + 2), to(server(first + 1))]
   await all.status(writer.address)
   await through.status(writer.address)
@@ -59,12 +59,12 @@ export async function runFailoverDemo(
   await expectBalance(to(reader), '100', false)
   const agreedBy = await countCaughtUp(all, addresses, LIMIT_MS)
   expect(agreedBy === servers.length, `only ${agreedBy} of ${servers.length} servers have the write on disk`)
-  tell(
+  say(
     `User_Balance=100 saved through ${writer.name}, read through ${reader.name}: agreed by ${agreedBy} of ${servers.length}, quorum ${quorum}, ${tookMs.toFixed(1)} ms.`,
     { agreedBy, servers: servers.length, quorum, tookMs: Number(tookMs.toFixed(1)) },
   )
   for (let i = 1; i <= PAYMENTS; i++) await save(through, utf8(`payment/${String(i).padStart(2, '0')}`), `paid ${i}`)
-  tell(`${PAYMENTS} payments recorded.`, { payments: PAYMENTS })
+  say(`${PAYMENTS} payments recorded.`, { payments: PAYMENTS })
 
   chapter('Two are killed, the leader among them.')
   const dead = [server(first), server(first + 4)]
@@ -72,7 +72,7 @@ export async function runFailoverDemo(
   const nextMs = await save(to(server(first + 1)), KEY, '80')
   await expectBalance(to(server(first + 3)), '80', false)
   const second = await leaderNow()
-  tell(
+  say(
     `SIGKILL stops ${dead.map((one) => one.name).join(' and ')}. The other ${quorum} first elect ${server(second).name}, and then save User_Balance=80, after ${(nextMs / 1000).toFixed(1)} s.`,
     { killed: dead.map((one) => one.name), leader: server(second).name, tookMs: Number(nextMs.toFixed(1)) },
   )
@@ -83,9 +83,9 @@ export async function runFailoverDemo(
   const left = servers.filter((one) => dead.every((other) => other.name !== one.name))
   await untilLeaderless(all, left)
   const survivor = to(left[0] as ServerView)
-  const refusedMs = await expectRejection(survivor, tell)
+  const refusedMs = await expectRejection(survivor, say)
   await expectBalance(survivor, '80', true)
-  tell(`A serializable read still answers, from what ${left[0]?.name} knows: User_Balance=80.`, {
+  say(`A serializable read still answers, from what ${left[0]?.name} knows: User_Balance=80.`, {
     serializable: '80',
     refusedMs: Number(refusedMs.toFixed(1)),
   })
@@ -98,7 +98,7 @@ export async function runFailoverDemo(
     await expectBalance(client, '80', false)
     await expectAll(client, one.name, acknowledged)
   }
-  tell(
+  say(
     `${server(third).name} leads. Each of the ${servers.length} servers has all ${acknowledged.size} keys that were acknowledged, and not the write that was refused.`,
     { leader: server(third).name, keys: acknowledged.size },
   )
@@ -136,7 +136,7 @@ async function untilLeaderless(client: Client, left: readonly ServerView[]): Pro
 }
 
 /** Checks that a write is rejected with `no-leader`, and returns how long that took. */
-async function expectRejection(client: Client, tell: Narrator['say']): Promise<number> {
+async function expectRejection(client: Client, say: Narrator['say']): Promise<number> {
   const began = performance.now()
   const refusal = await client.put(KEY, utf8('60')).then(
     () => undefined,
@@ -148,11 +148,11 @@ async function expectRejection(client: Client, tell: Narrator['say']): Promise<n
   expect(refusal.code === 'no-leader', `the write should be refused with no-leader, not with ${refusal.code}`)
   expect(tookMs < LIMIT_MS, `the refusal took ${tookMs} ms`)
   const { meaning, hint } = FAILURES[refusal.code]
-  tell(`User_Balance=60 is refused after ${(tookMs / 1000).toFixed(1)} s with ${refusal.code}: ${meaning}`, {
+  say(`User_Balance=60 is refused after ${(tookMs / 1000).toFixed(1)} s with ${refusal.code}: ${meaning}`, {
     refused: refusal.code,
     message: refusal.message,
   })
-  tell(hint, { hint })
+  say(hint, { hint })
   return tookMs
 }
 

@@ -25,7 +25,7 @@ const POLL_MS = 100
 export async function runShardedDemo(
   servers: DemoServers,
   connect: Connect,
-  { chapter, say: tell }: Narrator,
+  { chapter, say }: Narrator,
 ): Promise<void> {
   const cluster = await servers.begin(SERVERS)
   const addresses = cluster.servers.map(({ address }) => address)
@@ -40,7 +40,7 @@ export async function runShardedDemo(
   const shards = await untilLed(client)
   const most = Math.max(...cluster.servers.map(({ name }) => replicasOn(shards, name).length))
   expect(most < shards.length, `one server has a replica of each of the ${shards.length} shards`)
-  tell(`Each shard has its own keys, and replicas on three servers. No server has more than ${most} of them.`, {
+  say(`Each shard has its own keys, and replicas on three servers. No server has more than ${most} of them.`, {
     parts: shards.length,
     most,
   })
@@ -49,7 +49,7 @@ export async function runShardedDemo(
   const written = await fill(users)
   const sizeBytes = written.size * VALUE_BYTES
   expect(sizeBytes >= QUOTAS * QUOTA_BYTES, `only ${sizeBytes} bytes were written`)
-  tell(
+  say(
     `${written.size} users have ${formatSize(sizeBytes)} together, and the servers were started with --quota-bytes ${QUOTA_BYTES}.`,
     { keys: written.size, sizeBytes, quotaBytes: QUOTA_BYTES },
   )
@@ -60,7 +60,7 @@ export async function runShardedDemo(
   const began = performance.now()
   await together(Array.from(written), async (key) => users.update(key, (value = '') => `2${value.slice(1)}`))
   const seconds = ((performance.now() - began) / 1000).toFixed(1)
-  tell(`Every user was changed after that, in ${seconds} s.`, { killed: lost.name, seconds: Number(seconds) })
+  say(`Every user was changed after that, in ${seconds} s.`, { killed: lost.name, seconds: Number(seconds) })
 
   chapter('Every user is there.')
   const found = new Set<string>()
@@ -72,7 +72,7 @@ export async function runShardedDemo(
     before = key
   }
   expect(found.size === written.size, `${written.size - found.size} users are missing`)
-  tell(`One scan reads all ${found.size} of them, in the order of their keys, from every shard.`, { found: found.size })
+  say(`One scan reads all ${found.size} of them, in the order of their keys, from every shard.`, { found: found.size })
 }
 
 /** Retries `act` on retryable errors, to outlast a leader failover, which takes seconds on a busy machine. */

@@ -43,7 +43,7 @@ export async function labChaos(parsed: Parsed, output: Output): Promise<number> 
     durationMs: limitOf(parsed) ?? DEFAULT_MS,
     seed: parsed.number('seed', 0, Number.MAX_SAFE_INTEGER) ?? 1,
     directory,
-    tell: (line) => output.progress(line),
+    onProgress: (line) => output.progress(line),
   })
   for (const signal of STOP_SIGNALS) process.on(signal, stop)
   try {

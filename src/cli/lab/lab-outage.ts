@@ -23,11 +23,11 @@ export async function labOutage(parsed: Parsed, output: Output): Promise<number>
   const outage = OUTAGES.find((one) => one.name === name)
   if (outage === undefined || rest.length > 0) return usage(`name one outage: ${OUTAGE_NAMES}`)
   const seed = parsed.number('seed', 0, Number.MAX_SAFE_INTEGER) ?? 1
-  const { plan, workload, ...told } = outage
+  const { plan, workload, ...description } = outage
   if (!output.json) printOutage(outage, output)
   const { run, problems } = await rerun({ scenario: 'outages', given: { seed, plan, workload } }, {}, parsed, output)
   const seen = run?.tally
-  if (output.json) output.object({ ...told, seed, seen, problems })
+  if (output.json) output.object({ ...description, seed, seen, problems })
   else {
     output.print('')
     output.print(paint(output, 'bold', `What clients of Skein saw in this run, with seed ${seed}`))

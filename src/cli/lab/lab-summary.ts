@@ -116,8 +116,8 @@ export function printSummary(summary: Summary, output: Output, asked?: number): 
   output.print(`  clients     ${summary.answered} answers; ${summary.elections} elections`)
   output.print(`  faults      ${wordsOf(faults)}`)
   const missed = PROBES.filter((name) => summary.probes[name] === 0)
-  const told = missed.length === 0 ? '' : `; not ${missed.join(', ')}`
-  output.print(`  probes      ${PROBES.length - missed.length} of ${PROBES.length} reached${told}`)
+  const missing = missed.length === 0 ? '' : `; not ${missed.join(', ')}`
+  output.print(`  probes      ${PROBES.length - missed.length} of ${PROBES.length} reached${missing}`)
   output.print(`  trace       ${summary.traceHash}, ${summary.verified} of the seeds run twice`)
   for (const { scenario, seed, problem, replay } of failures)
     output.print(`${scenario} seed ${seed}: ${problem}\n  ${replay}`)

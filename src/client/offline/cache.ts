@@ -65,13 +65,13 @@ export function createEntryCache(): EntryCache {
       const write = writeNameOf(name)
       return write !== undefined && (seen.get(write.run) ?? 0) >= write.number
     },
-    applyUpdate(changed, told, isReset) {
+    applyUpdate(changed, dots, isReset) {
       const gone: EntryKey[] = []
       if (isReset) {
         seen.clear()
         for (const cell of Array.from(cells.keys())) if (!changed.has(cell) && cells.delete(cell)) gone.push(cell)
       }
-      for (const { run, number } of told) seen.set(run, Math.max(number, seen.get(run) ?? 0))
+      for (const { run, number } of dots) seen.set(run, Math.max(number, seen.get(run) ?? 0))
       for (const [cell, values] of changed) {
         if (values.length > 0) cells.set(cell, values)
         else if (cells.delete(cell)) gone.push(cell)

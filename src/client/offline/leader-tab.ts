@@ -61,7 +61,7 @@ export function startLeadership(
   const { store } = sharing
   // Closing the leader tab's client must not close local storage: the tab still reads it as a follower.
   const kept: Store = { ...store, close: (ended) => ended() }
-  const told = (changes: ReadonlyMap<string, string | undefined>, isStored: boolean): void => {
+  const broadcastCommit = (changes: ReadonlyMap<string, string | undefined>, isStored: boolean): void => {
     if (lead.isOver) return
     recordChanges(lead, changes, isStored)
     events.onCommit(changes, isStored)
@@ -81,7 +81,7 @@ export function startLeadership(
       const { writes, formerNames } = readRecords(lead.records)
       for (const [name, { from }] of formerNames) lead.names.set(`~${from}`, name)
       for (const { id, from } of writes) if (from !== undefined) lead.names.set(`~${from}`, localName(id))
-      openDevice({ ...surroundings, store: kept, onCommit: told }, settings, opened)
+      openDevice({ ...surroundings, store: kept, onCommit: broadcastCommit }, settings, opened)
     })
   }
   store.begin(begun, () => {

@@ -49,9 +49,9 @@ export async function openOn(platform: Platform, { url, person, keep, token }: D
   const remote = isBrief ? withPolling(calls, clock) : calls
   const listeners = new Set<() => void>()
   const changed = (): void => {
-    for (const listener of Array.from(listeners)) tell(listener)
+    for (const listener of Array.from(listeners)) notify(listener)
   }
-  const tell = callback(platform.warn, 'a subscriber of this device', (listener: () => void) => listener())
+  const notify = callback(platform.warn, 'a subscriber of this device', (listener: () => void) => listener())
   void keptLater?.then(changed)
   return new Promise((resolve, reject) => {
     const opened = (device: SharedDevice | 'other-person' | 'unreadable'): void => {

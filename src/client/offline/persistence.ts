@@ -15,11 +15,11 @@ export function commit(
   records: Records,
   done: (isStored: boolean | undefined) => void = () => undefined,
 ): void {
-  const { store, onCommit: told } = state.surroundings
+  const { store, onCommit } = state.surroundings
   if (records.size === 0) return done(!state.hasFailed)
   const ended = (isStored: boolean | undefined): void => {
     if (isStored !== true) markFailed(state, records, isStored === undefined)
-    told?.(records, isStored === true)
+    onCommit?.(records, isStored === true)
     done(isStored)
   }
   return state.hasFailed ? ended(false) : store.commit(records, ended)

@@ -134,11 +134,11 @@ export function createPushLoop(state: DeviceState, { refresh, doubt }: Link): Pu
       // An unreachable replica may have writes sent before the restart. Wait only briefly: it may be down for days.
       const isWhole = answer.type !== 'behind' || answer.isWhole
       if (doubt.about === 'run' && !isWhole && inconclusive++ < MAX_INCONCLUSIVE) return wait()
-      const told = doubt.about === 'run' ? { ...doubt, door: from.door, isWhole } : doubt
+      const updated = doubt.about === 'run' ? { ...doubt, door: from.door, isWhole } : doubt
       if (doubt.about === 'run' && known === 0 && doubt.door === undefined) state.recovery = undefined
-      else if (doubt.about === 'run' && batch !== undefined) state.recovery = { ...told, about: 'batch' }
+      else if (doubt.about === 'run' && batch !== undefined) state.recovery = { ...updated, about: 'batch' }
       else {
-        state.recovery = { ...told, about: 'news' }
+        state.recovery = { ...updated, about: 'news' }
         // Discard the stored batch: before the restart it was never sent, or was not accepted.
         if (batch !== undefined && known < batch.number) state.batch = undefined
         refresh()

@@ -14,4 +14,4 @@ export type Sharing = {
   readonly watchSleep: (asleep: () => void, awake: () => void) => () => void
 }
 
-export type TabsOptions = Omit<DeviceEnvironment, 'store' | 'told'> & { readonly sharing: Sharing }
+export type TabsOptions = Omit<DeviceEnvironment, 'store' | 'onCommit'> & { readonly sharing: Sharing }

@@ -33,8 +33,8 @@ export function createClusterTime(
   /** Each server's clock offset from this client's monotonic clock. */
   const offsets: (number | undefined)[] = connections.map(() => undefined)
   let askedMs = Number.NEGATIVE_INFINITY
-  let tellHeard = (): void => undefined
-  const heard = new Promise<void>((resolve) => (tellHeard = resolve))
+  let resolveHeard = (): void => undefined
+  const heard = new Promise<void>((resolve) => (resolveHeard = resolve))
 
   const askOne = async (connection: Pick<ServerConnection, 'call'>, place: number): Promise<void> =>
     new Promise((resolve) => {
@@ -67,7 +67,7 @@ export function createClusterTime(
       void askOne(connection, place).then(() => {
         ended++
         const reported = offsets.filter((offset) => offset !== undefined).length
-        if (reported > connections.length / 2 || ended === connections.length) tellHeard()
+        if (reported > connections.length / 2 || ended === connections.length) resolveHeard()
       })
   }
 

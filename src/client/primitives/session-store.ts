@@ -93,11 +93,11 @@ export function sessionStore<Store extends object>(
     await sessions.touch(id, ttl, known && { known })
   }
 
-  const tell = callback(merged(client).warn, 'the answer to a session', (done: () => void) => done())
+  const notify = callback(merged(client).warn, 'the answer to a session', (done: () => void) => done())
   const answer = <T>(call: Promise<T>, done: NodeCallback<T> | undefined): void => {
     void call.then(
-      (value) => tell(() => done?.(undefined, value)),
-      (error) => tell(() => done?.(error)),
+      (value) => notify(() => done?.(undefined, value)),
+      (error) => notify(() => done?.(error)),
     )
   }
   const find = async (id: string): Promise<SessionData | null> => {

@@ -16,12 +16,12 @@ export function createJobWaits(servers: StreamServers, signals: Signals, closed:
   return async (queue, signal, spare = 0) =>
     new Promise((resolve, reject) => {
       let isOver = signal.aborted
-      const end = (tell: () => void): void => {
+      const end = (settle: () => void): void => {
         if (isOver) return
         isOver = true
         for (const off of unsubscribes) off()
         stream.close()
-        tell()
+        settle()
       }
       const stream = createFailoverStream(servers, {
         path: AWAIT_JOB_PATH,

@@ -8,27 +8,27 @@ export interface Signals {
 }
 
 export function createSignals(): Signals {
-  const heard = new WeakMap<AbortSignal, { readonly callbacks: Set<() => void>; readonly tell: () => void }>()
+  const heard = new WeakMap<AbortSignal, { readonly callbacks: Set<() => void>; readonly notify: () => void }>()
   return {
     on(signal, callback) {
       if (signal === undefined || signal.aborted) return () => undefined
       let listener = heard.get(signal)
       if (listener === undefined) {
         const callbacks = new Set<() => void>()
-        const tell = (): void => {
+        const notify = (): void => {
           // An abort callback may unsubscribe other callbacks, which must then be skipped.
           for (const call of Array.from(callbacks)) if (callbacks.delete(call)) call()
         }
-        listener = { callbacks, tell }
+        listener = { callbacks, notify }
         heard.set(signal, listener)
       }
-      const { callbacks, tell } = listener
+      const { callbacks, notify } = listener
       // Wrap the callback, since the same function may be registered twice.
       const call = (): void => callback()
-      if (callbacks.size === 0) signal.addEventListener('abort', tell)
+      if (callbacks.size === 0) signal.addEventListener('abort', notify)
       callbacks.add(call)
       return () => {
-        if (callbacks.delete(call) && callbacks.size === 0) signal.removeEventListener('abort', tell)
+        if (callbacks.delete(call) && callbacks.size === 0) signal.removeEventListener('abort', notify)
       }
     },
   }

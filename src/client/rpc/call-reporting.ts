@@ -9,7 +9,7 @@ export function observed(calls: Calls, onCall: ((report: CallReport) => void) | 
   const report = callback(warn, 'the function onCall', onCall)
   const call: Call = async (rpc, options) => {
     const beganMs = clock.monotonicMs()
-    const tell = (error?: SkeinError): void =>
+    const notify = (error?: SkeinError): void =>
       report({
         method: rpc.path.replace(/^\/\w+\./, ''),
         durationMs: clock.monotonicMs() - beganMs,
@@ -17,10 +17,10 @@ export function observed(calls: Calls, onCall: ((report: CallReport) => void) | 
       })
     try {
       const answer = await calls.call(rpc, options)
-      tell()
+      notify()
       return answer
     } catch (error) {
-      if (error instanceof SkeinError) tell(error)
+      if (error instanceof SkeinError) notify(error)
       throw error
     }
   }

@@ -203,9 +203,9 @@ function routingPolicyOf(
   const space = parts.metadata.get(SPACE_METADATA) ?? 'default'
   if (space === 'default') return hasChoice ? createLeaderRouting(world, parts) : undefined
   const roles = createRoles(world, parts)
-  const copies = hasChoice ? createReplicaRouting(world, { ...parts, roles }) : undefined
-  if (staysAtServer === true) return copies && createStickyRouting(world, parts.balancer, copies)
-  return parts.direct?.over(copies, { ...parts, roles }) ?? copies
+  const routing = hasChoice ? createReplicaRouting(world, { ...parts, roles }) : undefined
+  if (staysAtServer === true) return routing && createStickyRouting(world, parts.balancer, routing)
+  return parts.direct?.over(routing, { ...parts, roles }) ?? routing
 }
 
 /**

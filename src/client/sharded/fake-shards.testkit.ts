@@ -33,7 +33,7 @@ import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import type { Client } from '../index.ts'
 import { connectClient } from '../index.ts'
 
-type Handoff = { readonly heir: FakeShard; readonly start: string; readonly end: string; readonly revision: number }
+type Handoff = { readonly child: FakeShard; readonly start: string; readonly end: string; readonly revision: number }
 type Watcher = { readonly call: StreamCall; readonly id: number; readonly from: string; readonly to: string }
 
 export type FakeShard = {
@@ -114,8 +114,7 @@ function tellWatcher(part: FakeShard, { call, id }: Pick<Watcher, 'call' | 'id'>
   call.send(encodeWatchResponse({ header, watchId: id, ...none, ...more }))
 }
 
-const movedTo = ({ heir: child, revision }: Handoff): string =>
-  redirectToCancelReason({ part: viewOf(child), revision })
+const movedTo = ({ child, revision }: Handoff): string => redirectToCancelReason({ part: viewOf(child), revision })
 
 function changePart(part: FakeShard, key: string, value: string): number {
   const change = { revision: ++part.revision, key, value }
@@ -136,7 +135,7 @@ function refuses(part: FakeShard, call: Call, from: string, to: string): boolean
   if (!part.isOpen) return fail('transfer-in-progress')
   const gift = part.gifts.find((one) => meets(from, to, one))
   if (gift !== undefined)
-    return fail('part-moved', encodeShardRedirect({ part: viewOf(gift.heir), revision: gift.revision }))
+    return fail('part-moved', encodeShardRedirect({ part: viewOf(gift.child), revision: gift.revision }))
   return isIn(from, part) ? false : fail('part-moved')
 }
 
@@ -248,7 +247,7 @@ export async function withFakeShards(story: (played: FakeCluster) => Promise<voi
     cut(at, isOpen = true) {
       const parent = parts.find((part) => isIn(at, part)) ?? assert.fail(`no part has ${at}`)
       const child = partFrom(PARTS_FROM + parts.length, at, parent.end, parent.revision)
-      const gift = { heir: child, start: at, end: parent.end, revision: parent.revision }
+      const gift = { child, start: at, end: parent.end, revision: parent.revision }
       child.changes.push(...parent.changes.filter(({ key }) => isIn(key, child)))
       Object.assign(child, { isOpen, isListed: false })
       parts.push(child)

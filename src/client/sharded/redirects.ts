@@ -6,7 +6,7 @@ import { shardOf } from './shard-map.ts'
 
 export type Redirect = {
   /** The child shard that owns the keys now. */
-  readonly heir: Shard
+  readonly child: Shard
   /** The parent shard's last revision for the moved keys. The child shard continues from the next one. */
   readonly revision: number
   /** For a watch, the first undelivered revision on the parent shard; 0 if it was never established. */
@@ -26,5 +26,5 @@ export function redirectIn(error: unknown): Redirect | undefined {
   if (!(error instanceof SkeinError) || error.code !== 'part-moved') return undefined
   const { moved, next } = error.details
   const found = typeof moved === 'string' ? decodeShardRedirect(moved) : undefined
-  return found && { heir: shardOf(found.part), revision: found.revision, next: typeof next === 'number' ? next : 0 }
+  return found && { child: shardOf(found.part), revision: found.revision, next: typeof next === 'number' ? next : 0 }
 }

@@ -76,7 +76,7 @@ export function createRouting(calls: Calls, map: ShardMap, onCall: ClientOptions
         return await run(open(part).keys, left)
       } catch (error) {
         const move = redirectIn(error)
-        if (move !== undefined && leftMs() > 0) map.learn(part, move.heir)
+        if (move !== undefined && leftMs() > 0) map.learn(part, move.child)
         else if (isWrongShard(error) && ++refreshes < MAX_MAP_REFRESHES) map.invalidate(part)
         else throw error
       }

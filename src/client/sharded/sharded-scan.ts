@@ -55,7 +55,7 @@ export function createShardedScan<E>(
       } catch (error) {
         const move = redirectIn(error)
         if (move === undefined && (!isResumable(error) || ++attempts >= MAX_ATTEMPTS)) throw error
-        if (move !== undefined) map.learn(part, move.heir)
+        if (move !== undefined) map.learn(part, move.child)
         else if (isWrongShard(error)) map.invalidate(part)
         continue
       }

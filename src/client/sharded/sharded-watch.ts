@@ -120,7 +120,7 @@ export function openShardedWatch<Batch>(
   const followRedirect = (one: ShardWatch, error: unknown): void => {
     const move = redirectIn(error)
     if (move === undefined || isClosed) return end(error)
-    parts.map.learn(one.part, move.heir)
+    parts.map.learn(one.part, move.child)
     watches.delete(one)
     for (const start of afterMove(one, move)) follow(start)
   }
@@ -177,7 +177,7 @@ export function openShardedWatch<Batch>(
  * The watches that replace a shard's watch after a split: one on the child shard from its first revision, and one on
  * the parent for the remaining keys from where it stopped.
  */
-function afterMove({ part, keys }: ShardWatch, { heir: child, revision, next }: Redirect): readonly Start[] {
+function afterMove({ part, keys }: ShardWatch, { child, revision, next }: Redirect): readonly Start[] {
   const isNew = next === 0
   const rest = isNew ? undefined : next
   const begin = isNew ? undefined : revision + 1

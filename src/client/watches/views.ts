@@ -158,8 +158,8 @@ export function defined(range: {
 type ViewBatch<T> = { readonly revision: number; readonly events: readonly ViewEvent<T>[] }
 
 export function viewBatch<T>({ revision, events }: WatchBatch, entry: (kv: KeyValue) => Entry<T>): ViewBatch<T> {
-  const told = events.map(({ type, kv, prevKv }) => ({ type, entry: entry(kv), previous: prevKv && entry(prevKv) }))
-  return { revision, events: told }
+  const decoded = events.map(({ type, kv, prevKv }) => ({ type, entry: entry(kv), previous: prevKv && entry(prevKv) }))
+  return { revision, events: decoded }
 }
 
 function viewWatch<T>(watch: Watch, entry: (kv: KeyValue) => Entry<T>): ViewWatch<T> {

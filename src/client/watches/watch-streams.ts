@@ -138,12 +138,12 @@ export function createWatchStreams(servers: StreamServers): WatchStreams {
   }
 }
 
-function endAll({ all }: Shared, tell: (watcher: Watcher) => void): void {
+function endAll({ all }: Shared, notify: (watcher: Watcher) => void): void {
   const ended = [...all]
   all.clear()
   for (const watched of ended) {
     watched.state = 'closed'
-    tell(watched.watcher)
+    notify(watched.watcher)
   }
 }
 

@@ -45,8 +45,8 @@ export function createRepairer(setting: Pick<FaultEnvironment, 'simulation'>): R
     const members = answer instanceof SkeinError ? [] : answer.members
     if (members.length === 0) return false
     for (const id of state.lost) {
-      const told = await ask(async (asked) => asked.spaces.drain(id, { diskLost: true }))
-      if (!(told instanceof SkeinError) || told.code === 'member-not-found') state.lost.delete(id)
+      const result = await ask(async (asked) => asked.spaces.drain(id, { diskLost: true }))
+      if (!(result instanceof SkeinError) || result.code === 'member-not-found') state.lost.delete(id)
     }
     const url = `http://${server.address}`
     // Ignore leaving members, whose address a successor may already use.

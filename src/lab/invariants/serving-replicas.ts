@@ -60,8 +60,8 @@ export function createServingReplicas(): ServingReplicas {
       const { self, engine, metadata = engine, serving } = incarnations.get(name) ?? {}
       if (metadata === undefined) return undefined
       const record = openCatalogue(metadata, HOME).spaces.find((one) => one.name === space)
-      const copy = record?.copies.findLast(({ id, server }) => server === self || serving?.has(id) === true)
-      return copy?.state === 'stays' && serving?.has(copy.id) === true ? copy.id : undefined
+      const replica = record?.copies.findLast(({ id, server }) => server === self || serving?.has(id) === true)
+      return replica?.state === 'stays' && serving?.has(replica.id) === true ? replica.id : undefined
     },
     versionVectorAt(name, space) {
       const { engine } = incarnations.get(name) ?? {}

@@ -25,16 +25,16 @@ export function createSplitInvariant(onProblem: (problem: string) => void): Spli
   const compared = new Set<string>()
 
   const compare = (server: string, shard: GroupId, child: GroupId, given: SplitRange, store: MvccStore): void => {
-    const copy = `${server}'s replica of shard ${shard}`
-    if (compared.has(`${copy} ${child}`)) return
-    compared.add(`${copy} ${child}`)
+    const replica = `${server}'s replica of shard ${shard}`
+    if (compared.has(`${replica} ${child}`)) return
+    compared.add(`${replica} ${child}`)
     const digest = digestOf(store, given)
     if (digest === undefined) return
     const first = known.get(child)
-    if (first === undefined) known.set(child, { ...given, server: copy, digest })
+    if (first === undefined) known.set(child, { ...given, server: replica, digest })
     else if (first.digest !== digest)
       onProblem(
-        `cuts: ${first.server} and ${copy} differ in the keys that shard ${child} received at revision ${given.revision}`,
+        `cuts: ${first.server} and ${replica} differ in the keys that shard ${child} received at revision ${given.revision}`,
       )
   }
 

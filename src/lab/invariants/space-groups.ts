@@ -72,17 +72,17 @@ export function createSpaceInvariants(
       )
   }
 
-  const deletes = (name: string, space: GroupId, copy: MemberId): void => {
+  const deletes = (name: string, space: GroupId, replica: MemberId): void => {
     // Deleting a space deletes all its replicas.
     const record = named(space)
     if (record === undefined) return
-    if (record.kind === 'available' && record.copies.some(({ id }) => id === copy))
-      onProblem(`copies: ${name} deletes replica ${copy.toString(16)} of space ${space}, which the catalogue lists`)
+    if (record.kind === 'available' && record.copies.some(({ id }) => id === replica))
+      onProblem(`copies: ${name} deletes replica ${replica.toString(16)} of space ${space}, which the catalogue lists`)
     const group = groupOf(space)
-    group.deleted.add(copy)
-    if (group.agreed !== undefined && replicasIn(group.agreed.config).includes(copy))
+    group.deleted.add(replica)
+    if (group.agreed !== undefined && replicasIn(group.agreed.config).includes(replica))
       onProblem(
-        `copies: ${name} deletes replica ${copy.toString(16)} of space ${space}, which is still a member of its group`,
+        `copies: ${name} deletes replica ${replica.toString(16)} of space ${space}, which is still a member of its group`,
       )
   }
 
@@ -92,9 +92,9 @@ export function createSpaceInvariants(
       const observer = group.inside.observer(`${name}'s replica of space ${space}`)
       return {
         ...observer,
-        started(copy, start) {
-          servers.set(copy, server)
-          observer.started(copy, start)
+        started(replica, start) {
+          servers.set(replica, server)
+          observer.started(replica, start)
         },
         ready(ready, now) {
           observer.ready(ready, now)

@@ -33,7 +33,7 @@ async function chaos(target: TargetName, durationMs: number): Promise<ChaosResul
     clients: 6,
     seed: 4,
     directory: join(directory, target),
-    tell: (line) => said.push(line),
+    onProgress: (line) => said.push(line),
   })
   const result = await done
   assert.ok(result.answered > 0, `nobody was answered: ${said.join('; ')}`)
@@ -77,7 +77,7 @@ test('a run stopped early checks its partial history and leaves no process', asy
     clients: 2,
     seed: 1,
     directory: join(directory, 'early'),
-    tell: () => stop(),
+    onProgress: () => stop(),
   })
   ;({ stop } = run)
   const result = await run.done

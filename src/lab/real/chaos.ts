@@ -19,7 +19,7 @@ export type ChaosOptions = {
   readonly seed: number
   /** The output directory for history.jsonl and report.html. It is created if missing. */
   readonly directory: string
-  readonly tell: (line: string) => void
+  readonly onProgress: (line: string) => void
 }
 
 const START_LIMIT_MS = 30_000
@@ -36,7 +36,7 @@ export function startChaos(options: ChaosOptions): { readonly stop: () => void; 
 }
 
 async function run(options: ChaosOptions, signal: AbortSignal): Promise<ChaosResult> {
-  const { target, servers, clients, durationMs, seed, directory, tell } = options
+  const { target, servers, clients, durationMs, seed, directory, onProgress } = options
   mkdirSync(directory, { recursive: true })
   const data = mkdtempSync(join(tmpdir(), 'skein-chaos-'))
   const history = join(directory, 'history.jsonl')
@@ -64,7 +64,7 @@ async function run(options: ChaosOptions, signal: AbortSignal): Promise<ChaosRes
     working.catch(() => (state.isOver = true))
     const plan = drawPlan(seed, deployment.shape, durationMs)
     const isEnded = (): boolean => signal.aborted || isOver()
-    const happened = await executePlan({ deployment, recorder: live, closed, isEnded, tell }, plan)
+    const happened = await executePlan({ deployment, recorder: live, closed, isEnded, onProgress }, plan)
     const healedMs = live.nowMs()
     const okBefore = live.counts.ok
     let recoveredMs: number | undefined
@@ -161,12 +161,12 @@ type Breaking = {
   readonly closed: readonly { until: number }[]
   /** Once true, no more faults are injected and active ones are healed. */
   readonly isEnded: () => boolean
-  readonly tell: (line: string) => void
+  readonly onProgress: (line: string) => void
 }
 
 /** Injects the planned faults, and heals them all when the plan ends or the run is stopped. */
 async function executePlan(
-  { deployment, recorder, closed, isEnded, tell }: Breaking,
+  { deployment, recorder, closed, isEnded, onProgress }: Breaking,
   plan: readonly PlannedFault[],
 ): Promise<readonly InjectedFault[]> {
   const happened: InjectedFault[] = []
@@ -178,7 +178,7 @@ async function executePlan(
     if (isEnded()) return
     const fromMs = recorder.nowMs()
     const what = describeFault(fault, deployment.shape)
-    tell(`${(fromMs / 1_000).toFixed(1)} s: ${what}`)
+    onProgress(`${(fromMs / 1_000).toFixed(1)} s: ${what}`)
     if (fault.type === 'client-pause') (closed[fault.client] as { until: number }).until = performance.now() + forMs
     const heal = await inflict(deployment, fault)
     await until(fromMs + forMs)

@@ -15,9 +15,9 @@ export function replaceDns({ replace }: Replacer): void {
 
   replace(dns, 'lookup', (_guest, args: readonly [string, ...unknown[]]) => {
     const found = find(args[0])
-    const told = args.at(-1) as AddressCallback
-    if (isAll(args[1])) setImmediate(told, null, [found])
-    else setImmediate(told, null, found.address, found.family)
+    const callback = args.at(-1) as AddressCallback
+    if (isAll(args[1])) setImmediate(callback, null, [found])
+    else setImmediate(callback, null, found.address, found.family)
   })
   replace(dns.promises, 'lookup', async (_guest, [host, options]: readonly [string, unknown?]) => {
     const found = find(host)

@@ -17,7 +17,7 @@ export async function guarded<T>(
   const touched: RealWorldTouched[] = []
   const guest = strictGuest((one) => void touched.push(one))
   const result = await redirected((redirect) => redirect.enter(guest, body), isAlone)
-  const told = new Set(
+  const messages = new Set(
     touched.map(({ stack = '' }) =>
       stack
         .split('\n')
@@ -25,5 +25,5 @@ export async function guarded<T>(
         .join('\n'),
     ),
   )
-  return { result, problems: [...told].slice(0, MAX_REPORTED).map((one) => `real-world: ${one}`) }
+  return { result, problems: [...messages].slice(0, MAX_REPORTED).map((one) => `real-world: ${one}`) }
 }

@@ -45,13 +45,13 @@ const LONGER = 2
 
 /**
  * Runs the scenario once per seed, and rejects with `SimulationFailed` at the first failure. The scenario gets
- * simulated time, randomness and timers, and no real I/O; other code is unaffected. `Told` lets it type-check in
+ * simulated time, randomness and timers, and no real I/O; other code is unaffected. `Summary` lets it type-check in
  * `test('…', () => lab.simulate(…))`.
  */
-export async function simulate<Result, Told extends Simulated | void = Simulated>(
+export async function simulate<Result, Summary extends Simulated | void = Simulated>(
   scenario: (world: Scene) => Result,
   options: SimulateOptions<Result> = {},
-): Promise<Told> {
+): Promise<Summary> {
   const file = fileOfCaller(simulate)
   rejectUnknownOptions('lab.simulate', options, OPTIONS)
   const asked = process.env[SEED_VARIABLE]
@@ -88,6 +88,6 @@ export async function simulate<Result, Told extends Simulated | void = Simulated
         if (run.faults[kind] !== undefined) faults[kind] = (faults[kind] ?? 0) + run.faults[kind]
     }
   })
-  // The cast is safe: `Told` is `Simulated`, or `void` for a caller that ignores the result.
-  return total as Told
+  // The cast is safe: `Summary` is `Simulated`, or `void` for a caller that ignores the result.
+  return total as Summary
 }

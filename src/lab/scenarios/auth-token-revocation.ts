@@ -50,7 +50,7 @@ export async function useRevokedToken(turn: OperationContext, { stage, problems,
   const { what, end } = REVOCATIONS[turn.integer(5, REVOCATIONS.length)] as Revocation
   await end(root.users, name)
 
-  const tell = (done: string): void => void problems.push(`login: the user ${name} ${what}, and ${done}`)
+  const report = (done: string): void => void problems.push(`login: the user ${name} ${what}, and ${done}`)
   const where = space === undefined ? '' : ` in the space ${space}`
   const attempts = [
     { did: 'write', server: first, call: async () => before.put(key, 'stolen') },
@@ -61,12 +61,12 @@ export async function useRevokedToken(turn: OperationContext, { stage, problems,
   for (const { did, server, call } of attempts) {
     const outcome = await outcomeOf(call())
     if (outcome === 'refused') refused.login++
-    if (outcome === 'done') tell(`its earlier token can still ${did}${where} through ${server.name}`)
+    if (outcome === 'done') report(`its earlier token can still ${did}${where} through ${server.name}`)
   }
   if (heard !== undefined) {
     await root.put(key, 'secret')
     await sleep(LISTEN_MS)
-    if (heard.values.includes('secret')) tell(`a watch with its earlier token still receives events${where}`)
+    if (heard.values.includes('secret')) report(`a watch with its earlier token still receives events${where}`)
   }
   before.close()
   after.close()

@@ -19,7 +19,7 @@ import { attemptEscalation } from './auth-escalation.ts'
 import { MACHINES, SPACE_ROOT, type AuthState, TEAM } from './auth-fixtures.ts'
 
 const SHAPE = { servers: 4, clients: 4, durationMs: 6_000 } as const
-const COPIES = 2
+const REPLICAS = 2
 const FIRST_FAULT_MS = 2_500
 const GAPS_MS = [300, 1_500] as const
 /** No clock jumps, because auth tokens expire after a few minutes on each server's clock. */
@@ -48,7 +48,7 @@ const TEMPLATE: ScenarioTemplate<AuthState, readonly [stage: Stage]> = {
     await client.users.grant('root', 'root')
     await client.users.enable()
     await openKeepers(client)
-    await createSpaceWithRetries(client, TEAM, { copies: COPIES }, sleep)
+    await createSpaceWithRetries(client, TEAM, { copies: REPLICAS }, sleep)
     const team = client.space(TEAM)
     await team.users.changePassword('root', SPACE_ROOT.password)
     // A trap: if a forwarded call ran under the forwarding server's certificate, it would get root permissions.

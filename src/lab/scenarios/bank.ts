@@ -52,10 +52,10 @@ export const BANK: ScenarioTemplate<SeenBalances[]> = {
   check: (seen) =>
     seen.flatMap(({ by, balances }) => {
       const sum = balances.reduce((all, one) => all + one, 0)
-      const told = `${by} saw ${balances.join(' + ')}`
+      const observed = `${by} saw ${balances.join(' + ')}`
       return [
-        ...(sum === TOTAL ? [] : [`sum: ${told} = ${sum}, not ${TOTAL}`]),
-        ...(balances.every((balance) => balance >= 0) ? [] : [`overdraft: ${told}`]),
+        ...(sum === TOTAL ? [] : [`sum: ${observed} = ${sum}, not ${TOTAL}`]),
+        ...(balances.every((balance) => balance >= 0) ? [] : [`overdraft: ${observed}`]),
       ]
     }),
 }

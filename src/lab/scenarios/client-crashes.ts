@@ -148,7 +148,7 @@ function passOver(error: unknown): void {
 /** Checks that all resources of dead clients are free again and that every pushed job completes. */
 async function checkReleased({ stage, held, pushed }: State): Promise<void> {
   const client = connect(stage, 'heir', SETTLE_MS)
-  const heir = { ttlSeconds: TTL_SECONDS, timeoutMs: SETTLE_MS } as const
+  const waiting = { ttlSeconds: TTL_SECONDS, timeoutMs: SETTLE_MS } as const
   const get = async (what: string, take: () => Promise<void>): Promise<void> => {
     try {
       await take()
@@ -160,19 +160,19 @@ async function checkReleased({ stage, held, pushed }: State): Promise<void> {
     }
   }
   await get('lock', async () => {
-    const lock = await client.lock('lock', heir)
+    const lock = await client.lock('lock', waiting)
     held.push({ holder: 'heir', token: lock.token })
     await lock.release()
   })
   await get('election', async () => {
-    const leadership = await client.election('election').campaign('heir', heir)
+    const leadership = await client.election('election').campaign('heir', waiting)
     held.push({ holder: 'heir', token: leadership.token })
     await leadership.resign()
   })
   const queue = client.queue('queue', codecs.text)
   await get('job', async () => {
     while ((await queue.size()) > 0) {
-      const job = await queue.take(heir)
+      const job = await queue.take(waiting)
       await job.complete(result(client, job.value))
     }
   })

@@ -40,11 +40,11 @@ export async function checkDiskRollbacks(cuts: PartitionContext, strong: string)
   /** Fingerprint of the server's Raft state: terms and indexes of the home group and the strong space. */
   const raftState = async (): Promise<string | undefined> => {
     const { term, lastIndex } = server.running?.status() ?? {}
-    const told = await client
+    const status = await client
       .space(strong)
       .status(server.address)
       .catch(() => undefined)
-    return told && [term, lastIndex, told.raftTerm, told.raftIndex].join()
+    return status && [term, lastIndex, status.raftTerm, status.raftIndex].join()
   }
   const before = await raftState()
   if (before === undefined) return { problems, setBack: 0 }

@@ -65,9 +65,9 @@ async function routeIn(
   choose: (count: number) => number,
 ): Promise<{ readonly from: bigint; readonly to: bigint } | undefined> {
   const [home, ...spaces] = await client.spaces.list()
-  const copies = spaces.find(({ name }) => name === SPACE)?.copies ?? []
-  const others = home?.copies.filter(({ memberId }) => copies.every((copy) => copy.memberId !== memberId)) ?? []
-  const [from, to] = [copies[choose(copies.length)], others[choose(others.length)]]
+  const replicas = spaces.find(({ name }) => name === SPACE)?.copies ?? []
+  const others = home?.copies.filter(({ memberId }) => replicas.every((replica) => replica.memberId !== memberId)) ?? []
+  const [from, to] = [replicas[choose(replicas.length)], others[choose(others.length)]]
   return from && to && { from: from.memberId, to: to.memberId }
 }
 

@@ -81,7 +81,7 @@ async function moveOne(trial: Trial): Promise<readonly string[]> {
   await simulation.sleep(APART_MS)
   heal()
   const why = await awaitReplicas(trial, ({ copies }) =>
-    copies.some((copy) => copy.memberId === member && copy.state === undefined),
+    copies.some((replica) => replica.memberId === member && replica.state === undefined),
   )
   comeBack()
   await Promise.all([endWrites(), endLooks()])

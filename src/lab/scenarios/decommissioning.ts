@@ -94,9 +94,9 @@ async function routeOf(
   choose: (count: number) => number,
 ): Promise<readonly (bigint | undefined)[]> {
   const [home, ...spaces] = await client.spaces.list()
-  const copies = spaces.find((space) => space.name === name)?.copies ?? []
-  const others = home?.copies.filter(({ memberId }) => copies.every((copy) => copy.memberId !== memberId)) ?? []
-  return [copies[choose(copies.length)]?.memberId, others[choose(others.length)]?.memberId]
+  const replicas = spaces.find((space) => space.name === name)?.copies ?? []
+  const others = home?.copies.filter(({ memberId }) => replicas.every((replica) => replica.memberId !== memberId)) ?? []
+  return [replicas[choose(replicas.length)]?.memberId, others[choose(others.length)]?.memberId]
 }
 
 const drawn = scenarioFrom(TEMPLATE)

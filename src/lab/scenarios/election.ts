@@ -13,21 +13,21 @@ type LeaderAnswer = { readonly by: string; readonly token: number; readonly know
 type State = {
   readonly led: Hold[]
   readonly writes: { readonly revision: number; readonly token: number }[]
-  readonly told: LeaderAnswer[]
+  readonly answers: LeaderAnswer[]
 }
 
 const NAME = 'workers'
 
-async function ask(client: Client, by: string, { told }: State): Promise<void> {
-  const known = told.reduce((newest, { token }) => Math.max(newest, token), 0)
+async function ask(client: Client, by: string, { answers }: State): Promise<void> {
+  const known = answers.reduce((newest, { token }) => Math.max(newest, token), 0)
   const leader = await client.election(NAME).leader()
-  if (leader !== undefined) told.push({ by, token: leader.token, known })
+  if (leader !== undefined) answers.push({ by, token: leader.token, known })
 }
 
 export const ELECTION: ScenarioTemplate<State> = {
   name: 'election',
   summary: 'candidates lead one after the other: one at a time writes, and observers see them in order',
-  begin: () => ({ led: [], writes: [], told: [] }),
+  begin: () => ({ led: [], writes: [], answers: [] }),
   async act({ client, id, fraction, sleep }, state) {
     if (fraction(0) < 0.5) return ask(client, id, state)
     const leadership = await client.election(NAME).campaign(id, { ttlSeconds: 2, timeoutMs: 4_000 })
@@ -50,14 +50,14 @@ export const ELECTION: ScenarioTemplate<State> = {
     led.push({ holder: 'settle', token: leadership.token })
     await leadership.resign()
   },
-  check({ led, writes, told }) {
+  check({ led, writes, answers }) {
     const inOrder = writes.toSorted((a, b) => a.revision - b.revision)
     return [
       ...problemsOf(checkTokens(led)),
       ...inOrder
         .filter(({ token }, i) => token < (inOrder[i - 1]?.token ?? 0))
         .map(({ token, revision }) => `leader-overlap: leader ${token} wrote at ${revision}, after a later one`),
-      ...told
+      ...answers
         .filter(({ token, known }) => token < known)
         .map(({ by, token, known }) => `leader-order: ${by} observed leader ${token}, when ${known} was known`),
     ]

@@ -50,8 +50,8 @@ export function checkRecord(
   more: Pick<CheckHistoryOptions, 'strict'> = {},
 ): readonly string[] {
   if (lines.length === 0) return []
-  const judged = checkHistory(lines, { format: 'skein', model, ...more })
-  if (!judged.ok) return [`${check}: ${judged.error.message}`]
-  const { verdict, explanation } = judged.value
+  const checked = checkHistory(lines, { format: 'skein', model, ...more })
+  if (!checked.ok) return [`${check}: ${checked.error.message}`]
+  const { verdict, explanation } = checked.value
   return verdict === 'yes' ? [] : [`${check}: ${verdict}: ${explanation.join('\n  ')}`]
 }

@@ -70,7 +70,7 @@ export const LOCK: Scenario = {
         newest: 0,
         hadBy: [],
       }
-      let told: StoreHistory = { line: [], writes: [] }
+      let history: StoreHistory = { line: [], writes: [] }
       const workers = several(given.workload.clients, 'worker', async (name, i) =>
         work(name, drawsOf(stage.seed, 'worker', String(i)), state),
       )
@@ -80,12 +80,12 @@ export const LOCK: Scenario = {
         mendedMs: 3_000,
         async settle() {
           await settle(Object.keys(workers), state)
-          told = await historyOf(state)
+          history = await historyOf(state)
         },
         judge() {
           const { holds, losses, overlaps, hadBy } = state
-          const tally = { losses, overlaps, fenced: told.writes.length }
-          return { answered: holds, tally, problems: checkLock(hadBy, told) }
+          const tally = { losses, overlaps, fenced: history.writes.length }
+          return { answered: holds, tally, problems: checkLock(hadBy, history) }
         },
       }
     }),

@@ -20,23 +20,24 @@ export function watchDisks(servers: readonly SimServer[], { files }: Pick<Bucket
 
   /** Counts the durable replicas of each chunk. */
   const count = (): ReadonlyMap<string, number> => {
-    const copies = new Map<string, number>()
+    const replicas = new Map<string, number>()
     for (const { disk } of servers.map(({ process }) => process))
       for (const { path } of disk.files()) {
         if (!(contents.has(path) || CHUNK.test(path)) || !disk.isDurable(path)) continue
         if (!contents.has(path)) contents.set(path, text(disk.peek(path)?.subarray(-FILE_BYTES) ?? new Uint8Array()))
-        copies.set(path, (copies.get(path) ?? 0) + 1)
+        replicas.set(path, (replicas.get(path) ?? 0) + 1)
       }
-    return copies
+    return replicas
   }
 
   /**
    * Finds objects with a wrong replica count. An unacknowledged upload attempt may have left a duplicate chunk, so the
    * best-replicated one counts.
    */
-  const filesWith = (copies: ReadonlyMap<string, number>, isWrong: (disks: number) => boolean): readonly string[] => {
+  const filesWith = (replicas: ReadonlyMap<string, number>, isWrong: (disks: number) => boolean): readonly string[] => {
     const best = new Map<string | undefined, number>()
-    for (const [path, disks] of copies) best.set(contents.get(path), Math.max(disks, best.get(contents.get(path)) ?? 0))
+    for (const [path, disks] of replicas)
+      best.set(contents.get(path), Math.max(disks, best.get(contents.get(path)) ?? 0))
     const wrong = Array.from(files).filter(([, content]) => isWrong(best.get(content) ?? 0))
     return wrong
       .slice(0, 1)
@@ -49,12 +50,12 @@ export function watchDisks(servers: readonly SimServer[], { files }: Pick<Bucket
         (some) => `outlives: the loss of one disk could destroy ${some}`,
       ),
     untidy() {
-      const copies = count()
-      const wrong = filesWith(copies, (disks) => disks !== DEFAULT_REPLICAS)
+      const replicas = count()
+      const wrong = filesWith(replicas, (disks) => disks !== DEFAULT_REPLICAS)
       return [
         ...wrong.map((some) => `copies: the number of replicas is wrong for ${some}`),
-        ...(copies.size > files.size
-          ? [`parts: the disks have the content of ${copies.size} objects, but there are ${files.size}`]
+        ...(replicas.size > files.size
+          ? [`parts: the disks have the content of ${replicas.size} objects, but there are ${files.size}`]
           : []),
       ]
     },

@@ -16,7 +16,7 @@ import { awaitSizeMetrics, awaitStablePlacement } from './stable-placement.ts'
 const SERVERS = 6
 const NAMES = ['one', 'two'] as const
 /** Fraction of operations on short-lived spaces. */
-const LIVES = 0.3
+const GENERATIONS = 0.3
 /** Downtime after which a server's replicas are re-created elsewhere. */
 const REPLACE_AFTER_MS = 2_000
 
@@ -37,7 +37,7 @@ const TEMPLATE: ScenarioTemplate<State> = {
     for (const name of NAMES) await createSpaceWithRetries(client, name, {}, sleep)
   },
   async act(turn, { records, lives }) {
-    if (turn.fraction(20) < LIVES) {
+    if (turn.fraction(20) < GENERATIONS) {
       const owner = turn.id.slice(0, turn.id.lastIndexOf('-'))
       const own = lives.get(owner) ?? createSpaceGenerations(`of-${owner}`)
       lives.set(owner, own)

@@ -67,11 +67,11 @@ async function write({ client, id, fraction, integer }: OperationContext): Promi
  * another root hash.
  */
 function recordCheckpoint(state: State, { checkpoint, size }: Journal): void {
-  const [, told = '', root = ''] = checkpoint.split('\n')
-  const before = state.roots.get(told) ?? root
-  state.roots.set(told, root)
+  const [, signedSize = '', root = ''] = checkpoint.split('\n')
+  const before = state.roots.get(signedSize) ?? root
+  state.roots.set(signedSize, root)
   state.signed = Math.max(state.signed, size)
-  if (before !== root) state.problems.push(`notary: two roots were signed for ${told} changes`)
+  if (before !== root) state.problems.push(`notary: two roots were signed for ${signedSize} changes`)
 }
 
 async function open(state: State, { disk }: World, first: number): Promise<Journal> {

@@ -193,11 +193,11 @@ async function differences(client: Client, state: State): Promise<readonly strin
     if (BigInt(sum) !== wantedSum)
       found.push(`sum: ${name} has ${sum} instead of ${wantedSum}, which is the sum of ${amounts.join(', ')}`)
     const has = values.toSorted().join()
-    const mistake = state.writes.checkRegister(
+    const violation = state.writes.checkRegister(
       name,
       values.map((value) => toBase64(utf8(value))),
     )
-    if (mistake !== undefined) found.push(`replaced: ${name} ${mistake}`)
+    if (violation !== undefined) found.push(`replaced: ${name} ${violation}`)
     for (const [person, { device }] of state.people) {
       const shown = textsIn(device, name).toSorted().join()
       if (shown !== has) found.push(`shown: ${person} shows ${shown} in ${name}, where the servers have ${has}`)

@@ -94,7 +94,7 @@ export const OUTAGE_HISTORY: Scenario = {
     return runCase(given, doors, { electionTimeoutMs }, (stage) => {
       const tried = [...stage.cluster.servers]
       const seen = SPACES.map((space): WitnessNotes => ({ space, tried, acknowledgedMs: [], unseenMs: [] }))
-      let told: ReadonlyMap<string, readonly Interval[]> = new Map()
+      let reported: ReadonlyMap<string, readonly Interval[]> = new Map()
       return {
         clients: Object.fromEntries(
           tried.flatMap((server) =>
@@ -103,17 +103,17 @@ export const OUTAGE_HISTORY: Scenario = {
         ),
         mendedMs: AFTER_HEAL_MS,
         async settle(members) {
-          told = await outagesAccordingTo(stage, members)
+          reported = await outagesAccordingTo(stage, members)
         },
         judge() {
           const limits = { leastMs: MIN_OUTAGE_MS, marginMs: MARGIN_MS, toleranceMs: 1_000 + electionTimeoutMs }
           const problems = seen.flatMap(({ space, acknowledgedMs, unseenMs }) =>
-            checkOutages({ acknowledgedMs, unseenMs, told: told.get(space) ?? [], ...limits }).map(
+            checkOutages({ acknowledgedMs, unseenMs, told: reported.get(space) ?? [], ...limits }).map(
               (problem) => `${problem} (${space})`,
             ),
           )
           const answered = seen.reduce((sum, { acknowledgedMs }) => sum + acknowledgedMs.length, 0)
-          return { answered, problems, tally: { outages: told.get('default')?.length ?? 0 } }
+          return { answered, problems, tally: { outages: reported.get('default')?.length ?? 0 } }
         },
       }
     })
@@ -185,9 +185,10 @@ async function outagesAccordingTo(
     const text = await httpGetText(world, { address, path: EVENT_HISTORY_PATH, timeoutMs: ASK_MS, maxBytes: MAX_BYTES })
     return [name, text === undefined ? undefined : (JSON.parse(text) as EventHistoryResponse)] as const
   })
-  const told = new Map(await Promise.all(answers))
-  for (const [name, answer] of told) if (answer === undefined) problems.push(`silent: ${name} returns no event history`)
-  const past = mergeHistories(told, simulation.nowMs)
+  const reported = new Map(await Promise.all(answers))
+  for (const [name, answer] of reported)
+    if (answer === undefined) problems.push(`silent: ${name} returns no event history`)
+  const past = mergeHistories(reported, simulation.nowMs)
   const gaps = incidentReportOf(past).outages.flatMap((outage) => outage.gaps)
   const inSpace = (name: string): readonly Interval[] =>
     gaps

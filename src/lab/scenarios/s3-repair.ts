@@ -59,14 +59,14 @@ async function expectedReplicas(client: Client, servers: readonly SimServer[]): 
 
 /** Reports chunks whose replicas differ, or whose replica count is not `wanted` (if given). */
 function differing(servers: readonly SimServer[], wanted: number | undefined): readonly string[] {
-  const copies = new Map<string, Uint8Array[]>()
+  const replicas = new Map<string, Uint8Array[]>()
   for (const { process } of servers)
     for (const { path } of process.disk.files()) {
       const name = /\/files\/.*\/([0-9a-f]{32}-\d+)$/.exec(path)?.[1]
       const bytes = name === undefined ? undefined : process.disk.peek(path)
-      if (name !== undefined && bytes !== undefined) copies.set(name, [...(copies.get(name) ?? []), bytes])
+      if (name !== undefined && bytes !== undefined) replicas.set(name, [...(replicas.get(name) ?? []), bytes])
     }
-  return Array.from(copies).flatMap(([name, [first, ...others]]) => {
+  return Array.from(replicas).flatMap(([name, [first, ...others]]) => {
     if (wanted !== undefined && others.length + 1 !== wanted)
       return [`copies: the chunk ${name} is on ${others.length + 1} disks instead of ${wanted}`]
     return others.every((bytes) => first !== undefined && equalBytes(first, bytes))

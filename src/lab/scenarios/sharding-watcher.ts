@@ -94,8 +94,8 @@ export function createShardedWatcher(
       const endMs = simulation.nowMs + WAIT_LIMIT_MS
       for (;;) {
         const behind = (await users.scan().all()).filter(({ key, version }) => {
-          const told = versions.get(key)
-          return told !== undefined && told !== version
+          const received = versions.get(key)
+          return received !== undefined && received !== version
         })
         if (behind.length === 0) break
         if (simulation.nowMs >= endMs) {

@@ -56,7 +56,7 @@ export function createSpaceGenerations(name: string): SpaceGenerations {
       if (header?.clusterId === generation) acknowledged = value
     } catch (error) {
       if (isUnknownOutcome(error)) open.add(value)
-      throw told(error)
+      throw recorded(error)
     }
   }
 
@@ -65,7 +65,7 @@ export function createSpaceGenerations(name: string): SpaceGenerations {
       .space(name)
       .range({ key: utf8(KEY) })
       .catch((error: unknown) => {
-        throw told(error)
+        throw recorded(error)
       })
     const isEarlier = header?.clusterId !== generation
     if (isEarlier && isMended) problems.push(`space-content: ${name} is served by a deleted generation`)
@@ -80,12 +80,12 @@ export function createSpaceGenerations(name: string): SpaceGenerations {
   const move = async (client: Client, integer: OperationContext['integer']): Promise<void> => {
     const [home, ...spaces] = await client.spaces.list()
     const copies = spaces.find((space) => space.name === name)?.copies ?? []
-    const others = home?.copies.filter(({ memberId }) => copies.every((copy) => copy.memberId !== memberId)) ?? []
+    const others = home?.copies.filter(({ memberId }) => copies.every((replica) => replica.memberId !== memberId)) ?? []
     const [from, to] = [copies[integer(2, copies.length)], others[integer(3, others.length)]]
     if (from !== undefined && to !== undefined) await client.spaces.move(name, from.memberId, to.memberId)
   }
 
-  const told = (error: unknown): unknown => {
+  const recorded = (error: unknown): unknown => {
     if (!(error instanceof SkeinError) || error.code !== 'space-unknown') return error
     if (mayVanish) stage = 'absent'
     else problems.push(`space-lost: ${name} was created, but does not exist: ${error.message}`)

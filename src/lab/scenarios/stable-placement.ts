@@ -43,7 +43,7 @@ export async function awaitStablePlacement(
     const wrong = spaces.filter(
       (space) => hasQuorum(space, dead) && !isFullyReplicated(space, started.length, able, dead),
     )
-    const now = JSON.stringify(spaces.map(({ name, copies }) => [name, copies.map((copy) => copy.name)]))
+    const now = JSON.stringify(spaces.map(({ name, copies }) => [name, copies.map((replica) => replica.name)]))
     restedMs = wrong.length === 0 && now === before ? restedMs + POLL_MS : 0
     before = now
     if (restedMs >= STABLE_MS) return []
@@ -131,7 +131,9 @@ function isFullyReplicated(
 }
 
 function complaint({ name, wanted, copies }: SpaceInfo, dead: string | undefined): string {
-  const there = copies.map((copy) => `${copy.name} ${copy.state ?? ''} ${copy.reason ?? ''}`.trim()).join(', ')
+  const there = copies
+    .map((replica) => `${replica.name} ${replica.state ?? ''} ${replica.reason ?? ''}`.trim())
+    .join(', ')
   const since = dead === undefined ? 'the end of all faults' : `the crash of ${dead}`
   return `copies: ${REPAIR_TIMEOUT_MS} ms after ${since} space ${name}, which wants ${wanted}, has ${there}`
 }

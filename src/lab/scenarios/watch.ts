@@ -226,7 +226,7 @@ async function follow(name: string, draws: Draws, state: State, fromBeginning: b
       if (!(error instanceof SkeinError) || error.code !== 'compacted') throw error
       const compacted = Number(error.details?.['compactRevision'])
       if (from !== undefined && from >= compacted)
-        problems.push(`watch-compacted: ${name} was told that revision ${from} is compacted at ${compacted}`)
+        problems.push(`watch-compacted: ${name} was notified that revision ${from} is compacted at ${compacted}`)
       state.compacted++
       from = compacted
     }

@@ -54,22 +54,22 @@ test('valid histories pass, and each anomaly is reported by its own check', asyn
     /^overdraft: y /,
   )
 
-  const told = { by: 'x', least: 3, most: 5 }
+  const bounds = { by: 'x', least: 3, most: 5 }
   isFound(
     COUNTER.check({
       ...COUNTER.begin(),
-      told: [
-        { ...told, count: 3 },
-        { ...told, count: 5 },
+      answers: [
+        { ...bounds, count: 3 },
+        { ...bounds, count: 5 },
       ],
     }),
   )
   isFound(
     COUNTER.check({
       ...COUNTER.begin(),
-      told: [
-        { ...told, count: 2 },
-        { ...told, count: 6 },
+      answers: [
+        { ...bounds, count: 2 },
+        { ...bounds, count: 6 },
       ],
     }),
     /^counter: .* 2,/,
@@ -79,7 +79,7 @@ test('valid histories pass, and each anomaly is reported by its own check', asyn
   const inOrder = {
     led: [{ holder: 'x', token: 4 }],
     writes: [{ revision: 5, token: 4 }],
-    told: [{ by: 'x', token: 4, known: 4 }],
+    answers: [{ by: 'x', token: 4, known: 4 }],
   }
   isFound(ELECTION.check(inOrder))
   const overlapping = {
@@ -88,7 +88,7 @@ test('valid histories pass, and each anomaly is reported by its own check', asyn
       { revision: 9, token: 4 },
       { revision: 8, token: 7 },
     ],
-    told: [{ by: 'x', token: 4, known: 7 }],
+    answers: [{ by: 'x', token: 4, known: 7 }],
   }
   isFound(
     ELECTION.check(overlapping),

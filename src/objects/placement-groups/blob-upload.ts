@@ -41,7 +41,7 @@ export interface ReplicatedUpload extends Omit<BlobWriter, 'finish'> {
    * Ends the upload. `done` gets the replicas with the complete blob. `isSafe` is false if the placement group has
    * moved, and the caller must then re-replicate the blob.
    */
-  finish(done: (copies: readonly MemberId[], isSafe: boolean) => void): void
+  finish(done: (replicas: readonly MemberId[], isSafe: boolean) => void): void
   /** Starts sending the blob to the target replicas. Data written earlier is buffered until then. */
   open(blob: BlobName, targets: readonly Target[], isEnough: IsDurable, pieceBytes?: number): void
   /** Fails the upload if it cannot start, such as when no placement group is writable. */
@@ -52,7 +52,7 @@ export function createBlobUpload(
   { clock }: { readonly clock: Pick<Clock, 'setTimer'> },
   { onRoom, onFailure }: BlobEvents,
 ): ReplicatedUpload {
-  let copies: readonly ReplicaWrite[] | undefined
+  let replicas: readonly ReplicaWrite[] | undefined
   let isEnough: IsDurable = () => false
   let early: Uint8Array[] = []
   let earlyBytes = 0
@@ -62,7 +62,7 @@ export function createBlobUpload(
   let finished: Parameters<ReplicatedUpload['finish']>[0] | undefined
   let stalled: Timer | undefined
 
-  const active = (): readonly ReplicaWrite[] => copies?.filter(({ writer }) => writer !== undefined) ?? []
+  const active = (): readonly ReplicaWrite[] => replicas?.filter(({ writer }) => writer !== undefined) ?? []
   const idsOf = (some: readonly ReplicaWrite[]): readonly MemberId[] => some.map(({ target }) => target.id)
   /** Whether the given replicas alone can make the blob durable. */
   const areEnough = (some: readonly ReplicaWrite[]): boolean => isEnough(idsOf(some), idsOf(some))
@@ -149,7 +149,7 @@ export function createBlobUpload(
       isEnough = durabilityCheck
       const ids = targets.map(({ id }) => id)
       if (!isEnough(ids, ids)) return fail(TOO_FEW)
-      copies = targets.map((target) => {
+      replicas = targets.map((target) => {
         const replica: ReplicaWrite = { target, writer: undefined, isFull: false, isDone: false }
         replica.writer = target.begin(blob, {
           onRoom() {
@@ -185,7 +185,7 @@ export function createBlobUpload(
     },
     finish(done) {
       finished = done
-      if (copies !== undefined) finishAll()
+      if (replicas !== undefined) finishAll()
     },
     drop() {
       if (isOver) return

@@ -42,7 +42,7 @@ export function createCapacityTracker(context: CapacityContext): CapacityTracker
 
   const sizeOf = (shard: GroupId): number => sizes.get(shard) ?? 0
   const isJoining = ({ shard, server }: JoiningReplica): boolean =>
-    map.get(shard)?.copies.some((copy) => copy.server === server && copy.state === 'joining') === true
+    map.get(shard)?.copies.some((replica) => replica.server === server && replica.state === 'joining') === true
 
   const room = (): Capacity => {
     const left = new Map(rooms)

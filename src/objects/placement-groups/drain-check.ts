@@ -14,7 +14,7 @@ const TIMEOUT_MS = 10_000
 const EMPTY_MS = 5_000
 
 export const hasReplicaOn = ({ copies }: PlacementGroupRecord, server: MemberId): boolean =>
-  copies.some((copy) => copy.server === server)
+  copies.some((replica) => replica.server === server)
 
 /**
  * Returns a test of whether a server may still hold blob replicas. `isOn` answers that from the cached placement map.

@@ -110,17 +110,18 @@ export function assessGroups(
     const all = record.copies.flatMap(({ server }) => reported.get(server)?.get(shard) ?? [])
     // Before any anti-entropy pass, the placement group's blob count is unknown, so assume one blob.
     const blobs = all.length === 0 ? 1 : Math.max(...all.map((tally) => tally.blobs))
-    for (const copy of record.copies) {
-      if (copy.state === 'leaving') continue
-      const { server } = copy
+    for (const replica of record.copies) {
+      if (replica.state === 'leaving') continue
+      const { server } = replica
       const before = servers.get(server) ?? { ...NOTHING, memberId: server, isAway: !reported.has(server) }
       const tally = reported.get(server)?.get(shard)
       servers.set(server, {
         ...before,
         parts: before.parts + (tally?.blobs ?? blobs),
         bytes: before.bytes + (tally?.bytes ?? 0),
-        late: before.late + (tally?.late ?? (before.isAway || copy.state === 'joining' ? blobs : 0)),
-        unchecked: before.unchecked + (tally === undefined && !before.isAway && copy.state !== 'joining' ? blobs : 0),
+        late: before.late + (tally?.late ?? (before.isAway || replica.state === 'joining' ? blobs : 0)),
+        unchecked:
+          before.unchecked + (tally === undefined && !before.isAway && replica.state !== 'joining' ? blobs : 0),
       })
     }
     const left = completeReplicas(record).filter(({ server }) => !without.includes(server) && reported.has(server))

@@ -22,7 +22,7 @@ export type Peers = {
   readonly write: (server: Address, blob: BlobName, heard: BlobEvents) => BlobWriter
   readonly read: (server: Address, blob: BlobName, from: number, to: number) => BlobReader
   /** Fetches a server's statistics per placement group. Calls back with undefined on failure or timeout. */
-  readonly tallies: (server: Address, untilMs: number, done: (told: BlobStatsResponse | undefined) => void) => void
+  readonly tallies: (server: Address, untilMs: number, done: (response: BlobStatsResponse | undefined) => void) => void
 }
 
 export type PeersContext = {
@@ -157,8 +157,8 @@ export function createPeers({ world, token, lineTo }: PeersContext): Peers {
           // Retry the statistics RPC once: after a peer reboots, only the next call reveals that the old connection is
           // dead.
           if (isFirst && outcome === 'unknown' && world.clock.monotonicMs() < untilMs) return ask(false)
-          const told = message === undefined ? undefined : decodeBlobStatsResponse(message)
-          return done(told?.ok === true ? told.value : undefined)
+          const response = message === undefined ? undefined : decodeBlobStatsResponse(message)
+          return done(response?.ok === true ? response.value : undefined)
         })
       }
       ask(true)

@@ -25,10 +25,11 @@ export type SourcesContext = {
 
 /** The blob's remote replicas, reachable ones first. */
 export function remoteReplicas({ self, places, peers, map }: SourcesContext, blob: BlobName): readonly Source[] {
-  const copies = map.get(blob.shard)?.copies
+  const replicas = map.get(blob.shard)?.copies
   return places()
     .flatMap(({ server, address, awayMs }) => {
-      const mayHave = server !== self && (copies === undefined || copies.some((copy) => copy.server === server))
+      const mayHave =
+        server !== self && (replicas === undefined || replicas.some((replica) => replica.server === server))
       return address !== undefined && mayHave ? [{ address, awayMs }] : []
     })
     .sort((a, b) => a.awayMs - b.awayMs)
@@ -48,19 +49,20 @@ export function repairSources(
 ): readonly Source[] {
   const { world, self, places, peers, map } = context
   const servers = places()
-  const copies = map.get(blob.shard)?.copies ?? []
+  const replicas = map.get(blob.shard)?.copies ?? []
   const placeOf = (id: MemberId): AddressedServer | undefined => servers.find(({ server }) => server === id)
   const isReached = (place: AddressedServer | undefined): boolean => place?.address !== undefined && place.awayMs === 0
   const own = sourceOf(chunks.read)
-  const awaited = copies
+  const awaited = replicas
     .filter(
-      (copy) => copy.server !== self && !isReached(placeOf(copy.server)) && isExpected(copy, placeOf(copy.server)),
+      (replica) =>
+        replica.server !== self && !isReached(placeOf(replica.server)) && isExpected(replica, placeOf(replica.server)),
     )
     .map(({ server }) => sourceOf(() => unreachableReader(world, server)))
   const reached = servers.flatMap((place): { source: Source; isListed: boolean }[] => {
     const { server, address } = place
     if (server === self || address === undefined || !isReached(place)) return []
-    const isListed = copies.some((copy) => copy.server === server)
+    const isListed = replicas.some((replica) => replica.server === server)
     const read: Source['read'] = (name, from, to) => peers.read(address, name, from, to)
     return [{ source: sourceOf(isListed ? read : failureAsNotFound(read)), isListed }]
   })

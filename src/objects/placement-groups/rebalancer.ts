@@ -38,7 +38,11 @@ export type RebalancerContext = {
   readonly passFence: (done: Done<number, AnyFailure>) => void
   readonly rooms: Pick<CapacityTracker, 'ask'>
   /** Plans the next replica changes. `ageMs` returns how long a replica has been in its replica set. */
-  readonly plan: (spaces: readonly SpaceRecord[], ageMs: (copy: MemberId) => number, room?: Capacity) => readonly Plan[]
+  readonly plan: (
+    spaces: readonly SpaceRecord[],
+    ageMs: (replica: MemberId) => number,
+    room?: Capacity,
+  ) => readonly Plan[]
 }
 
 export function rebalanceGroups(context: RebalancerContext): Task {
@@ -58,7 +62,7 @@ export function rebalanceGroups(context: RebalancerContext): Task {
       copies,
       founders: [],
     }))
-    return plan(spaces, (copy) => now - (listedMs.get(copy) ?? now), room)
+    return plan(spaces, (replica) => now - (listedMs.get(replica) ?? now), room)
   }
 
   const noteListed = (shards: readonly PlacementGroup[], now: number): void => {

@@ -92,9 +92,9 @@ export function createReconciler(given: ReconcilerContext): Reconciler {
   const reportComplete = (number: number): boolean => {
     const shard = map.get(number)
     if (shard === undefined || !isHere(shard) || whole.get(number) !== fingerprintOf(shard)) return false
-    const copies = afterVerified(shard, self)
-    if (copies !== undefined)
-      map.change(shard, copies, (answered) => {
+    const replicas = afterVerified(shard, self)
+    if (replicas !== undefined)
+      map.change(shard, replicas, (answered) => {
         if (!answered.ok) antiEntropy.beginLater(number)
       })
     return true

@@ -14,11 +14,11 @@ export function exceptionReporter(warn: Warn | undefined, what: string): (thrown
 }
 
 /** Wraps an application callback so that exceptions and promise rejections become warnings. */
-export function callback<Told extends readonly unknown[]>(
+export function callback<Args extends readonly unknown[]>(
   warn: Warn | undefined,
   what: string,
-  given: (...args: Told) => unknown,
-): (...args: Told) => void {
+  given: (...args: Args) => unknown,
+): (...args: Args) => void {
   const report = exceptionReporter(warn, what)
   return (...args) => {
     try {

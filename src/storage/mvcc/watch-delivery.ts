@@ -53,7 +53,7 @@ export function deliverToSynced(hub: Hub): void {
     if (watcher.stream.isBlocked) markUnsynced(hub, watcher, (oldest as WatchEvent).main)
     else deliver(hub, watcher, events, (events.at(-1) as WatchEvent).main)
   }
-  hub.told = hub.fresh.length === 0 || last === undefined ? hub.store.revision : last.main
+  hub.deliveredRevision = hub.fresh.length === 0 || last === undefined ? hub.store.revision : last.main
 }
 
 /**

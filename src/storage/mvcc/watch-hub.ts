@@ -50,7 +50,7 @@ export function createWatchHub(store: MvccStore, wake: () => void): WatchHub {
     behind: new Set(),
     fresh: [],
     freshBytes: 0,
-    told: store.revision,
+    deliveredRevision: store.revision,
     watchers: 0,
     sent: 0,
     puts: 0,
@@ -182,7 +182,7 @@ function turn(hub: Hub): boolean {
   news.beginTurn(store.compactedRevision, hub.streams)
   flushPending(hub)
   if (hub.fresh.length > 0) deliverToSynced(hub)
-  else hub.told = store.revision
+  else hub.deliveredRevision = store.revision
   if (hub.behind.size > 0) deliverHistory(hub)
   for (const [stream, minRevision] of hub.awaiting) {
     if (store.revision < minRevision || !isSynced(hub, stream)) continue

@@ -56,7 +56,7 @@ export type Hub = {
   fresh: WatchEvent[]
   freshBytes: number
   /** Synced watchers have received everything up to this revision. */
-  told: number
+  deliveredRevision: number
   /** Watch metrics: current watchers, and events sent, puts and deletes since startup. */
   watchers: number
   sent: number
@@ -79,12 +79,12 @@ export function markUnsynced({ synced, behind }: Hub, watcher: Watcher, next: nu
 export function markAllUnsynced(hub: Hub): void {
   const { revision } = hub.store
   for (const watcher of Array.from(hub.synced.all())) {
-    const next = Math.max(watcher.next, hub.told + 1)
+    const next = Math.max(watcher.next, hub.deliveredRevision + 1)
     if (next <= revision) markUnsynced(hub, watcher, next)
   }
   hub.fresh = []
   hub.freshBytes = 0
-  hub.told = revision
+  hub.deliveredRevision = revision
 }
 
 /** Parks an unsynced watcher until its stream accepts events again. */

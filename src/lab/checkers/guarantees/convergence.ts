@@ -47,7 +47,7 @@ function firstDifference(one: Replica, other: Replica): string {
   const at = ours.findIndex((line, i) => line !== theirs[i])
   const place = at < 0 ? ours.length : at
   if (ours[place] === theirs[place]) return ''
-  const told = (line: string | undefined): string =>
+  const describe = (line: string | undefined): string =>
     line === undefined ? 'nothing' : line.slice(0, MAX_SHOWN_CHARACTERS)
-  return `; ${one.name} has ${told(ours[place])}, and ${other.name} ${told(theirs[place])}`
+  return `; ${one.name} has ${describe(ours[place])}, and ${other.name} ${describe(theirs[place])}`
 }

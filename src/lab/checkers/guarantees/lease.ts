@@ -45,19 +45,19 @@ export function checkLeaseEnd<One extends LeaseHold>(
 }
 
 /**
- * Checks that each lease's keys are deleted with it, in runs without other deletes. `told` must have every revision
- * from 2 on. `kept` lists keys whose lease outlives the run. `ends` has each lease's observed expiry.
+ * Checks that each lease's keys are deleted with it, in runs without other deletes. `revisions` must be complete
+ * from revision 2 on. `kept` lists keys whose lease outlives the run. `ends` has each lease's observed expiry.
  */
 export function checkLeaseKeys(
-  told: ReadonlyMap<number, LeaseRevision>,
+  revisions: ReadonlyMap<number, LeaseRevision>,
   kept: ReadonlySet<string>,
 ): { readonly found: readonly Evidence<LeaseRevision>[]; readonly ends: ReadonlyMap<bigint, number> } {
   const found: Evidence<LeaseRevision>[] = []
   const leaseOf = new Map<string, bigint>()
   const ends = new Map<bigint, number>()
-  const last = Math.max(1, ...told.keys())
+  const last = Math.max(1, ...revisions.keys())
   for (let revision = 2; revision <= last; revision++) {
-    const at = told.get(revision)
+    const at = revisions.get(revision)
     if (at === undefined) {
       found.push({ problem: `watch-complete: no watcher received revision ${revision}`, witness: [] })
       continue

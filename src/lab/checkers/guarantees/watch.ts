@@ -89,8 +89,8 @@ export function checkWatches({
     found.push(...checkFilter(segment, events, isCovered), ...checkBookmarks(segment, events))
   for (const write of acknowledged) {
     const { revision, changes } = write
-    const told = truth.get(revision)
-    if (told === undefined) {
+    const received = truth.get(revision)
+    if (received === undefined) {
       if (isCovered(revision))
         found.push({
           problem: `watch-complete: revision ${revision} was acknowledged and never delivered`,
@@ -100,9 +100,9 @@ export function checkWatches({
     }
     for (const [key, value] of changes) {
       const change = value === undefined ? `delete ${key}=` : `put ${key}=${value}`
-      if (!told.includes(change))
+      if (!received.includes(change))
         found.push({
-          problem: `watch-complete: ${change} was acknowledged at ${revision}, but watchers received ${told.join()}`,
+          problem: `watch-complete: ${change} was acknowledged at ${revision}, but watchers received ${received.join()}`,
           witness: [write, ...(events.get(revision) ?? [])],
         })
     }
@@ -119,13 +119,13 @@ function show({ type, kv }: WatchEvent): string {
  * the event type is checked.
  */
 function checkFilter(
-  { watcher, from, only, events: told }: WatchSegment,
+  { watcher, from, only, events: received }: WatchSegment,
   all: ReadonlyMap<number, readonly WatchEvent[]>,
   isCovered: (revision: number) => boolean,
 ): readonly WatchEvidence[] {
-  const last = told.at(-1)?.kv.modRevision
+  const last = received.at(-1)?.kv.modRevision
   if (only === undefined || last === undefined) return []
-  const events = told.filter(({ type, kv }) => type !== only || isCovered(kv.modRevision))
+  const events = received.filter(({ type, kv }) => type !== only || isCovered(kv.modRevision))
   const expected = [...all]
     .filter(([revision]) => revision >= from && revision <= last)
     .sort(([a], [b]) => a - b)
@@ -153,7 +153,7 @@ function checkBookmarks(
   const found: WatchEvidence[] = []
   for (const { revision, after } of bookmarks) {
     const before = new Set(events.slice(0, after).map(({ kv }) => kv.modRevision))
-    const early = [...before].find((told) => told > revision)
+    const early = [...before].find((received) => received > revision)
     const late = events.slice(after).find(({ kv }) => kv.modRevision <= revision)?.kv.modRevision
     const missed = [...all].find(
       ([at, of]) =>
@@ -227,10 +227,10 @@ function checkGaps(
 ): readonly WatchEvidence[] {
   const found: WatchEvidence[] = []
   for (const segment of segments) {
-    const told = revisionsOf(segment)
+    const received = revisionsOf(segment)
     const last = segment.events.at(-1)?.kv.modRevision ?? 0
     for (const [revision, shown] of truth)
-      if (revision >= segment.from && revision < last && !told.has(revision))
+      if (revision >= segment.from && revision < last && !received.has(revision))
         found.push({
           problem: `watch-gap: ${segment.watcher} missed revision ${revision}, where another watcher received ${shown.join()}`,
           witness: events.get(revision) ?? [],

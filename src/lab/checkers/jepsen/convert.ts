@@ -74,7 +74,7 @@ function convert(
   const lineOf = writerOf(options.to)
   const translation = translationOf(options)
   const open = new Map<string, Invocation>()
-  const told = { events: 0, weakened: 0 }
+  const converted = { events: 0, weakened: 0 }
   let at = 0
   for (const event of events) {
     const begun = matchInvocation(open, event, at, options.model)
@@ -84,17 +84,17 @@ function convert(
     const kept = options.key === undefined ? event : { ...event, key: undefined }
     for (const one of translation.eventsOf(kept, begun?.event)) {
       write(lineOf(one))
-      told.events++
+      converted.events++
     }
   }
-  if (told.events === 0) {
+  if (converted.events === 0) {
     const which = options.key === undefined ? 'in it' : `on ${options.key}`
     throw new HistoryParseError(
       1,
       `no operation ${which} says anything: each is a read without an answer or never took place`,
     )
   }
-  return { ...told, weakened: translation.weakened }
+  return { ...converted, weakened: translation.weakened }
 }
 
 type Translation = {
@@ -187,13 +187,13 @@ function translateRegisters({ from, to, initial, absent, isWeaker = false }: Con
       return weakened
     },
     eventsOf(event, begun) {
-      const told = { ...eventOf(event, begun), timeMs: undefined }
+      const converted = { ...eventOf(event, begun), timeMs: undefined }
       const key = event.key === undefined ? '' : printEdn(event.key)
-      if (begunKeys.has(key)) return [told]
+      if (begunKeys.has(key)) return [converted]
       begunKeys.add(key)
-      if (isTaken) return [told]
-      const first = { ...told, f: 'write', value: renamed(begins) }
-      return [{ ...first, type: 'invoke' }, { ...first, type: 'ok' }, told]
+      if (isTaken) return [converted]
+      const first = { ...converted, f: 'write', value: renamed(begins) }
+      return [{ ...first, type: 'invoke' }, { ...first, type: 'ok' }, converted]
     },
   }
 }

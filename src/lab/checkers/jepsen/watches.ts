@@ -59,8 +59,8 @@ export function checkRecordedWatches(recorded: Iterable<Recorded>): Coordination
     problem,
     witness: witness.flatMap((one) => placeOf.get(one) ?? []),
   }))
-  const isTold = segments.some(({ events }) => events.length > 0)
-  return { objects: 1, found, undecided: isTold ? undefined : 'no watcher ever received an event' }
+  const hasEvents = segments.some(({ events }) => events.length > 0)
+  return { objects: 1, found, undecided: hasEvents ? undefined : 'no watcher ever received an event' }
 }
 
 /**
@@ -86,8 +86,8 @@ function checkByKey(
     const same = narrow.filter((one) => one.key === key)
     found.push(...checkWatches({ segments: [...same, ...alike], acknowledged: writes, ...before }))
   }
-  const told = new Set<string>()
-  return found.filter(({ problem }) => told.size < told.add(problem).size)
+  const reported = new Set<string>()
+  return found.filter(({ problem }) => reported.size < reported.add(problem).size)
 }
 
 function eventsOf(said: Edn, line: number): readonly WatchEvent[] {

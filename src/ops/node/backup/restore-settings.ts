@@ -22,12 +22,12 @@ export function settingsAt(saved: readonly SpaceSettings[], key: Uint8Array): Sp
 
 /**
  * Restores each shard's replication factor and leader zone. The space was created with its first shard's factor, so
- * only shards that differed are resized, and none if `keepsCopies`. Keeps a leader zone that is already set.
+ * only shards that differed are resized, and none if `keepsReplicas`. Keeps a leader zone that is already set.
  */
 export async function restoreSettings(
   client: Client,
   name: string,
-  { saved, keepsCopies }: { readonly saved: readonly SpaceSettings[]; readonly keepsCopies: boolean },
+  { saved, keepsReplicas }: { readonly saved: readonly SpaceSettings[]; readonly keepsReplicas: boolean },
   output: Reporter,
 ): Promise<void> {
   const usual = settingsAt(saved, EMPTY)?.copies
@@ -35,7 +35,7 @@ export async function restoreSettings(
   for (const group of await client.spaces.list()) {
     const settings = (group.part?.of ?? group.name) === name ? settingsAt(saved, group.part?.from ?? EMPTY) : undefined
     if (settings === undefined) continue
-    if (!keepsCopies && settings.copies !== usual && settings.copies !== group.wanted)
+    if (!keepsReplicas && settings.copies !== usual && settings.copies !== group.wanted)
       await client.spaces.resize(group.name, settings.copies)
     await restoreLeadZone(client, group, settings.leadZone, output)
   }

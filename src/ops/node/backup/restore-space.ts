@@ -47,13 +47,13 @@ export async function restoreSpace(restore: SpaceRestore): Promise<void> {
 const markerFor = ({ client, source, file, connection = '' }: SpaceRestore): RestoreMarker =>
   restoreMarker(client, source.name, file.kind, toHex(file.summary.sha256), connection)
 
-function copiesOf({ copies, settings }: SpaceRestore): { readonly copies?: number } {
+function replicationOf({ copies, settings }: SpaceRestore): { readonly copies?: number } {
   const wanted = copies ?? settingsAt(settings, EMPTY)?.copies
   return wanted === undefined ? {} : { copies: wanted }
 }
 
 const applySettings = ({ client, source, settings, copies, output }: SpaceRestore): Promise<void> =>
-  restoreSettings(client, source.name, { saved: settings, keepsCopies: copies !== undefined }, output)
+  restoreSettings(client, source.name, { saved: settings, keepsReplicas: copies !== undefined }, output)
 
 function ignoreExisting(error: unknown): void {
   if (!(error instanceof SkeinError) || error.code !== 'space-exists') throw error
@@ -80,7 +80,7 @@ async function restoreSharded(restore: SpaceRestore): Promise<void> {
   const wide = createShardedRestore(
     client,
     source.name,
-    copiesOf(restore).copies,
+    replicationOf(restore).copies,
     async () => void (await beginByValue(restore, mark)),
   )
   await restorePairs(world, file, restore.onProgress, async (page) => wide.take(page))
@@ -98,7 +98,7 @@ async function restoreAvailable(restore: SpaceRestore): Promise<void> {
   // Create the available space unless it exists. If one of another kind has that name, the restore's writes are
   // rejected.
   if (name !== 'default')
-    await client.spaces.create(name, { ...copiesOf(restore), kind: 'available' }).catch(ignoreExisting)
+    await client.spaces.create(name, { ...replicationOf(restore), kind: 'available' }).catch(ignoreExisting)
   const isResumed = await beginByValue(restore, mark)
   const missing = isResumed ? missingValuesOf(client.space(name, { kind: 'available' })) : undefined
   const missingUsers: string[] = []
@@ -148,7 +148,7 @@ async function beginWithRevisions(restore: SpaceRestore, space: Client): Promise
     }
   const hint = `To keep the revisions, restore into a space that does not exist yet.`
   try {
-    await client.spaces.reserve(name, copiesOf(restore)).catch(ignoreExisting)
+    await client.spaces.reserve(name, replicationOf(restore)).catch(ignoreExisting)
     const begun = await beginRestore(space, file)
     const isRepeated =
       begun.phase === 'restored' && (file.keys > 0 || begun.revision !== file.summary.revision + bumpRevision)
@@ -165,7 +165,7 @@ async function beginWithRevisions(restore: SpaceRestore, space: Client): Promise
   }
   if (!(await exists(client, name))) {
     rejectBump(restore, obstacle)
-    await client.spaces.create(name, copiesOf(restore)).catch(ignoreExisting)
+    await client.spaces.create(name, replicationOf(restore)).catch(ignoreExisting)
   }
   return obstacle
 }

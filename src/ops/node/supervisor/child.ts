@@ -63,9 +63,9 @@ export function startChild(script: string, args: readonly string[], events: Chil
     else if (event === 'stopping') events.onStopping(why)
   })
   lines(child.stderr, (line) => {
-    const told = errorOf(parse(line)?.['error'])
-    if (told === undefined) events.onLine(line)
-    else error = told
+    const reported = errorOf(parse(line)?.['error'])
+    if (reported === undefined) events.onLine(line)
+    else error = reported
   })
   // Ignore EPIPE if the child exits first: `close` reports the exit.
   child.stdin.on('error', () => undefined)

@@ -258,10 +258,10 @@ test('the file lock excludes a live holder and takes over from a dead one', asyn
   first.value.release()
   for (const dead of ['', '999999999 5\n', `${process.pid} 5\n`]) {
     writeFileSync(join(path, 'LOCK'), dead)
-    const heir = await lockByFile(path)
-    assert.ok(heir.ok)
+    const successor = await lockByFile(path)
+    assert.ok(successor.ok)
     assert.ok(!(await lockByFile(path)).ok)
-    heir.value.release()
+    successor.value.release()
   }
 })
 

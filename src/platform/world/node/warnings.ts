@@ -9,7 +9,7 @@ export const warn: Warn = (code, message) => process.emitWarning(message, { type
  * Wraps the application's handler for a server or client stopping. Its exceptions become uncaught exceptions, not
  * warnings: Skein has already stopped, and the program may want to crash and be restarted.
  */
-export function guardExitHandler<Told>(handler: (what: Told) => void): (what: Told) => void {
+export function guardExitHandler<Reason>(handler: (what: Reason) => void): (what: Reason) => void {
   return (what) => {
     try {
       handler(what)

@@ -85,7 +85,7 @@ export function createVersionGcScheduler(context: VersionGcContext): VersionGcSc
     return false
   }
 
-  const tell = (): void => {
+  const notify = (): void => {
     if (waiting.length === 0) return
     const removed = store().oldVersionsRemovedTo()
     const done = waiting.filter(({ revision }) => revision <= removed)
@@ -97,7 +97,7 @@ export function createVersionGcScheduler(context: VersionGcContext): VersionGcSc
   }
 
   return {
-    notifyWaiters: tell,
+    notifyWaiters: notify,
     onWrite() {
       slicesOfEntries++
       writtenMs = nowMs()
@@ -118,7 +118,7 @@ export function createVersionGcScheduler(context: VersionGcContext): VersionGcSc
       engine.applyBatch(group, appliedIndex, (writer) => {
         workSlice(nowMs, SLICE, () => store().removeOldVersions(RECORDS_PER_STEP, writer))
       })
-      tell()
+      notify()
       if (!store().hasOldVersions()) return
       const endMs = nowMs()
       if (endMs - writtenMs > CLIENTS_WRITE_MS) return wake()
@@ -127,7 +127,7 @@ export function createVersionGcScheduler(context: VersionGcContext): VersionGcSc
     whenRemoved(revision, callback) {
       if (isClosed) return callback()
       waiting = [...waiting, { revision, callback }]
-      tell()
+      notify()
     },
     close() {
       isClosed = true

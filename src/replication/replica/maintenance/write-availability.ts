@@ -47,7 +47,7 @@ const MISSED_BEATS = 3
 export function createWritability(
   clock: Clock,
   beatMs: number,
-  report: (told: WriteAvailabilityEvent) => void,
+  report: (event: WriteAvailabilityEvent) => void,
 ): Writability {
   let term: Term | undefined
   let applied = 0

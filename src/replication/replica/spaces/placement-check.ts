@@ -17,9 +17,11 @@ export function checkPlacement(
   // Only catalogue changes that list replicas or shards can place a replica.
   if (!('copies' in change || 'parts' in change)) return undefined
   const before = change.type === 'place' ? spaces.find(({ number }) => number === change.number)?.copies : undefined
-  const isNew = ({ id }: SpaceReplica): boolean => before === undefined || before.every((copy) => copy.id !== id)
-  const copies = 'parts' in change ? change.parts.flatMap((part) => part.copies) : change.copies
-  const gone = copies.find((copy) => isNew(copy) && (drained.has(copy.server) || !records.has(copy.server)))
+  const isNew = ({ id }: SpaceReplica): boolean => before === undefined || before.every((replica) => replica.id !== id)
+  const replicas = 'parts' in change ? change.parts.flatMap((part) => part.copies) : change.copies
+  const gone = replicas.find(
+    (replica) => isNew(replica) && (drained.has(replica.server) || !records.has(replica.server)),
+  )
   if (gone === undefined) return undefined
   return failure('config-change-refused', `a server that is to host a replica is leaving: ${gone.server.toString(16)}`)
 }

@@ -111,7 +111,7 @@ export const shardsOfSpace = (spaces: Spaces, name: string): Spaces => shardsByN
 /** The spaces and shards that list a replica on the server. */
 export function spacesOn(spaces: Spaces, server: MemberId): Spaces {
   const known = byServer(spaces)
-  const found = known.get(server) ?? spaces.filter(({ copies }) => copies.some((copy) => copy.server === server))
+  const found = known.get(server) ?? spaces.filter(({ copies }) => copies.some((replica) => replica.server === server))
   known.set(server, found)
   return found
 }

@@ -20,7 +20,7 @@ import { nextSplitSteps } from './split-steps.ts'
 const SEED = Number(process.env['SKEIN_SEED'] ?? 1)
 const RUNS = Number(process.env['SKEIN_SEEDS'] ?? 150)
 const SPACE = spaceId(0)
-const HEIR = groupId(9)
+const CHILD = groupId(9)
 const AT = utf8('m/')
 const ALL = new Uint8Array([0])
 
@@ -56,11 +56,11 @@ const kvs = (shard: Shard, from = ''): readonly unknown[] => {
   return response.value.kvs
 }
 
-const wanted = { heir: HEIR, at: AT }
+const wanted = { heir: CHILD, at: AT }
 const stepsOf = (parent: Shard, child: Shard | undefined, isStuck = false): readonly SplitStep[] =>
   nextSplitSteps({ giver: parent, heir: child?.cuts, wanted, isStuck, isSlow: false })
 const step = (parent: Shard, child: Shard, isStuck = false): SplitStep =>
-  stepsOf(parent, child, isStuck)[0] ?? assert.fail('there is a copy of the heir')
+  stepsOf(parent, child, isStuck)[0] ?? assert.fail('there is a replica of the child')
 
 type Action =
   | { readonly type: 'put' | 'delete'; readonly key: string }
@@ -136,7 +136,7 @@ test('the child ends up with the parent’s data despite writes, duplicates and 
       assert.equal(text(parent.bounds.end), 'm/')
       assert.ok(child.store.revision >= handoff.revision)
       const before = kvs(child, 'm/')
-      log(parent, { type: 'discard', heir: HEIR })
+      log(parent, { type: 'discard', heir: CHILD })
       for (const shard of [parent, child]) while (!shard.store.removeOldVersions(2, shard.engine.writer));
       assert.deepEqual(kvs(child, 'm/'), before, 'the removal of old versions changes nothing')
       const found = [...kvs(parent), ...kvs(child)] as { key: Uint8Array; value: Uint8Array }[]
@@ -165,7 +165,7 @@ test('after cutover the child gets all remaining changes at once and opens', () 
   }
   // These writes arrive while the last entry before `give` is being committed.
   for (const key of ['m/3', 'm/4', 'm/5', 'a']) write(parent, 'put', key, '1')
-  log(parent, { type: 'give', heir: HEIR })
+  log(parent, { type: 'give', heir: CHILD })
   const steps = stepsOf(parent, child)
   assert.deepEqual(
     steps.map((one) => one.to !== 'catalogue' && one.entry.type),
@@ -196,11 +196,11 @@ test('of an abort and a cutover, the first in the log wins', () => {
   log(child, { type: 'receive' })
   log(parent, { type: 'begin', ...wanted })
   assert.equal(step(parent, child, true).to, 'giver')
-  log(parent, { type: 'drop', heir: HEIR })
-  log(parent, { type: 'give', heir: HEIR })
+  log(parent, { type: 'drop', heir: CHILD })
+  log(parent, { type: 'give', heir: CHILD })
   assert.equal(JSON.stringify(parent.cuts), '{"highest":9,"gifts":[]}')
   log(parent, { type: 'begin', ...wanted })
-  assert.equal(parent.cuts.running, undefined, 'the number of an heir is never used again')
+  assert.equal(parent.cuts.running, undefined, 'the number of a child shard is never used again')
   assert.deepEqual(step(parent, child), { to: 'catalogue', isOpen: false })
   const next = groupId(10)
   log(parent, { type: 'begin', heir: next, at: AT })
@@ -215,8 +215,8 @@ test('a split whose child never starts on the leader’s server is aborted for g
   const parent = begun(EMPTY)
   const next = (isStuck: boolean): unknown => stepsOf(parent, undefined, isStuck)[0]
   assert.equal(next(false), undefined)
-  assert.deepEqual(next(true), { to: 'giver', entry: { type: 'drop', heir: HEIR } })
-  log(parent, { type: 'drop', heir: HEIR })
+  assert.deepEqual(next(true), { to: 'giver', entry: { type: 'drop', heir: CHILD } })
+  log(parent, { type: 'drop', heir: CHILD })
   assert.deepEqual(next(false), { to: 'catalogue', isOpen: false })
   log(parent, { type: 'begin', ...wanted })
   assert.equal(parent.cuts.running, undefined)
@@ -230,7 +230,7 @@ test('while replicas diverge no split starts or deletes keys, but one past cutov
       { type: 'begin', ...wanted },
       { type: 'take', from: { type: 'key', key: AT }, to: { type: 'change', main: 2, sub: 0 }, pairs: [] },
       { type: 'open', revision: 1 },
-      ...(['drop', 'give', 'given', 'discard'] as const).map((type) => ({ type, heir: HEIR })),
+      ...(['drop', 'give', 'given', 'discard'] as const).map((type) => ({ type, heir: CHILD })),
     ]
     return entries.filter((request) => alarms.refusal({ type: 'cut', request }) !== undefined).map(({ type }) => type)
   }
@@ -254,8 +254,8 @@ test('a parent redirects moved keys to the child, which rejects all requests unt
   assert.deepEqual(read(child, 'm/1'), ['transfer-in-progress', undefined])
   assert.equal(write(child, 'put', 'm/1', '1'), false)
   log(parent, { type: 'begin', ...wanted })
-  log(parent, { type: 'give', heir: HEIR })
-  assert.deepEqual(read(parent, 'm/1'), ['part-moved', { heir: HEIR, revision: 1 }])
+  log(parent, { type: 'give', heir: CHILD })
+  assert.deepEqual(read(parent, 'm/1'), ['part-moved', { heir: CHILD, revision: 1 }])
   assert.deepEqual(read(parent, 'a'), [undefined, undefined])
 })
 
@@ -273,10 +273,10 @@ test('replicas have equal hashes while each deletes the moved keys at its own pa
   assert.equal(hash(child), 'compacted')
   for (const shard of copies) {
     log(shard, { type: 'begin', ...wanted })
-    log(shard, { type: 'give', heir: HEIR })
+    log(shard, { type: 'give', heir: CHILD })
     assert.equal(hash(shard), 'compacted')
-    log(shard, { type: 'given', heir: HEIR })
-    log(shard, { type: 'discard', heir: HEIR })
+    log(shard, { type: 'given', heir: CHILD })
+    log(shard, { type: 'discard', heir: CHILD })
     write(shard, 'put', 'a', '2')
   }
   const [first, second] = copies as [Shard, Shard]
