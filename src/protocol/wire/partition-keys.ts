@@ -48,7 +48,10 @@ export function rejectCrossPartition(keys: readonly KeyInterval[]): Failure | un
   if (other === undefined) return undefined
   const isRange = equalBytes(partitionKeyOf(other.key), partitionKey)
   const which = isRange ? 'keys after it' : JSON.stringify(text(partitionKeyOf(other.key)))
-  return failure('folders-apart', `one request uses the folder ${JSON.stringify(text(partitionKey))} and ${which}`)
+  return failure(
+    'folders-apart',
+    `one request uses the partition key ${JSON.stringify(text(partitionKey))} and ${which}`,
+  )
 }
 
 /** Returns the keys in all branches of a transaction, so that its validity does not depend on its outcome. */
