@@ -27,6 +27,11 @@ test('a leaving replica is removed only once the remaining ones have all its dat
   assert.deepEqual(next(TWO), copies.slice(1))
 })
 
+test('the only replica of an empty space stays until its successor has joined', () => {
+  const copies = [copy(ONE, 'leaving'), copy(TWO, 'joining')]
+  assert.equal(nextReplicas({ copies }, ONE, { hasAllOf: () => true, canGo: () => true }), undefined)
+})
+
 test('an unlisted replica is kept, and prompts its peers, until they have all its data', () => {
   const copies = [copy(TWO, 'stays'), copy(THREE, 'leaving')]
   let asked = 0

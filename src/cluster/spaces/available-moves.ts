@@ -29,6 +29,8 @@ export function nextReplicas(
   const others = copies.filter((copy) => copy !== own)
   if (own?.state === 'joining' && others.some(({ server, state }) => state !== 'joining' && here?.hasAllOf(server)))
     return markCaughtUp(copies, own)
+  // An empty replica has nothing to hand over, but the joining ones complete only by catching up with it.
+  if (others.every(({ state }) => state === 'joining')) return undefined
   if (own?.state === 'leaving' && here?.canGo(staying(others))) return others
   return undefined
 }
