@@ -42,6 +42,9 @@ export function createExchanges(rooms: StreamPool): { open(): Promise<Exchange>;
 
 async function openExchange(rooms: StreamPool, open: Set<(why: Failure) => void>): Promise<Exchange> {
   const slot = rooms.take()
+  const { world, connections } = slot.servers
+  /** From this time on, it is enough to have tried each server once. */
+  const slowMs = world.clock.monotonicMs() + OPEN_TIMEOUT_MS
   const reassemble = createReassembler()
   const received: Uint8Array[] = []
   let markers: readonly Dot[] | undefined
@@ -86,8 +89,8 @@ async function openExchange(rooms: StreamPool, open: Set<(why: Failure) => void>
     },
     onLost(refusal) {
       if (refusal !== undefined || markers !== undefined) end(refusal ?? LOST)
-      else if (++attempts > slot.servers.connections.length + MAX_NEW_TOKENS)
-        end(rejection ?? failure('unreachable', 'no server of the cluster has answered'))
+      else if (++attempts >= connections.length + (world.clock.monotonicMs() < slowMs ? MAX_NEW_TOKENS + 1 : 0))
+        end(rejection ?? failure('unreachable', 'no server with a replica of the space answers'))
     },
   })
   open.add(end)

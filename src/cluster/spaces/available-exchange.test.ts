@@ -58,6 +58,7 @@ clusterTest(
       const echo = await request(exchange, { type: 'ask', vector: before.vector })
       assert.equal(Buffer.compare(encodeCrdtMessage(echo), encodeCrdtMessage(sent)), 0)
     }
+    await clientAt(it, first, ROOT).users.disable()
   },
 )
 
@@ -69,8 +70,9 @@ clusterTest('an oversized message, or a move of the replica, closes the stream',
   const exchange = await exchangeOf(client)
   const from = (await client.spaces.list()).find(({ name }) => name === 'crew')?.copies[0]?.memberId ?? 0n
   const to = it.cluster.servers.map(({ running }) => running?.memberId ?? 0n).find((member) => member !== from) ?? 0n
+  await request(exchange, importOf(1n, 1))
   await client.spaces.move('crew', from, to)
-  let imported = 0
+  let imported = 1
   while ((await codeOf(request(exchange, importOf(BigInt(imported + 1), 1)))) === 'ok') assert.ok(++imported < 10_000)
   await it.simulation.sleep(5_000)
   const moved = await request(await exchangeOf(client), WHAT)
