@@ -4,17 +4,19 @@
  */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { tableOf } from '../figures/page.ts'
+import { measureLoad } from './load.ts'
 import { measurePlanner } from './planner.ts'
 import { measureProcesses } from './real.ts'
 import { measureCluster } from './simulated.ts'
 
 const PAGE = new URL('../../../docs/performance.md', import.meta.url)
-const DEFAULT_WORDS = ['7', '100', 'planner', 'real']
+const DEFAULT_WORDS = ['7', '100', 'planner', 'real', 'load']
 /** The smallest cluster with a data server that can lose a zone and still hold three replicas. */
 const MIN_SERVERS = 7
 
 type Table = readonly (readonly string[])[]
 const SIMULATED = 'simulated servers'
+const LOAD = 'one hot shard, 12 servers'
 const OTHERS = 'real time'
 
 /** Sets the cells of one column, and adds the rows and the column that the table lacks. */
@@ -44,11 +46,12 @@ function write(corner: string, column: string, cells: ReadonlyMap<string, string
   )
 }
 
-/** `words` are numbers of simulated servers, `planner` or `real`. 1,000 servers need `--max-old-space-size=10000`. */
+/** `words` are numbers of simulated servers, `planner`, `real` or `load`. 1,000 servers need `--max-old-space-size=10000`. */
 export async function benchCrowd(words: readonly string[], isSmoke: boolean, shouldWrite: boolean): Promise<void> {
   const isKnown = (word: string): boolean =>
-    ['planner', 'real'].includes(word) || (/^\d+$/.test(word) && Number(word) >= MIN_SERVERS)
-  if (!words.every(isKnown)) throw new Error(`crowd takes numbers of servers from ${MIN_SERVERS}, planner or real`)
+    ['planner', 'real', 'load'].includes(word) || (/^\d+$/.test(word) && Number(word) >= MIN_SERVERS)
+  if (!words.every(isKnown))
+    throw new Error(`crowd takes numbers of servers from ${MIN_SERVERS}, planner, real or load`)
   if (isSmoke && shouldWrite) throw new Error('--write cannot be combined with --smoke')
   const tables = new Map<string, Table>()
   const add = (corner: string, column: string, cells: ReadonlyMap<string, string>): void => {
@@ -58,6 +61,12 @@ export async function benchCrowd(words: readonly string[], isSmoke: boolean, sho
   for (const word of words.length > 0 ? words : isSmoke ? ['7', 'planner'] : DEFAULT_WORDS) {
     if (word === 'planner') add(OTHERS, 'measured', isSmoke ? measurePlanner(30, 100) : measurePlanner(1_000, 10_000))
     else if (word === 'real') add(OTHERS, 'measured', await measureProcesses(isSmoke ? 12 : 40))
+    else if (word === 'load')
+      for (const [column, readShare] of [
+        ['writes', 0],
+        ['reads', 1],
+      ] as const)
+        add(LOAD, column, await measureLoad(readShare, isSmoke))
     else add(SIMULATED, Number(word).toLocaleString('en'), await measureCluster(Number(word)))
   }
   for (const table of tables.values()) console.log(`${tableOf(table)}\n`)

@@ -25,6 +25,8 @@ import type { Simulation } from './sim/simulation.ts'
 export const STRANGER = 'stranger'
 
 const LEVEL_POLL_MS = 20
+/** How long a busy spell can show in a server's load: its moving average, and the age of a report. */
+const BUSY_WITHIN_MS = 45_000
 
 /** The servers' addresses after a `move` fault. Clients are configured with them from the start of the run. */
 export const movedAddresses = (count: number): readonly string[] =>
@@ -100,7 +102,9 @@ export function createSimCluster(
   const wasFull = (server: MemberId, withinMs: number): boolean =>
     servers.some(({ member, process }) => member?.id === server && process.disk.fullAtMs >= simulation.nowMs - withinMs)
   const nowMs = (): number => simulation.nowMs
-  const moves = createMoves({ tell: report, reach, wasFull, replaceAfterMs, electionTimeoutMs, nowMs })
+  const wasBusy = (server: MemberId): boolean =>
+    servers.some(({ member, process }) => member?.id === server && process.cpu.busyAtMs() >= nowMs() - BUSY_WITHIN_MS)
+  const moves = createMoves({ tell: report, reach, wasFull, wasBusy, replaceAfterMs, electionTimeoutMs, nowMs })
   const spaceInvariants = createSpaceInvariants(report, () => moves.spaces)
   const [moments, homeMoments] = [createFaultTriggers(), createFaultTriggers()]
   const holders = createServingReplicas()

@@ -54,6 +54,10 @@ export type ScenarioHooks = {
   readonly holder?: () => string | undefined
   /** How long clients keep running after all faults have healed, in simulated ms. */
   readonly mendedMs: number
+  /** Overrides `MAX_SETTLE_MS`, for clients that go on until the cluster has reached some state. */
+  readonly maxSettleMs?: number
+  /** Omits the liveness check, whose faults would disturb what the clients observe after the plan's. */
+  readonly skipsLiveness?: boolean
   /** Called once all clients have finished, with the cluster's final members. */
   settle?(members: readonly SimServer[]): Promise<void>
   /** Checks the run, even an aborted one. `problems` lists the anomalies that clients observed. */
@@ -140,7 +144,7 @@ export async function runCase(
     await simulation.sleep(workload.durationMs)
     if (workload.isHopeless !== true) {
       nemesis.mend()
-      stage.problems.push(...(await checkLiveness(stage, nemesis, server)))
+      if (play.skipsLiveness !== true) stage.problems.push(...(await checkLiveness(stage, nemesis, server)))
       stage.problems.push(...(await nemesis.repaired()))
       await simulation.sleep(play.mendedMs)
     }
@@ -158,7 +162,10 @@ export async function runCase(
     stage.problems.push(...((await reporter?.awaitHealthy(staying)) ?? []))
   }
   try {
-    await simulation.runAsync(scenario, { untilMs: workload.durationMs + MAX_SETTLE_MS, maxEvents: MAX_EVENTS })
+    await simulation.runAsync(scenario, {
+      untilMs: workload.durationMs + (play.maxSettleMs ?? MAX_SETTLE_MS),
+      maxEvents: MAX_EVENTS,
+    })
   } catch (error) {
     stage.problems.push(describeAbortedRun(error))
   }

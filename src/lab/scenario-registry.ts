@@ -8,6 +8,7 @@ import { KV, MEMBERS } from './scenarios/kv.ts'
 import { LEADER } from './scenarios/leader.ts'
 import { LEAVING } from './scenarios/decommissioning.ts'
 import { DATA_SERVERS } from './scenarios/data-servers.ts'
+import { HOT_SHARD } from './scenarios/hot-shard.ts'
 import { LEASE } from './scenarios/lease.ts'
 import { LOCK } from './scenarios/lock.ts'
 import { LOST, LYING, OLD } from './scenarios/data-loss.ts'
@@ -80,6 +81,7 @@ export const SCENARIOS: readonly Scenario[] = [
   CRDT_REPLICA_CHANGES,
   LEAVING,
   DATA_SERVERS,
+  HOT_SHARD,
   APPLICATION,
   USERS,
   FILES,

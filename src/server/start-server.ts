@@ -96,7 +96,7 @@ export function startServer(
         )
         addStorage(metrics, files.figures(), server.spaces.margins())
         if (now !== undefined) addVitals(metrics, now)
-        return [...server.requests.metrics(), ...server.spaces.metrics(), ...server.load.metrics(), ...metrics.list]
+        return [...server.requests.metrics(), ...server.spaces.metrics(), ...server.loadMetrics(), ...metrics.list]
       },
     })
     const http = withHttpRules(local, options, server.requests)

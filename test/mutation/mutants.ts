@@ -12,6 +12,7 @@ import { DEVICE_MUTANTS } from './mutants/devices.ts'
 import { OBJECT_VERSION_MUTANTS } from './mutants/object-versions.ts'
 import { MANY_OBJECTS_MUTANTS } from './mutants/objects-many.ts'
 import { OBJECT_MUTANTS } from './mutants/objects.ts'
+import { LOAD_MUTANTS } from './mutants/load.ts'
 import { LAB_MUTANTS } from './mutants/lab.ts'
 import { TRANSPORT_MUTANTS } from './mutants/transport.ts'
 import { WAL_MUTANTS } from './mutants/wal.ts'
@@ -43,6 +44,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...DATA_SERVER_MUTANTS,
   ...SPARSE_LINK_MUTANTS,
   ...SHARDING_MUTANTS,
+  ...LOAD_MUTANTS,
   ...CRDT_MUTANTS,
   ...CRDT_REPLICA_MUTANTS,
   ...DEVICE_MUTANTS,

@@ -36,6 +36,7 @@ import type { Output, Style } from '../output.ts'
 import { paint } from '../output.ts'
 import type { ClusterState, LargeCluster, Margin, ServerProbe, ServerState } from '../../ops/health/index.ts'
 import { incidentJson, incidentLine, ongoingIncidents } from './status-history.ts'
+import { loadLines, overloadedIn } from './status-load.ts'
 import { retentionLines, surveyRetention } from './status-retention.ts'
 import { plainSpace, spaceLines, surveySpaces } from './status-spaces.ts'
 import { taskLines } from './status-tasks.ts'
@@ -61,6 +62,7 @@ export async function showStatus(session: CommandSession, output: Output, asksAl
   const isWhole = isWritable(standing) && storing(standing) === votersIn(standing)
   const lasting = isWhole ? [] : await ongoingIncidents(session, standing)
   const retention = isWritable(standing) ? await surveyRetention(session, spaces) : []
+  const overloaded = overloadedIn(standing.asked, scrapes)
   if (output.json)
     output.object({
       ...plain(standing),
@@ -71,9 +73,10 @@ export async function showStatus(session: CommandSession, output: Output, asksAl
       ...(zones.size > 0 && { zones: Object.fromEntries(zones) }),
       ...(spaces.length > 0 && { spaces: spaces.map((space) => plainSpace(space, distances)) }),
       ...(retention.length > 0 && { history: retention }),
+      ...(overloaded.length > 0 && { overloaded }),
     })
   else {
-    const notes = retentionLines(retention, Date.now())
+    const notes = [...retentionLines(retention, Date.now()), ...loadLines(overloaded)]
     for (const line of render(standing, output, endpoints, {
       speaksTls: options.tls !== undefined,
       margin,

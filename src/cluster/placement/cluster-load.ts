@@ -1,16 +1,22 @@
 /** The cluster's load as the home leader sees it. The unit is one fully busy thread. */
 import type { GroupId, MemberId } from '../../platform/base/index.ts'
-import type { LoadReport } from '../../protocol/wire/index.ts'
+import { LEVELS } from '../../platform/base/index.ts'
+import { checkShardLimit } from '../../replication/replica/index.ts'
+import type { LoadReport, SpaceRecord } from '../../protocol/wire/index.ts'
+import type { PlacementServer } from './server-selection.ts'
 
 /** Requests count as waiting above this mean event loop delay. */
 export const WAITING_MS = 5
-/** A lighter replica is not worth moving for its load, and is balanced by count. */
+/** The planner leaves a server with less load alone. */
+export const OVERLOADED = 0.5
+/** A lighter replica is not worth moving for its load. */
 export const MIN_WEIGHT = 0.02
 /** A heavier shard is split if it cannot move. */
 export const SPLIT_WEIGHT = 0.25
 /** The delay at which a server's load is twice its busy share. */
 const DOUBLING_WAIT_MS = 20
 const MAX_LOAD_FACTOR = 3
+const MAX_SHARDS_PER_SERVER = 10
 
 /**
  * The busy share alone misleads, because servers batch: one that is 90 % busy may take ten times its requests. Waiting
@@ -18,6 +24,18 @@ const MAX_LOAD_FACTOR = 3
  */
 export const loadOf = (busyShare: number, waitMs: number): number =>
   busyShare * Math.min(MAX_LOAD_FACTOR, 1 + waitMs / DOUBLING_WAIT_MS)
+
+/** Whether another split by load is allowed after `planned` ones. Shards never merge, so their number is limited. */
+export function mayAddShard(
+  spaces: readonly SpaceRecord[],
+  sites: readonly PlacementServer[],
+  planned: number,
+): boolean {
+  const shards = spaces.filter(({ part }) => part !== undefined).length + planned
+  return (
+    shards < MAX_SHARDS_PER_SERVER * sites.length && checkShardLimit(spaces, planned + 1, LEVELS.loads) === undefined
+  )
+}
 
 export type ServerLoad = Omit<LoadReport, 'replicas'> & {
   readonly server: MemberId

@@ -1,6 +1,6 @@
 /**
  * placement: decides which servers hold a space's replicas and which one leads. Start with `replica-lifecycle.ts` (replica states)
- * and `plan.ts` (the next moves).
+ * and `plan.ts` (the next moves). `load-planner.ts` rebalances by load.
  *
  * Guarantees: (1) the functions are pure: the same input gives the same plan on every server; (2) rebalancing converges
  * and no replica oscillates; (3) two replicas of a space never share a server. Never: removes a replica from the
@@ -17,5 +17,10 @@ export type { Capacity } from './server-load.ts'
 export type { PlacementContext, Plan } from './plan.ts'
 export { planRequestedMove, planMoves } from './plan.ts'
 export type { ClusterLoad, GroupLoad, LoadLimit, ServerLoad } from './cluster-load.ts'
-export { loadOf, MIN_WEIGHT, SPLIT_WEIGHT, WAITING_MS } from './cluster-load.ts'
+export { loadOf, OVERLOADED, SPLIT_WEIGHT, WAITING_MS } from './cluster-load.ts'
 export { keyLoadOf } from './key-load.ts'
+export type { CountGate, LoadInput, LoadPlanner } from './load-planner.ts'
+export { admittingBy, createLoadPlanner } from './load-planner.ts'
+export type { LoadStep } from './load-steps.ts'
+export { createMoveRoom, planLoadMove } from './load-steps.ts'
+export { clusterLoadOf } from './load-view.ts'

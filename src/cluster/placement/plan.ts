@@ -46,6 +46,8 @@ export type PlacementContext = {
   readonly mayReturn?: boolean
   /** If given, replicas go only to servers with enough free capacity. */
   readonly capacity?: Capacity
+  /** Asked last before each move that only evens out counts. If it returns true, the move is planned. */
+  readonly admitsBalance?: (space: SpaceRecord, from: MemberId, to: MemberId) => boolean
 }
 
 /** A space's new replica list. */
@@ -372,9 +374,7 @@ function planFullDiskMove(
   return undefined
 }
 
-/**
- * Moves one replica from the server with the most replicas to the one with the fewest. Their actual load is not known.
- */
+/** Moves one replica from the server with the most replicas to the one with the fewest. */
 function planBalance(context: PlacementContext, spacesOn: SpacesOn, loads: Loads, gate: Gate): Plan | undefined {
   const byLoad = context.sites
     .filter(isUsable)
@@ -392,6 +392,7 @@ function planBalance(context: PlacementContext, spacesOn: SpacesOn, loads: Loads
       for (const { space, holders } of movable) {
         if (holders.includes(empty) || !loads.fits(empty.server, space.number, HEADROOM_FACTOR)) continue
         if (isMoreCrowded(empty, full.site, holders)) continue
+        if (context.admitsBalance?.(space, full.site.server, empty.server) === false) continue
         const old = replicaOn(space, full.site.server)
         return { space, copies: moveReplica(space.copies, old, empty.server, 'balance', context.drawId) }
       }

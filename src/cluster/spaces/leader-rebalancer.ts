@@ -1,18 +1,20 @@
 /**
  * The leader rebalancer. It transfers leadership, one space at a time, to the preferred zone or to servers that lead
- * fewer spaces (rule: placement/leader-balancing.ts). Every server evaluates the rule on peers' announcements, and acts
- * only on spaces it leads.
+ * fewer spaces (rule: placement/leader-balancing.ts). Below the feature level `loads`, every server evaluates the rule
+ * on peers' announcements, and acts only on spaces it leads. From that level on, see load/preferred-leaders.ts.
  *
  * To prevent flapping, a target must have been reachable for a while, and is not given the same space again until a
  * cooldown has passed.
  */
 import type { GroupId, MemberId } from '../../platform/base/index.ts'
-import { isConnected } from '../member/index.ts'
+import { LEVELS } from '../../platform/base/index.ts'
+import { hasPartialView, isConnected } from '../member/index.ts'
 import { spaceNumbered } from '../../replication/replica/index.ts'
-import type { SpaceReplica } from '../../protocol/wire/index.ts'
 import type { StepDone } from '../../platform/tasks/index.ts'
 import type { SpacesContext } from './context.ts'
-import type { LeaderTransfer, LedSpace } from '../placement/index.ts'
+import type { DueTransfer } from './load/preferred-leaders.ts'
+import { createDueTransfers, createLeaderChoice, wishedFor } from './load/preferred-leaders.ts'
+import type { CountGate, LedSpace } from '../placement/index.ts'
 import { planLeaderTransfer } from '../placement/index.ts'
 
 /** How long a server must have been reachable before leadership is transferred to it, in election timeouts. */
@@ -21,17 +23,24 @@ const STEADY_TIMEOUTS = 5
 const PAUSE_TIMEOUTS = 60
 
 /** Starts the periodic leader rebalancing task. */
-export function rebalanceLeaders({ member, home, served }: SpacesContext): void {
-  const { world, self, settings, directory, groups, tasks } = member
+export function rebalanceLeaders(keeping: SpacesContext, gateNow: () => CountGate | undefined): void {
+  const { member, home, served } = keeping
+  const { world, self, settings, directory, groups, levels, tasks } = member
   const { electionTimeoutMs, heartbeatIntervalMs } = settings
   const upSinceMs = new Map<MemberId, number>()
   const handedOver: { readonly space: GroupId; readonly to: MemberId; readonly atMs: number }[] = []
   /** The inputs of the last plan, if it gave this server nothing to do. Planning reads every space. */
   let idleWith: readonly unknown[] = []
 
+  const dueTransfers = createDueTransfers(keeping, electionTimeoutMs * STEADY_TIMEOUTS)
+  const choose = createLeaderChoice(keeping, gateNow)
+  const hadIt = (space: GroupId, server: MemberId): boolean =>
+    handedOver.some((one) => one.space === space && one.to === server)
+
   /** Returns the servers that have been reachable for a while. */
   const steady = (nowMs: number): readonly MemberId[] => {
-    const up = new Set([self, ...directory.known.filter((id) => isConnected(member, id))])
+    const known = hasPartialView(member) ? directory.peers : directory.known
+    const up = new Set([self, ...known.filter((id) => isConnected(member, id))])
     for (const id of upSinceMs.keys()) if (!up.has(id)) upSinceMs.delete(id)
     for (const id of up) if (!upSinceMs.has(id)) upSinceMs.set(id, nowMs)
     return [...up].filter((id) => nowMs - (upSinceMs.get(id) ?? nowMs) >= electionTimeoutMs * STEADY_TIMEOUTS)
@@ -42,16 +51,13 @@ export function rebalanceLeaders({ member, home, served }: SpacesContext): void 
       const leader = served.leaderOf(space)
       if (leader === undefined) return []
       const isAtRest = space.copies.every(({ state }) => state === 'stays')
-      const hadIt = (server: MemberId): boolean =>
-        handedOver.some((one) => one.space === space.number && one.to === server)
-      const others = space.copies.map(({ server }) => server).filter((server) => server !== leader && !hadIt(server))
-      const { leadZone, copies } = space
-      const isWished = ({ server }: SpaceReplica): boolean => served.siteOf(server).zone === leadZone
-      const wished = leadZone === undefined ? undefined : copies.filter(isWished).map(({ server }) => server)
-      return [{ space: space.number, leader, others: isAtRest ? others : [], wished }]
+      const others = space.copies
+        .map(({ server }) => server)
+        .filter((server) => server !== leader && !hadIt(space.number, server))
+      return [{ space: space.number, leader, others: isAtRest ? others : [], wished: wishedFor(keeping, space) }]
     })
 
-  const handOver = ({ space, to, why }: LeaderTransfer, ended: StepDone): void => {
+  const handOver = ({ space, to, why }: DueTransfer, ended: StepDone): void => {
     const record = spaceNumbered(home.spaces(), space)
     const copy = record?.copies.find(({ server }) => server === to)
     const replica = groups.get(space)
@@ -71,6 +77,11 @@ export function rebalanceLeaders({ member, home, served }: SpacesContext): void 
     while (handedOver[0] !== undefined && nowMs - handedOver[0].atMs >= electionTimeoutMs * PAUSE_TIMEOUTS)
       handedOver.shift()
     const servers = steady(nowMs)
+    if (levels.current >= LEVELS.loads) {
+      const due = dueTransfers(servers).find(({ space, to }) => !hadIt(space, to))
+      if (due !== undefined) return handOver(due, ended)
+      return home.status().role === 'leader' ? choose(servers, ended) : ended()
+    }
     const inputs = [home.spaces(), served.version(), handedOver.length, ...servers]
     if (inputs.length === idleWith.length && inputs.every((one, at) => one === idleWith[at])) return ended()
     const next = planLeaderTransfer(servers, ledSpaces())

@@ -17,8 +17,8 @@ import { UNTIL_WOKEN } from '../../platform/tasks/index.ts'
 import { createPeerDowntime } from './peer-downtime.ts'
 import { createReplicaAges } from './replica-ages.ts'
 import type { SpacesContext } from './context.ts'
-import type { Capacity, PlacementContext, Plan, PlacementServer } from '../placement/index.ts'
-import { isBraking, randomReplicaId, planMoves } from '../placement/index.ts'
+import type { Capacity, CountGate, PlacementContext, Plan, PlacementServer } from '../placement/index.ts'
+import { admittingBy, isBraking, randomReplicaId, planMoves } from '../placement/index.ts'
 
 /**
  * Maximum spaces whose replica lists are changed concurrently. Across regions each catalogue change takes about 200 ms.
@@ -39,6 +39,8 @@ export interface ReplicaRebalancer {
   expected(): number
   /** The room on each server's disk by its last report, and the size of each space. Only a home server knows them. */
   readonly capacity: Capacity
+  /** How long a replica has been listed, as far as this server knows. */
+  readonly ageMs: (replica: MemberId) => number
 }
 
 const holdersIn = memoize(
@@ -53,7 +55,10 @@ const placing = ({ space: { number, version, wanted }, copies }: Plan): SpaceCha
   copies,
 })
 
-export function createReplicaRebalancer({ member, home, served, reports }: SpacesContext): ReplicaRebalancer {
+export function createReplicaRebalancer(
+  { member, home, served, reports }: SpacesContext,
+  gateNow: () => CountGate | undefined,
+): ReplicaRebalancer {
   const { world, settings, directory, tasks } = member
   const { electionTimeoutMs, replaceAfterMs } = settings
   const nowMs = (): number => world.clock.monotonicMs()
@@ -121,6 +126,7 @@ export function createReplicaRebalancer({ member, home, served, reports }: Space
     absences.look(now.map(({ server }) => server))
     ages.look(home.spaces())
     if (home.status().role !== 'leader') return ended()
+    const gate = gateNow()
     const context: PlacementContext = {
       sites: now,
       spaces: home.spaces(),
@@ -128,6 +134,7 @@ export function createReplicaRebalancer({ member, home, served, reports }: Space
       ageMs: ages.ageMs,
       isLed: (space) => space.kind === 'available' || served.leaderOf(space) !== undefined,
       drawId: () => randomReplicaId(world),
+      ...(gate && { admitsBalance: admittingBy(gate) }),
       ...(directory.hasDataServers() && {
         perServer: { leaderOf: served.leaderOf, startAt: world.random.fraction() },
         // The servers that are left may not have room for all replicas.
@@ -156,5 +163,5 @@ export function createReplicaRebalancer({ member, home, served, reports }: Space
     backoff: { firstMs: electionTimeoutMs, longestMs: electionTimeoutMs },
     step,
   })
-  return { wake: moving.wake, sites, expected, capacity }
+  return { wake: moving.wake, sites, expected, capacity, ageMs: ages.ageMs }
 }

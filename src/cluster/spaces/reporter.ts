@@ -1,31 +1,23 @@
 /** Sends this server's report to the home servers that it is linked to. */
-import type { GroupId } from '../../platform/base/index.ts'
 import { LEVELS } from '../../platform/base/index.ts'
-import type { ReplicaReport, Report, ServedReplica } from '../../protocol/wire/index.ts'
-import { hasPartialView, HOME_GROUP } from '../member/index.ts'
+import type { LoadReport, ReplicaReport, Report, ServedReplica } from '../../protocol/wire/index.ts'
+import { hasPartialView, HOME_GROUP, loadTuningOf } from '../member/index.ts'
 import type { SpacesContext } from './context.ts'
 import type { ReportCollector } from './reports.ts'
 import { REPORT_EVERY_MS } from './reports.ts'
 
-/** A server's load since the last report, and the part of it that each replica caused. */
-export type MeasuredLoad = Report['load'] & { readonly of: (space: GroupId) => number }
-
 export interface Reporter {
-  /** Registers the source of load figures, which is called once for each report. */
-  measureWith(measure: () => MeasuredLoad): void
   /** Reports early if the links have changed, since the leader takes them as evidence that a server runs. */
   look(): void
 }
-
-const NO_LOAD: MeasuredLoad = { busyShare: 0, waitMs: 0, of: () => 0 }
 
 export function startReporter(
   { member, home, served }: SpacesContext,
   replicas: () => readonly ServedReplica[],
   collector: Pick<ReportCollector, 'onFrame'>,
+  measureLoad: () => LoadReport,
 ): Reporter {
   const { world, self, options, directory, links, levels, transport, tasks } = member
-  let measure = (): MeasuredLoad => NO_LOAD
   let last: Report | undefined
   /** The links at the last report. */
   let told = ''
@@ -42,8 +34,7 @@ export function startReporter(
     last = measured
     told = up.join()
   }
-  const measured = (): Report => {
-    const { of, ...load } = measure()
+  const measured = (load: LoadReport): Report => {
     const disk = world.diskSpace?.(options.dataDirectory)
     const isKnown =
       disk !== undefined && [disk.freeBytes, disk.sizeBytes].every((n) => Number.isSafeInteger(n) && n >= 0)
@@ -53,7 +44,6 @@ export function startReporter(
       term,
       leader,
       sizeBytes: figures?.sizeBytes ?? 0,
-      load: of(space),
     })
     const { term, leader } = home.status()
     const own =
@@ -64,14 +54,15 @@ export function startReporter(
   }
   tasks.begin({
     name: 'report',
-    everyMs: REPORT_EVERY_MS,
+    everyMs: REPORT_EVERY_MS * loadTuningOf(options).timeFactor,
     step(ended) {
-      if (levels.current >= LEVELS.dataServers) send(measured())
+      // Measured at every feature level, for the metrics.
+      const load = measureLoad()
+      if (levels.current >= LEVELS.dataServers) send(measured(load))
       ended()
     },
   })
   return {
-    measureWith: (given) => void (measure = given),
     look: () => (last !== undefined && hasPartialView(member) && linked().join() !== told ? send(last) : undefined),
   }
 }

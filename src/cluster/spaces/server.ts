@@ -1,5 +1,5 @@
 /** Combines a member with its spaces: `default`, the other local replicas, and the replica and leader rebalancers. */
-import type { MemberId, Result } from '../../platform/base/index.ts'
+import type { MemberId, Metric, Result } from '../../platform/base/index.ts'
 import { ok } from '../../platform/base/index.ts'
 import type { Tasks } from '../../platform/tasks/index.ts'
 import type { Address, Connection, ConnectionHandlers, World } from '../../platform/world/index.ts'
@@ -43,7 +43,8 @@ import { markAbsences } from './absence-marker.ts'
 import { startReporter } from './reporter.ts'
 import { followPartners } from './partners.ts'
 import { rebalanceLeaders } from './leader-rebalancer.ts'
-import { type LoadMeter, startLoadMeter } from './load/load-meter.ts'
+import { type LoadBalancer, startLoadBalancer } from './load/load-balancer.ts'
+import { createLoadMeter } from './load/load-meter.ts'
 import { startAutoSplit } from './sharding/auto-split.ts'
 import { shardHistoryOf } from './sharding/shard-history.ts'
 
@@ -59,7 +60,7 @@ export interface Server {
   readonly spaces: Spaces
   /** Counts the calls that this server forwards. */
   readonly relayed: Traffic
-  readonly load: LoadMeter
+  loadMetrics(): readonly Metric[]
   /** The local replicas that lag far behind. */
   readonly late: LaggingReplicas
   /** A clock with the cluster's median wall time. */
@@ -119,15 +120,16 @@ function serverOf({ member, home, held, listener: keeper, close }: OpenedMember<
   const api = createDefaultApi(member, home, () => served.homeFiguresOf(home.status().leader ?? member.self)?.sizeBytes)
   const figures = createSpaceStatsTracker(keeping)
   const copies = createReplicaReconciler({ keeping, held, figures, onEnd: (requests) => onCopyEnd(requests) })
-  const mover = createReplicaRebalancer(keeping)
+  const mover = createReplicaRebalancer(keeping, () => balancer.gate())
   const availableMoves = moveAvailableReplicas(keeping)
   const spaces = createSpaces(keeping, copies, mover, api.requests.users)
-  const load = startLoadMeter(keeping)
-  rebalanceLeaders(keeping)
+  const meter = createLoadMeter(keeping)
+  const balancer: LoadBalancer = startLoadBalancer(keeping, mover, spaces)
+  rebalanceLeaders(keeping, balancer.gate)
   const healing = healHomeGroup(keeping, mover)
   startAutoSplit(keeping, spaces)
   const late = createLaggingReplicas(keeping)
-  const reporter = startReporter(keeping, copies.served, reports)
+  const reporter = startReporter(keeping, copies.served, reports, meter.measure)
   const partners = followPartners(keeping, held, reporter)
   const marking = markAbsences(keeping)
   const onMembers = (): void => {
@@ -159,7 +161,7 @@ function serverOf({ member, home, held, listener: keeper, close }: OpenedMember<
         : undefined,
     spaces,
     relayed: member.traffic.relayed,
-    load,
+    loadMetrics: () => [...meter.metrics(), ...balancer.metrics()],
     late,
     clock: member.clocks.agreed.clock,
     tasks: member.tasks,

@@ -74,6 +74,7 @@ function replaced({
   const problems: string[] = []
   const options = {
     reach: { awayMs: () => awayMs },
+    wasBusy: () => false,
     wasFull: () => false,
     replaceAfterMs: 600_000,
     electionTimeoutMs: 300,

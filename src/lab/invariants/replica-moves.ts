@@ -37,6 +37,8 @@ export type MovesContext = {
   readonly reach: Pick<Connectivity, 'awayMs'>
   /** Whether the server's disk has rejected a write as full within `withinMs`. */
   readonly wasFull: (server: MemberId, withinMs: number) => boolean
+  /** Whether the server's CPU was busy enough lately to count as overloaded. */
+  readonly wasBusy: (server: MemberId) => boolean
   /** `replaceAfterMs` and `electionTimeoutMs` match the options of all servers. */
   readonly replaceAfterMs: number
   readonly electionTimeoutMs: number
@@ -83,6 +85,7 @@ export function createMoves({
   tell: report,
   reach,
   wasFull,
+  wasBusy,
   replaceAfterMs,
   electionTimeoutMs,
   nowMs,
@@ -135,10 +138,11 @@ export function createMoves({
         return place !== undefined && wasFull(place.server, FULL_RETRY_MS + 4 * electionTimeoutMs)
       case 'apart':
         return place !== undefined
+      case 'load':
+        return place !== undefined && wasBusy(place.server)
       case 'created':
       case 'size':
       case 'end':
-      case 'load':
         return false
       default:
         return copy.reason satisfies never

@@ -9,11 +9,11 @@ import { codecs } from '../../client/index.ts'
 import { REQUEST_MS } from '../sim/cpu.ts'
 import type { Simulation } from '../sim/simulation.ts'
 
-const COST_FACTOR = 100
+export const COST_FACTOR = 25
 const REPLICAS = 3
 const PARTITION_KEYS = 256
 /** Enough that an overloaded server waits, and few enough that it answers the client's pings in time. */
-const IN_FLIGHT = 48
+const IN_FLIGHT = 20
 /** Long enough for an election among overloaded servers. */
 export const LOAD_TIMEOUT_MS = 60_000
 const IDLE_POLL_MS = 1_000
@@ -23,7 +23,8 @@ export function loadServerOptions(timeFactor: number = 1): Partial<ServerOptions
   return {
     electionTimeoutMs: 4_000,
     heartbeatIntervalMs: 800,
-    tuning: { load: { costFactor: COST_FACTOR, timeFactor } },
+    // New replicas get snapshots: replaying a long log at the scaled cost would block a server for minutes.
+    tuning: { keepEntries: 16, checkpointDelayMs: 1_000, load: { costFactor: COST_FACTOR, timeFactor } },
   }
 }
 

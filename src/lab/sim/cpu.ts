@@ -10,13 +10,14 @@ import type { Scheduler } from './scheduler.ts'
 /** CPU time of a turn, and of a received byte. Not scaled, so heartbeats and snapshots stay as cheap as they are. */
 const TURN_MS = 0.02
 const BYTE_MS = 0.000_01
-/** CPU time of requests before scaling. A turn with any of them pays `batch` once, so batching saves time. */
+/**
+ * CPU time of requests before scaling: that of unbatched real ones, so that a short queue is enough to wait. A turn with any of them pays `batch` once, so batching saves time. */
 export const REQUEST_MS: Readonly<Record<CpuWork | 'batch', number>> = {
-  write: 0.2,
-  apply: 0.15,
-  read: 0.15,
-  relay: 0.15,
-  batch: 0.05,
+  write: 0.8,
+  apply: 0.6,
+  read: 0.6,
+  relay: 0.6,
+  batch: 0.1,
 }
 
 /** Totals since the process was created. `waitedMs` is the time that its turns spent queued. */
@@ -29,6 +30,8 @@ export interface SimCpu {
   /** Adds the cost of received bytes to the next turn. */
   received(sizeBytes: number): void
   usage(): CpuUsage
+  /** When a sample last found the process busy enough that its load could be above a half. */
+  busyAtMs(): number
   /** What the model reports about the machine's other cores. */
   isMachineFull: boolean
   /** Whether the process's next event-loop turn must wait because it is paused or busy. If so, call `wait`. */
@@ -63,6 +66,7 @@ export function createSimCpu(scheduler: Scheduler): SimCpu {
   let isModelled = false
   let chargedMs = 0
   let hasBatch = false
+  let busyAtMs = Number.NEGATIVE_INFINITY
   const used = { busyMs: 0, waitedMs: 0, turns: 0 }
   let turnMs = 0
   let busyUntilMs = 0
@@ -97,7 +101,9 @@ export function createSimCpu(scheduler: Scheduler): SimCpu {
         sample() {
           const before = last
           last = { ...cpu.usage(), atMs: scheduler.nowMs }
-          return { ...meansOf(before, last, last.atMs - before.atMs), isMachineFull: cpu.isMachineFull }
+          const means = meansOf(before, last, last.atMs - before.atMs)
+          if (means.busyShare > (means.waitMs > costFactor ? 1 / 6 : 0.45)) busyAtMs = last.atMs
+          return { ...means, isMachineFull: cpu.isMachineFull }
         },
         charge(work, count) {
           chargedMs += costFactor * (count * REQUEST_MS[work] + (hasBatch ? 0 : REQUEST_MS.batch))
@@ -108,6 +114,7 @@ export function createSimCpu(scheduler: Scheduler): SimCpu {
     isModelled: () => isModelled,
     received: (sizeBytes) => void (chargedMs += sizeBytes * BYTE_MS),
     usage: () => ({ ...used, busyMs: used.busyMs - Math.max(0, busyUntilMs - scheduler.nowMs) }),
+    busyAtMs: () => busyAtMs,
     isMachineFull: false,
     isHeld: () => !isCalled && (pauses.size > 0 || waiting.length > 0 || busyUntilMs > scheduler.nowMs),
     isPaused: () => pauses.size > 0,

@@ -50,7 +50,7 @@ export interface SimProcess {
   readonly world: World
   readonly disk: SimDisk
   readonly clock: SimClockState
-  readonly cpu: Pick<SimCpu, 'model' | 'usage' | 'isMachineFull'>
+  readonly cpu: Pick<SimCpu, 'model' | 'usage' | 'busyAtMs' | 'isMachineFull'>
   /**
    * Pauses the process like SIGSTOP, until the returned function is called or it crashes. Peers stay connected, and
    * their data is buffered.

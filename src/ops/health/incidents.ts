@@ -9,6 +9,7 @@ import { gapsOfAvailableSpaces } from './available-space-outages.ts'
 import { formatList, formatDuration } from './format.ts'
 import type { OutageCause } from './outage-causes.ts'
 import { causeOf, describeDowntimes, isOfAvailableSpace, leadersOf, TOGETHER_MS } from './outage-causes.ts'
+import { rebalancingsIn } from './rebalancing.ts'
 
 /** An interval in which these spaces accepted no writes. */
 export type Outage = {
@@ -97,6 +98,7 @@ export function incidentReportOf(past: ClusterHistory): IncidentReport {
     if (rest.length > 0) incidents.push(aboutFailure(rest, outages))
   }
   for (const chain of restarts) incidents.push(aboutRestarts(chain, outages, past))
+  for (const rebalancing of rebalancingsIn(past.events)) incidents.push({ ...rebalancing, isOutage: false })
   return {
     told: incidents.filter(isRecent).toSorted((one, other) => other.atMs - one.atMs),
     outages: outages.filter(isRecent),

@@ -82,6 +82,7 @@ const REASONS: Readonly<Record<string, string>> = {
   away: 'a server has been down for too long',
   drained: 'a server is drained or removed',
   balance: 'rebalancing',
+  load: 'a server is overloaded',
   number: 'the replication factor has changed',
   asked: 'requested by an operator',
   full: 'a disk is full',

@@ -129,6 +129,7 @@ const spaceChanges: Readonly<Record<string, SpaceChange>> = {
   'settle by deleting': { type: 'settle', number: G, isOpen: false },
   'lead from a zone': { type: 'lead', number: G, zone: 'eu-1a' },
   'lead from any zone': { type: 'lead', number: G, zone: '' },
+  'prefer a leader': { type: 'prefer', number: G, server: A },
   'number a user': { type: 'numberUser', user: 'ann' },
   mark: {
     type: 'mark',
@@ -148,6 +149,8 @@ const spaceRecords: Readonly<Record<string, SpaceRecord>> = {
   'with a zone': { ...space, leadZone: 'eu-1a' },
   part: { ...space, name: 'visitors.7', part },
   'part with a zone': { ...space, name: 'visitors.7', part, leadZone: 'eu-1a' },
+  'with a preferred leader': { ...space, preferredLeader: A },
+  'shard with a preferred leader': { ...space, name: 'visitors.7', part, preferredLeader: A },
   'closed heir': { ...space, name: 'visitors.7', part: { ...part, cutFrom: { giver: groupId(6), isOpen: false } } },
   'open heir with a zone': {
     ...space,

@@ -16,6 +16,7 @@ export type SpaceRanges = string
  *   clean exit.
  * - `away`: disconnected from a peer that has been silent since `sinceMs`. `back`: reconnected.
  * - `cut`: a shard was split.
+ * - `relieved`: the home leader began a step that takes `weight` off the server `from`, which had `load`.
  * - `serves`: the local replicas of these available spaces accept writes. `leaves`: they were deleted.
  * - `stuck`: they have stored no write since `sinceMs`, because the disk is full or hangs. `serves` clears this.
  */
@@ -38,6 +39,15 @@ export type HistoryEventBody =
   | { readonly type: 'away'; readonly server: string; readonly sinceMs: number }
   | { readonly type: 'back'; readonly server: string }
   | { readonly type: 'cut'; readonly part: string; readonly from: string; readonly why: SplitCause }
+  | {
+      readonly type: 'relieved'
+      readonly step: 'leader' | 'replica' | 'split'
+      readonly space: string
+      readonly from: string
+      readonly to?: string
+      readonly load: number
+      readonly weight: number
+    }
 
 /** All times are cluster time (agreed by a majority of servers), in Unix milliseconds. */
 export type HistoryEvent = {
@@ -85,6 +95,14 @@ const FIELDS: { readonly [Type in HistoryEventBody['type']]: Readonly<Record<str
   away: { server: isName, sinceMs: isNumber },
   back: { server: isName },
   cut: { part: isName, from: isName, why: (value) => SPLIT_CAUSES.includes(value as SplitCause) },
+  relieved: {
+    step: (value) => value === 'leader' || value === 'replica' || value === 'split',
+    space: isName,
+    from: isName,
+    to: isMissingOr(isName),
+    load: isNumber,
+    weight: isNumber,
+  },
 }
 const COMMON: Readonly<Record<string, Check>> = { by: isName, run: isName, number: isCount, atMs: isNumber }
 

@@ -3,6 +3,8 @@
  * `otherLoad` add up to `load`.
  */
 import type { GroupId } from '../../platform/base/index.ts'
+import type { Codec } from './codec.ts'
+import { flag, group, list, oneOf, optional, ownBytes, record, u32 } from './codec.ts'
 
 export type LoadReport = {
   readonly busyShare: number
@@ -33,3 +35,25 @@ export type KeyLoad =
   | { readonly type: 'partition-key'; readonly key: Uint8Array; readonly share: number }
   /** No split helps, because the hot spot moves, as with keys that begin with a time. */
   | { readonly type: 'moving' }
+
+const thousandths: Codec<number> = {
+  put: (writer, value) => u32.put(writer, Math.round(value * 1_000)),
+  get: (reader) => u32.get(reader) / 1_000,
+  leastBytes: u32.leastBytes,
+}
+
+const KEY_LOAD = oneOf<KeyLoad>('kind of key load', {
+  divisible: [1, { key: ownBytes }],
+  'partition-key': [2, { key: ownBytes, share: thousandths }],
+  moving: [3, {}],
+})
+
+export const LOAD_REPORT: Codec<LoadReport> = record<LoadReport>({
+  busyShare: thousandths,
+  waitMs: thousandths,
+  load: thousandths,
+  isMachineFull: flag,
+  relayLoad: thousandths,
+  otherLoad: thousandths,
+  replicas: list(record<ReplicaLoad>({ space: group, weight: thousandths, keys: optional(KEY_LOAD) })),
+})

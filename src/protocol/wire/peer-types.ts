@@ -6,6 +6,7 @@ import type { FailureCode, GroupId, LogIndex, MemberId, Term } from '../../platf
 import type { RaftMessage } from '../../raft/index.ts'
 import type { CrdtMessage } from './crdt-types.ts'
 import type { MetadataFrame } from './metadata-feed.ts'
+import type { LoadReport } from './load-report.ts'
 
 export type SnapshotPair = { readonly key: Uint8Array; readonly value: Uint8Array }
 
@@ -205,8 +206,7 @@ export type Announcement = {
 
 /** What a server tells the home servers about itself every few seconds. Fractions travel as thousandths. */
 export type Report = {
-  /** The share of time in which its event loop was busy, and the loop's mean delay. */
-  readonly load: { readonly busyShare: number; readonly waitMs: number }
+  readonly load: LoadReport
   /** Its disk. Both are 0 if unknown. */
   readonly freeBytes: number
   readonly totalBytes: number
@@ -223,8 +223,6 @@ export type ReplicaReport = {
   readonly leader: MemberId | undefined
   /** 0 unless this replica measures it, as a leader does. */
   readonly sizeBytes: number
-  /** This replica's part of its server's load. */
-  readonly load: number
 }
 
 /** News of one server. `announcement` is undefined if it is unchanged. */

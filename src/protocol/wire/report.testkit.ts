@@ -5,10 +5,27 @@ import type { Report } from './peer-types.ts'
 
 const count = fc.maxSafeNat()
 const thousandths = fc.nat().map((value) => value / 1_000)
+const keyLoad = fc.oneof(
+  fc.constant(undefined),
+  fc.record({ type: fc.constant('moving' as const) }),
+  fc.record({ type: fc.constant('divisible' as const), key: fc.uint8Array() }),
+  fc.record({ type: fc.constant('partition-key' as const), key: fc.uint8Array(), share: thousandths }),
+)
 const member = fc.bigInt({ min: 1n, max: 2n ** 64n - 1n }).map(memberId)
 
 export const arbitraryReport: fc.Arbitrary<Report> = fc.record({
-  load: fc.record({ busyShare: thousandths, waitMs: thousandths }),
+  load: fc.record({
+    busyShare: thousandths,
+    waitMs: thousandths,
+    load: thousandths,
+    isMachineFull: fc.boolean(),
+    relayLoad: thousandths,
+    otherLoad: thousandths,
+    replicas: fc.array(
+      fc.record({ space: fc.integer({ min: 1, max: 65_535 }).map(groupId), weight: thousandths, keys: keyLoad }),
+      { maxLength: 3 },
+    ),
+  }),
   freeBytes: count,
   totalBytes: count,
   reached: fc.array(member, { maxLength: 3 }),
@@ -18,7 +35,6 @@ export const arbitraryReport: fc.Arbitrary<Report> = fc.record({
       term: count.map(term),
       leader: fc.option(member, { nil: undefined }),
       sizeBytes: count,
-      load: thousandths,
     }),
     { maxLength: 3 },
   ),
@@ -27,9 +43,17 @@ export const arbitraryReport: fc.Arbitrary<Report> = fc.record({
 const A = memberId(0xa1a2_a3a4_a5a6_a7a8n)
 
 export const exampleReport: Report = {
-  load: { busyShare: 0.25, waitMs: 1.5 },
+  load: {
+    busyShare: 0.25,
+    waitMs: 1.5,
+    load: 0.269,
+    isMachineFull: false,
+    relayLoad: 0.1,
+    otherLoad: 0.044,
+    replicas: [{ space: groupId(2), weight: 0.125, keys: { type: 'divisible', key: Uint8Array.of(97, 47) } }],
+  },
   freeBytes: 5,
   totalBytes: 9,
   reached: [A],
-  replicas: [{ space: groupId(2), term: term(3), leader: A, sizeBytes: 4, load: 0.125 }],
+  replicas: [{ space: groupId(2), term: term(3), leader: A, sizeBytes: 4 }],
 }

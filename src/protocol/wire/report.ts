@@ -4,23 +4,16 @@
  */
 import type { Codec, Fields } from './codec.ts'
 import { count, flag, group, list, member, optional, record, term } from './codec.ts'
+import { LOAD_REPORT } from './load-report.ts'
 import { ANNOUNCEMENT } from './peer-space.ts'
 import type { RelayedReport, ReplicaReport, Report } from './peer-types.ts'
 
-const thousandths: Codec<number> = {
-  put: (writer, value) => count.put(writer, Math.round(value * 1_000)),
-  get: (reader) => count.get(reader) / 1_000,
-  leastBytes: count.leastBytes,
-}
-
 const REPORT = record<Report>({
-  load: record<Report['load']>({ busyShare: thousandths, waitMs: thousandths }),
+  load: LOAD_REPORT,
   freeBytes: count,
   totalBytes: count,
   reached: list(member),
-  replicas: list(
-    record<ReplicaReport>({ space: group, term, leader: optional(member), sizeBytes: count, load: thousandths }),
-  ),
+  replicas: list(record<ReplicaReport>({ space: group, term, leader: optional(member), sizeBytes: count })),
 })
 
 export const REPORT_FIELDS: Fields<{ readonly report: Report }> = { report: REPORT }

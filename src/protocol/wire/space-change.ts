@@ -2,7 +2,8 @@
  * Commands that change the catalogue of spaces in the home group, and the record of each space. The formats are
  * persisted and frozen; a change needs a new version number.
  *
- * Little-endian: version u8 (1; 2: available space; 3: record with `leadZone`; 4: shard record; 5: child shard record),
+ * Little-endian: version u8 (1; 2: available space; 3: record with `leadZone`; 4: shard record; 5: child shard record;
+ * plus 128 for a record that ends with `preferredLeader`),
  * for a change its kind u8, then the fields in table order. Strings and lists have a u32 length prefix.
  */
 import type { GroupId, MemberId, Result } from '../../platform/base/index.ts'
@@ -33,6 +34,7 @@ export type ReplicaPhase = 'joining' | 'stays' | 'leaving'
  * - `balance`: rebalancing.
  * - `apart`: two replicas shared a zone or machine.
  * - `full`: it could not catch up, because its disk was full.
+ * - `load`: its server was overloaded.
  *
  * The initial replicas of an automatically split shard carry a `SplitReason`.
  */
@@ -48,7 +50,7 @@ export type ReplicaReason =
   | SplitReason
 /**
  * Why a shard was split automatically. `size`: it was large, and is halved. `end`: it was large, and most new keys
- * arrive at its upper end. `load`: it had many writes, which are halved.
+ * arrive at its upper end. `load`: it overloaded a server, and its requests are halved.
  */
 export type SplitReason = 'size' | 'end' | 'load'
 
@@ -86,6 +88,8 @@ export type SpaceRecord = {
   readonly founders: readonly MemberId[]
   /** The preferred leader zone of a strong space. Omitted if there is none. */
   readonly leadZone?: string
+  /** The server that should lead a strong space. It has a replica that is not leaving. Needs the feature level `loads`. */
+  readonly preferredLeader?: MemberId
 }
 
 export type SpaceChange =
@@ -123,6 +127,8 @@ export type SpaceChange =
   | { readonly type: 'settle'; readonly number: GroupId; readonly isOpen: boolean }
   /** Sets a strong space's preferred leader zone. An empty zone clears it. */
   | { readonly type: 'lead'; readonly number: GroupId; readonly zone: string }
+  /** Sets a strong space's preferred leader. Fails unless the server has a replica that is not leaving. */
+  | { readonly type: 'prefer'; readonly number: GroupId; readonly server: MemberId }
   /** Assigns a user of `default` a numeric id, which records in other spaces can refer to. */
   | { readonly type: 'numberUser'; readonly user: string }
   /** Sets or clears the marks of servers. Requires the feature level `dataServers`. */
@@ -136,6 +142,7 @@ export type MarkChange = { readonly server: MemberId; readonly mark: ServerMark 
 export type NewShard = ShardBounds & Pick<SpaceRecord, 'wanted' | 'copies'>
 
 const VERSION = { strong: 1, available: 2, zoned: 3, part: 4, heir: 5 } as const
+const HAS_PREFERRED_LEADER = 128
 type Replicas = Pick<SpaceRecord, 'wanted' | 'copies'>
 
 const REPLICAS: Fields<Replicas> = {
@@ -191,6 +198,7 @@ const CHANGE = oneOf<SpaceChange>('kind of change', {
   cut: [9, { number: group, version: u32, at: ownBytes, ...REPLICAS }],
   settle: [10, { number: group, isOpen: flag }],
   reserve: [11, { name: spaceName, ...REPLICAS }],
+  prefer: [25, { number: group, server: member }],
   mark: [20, { marks: list(record<MarkChange>({ server: member, mark: word('mark', [undefined, ...SERVER_MARKS]) })) }],
 })
 
@@ -216,22 +224,23 @@ const SPLIT_FROM = record<NonNullable<SpaceShard['cutFrom']>>({ giver: group, is
 
 export function encodeSpaceRecord(space: SpaceRecord): Uint8Array {
   const writer = startWriter()
-  const { part, leadZone } = space
+  const { part, leadZone, preferredLeader } = space
   const shardVersion = part?.cutFrom === undefined ? 'part' : 'heir'
-  putU8(
-    writer,
-    VERSION[part !== undefined ? shardVersion : leadZone === undefined ? (space.kind ?? 'strong') : 'zoned'],
-  )
+  const version =
+    VERSION[part !== undefined ? shardVersion : leadZone === undefined ? (space.kind ?? 'strong') : 'zoned']
+  putU8(writer, version + (preferredLeader === undefined ? 0 : HAS_PREFERRED_LEADER))
   HEAD.put(writer, space)
   if (part !== undefined) SHARD.put(writer, part)
   if (part !== undefined || leadZone !== undefined) zone.put(writer, leadZone ?? '')
   if (part?.cutFrom !== undefined) SPLIT_FROM.put(writer, part.cutFrom)
+  if (preferredLeader !== undefined) member.put(writer, preferredLeader)
   return concatBytes(finishWriter(writer))
 }
 
 export function decodeSpaceRecord(bytes: Uint8Array): Result<SpaceRecord> {
   const reader = startReader(bytes)
-  const version = getU8(reader)
+  const first = getU8(reader)
+  const version = first % HAS_PREFERRED_LEADER
   const isShard = version === VERSION.part || version === VERSION.heir
   const hasZone = isShard || version === VERSION.zoned
   const kind = hasZone ? {} : kindOf(reader, version)
@@ -240,10 +249,12 @@ export function decodeSpaceRecord(bytes: Uint8Array): Result<SpaceRecord> {
   const leadZone = hasZone ? zone.get(reader) : ''
   const cutFrom = version === VERSION.heir && { cutFrom: SPLIT_FROM.get(reader) }
   const part = own !== false && { part: { ...own, ...cutFrom } }
+  const preferred = first !== version && { preferredLeader: member.get(reader) }
   return finishReader(reader, 'the record of a space', {
     ...head,
     ...kind,
     ...part,
+    ...preferred,
     ...(leadZone !== '' && { leadZone }),
   })
 }

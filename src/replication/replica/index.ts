@@ -29,6 +29,7 @@ export {
   splittingShards,
   spaceNamed,
   spaceNameOf,
+  checkShardLimit,
   spaceNumbered,
   spacesOn,
 } from './spaces/space-records.ts'

@@ -1,9 +1,10 @@
 /** Membership requests: list, change, and leader transfer. */
-import type { FailureCode } from '../../../platform/base/index.ts'
+import type { FailureCode, GroupId, MemberId } from '../../../platform/base/index.ts'
 import { err, failure, LEVELS, memberId, NEWEST_FEATURE, ok } from '../../../platform/base/index.ts'
 import { encodeMemberListResponse } from '../../../protocol/etcd/index.ts'
 import type { MemberChange } from '../../../protocol/wire/index.ts'
-import { encodeMemberChange } from '../../../protocol/wire/index.ts'
+import { encodeMemberChange, encodeSpaceChange } from '../../../protocol/wire/index.ts'
+import { spaceNumbered } from '../../../replication/replica/index.ts'
 import { drainMember } from './drain.ts'
 import { isNewCluster } from './initial-feature-level.ts'
 import type { Metadata } from '../metadata/metadata.ts'
@@ -80,9 +81,10 @@ export function createMemberRequests(member: MemberState, home: Metadata): Membe
 
 /** Creates the request that transfers the leadership of a space's group. */
 export function createMoveLeader(
-  { world, settings }: MemberState,
+  member: MemberState,
   { replica, copyAt }: Pick<ServedSpace, 'replica' | 'copyAt'>,
 ): Requests['moveLeader'] {
+  const { world, settings } = member
   const limit = (deadlineMs: number): number =>
     Math.min(deadlineMs, world.clock.monotonicMs() + settings.requestTimeoutMs)
   return (to, deadlineMs, done) => {
@@ -91,7 +93,10 @@ export function createMoveLeader(
     if (role !== 'leader')
       done(err(failure('not-leader', `${settings.name} does not lead: ask the leader to hand over`)))
     else if (next !== undefined && config.voters.includes(next))
-      replica.transferLeadership(next, limit(deadlineMs), done)
+      replica.transferLeadership(next, limit(deadlineMs), (moved) => {
+        if (moved.ok) replacePreferredLeader(member, replica.group, to)
+        done(moved)
+      })
     else
       done(
         err(
@@ -101,6 +106,15 @@ export function createMoveLeader(
         ),
       )
   }
+}
+
+/** Keeps the catalogue from undoing an operator's leader transfer. If the entry is lost, leadership merely returns. */
+function replacePreferredLeader({ world, settings, metadata }: MemberState, number: GroupId, server: MemberId): void {
+  const home = metadata()
+  if (home === undefined || spaceNumbered(home.spaces(), number)?.preferredLeader === undefined) return
+  const bytes = encodeSpaceChange({ type: 'prefer', number, server })
+  const deadlineMs = world.clock.monotonicMs() + settings.requestTimeoutMs
+  home.propose({ kind: 'space', bytes, session: undefined, deadlineMs }, () => undefined)
 }
 
 /** Builds the membership change for a request. A new member gets a random id. */

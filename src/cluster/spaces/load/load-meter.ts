@@ -12,7 +12,6 @@ import { HOME_GROUP, loadTuningOf } from '../../member/index.ts'
 import { keyLoadOf, loadOf, SPLIT_WEIGHT } from '../../placement/index.ts'
 import type { SpacesContext } from '../context.ts'
 
-const SAMPLE_MS = 5_000
 /** Time constant of the moving averages. Well below the time for which the planner books a step. */
 const SMOOTHING_MS = 10_000
 /** Relative costs, in units of one applied log entry. A leader also replicates each entry. */
@@ -40,21 +39,21 @@ const IDLE: LoadReport = {
 }
 
 export interface LoadMeter {
-  /** No load until the first sample, and if the World does not measure CPU time. */
-  latest(): LoadReport
+  /** Adds the time since the previous call to the moving averages. No load if the World measures no CPU time. */
+  readonly measure: () => LoadReport
   metrics(): readonly Metric[]
 }
 
 /** A replica's cumulative counters, and its smoothed rates per second. */
-type Usage = { entries: number; addedBytes: number; units: number; readUnits: number; entryRate: number }
+type Usage = { store: object | undefined; entries: number; addedBytes: number; units: number; readUnits: number; entryRate: number }
 
 const unitsOf = ({ reads, writes, relays, bytes }: TrafficCounts): number =>
   reads * COST.read + writes * COST.write + relays * COST.relay + bytes * COST.byte
 
-export function startLoadMeter(keeping: SpacesContext): LoadMeter {
-  const { world, options, traffic, tasks } = keeping.member
+export function createLoadMeter(keeping: SpacesContext): LoadMeter {
+  const { world, options, traffic } = keeping.member
   const { cpu, clock } = world
-  if (cpu === undefined) return { latest: () => IDLE, metrics: () => [] }
+  if (cpu === undefined) return { measure: () => IDLE, metrics: () => [] }
   const { costFactor, timeFactor } = loadTuningOf(options)
   let usages = new Map<GroupId, Usage>()
   let relayUnits = 0
@@ -72,14 +71,17 @@ export function startLoadMeter(keeping: SpacesContext): LoadMeter {
     const before = usages
     usages = new Map()
     for (const [group, counted] of traffic.groups) {
-      const { entries, addedBytes, isLeader } = countersOf(keeping, group)
-      const last = before.get(group) ?? { entries, addedBytes, units: 0, readUnits: 0, entryRate: 0 }
+      const { entries, addedBytes, store, isLeader } = countersOf(keeping, group)
+      const known = before.get(group) ?? { store: undefined, units: 0, readUnits: 0, entryRate: 0 }
+      // A snapshot replaces the store, and advances the counters by work that was not done here.
+      const last = 'entries' in known && known.store === store ? known : { ...known, entries, addedBytes }
       const counts = counted.take()
       const applied = entries - last.entries
       const stored = applied * (isLeader ? COST.ledEntry : COST.entry) + (addedBytes - last.addedBytes) * COST.byte
       usages.set(group, {
         entries,
         addedBytes,
+        store,
         units: rate(last.units, unitsOf(counts) + Math.max(0, stored)),
         readUnits: rate(last.readUnits, unitsOf({ ...counts, writes: 0 })),
         entryRate: rate(last.entryRate, applied),
@@ -114,25 +116,23 @@ export function startLoadMeter(keeping: SpacesContext): LoadMeter {
     }
   }
 
-  tasks.begin({
-    name: 'measure-load',
-    everyMs: SAMPLE_MS * timeFactor,
-    step(ended) {
+  return {
+    measure() {
       measure()
-      ended()
+      return latest
     },
-  })
-  return { latest: () => latest, metrics: () => metricsOf(keeping, latest) }
+    metrics: () => metricsOf(keeping, latest),
+  }
 }
 
 function countersOf({ member, available }: SpacesContext, group: GroupId) {
   const replica = member.groups.get(group)
   if (replica === undefined) {
     const { writes = 0, grownBytes = 0 } = available.figuresOf(group) ?? {}
-    return { entries: writes, addedBytes: grownBytes, isLeader: false }
+    return { entries: writes, addedBytes: grownBytes, store: undefined, isLeader: false }
   }
   const { appliedIndex, role } = replica.status()
-  return { entries: appliedIndex, addedBytes: replica.store.addedBytes, isLeader: role === 'leader' }
+  return { entries: appliedIndex, addedBytes: replica.store.addedBytes, store: replica.store, isLeader: role === 'leader' }
 }
 
 /** Where in a shard its load lies. Undefined for any other space. */

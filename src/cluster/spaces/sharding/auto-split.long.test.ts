@@ -167,7 +167,8 @@ clusterTest('a full shard still redirects clients with a stale shard map', { ser
   client.close()
 })
 
-const BUSY = { tuning: { ...SMALL.tuning, cutWritesPerSecond: 1 } }
+/** From the feature level `loads` on, the load balancer splits hot shards instead. */
+const BUSY = { beginsAsOlder: true, tuning: { ...SMALL.tuning, cutWritesPerSecond: 1 } }
 
 clusterTest('a hot shard is split at the partition key that halves the writes', { server: BUSY }, async (it) => {
   const users = await begin(it)

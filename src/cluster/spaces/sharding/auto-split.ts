@@ -1,11 +1,12 @@
 /**
- * Automatically splits large or hot shards. The shard's leader picks the split key and makes an ordinary split request.
+ * Automatically splits large shards, and hot ones below the feature level `loads`.
+ * The shard's leader picks the split key and makes an ordinary split request.
  *
  * A shard is checked after it grows and after each split. One that has stopped growing, e.g. because new keys go to its
  * child, is split only if far over the limit.
  */
 import type { GroupId } from '../../../platform/base/index.ts'
-import { jitteredBackoffMs } from '../../../platform/base/index.ts'
+import { jitteredBackoffMs, LEVELS } from '../../../platform/base/index.ts'
 import type { Replica } from '../../../replication/replica/index.ts'
 import {
   bytesOf,
@@ -149,7 +150,8 @@ export function startAutoSplit(keeping: SpacesContext, cuts: Pick<ShardSplits, '
       if (replica.alarms().some(({ alarm }) => alarm === ALARM_TYPE.corrupt)) continue
       const due = dueOf(part, replica)
       if (due === undefined) continue
-      const at = hasChanged(due, replica) ? undefined : busy.splitKeyOf(part, replica)
+      const at =
+        hasChanged(due, replica) || member.levels.current >= LEVELS.loads ? undefined : busy.splitKeyOf(part, replica)
       // Measure or split only one shard per turn, to bound the delay for clients.
       if (at !== undefined) next = () => requestSplit(part, replica, due, { at, why: 'load' }, ended)
       else if (hasChanged(due, replica)) next = () => checkSize(part, replica, due, ended)

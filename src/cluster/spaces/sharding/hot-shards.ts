@@ -1,5 +1,6 @@
 /**
- * Finds hot shards worth splitting. Writes cost the leader most, so a split helps only if another server would end up
+ * Finds hot shards worth splitting, until the load balancer takes over at the feature level `loads`.
+ * Writes cost the leader most, so a split helps only if another server would end up
  * with less load than this one has.
  */
 import type { GroupId, MemberId } from '../../../platform/base/index.ts'

@@ -119,6 +119,24 @@ test('the preferred leader zone survives a restart until cleared, and does not d
   assert.equal(change(engine, catalogue, { type: 'lead', number: groupId(9), zone: 'eu-1a' }), 'space-unknown')
 })
 
+test('a preferred leader must have a replica, and is dropped when that replica leaves', () => {
+  const engine = openMemory()
+  const catalogue = openCatalogue(engine, HOME)
+  const number = groupId(2)
+  const { copies } = create('orders')
+  const stored = (): MemberId | undefined => openCatalogue(engine, HOME).spaces[0]?.preferredLeader
+  const prefer = (server: bigint) => change(engine, catalogue, { type: 'prefer', number, server: memberId(server) })
+  const leave = (version: number) => {
+    const next = copies.map((copy, i): SpaceReplica => (i < version ? { ...copy, state: 'leaving' } : copy))
+    return change(engine, catalogue, { type: 'place', number, version, wanted: 3, copies: next })
+  }
+  assert.equal(prefer(2n), 'space-unknown')
+  change(engine, catalogue, create('orders'))
+  assert.deepEqual([prefer(4n), stored()], ['config-change-refused', undefined])
+  assert.deepEqual([prefer(2n), leave(1), stored()], [number, number, 2n])
+  assert.deepEqual([leave(2), stored(), prefer(2n)], [number, undefined, 'config-change-refused'])
+})
+
 test('drained servers survive a restart until the drain is cancelled', () => {
   const engine = openMemory()
   const drain = (server: bigint, isDrained: boolean): readonly MemberId[] => {

@@ -18,6 +18,7 @@ import { applySplitChange } from './catalogue-splits.ts'
 import type { SpacePermissions, UserPermissions } from './space-permissions.ts'
 import type { ServerMarks } from './server-marks.ts'
 import { applyMarks, loadMarks } from './server-marks.ts'
+import { preferring, withPreferredLeader } from './preferred-leader.ts'
 import { openSpacePermissions } from './space-permissions.ts'
 import type { UserNumbers, WritableUserNumbers } from './user-numbers.ts'
 import { openUserNumbers } from './user-numbers.ts'
@@ -145,7 +146,13 @@ export function openCatalogue(
     const rejection = checkPlacementChange(spaces, found, change)
     if (rejection !== undefined) return rejection
     const { wanted, copies, version } = change
-    return ok(replace(found, { ...found, version: version + 1, wanted, copies }, writer))
+    return ok(
+      replace(
+        found,
+        withPreferredLeader({ ...found, version: version + 1, wanted, copies }, found.preferredLeader),
+        writer,
+      ),
+    )
   }
 
   const replace = (found: SpaceRecord, record: SpaceRecord, writer: EngineWriter): Uint8Array => {
@@ -172,6 +179,11 @@ export function openCatalogue(
       return err(failure('space-kind', `the space ${found.name} is available, and has no leader`))
     const { leadZone: _, ...others } = found
     return ok(replace(found, zone === '' ? others : { ...others, leadZone: zone }, writer))
+  }
+
+  const prefer = ({ number, server }: ChangeOf<'prefer'>, writer: EngineWriter): Result<Uint8Array> => {
+    const found = preferring(spaces, number, server)
+    return found.ok ? ok(replace(found.value, withPreferredLeader(found.value, server), writer)) : found
   }
 
   const drain = ({ server, isDrained }: ChangeOf<'drain'>, writer: EngineWriter): void => {
@@ -224,6 +236,8 @@ export function openCatalogue(
           return allow(change, writer, users)
         case 'lead':
           return lead(change, writer)
+        case 'prefer':
+          return prefer(change, writer)
         case 'createWide':
           return createWide(change, writer, level)
         case 'numberUser':

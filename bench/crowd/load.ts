@@ -1,0 +1,25 @@
+/** One shard gets the load of 4 of 12 simulated servers, with the planner's real periods. */
+import { HOT_SHARD, hasWaits, runHotShard } from '../../src/lab/index.ts'
+import { yieldMacrotask } from '../../src/platform/world/node/index.ts'
+
+const SEED = 1
+const SMOKE_TIME_FACTOR = 0.2
+
+export async function measureLoad(readShare: number, isSmoke: boolean): Promise<ReadonlyMap<string, string>> {
+  const options = { timeFactor: isSmoke ? SMOKE_TIME_FACTOR : 1, readShare }
+  const { run, windows } = await runHotShard(HOT_SHARD.draw(SEED), { yieldMacrotask }, options)
+  const [first, last] = [windows[0], windows.at(-1)]
+  if (run.problems.length > 0 || first === undefined || last === undefined) throw new Error(run.problems.join('\n'))
+  const minuteOf = (window: { readonly atMs: number } | undefined): string => String((window?.atMs ?? 0) / 60_000)
+  const both = (of: (window: (typeof windows)[number]) => string): string => `${of(first)} → ${of(last)}`
+  const { split = 0, replica = 0, leader = 0, failed = 0 } = run.tally
+  return new Map([
+    ['none waits after minute', minuteOf(windows.findLast(hasWaits))],
+    ['last step in minute', minuteOf(windows.findLast(({ steps }) => steps > 0))],
+    ['splits, moves, transfers', `${split}, ${replica}, ${leader}`],
+    ['busiest server', both(({ busiest }) => `${Math.round(busiest * 100)} %`)],
+    ['busiest / mean', both(({ busiest, meanBusy }) => (busiest / meanBusy).toFixed(1))],
+    ['offered calls served', both(({ servedShare }) => `${Math.round(servedShare * 100)} %`)],
+    ['failed calls', String(failed)],
+  ])
+}

@@ -1,0 +1,278 @@
+/**
+ * Plans rebalancing by load, as a state machine without I/O or clock.
+ *
+ * Reports lag behind the steps that change them. So a step stays *booked*: its weight counts on the target and not on
+ * the source until the reports have caught up. Otherwise every overloaded server would choose the same idle target.
+ */
+import type { GroupId, MemberId } from '../../platform/base/index.ts'
+import { equalBytes } from '../../platform/base/index.ts'
+import { MAX_CONCURRENT_SPLITS, spaceNumbered, splittingShards } from '../../replication/replica/index.ts'
+import type { LoadReport, SpaceRecord } from '../../protocol/wire/index.ts'
+import { mayAddShard, OVERLOADED, WAITING_MS } from './cluster-load.ts'
+import type { LoadStep, StepContext } from './load-steps.ts'
+import { chooseLoadStep, TARGET_FACTOR, weightIn } from './load-steps.ts'
+import type { PlacementServer } from './server-selection.ts'
+import { compareIds } from './server-selection.ts'
+
+/** How long a server must be overloaded before the planner acts. */
+const OVERLOADED_MS = 30_000
+/** How long a step stays booked after it has ended. */
+const BOOKED_MS = 30_000
+/**
+ * For this long, a group's load neither leaves the server that it has moved to, nor returns to the one that it left.
+ * The group's other replicas may move: otherwise their servers could only split it, which cannot be undone.
+ */
+const COOLDOWN_MS = 300_000
+/** A leader transfer that has not happened by then is no longer awaited. */
+const TRANSFER_MS = 60_000
+/** A server that does not wait is overloaded only this far above the mean. */
+const ABOVE_MEAN = 1.25
+const MAX_STEPS_PER_SERVER = 2
+/** With fewer reports, the mean load says too little. */
+const MIN_REPORTED_FRACTION = 0.9
+/** Balancing by count fills a server only up to this load, well below `OVERLOADED`, so the two never undo each other. */
+const CALM = 0.4
+/** A lighter replica may be balanced by count to any server. */
+const IDLE_WEIGHT = 0.002
+
+export type LoadInput = Pick<StepContext, 'sites' | 'spaces' | 'reportOf' | 'leaderOf'> & { readonly nowMs: number }
+
+/** A leader transfer or replica move that evens out counts. */
+export type CountMove = {
+  readonly type: 'leader' | 'replica'
+  readonly space: SpaceRecord
+  readonly from: MemberId
+  readonly to: MemberId
+}
+
+/** Keeps balancing by count from disturbing the balance of load. */
+export interface CountGate {
+  readonly allows: (move: CountMove) => boolean
+  /** Call it for each move that begins. */
+  readonly book: (move: CountMove) => void
+}
+
+export interface LoadPlanner {
+  /** Notes which steps have ended and which servers are overloaded. Call it every few seconds. */
+  observe(input: LoadInput): void
+  /** Returns up to `most` steps, and books them. */
+  plan(input: LoadInput & Pick<StepContext, 'takeRoom'>, most: number): readonly LoadStep[]
+  gate(input: LoadInput): CountGate
+  /** When the last step by load ended. The present while one is under way, or the planner cannot act yet. */
+  lastStepMs(nowMs: number): number
+}
+
+type Booking = {
+  readonly step: LoadStep
+  readonly isByLoad: boolean
+  readonly beganMs: number
+  endedMs: number | undefined
+}
+
+type PlannerState = {
+  readonly timeFactor: number
+  /** Until then, reports may lack the effects of an earlier planner's steps. */
+  readonly readyMs: number
+  readonly bookings: Map<GroupId, Booking>
+  /** The sum of the booked weights, by server. */
+  readonly booked: Map<MemberId, number>
+  /** The steps whose cooldown lasts, oldest first. */
+  readonly recent: Map<GroupId, readonly { readonly from: MemberId; readonly to: MemberId; readonly untilMs: number }[]>
+  overloadedSinceMs: Map<MemberId, number>
+  lastStepMs: number
+  hasReports: boolean
+}
+
+/** Creates the planner of one term of leadership. `timeFactor` multiplies all its periods. */
+export function createLoadPlanner(startMs: number, timeFactor: number = 1): LoadPlanner {
+  const readyMs = startMs + BOOKED_MS * timeFactor
+  const state: PlannerState = {
+    timeFactor,
+    readyMs,
+    bookings: new Map(),
+    booked: new Map(),
+    recent: new Map(),
+    overloadedSinceMs: new Map(),
+    lastStepMs: startMs,
+    hasReports: false,
+  }
+  return {
+    observe(input) {
+      followBookings(state, input)
+      findOverloaded(state, input)
+    },
+    plan: (input, most) => plan(state, input, most),
+    gate: (input) => ({
+      allows: (move) => allows(state, input, move),
+      book(move) {
+        const weight = weightOf(input, move) ?? 0
+        if (weight >= IDLE_WEIGHT && !state.bookings.has(move.space.number))
+          book(state, { ...move, weight }, input.nowMs, false)
+      },
+    }),
+    lastStepMs(nowMs) {
+      const isActing = Array.from(state.bookings.values()).some((one) => one.isByLoad && one.endedMs === undefined)
+      return isActing || !state.hasReports || nowMs < readyMs ? nowMs : state.lastStepMs
+    },
+  }
+}
+
+function book(state: PlannerState, step: LoadStep, nowMs: number, isByLoad: boolean): void {
+  state.bookings.set(step.space.number, { step, isByLoad, beganMs: nowMs, endedMs: undefined })
+  shift(state, step, 1)
+  if (!isByLoad || step.type === 'split') return
+  const { from, to, space } = step
+  const untilMs = nowMs + COOLDOWN_MS * state.timeFactor
+  state.recent.set(space.number, [...(state.recent.get(space.number) ?? []), { from, to, untilMs }])
+}
+
+const isCoolingDown = ({ recent }: PlannerState, { number }: SpaceRecord, from: MemberId, to: MemberId): boolean =>
+  recent.get(number)?.some((step) => step.to === from || step.from === to) === true
+
+function shift({ booked }: PlannerState, step: LoadStep, sign: 1 | -1): void {
+  if (step.type === 'split') return
+  booked.set(step.from, (booked.get(step.from) ?? 0) - sign * step.weight)
+  booked.set(step.to, (booked.get(step.to) ?? 0) + sign * step.weight)
+}
+
+function followBookings(state: PlannerState, input: LoadInput): void {
+  const { nowMs } = input
+  for (const [number, booking] of state.bookings) {
+    if (booking.endedMs === undefined && !isUnderWay(booking, input)) {
+      booking.endedMs = nowMs
+      if (booking.isByLoad) state.lastStepMs = nowMs
+    }
+    if (nowMs - (booking.endedMs ?? nowMs) < BOOKED_MS * state.timeFactor) continue
+    state.bookings.delete(number)
+    shift(state, booking.step, -1)
+  }
+  if (state.bookings.size === 0) state.booked.clear()
+  for (const [number, steps] of state.recent) {
+    const left = steps.filter(({ untilMs }) => nowMs < untilMs)
+    if (left.length === 0) state.recent.delete(number)
+    else state.recent.set(number, left)
+  }
+}
+
+/** Judged by the catalogue, so a step whose entry was lost simply ends. */
+function isUnderWay({ step, beganMs }: Booking, { spaces, leaderOf, nowMs }: LoadInput): boolean {
+  const space = spaceNumbered(spaces, step.space.number)
+  if (space === undefined) return false
+  if (isChanging(spaces, space)) return true
+  const isAwaited = step.type !== 'split' && space.preferredLeader === step.to && leaderOf(space) !== step.to
+  return isAwaited && nowMs - beganMs < TRANSFER_MS
+}
+
+const isChanging = (spaces: readonly SpaceRecord[], { number, copies }: SpaceRecord): boolean =>
+  splittingShards(spaces).has(number) || copies.some(({ state }) => state !== 'stays')
+
+const loadOn = ({ booked }: PlannerState, server: MemberId, { load }: LoadReport): number =>
+  load + (booked.get(server) ?? 0)
+
+type Reported = { readonly site: PlacementServer; readonly report: LoadReport }
+
+/** A server without a report is left out: it may be the busiest of all. */
+function reportedIn({ sites, reportOf }: LoadInput): readonly Reported[] {
+  return sites.flatMap((site) => {
+    const report = site.awayMs === 0 && !site.isDrained ? reportOf(site.server) : undefined
+    return report === undefined ? [] : [{ site, report }]
+  })
+}
+
+function findOverloaded(state: PlannerState, input: LoadInput): void {
+  const reported = reportedIn(input)
+  const expected = input.sites.filter(({ awayMs, isDrained }) => awayMs === 0 && !isDrained).length
+  state.hasReports = reported.length > 0 && reported.length >= MIN_REPORTED_FRACTION * expected
+  const mean = reported.reduce((sum, { report }) => sum + report.load, 0) / reported.length
+  const before = state.overloadedSinceMs
+  state.overloadedSinceMs = new Map()
+  for (const { site, report } of reported) {
+    const load = loadOn(state, site.server, report)
+    if (load > OVERLOADED && (load > ABOVE_MEAN * mean || report.waitMs > WAITING_MS))
+      state.overloadedSinceMs.set(site.server, before.get(site.server) ?? input.nowMs)
+  }
+}
+
+function plan(state: PlannerState, input: Parameters<LoadPlanner['plan']>[0], most: number): readonly LoadStep[] {
+  const { nowMs, spaces, sites, reportOf } = input
+  if (!state.hasReports || nowMs < state.readyMs || state.overloadedSinceMs.size === 0) return []
+  const loadOf = (server: MemberId): number => {
+    const report = reportOf(server)
+    return report === undefined ? Number.POSITIVE_INFINITY : loadOn(state, server, report)
+  }
+  const byLoad = (a: PlacementServer, b: PlacementServer): number =>
+    loadOf(a.server) - loadOf(b.server) || compareIds(a.server, b.server)
+  const reported = reportedIn(input)
+  let targets = reported
+    .flatMap(({ site, report }) => (site.isFull || site.isIsolated === true || report.isMachineFull ? [] : [site]))
+    .sort(byLoad)
+  const sources = reported.filter(({ site }) => isDue(state, site.server, nowMs)).sort((a, b) => byLoad(b.site, a.site))
+  const steps: LoadStep[] = []
+  let splits = 0
+  const isSettled = (space: SpaceRecord): boolean =>
+    !state.bookings.has(space.number) &&
+    !isNewChild(state, space) &&
+    !isChanging(spaces, space) &&
+    (space.kind === 'available' || input.leaderOf(space) !== undefined)
+  const context = { ...input, loadOn: loadOf, isSettled, isCoolingDown: isCoolingDown.bind(undefined, state) }
+  for (const { site, report } of sources) {
+    if (steps.length === most) break
+    const maySplit =
+      splittingShards(spaces).size / 2 + splits < MAX_CONCURRENT_SPLITS && mayAddShard(spaces, sites, splits)
+    const step = chooseLoadStep({ ...context, targets, maySplit }, site, report)
+    if (step === undefined) continue
+    steps.push(step)
+    book(state, step, nowMs, true)
+    if (step.type === 'split') splits++
+    else targets = targets.toSorted(byLoad)
+  }
+  return steps
+}
+
+/** Whether the shard comes from a split that is still booked, so that its weight is not known yet. */
+function isNewChild({ bookings }: PlannerState, { part }: SpaceRecord): boolean {
+  const step = part?.cutFrom && bookings.get(part.cutFrom.giver)?.step
+  return step?.type === 'split' && part !== undefined && equalBytes(part.start, step.at)
+}
+
+/** Whether the server has been overloaded for long enough, and is not waiting for earlier steps. */
+function isDue({ overloadedSinceMs, bookings, timeFactor }: PlannerState, server: MemberId, nowMs: number): boolean {
+  if (nowMs - (overloadedSinceMs.get(server) ?? nowMs) < OVERLOADED_MS * timeFactor) return false
+  let underWay = 0
+  for (const { step, endedMs } of bookings.values()) {
+    if (step.from !== server) continue
+    // The halves of a split shard may be all that the server needs to shed.
+    if (step.type === 'split') return false
+    if (endedMs === undefined) underWay++
+  }
+  return underWay < MAX_STEPS_PER_SERVER
+}
+
+/** Undefined if either server has not reported. */
+function weightOf({ reportOf }: LoadInput, { type, space, from, to }: CountMove): number | undefined {
+  const [source, target] = [reportOf(from), reportOf(to)]
+  if (source === undefined || target === undefined) return undefined
+  return weightIn(source, space.number) - (type === 'leader' ? weightIn(target, space.number) : 0)
+}
+
+function allows(state: PlannerState, input: LoadInput, move: CountMove): boolean {
+  const { number } = move.space
+  const weight = weightOf(input, move)
+  const target = input.reportOf(move.to)
+  if (weight === undefined || target === undefined || state.recent.has(number)) return false
+  // The reports do not show yet what the halves of a split weigh.
+  if (state.bookings.get(number)?.isByLoad === true || isNewChild(state, move.space)) return false
+  // Servers that share the cores of one machine measure each other's load, and no step by load helps them.
+  if (weight < IDLE_WEIGHT || (target.isMachineFull && input.reportOf(move.from)?.isMachineFull === true)) return true
+  return !state.bookings.has(number) && loadOn(state, move.to, target) + TARGET_FACTOR * weight < CALM
+}
+
+/** Adapts a gate to `PlacementContext.admitsBalance`. */
+export const admittingBy =
+  (gate: CountGate) =>
+  (space: SpaceRecord, from: MemberId, to: MemberId): boolean => {
+    const move = { type: 'replica', space, from, to } as const
+    const isAllowed = gate.allows(move)
+    if (isAllowed) gate.book(move)
+    return isAllowed
+  }

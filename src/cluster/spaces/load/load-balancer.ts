@@ -1,0 +1,151 @@
+/**
+ * The load balancer. On the home group's leader, it feeds the servers' reports to the planner
+ * (placement/load-planner.ts) and writes its steps to the catalogue. The groups carry them out as they do any other.
+ *
+ * All its state is advice, and is lost with the leadership. A wrong view causes needless steps, never unsafe ones.
+ */
+import type { Done, MemberId, Metric } from '../../../platform/base/index.ts'
+import { LEVELS, Metrics, whenAll } from '../../../platform/base/index.ts'
+import type { StepDone } from '../../../platform/tasks/index.ts'
+import { spaceNameOf } from '../../../replication/replica/index.ts'
+import type { SpaceChange } from '../../../protocol/wire/index.ts'
+import { encodeSpaceChange } from '../../../protocol/wire/index.ts'
+import { loadTuningOf } from '../../member/index.ts'
+import type { ClusterLoad, CountGate, LoadInput, LoadPlanner, LoadStep } from '../../placement/index.ts'
+import {
+  clusterLoadOf,
+  createLoadPlanner,
+  createMoveRoom,
+  isBraking,
+  planLoadMove,
+  randomReplicaId,
+} from '../../placement/index.ts'
+import type { SpacesContext } from '../context.ts'
+import type { ReplicaRebalancer } from '../replica-rebalancer.ts'
+import { REPORT_EVERY_MS } from '../reports.ts'
+import type { ShardSplits } from '../sharding/split-requests.ts'
+
+const MAX_STEPS_AT_ONCE = 16
+
+export interface LoadBalancer {
+  /** Undefined unless this server leads the home group, at the feature level `loads`. */
+  view(): ClusterLoad | undefined
+  /** Returns the gate for one round of planning, or undefined if load is not considered. */
+  readonly gate: () => CountGate | undefined
+  metrics(): readonly Metric[]
+}
+
+export function startLoadBalancer(
+  keeping: SpacesContext,
+  mover: Pick<ReplicaRebalancer, 'sites' | 'capacity' | 'ageMs'>,
+  splits: ShardSplits,
+): LoadBalancer {
+  const { member, home, served, reports } = keeping
+  const { world, levels, options, tasks } = member
+  const { timeFactor } = loadTuningOf(options)
+  const taken = { leader: 0, replica: 0, split: 0 }
+  let current: { readonly term: number; readonly planner: LoadPlanner } | undefined
+
+  const plannerNow = (): LoadPlanner | undefined => {
+    const { role, term } = home.status()
+    if (role !== 'leader' || levels.current < LEVELS.loads) current = undefined
+    else if (current?.term !== term)
+      current = { term, planner: createLoadPlanner(world.clock.monotonicMs(), timeFactor) }
+    return current?.planner
+  }
+  const inputNow = (): LoadInput => ({
+    nowMs: world.clock.monotonicMs(),
+    sites: mover.sites(),
+    spaces: home.spaces(),
+    reportOf: (server) => reports.of(server)?.load,
+    leaderOf: served.leaderOf,
+  })
+
+  const step = (ended: StepDone): void => {
+    const planner = plannerNow()
+    if (planner === undefined) return ended()
+    const input = inputNow()
+    planner.observe(input)
+    if (isBraking(input.sites)) return ended()
+    const room = createMoveRoom({ ...input, ageMs: mover.ageMs, capacity: mover.capacity })
+    const steps = planner.plan({ ...input, takeRoom: room }, MAX_STEPS_AT_ONCE)
+    if (steps.length === 0) return ended()
+    const done = whenAll(steps.length, ended)
+    for (const one of steps) {
+      const load = input.reportOf(one.from)?.load ?? 0
+      begin(keeping, splits, one, (result) => {
+        if (result.ok) {
+          taken[one.type]++
+          record(keeping, one, load)
+        }
+        done(result)
+      })
+    }
+    return undefined
+  }
+  // A World that measures no CPU time has no load to balance.
+  if (world.cpu !== undefined) {
+    const everyMs = REPORT_EVERY_MS * timeFactor
+    tasks.begin({ name: 'balance-load', everyMs, backoff: { firstMs: everyMs, longestMs: everyMs }, step })
+  }
+
+  return {
+    view() {
+      const planner = plannerNow()
+      if (planner === undefined) return undefined
+      const input = inputNow()
+      return clusterLoadOf(input, world.cpu && planner.lastStepMs(input.nowMs))
+    },
+    gate: () => world.cpu && plannerNow()?.gate(inputNow()),
+    metrics() {
+      const metrics = new Metrics()
+      const help = 'Leader transfers, replica moves and splits that this server began for load, as the home leader.'
+      for (const [step, count] of Object.entries(taken))
+        metrics.counter('skein_load_steps_total', help, count, { step })
+      return metrics.list
+    },
+  }
+}
+
+function begin(
+  { member, home, served }: SpacesContext,
+  splits: ShardSplits,
+  step: LoadStep,
+  done: Done<unknown>,
+): void {
+  const { world, settings } = member
+  const deadlineMs = world.clock.monotonicMs() + settings.requestTimeoutMs
+  const write = (change: SpaceChange, then: Done<unknown>): void =>
+    home.propose({ kind: 'space', bytes: encodeSpaceChange(change), session: undefined, deadlineMs }, then)
+  const { number, version, wanted } = step.space
+  const prefer = (server: MemberId, then: Done<unknown>): void => write({ type: 'prefer', number, server }, then)
+  switch (step.type) {
+    case 'leader':
+      return prefer(step.to, done)
+    case 'replica': {
+      const copies = planLoadMove(step.space.copies, step.from, step.to, () => randomReplicaId(world))
+      const leads = served.leaderOf(step.space) === step.from
+      // The weight that was planned with includes the leader's work, which must not fall to another replica.
+      return write({ type: 'place', number, version, wanted, copies }, (placed) =>
+        placed.ok && leads ? prefer(step.to, () => done(placed)) : done(placed),
+      )
+    }
+    case 'split':
+      return splits.cut({ name: spaceNameOf(step.space), at: step.at, why: 'load' }, undefined, deadlineMs, done)
+    default:
+      return step satisfies never
+  }
+}
+
+function record({ member: { world, directory, past } }: SpacesContext, step: LoadStep, load: number): void {
+  const fields = {
+    step: step.type,
+    space: step.space.name,
+    from: directory.nameOf(step.from),
+    ...(step.type !== 'split' && { to: directory.nameOf(step.to) }),
+    load: Number(load.toFixed(2)),
+    weight: Number(step.weight.toFixed(2)),
+  }
+  world.diagnostics.log('info', 'load-step', fields)
+  past.record({ type: 'relieved', ...fields })
+}

@@ -1,0 +1,81 @@
+/** Mutants in measuring load and in rebalancing by it. */
+import type { Mutant } from '../../../src/cli/lab/mutants.ts'
+
+const PLANNER = 'src/cluster/placement/load-planner.ts'
+const STEPS = 'src/cluster/placement/load-steps.ts'
+const METER = 'src/cluster/spaces/load/load-meter.ts'
+const file = 'src/cluster/placement/load-planner.test.ts'
+
+export const LOAD_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'load-move-not-booked',
+    mistake: 'a move by load is not booked, so several servers choose the same target',
+    edits: [
+      {
+        file: PLANNER,
+        text: '  load + (booked.get(server) ?? 0)',
+        replacement: '  load + 0 * booked.size * Number(server)',
+      },
+    ],
+    test: { file, name: 'a booked move counts on its target before the reports show it' },
+  },
+  {
+    name: 'missing-report-is-no-load',
+    mistake: 'a server without a report counts as idle',
+    edits: [
+      {
+        file: PLANNER,
+        text: '    plan: (input, most) => plan(state, input, most),',
+        replacement: `    plan(input, most) {
+      const idle = { busyShare: 0, waitMs: 0, load: 0, isMachineFull: false, relayLoad: 0, otherLoad: 0, replicas: [] }
+      return plan(state, { ...input, reportOf: (server) => input.reportOf(server) ?? idle }, most)
+    },`,
+      },
+    ],
+    test: { file, name: 'a server without a report takes no load, and with many of them nothing moves' },
+  },
+  {
+    name: 'load-move-helps-nobody',
+    mistake: 'a replica moves although its target will be as overloaded as its source was',
+    edits: [
+      {
+        file: STEPS,
+        text: 'target + TARGET_FACTOR * weight < source - MARGIN',
+        replacement: 'target < source - MARGIN',
+      },
+    ],
+    test: { file, name: 'a replica does not move if it would only move the overload' },
+  },
+  {
+    name: 'count-undoes-load',
+    mistake: 'balancing by count moves busy replicas to busy servers',
+    edits: [{ file: PLANNER, text: 'const CALM = 0.4', replacement: 'const CALM = 40' }],
+    test: { file, name: 'balancing by count moves load only to servers that stay calm, and none that is unknown' },
+  },
+  {
+    name: 'split-without-waiting',
+    mistake: 'a shard is split although no request waits',
+    edits: [{ file: STEPS, text: 'report.waitMs <= WAITING_MS', replacement: 'report.waitMs < -WAITING_MS' }],
+    test: { file, name: 'a shard is split only while requests wait, its load divides, and a server could take a part' },
+  },
+  {
+    name: 'reads-are-no-load',
+    mistake: 'reads do not count towards the weight of a replica',
+    edits: [{ file: METER, text: 'read: 0.75,', replacement: 'read: 0,' }],
+    test: {
+      file: 'src/lab/scenarios/offered-load.test.ts',
+      name: 'the load of reads is attributed to the shard that serves them',
+    },
+  },
+  {
+    name: 'load-move-from-idle-server',
+    mistake: 'the planner relieves servers that are not overloaded',
+    edits: [
+      { file: PLANNER, text: 'load > OVERLOADED && (', replacement: 'load > OVERLOADED / 50 || (' },
+      { file: STEPS, text: 'const MARGIN = 0.1', replacement: 'const MARGIN = -0.3' },
+    ],
+    scenario: 'hot-shard',
+    check: 'moves',
+    seeds: 1,
+  },
+]
