@@ -8,7 +8,7 @@ export type ShardSplits = ReadonlyMap<string, string>
 const WHY: { readonly [Why in NonNullable<NonNullable<HistoryShard['cut']>['why']>]: string } = {
   size: 'because it was large',
   end: 'because new keys come at its end',
-  load: 'because of many writes',
+  load: 'because of its load',
   asked: 'at an operator’s request',
 }
 

@@ -202,7 +202,7 @@ function keysOf({ name, part }: SpaceInfo, spaces: readonly SpaceInfo[]): string
 const SPLIT_REASONS: Readonly<Record<string, string>> = {
   size: ', which was too large',
   end: ', where most new keys come',
-  load: ', which had too many writes',
+  load: ', which had too much load',
 }
 
 /** Describes a split in progress (parent shard and reason), or why a large shard cannot be split. */

@@ -45,7 +45,14 @@ export interface LoadMeter {
 }
 
 /** A replica's cumulative counters, and its smoothed rates per second. */
-type Usage = { store: object | undefined; entries: number; addedBytes: number; units: number; readUnits: number; entryRate: number }
+type Usage = {
+  store: object | undefined
+  entries: number
+  addedBytes: number
+  units: number
+  readUnits: number
+  entryRate: number
+}
 
 const unitsOf = ({ reads, writes, relays, bytes }: TrafficCounts): number =>
   reads * COST.read + writes * COST.write + relays * COST.relay + bytes * COST.byte
@@ -132,7 +139,12 @@ function countersOf({ member, available }: SpacesContext, group: GroupId) {
     return { entries: writes, addedBytes: grownBytes, store: undefined, isLeader: false }
   }
   const { appliedIndex, role } = replica.status()
-  return { entries: appliedIndex, addedBytes: replica.store.addedBytes, store: replica.store, isLeader: role === 'leader' }
+  return {
+    entries: appliedIndex,
+    addedBytes: replica.store.addedBytes,
+    store: replica.store,
+    isLeader: role === 'leader',
+  }
 }
 
 /** Where in a shard its load lies. Undefined for any other space. */
@@ -149,11 +161,13 @@ function sampleKeys({ member, home }: SpacesContext, group: GroupId, usage: Usag
   return keyLoadOf({ reads, writes, readShare: usage.readUnits / usage.units, bounds })
 }
 
-function metricsOf({ home }: SpacesContext, { load, relayLoad, replicas }: LoadReport): readonly Metric[] {
+function metricsOf({ home, member }: SpacesContext, { load, relayLoad, replicas }: LoadReport): readonly Metric[] {
   const metrics = new Metrics()
   metrics.gauge('skein_load', 'The event loop’s busy share, raised up to threefold while requests wait.', load)
   metrics.gauge('skein_relay_load', 'The part of `skein_load` that forwarded calls cause.', relayLoad)
-  for (const { space, weight } of replicas) {
+  const weights = new Map(replicas.map(({ space, weight }) => [space, weight]))
+  for (const space of member.traffic.groups.keys()) {
+    const weight = weights.get(space) ?? 0
     const name = space === HOME_GROUP ? 'default' : spaceNumbered(home.spaces(), space)?.name
     if (name !== undefined)
       metrics.gauge('skein_space_load', 'The part of `skein_load` that this replica causes.', weight, { space: name })
