@@ -75,7 +75,7 @@ async function chooseVictim(client: Client, kills: number): Promise<string> {
 
 async function timed(...args: readonly string[]): Promise<string> {
   const beganMs = performance.now()
-  await run(process.execPath, [SKEIN, ...args])
+  console.error(await run(process.execPath, [SKEIN, ...args]))
   return ((performance.now() - beganMs) / 1_000).toFixed(1)
 }
 
@@ -93,6 +93,7 @@ async function measure(directory: string, count: number): Promise<ReadonlyMap<st
     await pause(IDLE_MS)
     const percent = medianOf(pids.map((pid, at) => ((spentMs(pid) - (before[at] ?? 0)) / IDLE_MS) * 100))
     const mib = medianOf(pids.map((pid) => memoryMib(pid)))
+    console.error(`idle: ${mib.toFixed(0)} MiB, ${percent.toFixed(1)} % of a core`)
     const status = await timed('status', '--data', directory)
 
     const writers = startWriters(client, count)

@@ -6,9 +6,9 @@ import type { Crowd } from './sim-crowd.ts'
 import { createCrowd } from './sim-crowd.ts'
 
 /** Longer than links outlast their need. */
-const SETTLE_MS = 14_000
-/** A multiple of every period of an idle server, except that of a minute. */
-const IDLE_SECONDS = 10
+const SETTLE_MS = 12_000
+/** The period of reports. */
+const IDLE_SECONDS = 5
 const PUTS = 1_000
 const SHARDS_PER_SPACE = 100
 /** How many servers get a write when the home leader is lost. */
@@ -97,6 +97,7 @@ async function loseZone(crowd: Crowd, shards: number): Promise<Rows> {
   const lost = new Set(crowd.names.filter((name) => crowd.zoneOf(name) === zone))
   for (const name of lost) crowd.crash(name)
   const led = await crowd.until('all are led', () => crowd.leaders.size === shards && crowd.homeLeader() !== undefined)
+  console.error(`all groups are led after ${led.toFixed(1)} s`)
   const client = crowd.connect(rolesOf(crowd, false))
   const isRepaired = async (): Promise<boolean> =>
     (await client.spaces.list()).every(

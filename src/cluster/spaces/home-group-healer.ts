@@ -23,6 +23,7 @@ export function healHomeGroup({ member, home, served }: SpacesContext, mover: Pi
   const downtime = createPeerDowntime(nowMs, (id) => isConnected(member, id), electionTimeoutMs)
 
   const step = (ended: StepDone): void => {
+    if (directory.roleOf(member.self) === 'data') return ended(ok(), UNTIL_WOKEN)
     const { role, config, membership } = home.status()
     const { members, wantedVoters = settings.voters } = membership
     // Only an operator's word lowers the number of voters, never a server's option.
