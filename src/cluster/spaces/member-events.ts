@@ -54,7 +54,7 @@ export function createSpaceListener(member: MemberState): SpaceListener {
     isMarkedFull: (server) =>
       hasPartialView(member) && directory.isOptional(server) ? markOf(server) === 'full' : undefined,
     recordedSite(server) {
-      const { zone, machine = '' } = { ...(hasPartialView(member) && directory.viewOf(server)) }
+      const { zone, machine = '' } = { ...(directory.isSparse() && directory.viewOf(server)) }
       return zone === undefined ? undefined : { zone, machine }
     },
     peers: () => directory.peers,

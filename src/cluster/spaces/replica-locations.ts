@@ -79,7 +79,7 @@ export type ReplicaLocationsContext = {
   }
   /** The catalogue's word on the disk of a server that this one does not hear from. Undefined for any other. */
   readonly isMarkedFull?: (server: MemberId) => boolean | undefined
-  /** Likewise the zone and machine in a server's member record. */
+  /** With sparse links, the zone and machine in a server's member record, since it may never have announced them here. */
   readonly recordedSite?: (server: MemberId) => ServerSite | undefined
   /** Whether the cluster feature level guarantees that every member understands replica announcements. */
   readonly isAllowed: () => boolean

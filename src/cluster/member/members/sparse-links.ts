@@ -63,7 +63,7 @@ export function createSparseLinks(context: SparseLinksContext): SparseLinks {
     noteFed: (id) => void fed.set(id, nowMs()),
     changed(count, homes, own, peers) {
       const wasSparse = isSparse
-      isSparse = own !== undefined && count > fullMeshServers && homes.length < count
+      isSparse = count > fullMeshServers && homes.length < count
       fellows = own?.role === 'data' ? [] : homes
       // Which of the open links are needed is not known yet.
       if (isSparse && !wasSparse) for (const id of peers) if (links.isUp(id, 'control')) needed.set(id, nowMs())
