@@ -384,11 +384,12 @@ function planBalance(context: PlacementContext, spacesOn: SpacesOn, loads: Loads
   for (const full of byLoad.toReversed()) {
     // With zones of unequal size, most pairs of servers fail for the target's zone alone, so check each zone once.
     const byZone = new Map<string, readonly Settled[]>()
+    let own: readonly Settled[] | undefined
     for (const { site: empty, load } of targets) {
       if (full.load < IMBALANCE * (load + 1)) break
+      own ??= spacesOn(full.site)
       let movable = byZone.get(empty.zone)
-      if (movable === undefined)
-        byZone.set(empty.zone, (movable = movableToZone(context, spacesOn(full.site), full.site, empty.zone)))
+      if (movable === undefined) byZone.set(empty.zone, (movable = movableToZone(context, own, full.site, empty.zone)))
       for (const { space, holders } of movable) {
         if (holders.includes(empty) || !loads.fits(empty.server, space.number, HEADROOM_FACTOR)) continue
         if (isMoreCrowded(empty, full.site, holders)) continue
