@@ -76,7 +76,7 @@ export type DirectoryContext = {
 }
 
 export function createDirectory(context: DirectoryContext): Directory {
-  const { world, self, links, scheme, hasPeerPort = false, overrides, given, identity, fullMeshServers } = context
+  const { world, self, links, identity, fullMeshServers } = context
   let membership: Membership = { members: [], removed: new Set(), level: 0 }
   let guests: readonly MemberId[] = []
   let farewell: Timer | undefined
@@ -88,19 +88,6 @@ export function createDirectory(context: DirectoryContext): Directory {
   const viewOf = (id: MemberId): MemberView | undefined => memberWithId(membership, id)
   const sparse = createSparseLinks({ world, links, fullMeshServers })
 
-  /** Fallback addresses of a member, from the startup options and the bootstrap list. */
-  const knownAddresses = (id: MemberId, name: string): readonly Address[] => [
-    ...given.filter((member) => member.name === name).map(({ address }) => address),
-    ...identity()
-      .bootstrap.filter((member) => member.id === id)
-      .map(({ address }) => address),
-  ]
-
-  const addressesOf = (id: MemberId, name: string, urls: readonly string[]): readonly Address[] => {
-    const override = overrides[name]
-    return override === undefined ? [...urls.map(addressOfUrl), ...knownAddresses(id, name)] : [override]
-  }
-
   const peerOf = (id: MemberId, addresses: readonly Address[], agreed?: Uint8Array): Peer => {
     const [address, ...alternatives] = addresses
     return { id, address, alternatives, instance: identity().peers.get(id) ?? agreed }
@@ -108,10 +95,10 @@ export function createDirectory(context: DirectoryContext): Directory {
 
   /** A replacement may reuse a leaving member's name and address, which then refer to the replacement. */
   const memberAsPeer = ({ id, name, peerUrls, instance, leaves }: MemberView): Peer => {
-    const addresses = addressesOf(id, name, peerUrls)
+    const addresses = addressesOf(context, id, name, peerUrls)
     if (!leaves) return peerOf(id, addresses, instance)
     const taken = new Set(
-      membership.members.flatMap((one) => (one.leaves ? [] : addressesOf(one.id, one.name, one.peerUrls))),
+      membership.members.flatMap((one) => (one.leaves ? [] : addressesOf(context, one.id, one.name, one.peerUrls))),
     )
     return peerOf(
       id,
@@ -136,7 +123,7 @@ export function createDirectory(context: DirectoryContext): Directory {
       ...views
         .filter(({ id }) => id !== self)
         .map((view) => (sparse.isOptional(view.id) ? peerOf(view.id, [], view.instance) : memberAsPeer(view))),
-      ...unknown().map(({ id, name }) => peerOf(id, addressesOf(id, name, []))),
+      ...unknown().map(({ id, name }) => peerOf(id, addressesOf(context, id, name, []))),
     ]
     const added = guests.filter((id) => now.every((peer) => peer.id !== id)).map((id) => peerOf(id, []))
     const gone = linked.filter(({ id }) => membership.removed.has(id) && viewOf(id) === undefined)
@@ -194,29 +181,7 @@ export function createDirectory(context: DirectoryContext): Directory {
     get own() {
       return viewOf(self)
     },
-    list() {
-      const url = (address: Address): string => `${scheme}://${address}`
-      const staying = membership.members.filter(({ role }) => role !== 'leaving')
-      if (staying.length === 0) {
-        return identity().bootstrap.map(({ id, name, address }) => ({
-          id,
-          name,
-          peerUrls: [url(address)],
-          clientUrls: hasPeerPort ? [] : [url(address)],
-          isLearner: false,
-          // A server that joined is listed as a future voter even before its membership entry is applied locally.
-          joining: id === self && identity().joined,
-        }))
-      }
-      return staying.map((view) => {
-        const message = memberMessage(view)
-        // Bootstrap members have no address in the membership until they publish one.
-        const [address] = message.peerUrls.length === 0 ? knownAddresses(view.id, view.name) : []
-        if (address === undefined) return message
-        const urls = [url(address)]
-        return Object.assign({}, message, { peerUrls: urls, clientUrls: hasPeerPort ? [] : urls })
-      })
-    },
+    list: () => memberList(context, membership),
     mayBeAt(address, id) {
       const view = id === undefined ? undefined : viewOf(memberId(id))
       const first = identity().bootstrap.filter((member) => member.id === id)
@@ -236,6 +201,49 @@ export function createDirectory(context: DirectoryContext): Directory {
     setPeers,
     close: () => farewell?.cancel(),
   }
+}
+
+/** Fallback addresses of a member, from the startup options and the bootstrap list. */
+const knownAddresses = ({ given, identity }: DirectoryContext, id: MemberId, name: string): readonly Address[] => [
+  ...given.filter((member) => member.name === name).map(({ address }) => address),
+  ...identity()
+    .bootstrap.filter((member) => member.id === id)
+    .map(({ address }) => address),
+]
+
+function addressesOf(
+  context: DirectoryContext,
+  id: MemberId,
+  name: string,
+  urls: readonly string[],
+): readonly Address[] {
+  const override = context.overrides[name]
+  return override === undefined ? [...urls.map(addressOfUrl), ...knownAddresses(context, id, name)] : [override]
+}
+
+function memberList(context: DirectoryContext, membership: Membership): readonly Member[] {
+  const { self, scheme, hasPeerPort = false, identity } = context
+  const url = (address: Address): string => `${scheme}://${address}`
+  const staying = membership.members.filter(({ role }) => role !== 'leaving')
+  if (staying.length === 0) {
+    return identity().bootstrap.map(({ id, name, address }) => ({
+      id,
+      name,
+      peerUrls: [url(address)],
+      clientUrls: hasPeerPort ? [] : [url(address)],
+      isLearner: false,
+      // A server that joined is listed as a future voter even before its membership entry is applied locally.
+      joining: id === self && identity().joined,
+    }))
+  }
+  return staying.map((view) => {
+    const message = memberMessage(view)
+    // Bootstrap members have no address in the membership until they publish one.
+    const [address] = message.peerUrls.length === 0 ? knownAddresses(context, view.id, view.name) : []
+    if (address === undefined) return message
+    const urls = [url(address)]
+    return Object.assign({}, message, { peerUrls: urls, clientUrls: hasPeerPort ? [] : urls })
+  })
 }
 
 /** A warning if the member list in the startup options differs from the replicated membership. */
