@@ -17,18 +17,6 @@ export const SPARSE_LINK_MUTANTS: readonly Mutant[] = [
     test: { file: LINKS, name: 'without a home server, replicas with different catalogues link and elect' },
   },
   {
-    name: 'feeder-not-replaced',
-    mistake: 'a data server dials no other home server when its own is lost',
-    edits: [
-      {
-        file: 'src/cluster/spaces/partners.ts',
-        text: 'others.slice(0, more)',
-        replacement: 'others.slice(0, last === undefined ? more : 0)',
-      },
-    ],
-    test: { file: ABSENCE, name: 'a home server and two data servers are lost at once, and all is led and repaired' },
-  },
-  {
     name: 'absence-not-relayed',
     mistake: 'a home server does not tell the others that it has lost a server',
     edits: [{ file: REPORTS, text: '      note(peer, true)\n', replacement: '' }],
