@@ -21,6 +21,7 @@ import { createMemberCalls } from './members.ts'
 import { availableWithNameChecks, shardedWithNameChecks, withNameChecks } from './option-table.ts'
 import { checkTypes } from './option-type-checks.ts'
 import { observed } from './rpc/call-reporting.ts'
+import { createScalingCalls } from './scaling.ts'
 import { createServerCalls } from './server-calls.ts'
 import { createFileCalls } from './buckets.ts'
 import { createSpaceCalls, inSpace } from './spaces.ts'
@@ -57,10 +58,10 @@ export function connectClient(world: World, options: ClientOptions): Client {
   /** One client per space, because sessions, watches and leases are per space. */
   const opened = new Map<string, Client>()
   const openSpace = (name: string): Client => {
-    const { space, spaces, memberList, memberAdd, memberRemove, memberUpdate, memberPromote } = publicClient
+    const { space, spaces, scaling, memberList, memberAdd, memberRemove, memberUpdate, memberPromote } = publicClient
     const own = connectClient(world, { ...options, metadata: inSpace(options.metadata, name) })
     // Member and space calls are cluster-wide, and must use the home group's sessions.
-    return { ...own, space, spaces, memberList, memberAdd, memberRemove, memberUpdate, memberPromote }
+    return { ...own, space, spaces, scaling, memberList, memberAdd, memberRemove, memberUpdate, memberPromote }
   }
 
   const available = createAvailableSpaces(world, options)
@@ -94,6 +95,7 @@ export function connectClient(world: World, options: ClientOptions): Client {
     users: createUserCalls(call),
     watch: watches.watch,
     spaces: createSpaceCalls(call),
+    scaling: createScalingCalls(call),
     ...createFileCalls(call),
     space: ((name: string, chosen?: { readonly kind: 'available' | 'sharded' | 'wide' }) => {
       if (chosen?.kind === 'available') return available.space(name)

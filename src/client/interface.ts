@@ -4,6 +4,7 @@ import type { AvailableSpace } from './available/available.ts'
 import type { CoordinationCalls } from './coordination-calls.ts'
 import type { FileCalls } from './buckets.ts'
 import type { MemberCalls } from './members.ts'
+import type { ScalingCalls } from './scaling.ts'
 import type { ServerCalls } from './server-calls.ts'
 import type { SpaceCalls } from './spaces.ts'
 import type { StoreCalls } from './store-calls.ts'
@@ -51,6 +52,8 @@ export interface Client extends StoreCalls, CoordinationCalls, MemberCalls, Serv
   space(name: string, options: { readonly kind: 'sharded' }): WideSpace
   /** @deprecated Use `{ kind: 'sharded' }`. */
   space(name: string, options: { readonly kind: 'wide' }): WideSpace
+  /** Reads how many servers are needed, and sets the scaling policy. */
+  readonly scaling: ScalingCalls
   /** Manages users, roles and authentication. */
   readonly users: UserCalls
   /**

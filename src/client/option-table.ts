@@ -195,6 +195,7 @@ const SPACES: Table<Client['spaces']> = {
   disallow: [2, CALL],
   users: [1, SERIALIZABLE],
 }
+const SCALING: Table<Client['scaling']> = { status: [0, SERIALIZABLE], setPolicy: [1, CALL], clearPolicy: [0, CALL] }
 const USERS: Table<Client['users']> = {
   login: [2, CALL],
   enable: [0, CALL],
@@ -309,6 +310,7 @@ export function withNameChecks(client: Client, warn: Warn): Client {
       return check('rateLimiter', client.rateLimiter(name, limit), LIMITER)
     },
     spaces: check('spaces', client.spaces, SPACES),
+    scaling: check('scaling', client.scaling, SCALING),
     users: { ...check('users', client.users, USERS), roles: check('users.roles', client.users.roles, ROLES) },
     buckets: check('buckets', client.buckets, BUCKETS),
     accessKeys: check('accessKeys', client.accessKeys, ACCESS_KEYS),

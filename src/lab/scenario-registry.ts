@@ -9,6 +9,7 @@ import { LEADER } from './scenarios/leader.ts'
 import { LEAVING } from './scenarios/decommissioning.ts'
 import { DATA_SERVERS } from './scenarios/data-servers.ts'
 import { HOT_SHARD } from './scenarios/hot-shard.ts'
+import { SCALING } from './scenarios/scaling.ts'
 import { LEASE } from './scenarios/lease.ts'
 import { LOCK } from './scenarios/lock.ts'
 import { LOST, LYING, OLD } from './scenarios/data-loss.ts'
@@ -82,6 +83,7 @@ export const SCENARIOS: readonly Scenario[] = [
   LEAVING,
   DATA_SERVERS,
   HOT_SHARD,
+  SCALING,
   APPLICATION,
   USERS,
   FILES,

@@ -23,6 +23,7 @@ const REFUSED_JOINS: ReadonlySet<string> = new Set([
   'too-many-learners',
   'not-enough-started',
   'unhealthy-cluster',
+  'no-slot',
 ])
 
 /** Startup errors allowed after a disk failure, since bad reads can look like corruption. */
@@ -59,6 +60,10 @@ export interface SimMember {
   loseDisk(): void
   /** Stops the server permanently, ahead of its replacement. */
   retire(): void
+  /** Stops the server as a scaling hook does: it keeps its disk, and only `unpark` starts it. */
+  park(): void
+  /** Starts a parked server, or one that could not join. A removed one joins anew on an empty disk, as with `--rejoin`. */
+  unpark(): void
   /** Starts the replacement member on an empty disk. The replacement must already be announced to the cluster. */
   renew(): void
   /**
@@ -326,6 +331,24 @@ function memberOf(server: ServerState): SimMember {
       server.isRetired = true
       server.shared.hasChanged(server.name)
       endProcess(server)
+    },
+    park() {
+      if (server.isRetired) return
+      endIncarnation(server)
+      server.isRetired = true
+      endProcess(server)
+    },
+    unpark() {
+      const isJoining = server.id === undefined && server.beginning.join !== undefined
+      if (server.process.running || !(server.isRetired || server.wasRemoved || isJoining)) return
+      if (server.wasRemoved) {
+        wipeAndRestart(server)
+        joinOthers(server)
+        server.id = undefined
+      } else server.process.restart()
+      server.isRetired = false
+      server.wasRemoved = false
+      begin(server)
     },
     renew() {
       wipeAndRestart(server)

@@ -24,6 +24,8 @@ import {
   encodeProveKeyRequest,
   KEY_NONCE_BYTES,
   PROVE_KEY_PATH,
+  SCALING_PATHS,
+  SCALING_STATUS,
 } from '../protocol/wire/index.ts'
 import { GRPC_STATUS } from '../protocol/http/index.ts'
 import type { Address, TlsOptions, World } from '../platform/world/index.ts'
@@ -104,6 +106,8 @@ function joinVia(world: World, connection: ServerConnection, asked: JoinRequest,
       if (ended.status.code === GRPC_STATUS.ok && ended.outcome === 'answered') return answered(ended.message ?? EMPTY)
       const { error, again, mayHaveEffect } = classifyFailure(endpoint, ended, writes)
       if (error.code === 'unimplemented' && server === undefined) return done(err(notSkein(endpoint)))
+      // A cluster that is too old for a scaling policy has none.
+      if (error.code === 'unimplemented' && path === SCALING_PATHS.status) return answered(EMPTY)
       // Retry the join even if MemberAdd may have succeeded: the next attempt finds this server in the member list.
       const isDone = mayHaveEffect || error.code === 'peer-url-exists'
       done(again === 'never' && !isDone && !BUSY.has(error.code) ? err(error) : { again: error })
@@ -159,12 +163,20 @@ function joinVia(world: World, connection: ServerConnection, asked: JoinRequest,
     const here = members.filter((member) => !isReplaced(member) && isHere(member))
     const own = here.find(({ unstarted }) => unstarted === true)
     const [started] = here
-    if (own === undefined && started !== undefined) return done(err(lostDisk(started, address, endpoint)))
+    /** Fails, unless a scaling policy lets this server take the slot of a member without a vote. */
+    const refuse = (holder: Member, why: Failure): void => {
+      if (holder.name !== name || !(holder.isData === true || holder.isLearner)) return done(err(why))
+      return call(SCALING_PATHS.status, EMPTY, false, (answer) => {
+        const status = SCALING_STATUS.decode(answer)
+        return status.ok && status.value.policy !== undefined ? add(cluster, members) : done(err(why))
+      })
+    }
+    if (own === undefined && started !== undefined) return refuse(started, lostDisk(started, address, endpoint))
     const namesake = members.find(
       (member) => member.name === name && member !== own && member.id !== own?.replaces && member.leaves !== true,
     )
     if (namesake !== undefined)
-      return done(err(isHere(namesake) ? lostDisk(namesake, address, endpoint) : nameTaken(namesake, endpoint)))
+      return refuse(namesake, isHere(namesake) ? lostDisk(namesake, address, endpoint) : nameTaken(namesake, endpoint))
     if (own === undefined) add(cluster, members)
     else begin(cluster, own, members)
     return undefined

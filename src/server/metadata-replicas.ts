@@ -37,7 +37,7 @@ export function manageMetadataReplicas(
     const record = spaces.recordOf(OBJECT_METADATA_SPACE)
     if (record?.wanted !== DEFAULT_REPLICAS || !leads() || wasResizedInPlace(record)) return ended()
     const usable = spaces.servers().filter(({ awayMs, isDrained, isFull }) => awayMs === 0 && !isDrained && !isFull)
-    if (usable.length < METADATA_REPLICAS) return ended()
+    if (Math.min(usable.length, spaces.assured()) < METADATA_REPLICAS) return ended()
     const untilMs = clock.monotonicMs() + TIMEOUT_MS
     return store.read([range(REPLICAS_PINNED_KEY)], untilMs, (answers) => {
       if (!answers.ok) return ended(answers)

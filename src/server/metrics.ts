@@ -5,7 +5,7 @@ import { Metrics, VERSION } from '../platform/base/index.ts'
 import type { MethodStats, PortStats } from '../api/listener/index.ts'
 import type { Vitals } from '../platform/world/index.ts'
 import type { RequestMetrics } from '../objects/s3/index.ts'
-import type { Spaces } from '../cluster/spaces/index.ts'
+import type { Scaling, Spaces } from '../cluster/spaces/index.ts'
 import { OBJECT_METADATA_SPACE } from '../protocol/wire/index.ts'
 import type { ObjectStorageMetrics } from './object-storage.ts'
 
@@ -168,6 +168,11 @@ export function addVitals(to: Metrics, vitals: Vitals): void {
     vitals.turnSeconds,
   )
   to.counter('skein_clock_jumps_total', 'Wall clock jumps detected.', vitals.clockJumps)
+}
+
+export function addScaling(to: Metrics, status: ReturnType<Scaling['current']>): void {
+  const help = 'Servers that shall run: by the scaling policy, or without one as advice.'
+  if (status.ok) to.gauge('skein_servers_wanted', help, status.value.wanted)
 }
 
 export function addInfo(to: Metrics, { name, expectBackups }: Pick<ServerOptions, 'name' | 'expectBackups'>): void {

@@ -116,7 +116,7 @@ export function startObjectStorage(
     openChunks: (life) =>
       createChunkStore(world, `${options.dataDirectory}/files/${life}`, { ...SIZES, ...sizes }, roomBytes),
   })
-  server.followFiles(shards)
+  server.followFiles({ ...shards, blobBytes: () => shards.metrics().stored.bytes })
   const counting = countRequests(world)
   const files = createS3Api({
     ...counting,

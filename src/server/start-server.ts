@@ -6,6 +6,8 @@ import {
   ETCD_VERSION,
   etcdServices,
   guardedSpaces,
+  scalePage,
+  scalingHandlers,
   shardServices,
   spaceHandlers,
 } from '../api/etcd/index.ts'
@@ -16,7 +18,7 @@ import { advertisedBy, clientTlsOf, LIMITS } from '../cluster/member/index.ts'
 import { createValueUsers, openServer } from '../cluster/spaces/index.ts'
 import { AUTHENTICATE_PATH } from '../protocol/etcd/index.ts'
 import type { Address, Vitals, World } from '../platform/world/index.ts'
-import { addInfo, addPort, addStorage, addValidities, addVitals } from './metrics.ts'
+import { addInfo, addPort, addScaling, addStorage, addValidities, addVitals } from './metrics.ts'
 import { createAvailableServices } from './available-services.ts'
 import type { PageFiles } from './console.ts'
 import { startObjectStorage } from './object-storage.ts'
@@ -95,6 +97,7 @@ export function startServer(
           world.clock.wallMs(),
         )
         addStorage(metrics, files.figures(), server.spaces.margins())
+        addScaling(metrics, server.scaling.current())
         if (now !== undefined) addVitals(metrics, now)
         return [...server.requests.metrics(), ...server.spaces.metrics(), ...server.loadMetrics(), ...metrics.list]
       },
@@ -164,6 +167,8 @@ export function startServer(
       )
     const all: Services = {
       ...http,
+      http: (method, path, query) =>
+        method === 'GET' && path === '/scale' ? scalePage(server.scaling) : http.http(method, path, query),
       objects: files.objects,
       inner: historyService(world, (asked) => {
         lookNow()
@@ -174,6 +179,7 @@ export function startServer(
         ...files.services.unary,
         ...guardedSpaces(server.requests, [
           ...routeLists({ world, server, passOn }, spaceHandlers({ ...server.spaces, resize: files.resize })),
+          ...scalingHandlers(server.scaling),
           ...files.unary,
         ]),
       ]),

@@ -31,6 +31,7 @@ describe('the console', { skip: missing('chromium') }, () => {
   test('the first view names servers and spaces', async () => {
     const tab = await opened('')
     await shows(tab.page, 'One more server can fail')
+    await shows(tab.page, 'The cluster has 3 servers and needs no more.')
     const [leads, follows] = [/^leader$/, /^follower$/].map((hasText) =>
       tab.page.locator('td[data-title=State]', { hasText }),
     )

@@ -55,8 +55,9 @@ export async function renderFor(
   url: string,
   settings: readonly string[],
   isUpgrade: boolean,
+  flags: readonly string[] = [],
 ): Promise<readonly Manifest[]> {
-  const options = ['--dry-run=server', '--disable-openapi-validation', '--kube-apiserver', url]
+  const options = ['--dry-run=server', '--disable-openapi-validation', '--kube-apiserver', url, ...flags]
   // Helm caches cluster data in its home directory.
   const home = mkdtempSync(join(tmpdir(), 'skein-helm-'))
   const env = { PATH: process.env['PATH'] ?? '', HOME: home, KUBECONFIG: join(home, 'config') }

@@ -27,7 +27,7 @@ function again<T>(decode: (bytes: Uint8Array) => Result<T>, encode: (message: T)
 
 const file = fileURLToPath(new URL('../../../docs/skein.proto', import.meta.url))
 const loaded = loadSync(file, { longs: String })
-const services = ['Available', 'Devices', 'Spaces', 'Files', 'Store', 'Server']
+const services = ['Available', 'Devices', 'Spaces', 'Files', 'Store', 'Server', 'Scaling']
 const methods = services.flatMap((name) =>
   Object.values(loaded[`skein.v1.${name}`] as ServiceDefinition as Record<string, MethodDefinition<object, object>>),
 )
@@ -48,6 +48,9 @@ const CODECS: Readonly<Record<string, Again>> = {
   DevicePullResponse: again(wire.decodeDevicePullResponse, wire.encodeDevicePullResponse),
   DeviceTokenRequest: again(wire.decodeDeviceTokenRequest, wire.encodeDeviceTokenRequest),
   DeviceTokenResponse: again(wire.decodeDeviceToken, wire.encodeDeviceToken),
+  ScalingStatusRequest: again(wire.SCALING_STATUS_REQUEST.decode, wire.SCALING_STATUS_REQUEST.encode),
+  SetPolicyRequest: again(wire.SET_POLICY_REQUEST.decode, wire.SET_POLICY_REQUEST.encode),
+  ScalingStatus: again(wire.SCALING_STATUS.decode, wire.SCALING_STATUS.encode),
   CreateSpaceRequest: again(wire.decodeCreateSpaceRequest, wire.encodeCreateSpaceRequest),
   CreateWideRequest: again(wire.decodeCreateShardedRequest, wire.encodeCreateShardedRequest),
   CutSpaceRequest: again(wire.decodeSplitSpaceRequest, wire.encodeSplitSpaceRequest),
@@ -108,6 +111,7 @@ test('the .proto file and the servers have the same methods', () => {
     ...Object.values(wire.DEVICE_PATHS),
     ...Object.values(wire.SPACE_PATHS),
     ...Object.values(wire.FILES_PATHS),
+    ...Object.values(wire.SCALING_PATHS),
     wire.HISTORY_PATH,
     wire.DESCRIBE_PATH,
     wire.FINISH_UPGRADE_PATH,

@@ -23,6 +23,7 @@ import { RARE_MUTANTS } from './mutants/rare.ts'
 import { REPLICA_MUTANTS } from './mutants/replica.ts'
 import { RESTORE_MUTANTS } from './mutants/restore.ts'
 import { SITE_MUTANTS } from './mutants/sites.ts'
+import { SCALING_MUTANTS } from './mutants/scaling.ts'
 import { SPACES_MUTANTS } from './mutants/spaces.ts'
 import { STORE_MUTANTS } from './mutants/store.ts'
 import { USERS_MUTANTS } from './mutants/users.ts'
@@ -43,6 +44,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...SPACES_MUTANTS,
   ...DATA_SERVER_MUTANTS,
   ...SPARSE_LINK_MUTANTS,
+  ...SCALING_MUTANTS,
   ...SHARDING_MUTANTS,
   ...LOAD_MUTANTS,
   ...CRDT_MUTANTS,

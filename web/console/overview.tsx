@@ -8,6 +8,7 @@ import { escapeText } from './escape.ts'
 import { KeyFigures } from './key-figures.tsx'
 import { usePage } from './page.tsx'
 import { usePoll } from './poll.ts'
+import { Scaling } from './scaling.tsx'
 import { Servers } from './servers.tsx'
 import { PollResult } from './poll-result.tsx'
 import { Spaces } from './spaces.tsx'
@@ -42,6 +43,7 @@ export function Overview(): JSX.Element {
           />
           <Spaces survey={found} uptimes={lately.uptimes} cuts={lately.cuts} />
           <Servers survey={found} />
+          <Scaling />
         </div>
       )}
     </PollResult>

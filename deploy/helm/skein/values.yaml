@@ -3,6 +3,15 @@ replicas: 3
 # How many servers the cluster began with. Never changed after the first install.
 bootstrapReplicas: 3
 
+# With a maximum the cluster sizes itself between replicas and max, through one more pod that may scale this StatefulSet.
+# Before you set it back to 0, run skein scale --off, and set replicas to the number of servers.
+autoscale:
+  max: 0
+  # How long fewer servers must have been enough.
+  shrinkAfter: 15m
+  # With authentication: a secret whose entry user is NAME:PASSWORD of a user with the role root.
+  userSecretName: ''
+
 # Before there are fewer servers, a job removes the last ones from the membership. It fails, and nothing is changed, if no server
 # answers. Set this to false to correct a cluster that has never started.
 removeMembers: true

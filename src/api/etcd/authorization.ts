@@ -20,6 +20,7 @@ import {
   FOLLOW_PATH,
   HISTORY_PATH,
   PROVE_KEY_PATH,
+  SCALING_PATHS,
   SPACE_PATHS,
 } from '../../protocol/wire/index.ts'
 import { GRPC_STATUS } from '../../protocol/http/index.ts'
@@ -65,6 +66,7 @@ const REQUIRED_ACCESS: ReadonlyMap<string, RequiredAccess> = new Map<string, Req
   ...each('/etcdserverpb.Auth/User', 'anybody', ['GrantRole', 'RevokeRole']),
   ...each('/etcdserverpb.Auth/Role', 'anybody', ['Add', 'Get', 'List', 'Delete']),
   ...each('/etcdserverpb.Auth/Role', 'anybody', ['GrantPermission', 'RevokePermission']),
+  [SCALING_PATHS.status, 'user'],
   [SPACE_PATHS.list, 'user'],
   [SPACE_PATHS.parts, 'user'],
 ])
@@ -131,7 +133,7 @@ export function guardedSpaces(
   return new Map(
     Array.from(handlers, ([path, handler]) => [
       path,
-      path === SPACE_PATHS.list || path === SPACE_PATHS.parts ? guarded(path, requests, handler) : guard(path, handler),
+      REQUIRED_ACCESS.get(path) === 'user' ? guarded(path, requests, handler) : guard(path, handler),
     ]),
   )
 }

@@ -62,6 +62,7 @@ const CODES: Partial<Readonly<Record<FailureCode, number>>> = {
   'space-elsewhere': GRPC_STATUS.unavailable,
   'space-kind': GRPC_STATUS.failedPrecondition,
   'too-many-spaces': GRPC_STATUS.resourceExhausted,
+  'no-slot': GRPC_STATUS.failedPrecondition,
   'part-full': GRPC_STATUS.resourceExhausted,
   'folder-full': GRPC_STATUS.resourceExhausted,
   stale: GRPC_STATUS.unavailable,

@@ -37,6 +37,6 @@ export function httpAnswers(
   }
 }
 
-function json(status: number, value: unknown): HttpResponse {
+export function json(status: number, value: unknown): HttpResponse {
   return { status, contentType: 'application/json', body: utf8(`${JSON.stringify(value)}\n`) }
 }

@@ -16,6 +16,7 @@ import {
   examineGrowth,
   examineLeaving,
   examineObjectGroups,
+  examineScaling,
   examineSlowWrites,
   examineSpaces,
   incidentReportOf,
@@ -170,6 +171,8 @@ async function examineSpacesOf(
     return [
       ...examineSpaces(spaces, commands),
       ...examineLeaving(standing.asked, spaces, commands),
+      // A cluster before the feature level `scaling` has no policy, and other checks report outages.
+      ...(await client.scaling.status({ timeoutMs: SCRAPE_MS, serializable }).then(examineScaling, () => [])),
       ...(serializable ? [] : await examineLifecycle(client)),
     ]
   } catch (error) {

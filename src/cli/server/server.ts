@@ -9,7 +9,7 @@ import type { BootstrapMember, Identity, ServerOptions } from '../../cluster/mem
 import type { Diagnostics, LogLevel } from '../../platform/world/index.ts'
 import { isLoopback } from '../../platform/world/index.ts'
 import { fileDiagnostics, openNodeWorld, streamDiagnostics } from '../../platform/world/node/index.ts'
-import { readOptionFile } from '../client-session.ts'
+import { readOptionFile, withWorld } from '../client-session.ts'
 import { makeDataDirectory } from '../../ops/node/supervisor/index.ts'
 import { MAINTENANCE_OPTIONS, maintenanceOf } from './server-maintenance.ts'
 import { TLS_OPTIONS, tlsOf } from './server-tls.ts'
@@ -30,6 +30,7 @@ export const SERVER_OPTIONS: OptionSpecs = {
     'all members of a new cluster; the same list on each server (required at first start without --join)',
   ),
   join: option('HOST:PORT,…', 'servers of a running cluster to join (required at first start without --cluster)'),
+  rejoin: flag('if this member was removed, set its data aside and join as a new one; for servers that a hook starts'),
   'cluster-key-file': option(
     'FILE',
     'shared secret of the members, from skein keygen (default: cluster-key in --data, which a single server on loopback generates)',
@@ -85,6 +86,7 @@ type EtcdModeOptions = Required<Pick<ServerOptions, 'access' | 'listeners'>>
 export async function runServer(parsed: Parsed, output: Output, etcdMode?: EtcdModeOptions): Promise<number> {
   if (parsed.positionals.length > 0)
     usage(`skein server takes options only, not ${JSON.stringify(parsed.positionals[0])}`)
+  if (parsed.flag('rejoin') && parsed.text('join') === undefined) usage('--rejoin needs --join')
   const options = serverOptions(await withStoredCluster(parsed), etcdMode)
   const level = parsed.text('log-level') ?? 'info'
   if (!LOG_LEVELS.includes(level))
@@ -97,6 +99,7 @@ export async function runServer(parsed: Parsed, output: Output, etcdMode?: EtcdM
     },
   })
   await makeDataDirectory(disk, options.dataDirectory).finally(() => disk.stop())
+  if (parsed.flag('rejoin')) await makeRoom(options, output)
   const diagnostics = openLog(options, level as LogLevel, where)
   try {
     // Imported lazily, because loading the server's code would slow down the start of every other command.
@@ -114,6 +117,15 @@ export async function runServer(parsed: Parsed, output: Output, etcdMode?: EtcdM
       diagnostics.close(closed)
     })
   }
+}
+
+async function makeRoom({ name, dataDirectory: directory }: ServerOptions, output: Output): Promise<void> {
+  const { setRemovedMemberAside } = await import('./rejoin.ts')
+  const aside = await withWorld(async (_connect, world) => setRemovedMemberAside(world, directory, name))
+  if (aside?.keptIn !== undefined)
+    output.progress(
+      `skein server ${name}: the removed member may have left data. Delete ${aside.keptIn} once it is not needed.`,
+    )
 }
 
 function openLog(

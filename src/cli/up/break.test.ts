@@ -16,6 +16,7 @@ function createSupervisor(onResume: () => void = () => {}): Supervisor {
     get servers() {
       return SERVERS.map((server) => ({ ...server, state: states.get(server.name) ?? 'down', pid: 1 }))
     },
+    resize: async () => [],
     startAll: async () => [],
     kill: become('down'),
     pause: become('paused'),

@@ -15,7 +15,7 @@ export const LOCAL_COMMANDS: readonly Command[] = [
       'Starts the servers S1, S2, … as separate processes and stays in the foreground. Clients can connect once it prints a line that begins with “ready”.',
       'Ctrl-C, or SIGTERM to any of the processes, stops all servers. A killed server stays down until you run skein restart.',
     ],
-    examples: ['up', 'up --servers 3 --port 8801 --data ./three'],
+    examples: ['up', 'up --servers 3 --port 8801 --data ./three', 'up --servers 3 --max-servers 12'],
     run: up,
   },
   {

@@ -9,7 +9,8 @@ import { DEFAULT_VOTERS, SkeinError } from '../../platform/base/index.ts'
 import { waitForLeader } from '../cluster/wait-for-leader.ts'
 import { majorityOf } from '../../ops/health/index.ts'
 import { withWorld } from '../client-session.ts'
-import { MAX_REPLICATION_FACTOR } from '../../protocol/wire/index.ts'
+import { MAX_REPLICATION_FACTOR, MIN_SCALING_VOTERS } from '../../protocol/wire/index.ts'
+import { followPolicy, setUpPolicy } from './autoscale.ts'
 import type { Breakable } from './break.ts'
 import type {
   ClusterDirectory,
@@ -51,6 +52,10 @@ const BREAKABLE_DATA = './skein-breakable'
 
 export const UP_OPTIONS: OptionSpecs = {
   servers: option('N', 'number of servers in a new cluster; those beyond --voters are data servers (default 5)'),
+  'max-servers': option(
+    'N',
+    'grow and shrink with the load, up to this many servers; see skein help scale (default: a fixed size)',
+  ),
   port: option(
     'PORT',
     `port of S1; the others use the following ports (default ${DEFAULT_PORT}, or as at the last start)`,
@@ -69,7 +74,7 @@ const NO_LEADER_NOTICE_MS = 5_000
 export const SCRIPT: string = fileURLToPath(new URL('../main.js', import.meta.url))
 
 export async function up(parsed: Parsed, output: Output): Promise<number> {
-  const { directory, servers, voters, port, logLevel, isBreakable } = settingsOf(parsed)
+  const { directory, servers, max, voters, port, logLevel, isBreakable } = settingsOf(parsed)
   const signals = listenForStop()
   const world = openNodeWorld({
     onFail: (violation) => {
@@ -81,6 +86,7 @@ export async function up(parsed: Parsed, output: Output): Promise<number> {
   let control: Control | undefined
   let breakable: Breakable | undefined
   let shouldUndo = true
+  const stopped = new AbortController()
   try {
     cluster = await openClusterDirectory(world, directory, { servers, voters, port }).catch(async (error: unknown) =>
       refuseToStartTwice(directory, error),
@@ -100,6 +106,7 @@ export async function up(parsed: Parsed, output: Output): Promise<number> {
       script: SCRIPT,
       servers: all.map(({ name, address }) => ({ name, address, more: breakable?.optionsOf(name) ?? [] })),
       founders: cluster.founders,
+      rejoins: max !== undefined,
       directory,
       keyFile: cluster.keyFile,
       token: cluster.token,
@@ -127,25 +134,27 @@ export async function up(parsed: Parsed, output: Output): Promise<number> {
     output.progress(
       `skein: ${verb} ${cluster.servers === 1 ? '1 server' : `${cluster.servers} servers`} on ${directory}`,
     )
-    const stopping = { isAsked: false }
+    const scaling = max === undefined ? undefined : { directory, cluster, supervisor, max, signal: stopped.signal }
     const whyStop = signals.asked.then((why) => {
-      stopping.isAsked = true
+      stopped.abort()
       // Keep a new cluster's files when it is stopped during startup: its servers may already have acknowledged writes.
       shouldUndo = false
       return why
     })
     const isReady = running.startAll().then(async (missing) => {
-      if (stopping.isAsked) return
+      if (stopped.signal.aborted) return
       reportNotStarted(running, missing, directory, output)
       shouldUndo = false
+      if (scaling !== undefined) await setUpPolicy(scaling)
       await announce(
         running,
         missing,
-        () => stopping.isAsked,
+        () => stopped.signal.aborted,
         { directory, isWelcomed: parsed.flag('welcome') },
         output,
       )
-      if (!stopping.isAsked) await breakable?.announce(directory, output)
+      if (!stopped.signal.aborted) await breakable?.announce(directory, output)
+      if (scaling !== undefined) await followPolicy(scaling, output)
     })
     const why = await Promise.race([whyStop, isReady.then(() => whyStop)])
     output.progress(`skein: stopping (${why})`)
@@ -153,6 +162,7 @@ export async function up(parsed: Parsed, output: Output): Promise<number> {
     isReady.catch(() => undefined)
     return EXIT.ok
   } finally {
+    stopped.abort()
     control?.close()
     await supervisor?.stop()
     await breakable?.close()
@@ -166,6 +176,7 @@ export async function up(parsed: Parsed, output: Output): Promise<number> {
 type Settings = {
   readonly directory: string
   readonly servers: number | undefined
+  readonly max: number | undefined
   readonly voters: number
   readonly port: number | undefined
   readonly logLevel: string
@@ -179,9 +190,11 @@ function settingsOf(parsed: Parsed): Settings {
   const directory = dataDirectory(parsed, isBreakable ? BREAKABLE_DATA : DEFAULT_DATA)
   const servers = parsed.number('servers', 1, MAX_SERVERS)
   const port = parsed.number('port', 1, 65_535)
+  const max = parsed.number('max-servers', MIN_SCALING_VOTERS, MAX_SERVERS)
   const count = servers ?? readClusterFile(directory)?.servers ?? DEFAULT_SERVERS
-  if (port !== undefined && port + count - 1 > 65_535)
-    usage(`--port ${port} is too high: ${count} servers need ports up to ${port + count - 1}, and 65535 is the last`)
+  const most = Math.max(count, max ?? 0)
+  if (port !== undefined && port + most - 1 > 65_535)
+    usage(`--port ${port} is too high: ${most} servers need ports up to ${port + most - 1}, and 65535 is the last`)
   if (isBreakable && count > MAX_REPLICATION_FACTOR)
     usage(`--breakable takes at most ${MAX_REPLICATION_FACTOR} servers, because its spaces have a replica on each`)
   const logLevel = parsed.text('log-level') ?? 'info'
@@ -193,7 +206,13 @@ function settingsOf(parsed: Parsed): Settings {
   // The spaces of `--breakable` have a replica on every server, and its page treats all as voters.
   const { voterCount: voters = isBreakable ? count : DEFAULT_VOTERS } = maintenanceOf(parsed)
   httpHostsOf(parsed)
-  return { directory, servers, voters, port, logLevel, isBreakable }
+  if (max === undefined) return { directory, servers, max, voters, port, logLevel, isBreakable }
+  if (isBreakable) usage('--breakable needs a fixed size, so it takes no --max-servers')
+  const isNew = readClusterFile(directory) === undefined
+  if (isNew && (Math.min(count, voters) < MIN_SCALING_VOTERS || count > max))
+    usage(`--max-servers ${max} needs --servers from ${MIN_SCALING_VOTERS} to ${max}, and ${MIN_SCALING_VOTERS} voters`)
+  // The cluster may have grown since its first start.
+  return { directory, servers: isNew ? servers : undefined, max, voters, port, logLevel, isBreakable }
 }
 
 function serversIn(cluster: ClusterDirectory): readonly { readonly name: string; readonly address: string }[] {

@@ -20,7 +20,14 @@ export type { Answer, Backup } from '../../replication/replica/index.ts'
 export type { BackupSummary } from './storage/restore.ts'
 export { isBackupOfDefault, readBackup, restoreServer } from './storage/restore.ts'
 export { type AskToJoin, type OpenedMember, openMember } from './open-member.ts'
-export { clusterIdOf, generationIdOf, readIdentity, type BootstrapInfo, type Identity } from './members/identity.ts'
+export {
+  clusterIdOf,
+  generationIdOf,
+  readIdentity,
+  saveIdentity,
+  type BootstrapInfo,
+  type Identity,
+} from './members/identity.ts'
 export { afterLostDisk, type Directory } from './members/directory.ts'
 export type { AccessRules, JwtOptions, RunningServer, ServerEvent, ServerOptions, ServerStatus } from './types.ts'
 export type { KeyHandover, Listeners, ListenUrl, PeerListener } from './types.ts'
@@ -31,6 +38,7 @@ export type { Metadata } from './metadata/metadata.ts'
 export type { Groups, GroupEnvironment } from './groups/groups.ts'
 export { quotaOf } from './storage/quota.ts'
 export type { ServerTransport } from './groups/transport.ts'
+export { openHostedReplicas } from './storage/hosted-replicas.ts'
 export type { HostedReplicas, HostedReplica } from './storage/hosted-replicas.ts'
 export { HOME_GROUP } from './groups/home-group.ts'
 export { countStored } from './storage/stored-bytes.ts'

@@ -13,9 +13,13 @@ export type HomeGroupContext = {
   readonly leader: MemberId
   readonly wantedVoters: number
   readonly replaceAfterMs: number
+  /** Under a scaling policy. Votes then move to the lowest slots, which are removed last. */
+  readonly slotOf?: ((server: MemberId) => number) | undefined
 }
 
 export type HomeGroupStep =
+  /** Hands the leadership to a voter, so that the leader's vote can move. */
+  | { readonly type: 'transfer'; readonly id: MemberId }
   /** Gives a data server a replica of the home group, which makes it a standby. */
   | { readonly type: 'enlist'; readonly id: MemberId }
   /** Gives a standby a vote: an additional one, or that of `replaces`. */
@@ -50,6 +54,11 @@ export function planHomeGroup(context: HomeGroupContext): HomeGroupStep | undefi
   if (move === undefined) return undefined
   const { from, to } = move
   if (!to.isStandby) return { type: 'enlist', id: to.server }
+  if (from?.server === context.leader) {
+    const { slotOf = () => 0 } = context
+    const [lowest] = voters.filter((one) => one !== from).sort((a, b) => slotOf(a.server) - slotOf(b.server))
+    return lowest && { type: 'transfer', id: lowest.server }
+  }
   return { type: 'seat', id: to.server, replaces: from?.server, voters: wantedVoters }
 }
 
@@ -58,32 +67,47 @@ type VoteMove = {
   readonly to: HomeGroupContext['candidates'][number]
   /** By how much the voters' overlap of failure domains falls. */
   readonly gain: number
+  /** By how many slots the vote moves down. */
+  readonly drop: number
 }
 
-function bestMove({ voters, candidates }: HomeGroupContext, from: PlacementServer | undefined): VoteMove | undefined {
+function bestMove(
+  { voters, candidates, slotOf = () => 0 }: HomeGroupContext,
+  from: PlacementServer | undefined,
+): VoteMove | undefined {
   const staying = voters.filter((voter) => voter !== from)
   const before = from === undefined ? 0 : failureDomainOverlap(from, staying)
   return candidates
     .filter(({ awayMs, isDrained, isFull }) => awayMs === 0 && !isDrained && !isFull)
-    .map((to) => ({ from, to, gain: before - failureDomainOverlap(to, staying) }))
+    .map((to) => ({
+      from,
+      to,
+      gain: before - failureDomainOverlap(to, staying),
+      drop: (from === undefined ? 0 : slotOf(from.server)) - slotOf(to.server),
+    }))
     .sort(byPreference)[0]
 }
 
-/** Each such move lowers the overlap, so they end. The leader keeps its vote, which spares an election. */
+/**
+ * Each such move lowers the overlap or else a slot, so they end. The leader keeps its vote, which spares an election,
+ * unless its slot would keep the cluster from shrinking.
+ */
 function spreadingMove(context: HomeGroupContext): VoteMove | undefined {
   const { voters, voting, leader, candidates } = context
   if (voters.length !== voting || voters.some(({ awayMs }) => awayMs > 0)) return undefined
   return voters
-    .filter(({ server }) => server !== leader)
     .flatMap((from) => {
       // A server without a label overlaps with none, but may be anywhere.
       const isLabelled = ({ zone, machine }: PlacementServer): boolean =>
         (zone !== '' || from.zone === '') && (machine !== '' || from.machine === '')
       return bestMove({ ...context, candidates: candidates.filter(isLabelled) }, from) ?? []
     })
-    .filter(({ gain }) => gain > 0)
+    .filter(({ from, gain, drop }) => (gain > 0 && from?.server !== leader) || (gain >= 0 && drop > 0))
     .sort(byPreference)[0]
 }
 
 const byPreference = (a: VoteMove, b: VoteMove): number =>
-  b.gain - a.gain || Number(b.to.isStandby) - Number(a.to.isStandby) || compareIds(a.to.server, b.to.server)
+  b.gain - a.gain ||
+  b.drop - a.drop ||
+  Number(b.to.isStandby) - Number(a.to.isStandby) ||
+  compareIds(a.to.server, b.to.server)

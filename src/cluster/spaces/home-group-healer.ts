@@ -8,7 +8,7 @@ import { isConnected } from '../member/index.ts'
 import { ok } from '../../platform/base/index.ts'
 import type { StepDone, Task } from '../../platform/tasks/index.ts'
 import { UNTIL_WOKEN } from '../../platform/tasks/index.ts'
-import { encodeMemberChange } from '../../protocol/wire/index.ts'
+import { encodeMemberChange, MIN_SCALING_VOTERS, slotOf } from '../../protocol/wire/index.ts'
 import { planHomeGroup, spareVoter } from '../placement/index.ts'
 import type { SpacesContext } from './context.ts'
 import { createPeerDowntime } from './peer-downtime.ts'
@@ -25,7 +25,9 @@ export function healHomeGroup({ member, home, served }: SpacesContext, mover: Pi
   const step = (ended: StepDone): void => {
     if (directory.roleOf(member.self) === 'data') return ended(ok(), UNTIL_WOKEN)
     const { role, config, membership } = home.status()
-    const { members, wantedVoters = settings.voters } = membership
+    const { slots } = home.scaling()
+    // A scaling policy adds and removes servers, so it must not make voters of them.
+    const { members, wantedVoters = slots === undefined ? settings.voters : MIN_SCALING_VOTERS } = membership
     // Only an operator's word lowers the number of voters, never a server's option.
     const hasTooMany = config.voters.length > (membership.wantedVoters ?? Number.POSITIVE_INFINITY)
     const kinds = new Map(members.flatMap(({ id, kind, instance }) => (kind && instance ? [[id, kind]] : [])))
@@ -52,8 +54,11 @@ export function healHomeGroup({ member, home, served }: SpacesContext, mover: Pi
             leader: member.self,
             wantedVoters,
             replaceAfterMs,
+            slotOf: slots && ((id) => slotOf(slots, directory.nameOf(id)) ?? 0),
           })
     if (change === undefined) return ended()
+    if (change.type === 'transfer')
+      return member.homeReplica()?.transferLeadership(change.id, nowMs() + 2 * electionTimeoutMs, ended)
     const request = { kind: 'member', bytes: encodeMemberChange(change), session: undefined } as const
     return home.propose({ ...request, deadlineMs: nowMs() + 2 * electionTimeoutMs }, (result) => {
       // A standby that is still catching up is no failure of this task.

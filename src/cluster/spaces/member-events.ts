@@ -23,7 +23,7 @@ export type ListenerComponents = Pick<MemberListener, 'onLeader' | 'onMembers' |
   readonly served: () => readonly ServedReplica[]
 }
 
-export type BlobLocations = Pick<MemberListener, 'hasFiles' | 'mayHaveFiles'> & {
+export type BlobLocations = Pick<MemberListener, 'hasFiles' | 'mayHaveFiles' | 'blobBytes'> & {
   /** Called when a member may have been closed to new replicas. */
   readonly onClosing: () => void
 }
@@ -40,7 +40,12 @@ export function createSpaceListener(member: MemberState): SpaceListener {
   const { world, self, settings, storage, identity, directory, transport } = member
   let parts: ListenerComponents | undefined
   let isDiskFull = false
-  let files: BlobLocations = { hasFiles: () => false, mayHaveFiles: () => false, onClosing: () => undefined }
+  let files: BlobLocations = {
+    hasFiles: () => false,
+    mayHaveFiles: () => false,
+    blobBytes: () => 0,
+    onClosing: () => undefined,
+  }
   const markOf = (server: MemberId): ServerMark | undefined => member.metadata()?.marks().get(server)
   const served = createReplicaLocations({
     world,
@@ -116,6 +121,7 @@ export function createSpaceListener(member: MemberState): SpaceListener {
       files.onClosing()
     },
     hasFiles: (server) => files.hasFiles(server),
+    blobBytes: () => files.blobBytes(),
     mayHaveFiles: (server) => files.mayHaveFiles(server),
     siteOf: (server) => (served.hasSite(server) ? served.siteOf(server) : undefined),
     close() {

@@ -50,7 +50,8 @@ export function startReporter(
       member.homeReplica() === undefined
         ? []
         : [{ space: HOME_GROUP, term, leader, figures: served.homeFiguresOf(self) }]
-    return { load, freeBytes, totalBytes, reached: [], replicas: [...own, ...replicas()].map(reportOf) }
+    const usedBytes = member.storage.sizes().inUseBytes + member.listener().blobBytes()
+    return { load, freeBytes, totalBytes, usedBytes, reached: [], replicas: [...own, ...replicas()].map(reportOf) }
   }
   tasks.begin({
     name: 'report',

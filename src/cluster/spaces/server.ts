@@ -41,6 +41,9 @@ import { createSpaces } from './spaces.ts'
 import { healHomeGroup } from './home-group-healer.ts'
 import { markAbsences } from './absence-marker.ts'
 import { startReporter } from './reporter.ts'
+import type { Scaling } from './scaling.ts'
+import { createScaling } from './scaling.ts'
+import { startSizer } from './sizer.ts'
 import { followPartners } from './partners.ts'
 import { rebalanceLeaders } from './leader-rebalancer.ts'
 import { type LoadBalancer, startLoadBalancer } from './load/load-balancer.ts'
@@ -58,6 +61,7 @@ export interface Server {
   /** On a data server, where to forward calls for `default`, in order of preference. Undefined on a home server. */
   homeServers(): readonly Address[] | undefined
   readonly spaces: Spaces
+  readonly scaling: Scaling
   /** Counts the calls that this server forwards. */
   readonly relayed: Traffic
   loadMetrics(): readonly Metric[]
@@ -135,6 +139,7 @@ function serverOf({ member, home, held, listener: keeper, close }: OpenedMember<
   const onMembers = (): void => {
     for (const task of [healing, partners, marking]) task.wake()
   }
+  startSizer(keeping, { sites: mover.sites, load: () => balancer.view() })
   const onSpaces = (): void => {
     partners.wake()
     copies.look()
@@ -160,6 +165,7 @@ function serverOf({ member, home, held, listener: keeper, close }: OpenedMember<
         ? member.dataServer?.sources().flatMap((id) => member.directory.addressOf(id) ?? [])
         : undefined,
     spaces,
+    scaling: createScaling(member, home),
     relayed: member.traffic.relayed,
     loadMetrics: () => [...meter.metrics(), ...balancer.metrics()],
     late,

@@ -99,6 +99,8 @@ export interface Spaces extends ShardSplits, SpaceMoves, ServerTokens, SpacePerm
   missingReplicas(name: string): number
   /** The number of members that will host replicas and blobs, including unstarted ones. */
   expected(): number
+  /** The fewest servers that the scaling policy may leave. A default replication factor above it would prevent that. */
+  assured(): number
   /** Announces this server's per-space ports to its peers. */
   announcePorts(ports: readonly SpacePort[]): void
   /** Returns the address of a member's port for the space, if the member has announced one. */
@@ -170,6 +172,8 @@ const authGenerationOf = (cluster: ClusterId, space: SpaceRecord | undefined): C
   space === undefined || space.kind === 'available' || space.part !== undefined
     ? cluster
     : generationIdOf(cluster, space.number)
+
+const assuredBy = (home: SpacesContext['home']): number => home.scaling().slots?.min ?? Infinity
 
 const lackingIn = (space: SpaceRecord | undefined, expected: number): number =>
   Math.max(0, Math.min(space?.wanted ?? 0, expected) - wholeIn(space).length)
@@ -261,6 +265,7 @@ export function createSpaces(
     membersWithAll: (name) => wholeIn(spaceOf(name)),
     missingReplicas: (name) => lackingIn(spaceOf(name), mover.expected()),
     expected: mover.expected,
+    assured: () => assuredBy(home),
     announcePorts: served.announcePorts,
     metrics() {
       const local = spacesOn(home.spaces(), self)
@@ -294,7 +299,8 @@ export function createSpaces(
       if (spaceOf(OBJECT_METADATA_SPACE) !== undefined) return done(ok())
       return member.levels.need('files', deadlineMs, (allowed) => {
         if (!allowed.ok) return done(allowed)
-        const replicas = mover.expected() >= METADATA_REPLICAS ? METADATA_REPLICAS : DEFAULT_REPLICAS
+        const replicas =
+          Math.min(mover.expected(), assuredBy(home)) >= METADATA_REPLICAS ? METADATA_REPLICAS : DEFAULT_REPLICAS
         return create({ name: OBJECT_METADATA_SPACE, copies: replicas }, undefined, deadlineMs, (made) =>
           // Treat `space-exists` as success: another server may have created the object metadata space concurrently.
           done(made.ok || made.error.code === 'space-exists' ? ok() : made),

@@ -10,6 +10,7 @@ import type { ReplicaObserver } from '../../replication/replica/index.ts'
 import { createMembers, openCatalogue } from '../../replication/replica/index.ts'
 import type { Command, SpaceChange, SpaceReplica, SpaceRecord } from '../../protocol/wire/index.ts'
 import { decodeCommand, decodeSpaceChange } from '../../protocol/wire/index.ts'
+import { checkSlots } from './slots.ts'
 import type { Connectivity } from './connectivity.ts'
 
 const HOME = spaceId(1)
@@ -213,8 +214,10 @@ export function createMoves({
           engine = reader
           if (index <= newest || !mayHaveSpaces) return
           newest = index
-          spaces = openCatalogue(reader, HOME).spaces
+          const catalogue = openCatalogue(reader, HOME)
+          ;({ spaces } = catalogue)
           if (config === undefined) return
+          for (const problem of checkSlots(catalogue, reader, config)) report(problem)
           const { barred } = newestKnown ?? eligibilityIn(reader, config)
           newestKnown = eligibilityIn(reader, config)
           for (const server of barred) if (!newestKnown.barred.has(server)) allowedMs.set(server, nowMs())

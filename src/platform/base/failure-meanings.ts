@@ -16,6 +16,7 @@ const MEANINGS: Readonly<Record<FailureCode, string>> = {
   'space-exists': 'A space with this name already exists.',
   'space-elsewhere': 'This server has no replica of the space.',
   'space-kind': 'This kind of space (strong, available or sharded) does not support the call.',
+  'no-slot': 'The scaling policy has no place for this server.',
   'too-many-spaces': 'The cluster has reached its limit of spaces.',
   'folders-apart':
     'A transaction in a sharded space must stay within one partition key: the key prefix up to the first slash.',

@@ -26,6 +26,7 @@ export type FailureCode =
   | 'space-elsewhere'
   | 'space-kind'
   | 'too-many-spaces'
+  | 'no-slot'
   | 'folders-apart'
   | 'part-moved'
   | 'stale'
@@ -102,6 +103,7 @@ export const KINDS: Readonly<Record<FailureCode, Omit<FailureKind, 'meaning'>>> 
   'space-elsewhere': kind(true, 'Retry: any server forwards the call to a replica.'),
   'space-kind': kind(false, 'Use another kind of space. `skein space list` shows the kind of each.'),
   'too-many-spaces': kind(false, 'Delete unused spaces. Separate tenants by key prefix, not by space.'),
+  'no-slot': kind(false, 'Raise the minimum with `skein scale --min N`, or end the policy with `skein scale --off`.'),
   'folders-apart': kind(
     false,
     'Give the keys one partition key, as in `ann/profile` and `ann/orders`, or use a strong space.',

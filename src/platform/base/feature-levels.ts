@@ -36,6 +36,7 @@ export type GatedFeature =
   | 'batches'
   | 'dataServers'
   | 'loads'
+  | 'scaling'
 
 export const LEVELS: Readonly<Record<GatedFeature, number>> = {
   spaces: 1,
@@ -111,6 +112,8 @@ export const LEVELS: Readonly<Record<GatedFeature, number>> = {
   dataServers: 24,
   /** Rebalancing by load: load reports, and preferred leaders in the catalogue. No call requires this level. */
   loads: 25,
+  /** The scaling policy and the leader's advice, in the catalogue. No call raises the cluster to this level. */
+  scaling: 26,
 }
 
 /** The highest feature level that this version supports. Every version supports level 0. */

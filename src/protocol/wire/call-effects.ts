@@ -13,6 +13,7 @@ import { HISTORY_PATH } from './key-history-service.ts'
 import { PROVE_KEY_PATH } from './cluster-key-proof.ts'
 import { GET_KEY_PATH } from './peer-service.ts'
 import { RESTORE_PATH } from './restore.ts'
+import { SCALING_PATHS } from './scaling-service.ts'
 import { DESCRIBE_PATH } from './session-handshake.ts'
 import { AWAIT_JOB_PATH, DO_PATH, FINISH_UPGRADE_PATH, SET_VOTERS_PATH } from './store-service.ts'
 import { SPACE_PATHS } from './space-service.ts'
@@ -52,6 +53,7 @@ const METHODS: Readonly<Record<CallEffect, readonly string[]>> = {
     AVAILABLE_PATHS.read,
     AVAILABLE_PATHS.watch,
     AVAILABLE_PATHS.distance,
+    SCALING_PATHS.status,
     SPACE_PATHS.list,
     SPACE_PATHS.parts,
     SPACE_PATHS.users,
@@ -75,6 +77,7 @@ const METHODS: Readonly<Record<CallEffect, readonly string[]>> = {
     ...etcd('Auth', 'AuthEnable AuthDisable UserAdd UserDelete UserChangePassword UserGrantRole UserRevokeRole'),
     ...etcd('Auth', 'RoleAdd RoleDelete RoleGrantPermission RoleRevokePermission'),
     DO_PATH,
+    SCALING_PATHS.setPolicy,
     SPACE_PATHS.create,
     SPACE_PATHS.createAvailable,
     SPACE_PATHS.reserve,

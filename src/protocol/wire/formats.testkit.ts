@@ -50,6 +50,7 @@ import {
   encodeRestoreRecord,
   encodeSpaceSettings,
 } from './restore.ts'
+import { decodeScalingRecord, encodeScalingRecord } from './scaling.ts'
 import { decodeSpaceChange, decodeSpaceRecord, encodeSpaceChange, encodeSpaceRecord } from './space-change.ts'
 import type { ReplicaPhase, ReplicaReason, SpaceChange, SpaceReplica, SpaceRecord } from './space-change.ts'
 
@@ -101,11 +102,16 @@ const low: ShardBounds = { start: EMPTY, end: utf8('m/') }
 const middle: ShardBounds = { start: utf8('m/'), end: utf8('p') }
 const high: ShardBounds = { start: utf8('p'), end: EMPTY }
 
+const policy = { min: 3, max: 12, shrinkAfterMs: 900_000 }
+const advice = { needed: 4, reasons: [{ kind: 'idle', text: 'why' }], bottlenecks: [] }
 const spaceChanges: Readonly<Record<string, SpaceChange>> = {
   'create a strong space': { type: 'create', name: 'orders', ...many },
   'create an available space': { type: 'create', name: 'carts', kind: 'available', ...one },
   'create the space for files': { type: 'create', name: '.files', ...one },
   reserve: { type: 'reserve', name: 'orders', ...one },
+  setPolicy: { type: 'setPolicy', policy },
+  resize: { type: 'resize', version: 2, servers: 5, draining: [A] },
+  advise: { type: 'advise', ...advice },
   delete: { type: 'delete', name: 'orders', number: G },
   'delete whatever has the name': { type: 'delete', name: 'orders', number: groupId(0) },
   place: { type: 'place', number: G, version: 9, ...many },
@@ -374,6 +380,9 @@ export const SAMPLES: readonly Sample[] = [
   ...samplesOf('change of members', encodeMemberChange, decodeMemberChange, memberChanges),
   ...samplesOf('metadata of a data server', encodeStoredMetadata, decodeStoredMetadata, {
     'one record': { since: 3, index: 258, records: [{ key: utf8('key'), value: utf8('value') }] },
+  }),
+  ...samplesOf('record of scaling', encodeScalingRecord, decodeScalingRecord, {
+    policy: { version: 2, slots: { ...policy, prefix: 'db-', first: 0, servers: 5, draining: [A] }, advice },
   }),
   ...samplesOf('record of a member', encodeMemberRecord, decodeMemberRecord, memberRecords),
   ...samplesOf('bounds of a part', encodeShardBounds, decodeShardBounds, { first: low, middle, last: high }),

@@ -507,3 +507,24 @@ export {
   siblingId,
 } from './packed-jobs.ts'
 export type { KeyLoad, LoadReport, ReplicaLoad } from './load-report.ts'
+export type {
+  ScalingAdvice,
+  ScalingChange,
+  ScalingNote,
+  ScalingPolicy,
+  ScalingRecord,
+  SlotNames,
+  Slots,
+} from './scaling.ts'
+export {
+  decodeScalingRecord,
+  DEFAULT_SHRINK_AFTER_MS,
+  encodeScalingRecord,
+  MIN_SCALING_VOTERS,
+  NO_SCALING,
+  slotName,
+  slotOf,
+  splitSlotName,
+} from './scaling.ts'
+export type { ScalingStatus, SetPolicyRequest } from './scaling-service.ts'
+export { SCALING_PATHS, SCALING_STATUS, SCALING_STATUS_REQUEST, SET_POLICY_REQUEST } from './scaling-service.ts'

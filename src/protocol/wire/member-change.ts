@@ -10,7 +10,22 @@ import type { MemberId, Result } from '../../platform/base/index.ts'
 import { ok } from '../../platform/base/index.ts'
 import { getRaw, getU64, putRaw, putU64 } from './reader-writer.ts'
 import type { Codec, Fields } from './codec.ts'
-import { checked, count, flag, format, list, member, oneOf, optional, record, text, u16, u64, u8 } from './codec.ts'
+import {
+  checked,
+  count,
+  flag,
+  format,
+  leftOut,
+  list,
+  member,
+  oneOf,
+  optional,
+  record,
+  text,
+  u16,
+  u64,
+  u8,
+} from './codec.ts'
 
 /** Limits on a member's name and each URL, in UTF-8 bytes, and on the number of URLs of each kind. */
 export const MAX_MEMBER_NAME_BYTES = 128
@@ -93,6 +108,8 @@ export type MemberChange =
       readonly name: string
       readonly peerUrls: readonly string[]
       readonly voters: number
+      /** Under a scaling policy, an absent member of this name without a vote, which then leaves. */
+      readonly replaces?: MemberId | undefined
     }
   /** Makes a data server a standby. */
   | { readonly type: 'enlist'; readonly id: MemberId }
@@ -138,7 +155,7 @@ const CHANGE = format(
     promote: [5, { id: member }],
     publish: [6, PUBLISHED],
     raise: [7, { level: u16 }],
-    join: [8, { id: member, name, peerUrls: urls, voters: u8 }],
+    join: [8, { id: member, name, peerUrls: urls, voters: u8, replaces: leftOut(member) }],
     enlist: [9, { id: member }],
     seat: [10, { id: member, replaces, voters: u8 }],
     advertise: [11, { ...PUBLISHED, ...DETAILS }],

@@ -210,6 +210,8 @@ export type Report = {
   /** Its disk. Both are 0 if unknown. */
   readonly freeBytes: number
   readonly totalBytes: number
+  /** The size of its database and its blobs. */
+  readonly usedBytes: number
   /** With sparse links, the data servers that a data server is linked to. */
   readonly reached: readonly MemberId[]
   /** Including that of the home group. */

@@ -28,6 +28,7 @@ export const arbitraryReport: fc.Arbitrary<Report> = fc.record({
   }),
   freeBytes: count,
   totalBytes: count,
+  usedBytes: count,
   reached: fc.array(member, { maxLength: 3 }),
   replicas: fc.array(
     fc.record({
@@ -54,6 +55,7 @@ export const exampleReport: Report = {
   },
   freeBytes: 5,
   totalBytes: 9,
+  usedBytes: 2,
   reached: [A],
   replicas: [{ space: groupId(2), term: term(3), leader: A, sizeBytes: 4 }],
 }

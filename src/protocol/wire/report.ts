@@ -12,6 +12,7 @@ const REPORT = record<Report>({
   load: LOAD_REPORT,
   freeBytes: count,
   totalBytes: count,
+  usedBytes: count,
   reached: list(member),
   replicas: list(record<ReplicaReport>({ space: group, term, leader: optional(member), sizeBytes: count })),
 })

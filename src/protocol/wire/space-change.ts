@@ -13,6 +13,8 @@ import { fault, finishReader, finishWriter, getBytes, getU8, putU8, startReader,
 import type { ShardBounds, SpaceShard } from './shard-bounds.ts'
 import { BOUNDS, withBounds } from './shard-bounds.ts'
 import { isFailureDomainName, isStoredSpaceName, MAX_LISTED_REPLICAS, MAX_REPLICATION_FACTOR } from './space-rules.ts'
+import type { ScalingChange } from './scaling.ts'
+import { SCALING_CHANGES } from './scaling.ts'
 import type { SpacePermission } from './space-permission.ts'
 import { PERMISSIONS } from './space-permission.ts'
 import type { Codec, Fields } from './codec.ts'
@@ -93,6 +95,7 @@ export type SpaceRecord = {
 }
 
 export type SpaceChange =
+  | ScalingChange
   /** Creates a space. All listed replicas become its founders (initial replicas). */
   | ({ readonly type: 'create' } & Pick<SpaceRecord, 'name' | 'kind' | 'wanted' | 'copies'>)
   /** Creates a strong space that rejects clients until a backup has been restored into it. */
@@ -187,6 +190,7 @@ const zone = checked(
 )
 
 const CHANGE = oneOf<SpaceChange>('kind of change', {
+  ...SCALING_CHANGES,
   create: [1, { name: spaceName, kind: elsewhere(), ...REPLICAS }],
   delete: [2, { name: spaceName, number: group }],
   place: [3, { number: group, version: u32, ...REPLICAS }],

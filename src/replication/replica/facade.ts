@@ -36,6 +36,7 @@ export function replicaInterface(replica: ReplicaState): Replica {
     spaces: () => applier.catalogue.spaces,
     drained: () => applier.catalogue.drained,
     marks: () => applier.catalogue.marks,
+    scaling: () => applier.catalogue.scaling.current,
     rootOf: (space) => applier.catalogue.rootOf(space),
     isReserved: (space) => applier.catalogue.isReserved(space),
     rightsIn: (space) => applier.catalogue.rightsIn(space),

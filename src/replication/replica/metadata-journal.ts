@@ -27,6 +27,7 @@ export const PARTS: Readonly<Record<'members' | 'progress' | 'catalogue' | 'auth
     'lastUser',
     'spaceReserved',
     'mark',
+    'scaling',
   ],
   auth: ['auth', 'authUser', 'authRole'],
 }

@@ -38,6 +38,7 @@ import type {
   ShardBounds,
   ShardSplits,
   PeerFrame,
+  ScalingRecord,
   SpaceRecord,
 } from '../../protocol/wire/index.ts'
 import type { Tasks } from '../../platform/tasks/index.ts'
@@ -267,6 +268,7 @@ export interface Replica {
   drained(): ReadonlySet<MemberId>
   /** The servers that the catalogue marks as away or full. */
   marks(): ServerMarks
+  scaling(): ScalingRecord
   /** The initial password hash of a space's root user. Undefined if the space starts without authentication. */
   rootOf(space: GroupId): string | undefined
   /** Whether the space was created for a restore from backup. */

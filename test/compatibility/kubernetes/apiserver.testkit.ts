@@ -53,6 +53,8 @@ export type ApiserverOptions = {
   readonly endpoints: readonly string[]
   /** Further flags, such as `--etcd-cafile=…`. */
   readonly flags?: readonly string[]
+  /** Default: `AlwaysAllow`. */
+  readonly authorization?: 'RBAC'
   /** Called with each process that is started, for callers that must kill it on exit. */
   readonly onSpawn?: (child: ChildProcess) => void
 }
@@ -109,6 +111,19 @@ export class Apiserver {
     this.#agent = new Agent({ keepAlive: true, ca: readFileSync(join(this.#directory, 'cert.pem')) })
   }
 
+  get port(): number {
+    return this.#port
+  }
+
+  get certificate(): string {
+    return readFileSync(join(this.#directory, 'cert.pem'), 'utf8')
+  }
+
+  /** The flags that let Helm in. */
+  get helmFlags(): readonly string[] {
+    return [`--kube-ca-file=${join(this.#directory, 'cert.pem')}`, `--kube-token=${this.#token}`]
+  }
+
   /** The end of the apiserver's log. */
   get log(): string {
     return this.#log
@@ -121,7 +136,8 @@ export class Apiserver {
     // The endpoint reconciler rejects a loopback address.
     const flags = `--etcd-servers=${urls.join(',')} --bind-address=127.0.0.1 --secure-port=${this.#port}
       --advertise-address=127.0.0.1 --endpoint-reconciler-type=none --service-cluster-ip-range=10.96.0.0/24
-      --tls-cert-file=cert.pem --tls-private-key-file=key.pem --token-auth-file=tokens.csv --authorization-mode=AlwaysAllow
+      --tls-cert-file=cert.pem --tls-private-key-file=key.pem --token-auth-file=tokens.csv
+      --authorization-mode=${this.#options.authorization ?? 'AlwaysAllow'}
       --service-account-issuer=https://127.0.0.1 --service-account-key-file=cert.pem
       --service-account-signing-key-file=key.pem --disable-admission-plugins=ServiceAccount`
     const child = spawn('kube-apiserver', [...flags.split(/\s+/), ...(this.#options.flags ?? []), ...more], {

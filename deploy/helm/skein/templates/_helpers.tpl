@@ -57,6 +57,17 @@ readOnlyRootFilesystem: true
 capabilities: { drop: [ALL] }
 {{- end }}
 
+{{/* The most servers, or nothing if the size is fixed. Values of an older release have no autoscale. */}}
+{{- define "skein.autoscaleMax" -}}
+{{- with (.Values.autoscale | default dict).max }}{{ int . }}{{ end }}
+{{- end }}
+
+{{/* While the cluster sizes itself, an upgrade keeps the present number. Leaving the field out would reset it to 1. */}}
+{{- define "skein.replicas" -}}
+{{- $live := and (include "skein.autoscaleMax" .) (lookup "apps/v1" "StatefulSet" .Release.Namespace (include "skein.name" .)) -}}
+{{- if $live }}{{ $live.spec.replicas }}{{ else }}{{ .Values.replicas }}{{ end }}
+{{- end }}
+
 {{/* What cannot work is said before anything is installed. */}}
 {{- define "skein.check" -}}
 {{- if and (not .Values.tls.secretName) (not .Values.insecure) }}
@@ -64,6 +75,11 @@ capabilities: { drop: [ALL] }
 {{- end }}
 {{- if and .Values.tls.clientCertAuth (not .Values.tls.secretName) }}
 {{- fail "tls.clientCertAuth needs tls.secretName: without TLS nobody shows a certificate." }}
+{{- end }}
+{{- with include "skein.autoscaleMax" . }}
+{{- if or (lt (int $.Values.replicas) 3) (gt (int $.Values.replicas) (int .)) }}
+{{- fail "With autoscale.max, replicas is the minimum: it must be from 3 to autoscale.max." }}
+{{- end }}
 {{- end }}
 {{- $name := include "skein.name" . }}
 {{- $map := lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-start" $name) }}

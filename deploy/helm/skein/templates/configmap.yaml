@@ -20,6 +20,7 @@ data:
     # All addresses of the pod, which has none of IPv4 if the cluster has only IPv6.
     case "${POD_IP:-}" in *:*) any='[::]' ;; *) any=0.0.0.0 ;; esac
     running={{ $name }}.{{ .Release.Namespace }}.svc:{{ .Values.service.port }}
+    {{- if not (include "skein.autoscaleMax" .) }}
     if grep -qs '^  "removed": true' "$DATA/identity.json"; then
       if [ -z "${POD_UID:-}" ] || [ "$POD_UID" != "$(cat "$DATA.pod" 2>/dev/null)" ] ||
         [ -n "$(find "$DATA/identity.json" -mmin +10)" ]; then
@@ -31,12 +32,16 @@ data:
       # A full disk must not keep the server from starting, because it still answers reads.
       [ "$POD_UID" = "$(cat "$DATA.pod" 2>/dev/null)" ] || echo "$POD_UID" >"$DATA.pod" || true
     fi
+    {{- end }}
     if [ "$ordinal" -lt {{ .Values.bootstrapReplicas }} ] && [ ! -e "$DATA/identity.json" ] &&
       ! ls -d "$DATA"-of-removed-* >/dev/null 2>&1 &&
+      {{- if include "skein.autoscaleMax" . }}
+      ! ls -d "$DATA"/removed-* >/dev/null 2>&1 &&
+      {{- end }}
       ! skein member list --timeout-ms 3000 --endpoints "$running"{{ include "skein.trust" . }} >/dev/null 2>&1; then
       set -- --cluster {{ include "skein.cluster" . }} "$@"
     else
-      set -- --join "$running" "$@"
+      set -- --join "$running"{{ if include "skein.autoscaleMax" . }} --rejoin{{ end }} "$@"
     fi
     exec skein server --name "$POD_NAME" --data "$DATA" \
       --listen "$any:{{ .Values.service.port }}" \

@@ -1,5 +1,5 @@
 {{- /* Values of an older release, which helm upgrade --reuse-values takes, do not have it. */}}
-{{- if ne (toString .Values.removeMembers) "false" }}
+{{- if and (ne (toString .Values.removeMembers) "false") (not (include "skein.autoscaleMax" .)) }}
 {{- $name := include "skein.name" . }}
 # Runs before an upgrade changes anything, and does nothing if no server is taken away. Argo CD runs it also before the first
 # installation, when nothing else of this chart is there.

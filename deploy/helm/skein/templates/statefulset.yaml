@@ -5,7 +5,7 @@ metadata:
   name: {{ $name }}
   labels: {{- include "skein.labels" . | nindent 4 }}
 spec:
-  replicas: {{ .Values.replicas }}
+  replicas: {{ include "skein.replicas" . }}
   serviceName: {{ $name }}-peers
   # None is ready before a majority is up.
   podManagementPolicy: Parallel

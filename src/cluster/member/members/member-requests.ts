@@ -1,5 +1,5 @@
 /** Membership requests: list, change, and leader transfer. */
-import type { FailureCode, GroupId, MemberId } from '../../../platform/base/index.ts'
+import type { FailureCode, GroupId, MemberId, Result } from '../../../platform/base/index.ts'
 import { err, failure, LEVELS, memberId, NEWEST_FEATURE, ok } from '../../../platform/base/index.ts'
 import { encodeMemberListResponse } from '../../../protocol/etcd/index.ts'
 import type { MemberChange } from '../../../protocol/wire/index.ts'
@@ -10,6 +10,7 @@ import { isNewCluster } from './initial-feature-level.ts'
 import type { Metadata } from '../metadata/metadata.ts'
 import type { MemberState } from '../member.ts'
 import { checkVoters } from '../options.ts'
+import { isConnected } from '../member.ts'
 import type { MemberChangeRequest, Requests } from '../requests.ts'
 import { createSessionCheck } from '../requests/session-check.ts'
 import type { ServedSpace } from '../served-space.ts'
@@ -31,8 +32,10 @@ export function createMemberRequests(member: MemberState, home: Metadata): Membe
     },
     changeMembers(ask, session, deadlineMs, done) {
       const change = (told: typeof done): void => {
-        const bytes = encodeMemberChange(changeOf(member, ask))
-        checkSession(session, limit(deadlineMs), (stale) => {
+        const asked = inSlot(member, home, changeOf(member, ask))
+        if (!asked.ok) return told(asked)
+        const bytes = encodeMemberChange(asked.value)
+        return checkSession(session, limit(deadlineMs), (stale) => {
           if (stale !== undefined) told(err(stale))
           else home.propose({ kind: 'member', bytes, session, deadlineMs: limit(deadlineMs) }, told)
         })
@@ -115,6 +118,16 @@ function replacePreferredLeader({ world, settings, metadata }: MemberState, numb
   const bytes = encodeSpaceChange({ type: 'prefer', number, server })
   const deadlineMs = world.clock.monotonicMs() + settings.requestTimeoutMs
   home.propose({ kind: 'space', bytes, session: undefined, deadlineMs }, () => undefined)
+}
+
+/** Under a scaling policy, a server that starts empty replaces an absent member of its name that has no vote. */
+function inSlot(member: MemberState, home: Metadata, change: MemberChange): Result<MemberChange> {
+  if (change.type !== 'join' || home.scaling().slots === undefined) return ok(change)
+  const holder = home.status().membership.members.find(({ name, leaves }) => name === change.name && !leaves)
+  // A member that has never started is this server's own earlier attempt.
+  if (holder?.kind === undefined || holder.instance === undefined) return ok(change)
+  if (!isConnected(member, holder.id)) return ok({ ...change, replaces: holder.id })
+  return err(failure('config-change-refused', `the member ${holder.name} still runs, so its slot is taken`))
 }
 
 /** Builds the membership change for a request. A new member gets a random id. */

@@ -168,6 +168,7 @@ function metadataOf(state: State): Metadata {
     spaces: () => state.home?.spaces() ?? catalogue().spaces,
     drained: (): ReadonlySet<MemberId> => state.home?.drained() ?? catalogue().drained,
     marks: () => state.home?.marks() ?? catalogue().marks,
+    scaling: () => state.home?.scaling() ?? catalogue().scaling.current,
     rootOf: (space) => (state.home ?? catalogue()).rootOf(space),
     isReserved: (space) => (state.home ?? catalogue()).isReserved(space),
     rightsIn: (space) => (state.home ?? catalogue()).rightsIn(space),

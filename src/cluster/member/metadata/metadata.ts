@@ -16,6 +16,7 @@ export interface Metadata extends Pick<
   | 'spaces'
   | 'drained'
   | 'marks'
+  | 'scaling'
   | 'rootOf'
   | 'isReserved'
   | 'rightsIn'

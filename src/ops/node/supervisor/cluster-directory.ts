@@ -36,6 +36,8 @@ export type ClusterDirectory = ClusterFile & {
    * existing cluster's key was missing and has been regenerated.
    */
   save(): Promise<{ readonly lostKey: boolean }>
+  /** Durably records another number of servers. */
+  resize(servers: number): Promise<void>
   /** Deletes a newly created cluster. Safe only if no quorum ever ran, so that no write was acknowledged. */
   undo(): void
   release(): void
@@ -145,10 +147,7 @@ export async function openClusterDirectory(
         )
         madeKey = true
       }
-      if (before?.port !== cluster.port) {
-        const json = `${JSON.stringify({ format: cluster.founders === undefined ? 1 : FORMAT, ...cluster }, undefined, 2)}\n`
-        await completed<void>((done) => disk.replace(join(directory, FILE), [utf8(json)], done))
-      }
+      if (before?.port !== cluster.port) await writeClusterFile(world, directory, cluster)
       return { lostKey: madeKey && before !== undefined }
     }
     const undo = (): void => {
@@ -164,11 +163,20 @@ export async function openClusterDirectory(
       if (!wasThere) removeIfUnused(directory)
       lock.release()
     }
-    return { ...cluster, keyFile, found: before !== undefined, save, undo, release }
+    const resize = async (servers: number): Promise<void> => {
+      const founders = Math.min(servers, cluster.founders ?? cluster.servers)
+      await writeClusterFile(world, directory, { ...cluster, servers, founders })
+    }
+    return { ...cluster, keyFile, found: before !== undefined, save, resize, undo, release }
   } catch (error) {
     lock.release()
     throw error
   }
+}
+
+async function writeClusterFile({ disk }: World, directory: string, cluster: ClusterFile): Promise<void> {
+  const json = `${JSON.stringify({ format: cluster.founders === undefined ? 1 : FORMAT, ...cluster }, undefined, 2)}\n`
+  await completed<void>((done) => disk.replace(join(directory, FILE), [utf8(json)], done))
 }
 
 function newCluster(wanted: Parameters<typeof openClusterDirectory>[2]): ClusterFile {

@@ -1,7 +1,7 @@
 /**
  * Supervises the server processes of `skein up`.
  *
- * Guarantees: (1) A server that exits is not restarted automatically. (2) `stop` terminates every process, even a
+ * Guarantees: (1) A server that exits is not restarted, unless it was removed and `resize` wants it. (2) `stop` terminates every process, even a
  * paused one, within two seconds. (3) A stop signal to one server stops the whole cluster (`onStopAsked`), but a crash
  * or SIGKILL does not. (4) Commands for one server are serialised.
  */
@@ -38,6 +38,8 @@ export type SupervisorOptions = {
   readonly join?: readonly string[]
   /** How many of the servers bootstrap the cluster. The others join them. Default: all. */
   readonly founders?: number | undefined
+  /** Whether a server that is no founder joins again after it was removed, as under a scaling policy. */
+  readonly rejoins?: boolean
   readonly directory: string
   readonly keyFile: string
   readonly token: string
@@ -56,6 +58,11 @@ export interface Supervisor {
   readonly servers: readonly ServerView[]
   /** Starts all servers, waits until each is ready or has exited, and resolves with those that did not start. */
   startAll(): Promise<readonly NotStarted[]>
+  /**
+   * Runs exactly these servers, which extend or shorten the present list. Starts the new ones, and those that were
+   * removed or failed to start. Keeps the directories of those that it stops. Resolves like `startAll`.
+   */
+  resize(servers: readonly ServerOptions[]): Promise<readonly NotStarted[]>
   /** Sends SIGKILL to a server, and resolves when it has exited. */
   kill(name: string): Promise<void>
   /** Sends SIGSTOP to a server. Its connections stay open, but it responds to nothing. */
@@ -80,9 +87,12 @@ export function createSupervisor(options: SupervisorOptions): Supervisor {
   const { script, directory } = options
   const slots = options.servers.map((server): Supervised => supervised(server, argsOf(options, server)))
   let stopping: Promise<void> | undefined
+  /** The servers that `resize` starts. One that crashed or was killed is not among them. */
+  const vacant = new Set<Supervised>()
 
   const start = async (slot: Supervised): Promise<void> => {
     if (stopping !== undefined) refuse('stopping', 'the cluster is being stopped')
+    vacant.delete(slot)
     await startServer(slot, script, {
       onLine: (line) => options.onLine(line),
       onStopAsked: (why) => options.onStopAsked(slot.name, why),
@@ -91,6 +101,7 @@ export function createSupervisor(options: SupervisorOptions): Supervisor {
         // A server that exited on SIGTERM or SIGINT without reporting it first still counts as a request to stop the
         // whole cluster.
         if (code === 0 || signal === 'SIGTERM' || signal === 'SIGINT') options.onStopAsked(slot.name, signal)
+        else if (code === EXIT_REMOVED && slot.args.includes('--rejoin')) vacant.add(slot)
         else options.onDown(slot.name, how, code === EXIT_REMOVED)
       },
     })
@@ -100,10 +111,20 @@ export function createSupervisor(options: SupervisorOptions): Supervisor {
     const ends = some.map(async (slot) =>
       start(slot).then(
         () => [],
-        (error: unknown): NotStarted[] => [{ name: slot.name, error: error as SkeinError }],
+        (error: unknown): NotStarted[] => {
+          if (slot.args.includes('--rejoin')) vacant.add(slot)
+          return [{ name: slot.name, error: error as SkeinError }]
+        },
       ),
     )
     return (await Promise.all(ends)).flat()
+  }
+
+  const startInBatches = async (some: readonly Supervised[]): Promise<NotStarted[]> => {
+    const missing: NotStarted[] = []
+    for (let at = 0; at < some.length; at += JOINING_AT_ONCE)
+      missing.push(...(await startSome(some.slice(at, at + JOINING_AT_ONCE))))
+    return missing
   }
 
   const find = (name: string): Supervised => {
@@ -139,10 +160,20 @@ export function createSupervisor(options: SupervisorOptions): Supervisor {
     },
     async startAll() {
       const { founders = slots.length } = options
-      const missing = await startSome(slots.slice(0, founders))
-      for (let at = founders; at < slots.length; at += JOINING_AT_ONCE)
-        missing.push(...(await startSome(slots.slice(at, at + JOINING_AT_ONCE))))
-      return missing
+      return [...(await startSome(slots.slice(0, founders))), ...(await startInBatches(slots.slice(founders)))]
+    },
+    async resize(servers) {
+      const surplus = slots.slice(servers.length)
+      await Promise.all(
+        surplus.map(async ({ name }) => inTurn(name, async (slot) => stopServer(slot, 'SIGTERM', STOP_MS))),
+      )
+      for (const slot of slots.splice(servers.length)) vacant.delete(slot)
+      for (const server of servers.slice(slots.length)) {
+        const slot = supervised(server, argsOf(options, server))
+        slots.push(slot)
+        vacant.add(slot)
+      }
+      return startInBatches(slots.filter((slot) => vacant.has(slot) && slot.child === undefined))
     },
     kill: async (name) =>
       inTurn(name, async (slot) => {
@@ -194,5 +225,6 @@ function argsOf(options: SupervisorOptions, { name, address, more: own = [] }: S
     'election-timeout-ms': String(ELECTION_TIMEOUT_MS),
   }
   const words = Object.entries(named).map(([option, value]) => `--${option}=${value}`)
-  return ['server', ...words, ...more, ...own, '--supervised', '--json']
+  const rejoin = options.rejoins === true && !isFounder ? ['--rejoin'] : []
+  return ['server', ...words, ...more, ...own, ...rejoin, '--supervised', '--json']
 }

@@ -111,6 +111,7 @@ export function applyConfig(state: AppliedState, entry: Entry, writer: EngineWri
   const change = decodeMemberChange(body)
   invariant(change.ok, 'member-change-decodes', () => undecodableEntryMessage(entry, change))
   const applied = { body: members.apply(change.value, config, writer), revision: 0 }
+  state.catalogue.scaling.onMembers(members, writer)
   if (!isFirst) return config
   if (session !== undefined) {
     const attempt = { session, print: fingerprintOf(command.value), index: entry.index, applied }
@@ -176,9 +177,10 @@ function applyMemberEntry(state: AppliedState, { body }: Command, entry: Entry, 
   const change = decodeMemberChange(body)
   invariant(change.ok, 'member-change-decodes', () => undecodableEntryMessage(entry, change))
   const rejection = checkMemberEntry(change.value, state)
-  return rejection === undefined
-    ? ok({ body: state.members.applyEntry(change.value, writer), revision: 0 })
-    : err(rejection)
+  if (rejection !== undefined) return err(rejection)
+  const answer = state.members.applyEntry(change.value, writer)
+  state.catalogue.scaling.onMembers(state.members, writer)
+  return ok({ body: answer, revision: 0 })
 }
 
 function applyRequest(state: AppliedState, command: Command, entry: Entry, slice: Slice): Result<Answer> | undefined {
@@ -238,7 +240,7 @@ function applyOperation(
     const misplaced = checkPlacement(operation.request, catalogue, members)
     if (misplaced !== undefined) return err(misplaced)
     const { drained } = catalogue
-    const result = catalogue.apply(operation.request, slice.writer, auth, members.config.level)
+    const result = catalogue.apply(operation.request, slice.writer, auth, members.config.level, members)
     if (catalogue.drained !== drained)
       for (const id of drained) if (!catalogue.drained.has(id)) members.reopen(id, slice.writer)
     return result.ok ? ok({ body: result.value, revision: store.revision }) : result

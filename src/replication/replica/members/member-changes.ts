@@ -172,7 +172,8 @@ export function createMemberChanges(context: MemberChangesContext): MemberChange
     const askedMs = change.type === 'remove' || change.type === 'unseat' ? firstAskedMs(command) : undefined
     // Check a departing server for replicas only after applying every change that may have placed some there.
     const mayRemove = !context.isSpaceGroup && (change.type === 'remove' || change.type === 'promote')
-    if (!knowsMembers || (mayRemove && !knowsCatalogue()))
+    // A scaling policy in the log would decide whether a server may join.
+    if (!knowsMembers || ((mayRemove || change.type === 'join') && !knowsCatalogue()))
       return notYet('this leader has yet to apply what is in its log')
     const plan = planChange(change, applier.members, healthOf(status, askedMs))
     if (plan.ok && change.type === 'remove' && hasReplicas(change.id))
@@ -205,9 +206,14 @@ export function createMemberChanges(context: MemberChangesContext): MemberChange
       const decoded = decodeMemberChange(command.value.body)
       if (!decoded.ok) return decoded
       const [change, { members }] = [decoded.value, applier]
+      const hasPolicy = applier.catalogue.scaling.current.slots !== undefined
+      if (hasPolicy && change.type === 'add' && change.replaces === undefined)
+        return err(failure('no-slot', 'under a scaling policy, servers join by themselves'))
       const isEntry =
         change.type === 'join'
-          ? countVoting(members, members.config) >= (members.wantedVoters ?? change.voters)
+          ? hasPolicy ||
+            change.replaces !== undefined ||
+            countVoting(members, members.config) >= (members.wantedVoters ?? change.voters)
           : isMemberEntry(change, members)
       if (isEntry && hasEntries()) return proposeEntry(bytes, change)
       // The proposer has seen the feature level, and this leader is about to apply it.

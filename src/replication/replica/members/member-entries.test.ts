@@ -5,7 +5,7 @@ import type { MemberId } from '../../../platform/base/index.ts'
 import { groupId, LEVELS, memberId, spaceId } from '../../../platform/base/index.ts'
 import type { EngineWriter } from '../../../storage/engine/index.ts'
 import type { MemberChange, SpaceRecord } from '../../../protocol/wire/index.ts'
-import { OBJECT_METADATA_SPACE } from '../../../protocol/wire/index.ts'
+import { NO_SCALING, OBJECT_METADATA_SPACE } from '../../../protocol/wire/index.ts'
 import { checkMemberEntry } from './member-entries.ts'
 import { MAX_SERVERS } from './member-rules.ts'
 import { createMembers, memberWithId } from './members.ts'
@@ -26,7 +26,11 @@ function open(level = LEVELS.dataServers) {
   const members = createMembers(spaceId(1))
   const config = { voters: [HOME], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false, level }
   members.apply({ type: 'bootstrap', members: [{ id: HOME, name: 'S1' }] }, config, NO_WRITER)
-  const catalogue = { spaces: [] as readonly SpaceRecord[], drained: new Set<MemberId>() }
+  const catalogue = {
+    spaces: [] as readonly SpaceRecord[],
+    drained: new Set<MemberId>(),
+    scaling: { current: NO_SCALING },
+  }
   const apply = (change: MemberChange): string => {
     const rejection = checkMemberEntry(change, { members, catalogue })
     if (rejection === undefined) members.applyEntry(change, NO_WRITER)

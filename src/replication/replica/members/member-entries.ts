@@ -7,13 +7,16 @@ import { equalBytes, failure, LEVELS } from '../../../platform/base/index.ts'
 import type { MemberChange, MemberRecord } from '../../../protocol/wire/index.ts'
 import { OBJECT_METADATA_SPACE } from '../../../protocol/wire/index.ts'
 import type { Catalogue } from '../spaces/catalogue.ts'
+import { checkSlot } from '../spaces/slots.ts'
 import { spaceNamed, spacesOn } from '../spaces/space-records.ts'
 import { checkPeerUrls, isLeaving, MAX_SERVERS } from './member-rules.ts'
 import type { Members } from './members.ts'
 
 export type MemberEntryContext = {
   readonly members: Pick<Members, 'records' | 'removed' | 'config'>
-  readonly catalogue: Pick<Catalogue, 'spaces' | 'drained'>
+  readonly catalogue: Pick<Catalogue, 'spaces' | 'drained'> & {
+    readonly scaling: Pick<Catalogue['scaling'], 'current'>
+  }
 }
 
 type ChangeOf<Type extends MemberChange['type']> = Extract<MemberChange, { type: Type }>
@@ -73,8 +76,12 @@ function checkNewId(id: MemberId, { members: { records, removed } }: MemberEntry
 }
 
 /** A data server affects no quorum, so it may join while voters are down. */
-function checkJoin({ id, name, peerUrls }: ChangeOf<'join'>, context: MemberEntryContext): Failure | undefined {
-  const { members } = context
+function checkJoin(change: ChangeOf<'join'>, context: MemberEntryContext): Failure | undefined {
+  const { id, name, peerUrls, replaces } = change
+  const { members, catalogue } = context
+  const outside = checkSlot(catalogue.scaling.current, name)
+  if (outside !== undefined) return outside
+  if (replaces !== undefined) return checkReplacement({ id, peerUrls, replaces }, context)
   // The address comes first: that error tells a server that its earlier attempt has succeeded.
   const rejection = checkNewId(id, context) ?? checkPeerUrls(peerUrls, id, members, members.config)
   if (rejection !== undefined) return rejection
@@ -88,7 +95,7 @@ function checkJoin({ id, name, peerUrls }: ChangeOf<'join'>, context: MemberEntr
 }
 
 function checkReplacement(
-  { id, peerUrls, replaces }: ChangeOf<'add'>,
+  { id, peerUrls, replaces }: Pick<ChangeOf<'add'>, 'id' | 'peerUrls' | 'replaces'>,
   context: MemberEntryContext,
 ): Failure | undefined {
   const { members } = context

@@ -259,7 +259,7 @@ function merge(records: Records, change: MemberChange, config: Config): void {
       return
     }
     case 'join':
-      merge(records, { ...change, type: 'add', isLearner: false, replaces: undefined }, config)
+      merge(records, { ...change, type: 'add', isLearner: false, replaces: change.replaces }, config)
       // A voter with a name counts as started.
       return membersOf(config).includes(change.id) ? undefined : amend(records, change.id, { name: change.name })
     case 'emptied':

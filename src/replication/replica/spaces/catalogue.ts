@@ -14,6 +14,8 @@ import type { Auth } from '../auth/auth.ts'
 import { unknownUser } from '../auth/auth-changes.ts'
 import { numberKey, readU64, recordEnd, recordKey, u64 } from '../metadata-records.ts'
 import { splittingShards, recordsOf, newShardRecords, checkNewSpace, checkShardLimit } from './space-records.ts'
+import type { KnownSlots, ScalingStore } from './scaling-store.ts'
+import { openScalingStore } from './scaling-store.ts'
 import { applySplitChange } from './catalogue-splits.ts'
 import type { SpacePermissions, UserPermissions } from './space-permissions.ts'
 import type { ServerMarks } from './server-marks.ts'
@@ -34,13 +36,20 @@ export interface Catalogue {
   readonly drained: ReadonlySet<MemberId>
   /** Each change creates a new map. */
   readonly marks: ServerMarks
+  readonly scaling: ScalingStore
   /**
    * Applies a change inside the engine's `applyBatch` and returns the affected space's record (empty for a drain).
    * `users` are those of `default`; if it has auth enabled, a new space inherits that and root's password. Failures:
    * space-exists, space-unknown, space-kind, too-many-spaces, config-change-refused, invalid-request. Limits follow `level`, the
    * cluster feature level at this entry.
    */
-  apply(change: SpaceChange, writer: EngineWriter, users: HomeUsers, level?: number): Result<Uint8Array>
+  apply(
+    change: SpaceChange,
+    writer: EngineWriter,
+    users: HomeUsers,
+    level?: number,
+    members?: KnownSlots,
+  ): Result<Uint8Array>
   /** Per-user permissions on an available (CRDT) space. Root needs none. */
   rightsIn(space: GroupId): UserPermissions
   /** Numeric ids that have been assigned to users of the `default` space. */
@@ -196,7 +205,13 @@ export function openCatalogue(
     spaces = [...spaces]
   }
 
+  const scaling = openScalingStore(engine, space, {
+    drained: () => drained,
+    drain: (server, isDrained, writer) => drain({ type: 'drain', server, isDrained }, writer),
+  })
+
   return {
+    scaling,
     get spaces() {
       return spaces
     },
@@ -217,7 +232,7 @@ export function openCatalogue(
       rights.forgetUser(user, writer)
       userNumbers.forget(user, writer)
     },
-    apply(change, writer, users, level) {
+    apply(change, writer, users, level, members) {
       switch (change.type) {
         case 'create':
         case 'reserve':
@@ -228,10 +243,15 @@ export function openCatalogue(
           return place(change, writer)
         case 'drain':
           drain(change, writer)
+          scaling.onOperatorDrain(change.server, writer)
           return ok(EMPTY)
         case 'mark':
           marks = applyMarks(marks, change.marks, space, writer)
           return ok(EMPTY)
+        case 'setPolicy':
+        case 'resize':
+        case 'advise':
+          return scaling.apply(change, members?.membership.members ?? [], writer)
         case 'allow':
           return allow(change, writer, users)
         case 'lead':

@@ -1,0 +1,168 @@
+/** `skein scale`: shows how many servers are needed, sets the scaling policy, and runs its hook. */
+import { accessSync, constants, statSync } from 'node:fs'
+import { resolve } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { SkeinError } from '../../platform/base/index.ts'
+import type { Client } from '../../client/index.ts'
+import { describeScaling } from '../../ops/health/index.ts'
+import { listenForStop } from '../../ops/node/index.ts'
+import { kubernetesHook, runCommand, SERVICE_ACCOUNT } from '../../ops/node/scale/index.ts'
+import { MAX_SERVERS } from '../../ops/node/supervisor/index.ts'
+import type { Hook } from '../../ops/scale/index.ts'
+import { followSize, underLock } from '../../ops/scale/index.ts'
+import type { ScalingStatus } from '../../protocol/wire/index.ts'
+import { MIN_SCALING_VOTERS } from '../../protocol/wire/index.ts'
+import type { CommandSession } from '../client-session.ts'
+import { CLIENT_OPTIONS, withClient } from '../client-session.ts'
+import { durationMs } from '../duration.ts'
+import { EXIT, refuse, usage } from '../exit.ts'
+import type { OptionSpecs, Parsed } from '../options.ts'
+import { flag, option } from '../options.ts'
+import type { Output } from '../output.ts'
+import { inOneLine } from '../printable.ts'
+
+export const SCALE_OPTIONS: OptionSpecs = {
+  min: option('N', 'fewest servers (default: as before, else 3)'),
+  max: option('N', 'most servers (required for a new policy)'),
+  'shrink-after': option('DURATION', 'how long fewer servers must have been enough (default: as before, else 15m)'),
+  off: flag('end the policy: the cluster keeps its members, and only advises'),
+  run: option('PROGRAM', 'keep running this hook, which starts and stops servers (default: none)'),
+  kubernetes: option('STATEFULSET', 'keep scaling this StatefulSet, from a pod in its namespace (default: none)'),
+  'service-account': option('DIR', 'token, ca.crt and namespace for --kubernetes (default: those of the pod)'),
+  ...CLIENT_OPTIONS,
+}
+
+/** A StatefulSet is cheap to read, and a Helm upgrade may have written a stale number. */
+const KUBERNETES_REPEAT_MS = 5_000
+const RETRY_MS = 1_000
+
+type Bounds = Readonly<Record<'min' | 'max' | 'shrinkAfterMs', number | undefined>>
+type HookOf = (client: Client, stopped: AbortSignal) => { readonly hook: Hook; readonly repeatMs?: number }
+
+export async function scale(parsed: Parsed, output: Output): Promise<number> {
+  if (parsed.positionals.length > 0) usage('skein scale takes options only, such as --min 3 --max 12')
+  const bounds = boundsOf(parsed)
+  const hookOf = hookIn(parsed, output)
+  if (parsed.flag('off') && (bounds ?? hookOf) !== undefined) usage('--off takes no bounds and no hook')
+  return withClient(parsed, async (client, session) => {
+    const apply = async (): Promise<void> => {
+      const status = await (parsed.flag('off') ? client.scaling.clearPolicy() : applyBounds(client, bounds))
+      if (output.json) output.object(status)
+      else for (const line of describeScaling(status)) output.print(inOneLine(line))
+    }
+    await (hookOf === undefined ? apply() : follow(client, session, { hookOf, apply }, output))
+    return EXIT.ok
+  })
+}
+
+function boundsOf(parsed: Parsed): Bounds | undefined {
+  const [min, max] = ['min', 'max'].map((name) => parsed.number(name, MIN_SCALING_VOTERS, MAX_SERVERS))
+  const after = parsed.text('shrink-after')
+  // A bare number would mean hours.
+  const afterMs = after === undefined || /^\d+$/.test(after) ? undefined : durationMs(after)
+  if (after !== undefined && (afterMs ?? 0) < 1_000)
+    usage(`--shrink-after must be a time like 15m or 1h, at least 1s, not ${JSON.stringify(after)}`)
+  return (min ?? max ?? after) === undefined ? undefined : { min, max, shrinkAfterMs: afterMs && Math.round(afterMs) }
+}
+
+/** Changes the given bounds, keeps the others, and returns the status. */
+export async function applyBounds({ scaling }: Client, bounds: Bounds | undefined): Promise<ScalingStatus> {
+  const status = await scaling.status()
+  if (bounds === undefined) return status
+  const { policy } = status
+  const min = bounds.min ?? policy?.min ?? MIN_SCALING_VOTERS
+  const max = bounds.max ?? policy?.max ?? usage('a new scaling policy needs --max')
+  const shrinkAfterMs = bounds.shrinkAfterMs ?? policy?.shrinkAfterMs
+  if (min === policy?.min && max === policy.max && shrinkAfterMs === policy.shrinkAfterMs) return status
+  return scaling.setPolicy({ min, max, ...(shrinkAfterMs !== undefined && { shrinkAfterMs }) })
+}
+
+function hookIn(parsed: Parsed, output: Output): HookOf | undefined {
+  const [program, statefulSet] = [parsed.text('run'), parsed.text('kubernetes')]
+  if (program !== undefined && statefulSet !== undefined) usage('give --run or --kubernetes, but not both')
+  const report = (servers: number, isGrowOnly = false): void =>
+    output.json
+      ? output.object({ event: 'scaled', servers, isGrowOnly })
+      : output.print(`Scaled to ${isGrowOnly ? 'at least ' : ''}${servers} servers.`)
+  if (program !== undefined) {
+    const path = executable(program)
+    let last = ''
+    return (client, stopped) => ({
+      hook: underLock(client, async (resize, lost) => {
+        await runCommand(path, resize, [lost, stopped])
+        if (last !== JSON.stringify(resize)) report(resize.servers, resize.isGrowOnly)
+        last = JSON.stringify(resize)
+      }),
+    })
+  }
+  if (statefulSet === undefined) return undefined
+  if (!/^[a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?$/.test(statefulSet))
+    usage(`--kubernetes must name a StatefulSet, not ${JSON.stringify(statefulSet)}`)
+  const { KUBERNETES_SERVICE_HOST: host = '', KUBERNETES_SERVICE_PORT: port = '443' } = process.env
+  if (host === '') usage('--kubernetes works only in a pod: KUBERNETES_SERVICE_HOST is not set')
+  const serviceAccount = parsed.text('service-account') ?? SERVICE_ACCOUNT
+  const hook = kubernetesHook({ host, port: Number(port), serviceAccount, statefulSet }, report)
+  return () => ({ hook, repeatMs: KUBERNETES_REPEAT_MS })
+}
+
+function executable(program: string): string {
+  const path = resolve(program)
+  try {
+    accessSync(path, constants.X_OK)
+    if (statSync(path).isFile()) return path
+  } catch {
+    // Reported below.
+  }
+  return refuse(
+    'not-found',
+    `--run names ${path}, which is no executable file`,
+    'Give the path of a script, without arguments.',
+  )
+}
+
+async function follow(
+  client: Client,
+  { world, connect, options, endpoints }: CommandSession,
+  { hookOf, apply }: { readonly hookOf: HookOf; readonly apply: () => Promise<void> },
+  output: Output,
+): Promise<void> {
+  const signals = listenForStop()
+  const stopped = new AbortController()
+  const { signal } = stopped
+  void signals.asked.then(() => stopped.abort())
+  const onError = warnSparingly(output)
+  const eachServer = endpoints.addresses.map((address) => connect({ ...options, endpoints: [address] }))
+  // The hook does not wait for the bounds to be set: it may be needed to bring a quorum back.
+  const following = followSize({ world, client, eachServer, signal, onError, ...hookOf(client, signal) })
+  const applyWhenUp = async (): Promise<void> => {
+    while (!signal.aborted) {
+      try {
+        return await apply()
+      } catch (error) {
+        if (!(error instanceof SkeinError && (error.retryable || error.code === 'timed-out'))) throw error
+        onError(error)
+        await sleep(RETRY_MS)
+      }
+    }
+  }
+  try {
+    await Promise.race([applyWhenUp(), following])
+    await following
+  } finally {
+    stopped.abort()
+    await following
+    signals.release()
+  }
+}
+
+/** Prints a failed round, but the same error only once a minute. */
+export function warnSparingly(output: Output): (error: unknown) => void {
+  let last = { what: '', atMs: 0 }
+  return (error) => {
+    const message = error instanceof Error ? error.message : String(error)
+    const what = error instanceof SkeinError ? error.code : message
+    if (what === last.what && performance.now() - last.atMs < 60_000) return
+    last = { what, atMs: performance.now() }
+    output.progress(`skein: scaling will be retried: ${inOneLine(message)}`)
+  }
+}

@@ -1,0 +1,50 @@
+/** The client's calls about the cluster's size. */
+import { failure, SkeinError } from '../platform/base/index.ts'
+import type { ScalingStatus, SetPolicyRequest } from '../protocol/wire/index.ts'
+import { SCALING_PATHS, SCALING_STATUS, SCALING_STATUS_REQUEST, SET_POLICY_REQUEST } from '../protocol/wire/index.ts'
+import type { Call } from './rpc/calls.ts'
+import type { CallOptions } from './types.ts'
+
+export interface ScalingCalls {
+  /**
+   * Reads how many servers are needed, and why. With `serializable`, one server answers from its possibly stale state,
+   * which works without a leader.
+   *
+   * ```ts
+   * const { members, needed, reasons } = await client.scaling.status()
+   * ```
+   */
+  status(options?: CallOptions & { readonly serializable?: boolean }): Promise<ScalingStatus>
+  /**
+   * Lets the cluster size itself between `min` and `max` servers. It shrinks once fewer servers have been enough for
+   * `shrinkAfterMs` (default: 15 minutes). A hook must start and stop the servers. Root only.
+   *
+   * ```ts
+   * await client.scaling.setPolicy({ min: 3, max: 50 })
+   * ```
+   */
+  setPolicy(
+    policy: { readonly min: number; readonly max: number; readonly shrinkAfterMs?: number },
+    options?: CallOptions,
+  ): Promise<ScalingStatus>
+  /** Ends the policy: the cluster keeps its members, and only advises. Root only. */
+  clearPolicy(options?: CallOptions): Promise<ScalingStatus>
+}
+
+export function createScalingCalls(call: Call): ScalingCalls {
+  const { decode } = SCALING_STATUS
+  const change = async (request: SetPolicyRequest, options: CallOptions | undefined): Promise<ScalingStatus> =>
+    call({ path: SCALING_PATHS.setPolicy, message: SET_POLICY_REQUEST.encode(request), writes: true, decode }, options)
+  return {
+    async status(options) {
+      const message = SCALING_STATUS_REQUEST.encode({ serializable: options?.serializable === true })
+      return call({ path: SCALING_PATHS.status, message, writes: false, decode }, options)
+    },
+    async setPolicy({ min, max, shrinkAfterMs = 0 }, options) {
+      if (![min, max, shrinkAfterMs].every((value) => Number.isSafeInteger(value) && value >= 0))
+        throw new SkeinError(failure('invalid-request', 'min, max and shrinkAfterMs must be whole numbers'))
+      return change({ policy: { min, max, shrinkAfterMs } }, options)
+    },
+    clearPolicy: async (options) => change({}, options),
+  }
+}

@@ -1,0 +1,121 @@
+/** The sizing rules, alone and in a model of servers that batch. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { Sizing, SizingInput, SizingLoad, SizingMemory } from './sizing.ts'
+import { planSize } from './sizing.ts'
+
+const MINUTE_MS = 60_000
+const HOUR_MS = 60 * MINUTE_MS
+const TICK_MS = 5_000
+const IDLE: SizingLoad = { busyShare: 0.03, waitMs: 0, isSpreadable: true }
+const OVERLOADED: SizingLoad = { busyShare: 0.97, waitMs: 9, isSpreadable: true }
+const times = (count: number, load: SizingLoad): SizingLoad[] => Array.from({ length: count }, () => load)
+
+const QUIET: Omit<SizingInput, 'nowMs' | 'size' | 'loads'> = {
+  min: 3,
+  unreported: 0,
+  lost: 0,
+  replicas: 0,
+  disks: 0,
+  lastStepMs: -Infinity,
+  isFragile: false,
+  isAwaitingServers: false,
+  shrinkAfterMs: 15 * MINUTE_MS,
+}
+
+/** The result after the same observation for `forMs`. */
+function after(forMs: number, loads: readonly SizingLoad[], more: Partial<SizingInput> = {}): Sizing {
+  const input = { ...QUIET, size: loads.length, loads, ...more }
+  return planSize(planSize({}, { ...input, nowMs: 0 }).memory, { ...input, nowMs: forMs })
+}
+
+test('the cluster grows by the share of servers that have waited for a minute, and at least until all would be half busy', () => {
+  const half = [...times(6, OVERLOADED), ...times(6, { ...IDLE, busyShare: 0.5 })]
+  assert.equal(after(MINUTE_MS - 1, half).needed, 12)
+  assert.equal(after(MINUTE_MS, half).needed, 18)
+  assert.deepEqual(after(MINUTE_MS, half).reasons, [{ kind: 'waiting', text: 'requests wait 9 ms on 6 of them' }])
+  assert.equal(after(MINUTE_MS, [OVERLOADED, ...times(39, { ...IDLE, busyShare: 0.7 })]).needed, 57)
+})
+
+test('no server is bought by CPU time alone, by load that cannot spread, or while others have room', () => {
+  assert.equal(after(HOUR_MS, times(3, { ...OVERLOADED, waitMs: 1 })).needed, 3)
+  assert.equal(after(HOUR_MS, times(3, { ...OVERLOADED, isSpreadable: false })).needed, 3)
+  assert.equal(after(MINUTE_MS, [OVERLOADED, IDLE, IDLE]).needed, 3)
+})
+
+test('growth waits for the servers that were asked for, and up to two minutes for the planner', () => {
+  assert.equal(after(HOUR_MS, times(3, OVERLOADED), { isAwaitingServers: true }).needed, 3)
+  assert.equal(after(MINUTE_MS, times(3, OVERLOADED), { lastStepMs: MINUTE_MS }).needed, 3)
+  assert.equal(after(2 * MINUTE_MS, times(3, OVERLOADED), { lastStepMs: 2 * MINUTE_MS }).needed, 6)
+})
+
+test('full disks, many replicas and lost servers need more servers at once', () => {
+  const kinds = (more: Partial<SizingInput>): unknown[] => {
+    const { needed, reasons } = after(0, times(4, IDLE), more)
+    return [needed, ...reasons.map(({ kind }) => kind)]
+  }
+  assert.deepEqual(kinds({ disks: 4 * 0.69 }), [4])
+  assert.deepEqual(kinds({ disks: 4 * 0.9 }), [6, 'disks'])
+  assert.deepEqual(kinds({ replicas: 450 }), [5, 'replicas'])
+  assert.deepEqual(kinds({ min: 5, size: 5, lost: 1 }), [6, 'away'])
+  assert.deepEqual(kinds({ min: 5, size: 6, lost: 1 }), [6])
+})
+
+test('the cluster shrinks by a quarter after 15 idle minutes, but not during a repair', () => {
+  assert.equal(after(15 * MINUTE_MS - 1, times(12, IDLE)).next, 12)
+  const { needed, next } = after(15 * MINUTE_MS, times(12, IDLE))
+  assert.deepEqual({ needed, next }, { needed: 3, next: 9 })
+  assert.equal(after(HOUR_MS, times(12, IDLE), { isFragile: true }).next, 12)
+})
+
+test('a missing report does not count as no load', () => {
+  assert.equal(after(HOUR_MS, times(11, IDLE), { size: 12, unreported: 1 }).next, 12)
+  assert.equal(after(HOUR_MS, times(8, OVERLOADED), { size: 12, unreported: 4 }).next, 12)
+})
+
+/** A server pays 450 µs for a batch and 45 for a write. Batches grow until it is at most 97 % busy, and requests wait. */
+function loadOfModel(putsPerSecond: number, servers: number): SizingLoad {
+  const shards = Math.max(12, 2 * servers)
+  const rate = putsPerSecond / shards
+  // A leader, and two followers at 70 % of its cost.
+  const used = (batchS: number): number => ((2.4 * shards) / servers) * rate * (450e-6 / (1 + rate * batchS) + 45e-6)
+  let batchS = 1.5e-3
+  while (used(batchS) > 0.97 && batchS < 0.2) batchS *= 1.15
+  return { busyShare: Math.min(1, used(batchS)), waitMs: (batchS - 1.5e-3) * 1_000, isSpreadable: true }
+}
+
+/** Runs the rules against the model. Each change of size keeps the planner busy for 40 seconds. */
+function runModel(hours: number, rateAt: (nowMs: number) => number) {
+  const result = { size: 3, peak: 3, turns: 0, lastChangeMs: 0, waitMs: 0 }
+  let memory: SizingMemory = {}
+  let direction = 0
+  for (let nowMs = 0; nowMs < hours * HOUR_MS; nowMs += TICK_MS) {
+    const { size, lastChangeMs } = result
+    const load = loadOfModel(rateAt(nowMs), size)
+    const lastStepMs = Math.min(nowMs, lastChangeMs + 40_000)
+    const sizing = planSize(memory, { ...QUIET, nowMs, size, loads: times(size, load), lastStepMs })
+    ;({ memory } = sizing)
+    result.waitMs = load.waitMs
+    if (sizing.next === size) continue
+    if (Math.sign(sizing.next - size) === -direction) result.turns++
+    direction = Math.sign(sizing.next - size)
+    Object.assign(result, { size: sizing.next, peak: Math.max(result.peak, sizing.next), lastChangeMs: nowMs })
+  }
+  return result
+}
+
+test('in the model a steady load gets one size, at which no request waits long', () => {
+  const { size, turns, lastChangeMs, waitMs } = runModel(4, () => 40_000)
+  assert.ok(size >= 12 && size <= 25, `${size} servers`)
+  assert.ok(turns === 0 && lastChangeMs < 20 * MINUTE_MS && waitMs <= 5)
+})
+
+test('in the model the cluster returns to three servers within an hour after the load', () => {
+  const { size, peak, lastChangeMs } = runModel(10, (nowMs) => (nowMs < HOUR_MS ? 40_000 : 800))
+  assert.ok(peak >= 12 && size === 3 && lastChangeMs < 2 * HOUR_MS, JSON.stringify({ size, peak, lastChangeMs }))
+})
+
+test('in the model a peak every 20 minutes does not make the size oscillate', () => {
+  const { turns } = runModel(4, (nowMs) => (nowMs % (20 * MINUTE_MS) < 3 * MINUTE_MS ? 40_000 : 800))
+  assert.equal(turns, 2)
+})

@@ -1,0 +1,84 @@
+/** The calls about the cluster's size. Every server answers them from its metadata; `sizer.ts` decides. */
+import type { Done, Failure, Result } from '../../platform/base/index.ts'
+import { err, failure, LEVELS, ok } from '../../platform/base/index.ts'
+import { MAX_SERVERS } from '../../replication/replica/index.ts'
+import type { ClientSession, ScalingPolicy, ScalingStatus, Slots } from '../../protocol/wire/index.ts'
+import { DEFAULT_SHRINK_AFTER_MS, encodeSpaceChange, MIN_SCALING_VOTERS, slotName } from '../../protocol/wire/index.ts'
+import type { MemberState, Metadata } from '../member/index.ts'
+import { createSessionCheck } from '../member/index.ts'
+
+export interface Scaling {
+  /** The status by this server's metadata, which may be stale. Fails below the feature level `scaling`. */
+  current(): Result<ScalingStatus>
+  /** The status after a linearizable read. */
+  status(deadlineMs: number, done: Done<ScalingStatus>): void
+  /** Sets or ends the policy. Errors: invalid-request, not-enough-started, unimplemented, and those of any write. */
+  setPolicy(
+    policy: ScalingPolicy | undefined,
+    session: ClientSession | undefined,
+    deadlineMs: number,
+    done: Done<ScalingStatus>,
+  ): void
+}
+
+const MAX_SHRINK_AFTER_MS = 30 * 86_400_000
+
+export function createScaling(member: MemberState, home: Metadata): Scaling {
+  const { world, settings, levels, identity } = member
+  const limit = (deadlineMs: number): number =>
+    Math.min(deadlineMs, world.clock.monotonicMs() + settings.requestTimeoutMs)
+  const checkSession = createSessionCheck(() => home.status().appliedIndex, home, identity.current.cluster)
+  const current = (): Result<ScalingStatus> =>
+    levels.current < LEVELS.scaling ? err(levels.lacking('scaling')) : ok(statusOf(home))
+  const status: Scaling['status'] = (deadlineMs, done) =>
+    home.linearizable(limit(deadlineMs), (fresh) => done(fresh.ok ? current() : fresh))
+  return {
+    current,
+    status,
+    setPolicy(asked, session, deadlineMs, done) {
+      const refusal = asked && checkPolicy(asked)
+      if (refusal !== undefined) return done(err(refusal))
+      const policy = asked && { ...asked, shrinkAfterMs: asked.shrinkAfterMs || DEFAULT_SHRINK_AFTER_MS }
+      const bytes = encodeSpaceChange({ type: 'setPolicy', policy })
+      const propose = (): void =>
+        home.propose({ kind: 'space', bytes, session, deadlineMs: limit(deadlineMs) }, (result) =>
+          done(result.ok ? current() : result),
+        )
+      // Only a new cluster or `skein upgrade finish` reaches the level, so a policy never rules out a rollback.
+      return status(deadlineMs, (allowed) => {
+        if (!allowed.ok) return done(allowed)
+        return checkSession(session, limit(deadlineMs), (stale) => (stale === undefined ? propose() : done(err(stale))))
+      })
+    },
+  }
+}
+
+function checkPolicy({ min, max, shrinkAfterMs }: ScalingPolicy): Failure | undefined {
+  if (shrinkAfterMs > MAX_SHRINK_AFTER_MS) return failure('invalid-request', 'a cluster shrinks after at most 30 days')
+  if (min >= MIN_SCALING_VOTERS && min <= max && max <= MAX_SERVERS) return undefined
+  const rule = `${MIN_SCALING_VOTERS} ≤ minimum ≤ maximum ≤ ${MAX_SERVERS}`
+  return failure('invalid-request', `a scaling policy needs ${rule}, not ${min} and ${max}`)
+}
+
+function statusOf(home: Metadata): ScalingStatus {
+  const { slots, advice } = home.scaling()
+  const { members } = home.status().membership
+  const count = members.filter(({ leaves }) => !leaves).length
+  const needed = advice.needed || (slots?.servers ?? count)
+  const status = { ...advice, members: count, needed, wanted: needed, draining: [], emptySlots: [] }
+  if (slots === undefined) return status
+  const { servers, draining, ...policy } = slots
+  const marked = new Set(draining)
+  return {
+    ...status,
+    wanted: servers,
+    policy,
+    draining: members.filter(({ id }) => marked.has(id)).map(({ name }) => name),
+    emptySlots: emptySlotsOf(slots, members),
+  }
+}
+
+export function emptySlotsOf(slots: Slots, members: readonly { readonly name: string }[]): readonly string[] {
+  const taken = new Set(members.map(({ name }) => name))
+  return Array.from({ length: slots.servers }, (_, at) => slotName(slots, at + 1)).filter((name) => !taken.has(name))
+}

@@ -1,0 +1,166 @@
+/**
+ * On the home group's leader, publishes how many servers are needed, and under a scaling policy acts on it. The leader's
+ * view only chooses among steps: whether one is safe is judged when its entry is applied.
+ */
+import type { MemberId, Result } from '../../platform/base/index.ts'
+import { LEVELS, MAX_SUPPORTED_LEVEL } from '../../platform/base/index.ts'
+import type { StepDone } from '../../platform/tasks/index.ts'
+import type { ScalingAdvice, ScalingNote, Slots, SpaceChange, SpaceRecord } from '../../protocol/wire/index.ts'
+import { DEFAULT_SHRINK_AFTER_MS, encodeMemberChange, encodeSpaceChange, slotOf } from '../../protocol/wire/index.ts'
+import { mayHoldBlobs, memberWithId, spacesOn } from '../../replication/replica/index.ts'
+import { HOME_GROUP, loadTuningOf } from '../member/index.ts'
+import type { ClusterLoad, PlacementServer, Sizing, SizingMemory, SlotPlan, SlotServer } from '../placement/index.ts'
+import { bottlenecksOf, isBraking, isSpreadable, planSize, planSlots } from '../placement/index.ts'
+import type { SpacesContext } from './context.ts'
+import type { ReplicaRebalancer } from './replica-rebalancer.ts'
+import { emptySlotsOf } from './scaling.ts'
+
+const EVERY_MS = 5_000
+/** The interval under a policy. */
+const POLICY_MS = 1_000
+/** Each advice is a log entry that reaches every server, so one that differs only in its figures waits this long. */
+const REFRESH_MS = 60_000
+/** How long new servers, and a new leader's reports, take to show in the load. */
+const SETTLING_MS = 60_000
+/** A slot that is empty for this long is reported. */
+const EMPTY_SLOT_MS = 300_000
+
+type Sources = { readonly sites: ReplicaRebalancer['sites']; readonly load: () => ClusterLoad | undefined }
+type State = { memory: SizingMemory; advisedMs: number; emptySinceMs?: number | undefined; awaitedMs: number }
+
+export function startSizer(context: SpacesContext, sources: Sources): void {
+  const { member, home } = context
+  const { world, settings, tasks, levels, directory } = member
+  const nowMs = (): number => world.clock.monotonicMs()
+  let led: { readonly term: number; readonly state: State } | undefined
+
+  const step = (ended: StepDone): void => {
+    const { role, term } = home.status()
+    if (role !== 'leader' || levels.current < LEVELS.scaling) return ended()
+    if (led?.term !== term) led = { term, state: { memory: {}, advisedMs: nowMs(), awaitedMs: nowMs() } }
+    const { state } = led
+    const { version, slots, advice: published } = home.scaling()
+    const { advice, next } = decide(context, sources, state)
+    const propose = (kind: 'space' | 'member', bytes: Uint8Array): void => {
+      const deadlineMs = nowMs() + 2 * settings.electionTimeoutMs
+      home.propose({ kind, bytes, session: undefined, deadlineMs }, (result: Result<unknown>) => ended(result, 0))
+    }
+    const change = (asked: SpaceChange): void => propose('space', encodeSpaceChange(asked))
+    // A new leader keeps its predecessor's advice until it has observed the load itself.
+    if (isDue(advice, published, nowMs() - state.advisedMs, next?.type === 'resize')) {
+      state.advisedMs = nowMs()
+      return change({ type: 'advise', ...advice })
+    }
+    if (next === undefined) return ended(undefined, slots === undefined ? EVERY_MS : POLICY_MS)
+    if (next.type === 'remove') {
+      world.diagnostics.log('info', 'scaling-removes', { server: directory.nameOf(next.id) })
+      return propose('member', encodeMemberChange(next))
+    }
+    const draining = next.draining.map((id) => directory.nameOf(id)).join()
+    world.diagnostics.log('info', 'scaling', { servers: next.servers, draining, why: advice.reasons[0]?.text })
+    return change({ ...next, version })
+  }
+  const backoff = { firstMs: POLICY_MS, longestMs: EVERY_MS }
+  tasks.begin({ name: 'size-cluster', everyMs: EVERY_MS, backoff, step })
+}
+
+function isDue(advice: ScalingAdvice, published: ScalingAdvice, ageMs: number, isResizing: boolean): boolean {
+  const outline = ({ needed, reasons, bottlenecks }: ScalingAdvice, field: keyof ScalingNote): string =>
+    JSON.stringify([needed, ...[reasons, bottlenecks].map((notes) => notes.map((note) => note[field]))])
+  if (outline(advice, 'kind') !== outline(published, 'kind')) return ageMs >= (isResizing ? POLICY_MS : EVERY_MS)
+  return ageMs >= REFRESH_MS && outline(advice, 'text') !== outline(published, 'text')
+}
+
+function decide(
+  context: SpacesContext,
+  sources: Sources,
+  state: State,
+): { readonly advice: ScalingAdvice; readonly next: SlotPlan['step'] } {
+  const { home, member } = context
+  const nowMs = member.world.clock.monotonicMs()
+  const { slots } = home.scaling()
+  const { members } = home.status().membership
+  const [sites, load] = [sources.sites(), sources.load()]
+  const empty = slots === undefined ? [] : emptySlotsOf(slots, members)
+  state.emptySinceMs = empty.length > 0 ? (state.emptySinceMs ?? nowMs) : undefined
+  if (empty.length > 0) state.awaitedMs = nowMs
+  const size = slots?.servers ?? members.filter(({ leaves }) => !leaves).length
+  const sizing = sizeOf(context, state, { size, sites, load })
+  state.memory = sizing.memory
+  // If most servers seem away, the leader is more likely cut off than right. Only the policy's minimum holds then.
+  const plan = slots === undefined || isBraking(sites) ? {} : planFor(context, slots, sites, sizing)
+  const reasons = [...sizing.reasons, ...(plan.obstacle === undefined ? [] : [plan.obstacle])]
+  if (nowMs - (state.emptySinceMs ?? nowMs) >= EMPTY_SLOT_MS) {
+    const more = empty.length > 1 ? ` and ${empty.length - 1} more` : ''
+    reasons.push({ kind: 'empty-slots', text: `${empty[0]}${more} did not join within five minutes` })
+  }
+  const needed = sizing.needed === size ? 0 : sizing.needed
+  return { advice: { needed, reasons, bottlenecks: load === undefined ? [] : bottlenecksOf(load) }, next: plan.step }
+}
+
+const isRepairing = ({ copies }: SpaceRecord): boolean =>
+  copies.some(({ state, reason }) => state === 'joining' && (reason === 'away' || reason === 'number'))
+
+function sizeOf(
+  { home, member, reports }: SpacesContext,
+  state: State,
+  { size, sites, load }: { size: number; sites: readonly PlacementServer[]; load: ClusterLoad | undefined },
+): Sizing {
+  const { world, settings, options, levels } = member
+  const { slots } = home.scaling()
+  const { config, membership } = home.status()
+  const leaving = new Set(membership.members.filter(({ leaves }) => leaves).map(({ id }) => id))
+  const staying = sites.filter(({ server }) => !leaving.has(server))
+  const present = staying.filter(({ awayMs }) => awayMs <= settings.replaceAfterMs)
+  const isPresent = new Set(present.map(({ server }) => server))
+  const loads = (load?.servers ?? []).filter(({ server }) => isPresent.has(server))
+  const spaces = home.spaces()
+  const replicationFactor = spaces.reduce((most, { wanted }) => Math.max(most, wanted), 0)
+  const diskShareOf = (server: MemberId): number => {
+    // Other programs' files are left out: more servers would not make those smaller.
+    const { usedBytes = 0, freeBytes = 0, totalBytes = 0 } = { ...reports.of(server) }
+    return totalBytes === 0 || usedBytes === 0 ? 0 : usedBytes / (usedBytes + freeBytes)
+  }
+  const lost = staying.length - present.length
+  return planSize(state.memory, {
+    nowMs: world.clock.monotonicMs(),
+    size,
+    // Under a policy, `planSlots` names the space that stands in the way.
+    min: Math.max(config.voters.length, slots?.min ?? Math.min(size - lost, replicationFactor)),
+    loads: loads.map((one) => ({ busyShare: one.busyShare, waitMs: one.waitMs, isSpreadable: isSpreadable(one) })),
+    unreported: present.length - loads.length,
+    lost,
+    replicas: spaces.reduce((sum, { wanted }) => sum + Math.min(wanted, size), 0),
+    disks: present.reduce((sum, { server }) => sum + diskShareOf(server), 0),
+    lastStepMs: load?.lastStepMs ?? -Infinity,
+    isAwaitingServers: world.clock.monotonicMs() - state.awaitedMs < SETTLING_MS,
+    isFragile:
+      levels.current < MAX_SUPPORTED_LEVEL || present.some(({ awayMs }) => awayMs > 0) || spaces.some(isRepairing),
+    shrinkAfterMs: slots?.shrinkAfterMs ?? DEFAULT_SHRINK_AFTER_MS,
+    timeFactor: loadTuningOf(options).timeFactor,
+  })
+}
+
+function planFor(
+  { home, reports }: SpacesContext,
+  slots: Slots,
+  sites: readonly PlacementServer[],
+  { next, least }: Sizing,
+): SlotPlan {
+  const spaces = home.spaces()
+  const { membership } = home.status()
+  const byId = new Map(sites.map((site) => [site.server, site]))
+  const marked = new Set(slots.draining)
+  // The server also gets time to delete its replicas, or its directory would be kept for ever.
+  const isEmpty = (id: MemberId): boolean =>
+    spacesOn(spaces, id).length === 0 &&
+    !mayHoldBlobs(memberWithId(membership, id), spaces) &&
+    (reports.of(id)?.replicas ?? []).every(({ space }) => space === HOME_GROUP)
+  const servers = membership.members.flatMap(({ id, name, role }): SlotServer[] => {
+    const slot = slotOf(slots, name)
+    const unstarted = { server: id, awayMs: 1, isDrained: home.drained().has(id), isFull: false, zone: '', machine: '' }
+    const own = { name, isVoter: role === 'voter', isEmpty: marked.has(id) && isEmpty(id) }
+    return slot === undefined ? [] : [{ ...(byId.get(id) ?? unstarted), ...own, slot }]
+  })
+  return planSlots({ slots, servers, spaces, next, least })
+}

@@ -1,0 +1,121 @@
+/** The loop that keeps a hook at the cluster's number of servers. */
+import { failure, SkeinError } from '../../platform/base/index.ts'
+import type { Client } from '../../client/index.ts'
+import type { ScalingStatus, SlotNames } from '../../protocol/wire/index.ts'
+import type { World } from '../../platform/world/index.ts'
+
+export type Resize = SlotNames & {
+  /** The first this many slots shall run. */
+  readonly servers: number
+  /** True if the number may be stale, so that no server may be stopped. */
+  readonly isGrowOnly: boolean
+}
+
+/**
+ * One round of a hook. It gets ready, for example by taking a lock, then calls `read` and acts on the result, which is
+ * undefined without a policy. It rejects if it could not act.
+ */
+export type Hook = (read: () => Promise<Resize | undefined>) => Promise<void>
+
+export type FollowOptions = {
+  readonly world: Pick<World, 'clock'>
+  readonly client: Client
+  /** A client for each endpoint. Any one server may know a higher number than the others. */
+  readonly eachServer: readonly Client[]
+  readonly hook: Hook
+  readonly signal: AbortSignal
+  /** Called when a round fails. The loop continues. */
+  readonly onError: (error: unknown) => void
+  readonly pollMs?: number
+  /** The hook also runs this often without a change, to restart servers and to undo a stale round. */
+  readonly repeatMs?: number
+}
+
+const POLL_MS = 2_000
+const REPEAT_MS = 60_000
+const TIMEOUT_MS = 3_000
+/** A failed round is repeated after this many polls. */
+const RETRY_POLLS = 5
+const LOCK = 'skein/scale'
+
+const resizeOf = ({ policy, wanted }: ScalingStatus, isGrowOnly: boolean): Resize | undefined =>
+  policy && { prefix: policy.prefix, first: policy.first, servers: wanted, isGrowOnly }
+
+/** Runs the hook at each change of the number and once a minute, until `signal` aborts. */
+export async function followSize(options: FollowOptions): Promise<void> {
+  const { world, hook, signal, onError, pollMs = POLL_MS, repeatMs = REPEAT_MS } = options
+  let last = ''
+  let dueMs = 0
+  const read = async (): Promise<Resize | undefined> => {
+    const resize = await readSize(options)
+    last = JSON.stringify(resize)
+    return signal.aborted ? undefined : resize
+  }
+  while (!signal.aborted) {
+    try {
+      const seen = await readSize(options)
+      if (seen !== undefined && (JSON.stringify(seen) !== last || world.clock.monotonicMs() >= dueMs)) {
+        last = JSON.stringify(seen)
+        dueMs = world.clock.monotonicMs() + Math.min(repeatMs, RETRY_POLLS * pollMs)
+        await hook(read)
+        dueMs = world.clock.monotonicMs() + repeatMs
+      }
+    } catch (error) {
+      if (!signal.aborted) onError(error)
+    }
+    await pause(world, pollMs, signal)
+  }
+}
+
+/** A stale round may have stopped most voters. Only a hook that acts without a leader can start them again. */
+async function readSize({ client, eachServer, signal }: FollowOptions): Promise<Resize | undefined> {
+  const limits = { timeoutMs: TIMEOUT_MS, signal }
+  try {
+    return resizeOf(await client.scaling.status(limits), false)
+  } catch (error) {
+    const answers = await Promise.allSettled(
+      eachServer.map(async (one) => one.scaling.status({ ...limits, serializable: true })),
+    )
+    const known = answers.flatMap((one) => (one.status === 'fulfilled' ? (resizeOf(one.value, true) ?? []) : []))
+    if (known.length === 0) throw error
+    return known.reduce((highest, one) => (one.servers > highest.servers ? one : highest))
+  }
+}
+
+/**
+ * Makes a hook that runs one at a time in the whole cluster. `lost` aborts if the lock expires. If the cluster cannot
+ * grant a lock, as without a leader or with a full disk, `act` runs without one and may only add servers.
+ */
+export function underLock(
+  client: Client,
+  act: (resize: Resize, lost: AbortSignal | undefined) => Promise<void>,
+  ttlSeconds: number = 15,
+): Hook {
+  return async (read) => {
+    const held = await client.tryLock(LOCK, { timeoutMs: TIMEOUT_MS, ttlSeconds }).catch((error: unknown) => {
+      if (error instanceof SkeinError && error.code !== 'permission-denied') return 'unavailable' as const
+      throw error
+    })
+    if (held === undefined) throw new SkeinError(failure('timed-out', `another hook holds the lock ${LOCK}`))
+    const lock = held === 'unavailable' ? undefined : held
+    try {
+      const resize = await read()
+      if (resize !== undefined) await act({ ...resize, isGrowOnly: resize.isGrowOnly || !lock }, lock?.signal)
+    } finally {
+      await lock?.release()
+    }
+  }
+}
+
+async function pause({ clock }: Pick<World, 'clock'>, ms: number, signal: AbortSignal): Promise<void> {
+  if (signal.aborted) return
+  await new Promise<void>((resolve) => {
+    const end = (): void => {
+      timer.cancel()
+      signal.removeEventListener('abort', end)
+      resolve()
+    }
+    const timer = clock.setTimer(ms, end)
+    signal.addEventListener('abort', end)
+  })
+}
