@@ -107,10 +107,10 @@ export async function runHotShard(
       judge: () => ({ answered: load?.counts.answered ?? 0, tally: { ...steps, failed: load?.failures.length ?? 0 } }),
     }
   })
-  const isReached = steps.split > 0 && steps.replica > 0
+  const isReached = steps.split > 0 && steps.replica + steps.leader > 0
   const vacuous = isReached
     ? []
-    : ['answers: no shard was split or no replica moved for load, and the run proves nothing']
+    : ['answers: no shard was split or nothing moved for load, and the run proves nothing']
   return { run: { ...run, problems: [...run.problems, ...vacuous] }, windows }
 }
 

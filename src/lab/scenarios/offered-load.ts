@@ -12,7 +12,10 @@ import type { Simulation } from '../sim/simulation.ts'
 export const COST_FACTOR = 25
 const REPLICAS = 3
 const PARTITION_KEYS = 256
-/** Enough that an overloaded server waits, and few enough that it answers the client's pings in time. */
+/**
+ * Enough that an overloaded server waits, and few enough that it answers the client's pings in time. Reads are
+ * cheaper and go to all replicas, so they get up to four times as many.
+ */
 const IN_FLIGHT = 20
 /** Long enough for an election among overloaded servers. */
 export const LOAD_TIMEOUT_MS = 60_000
@@ -38,12 +41,12 @@ export type LoadOffer = {
   readonly isRunning: () => boolean
   /** The fraction of calls that are reads. Default: 0. */
   readonly readShare?: number
-  /** The fraction of calls that go to the partition key `HOT_PARTITION_KEY`. Default: 0. */
+  /** The fraction of calls that go to one partition key. Default: 0. */
   readonly hotShare?: number
   readonly maxInFlight?: () => number
 }
 
-export const HOT_PARTITION_KEY = 'acme/'
+const HOT_PARTITION_KEY = 'acme/'
 
 export interface OfferedLoad {
   /** Resolves once `isRunning` is false and all calls have ended. */
@@ -62,7 +65,7 @@ export interface OfferedLoad {
 }
 
 export function offerLoad(offer: LoadOffer): OfferedLoad {
-  const { simulation, readShare = 0, hotShare = 0, maxInFlight = () => IN_FLIGHT } = offer
+  const { simulation, readShare = 0, hotShare = 0, maxInFlight = () => IN_FLIGHT * (1 + 3 * readShare) } = offer
   const space = offer.client.space(offer.space, { kind: 'wide' }).with({ codec: codecs.json<number>() })
   const draws = simulation.draws('load', offer.space)
   const writeMs = REQUEST_MS.write + REPLICAS * REQUEST_MS.apply
