@@ -20,7 +20,13 @@ const MOST = 6
 const WORKLOAD = { servers: FOUNDERS, clients: 2, durationMs: 20_000, mayJoin: true } as const
 const FIRST_FAULT_MS = 2_500
 /** Faults that keep every disk, as a hook must. */
-const WEIGHTS: Partial<Record<FaultKind, number>> = { crash: 4, stop: 1, pause: 2, isolate: 2, 'slow-links': 1 }
+const WEIGHTS: Readonly<Partial<Record<FaultKind, number>>> = {
+  crash: 4,
+  stop: 1,
+  pause: 2,
+  isolate: 2,
+  'slow-links': 1,
+}
 /** Each space's replication factor. */
 const SPACES: Readonly<Record<string, number>> = { one: 1, lone: 1, single: 1, two: 2, three: 3 }
 const TIMEOUT_MS = 3_000

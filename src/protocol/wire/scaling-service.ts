@@ -33,7 +33,7 @@ export type ScalingStatus = {
   readonly emptySlots: readonly string[]
 }
 
-const BOUNDS = { min: uint64Field(1), max: uint64Field(2), shrinkAfterMs: uint64Field(3) }
+const BOUNDS = { min: uint64Field(1), max: uint64Field(2), shrinkAfterMs: uint64Field(3) } as const
 const NO_BOUNDS: ScalingPolicy = { min: 0, max: 0, shrinkAfterMs: 0 }
 const POLICY = message<ScalingPolicy>('ScalingPolicy', () => ({ ...NO_BOUNDS }), BOUNDS)
 const SLOTS = message<ScalingPolicy & SlotNames>('ScalingSlots', () => ({ ...NO_BOUNDS, prefix: '', first: 0 }), {
