@@ -98,14 +98,18 @@ export function createMember(context: MemberContext, first: Identity): MemberSta
     }),
     stopper: createStopper(world, transport, () => groups.all(), electionTimeoutMs),
     leaderless: createLeaderless(world, electionTimeoutMs),
-    refusals: 0,
-    refused: new Map(),
-    isLeaving: false,
-    isClosed: false,
+    ...initialFlags(),
   }
   if (first.isData === true) member.dataServer = createDataServer(member)
   return member
 }
+
+const initialFlags = (): Pick<MemberState, 'refusals' | 'refused' | 'isLeaving' | 'isClosed'> => ({
+  refusals: 0,
+  refused: new Map(),
+  isLeaving: false,
+  isClosed: false,
+})
 
 const metadataOf = ({ dataServer, groups, isClosed }: MemberState): Metadata | undefined =>
   dataServer === undefined || isClosed ? groups.get(HOME_GROUP) : dataServer.metadata

@@ -3,6 +3,7 @@ import fs from 'node:fs'
 import { performance } from 'node:perf_hooks'
 import type { HistogramReader } from '../../base/index.ts'
 import type { Cpu } from '../index.ts'
+import { time } from './time.ts'
 
 /** Below this busy share it does not matter who else wants the cores, and they are not checked. */
 const MIN_BUSY_SHARE = 0.25
@@ -35,7 +36,7 @@ export function createCpu(loopDelay: () => HistogramReader): Cpu {
 
   const readMachine = (): void =>
     fs.readFile('/proc/stat', 'latin1', (error, text) => {
-      const now = error === null ? machineTimesOf(text, performance.now(), ownCpuMs()) : undefined
+      const now = error === null ? machineTimesOf(text, time().performance.now(), ownCpuMs()) : undefined
       isShared = machine !== undefined && now !== undefined && areCoresTaken(machine, now)
       machine = now
     })

@@ -127,7 +127,12 @@ test('a preferred leader must have a replica, and is dropped when that replica l
   const stored = (): MemberId | undefined => openCatalogue(engine, HOME).spaces[0]?.preferredLeader
   const prefer = (server: bigint) => change(engine, catalogue, { type: 'prefer', number, server: memberId(server) })
   const leave = (version: number) => {
-    const next = copies.map((copy, i): SpaceReplica => (i < version ? { ...copy, state: 'leaving' } : copy))
+    const next = copies.map(({ id, server, reason }, i): SpaceReplica => ({
+      id,
+      server,
+      reason,
+      state: i < version ? 'leaving' : 'stays',
+    }))
     return change(engine, catalogue, { type: 'place', number, version, wanted: 3, copies: next })
   }
   assert.equal(prefer(2n), 'space-unknown')
