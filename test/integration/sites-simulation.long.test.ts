@@ -29,7 +29,10 @@ const CELLS = [COUNTER, ELEMENT, register('r'), register('z')]
 const nameOf = ({ run, number }: Dot): string => `${run}/${number}`
 
 /** Records every write where it originates, and checks replicas against the reference model. */
-function createChecker(): { readonly onEntry: NonNullable<SitesOptions['onEntry']>; check(machine: Machine): void } {
+function createChecker(): {
+  readonly onEntry: NonNullable<SitesOptions['onEntry']>
+  readonly check: (machine: Machine) => void
+} {
   const model = createModel()
   /** For each write, the version vector of its replica after the write's request. */
   const pasts = new Map<string, VersionVector>()

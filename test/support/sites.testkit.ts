@@ -49,7 +49,7 @@ export interface Sites {
   readonly random: () => number
   readonly ends: readonly End[]
   machinesOf(site: number): readonly Machine[]
-  run(forMs: number): Promise<void>
+  readonly run: (forMs: number) => Promise<void>
   /** Kills the agent, if it runs. */
   stop(end: End): void
   start(end: End): void

@@ -140,7 +140,7 @@ async function expectBoth(sites: readonly Site[], shown: string): Promise<void> 
 /** Takes each site's outgoing files, and delivers them twice, after `DELAY_MS` and after twice that. */
 function startCarrier(earth: Site, mars: Site, { ends }: MarsStage): Carrier {
   const carrier: Carrier = { fate: 'arrives', sent: { earth: 0, mars: 0 } }
-  let underway: readonly { readonly dueMs: number; readonly path: string; readonly bytes: Buffer }[] = []
+  let underway: { readonly dueMs: number; readonly path: string; readonly bytes: Buffer }[] = []
   const collect = (from: Site, to: Site, name: keyof Carrier['sent']): void => {
     for (const link of readdirSync(from.radio)) {
       const outgoing = join(from.radio, link, name)
@@ -152,7 +152,7 @@ function startCarrier(earth: Site, mars: Site, { ends }: MarsStage): Carrier {
         if (carrier.fate === 'damaged') bytes.writeUInt8(bytes.readUInt8(50) ^ 1, 50)
         const path = join(to.radio, link, name, file)
         const copies = [1, 2].map((times) => ({ dueMs: performance.now() + times * DELAY_MS, path, bytes }))
-        if (carrier.fate !== 'lost') underway = [...underway, ...copies]
+        if (carrier.fate !== 'lost') underway.push(...copies)
       }
     }
   }

@@ -19,7 +19,7 @@ export async function serveMetrics(
   const server = createServer((request, response) => {
     if (request.url?.split('?')[0] !== '/metrics') return void response.writeHead(404).end('see /metrics\n')
     response.writeHead(200, { 'content-type': 'text/plain; version=0.0.4; charset=utf-8' })
-    response.end(exposition(measure(link, agent, startedMs).list))
+    return void response.end(exposition(measure(link, agent, startedMs).list))
   })
   await once(server.listen(port, host), 'listening').catch(({ code, message }: NodeJS.ErrnoException) =>
     refuse(code === 'EADDRINUSE' ? 'address-in-use' : 'invalid-request', message, 'Choose another --listen HOST:PORT.'),

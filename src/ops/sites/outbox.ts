@@ -116,6 +116,7 @@ async function loadSpool(context: AgentContext): Promise<Spool> {
   await shelf.delete(headers.filter((header) => !kept.has(header)))
   const notes = new Map(noted.map((note) => [nameOf(note.id), note]))
   const unsent = { madeMs: wallMsOf(context), file: '' }
+  const withNote = (header: Header): Spooled => ({ ...header, ...(notes.get(nameOf(header.id)) ?? unsent) })
   const inOrder = createMutex()
   const spool: Spool = {
     context,
@@ -124,7 +125,7 @@ async function loadSpool(context: AgentContext): Promise<Spool> {
     incarnation: drawId(context.world),
     save: () => inOrder(() => writeLedger(context, { ...ledger, bundles: spool.bundles })),
     lastNumber: headers.at(-1)?.id.number ?? 0,
-    bundles: headers.flatMap((one) => (kept.has(one) ? { ...one, ...(notes.get(nameOf(one.id)) ?? unsent) } : [])),
+    bundles: headers.filter((header) => kept.has(header)).map(withNote),
     open: undefined,
     savedMs: Number.NEGATIVE_INFINITY,
     cursor,

@@ -22,7 +22,8 @@ export function s3Sender(url: URL, ca: string | undefined, maxBodyBytes: number 
         let sizeBytes = 0
         response.on('data', (part: Buffer) => {
           sizeBytes += part.length
-          if (sizeBytes <= maxBodyBytes) return void parts.push(part)
+          parts.push(part)
+          if (sizeBytes <= maxBodyBytes) return
           reject(new SkeinError(failure('request-too-large', `${url.host} sends more than ${maxBodyBytes} bytes`)))
           request.destroy()
         })
