@@ -15,7 +15,7 @@ import { DAY_MS, linkedSites, MINUTE_MS } from '../test/support/sites.testkit.ts
 import { killProcess, run, startProcess } from './cleanup.ts'
 import { SKEIN, startSkein } from './cluster.ts'
 import { createSpace } from './create-space.ts'
-import { inParallel, memoryMib, pause } from './operations/row.ts'
+import { inParallel, memoryMib, pause, untilSuccess } from './operations/row.ts'
 
 const EVERY_MS = 1_000
 const WRITES_PER_SECOND = 5_000
@@ -60,7 +60,7 @@ async function crossingMs(from: RealSite, to: RealSite): Promise<number> {
   const value = randomBytes(8).toString('hex')
   await from.crew.register('probe').put(value)
   const began = performance.now()
-  while ((await to.crew.register('probe').get()) !== value) await pause(20)
+  while ((await untilSuccess(() => to.crew.register('probe').get())) !== value) await pause(20)
   return performance.now() - began
 }
 
@@ -111,7 +111,9 @@ const load = (isSmoke: boolean): Promise<Outcome> =>
 const snapshot = (isSmoke: boolean): Promise<Outcome> =>
   withRealSites(async (earth, mars) => {
     const count = isSmoke ? 10 : 10_000
-    await inParallel(count, 8, (i) => earth.crew.register(`photo-${i}`, codecs.bytes).put(randomBytes(100_000)))
+    await inParallel(count, 8, (i) =>
+      untilSuccess(() => earth.crew.register(`photo-${i}`, codecs.bytes).put(randomBytes(100_000))),
+    )
     const began = performance.now()
     const peaks = (await startBoth(earth, mars)).map(({ pid = 0 }) => Math.round(memoryMib(pid, 'VmHWM') * 1.048_576))
     const seconds = Math.round((performance.now() - began) / 1_000)

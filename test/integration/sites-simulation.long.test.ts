@@ -246,3 +246,16 @@ test('an agent that has lost its directory is heard again on an old link', async
   await sites.run(120 * MINUTE_MS)
   assert.equal(there.agent?.status().unacknowledged.bundles, 0)
 })
+
+test('a site that has lost its data is refilled after it joins again', async () => {
+  const sites = await twoSites(false, calm())
+  const [earth, mars] = sites.machines.all
+  put(earth, 'cargo')
+  await sites.run(60 * MINUTE_MS)
+  assert.equal(sites.ends[0]?.agent?.status().unacknowledged.bundles, 0)
+  sites.machines.restart(1, wipe)
+  await sites.run(100)
+  await sites.join(1)
+  await sites.run(120 * MINUTE_MS)
+  assert.deepEqual(mars?.copy?.vector, earth?.copy?.vector)
+})

@@ -30,7 +30,7 @@ export const SITE_MUTANTS: readonly Mutant[] = [
     name: 'site-ignores-loss',
     mistake: 'an agent does not notice that the other site has lost acknowledged writes',
     edits: [{ file: 'src/ops/sites/outbox.ts', text: '!covers(have, ledger.acked)', replacement: 'have.size < 0' }],
-    ...SIMULATION,
+    test: { file, name: 'a site that has lost its data is refilled after it joins again' },
   },
   {
     name: 'site-no-tick-jump',
