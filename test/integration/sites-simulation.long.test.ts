@@ -15,7 +15,7 @@ import { covers, encodeEntryKey, sumOf } from '../../src/replication/crdt/index.
 import type { Machine } from '../../src/replication/crdt/machine.testkit.ts'
 import { createModel } from '../../src/replication/crdt/model.testkit.ts'
 import { drawsOf } from '../../src/replication/crdt/random.testkit.ts'
-import { put, register } from '../../src/replication/crdt/scripted-peers.testkit.ts'
+import { has, put, register } from '../../src/replication/crdt/scripted-peers.testkit.ts'
 import type { End, Sites, SitesOptions } from '../support/sites.testkit.ts'
 import { DAY_MS, linkedSites, MINUTE_MS } from '../support/sites.testkit.ts'
 
@@ -258,4 +258,15 @@ test('a site that has lost its data is refilled after it joins again', async () 
   await sites.join(1)
   await sites.run(120 * MINUTE_MS)
   assert.deepEqual(mars?.copy?.vector, earth?.copy?.vector)
+})
+
+test('the values of a restored space do not leave their site', async () => {
+  const sites = await twoSites(false, calm())
+  const [earth, mars] = sites.machines.all as readonly [Machine, Machine]
+  sites.machines.restart(1, wipe)
+  await sites.run(100)
+  put(mars, 'restored')
+  await sites.run(60 * MINUTE_MS)
+  assert.deepEqual([has(earth, 'restored'), has(mars, 'restored')], [false, true])
+  assert.match(String(sites.ends[1]?.agent?.status().errors), /lacks the marker/)
 })

@@ -47,8 +47,13 @@ export const SITE_MUTANTS: readonly Mutant[] = [
         text: 'if (covers(vector, marker)) return vector',
         replacement: 'if (vector.size >= 0) return vector',
       },
+      {
+        file: 'src/ops/sites/carrier-reader.ts',
+        text: '!covers(report.have, vectorOf(marker))',
+        replacement: 'vectorOf(marker).size < 0',
+      },
     ],
-    ...SIMULATION,
+    test: { file, name: 'the values of a restored space do not leave their site' },
   },
   {
     name: 'site-echoes',
