@@ -257,7 +257,13 @@ test('with limits for each server, each sends two replicas and receives two', ()
   assert.equal(plans.length, 20)
   assert.equal(mostOf(plans.map(({ space: { copies } }) => copies[0]?.server)), 2)
   assert.equal(mostOf(targetsOf(plans)), 2)
-  const moving = spaces.map((one) => ({ ...one, ...plans.find((plan) => plan.space === one) }))
+  const moving = spaces.map((one) =>
+    Object.assign(
+      {},
+      one,
+      plans.find((plan) => plan.space === one),
+    ),
+  )
   assert.deepEqual(planMoves({ ...context(sites, moving), perServer }, 100), [])
 })
 

@@ -154,8 +154,8 @@ export const LAB_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/member/members/directory.ts',
-        text: '[...urls.map(addressOfUrl), ...knownAddresses(id, name)]',
-        replacement: '[...knownAddresses(id, name), ...urls.map(addressOfUrl)].slice(0, 1)',
+        text: '[...urls.map(addressOfUrl), ...knownAddresses(context, id, name)]',
+        replacement: '[...knownAddresses(context, id, name), ...urls.map(addressOfUrl)].slice(0, 1)',
       },
     ],
     scenario: 'moved',
