@@ -270,3 +270,13 @@ test('the values of a restored space do not leave their site', async () => {
   assert.deepEqual([has(earth, 'restored'), has(mars, 'restored')], [false, true])
   assert.match(String(sites.ends[1]?.agent?.status().errors), /lacks the marker/)
 })
+
+test('a lost bundle is resent after one round trip', async () => {
+  const weather = { ...calm(), loss: 1 }
+  const { machines, run } = await twoSites(true, weather)
+  put(machines.all[0], 'cargo')
+  await run(5 * MINUTE_MS)
+  weather.loss = 0
+  await run(90 * MINUTE_MS)
+  assert.ok(has(machines.all[1], 'cargo'))
+})

@@ -67,8 +67,6 @@ export const SITE_MUTANTS: readonly Mutant[] = [
     edits: [
       { file: 'src/ops/sites/outbox.ts', text: 'tickOf(bundle.file) < seen', replacement: 'tickOf(bundle.file) < 0' },
     ],
-    scenario: 'sites',
-    check: 'drained',
-    seeds: 4,
+    test: { file, name: 'a lost bundle is resent after one round trip' },
   },
 ]
