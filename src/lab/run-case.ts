@@ -121,16 +121,9 @@ export async function runCase(
     },
   }
   const play = direct(stage)
-  const { clients, holder } = play
+  const { clients } = play
   const observers = Object.entries(play.observers ?? {})
-  const names = [...Object.keys(clients), ...observers.map(([name]) => name)]
-  const machines = cluster.servers.map(({ name }) => name)
-  const onJoin = workload.planet === undefined ? undefined : settleOn(workload.planet, simulation, machines, names)
-  const nemesis = startNemesis(
-    { seed, simulation, cluster, clients: names, ...(holder && { holder }), ...(onJoin && { onJoin }) },
-    plan,
-    budget,
-  )
+  const nemesis = startFaults(stage, play, { plan, workload })
 
   // Skip checking the servers' health reports if the faults include ones that servers cannot detect, such as a lying
   // fsync.
@@ -185,6 +178,22 @@ export async function runCase(
     events: simulation.events,
     simulatedMs: simulation.nowMs,
   }
+}
+
+/** Places servers and clients on the case's topology, and schedules its faults. */
+function startFaults(
+  { seed, simulation, cluster, budget }: Stage,
+  { clients, observers = {}, holder }: ScenarioHooks,
+  { plan, workload }: Pick<Case, 'plan' | 'workload'>,
+): ReturnType<typeof startNemesis> {
+  const names = [...Object.keys(clients), ...Object.keys(observers)]
+  const machines = cluster.servers.map(({ name }) => name)
+  const onJoin = workload.planet === undefined ? undefined : settleOn(workload.planet, simulation, machines, names)
+  return startNemesis(
+    { seed, simulation, cluster, clients: names, ...(holder && { holder }), ...(onJoin && { onJoin }) },
+    plan,
+    budget,
+  )
 }
 
 function lazyReplicationDelayOf(seed: number): number {
