@@ -45,7 +45,8 @@ async function namesAfter(
   identity: Partial<Identity>,
   prepare: (directory: string, world: World) => unknown = () => undefined,
 ): Promise<readonly string[]> {
-  const { path, remove } = temporaryDirectory()
+  const temporary = temporaryDirectory()
+  const { path } = temporary
   try {
     for (const file of [...OTHERS, 'log/1', 'engine/data.mdb', 'past.events']) write(path, file)
     mkdirSync(join(path, 'files/1/3f'), { recursive: true })
@@ -60,7 +61,7 @@ async function namesAfter(
       .flatMap((name) => (name === 'removed-ab' ? readdirSync(join(path, name)).map((one) => `/${one}`) : [name]))
       .toSorted()
   } finally {
-    await remove()
+    await temporary.remove()
   }
 }
 const kept = (...more: string[]): string[] => [...[...OWN, ...more].map((name) => `/${name}`), ...OTHERS].toSorted()

@@ -4,6 +4,7 @@ import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'no
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { SkeinError } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
 import { codecs } from '../../client/index.ts'
 import { readClusterFile } from '../../ops/node/supervisor/index.ts'
@@ -20,6 +21,19 @@ type Local = {
   readonly restart: () => Promise<void>
 }
 
+/** Repeats an idempotent call through an election, which eight servers on a busy machine may cause at any time. */
+async function despiteElections<T>(call: () => Promise<T>): Promise<T> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await call()
+    } catch (error) {
+      const mayPass = error instanceof SkeinError && (error.retryable || error.code === 'outcome-unknown')
+      if (!mayPass || attempt === 20) throw error
+      await sleep(500)
+    }
+  }
+}
+
 async function withAutoscaling(use: (local: Local) => Promise<void>): Promise<void> {
   const temporary = temporaryDirectory()
   const directory = join(temporary.path, 'data')
@@ -32,7 +46,9 @@ async function withAutoscaling(use: (local: Local) => Promise<void>): Promise<vo
   }
   const endpoints = [0, 1, 2].map((n) => `127.0.0.1:${port + n}`)
   const run = async (...args: string[]): Promise<string> => {
-    const ran = await skein([...args, '--data', directory, ...(args[0] === 'kill' ? [] : ['--timeout-ms', '60000'])])
+    const command = [...args, '--data', directory, ...(args[0] === 'kill' ? [] : ['--timeout-ms', '60000'])]
+    let ran = await skein(command)
+    for (let attempt = 1; attempt < 10 && ran.stderr.includes('no-leader'); attempt++) ran = await skein(command)
     assert.equal(ran.code, 0, ran.stderr)
     return ran.stdout
   }
@@ -40,7 +56,7 @@ async function withAutoscaling(use: (local: Local) => Promise<void>): Promise<vo
     await withWorld(async (connect) => {
       const client = connect({ endpoints, timeoutMs: 60_000 })
       const reaches = async (servers: number): Promise<void> => {
-        const count = async (): Promise<number> => (await client.scaling.status()).members
+        const count = async (): Promise<number> => (await despiteElections(client.scaling.status)).members
         // Each change of the number gets the full time limit.
         for (let last = await count(); last !== servers; last = await count()) {
           const before = last
@@ -61,7 +77,11 @@ async function withAutoscaling(use: (local: Local) => Promise<void>): Promise<vo
 }
 
 const holders = async ({ spaces }: Client): Promise<ReadonlySet<string>> =>
-  new Set((await spaces.list()).flatMap(({ copies }) => copies.flatMap(({ name, state }) => (state ? [] : [name]))))
+  new Set(
+    (await despiteElections(spaces.list)).flatMap(({ copies }) =>
+      copies.flatMap(({ name, state }) => (state ? [] : [name])),
+    ),
+  )
 
 test('the cluster follows --min from 3 to 8 and back under writes, and a removed server joins again', async () => {
   await withAutoscaling(async ({ client, directory, run, reaches, restart }) => {
@@ -69,7 +89,10 @@ test('the cluster follows --min from 3 to 8 and back under writes, and a removed
     const users = client.space('users', { kind: 'sharded' }).with({ codec: codecs.text })
     const state = { written: 0, isWriting: true }
     const writing = (async (): Promise<void> => {
-      for (; state.isWriting; await sleep(20)) await users.put(`${state.written % 8}/${state.written++}`, 'value')
+      for (; state.isWriting; await sleep(50)) {
+        const key = `${state.written % 8}/${state.written++}`
+        await despiteElections(async () => users.put(key, 'value'))
+      }
     })()
     try {
       assert.match(await run('scale', '--min', '8', '--shrink-after', '1s'), /Policy: 8 to 8 servers/)

@@ -167,7 +167,7 @@ async function hook({ stage, tally, hooks }: Run, name: string): Promise<void> {
     if (draws.fraction(n + 3) > 0.3) return undefined
     tally.staleRounds++
     // As a cloud's API may carry out a request late. Now and then it starts a server that nobody wants.
-    return void simulation.at(simulation.nowMs + draws.fraction(n + 1) * STALE_MS, () => {
+    return simulation.at(simulation.nowMs + draws.fraction(n + 1) * STALE_MS, () => {
       applyToSlots(cluster, resize)
       applyToSlot(cluster, { ...resize, servers: MOST + 1 }, Math.min(cluster.servers.length + 1, MOST + 1))
     })
