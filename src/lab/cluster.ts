@@ -167,9 +167,9 @@ export function createSimCluster(
         ]),
         witnessOf: (space, self) => allObservers([spaceInvariants.observer(name, space, self), moments.observer(name)]),
         ...(witness && {
-          metadataWitness(index, records) {
+          metadataWitness(index, records, engine) {
             witness(index, records)
-            holder.fed(records)
+            holder.fed(records, engine)
           },
         }),
         createLinks: memory.watch(name, reach.watch(messages.createLinks)),

@@ -90,7 +90,12 @@ export async function runCase(
   const mayJoin = workload.mayJoin === true || changesMembers(plan)
   const { dataServers = 0 } = workload
   const voterCount = dataServers === 0 ? MAX_MEMBERS : Math.max(1, workload.servers - dataServers)
-  const options = { spareCopyDelayMs: lazyReplicationDelayOf(seed), voterCount, ...server }
+  const options = {
+    spareCopyDelayMs: lazyReplicationDelayOf(seed),
+    voterCount,
+    ...server,
+    ...linksOf(seed, dataServers, server),
+  }
   const cluster = createSimCluster(simulation, workload.servers, options, laterAddresses(plan, workload, mayJoin))
   const only = workload.only && new Set(workload.only)
   const active = workload.only && new Set(workload.only.map((name) => name.slice(0, name.lastIndexOf(':'))))
@@ -194,6 +199,11 @@ function startFaults(
     plan,
     budget,
   )
+}
+
+/** With data servers, half of the seeds have the sparse links of a large cluster. */
+function linksOf(seed: number, dataServers: number, { tuning }: Partial<ServerOptions>): Partial<ServerOptions> {
+  return dataServers > 0 && seed % 2 === 0 ? { tuning: { fullMeshServers: 0, ...tuning } } : {}
 }
 
 function lazyReplicationDelayOf(seed: number): number {

@@ -47,6 +47,7 @@ import { RETURNED } from './scenarios/returning-servers.ts'
 import { USERS } from './scenarios/auth.ts'
 import { SHARDING } from './scenarios/sharding.ts'
 import { BOOTSTRAP_CRASHES } from './scenarios/bootstrap-crashes.ts'
+import { withDataServers } from './with-data-servers.ts'
 import { scenarioFrom } from './scenarios/scenario-template.ts'
 
 export const SCENARIOS: readonly Scenario[] = [
@@ -96,7 +97,7 @@ export const SCENARIOS: readonly Scenario[] = [
   WAITING,
   NOTARY,
   SITES,
-]
+].map(withDataServers)
 
 export function scenarioOf(name: string): Scenario | undefined {
   return SCENARIOS.find((one) => one.name === name)

@@ -98,7 +98,7 @@ type Miss = { readonly error: Failure; readonly isRefusal: boolean }
 export function fetchKey(world: World, request: KeyRequest): FetchKey {
   const { otherwise, warn } = request
   return (done) => {
-    const startMs = world.clock.monotonicMs()
+    let busyMs = world.clock.monotonicMs()
     const round = (isFirst: boolean): void =>
       askInTurn(world, request, [], done, (misses) => {
         const refusals = misses.filter(({ isRefusal }) => isRefusal)
@@ -108,7 +108,9 @@ export function fetchKey(world: World, request: KeyRequest): FetchKey {
         // A lagging member may not know this one yet, so that refusal is final only if it is everyone's.
         const isFinal =
           refusals.length === misses.length || refusals.some((one) => one.error.code !== 'member-not-found')
-        const isLate = otherwise !== 'wait' && world.clock.monotonicMs() - startMs >= TIMEOUT_MS
+        // A member that is only busy is asked until it answers.
+        if (misses.some((one) => !one.isRefusal && one.error.code !== 'unreachable')) busyMs = world.clock.monotonicMs()
+        const isLate = otherwise !== 'wait' && world.clock.monotonicMs() - busyMs >= TIMEOUT_MS
         if (isFinal || isLate)
           return done(err(withEtcdHint({ ...error, message: `no member gave the cluster key: ${error.message}` })))
         if (isFirst) warn(`it waits for the cluster key from another member: ${error.message}`)

@@ -43,14 +43,24 @@ export interface ServerProcesses {
 
 export const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms))
 
-/** Prepares the servers, and starts none of them. `options` go to each server's command line. */
-export async function serverProcesses(count: number, options: readonly string[] = []): Promise<ServerProcesses> {
+/**
+ * Prepares the servers, and starts none of them. `options` go to each server's command line. Servers
+ * beyond the `founders` join them.
+ */
+export async function serverProcesses(
+  count: number,
+  options: readonly string[] = [],
+  founders: number = count,
+): Promise<ServerProcesses> {
   const directory = mkdtempSync(join(tmpdir(), 'skein-processes-'))
   const keyFile = join(directory, 'cluster-key')
   writeFileSync(keyFile, `${'5'.repeat(64)}\n`, { mode: 0o600 })
   const ports = await freePorts(count)
   const endpoints = ports.map((port) => `127.0.0.1:${port}`)
-  const cluster = endpoints.map((endpoint, i) => `S${i + 1}=${endpoint}`).join(',')
+  const cluster = endpoints
+    .slice(0, founders)
+    .map((endpoint, i) => `S${i + 1}=${endpoint}`)
+    .join(',')
   const children: (ChildProcess | undefined)[] = Array.from({ length: count }, () => undefined)
   /** Each resolves with the exit code once the process has exited and its output is drained. */
   const ends = new WeakMap<ChildProcess, Promise<number | null>>()
@@ -76,7 +86,8 @@ export async function serverProcesses(count: number, options: readonly string[] 
     directory,
     start(i, { program = CLI, onText } = {}) {
       const where = ['--name', `S${i + 1}`, '--data', join(directory, `S${i + 1}`), '--listen', endpoints[i] as string]
-      const command = [program, 'server', ...where, '--cluster', cluster, '--cluster-key-file', keyFile, ...options]
+      const beginning = i < founders ? ['--cluster', cluster] : ['--join', endpoints.slice(0, founders).join()]
+      const command = [program, 'server', ...where, ...beginning, '--cluster-key-file', keyFile, ...options]
       lives[i] = (lives[i] ?? 0) + 1
       const child = spawn(process.execPath, command, {
         stdio: ['ignore', 'ignore', onText === undefined ? 'inherit' : 'pipe'],

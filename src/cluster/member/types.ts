@@ -125,7 +125,7 @@ export type ServerOptions = {
   /** For simulation tests: supplies an observer for each space replica that the server `self` opens. */
   readonly witnessOf?: (space: GroupId, self: MemberId) => ReplicaObserver
   /** For simulation tests: called whenever this server, as a data server, adopts metadata or a home replica. */
-  readonly metadataWitness?: (index: number, records: EngineReader) => void
+  readonly metadataWitness?: (index: number, records: EngineReader, engine: EngineReader) => void
   /** Replaces the peer transport. Simulation tests use this to drop and alter messages. */
   readonly createLinks?: CreateLinks
 }

@@ -14,7 +14,7 @@ const HOME = spaceId(1)
 
 export interface ServingReplicas {
   /** Returns a home group observer for one incarnation of a server. On a data server, call `fed` with its metadata. */
-  observer(name: string): ReplicaObserver & { fed(metadata: EngineReader): void }
+  observer(name: string): ReplicaObserver & { fed(metadata: EngineReader, engine: EngineReader): void }
   /** Wraps a server's World to track which replicas it serves. */
   listen(name: string, world: World): World
   /** Id of the replica that serves the space on this server; undefined if none or unknown. */
@@ -23,7 +23,7 @@ export interface ServingReplicas {
   versionVectorAt(name: string, space: string): ReadonlyMap<bigint, number> | undefined
 }
 
-/** `self` and `engine` are known only on a home server, and `metadata` only on one that started as a data server. */
+/** `self` is known only on a home server, and `metadata` only on one that started as a data server. */
 type Incarnation = { self?: MemberId; engine?: EngineReader; metadata?: EngineReader; readonly serving: Set<MemberId> }
 
 export function createServingReplicas(): ServingReplicas {
@@ -39,7 +39,8 @@ export function createServingReplicas(): ServingReplicas {
         ready() {},
         persisted() {},
         applied: (_index, engine) => void (own.engine = engine),
-        fed(metadata) {
+        fed(metadata, engine) {
+          own.engine = engine
           own.metadata = metadata
           incarnations.set(name, own)
         },
@@ -64,8 +65,8 @@ export function createServingReplicas(): ServingReplicas {
       return replica?.state === 'stays' && serving?.has(replica.id) === true ? replica.id : undefined
     },
     versionVectorAt(name, space) {
-      const { engine } = incarnations.get(name) ?? {}
-      const record = engine && openCatalogue(engine, HOME).spaces.find((one) => one.name === space)
+      const { engine, metadata = engine } = incarnations.get(name) ?? {}
+      const record = metadata && openCatalogue(metadata, HOME).spaces.find((one) => one.name === space)
       if (engine === undefined || record === undefined) return undefined
       return readVector(engine, { interval: restoredInterval(spaceId(record.number)) })
     },

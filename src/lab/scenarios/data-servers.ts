@@ -44,8 +44,6 @@ export const DATA_SERVERS: Scenario = {
     const drawn = drawRunSettings(given.seed)
     const settings = {
       ...drawn,
-      // Half of the seeds have the sparse links of a large cluster.
-      tuning: { ...drawn.tuning, ...(given.seed % 2 === 0 && { fullMeshServers: 0 }) },
       ballast: 0,
       server: { replaceAfterMs: REPLACE_AFTER_MS },
       clientsOf: (stage: Stage) => ({ [NAME]: async () => administer(stage, acknowledged) }),

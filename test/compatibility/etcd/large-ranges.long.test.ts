@@ -23,10 +23,16 @@ const EXPECTED = Array.from({ length: KEYS }, (_, i) => `k${10 + i}`)
 const valueOf = (i: number): Buffer => Buffer.alloc(VALUE_BYTES, i)
 
 /** Calls a method whose response may be a stream, and returns its messages. */
-async function call(address: string, path: string, request: RangeRequest, maxBytes: number): Promise<Buffer[]> {
+async function call(
+  address: string,
+  path: string,
+  request: RangeRequest,
+  maxBytes: number,
+  space = 'orders',
+): Promise<Buffer[]> {
   const client = new Client(address, credentials.createInsecure(), { 'grpc.max_receive_message_length': maxBytes })
   const metadata = new Metadata()
-  metadata.set('skein-space', 'orders')
+  metadata.set('skein-space', space)
   const same = (bytes: Buffer): Buffer => bytes
   try {
     const stream = client.makeServerStreamRequest(path, same, same, Buffer.from(encodeRangeRequest(request)), metadata)
@@ -90,4 +96,19 @@ describe('70 MB in one range, at a leader, a follower and a server without a rep
       assert.equal(scanned, KEYS)
     }
   })
+})
+
+test('70 MB of the space default in one range, through a data server', async () => {
+  const cluster = await startCluster(2, { voterCount: 1 })
+  try {
+    const [, address = ''] = cluster.endpoints
+    assert.equal(cluster.servers[1]?.running.status().role, 'data')
+    await using client = Skein.connect({ endpoints: [address], timeoutMs: 60_000 })
+    for (const [i, key] of EXPECTED.entries()) await client.put(key, valueOf(i))
+    assertWhole(await call(address, '/etcdserverpb.KV/Range', ALL, -1, 'default'))
+    const messages = await call(address, RANGE_STREAM_PATH, ALL, 4 * 1024 * 1024, 'default')
+    assertWhole(messages.map(decodeRangeStreamResponse).flatMap((one) => (one.ok ? [one.value.rangeResponse] : [])))
+  } finally {
+    await cluster.close()
+  }
 })

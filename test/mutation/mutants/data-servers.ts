@@ -65,7 +65,11 @@ export const DATA_SERVER_MUTANTS: readonly Mutant[] = [
     name: 'serves-without-metadata',
     mistake: 'a data server starts to serve before it knows the users',
     edits: [
-      { file: DATA_SERVER, text: 'if (state.store.view !== undefined) return', replacement: 'if (untilMs > 0) return' },
+      {
+        file: DATA_SERVER,
+        text: 'if (state.store.view !== undefined) return',
+        replacement: 'if (warnAtMs > 0) return',
+      },
     ],
     test: { file, name: 'a data server without metadata serves no client until a home server has fed it' },
   },
@@ -116,6 +120,33 @@ export const DATA_SERVER_MUTANTS: readonly Mutant[] = [
       file: 'src/cluster/member/members/level-announcements.test.ts',
       name: 'a partner with old metadata closes its link to an older server before it can relay a newer entry',
     },
+  },
+  {
+    name: 'removed-server-promoted',
+    mistake: 'the leader changes the configuration before it has applied the earlier changes of data servers',
+    edits: [
+      {
+        file: 'src/replication/replica/members/member-changes.ts',
+        text: 'applier.appliedIndex >= lastEntryIndex',
+        replacement: 'lastEntryIndex >= 0',
+      },
+    ],
+    test: {
+      file: 'src/replication/replica/members/data-servers-model.test.ts',
+      name: 'joins do not wait for each other, and cannot starve a change of the configuration',
+    },
+  },
+  {
+    name: 'added-voter-demoted',
+    mistake: 'the leader takes the vote of a member that an operator added after setting the number of voters',
+    edits: [
+      {
+        file: 'src/replication/replica/members/members.ts',
+        text: 'else if (isMore)',
+        replacement: 'else if (isMore && !isMore)',
+      },
+    ],
+    test: { file, name: 'the number of voters follows the operator, and never falls by itself' },
   },
   {
     name: 'late-publish-applied',

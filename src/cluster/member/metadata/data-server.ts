@@ -9,6 +9,7 @@ import type { Done, MemberId, Result } from '../../../platform/base/index.ts'
 import { err, failure, invariant, logIndex, ok } from '../../../platform/base/index.ts'
 import { membersOf } from '../../../raft/index.ts'
 import type { MetadataView, Replica } from '../../../replication/replica/index.ts'
+import type { EngineReader } from '../../../storage/engine/index.ts'
 import type { StepDone } from '../../../platform/tasks/index.ts'
 import { UNTIL_WOKEN } from '../../../platform/tasks/index.ts'
 import { HOME_GROUP } from '../groups/home-group.ts'
@@ -39,7 +40,9 @@ export function createDataServer(member: MemberState): DataServer {
   const { world, options, settings, tasks, directory } = member
   const events = homeEventsOf(member)
   let isOpen = false
-  const store = createMetadataStore(world, options, (before) => {
+  const metadataWitness = (index: number, records: EngineReader): void =>
+    options.metadataWitness?.(index, records, member.storage.engine)
+  const store = createMetadataStore(world, { dataDirectory: options.dataDirectory, metadataWitness }, (before) => {
     const { membership, catalogue } = viewOf(state)
     if (membership !== before?.membership) events.onMembers(membership)
     if (catalogue !== before?.catalogue) events.onSpaces()
@@ -122,7 +125,7 @@ function becomeHomeServer(state: State, ended: StepDone): void {
   if (state.home === undefined) {
     if (replica.status().appliedIndex < store.index) return ended(ok(), settings.heartbeatIntervalMs / 4)
     state.home = replica
-    member.options.metadataWitness?.(replica.status().appliedIndex, storage.engine)
+    member.options.metadataWitness?.(replica.status().appliedIndex, storage.engine, storage.engine)
     store.close(() => undefined)
     feed.close()
     world.diagnostics.log('info', 'became-home-server')

@@ -1,7 +1,7 @@
 /** Data servers in a simulated cluster: joining, forwarding, users, promotion and leaving. */
 import assert from 'node:assert/strict'
 import { memberId, text, utf8 } from '../../../platform/base/index.ts'
-import { type Client, type ClientOptions, connectClient } from '../../../client/index.ts'
+import { type Client, type ClientOptions, codecs, connectClient } from '../../../client/index.ts'
 import type { SimServer } from '../../../lab/index.ts'
 import { type ClusterTest, clusterTest } from '../scenario.testkit.ts'
 
@@ -147,6 +147,53 @@ clusterTest(
     assert.equal(data[0].running, undefined)
     for (const server of home) server.start()
     await it.until('it serves', () => isData(data[0]))
+  },
+)
+
+clusterTest(
+  'changes that do not concern a data server reach it in batches, and users at once',
+  { servers: 3, server: { voterCount: 1 } },
+  async (it) => {
+    const [home, busy, idle] = it.cluster.servers as [SimServer, SimServer, SimServer]
+    await it.until('the data servers have joined', () => [busy, idle].every(isData))
+    const client = connect(it, home)
+    const indexAt = ({ running }: SimServer): number => running?.status().appliedIndex ?? 0
+    const seen = new Set<number>()
+    for (let n = 0; n < 30; n++) {
+      await client.spaces.drain(idOf(busy), { undo: n % 2 === 1 })
+      const index = indexAt(home)
+      await it.simulation.sleep(100)
+      assert.ok(indexAt(busy) >= index)
+      seen.add(indexAt(idle))
+    }
+    assert.ok(seen.size >= 3 && seen.size <= 6, `${seen.size} updates in three seconds`)
+    for (let n = 0; n < 5; n++) {
+      await client.users.roles.add(`role-${n}`)
+      const index = indexAt(home)
+      await it.simulation.sleep(100)
+      assert.ok(indexAt(idle) >= index)
+    }
+  },
+)
+
+clusterTest(
+  'data servers that restart without any home server hand out a delayed job',
+  { servers: 4, server: { voterCount: 1 } },
+  async (it) => {
+    const [home, ...data] = it.cluster.servers as [SimServer, SimServer, ...SimServer[]]
+    await it.until('the data servers have joined', () => data.every(isData))
+    const operator = connect(it, home)
+    await operator.spaces.drain(idOf(home))
+    await operator.spaces.create('work')
+    const jobs = () => connect(it, data[0], { timeoutMs: 30_000 }).space('work').queue('jobs', codecs.text)
+    await jobs().push('later', { delayMs: 10_000 })
+    const dueMs = it.simulation.nowMs + 10_000
+    for (const server of it.cluster.servers) server.crash({ keepWrites: false, silent: false })
+    for (const server of data) server.start()
+    await it.until('they serve', () => data.every(isData))
+    await jobs().take()
+    assert.ok(it.simulation.nowMs >= dueMs - 100)
+    home.start()
   },
 )
 

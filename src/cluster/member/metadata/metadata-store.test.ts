@@ -33,3 +33,26 @@ test('an update that a newer one has overtaken is ignored', async () => {
     for (const { index, view } of [store, reopened]) assert.deepEqual([index, view?.membership.level], [7, 7])
   })
 })
+
+test('a delta is stored beside the snapshot, and damage to it discards both', async () => {
+  const simulation = createSimulation({ seed: 1, yieldMacrotask })
+  const { world, disk } = simulation.process('server')
+  const reopen = async () => {
+    const store = createMetadataStore(world, { dataDirectory: 'data' }, () => undefined)
+    await new Promise((resolve) => store.load(resolve))
+    return store
+  }
+  await simulation.runAsync(async () => {
+    await new Promise((resolve) => world.disk.makeDirectory('data', resolve))
+    const store = await reopen()
+    await new Promise((resolve) => store.apply(update(3, true), resolve))
+    const snapshot = disk.peek('data/metadata')
+    await new Promise((resolve) => store.apply(update(4, false), resolve))
+    assert.deepEqual([disk.peek('data/metadata'), (await reopen()).index], [snapshot, 4])
+    await new Promise((resolve) => world.disk.replace('data/metadata-delta', [new Uint8Array(9)], resolve))
+    const damaged = await reopen()
+    assert.equal(damaged.view, undefined)
+    await new Promise((resolve) => damaged.apply(update(5, true), resolve))
+    assert.equal((await reopen()).index, 5)
+  })
+})

@@ -8,6 +8,7 @@ import type { Done } from '../../../platform/base/index.ts'
 import { err, failure, ok } from '../../../platform/base/index.ts'
 import type { MetadataUpdate, MetadataView } from '../../../replication/replica/index.ts'
 import { createMetadataDecoder } from '../../../replication/replica/index.ts'
+import type { EngineReader } from '../../../storage/engine/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import { HOME_SPACE } from '../groups/home-group.ts'
 import type { ServerOptions } from '../types.ts'
@@ -33,7 +34,12 @@ export interface MetadataStore {
 
 export function createMetadataStore(
   world: World,
-  { dataDirectory, metadataWitness }: Pick<ServerOptions, 'dataDirectory' | 'metadataWitness'>,
+  {
+    dataDirectory,
+    metadataWitness,
+  }: Pick<ServerOptions, 'dataDirectory'> & {
+    readonly metadataWitness?: (index: number, records: EngineReader) => void
+  },
   onChange: (before: MetadataView | undefined) => void,
 ): MetadataStore {
   const files = openMetadataFiles(world, dataDirectory)
