@@ -9,7 +9,7 @@ const FIRST_SEED = 100_000
 const JOINING_MS = 1_000
 
 const NAMES: ReadonlySet<string> = new Set(
-  'kv members watch lease users spaces wide leaving files devices'.split(' '),
+  'kv members watch lease users spaces wide available copies leaving files devices'.split(' '),
 )
 
 export function withDataServers(scenario: Scenario): Scenario {

@@ -11,7 +11,7 @@ import { decodeStoredMetadata } from '../../protocol/wire/index.ts'
 import type { Simulation } from '../sim/simulation.ts'
 
 const HOME = spaceId(1)
-const FILES = ['data/metadata', 'data/metadata-delta']
+const FILES = ['data/metadata', 'data/metadata-delta'] as const
 const CHECKSUM_BYTES = 4
 /** The first record is the position. Its first byte tells whether that replica came from a snapshot. */
 const OWN_BYTES = 1

@@ -8,7 +8,6 @@
  */
 import type { AnyFailure, Done, MemberId } from '../../platform/base/index.ts'
 import { err, failure, fromLatin1, latin1, ok, whenAll } from '../../platform/base/index.ts'
-import type { Closings } from '../../cluster/member/index.ts'
 import type { StepDone, Task, Tasks } from '../../platform/tasks/index.ts'
 import { UNTIL_WOKEN } from '../../platform/tasks/index.ts'
 import type { World } from '../../platform/world/index.ts'
@@ -23,10 +22,19 @@ const LEADER_POLL_MS = 100
 const POLL_MS = 1_000
 const UNREAD = failure('no-leader', 'the placement of objects could not be read')
 
+type ClosedServer = { readonly id: MemberId; readonly reopenings: number }
+
+/** See `cluster/member/members/closings.ts`. */
+type ClosedServers = {
+  index(): number
+  pending(): readonly ClosedServer[]
+  noteEmptied(server: ClosedServer, done: Done<unknown>): void
+}
+
 export type FenceContext = {
   readonly world: Pick<World, 'clock'>
   readonly files: Pick<MetadataSpace, 'exists' | 'read' | 'commit' | 'range'>
-  readonly closings: Closings
+  readonly closings: ClosedServers
   /** Calls back once the local metadata is current. */
   readonly refresh: (deadlineMs: number, done: Done<void>) => void
 }

@@ -170,10 +170,10 @@ const KINDS = [undefined, 'data', 'standby'] as const
 /** The number of versions without the fields for data servers. */
 const VERSIONS = 2 * KINDS.length
 
-type Stored = Pick<MemberRecord, 'name' | 'peerUrls' | 'clientUrls' | 'instance' | 'joining' | 'replaces'> & {
+type StoredMember = Pick<MemberRecord, 'name' | 'peerUrls' | 'clientUrls' | 'instance' | 'joining' | 'replaces'> & {
   readonly version: number
 }
-const STORED: Fields<Stored> = {
+const STORED: Fields<StoredMember> = {
   version: checked(u8, (version) => version >= 1 && version <= 2 * VERSIONS, 'unknown version'),
   name,
   peerUrls: urls,
@@ -192,7 +192,12 @@ type Extension = {
 const EXTENDED_RECORD = format(
   WHAT,
   undefined,
-  record<Stored & Extension>({ ...STORED, details: optional(record(DETAILS)), reopenings: count, isEmptied: flag }),
+  record<StoredMember & Extension>({
+    ...STORED,
+    details: optional(record(DETAILS)),
+    reopenings: count,
+    isEmptied: flag,
+  }),
 )
 
 export const encodeMemberChange = (change: MemberChange): Uint8Array => CHANGE.encode(change)
@@ -208,9 +213,9 @@ export function encodeMemberRecord(written: MemberRecord): Uint8Array {
 
 /** Decodes a member record, or fails with protocol-error. The record shares no memory with `bytes`. */
 export function decodeMemberRecord(bytes: Uint8Array): Result<MemberRecord> {
-  const decoded: Result<Stored & Partial<Extension>> = ((bytes[0] ?? 0) > VERSIONS ? EXTENDED_RECORD : RECORD).decode(
-    bytes,
-  )
+  const decoded: Result<StoredMember & Partial<Extension>> = (
+    (bytes[0] ?? 0) > VERSIONS ? EXTENDED_RECORD : RECORD
+  ).decode(bytes)
   if (!decoded.ok) return decoded
   const { version, details, reopenings = 0, isEmptied, ...fields } = decoded.value
   const kind = KINDS[((version - 1) % VERSIONS) >> 1]

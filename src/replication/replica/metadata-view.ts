@@ -31,7 +31,12 @@ export type MetadataView = {
 }
 
 const USER_KINDS: readonly RecordKind[] = ['spaceRight', 'userNumber', 'lastUser']
-const URGENT_KINDS = new Set<RecordKind | undefined>(['position', ...PARTS.progress, ...PARTS.auth, ...USER_KINDS])
+const URGENT_KINDS: ReadonlySet<RecordKind | undefined> = new Set<RecordKind>([
+  'position',
+  ...PARTS.progress,
+  ...PARTS.auth,
+  ...USER_KINDS,
+])
 
 const idIn = (key: Uint8Array): bigint => readU64(recordKeySuffix(key), 0)
 

@@ -195,7 +195,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replication/replica/members/member-changes.ts',
-        text: 'hasBlobs(server))',
+        text: 'hasBlobs(context, server))',
         replacement: 'false)',
       },
     ],

@@ -9,7 +9,7 @@ import type { MemberState } from '../member.ts'
 import type { Metadata } from '../metadata/metadata.ts'
 
 /** `reopenings` tells this closing of the server from later ones. */
-export type Closing = { readonly id: MemberId; readonly reopenings: number }
+type Closing = { readonly id: MemberId; readonly reopenings: number }
 
 export interface Closings {
   /** The home group's log index of the local metadata. */

@@ -72,6 +72,25 @@ const inTransit = memoize(({ members }: Membership) => members.filter(({ joining
 
 const notYet = (why: string): Result<never> => err(failure('config-change-refused', why))
 
+/** No requests are queued here: membership commands wait with the other proposals. */
+const NO_REQUESTS = {
+  needLeader: () => 0,
+  failWithoutLeader: () => undefined,
+  failAll: () => undefined,
+  hasPaused: () => false,
+  resume: () => undefined,
+} as const
+
+const hasEntries = ({ applier }: MemberChangesContext): boolean =>
+  (applier.members.config.level ?? 0) >= LEVELS.dataServers
+
+function hasBlobs(context: MemberChangesContext, server: MemberId): boolean {
+  const { members, catalogue } = context.applier
+  return hasEntries(context)
+    ? mayHoldBlobs(members.records.get(server), catalogue.spaces)
+    : context.mayHaveFiles(server)
+}
+
 export function createMemberChanges(context: MemberChangesContext): MemberChanges {
   const { applier, electionTimeoutMs, nowMs: now, raft, self, step } = context
   let leadsSinceMs: number | undefined
@@ -84,8 +103,7 @@ export function createMemberChanges(context: MemberChangesContext): MemberChange
   /** Until then such changes are held back, because a stream of them would starve a change of the configuration. */
   let heldUntilMs = Number.NEGATIVE_INFINITY
 
-  /** When each membership command that is waiting on other members was first requested. */
-  const waiting = new Map<string, number>()
+  const firstAskedMs = trackFirstRequests(context)
 
   /** The leader's view of member health. A member that has not responded since `sinceMs` counts as down. */
   const healthOf = (status: RaftStatus, sinceMs = now() - electionTimeoutMs): Health => {
@@ -105,42 +123,17 @@ export function createMemberChanges(context: MemberChangesContext): MemberChange
   const isSettled = ({ configIndex, commit, config }: RaftStatus): boolean =>
     configIndex <= commit && configIndex <= applier.appliedIndex && config.votersOutgoing.length === 0
 
-  const firstAskedMs = ({ server, incarnation, sequence }: Command): number => {
-    const nowMs = now()
-    for (const [old, atMs] of waiting) if (nowMs - atMs > FORGET_TIMEOUTS * electionTimeoutMs) waiting.delete(old)
-    const key = `${server}/${incarnation}/${sequence}`
-    const askedMs = waiting.get(key) ?? nowMs
-    waiting.set(key, askedMs)
-    return askedMs
-  }
-
-  /**
-   * Whether a feature level raise should wait: every member supports `level` or has not reported yet, as after cluster
-   * start.
-   */
-  const mayBeHeard = ({ config }: RaftStatus, level: number): boolean =>
-    serversOf(applier.members, config).every(
-      (id) => id === self || (context.levelOf(id) ?? 0) >= level || !context.hasReportedLevel(id),
-    )
-
   /** Whether this leader has applied every catalogue change in its log, and so knows where all replicas are placed. */
   const knowsCatalogue = (): boolean =>
     applier.appliedTerm === raft.status().term && applier.appliedIndex >= lastCatalogueIndex
 
-  const hasBlobs = (server: MemberId): boolean =>
-    hasEntries()
-      ? mayHoldBlobs(applier.members.records.get(server), applier.catalogue.spaces)
-      : context.mayHaveFiles(server)
-
   const hasReplicas = (server: MemberId): boolean =>
-    !context.isSpaceGroup && (spacesOn(applier.catalogue.spaces, server).length > 0 || hasBlobs(server))
+    !context.isSpaceGroup && (spacesOn(applier.catalogue.spaces, server).length > 0 || hasBlobs(context, server))
 
   const nextJoinCheck = (): number =>
     leadsSinceMs === undefined || isChanging || inTransit(applier.members.membership).length === 0
       ? Number.POSITIVE_INFINITY
       : joinCheckedMs + electionTimeoutMs * JOIN_CHECK_FRACTION
-
-  const hasEntries = (): boolean => (applier.members.config.level ?? 0) >= LEVELS.dataServers
 
   const proposeEntry = (bytes: Uint8Array, change: MemberChange): Result<Proposed | undefined> => {
     if (now() < heldUntilMs) return notYet('a change of the home servers goes first')
@@ -164,7 +157,7 @@ export function createMemberChanges(context: MemberChangesContext): MemberChange
     if (applier.isKnown(command)) return step({ type: 'propose', data: [bytes] })
     // A configuration entry cannot fail when applied. It could otherwise promote a server that was just removed.
     const knowsMembers =
-      !hasEntries() || (applier.appliedTerm === status.term && applier.appliedIndex >= lastEntryIndex)
+      !hasEntries(context) || (applier.appliedTerm === status.term && applier.appliedIndex >= lastEntryIndex)
     heldUntilMs = knowsMembers ? Number.NEGATIVE_INFINITY : now() + electionTimeoutMs
     // One of three servers may have just died; removing another would then lose the quorum, permanently if the dead
     // one lost its disk. So a removal waits, up to an election timeout, for fresh responses from the remaining
@@ -190,7 +183,7 @@ export function createMemberChanges(context: MemberChangesContext): MemberChange
       return notYet('the staying members have not answered since the removal was asked for')
     if (
       change.type === 'raise' &&
-      mayBeHeard(status, change.level) &&
+      mayBeHeard(context, status, change.level) &&
       now() - firstAskedMs(command) < HEAR_TIMEOUTS * electionTimeoutMs
     )
       return notYet('not every member has connected and said what it knows')
@@ -215,28 +208,12 @@ export function createMemberChanges(context: MemberChangesContext): MemberChange
             change.replaces !== undefined ||
             countVoting(members, members.config) >= (members.wantedVoters ?? change.voters)
           : isMemberEntry(change, members)
-      if (isEntry && hasEntries()) return proposeEntry(bytes, change)
+      if (isEntry && hasEntries(context)) return proposeEntry(bytes, change)
       // The proposer has seen the feature level, and this leader is about to apply it.
       if (isEntry) return notYet('this leader has yet to apply what is in its log')
       return proposeConfig(bytes, command.value, change, now() - leadsSinceMs)
     },
-    refuseCopies(command) {
-      if (context.isSpaceGroup) return undefined
-      const decoded = decodeCommand(command)
-      const change = decoded.ok ? decodeSpaceChange(decoded.value.body) : decoded
-      if (!change.ok) return undefined
-      // Exclude outgoing voters of a joint configuration: they stop being members when it completes.
-      const { voters, learners, learnersNext } = raft.status().config
-      const staying = new Set([...voters, ...learners, ...learnersNext])
-      const isListed = ({ id, server }: SpaceReplica): boolean =>
-        spacesOn(applier.catalogue.spaces, server).some(({ copies }) => copies.some((copy) => copy.id === id))
-      const isData = (server: MemberId): boolean => applier.members.records.get(server)?.kind === 'data'
-      const gone = replicasIn(change.value).find(
-        (copy) => !staying.has(copy.server) && !isData(copy.server) && !isListed(copy),
-      )
-      if (gone === undefined) return undefined
-      return failure('member-not-found', `member ${gone.server.toString(16)} was to get a replica, and has just left`)
-    },
+    refuseCopies: (command) => refuseCopies(context, command),
     catalogueChanges(index) {
       lastCatalogueIndex = index
     },
@@ -260,11 +237,47 @@ export function createMemberChanges(context: MemberChangesContext): MemberChange
         isChanging = false
       })
     },
-    // No requests are queued here: membership commands wait with the other proposals.
-    needLeader: () => 0,
-    failWithoutLeader: () => undefined,
-    failAll: () => undefined,
-    hasPaused: () => false,
-    resume: () => undefined,
+    ...NO_REQUESTS,
   }
 }
+
+function refuseCopies(context: MemberChangesContext, command: Uint8Array): Failure | undefined {
+  const { raft, applier } = context
+  if (context.isSpaceGroup) return undefined
+  const decoded = decodeCommand(command)
+  const change = decoded.ok ? decodeSpaceChange(decoded.value.body) : decoded
+  if (!change.ok) return undefined
+  // Exclude outgoing voters of a joint configuration: they stop being members when it completes.
+  const { voters, learners, learnersNext } = raft.status().config
+  const staying = new Set([...voters, ...learners, ...learnersNext])
+  const isListed = ({ id, server }: SpaceReplica): boolean =>
+    spacesOn(applier.catalogue.spaces, server).some(({ copies }) => copies.some((copy) => copy.id === id))
+  const isData = (server: MemberId): boolean => applier.members.records.get(server)?.kind === 'data'
+  const gone = replicasIn(change.value).find(
+    (copy) => !staying.has(copy.server) && !isData(copy.server) && !isListed(copy),
+  )
+  if (gone === undefined) return undefined
+  return failure('member-not-found', `member ${gone.server.toString(16)} was to get a replica, and has just left`)
+}
+
+/** Returns a function that tells when a membership command that is waiting on other members was first requested. */
+function trackFirstRequests({ electionTimeoutMs, nowMs: now }: MemberChangesContext): (command: Command) => number {
+  const waiting = new Map<string, number>()
+  return ({ server, incarnation, sequence }: Command): number => {
+    const nowMs = now()
+    for (const [old, atMs] of waiting) if (nowMs - atMs > FORGET_TIMEOUTS * electionTimeoutMs) waiting.delete(old)
+    const key = `${server}/${incarnation}/${sequence}`
+    const askedMs = waiting.get(key) ?? nowMs
+    waiting.set(key, askedMs)
+    return askedMs
+  }
+}
+
+/**
+ * Whether a feature level raise should wait: every member supports `level` or has not reported yet, as after cluster
+ * start.
+ */
+const mayBeHeard = (context: MemberChangesContext, { config }: RaftStatus, level: number): boolean =>
+  serversOf(context.applier.members, config).every(
+    (id) => id === context.self || (context.levelOf(id) ?? 0) >= level || !context.hasReportedLevel(id),
+  )

@@ -19,7 +19,7 @@ export type MemberEntryContext = {
   }
 }
 
-type ChangeOf<Type extends MemberChange['type']> = Extract<MemberChange, { type: Type }>
+type MemberChangeOf<Type extends MemberChange['type']> = Extract<MemberChange, { type: Type }>
 
 const hex = (id: MemberId): string => id.toString(16)
 const notFound = (id: MemberId): Failure => failure('member-not-found', `there is no member ${hex(id)}`)
@@ -76,7 +76,7 @@ function checkNewId(id: MemberId, { members: { records, removed } }: MemberEntry
 }
 
 /** A data server affects no quorum, so it may join while voters are down. */
-function checkJoin(change: ChangeOf<'join'>, context: MemberEntryContext): Failure | undefined {
+function checkJoin(change: MemberChangeOf<'join'>, context: MemberEntryContext): Failure | undefined {
   const { id, name, peerUrls, replaces } = change
   const { members, catalogue } = context
   const outside = checkSlot(catalogue.scaling.current, name)
@@ -95,7 +95,7 @@ function checkJoin(change: ChangeOf<'join'>, context: MemberEntryContext): Failu
 }
 
 function checkReplacement(
-  { id, peerUrls, replaces }: Pick<ChangeOf<'add'>, 'id' | 'peerUrls' | 'replaces'>,
+  { id, peerUrls, replaces }: Pick<MemberChangeOf<'add'>, 'id' | 'peerUrls' | 'replaces'>,
   context: MemberEntryContext,
 ): Failure | undefined {
   const { members } = context
@@ -129,7 +129,7 @@ function checkRemoval(id: MemberId, { members, catalogue }: MemberEntryContext):
 }
 
 function checkAttributes(
-  change: ChangeOf<'update' | 'publish' | 'advertise'>,
+  change: MemberChangeOf<'update' | 'publish' | 'advertise'>,
   { members }: MemberEntryContext,
 ): Failure | undefined {
   const { id, peerUrls } = change

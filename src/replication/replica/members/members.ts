@@ -57,7 +57,7 @@ export interface Members extends KnownMembers {
   apply(change: MemberChange | undefined, config: Config, writer: EngineWriter): Uint8Array
   /** Applies an ordinary entry that `checkMemberEntry` has accepted, and returns etcd's response. */
   applyEntry(change: MemberChange, writer: EngineWriter): Uint8Array
-  /** Records that a member's drain was cancelled, so that it may get blobs again. */
+  /** MemberRecords that a member's drain was cancelled, so that it may get blobs again. */
   reopen(id: MemberId, writer: EngineWriter): void
   /** Loads the members and removed ids from the engine, at startup and after a snapshot install. */
   load(reader: EngineReader, config: Config): void
@@ -80,7 +80,7 @@ const NO_RECORD: MemberRecord = {
 const NO_CONFIG: Config = { voters: [], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false }
 
 /** The member records, as a change reads and writes them. */
-type Records = {
+type MemberRecords = {
   get(id: MemberId): MemberRecord | undefined
   set(id: MemberId, record: MemberRecord): void
 }
@@ -243,7 +243,7 @@ export function firstMembers(
 }
 
 /** Applies a membership change to the member records. The Raft configuration decides which home servers exist. */
-function merge(records: Records, change: MemberChange, config: Config): void {
+function merge(records: MemberRecords, change: MemberChange, config: Config): void {
   switch (change.type) {
     case 'bootstrap':
       for (const { id, name } of change.members) records.set(id, { ...NO_RECORD, name })
@@ -292,13 +292,13 @@ function merge(records: Records, change: MemberChange, config: Config): void {
   }
 }
 
-function amend(records: Records, id: MemberId | undefined, fields: Partial<MemberRecord>): void {
+function amend(records: MemberRecords, id: MemberId | undefined, fields: Partial<MemberRecord>): void {
   const record = id === undefined ? undefined : records.get(id)
   if (id !== undefined && record !== undefined) records.set(id, { ...record, ...fields })
 }
 
 /** Marks a replaced member as leaving if it stays on as a learner until its replicas have moved. */
-function markLeaving(records: Records, replaced: MemberId | undefined, { learners, learnersNext }: Config): void {
+function markLeaving(records: MemberRecords, replaced: MemberId | undefined, { learners, learnersNext }: Config): void {
   const record = replaced === undefined ? undefined : records.get(replaced)
   if (replaced === undefined || record === undefined) return
   if (learners.includes(replaced) || learnersNext.includes(replaced)) records.set(replaced, { ...record, leaves: true })

@@ -118,22 +118,6 @@ export function openCatalogue(
     return bytes
   }
 
-  /**
-   * Creates a sharded space. Its shards get consecutive group numbers and share the users of `default`, so none has its
-   * own root user.
-   */
-  const createWide = (
-    { name, parts }: ChangeOf<'createWide'>,
-    writer: EngineWriter,
-    level?: number,
-  ): Result<Uint8Array> => {
-    const first = groupId(last + 1)
-    const rejection = checkNewSpace(spaces, name, last + parts.length) ?? checkShardLimit(spaces, parts.length, level)
-    if (rejection !== undefined) return err(rejection)
-    const [made = EMPTY] = newShardRecords(name, first, parts).map((record) => add(record, writer))
-    return ok(made)
-  }
-
   const removeRecord = (record: SpaceRecord, writer: EngineWriter): void => {
     spaces = spaces.filter((one) => one !== record)
     writer.remove(numberKey(space, 'space', record.number))
@@ -147,21 +131,6 @@ export function openCatalogue(
     removeCreationRecords(engine, space, found.number, writer)
     rights.forgetSpace(found.number, writer)
     return ok(encodeSpaceRecord(found))
-  }
-
-  const place = (change: ChangeOf<'place'>, writer: EngineWriter): Result<Uint8Array> => {
-    const found = spaces.find(({ number }) => number === change.number)
-    if (found === undefined) return err(failure('space-unknown', `there is no space with the number ${change.number}`))
-    const rejection = checkPlacementChange(spaces, found, change)
-    if (rejection !== undefined) return rejection
-    const { wanted, copies, version } = change
-    return ok(
-      replace(
-        found,
-        withPreferredLeader({ ...found, version: version + 1, wanted, copies }, found.preferredLeader),
-        writer,
-      ),
-    )
   }
 
   const replace = (found: SpaceRecord, record: SpaceRecord, writer: EngineWriter): Uint8Array => {
@@ -179,20 +148,6 @@ export function openCatalogue(
     // Copy the array of spaces: observers detect catalogue changes by its identity.
     spaces = [...spaces]
     return ok(encodeSpaceRecord(found.value))
-  }
-
-  const lead = ({ number, zone }: ChangeOf<'lead'>, writer: EngineWriter): Result<Uint8Array> => {
-    const found = spaces.find((one) => one.number === number)
-    if (found === undefined) return err(failure('space-unknown', `there is no space with the number ${number}`))
-    if (found.kind === 'available')
-      return err(failure('space-kind', `the space ${found.name} is available, and has no leader`))
-    const { leadZone: _, ...others } = found
-    return ok(replace(found, zone === '' ? others : { ...others, leadZone: zone }, writer))
-  }
-
-  const prefer = ({ number, server }: ChangeOf<'prefer'>, writer: EngineWriter): Result<Uint8Array> => {
-    const found = preferring(spaces, number, server)
-    return found.ok ? ok(replace(found.value, withPreferredLeader(found.value, server), writer)) : found
   }
 
   const drain = ({ server, isDrained }: ChangeOf<'drain'>, writer: EngineWriter): void => {
@@ -240,7 +195,11 @@ export function openCatalogue(
         case 'delete':
           return remove(change, writer)
         case 'place':
-          return place(change, writer)
+        case 'lead':
+        case 'prefer': {
+          const updated = updateRecord(spaces, change)
+          return updated.ok ? ok(replace(updated.value.found, updated.value.record, writer)) : updated
+        }
         case 'drain':
           drain(change, writer)
           scaling.onOperatorDrain(change.server, writer)
@@ -254,12 +213,8 @@ export function openCatalogue(
           return scaling.apply(change, members?.membership.members ?? [], writer)
         case 'allow':
           return allow(change, writer, users)
-        case 'lead':
-          return lead(change, writer)
-        case 'prefer':
-          return prefer(change, writer)
         case 'createWide':
-          return createWide(change, writer, level)
+          return createWide({ spaces, last, level }, change, (record) => add(record, writer))
         case 'numberUser':
           if (users.user(change.user) === undefined) return unknownUser(change.user)
           userNumbers.add(change.user, writer)
@@ -272,6 +227,47 @@ export function openCatalogue(
       }
     },
   }
+}
+
+/**
+ * Creates a sharded space. Its shards get consecutive group numbers and share the users of `default`, so none has its own
+ * root user.
+ */
+function createWide(
+  { spaces, last, level }: Pick<Catalogue, 'spaces'> & { readonly last: number; readonly level: number | undefined },
+  { name, parts }: ChangeOf<'createWide'>,
+  add: (record: SpaceRecord) => Uint8Array,
+): Result<Uint8Array> {
+  const rejection = checkNewSpace(spaces, name, last + parts.length) ?? checkShardLimit(spaces, parts.length, level)
+  if (rejection !== undefined) return err(rejection)
+  const [made = EMPTY] = newShardRecords(name, groupId(last + 1), parts).map(add)
+  return ok(made)
+}
+
+/** Validates a change of one space's replicas or leader, and returns its record before and after. */
+function updateRecord(
+  spaces: readonly SpaceRecord[],
+  change: ChangeOf<'place' | 'lead' | 'prefer'>,
+): Result<{ readonly found: SpaceRecord; readonly record: SpaceRecord }> {
+  if (change.type === 'prefer') {
+    const found = preferring(spaces, change.number, change.server)
+    return found.ok ? ok({ found: found.value, record: withPreferredLeader(found.value, change.server) }) : found
+  }
+  const found = spaces.find(({ number }) => number === change.number)
+  if (found === undefined) return err(failure('space-unknown', `there is no space with the number ${change.number}`))
+  if (change.type === 'place') {
+    const rejection = checkPlacementChange(spaces, found, change)
+    if (rejection !== undefined) return rejection
+    const { wanted, copies, version } = change
+    return ok({
+      found,
+      record: withPreferredLeader({ ...found, version: version + 1, wanted, copies }, found.preferredLeader),
+    })
+  }
+  if (found.kind === 'available')
+    return err(failure('space-kind', `the space ${found.name} is available, and has no leader`))
+  const { leadZone: _, ...others } = found
+  return ok({ found, record: change.zone === '' ? others : { ...others, leadZone: change.zone } })
 }
 
 const kindOf = (change: ChangeOf<'create' | 'reserve'>): Pick<SpaceRecord, 'kind'> =>
