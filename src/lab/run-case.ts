@@ -89,13 +89,7 @@ export async function runCase(
   const simulation = simulationOf({ seed, ...doors })
   const mayJoin = workload.mayJoin === true || changesMembers(plan)
   const { dataServers = 0 } = workload
-  const voterCount = dataServers === 0 ? MAX_MEMBERS : Math.max(1, workload.servers - dataServers)
-  const options = {
-    spareCopyDelayMs: lazyReplicationDelayOf(seed),
-    voterCount,
-    ...server,
-    ...linksOf(seed, dataServers, server),
-  }
+  const options = optionsOf(seed, workload, server)
   const cluster = createSimCluster(simulation, workload.servers, options, laterAddresses(plan, workload, mayJoin))
   const only = workload.only && new Set(workload.only)
   const active = workload.only && new Set(workload.only.map((name) => name.slice(0, name.lastIndexOf(':'))))
@@ -201,9 +195,12 @@ function startFaults(
   )
 }
 
-/** With data servers, half of the seeds have the sparse links of a large cluster. */
-function linksOf(seed: number, dataServers: number, { tuning }: Partial<ServerOptions>): Partial<ServerOptions> {
-  return dataServers > 0 && seed % 2 === 0 ? { tuning: { fullMeshServers: 0, ...tuning } } : {}
+function optionsOf(seed: number, workload: Workload, server: Partial<ServerOptions>): Partial<ServerOptions> {
+  const { servers, dataServers = 0 } = workload
+  const voterCount = dataServers === 0 ? MAX_MEMBERS : Math.max(1, servers - dataServers)
+  const options = { spareCopyDelayMs: lazyReplicationDelayOf(seed), voterCount, ...server }
+  // With data servers, half of the seeds have the sparse links of a large cluster.
+  return dataServers > 0 && seed % 2 === 0 ? { ...options, tuning: { fullMeshServers: 0, ...server.tuning } } : options
 }
 
 function lazyReplicationDelayOf(seed: number): number {
