@@ -56,7 +56,7 @@ async function withAutoscaling(use: (local: Local) => Promise<void>): Promise<vo
     await withWorld(async (connect) => {
       const client = connect({ endpoints, timeoutMs: 60_000 })
       const reaches = async (servers: number): Promise<void> => {
-        const count = async (): Promise<number> => (await despiteElections(client.scaling.status)).members
+        const count = async (): Promise<number> => (await despiteElections(async () => client.scaling.status())).members
         // Each change of the number gets the full time limit.
         for (let last = await count(); last !== servers; last = await count()) {
           const before = last
@@ -78,7 +78,7 @@ async function withAutoscaling(use: (local: Local) => Promise<void>): Promise<vo
 
 const holders = async ({ spaces }: Client): Promise<ReadonlySet<string>> =>
   new Set(
-    (await despiteElections(spaces.list)).flatMap(({ copies }) =>
+    (await despiteElections(async () => spaces.list())).flatMap(({ copies }) =>
       copies.flatMap(({ name, state }) => (state ? [] : [name])),
     ),
   )

@@ -204,11 +204,12 @@ class AppliedMembers implements Members {
   #viewsOf(ids: Iterable<MemberId>): MemberView[] {
     const { records, config } = this
     const replaced = new Set(config.voters.map((id) => records.get(id)?.replaces))
-    return Array.from(ids).flatMap((id) => {
+    const viewOf = (id: MemberId): readonly MemberView[] => {
       const record = records.get(id)
       if (record === undefined) return []
-      return { ...record, id, role: roleOf(id, record, config), leaves: record.leaves || replaced.has(id) }
-    })
+      return [{ ...record, id, role: roleOf(id, record, config), leaves: record.leaves || replaced.has(id) }]
+    }
+    return Array.from(ids).flatMap(viewOf)
   }
 
   /** Encodes etcd's response without the header. Equal on all replicas. Its list has only home servers. */
