@@ -108,9 +108,7 @@ export async function runHotShard(
     }
   })
   const isReached = steps.split > 0 && steps.replica + steps.leader > 0
-  const vacuous = isReached
-    ? []
-    : ['answers: no shard was split or nothing moved for load, and the run proves nothing']
+  const vacuous = isReached ? [] : ['answers: no shard was split or nothing moved for load, and the run proves nothing']
   return { run: { ...run, problems: [...run.problems, ...vacuous] }, windows }
 }
 
