@@ -15,6 +15,9 @@ import {
 import { toStatus } from './errors.ts'
 import type { World } from '../../platform/world/index.ts'
 
+/** An import shares a log entry with other writes, and that entry must fit a peer frame of 16 MiB to be replicated. */
+const MAX_CHANGES_BYTES = 12_582_912
+
 export interface AvailableExchanges {
   handler(copy: AvailableReplica, users: ValueUsers): StreamHandler
   /** Closes all streams at shutdown. */
@@ -28,6 +31,9 @@ export function createAvailableExchanges(world: Pick<World, 'endOfTurn'>): Avail
     const caller = users.allowed('root', call)
     const reassemble = createReassembler()
     let peer: ExternalPeer | undefined
+    let isFull = false
+    /** Frames that arrived under backpressure: at most one flow-control window, but each can request a megabyte. */
+    const deferred: Uint8Array[] = []
     const close = (): boolean => {
       peer?.close()
       return open.delete(end)
@@ -41,8 +47,28 @@ export function createAvailableExchanges(world: Pick<World, 'endOfTurn'>): Avail
       return users.refusalLater('root', caller.value)
     }
     const send = (message: CrdtMessage): void => {
-      // Every message answers one of the client, so the queue is bounded while the client's are not read.
-      for (const frame of toExchangeFrames(encodeCrdtMessage(message))) if (!call.send(frame)) call.pause()
+      for (const frame of toExchangeFrames(encodeCrdtMessage(message))) if (!call.send(frame)) isFull = true
+      if (isFull) call.pause()
+    }
+    const receive = (frame: Uint8Array): void => {
+      if (!open.has(end)) return
+      const why = refusal()
+      if (why !== undefined) return end(why)
+      if (peer === undefined) return end(failure('invalid-request', 'the server sends the first frame'))
+      const whole = reassemble(frame)
+      if (!whole.ok) return end(whole.error)
+      if (whole.value === undefined) return
+      const message = decodeCrdtMessage(whole.value)
+      if (!message.ok) return end(failure('invalid-request', message.error.message))
+      if (message.value.type === 'changes' && whole.value.length > MAX_CHANGES_BYTES)
+        return end(failure('invalid-request', `the changes have more than ${MAX_CHANGES_BYTES} bytes`))
+      return peer.onMessage(message.value)
+    }
+    const receiveDeferred = (): void => {
+      for (const frame of deferred.splice(0))
+        if (isFull) deferred.push(frame)
+        else receive(frame)
+      if (!isFull) call.resume()
     }
     const begin = (markers: Result<readonly Dot[]>): void => {
       if (!open.has(end)) return
@@ -55,19 +81,13 @@ export function createAvailableExchanges(world: Pick<World, 'endOfTurn'>): Avail
     // A gRPC stream must not be finished before its handler returns.
     world.endOfTurn(() => (caller.ok ? copy.siteMarkers(begin) : end(caller.error)))
     return {
-      onMessage(frame) {
-        if (!open.has(end)) return
-        const why = refusal()
-        if (why !== undefined) return end(why)
-        if (peer === undefined) return end(failure('invalid-request', 'the server sends the first frame'))
-        const whole = reassemble(frame)
-        if (!whole.ok) return end(whole.error)
-        if (whole.value === undefined) return
-        const message = decodeCrdtMessage(whole.value)
-        return message.ok ? peer.onMessage(message.value) : end(failure('invalid-request', message.error.message))
-      },
+      onMessage: (frame) => (isFull || deferred.length > 0 ? void deferred.push(frame) : receive(frame)),
       onHalfClose: () => end(failure('invalid-request', 'the client has closed its side of the stream')),
-      onWritable: () => call.resume(),
+      onWritable() {
+        isFull = false
+        // `call.send` can call this, between two fragments of a message.
+        world.endOfTurn(receiveDeferred)
+      },
       onCancel: () => void close(),
     }
   }
