@@ -20,6 +20,7 @@ import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 import { printable } from '../printable.ts'
 import { argumentsOf, required, withLock } from './directory.ts'
+import { STATUS_FILE } from './status.ts'
 
 export async function invite(parsed: Parsed, output: Output): Promise<number> {
   const [peer = ''] = argumentsOf(parsed, 'SITE')
@@ -32,6 +33,7 @@ export async function invite(parsed: Parsed, output: Output): Promise<number> {
   if (peer === self) usage('the two sites need different names')
   const linkFile = pathIn(directory, LINK_FILE)
   if (existsSync(linkFile)) rejectOtherLink(directory)
+  requireUnused(directory)
   if (existsSync(out)) refuse('already-exists', `${out} exists already`)
   return withClient(parsed, (client, { world }) =>
     withLock(world, directory, async () => {
@@ -56,6 +58,7 @@ export async function join(parsed: Parsed, output: Output): Promise<number> {
   const link: Link = { ...key, space: parsed.text('space') ?? key.space, self }
   const { space } = link
   const linkFile = pathIn(directory, LINK_FILE)
+  if (!existsSync(linkFile)) requireUnused(directory)
   return withClient(parsed, (client, { world }) =>
     withLock(world, directory, async () => {
       const isKnown = existsSync(linkFile)
@@ -67,6 +70,17 @@ export async function join(parsed: Parsed, output: Output): Promise<number> {
       return EXIT.ok
     }),
   )
+}
+
+/** The agent would overwrite another program's files, or send and import the bundles of an earlier link's space. */
+function requireUnused(directory: string): void {
+  const found = ['ledger', 'in', 'out', STATUS_FILE].find((name) => existsSync(pathIn(directory, name)))
+  if (found !== undefined)
+    refuse(
+      'already-exists',
+      `${pathIn(directory, found)} exists already, and the agent needs that name`,
+      'Choose a new --dir.',
+    )
 }
 
 function rejectOtherLink(directory: string): never {

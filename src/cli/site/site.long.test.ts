@@ -1,6 +1,6 @@
 /** `skein site` between real clusters. `src/ops/sites/` tests the protocol, and `site-kills.long.test.ts` crashes. */
 import assert from 'node:assert/strict'
-import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { runHere, startSkein, untilTrue } from '../cli.testkit.ts'
@@ -53,6 +53,17 @@ test('two clusters share a space through a directory', async (t) => {
     const notKey = join(mars.link, 'ledger')
     await assertRefused(['site', 'join', notKey, '--as', 'mars', '--dir', mars.link], /is not the key file/)
     assert.deepEqual(readFileSync(key), before)
+  })
+
+  await t.test('a new link refuses the files of an earlier one, and the key stays off the carrier', async () => {
+    const stale = join(root, 'stale')
+    cpSync(join(earth.link, 'ledger'), join(stale, 'ledger'))
+    const invite = ['site', 'invite', 'venus', '--as', 'earth', '--space', 'crew', '--out', join(root, 'venus.key')]
+    await assertRefused([...invite, '--dir', stale, ...earth.at], /ledger exists already/)
+    await assertRefused(['site', 'join', key, '--as', 'mars', '--dir', stale, ...mars.at], /ledger exists already/)
+    assert.deepEqual(readdirSync(stale), ['ledger'])
+    for (const carrier of [earth.link, root])
+      await assertRefused(syncWords(earth, carrier, '--once'), /must be outside the carrier/, 3)
   })
 
   await t.test('a lost bundle holds back later ones until it is resent to a blank carrier', async () => {

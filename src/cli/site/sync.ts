@@ -1,5 +1,6 @@
 /** `skein site sync`: runs the agent of one end of a link. */
-import { statSync } from 'node:fs'
+import { existsSync, realpathSync, statSync } from 'node:fs'
+import { join, sep } from 'node:path'
 import { utf8 } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
 import type { Target } from '../../ops/backup/index.ts'
@@ -33,8 +34,11 @@ export async function sync(parsed: Parsed, output: Output): Promise<number> {
   const listen = parsed.text('listen')
   const address = listen === undefined ? undefined : parseAddress(listen)
   if (listen !== undefined && address === undefined) usage(`--listen takes HOST:PORT, not ${JSON.stringify(listen)}`)
-  const openCarrier = carrierAt(required(parsed, 'via', 'PLACE'), parsed, output)
+  const via = required(parsed, 'via', 'PLACE')
+  const openCarrier = carrierAt(via, parsed, output)
   const link = readLink(directory)
+  if (!isBucket(via) && isWithin(directory, via))
+    usage('--dir holds the key and unencrypted data, so it must be outside the carrier that --via names')
   const log = (line: string): void =>
     output.json ? output.object({ event: 'notice', message: line }) : output.progress(`skein site: ${printable(line)}`)
   return withClient(parsed, (client, { world }) =>
@@ -75,6 +79,11 @@ export async function sync(parsed: Parsed, output: Output): Promise<number> {
       }
     }),
   )
+}
+
+function isWithin(inner: string, outer: string): boolean {
+  const prefixOf = (path: string): string => join(realpathSync(path), sep)
+  return existsSync(outer) && prefixOf(inner).startsWith(prefixOf(outer))
 }
 
 function everyMsOf(text: string): number {
