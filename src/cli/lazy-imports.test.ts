@@ -35,7 +35,9 @@ test('client commands load neither the server nor the lab', () => {
     'ops/node',
     'ops/node/backup-files',
     'ops/node/doctor',
+    'ops/node/scale',
     'ops/node/supervisor',
+    'ops/scale',
   ]
   assert.deepEqual(modules, new Set(['cli', 'client', ...ops, 'platform/base', 'platform/world', ...protocol]))
 })

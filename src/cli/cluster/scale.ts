@@ -22,8 +22,8 @@ import type { Output } from '../output.ts'
 import { inOneLine } from '../printable.ts'
 
 export const SCALE_OPTIONS: OptionSpecs = {
-  min: option('N', 'fewest servers (default: as before, else 3)'),
-  max: option('N', 'most servers (required for a new policy)'),
+  min: option('N', 'minimum number of servers (default: as before, else 3)'),
+  max: option('N', 'maximum number of servers (required for a new policy)'),
   'shrink-after': option('DURATION', 'how long fewer servers must have been enough (default: as before, else 15m)'),
   off: flag('end the policy: the cluster keeps its members, and only advises'),
   run: option('PROGRAM', 'keep running this hook, which starts and stops servers (default: none)'),

@@ -54,7 +54,7 @@ export const UP_OPTIONS: OptionSpecs = {
   servers: option('N', 'number of servers in a new cluster; those beyond --voters are data servers (default 5)'),
   'max-servers': option(
     'N',
-    'grow and shrink with the load, up to this many servers; see skein help scale (default: a fixed size)',
+    'grow and shrink with the load, up to this number of servers; see skein help scale (default: a fixed size)',
   ),
   port: option(
     'PORT',

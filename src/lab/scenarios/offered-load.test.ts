@@ -51,19 +51,19 @@ async function measure(readShare: number, isRelayed: boolean): Promise<readonly 
   })
 }
 
-for (const [name, readShare] of [
-  ['writes', 0],
-  ['reads', 1],
-] as const)
-  test(`the load of ${name} is attributed to the shard that serves them`, async () => {
-    const measured = await measure(readShare, false)
-    const text = JSON.stringify(measured)
-    assert.ok(measured.reduce((sum, { shard }) => sum + shard, 0) > 0.2, text)
-    for (const { busyShare, load, shard, hasReplica } of measured) {
-      assert.ok(Math.abs(load - busyShare) < 0.05, text)
-      assert.ok(hasReplica ? shard > load - 0.03 : shard === 0, text)
-    }
-  })
+async function assertAttributed(readShare: number): Promise<void> {
+  const measured = await measure(readShare, false)
+  const text = JSON.stringify(measured)
+  assert.ok(measured.reduce((sum, { shard }) => sum + shard, 0) > 0.2, text)
+  for (const { busyShare, load, shard, hasReplica } of measured) {
+    assert.ok(Math.abs(load - busyShare) < 0.05, text)
+    assert.ok(hasReplica ? shard > load - 0.03 : shard === 0, text)
+  }
+}
+
+test('the load of writes is attributed to the shard that serves them', async () => assertAttributed(0))
+
+test('the load of reads is attributed to the shard that serves them', async () => assertAttributed(1))
 
 test('forwarded calls count as the load of the server that forwards them', async () => {
   const measured = await measure(0, true)

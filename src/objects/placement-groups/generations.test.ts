@@ -56,6 +56,7 @@ test('a server deletes no blobs of another generation of the metadata space', ()
       expected: () => 1,
       leads: () => false,
       followers: [],
+      closings: { pending: () => [] },
       openChunks: (name: string) => (opened = createChunkStore(world, `files/${name}`)),
     }
     const running = createBlobStorage(context as unknown as BlobStorageContext)

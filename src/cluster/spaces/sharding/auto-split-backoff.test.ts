@@ -1,7 +1,7 @@
 /** When a large shard is split and when it waits, with a stubbed catalogue and shard. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { EMPTY, err, failure, groupId, memberId, ok, utf8 } from '../../../platform/base/index.ts'
+import { EMPTY, err, failure, groupId, LEVELS, memberId, ok, utf8 } from '../../../platform/base/index.ts'
 import { createSimulation } from '../../../lab/index.ts'
 import { ALARM_TYPE } from '../../../protocol/etcd/index.ts'
 import { createTasks } from '../../../platform/tasks/index.ts'
@@ -130,6 +130,7 @@ test('after a load split, only later writes count towards the next', () => {
       self: COPY.server,
       settings: { electionTimeoutMs: 1_000, requestTimeoutMs: 5_000 },
       options: {},
+      levels: { current: LEVELS.loads - 1 },
       groups: { get: (group: number) => (group === PART ? replica : undefined) },
       directory: { known: [memberId(2n)] },
       links: { isUp: () => true },

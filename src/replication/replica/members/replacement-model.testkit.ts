@@ -117,7 +117,7 @@ function leaderOf(
     raft: { status: () => status as unknown as RaftStatus },
     applier: {
       members,
-      catalogue: { spaces: catalogue } as never,
+      catalogue: { spaces: catalogue, scaling: { current: {} } } as never,
       isKnown: () => false,
       appliedIndex: applied,
       appliedTerm: isBehind === 'found' ? term(1) : term(2),
