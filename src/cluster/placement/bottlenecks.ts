@@ -1,7 +1,7 @@
 /** Names the load that more servers would not help. The texts appear at `GET /scale`, so they contain no key. */
 import type { ScalingNote } from '../../protocol/wire/index.ts'
 import type { ClusterLoad, LoadLimit, ServerLoad } from './cluster-load.ts'
-import { WAITING_MS } from './cluster-load.ts'
+import { OVERLOADED, WAITING_MS } from './cluster-load.ts'
 
 const MAX_GROUPS = 5
 
@@ -10,7 +10,8 @@ export const isSpreadable = ({ load, fixedLoad, isMachineFull }: ServerLoad): bo
   !isMachineFull && fixedLoad <= load / 2
 
 export function bottlenecksOf({ servers, groups }: ClusterLoad): readonly ScalingNote[] {
-  const stuck = servers.filter((one) => one.waitMs > WAITING_MS && !isSpreadable(one))
+  // An idle server also waits if other programs take its core.
+  const stuck = servers.filter((one) => one.load > OVERLOADED && one.waitMs > WAITING_MS && !isSpreadable(one))
   const ids = new Set(stuck.map(({ server }) => server))
   const notes: ScalingNote[] = groups
     .flatMap(({ name, server, limit }) =>
