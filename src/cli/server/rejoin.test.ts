@@ -68,6 +68,7 @@ const kept = (...more: string[]): string[] => [...[...OWN, ...more].map((name) =
 
 test('the files of an empty removed member are deleted, and no others', async () => {
   assert.deepEqual(await namesAfter({}), OTHERS)
+  assert.deepEqual(await namesAfter({}, (path) => write(path, 'metadata-delta')), OTHERS)
 })
 
 test('files that may hold a replica or a blob are kept', async () => {

@@ -34,11 +34,11 @@ async function despiteElections<T>(call: () => Promise<T>): Promise<T> {
   }
 }
 
-async function withAutoscaling(use: (local: Local) => Promise<void>): Promise<void> {
+async function withAutoscaling(use: (local: Local) => Promise<void>, founders = 3): Promise<void> {
   const temporary = temporaryDirectory()
   const directory = join(temporary.path, 'data')
   const port = await freePortRange(8)
-  const flags = ['--data', directory, '--servers', '3', '--max-servers', '8', '--port', String(port)]
+  const flags = ['--data', directory, '--servers', String(founders), '--max-servers', '8', '--port', String(port)]
   let cluster = await startCluster(flags)
   const stop = async (): Promise<void> => {
     cluster.child.kill('SIGTERM')
@@ -149,6 +149,19 @@ test('an empty server takes the slot of an absent member, and one beyond the num
     ])
     assert.match(refused.stderr, /wants the servers S1 to S4, and S5 is not among them[^]*skein scale --min/)
   })
+})
+
+test('a founder that was removed joins again when its slot returns', async () => {
+  await withAutoscaling(async ({ directory, run, reaches, restart }) => {
+    await run('member', 'voters', '3')
+    await run('scale', '--min', '3', '--shrink-after', '1s')
+    await reaches(3)
+    await run('scale', '--min', '4')
+    await reaches(4)
+    assert.equal(readClusterFile(directory)?.founders, 3)
+    await restart()
+    assert.match(await run('scale'), /has 4 servers/)
+  }, 4)
 })
 
 test('a hook gets the number, and may only add servers without a leader', async () => {

@@ -163,8 +163,9 @@ export async function openClusterDirectory(
       if (!wasThere) removeIfUnused(directory)
       lock.release()
     }
+    let founders = cluster.founders ?? cluster.servers
     const resize = async (servers: number): Promise<void> => {
-      const founders = Math.min(servers, cluster.founders ?? cluster.servers)
+      founders = Math.min(servers, founders)
       await writeClusterFile(world, directory, { ...cluster, servers, founders })
     }
     return { ...cluster, keyFile, found: before !== undefined, save, resize, undo, release }

@@ -87,6 +87,8 @@ export function createSupervisor(options: SupervisorOptions): Supervisor {
   const { script, directory } = options
   const slots = options.servers.map((server): Supervised => supervised(server, argsOf(options, server)))
   let stopping: Promise<void> | undefined
+  /** A founder whose slot was given up returns as a server that joins. */
+  let founders = options.founders ?? slots.length
   /** The servers that `resize` starts. One that crashed or was killed is not among them. */
   const vacant = new Set<Supervised>()
 
@@ -159,7 +161,6 @@ export function createSupervisor(options: SupervisorOptions): Supervisor {
       return slots.map(({ name, address, state, child }) => ({ name, address, state, pid: child?.pid }))
     },
     async startAll() {
-      const { founders = slots.length } = options
       return [...(await startSome(slots.slice(0, founders))), ...(await startInBatches(slots.slice(founders)))]
     },
     async resize(servers) {
@@ -168,8 +169,9 @@ export function createSupervisor(options: SupervisorOptions): Supervisor {
         surplus.map(async ({ name }) => inTurn(name, async (slot) => stopServer(slot, 'SIGTERM', STOP_MS))),
       )
       for (const slot of slots.splice(servers.length)) vacant.delete(slot)
+      founders = Math.min(founders, servers.length)
       for (const server of servers.slice(slots.length)) {
-        const slot = supervised(server, argsOf(options, server))
+        const slot = supervised(server, argsOf({ ...options, founders }, server))
         slots.push(slot)
         vacant.add(slot)
       }
