@@ -268,7 +268,7 @@ describe('the chart', { skip: missing('helm') }, () => {
       ],
     )
     assert.deepEqual(runScript(script(5), {}, skein), [])
-    const large = JSON.stringify([12, 126, 127].map((i) => ({ name: `db-skein-${i}` })))
+    const large = JSON.stringify([12, 126, 999].map((i) => ({ name: `db-skein-${i}` })))
     assert.equal(runScript(script(126), {}, skein.replace(list, large)).length, 2)
   })
 })

@@ -98,6 +98,10 @@ test('the scaler keeps the StatefulSet at the number', { skip: missingKubernetes
     const upgraded = await renderFor(`https://127.0.0.1:${target.port}`, SETTINGS, true, apiserver.helmFlags)
     assert.equal(at(find(upgraded, 'StatefulSet', 'db-skein'), 'spec.replicas'), 6)
     assert.ok(upgraded.every(({ kind }) => kind !== 'Job'))
+    const fixed = async (size: number): Promise<unknown> =>
+      renderFor(`https://127.0.0.1:${target.port}`, ['insecure=true', `replicas=${size}`], true, apiserver.helmFlags)
+    await assert.rejects(fixed(3), /sizes itself and has 6 servers/)
+    await fixed(6)
     await scale('--min', '3', '--max', '4')
     await untilTrue('the StatefulSet has 4 replicas', async () => (await replicas()) === 4)
   })

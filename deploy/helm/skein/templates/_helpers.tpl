@@ -88,6 +88,13 @@ capabilities: { drop: [ALL] }
 {{- if and $begun (ne $begun (toString .Values.bootstrapReplicas)) }}
 {{- fail (printf "This cluster began with %s servers: bootstrapReplicas stays %s. To add servers raise replicas." $begun $begun) }}
 {{- end }}
+{{- /* Servers with --rejoin would undo the shrink job's removals, and then be stopped with their replicas. */}}
+{{- if and (not (include "skein.autoscaleMax" .)) (contains " --rejoin" (get ($map.data | default dict) "start.sh")) }}
+{{- $live := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+{{- if and $live (lt (int .Values.replicas) (int $live.spec.replicas)) }}
+{{- fail (printf "This cluster sizes itself and has %d servers. Keep autoscale.max, or run skein scale --off and set replicas=%d." (int $live.spec.replicas) (int $live.spec.replicas)) }}
+{{- end }}
+{{- end }}
 {{- else if lt (int .Values.replicas) (int .Values.bootstrapReplicas) }}
 {{- fail "replicas is less than bootstrapReplicas: the cluster could not begin." }}
 {{- end }}
@@ -109,7 +116,7 @@ if node -e 'require("node:dns").lookup(process.argv[1], (error) => process.exit(
 fi
 ask="--endpoints $service:{{ .Values.service.port }}{{ include "skein.trust" . }}"
 members=$(skein member list --json $ask)
-ordinal=127
+ordinal=999
 while [ "$ordinal" -ge {{ .Values.replicas }} ]; do
   case "$members" in
     *"\"{{ $name }}-$ordinal\""*) skein member remove "{{ $name }}-$ordinal" $ask ;;
