@@ -18,9 +18,9 @@ export interface MemberListener {
   onSpaces(): void
   /** Whether a server stores blobs according to its last report. True if it has not reported yet. */
   hasFiles(server: MemberId): boolean
-  /** Whether a server may still store blobs. True until a fresh check shows that it has none. */
   /** The size of the blobs on this server. */
   readonly blobBytes: () => number
+  /** Whether a server may still store blobs. True until a fresh check shows that it has none. */
   readonly mayHaveFiles: NonNullable<ReplicaEnvironment['mayHaveFiles']>
   /** A server's zone and machine, if it has reported them. */
   siteOf(server: MemberId): ServerSite | undefined

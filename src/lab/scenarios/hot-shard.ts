@@ -93,7 +93,7 @@ export async function runHotShard(
       await watch(stage, { timeFactor, calmMs, load, steps: () => steps.leader + steps.replica + steps.split }, windows)
       isRunning = false
       await load.ended
-      problems.push(...judgeWindows(windows, calmMs), ...load.problems)
+      problems.push(...checkWindows(windows, calmMs), ...load.problems)
       if (given.plan.length === 0) problems.push(...load.failures.slice(0, 3).map((why) => `failed: ${why}`))
       problems.push(...(await awaitStablePlacement(client, async (ms) => simulation.sleep(ms))))
       problems.push(...(await load.findLost()))
@@ -115,7 +115,7 @@ export async function runHotShard(
 async function createSpace({ simulation }: Stage, client: Client): Promise<void> {
   for (;;) {
     try {
-      return void (await client.spaces.createWide(SPACE))
+      return void (await client.spaces.createSharded(SPACE))
     } catch (error) {
       if (!(error instanceof SkeinError)) throw error
       if (error.code === 'space-exists') return undefined
@@ -159,7 +159,7 @@ const quietMsOf = (windows: readonly LoadWindow[]): number =>
 
 export const hasWaits = ({ longestWaitMs }: LoadWindow): boolean => longestWaitMs > WAITING_MS
 
-function judgeWindows(windows: readonly LoadWindow[], calmMs: number): readonly string[] {
+function checkWindows(windows: readonly LoadWindow[], calmMs: number): readonly string[] {
   const late = windows.find((one) => one.atMs >= calmMs + SPREAD_MS && hasWaits(one))
   return [
     ...(windows.some(hasWaits) ? [] : ['answers: no server ever waited, and the run proves nothing']),

@@ -66,7 +66,7 @@ export interface OfferedLoad {
 
 export function offerLoad(offer: LoadOffer): OfferedLoad {
   const { simulation, readShare = 0, hotShare = 0, maxInFlight = () => IN_FLIGHT * (1 + 3 * readShare) } = offer
-  const space = offer.client.space(offer.space, { kind: 'wide' }).with({ codec: codecs.json<number>() })
+  const space = offer.client.space(offer.space, { kind: 'sharded' }).with({ codec: codecs.json<number>() })
   const draws = simulation.draws('load', offer.space)
   const writeMs = REQUEST_MS.write + REPLICAS * REQUEST_MS.apply
   const callMs = COST_FACTOR * (readShare * REQUEST_MS.read + (1 - readShare) * writeMs)
