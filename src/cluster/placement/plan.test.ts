@@ -170,6 +170,20 @@ test('a drain does not wait for a replica that cannot catch up', () => {
   assert.deepEqual([plan({ isFull: true }, 1e6), plan({ awayMs: 70_000 }, 1e6)], [without, without])
 })
 
+test('shrinking never gives up a replica that has no successor', () => {
+  const surplus = site(1, { isDrained: true, isSurplus: true })
+  const plan = (fourth: Partial<PlacementServer>, of = space(2, [1, 2, 3])): string | undefined =>
+    planMove({ ...context([surplus, site(2), site(3), site(4, fourth)], [of]), ageMs: () => 1e6 })
+      ?.copies.map(({ state }) => state)
+      .join()
+  assert.equal(plan({}), 'leaving,stays,stays,joining')
+  const copies = planMove(context([surplus, site(2), site(3), site(4)], [space(2, [1, 2, 3])]))?.copies ?? []
+  for (const unusable of [{ isFull: true }, { awayMs: 70_000 }]) {
+    assert.equal(plan(unusable), undefined)
+    assert.equal(plan(unusable, space(2, [1, 2, 3], { copies })), undefined)
+  }
+})
+
 test('a drain never leaves blobs on a single disk because other servers are full', () => {
   const stays = (server: number): SpaceReplica => space(2, [server]).copies[0] as SpaceReplica
   const plan = (

@@ -213,7 +213,7 @@ function planRepair(space: SpaceRecord, context: PlacementContext, loads: Loads,
     // An unreachable server may return, so its replica waits for a replacement. A drained replica leaves even without
     // one, and the space stays under-replicated until a server is available.
     const mustGo = reason === 'drained' || isBlockingDrain(copy, space, context)
-    if (!mustGo || !canStartMove(reason)) continue
+    if (!mustGo || outlastsShrink(copy, sites) || !canStartMove(reason)) continue
     const fewest = minRemainingReplicas(copy, reason, space, context)
     if (staying.length > fewest && !isServerExpected(space, context, loads)) return markLeaving(copies, copy, reason)
   }
@@ -237,6 +237,12 @@ function planRepair(space: SpaceRecord, context: PlacementContext, loads: Loads,
     if (surplus !== undefined) return markLeaving(copies, surplus, 'number')
   }
   return undefined
+}
+
+/** Whether the replica stays on a surplus server until it has a successor. One that cannot catch up does not. */
+function outlastsShrink({ server, state }: SpaceReplica, sites: readonly PlacementServer[]): boolean {
+  const site = siteOf(sites, server)
+  return site?.isSurplus === true && (state === 'stays' || (site.awayMs === 0 && !site.isFull))
 }
 
 /** Whether the replica leaves only after its replacement has taken over (see `spaces/reconfigure.ts`). */
@@ -288,7 +294,9 @@ function isBlockingDrain(
   { copies }: SpaceRecord,
   { sites }: PlacementContext,
 ): boolean {
-  const isAwaited = copies.some((copy) => copy.state === 'leaving' && copy.reason === 'drained')
+  const isAwaited = copies.some(
+    (copy) => copy.state === 'leaving' && copy.reason === 'drained' && siteOf(sites, copy.server)?.isSurplus !== true,
+  )
   const site = siteOf(sites, server)
   return state === 'joining' && isAwaited && (site?.isFull === true || (site?.awayMs ?? 0) >= RESTART_MS)
 }

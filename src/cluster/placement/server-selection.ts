@@ -18,6 +18,8 @@ export type PlacementServer = {
   readonly awayMs: number
   /** An operator has asked to move all replicas off this server. */
   readonly isDrained: boolean
+  /** Drained only to shrink the cluster, which is never worth a replica: each waits for its successor. */
+  readonly isSurplus?: boolean
   /** True if the server's disk is full: existing replicas stay, but no new one can catch up there. */
   readonly isFull: boolean
   /** Only its partners reach it. It keeps its replicas, but would not learn of a new one. */

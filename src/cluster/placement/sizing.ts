@@ -77,6 +77,9 @@ const MAX_DOUBLINGS = 6
 /** The leader sizes by load only with reports from this share of the members. */
 const MIN_REPORTED = 0.9
 
+/** The fewest servers that hold the data without a need to grow. */
+export const serversForDisks = (disks: number): number => Math.ceil(disks / DISK.grow)
+
 const percent = (share: number): string => `${Math.round(share * 100)} %`
 const isWaiting = ({ waitMs, isSpreadable }: SizingLoad): boolean => waitMs > WAITING_MS && isSpreadable
 const sumOf = (numbers: readonly number[]): number => numbers.reduce((sum, one) => sum + one, 0)

@@ -33,7 +33,7 @@ function plan(
       )
     })
   const policy = { min: 3, max: 8, shrinkAfterMs: 1, prefix: 'S', first: 1, servers: 6, draining: [] }
-  return planSlots({ slots: { ...policy, ...slots }, servers, spaces: [], next: 4, least: 3, ...more })
+  return planSlots({ slots: { ...policy, ...slots }, servers, spaces: [], next: 4, least: 3, forDisks: 0, ...more })
 }
 const resize = (servers: number, ...slots: number[]) => ({ type: 'resize', servers, draining: slots.map(id) })
 const DRAINING = { draining: [id(5), id(6)] }
@@ -53,6 +53,12 @@ test('a drain goes on under a new leader, and is undone as far as the load is ba
 
 test('a lower maximum shrinks the cluster whatever the load', () => {
   assert.deepEqual(plan({}, { max: 5 }, { next: 9, least: 6 }).step, resize(6, 6))
+})
+
+test('a lower maximum never fills the remaining disks', () => {
+  const { step, obstacle } = plan({}, { max: 3 }, { forDisks: 5 })
+  assert.deepEqual([step, obstacle?.kind], [resize(6, 6), 'disks'])
+  assert.equal(plan({}, { max: 3 }, { forDisks: 9 }).step, undefined)
 })
 
 test('a voter, an operator’s drain and a replica without a successor each keep their slot', () => {

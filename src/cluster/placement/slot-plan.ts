@@ -18,6 +18,8 @@ export type SlotContext = {
   /** The size to aim for now, and the size at which a shrink that is under way must stop. */
   readonly next: number
   readonly least: number
+  /** The servers that the data needs. Not even a lower maximum shrinks the cluster further. */
+  readonly forDisks: number
 }
 
 export type SlotPlan = {
@@ -51,7 +53,7 @@ export function planSlots(context: SlotContext): SlotPlan {
 
 /** The smallest size down to `goal` at which every replica finds a successor. A drained one would leave without. */
 function reachable(
-  { slots, servers, spaces }: SlotContext,
+  { slots, servers, spaces, forDisks }: SlotContext,
   goal: number,
   marked: ReadonlySet<MemberId>,
 ): { readonly size: number; readonly obstacle?: ScalingNote } {
@@ -70,6 +72,7 @@ function reachable(
     if (isVoter) keep(slot, 'voter', `${name} stays while it votes`)
     else if (isDrained && !marked.has(server)) keep(slot, 'drained', `${name} stays, because an operator drains it`)
   }
+  keep(Math.min(forDisks, slots.servers), 'disks', 'the data would not fit on fewer disks')
   for (const { name, wanted, copies } of spaces) {
     const highest = Math.max(0, ...copies.map(({ server }) => byId.get(server)?.slot ?? 0))
     const enough = open[wanted - 1]?.slot ?? Infinity

@@ -75,6 +75,7 @@ export function createReplicaRebalancer(
     const replaced = new Set(members.map(({ replaces }) => replaces))
     const voters = members.filter(({ role }) => role === 'voter')
     const drained = home.drained()
+    const surplus = new Set(home.scaling().slots?.draining)
     const holders = (): ReadonlySet<MemberId> => holdersIn(home.spaces())
     // Place no replicas on members that have never started, and may never. Joining members are skipped too: they have
     // no catalogue yet.
@@ -90,6 +91,7 @@ export function createReplicaRebalancer(
         server: id,
         awayMs: absences.awayMs(id),
         isDrained: drained.has(id) || replaced.has(id) || leaves,
+        isSurplus: surplus.has(id) && !leaves,
         isFull: served.isFull(id),
         isIsolated: isIsolated(id),
         zone: served.siteOf(id).zone,

@@ -10,7 +10,7 @@ import { DEFAULT_SHRINK_AFTER_MS, encodeMemberChange, encodeSpaceChange, slotOf 
 import { mayHoldBlobs, memberWithId, spacesOn } from '../../replication/replica/index.ts'
 import { HOME_GROUP, loadTuningOf } from '../member/index.ts'
 import type { ClusterLoad, PlacementServer, Sizing, SizingMemory, SlotPlan, SlotServer } from '../placement/index.ts'
-import { bottlenecksOf, isBraking, isSpreadable, planSize, planSlots } from '../placement/index.ts'
+import { bottlenecksOf, isBraking, isSpreadable, planSize, planSlots, serversForDisks } from '../placement/index.ts'
 import type { SpacesContext } from './context.ts'
 import type { ReplicaRebalancer } from './replica-rebalancer.ts'
 import { emptySlotsOf } from './scaling.ts'
@@ -87,7 +87,7 @@ function decide(
   const size = slots?.servers ?? members.filter(({ leaves }) => !leaves).length
   const sizing = sizeOf(context, state, { size, sites, load })
   state.memory = sizing.memory
-  // If most servers seem away, the leader is more likely cut off than right. Only the policy's minimum holds then.
+  // If most servers seem away, the leader is more likely cut off than right.
   const plan = slots === undefined || isBraking(sites) ? {} : planFor(context, slots, sites, sizing)
   const reasons = [...sizing.reasons, ...(plan.obstacle === undefined ? [] : [plan.obstacle])]
   if (nowMs - (state.emptySinceMs ?? nowMs) >= EMPTY_SLOT_MS) {
@@ -100,6 +100,14 @@ function decide(
 
 const isRepairing = ({ copies }: SpaceRecord): boolean =>
   copies.some(({ state, reason }) => state === 'joining' && (reason === 'away' || reason === 'number'))
+
+/** Sums the shares of their disks that the servers use. More servers would not make other programs' files smaller. */
+function disksUsedBy(sites: readonly PlacementServer[], reports: SpacesContext['reports']): number {
+  return sites.reduce((sum, { server }) => {
+    const { usedBytes = 0, freeBytes = 0, totalBytes = 0 } = { ...reports.of(server) }
+    return sum + (totalBytes === 0 || usedBytes === 0 ? 0 : usedBytes / (usedBytes + freeBytes))
+  }, 0)
+}
 
 function sizeOf(
   { home, member, reports }: SpacesContext,
@@ -116,11 +124,6 @@ function sizeOf(
   const loads = (load?.servers ?? []).filter(({ server }) => isPresent.has(server))
   const spaces = home.spaces()
   const replicationFactor = spaces.reduce((most, { wanted }) => Math.max(most, wanted), 0)
-  const diskShareOf = (server: MemberId): number => {
-    // Other programs' files are left out: more servers would not make those smaller.
-    const { usedBytes = 0, freeBytes = 0, totalBytes = 0 } = { ...reports.of(server) }
-    return totalBytes === 0 || usedBytes === 0 ? 0 : usedBytes / (usedBytes + freeBytes)
-  }
   const lost = staying.length - present.length
   return planSize(state.memory, {
     nowMs: world.clock.monotonicMs(),
@@ -131,7 +134,7 @@ function sizeOf(
     unreported: present.length - loads.length,
     lost,
     replicas: spaces.reduce((sum, { wanted }) => sum + Math.min(wanted, size), 0),
-    disks: present.reduce((sum, { server }) => sum + diskShareOf(server), 0),
+    disks: disksUsedBy(present, reports),
     lastStepMs: load?.lastStepMs ?? -Infinity,
     isAwaitingServers: world.clock.monotonicMs() - state.awaitedMs < SETTLING_MS,
     isFragile:
@@ -162,5 +165,5 @@ function planFor(
     const own = { name, isVoter: role === 'voter', isEmpty: marked.has(id) && isEmpty(id) }
     return slot === undefined ? [] : [{ ...(byId.get(id) ?? unstarted), ...own, slot }]
   })
-  return planSlots({ slots, servers, spaces, next, least })
+  return planSlots({ slots, servers, spaces, next, least, forDisks: serversForDisks(disksUsedBy(sites, reports)) })
 }
