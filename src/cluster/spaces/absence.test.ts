@@ -138,3 +138,23 @@ clusterTest(
     assert.deepEqual(await holdersOf('orders'), [...kept, others[1]].map(({ name }) => name).sort())
   },
 )
+
+clusterTest(
+  'a lost voter turns one data server into a home server, and no isolated one',
+  THREE_AND_FIVE,
+  async (it) => {
+    const { homes, holders, others } = await withOrders(it)
+    const data = [...holders, ...others]
+    // The healer prefers the lowest id.
+    const idOf = ({ member }: SimServer): bigint => member?.id ?? 0n
+    const isolated = holders.reduce((a, b) => (idOf(a) < idOf(b) ? a : b))
+    for (const home of homes) {
+      it.simulation.partition(home.name, isolated.name)
+      home.crash({ keepWrites: true, silent: false })
+    }
+    for (const home of homes.slice(1)) home.start()
+    await it.until('the vote has moved', () => it.count('home-group-heals', { step: 'seat' }) === 1)
+    assert.equal(it.count('home-group-heals', { step: 'enlist' }), 1)
+    assert.equal(data.filter(({ running }) => running?.status().role !== 'data').length, 1)
+  },
+)

@@ -14,6 +14,9 @@ import type { SpacesContext } from './context.ts'
 import { createPeerDowntime } from './peer-downtime.ts'
 import type { ReplicaRebalancer } from './replica-rebalancer.ts'
 
+/** Election timeouts for which an unreachable standby is awaited before another data server is enlisted. */
+const CONNECT_TIMEOUTS = 5
+
 /** Starts the task that heals the home group. Wake it after each membership change. */
 export function healHomeGroup({ member, home, served }: SpacesContext, mover: Pick<ReplicaRebalancer, 'sites'>): Task {
   const { world, settings, tasks, directory } = member
@@ -21,6 +24,9 @@ export function healHomeGroup({ member, home, served }: SpacesContext, mover: Pi
   const nowMs = (): number => world.clock.monotonicMs()
   // Every home server measures downtime, so that a new leader can continue.
   const downtime = createPeerDowntime(nowMs, (id) => isConnected(member, id), electionTimeoutMs)
+  // With sparse links a new standby has no link to the leader yet. Each server enlisted meanwhile would stay a home server.
+  const isConnecting = (id: MemberId): boolean =>
+    !isConnected(member, id) && downtime.awayMs(id) < CONNECT_TIMEOUTS * electionTimeoutMs
 
   const step = (ended: StepDone): void => {
     if (directory.roleOf(member.self) === 'data') return ended(ok(), UNTIL_WOKEN)
@@ -31,10 +37,11 @@ export function healHomeGroup({ member, home, served }: SpacesContext, mover: Pi
     // Only an operator's word lowers the number of voters, never a server's option.
     const hasTooMany = config.voters.length > (membership.wantedVoters ?? Number.POSITIVE_INFINITY)
     const kinds = new Map(members.flatMap(({ id, kind, instance }) => (kind && instance ? [[id, kind]] : [])))
-    downtime.look(config.voters)
+    downtime.look([...config.voters, ...config.learners])
     if (kinds.size === 0 && !hasTooMany) return ended(ok(), UNTIL_WOKEN)
     if (role !== 'leader') return ended()
-    const sites = mover.sites()
+    // A data server that only its partners reach could not catch up.
+    const sites = mover.sites().filter(({ server, isIsolated }) => isIsolated !== true || kinds.get(server) !== 'data')
     // A server that has just connected has not announced its zone yet, and would seem to be in a new one.
     if (sites.some(({ server, awayMs }) => awayMs === 0 && !served.hasSite(server))) return ended()
     const replaced = new Set<MemberId | undefined>(members.map(({ replaces }) => replaces))
@@ -57,6 +64,7 @@ export function healHomeGroup({ member, home, served }: SpacesContext, mover: Pi
             slotOf: slots && ((id) => slotOf(slots, directory.nameOf(id)) ?? 0),
           })
     if (change === undefined) return ended()
+    if (change.type === 'enlist' && config.learners.some((id) => kinds.has(id) && isConnecting(id))) return ended()
     if (change.type === 'transfer')
       return member.homeReplica()?.transferLeadership(change.id, nowMs() + 2 * electionTimeoutMs, ended)
     const request = { kind: 'member', bytes: encodeMemberChange(change), session: undefined } as const

@@ -169,4 +169,19 @@ export const DATA_SERVER_MUTANTS: readonly Mutant[] = [
       name: 'links follow a replica that moves, and leave no events',
     },
   },
+  {
+    name: 'standby-not-awaited',
+    mistake: 'the leader enlists more data servers while it connects to the first',
+    edits: [
+      {
+        file: 'src/cluster/spaces/home-group-healer.ts',
+        text: 'const CONNECT_TIMEOUTS = 5',
+        replacement: 'const CONNECT_TIMEOUTS = 0',
+      },
+    ],
+    test: {
+      file: 'src/cluster/spaces/absence.test.ts',
+      name: 'a lost voter turns one data server into a home server, and no isolated one',
+    },
+  },
 ]
