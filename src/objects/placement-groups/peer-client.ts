@@ -12,6 +12,8 @@ import type { Address, World } from '../../platform/world/index.ts'
 /** The write deadline is long enough for a 5 GiB blob. PING detects dead peers much sooner. */
 const WRITE_MS = 86_400_000
 const READ_MS = 10_000
+/** What one call asks for. It must arrive within `READ_MS`, also on a slow link that many reads share. */
+const READ_BYTES = 262_144
 /**
  * The limit on unacknowledged bytes per blob upload to a peer. With one more message it still fits the stream's
  * flow-control window.
@@ -129,7 +131,7 @@ export function createPeers({ world, token, lineTo }: PeersContext): Peers {
             {
               path: BLOB_PATHS.read,
               metadata,
-              message: encodeBlobRange({ ...blob, from: at, to }),
+              message: encodeBlobRange({ ...blob, from: at, to: Math.min(to, at + READ_BYTES) }),
               deadlineMs: world.clock.monotonicMs() + READ_MS,
               // Fail fast on a silent peer, so that the read fails over to another replica.
               onSilent: () => isFirst() && done(err(failure('connection-lost', `${server} does not answer`))),

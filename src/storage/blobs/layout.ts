@@ -18,7 +18,7 @@ export const SIZES: Sizes = { chunkBytes: 8_388_608, blockBytes: 65_536 }
 
 /** Size of the checksum before each block. */
 export const BLOCK_CHECKSUM_BYTES = 4
-/** Checksummed blocks per disk write, and per disk read, which is also what one call to a peer returns. */
+/** Checksummed blocks per disk write, and per disk read. */
 export const BLOCKS_PER_WRITE = 4
 export const BLOCKS_PER_READ = 16
 /** Suffix of incomplete chunk files. */
