@@ -171,7 +171,7 @@ test('usage errors are reported before anything runs', async () => {
     [['get', 'a', '--endpoints', 'h:1', '--tls-cert', 'x'], /cannot be read|no such file/],
     [['txn', 'x'], /reads the transaction from standard input/],
     [['up', 'now'], /skein up takes options only, not "now"/],
-    [['up', '--servers', '0'], /--servers must be a whole number from 1 to 128/],
+    [['up', '--servers', '0'], /--servers must be a whole number from 1 to 1000/],
     [['up', '--servers', '5', '--port', '65533'], /--port 65533 is too high: 5 servers/],
     [['up', '--port', '65534'], /--port 65534 is too high: 5 servers need ports up to 65538/],
     [['up', '--data', ''], /--data must name a directory/],

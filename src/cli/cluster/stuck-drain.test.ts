@@ -14,7 +14,7 @@ test('a stalled drain reports that objects wait for disk capacity', async () => 
     return explainStall({ buckets: { check } } as unknown as Client, 'S1', { spaces, left })
   }
   const files = spaces.slice(1)
-  assert.match(await why(true, files), /^Nothing has left S1 for a while: the disk of S2 takes no more files \(free/)
+  assert.match(await why(true, files), /^Nothing has left S1 for a while: the disk of S2 takes no more objects \(free/)
   // The disk may have free space, but not enough for the remaining objects.
   assert.match(await why(false, files), /objects are still being copied, or no other server has free space for them\.$/)
   assert.match(await why(false, [spaceOf('orders')]), /see \S*skein doctor\.$/)
