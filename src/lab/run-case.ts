@@ -54,7 +54,7 @@ export type ScenarioHooks = {
   readonly holder?: () => string | undefined
   /** How long clients keep running after all faults have healed, in simulated ms. */
   readonly mendedMs: number
-  /** Overrides `MAX_SETTLE_MS`, for clients that go on until the cluster has reached some state. */
+  /** Overrides `MAX_SETTLE_MS`, for clients that continue until the cluster has reached some state. */
   readonly maxSettleMs?: number
   /** Omits the liveness check, whose faults would disturb what the clients observe after the plan's. */
   readonly skipsLiveness?: boolean

@@ -43,7 +43,7 @@ export async function invite(parsed: Parsed, output: Output): Promise<number> {
       writeSecret(out, key)
       writeSecret(linkFile, { ...key, self })
       if (output.json) output.object({ space, site: self, peer, keyFile: out })
-      else output.print(`Whoever has ${out} can read and change all of ${space}.`)
+      else output.print(`Anyone with ${out} can read and change all of ${space}.`)
       return EXIT.ok
     }),
   )

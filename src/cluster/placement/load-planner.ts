@@ -154,7 +154,7 @@ function followBookings(state: PlannerState, input: LoadInput): void {
   }
 }
 
-/** Judged by the catalogue, so a step whose entry was lost simply ends. */
+/** Read from the catalogue, so a step whose entry was lost simply ends. */
 function isUnderWay({ step, beganMs }: Booking, { spaces, leaderOf, nowMs }: LoadInput): boolean {
   const space = spaceNumbered(spaces, step.space.number)
   if (space === undefined) return false

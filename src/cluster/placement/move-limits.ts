@@ -49,6 +49,6 @@ export function createMoveLimits({ spaces, ageMs, leaderOf }: MoveLimitsContext)
   }
 }
 
-/** Whether so many servers are away that only repairs go on: nothing is rebalanced, and no server removed or added. */
+/** Whether so many servers are away that only repairs continue: nothing is rebalanced, and no server removed or added. */
 export const isBraking = (sites: readonly PlacementServer[]): boolean =>
   sites.filter(({ awayMs }) => awayMs > 0).length > BRAKE_FRACTION * sites.length

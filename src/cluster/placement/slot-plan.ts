@@ -38,7 +38,7 @@ export function planSlots(context: SlotContext): SlotPlan {
 
   const marked = new Set(slots.draining)
   const markedSlots = servers.filter(({ server }) => marked.has(server)).map(({ slot }) => slot)
-  // A shrink goes on under a new leader, which has not yet seen the load stay low, and stops if the load is back.
+  // A shrink continues under a new leader, which has not yet seen the load stay low, and stops if the load is back.
   const goal = clamp(marked.size === 0 ? next : Math.max(least, Math.min(...markedSlots) - 1))
   const { size, obstacle } = reachable(context, goal, marked)
   const surplus = servers.filter(({ slot }) => slot > size)

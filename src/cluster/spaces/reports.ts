@@ -184,7 +184,7 @@ function createRelay(
     /** Sends the snapshots that are due. */
     look(): void {
       const now = isRelaying() ? directory.homeServers().join() : ''
-      // A snapshot drops a server that has become a home server, and is judged by its own links from now on.
+      // A snapshot drops a server that has become a home server, and is tracked by its own links from now on.
       if (now !== homes) current.clear()
       homes = now
       if (isRelaying()) flushWithin(NEWS_TIMEOUTS)

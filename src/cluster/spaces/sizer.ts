@@ -1,6 +1,6 @@
 /**
  * On the home group's leader, publishes how many servers are needed, and under a scaling policy acts on it. The leader's
- * view only chooses among steps: whether one is safe is judged when its entry is applied.
+ * view only chooses among steps: whether one is safe is checked when its entry is applied.
  */
 import type { MemberId, Result } from '../../platform/base/index.ts'
 import { LEVELS, MAX_SUPPORTED_LEVEL } from '../../platform/base/index.ts'

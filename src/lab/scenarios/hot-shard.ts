@@ -164,6 +164,6 @@ function checkWindows(windows: readonly LoadWindow[], calmMs: number): readonly 
   return [
     ...(windows.some(hasWaits) ? [] : ['answers: no server ever waited, and the run proves nothing']),
     ...(late ? [`waits: after ${late.atMs / 60_000} minutes a server waits ${late.longestWaitMs.toFixed(1)} ms`] : []),
-    ...(quietMsOf(windows) >= QUIET_MS ? [] : [`moves: they go on after ${MAX_MS / 60_000} minutes of steady load`]),
+    ...(quietMsOf(windows) >= QUIET_MS ? [] : [`moves: they continue after ${MAX_MS / 60_000} minutes of steady load`]),
   ]
 }

@@ -1,5 +1,5 @@
 /**
- * The rules of the scaling policy, judged when an entry is applied. Must be deterministic across replicas.
+ * The rules of the scaling policy, checked when an entry is applied. Must be deterministic across replicas.
  *
  * Guarantees: (1) no member's slot is beyond the number of servers, so a hook that runs that many stops none that has
  * data; (2) the sizer cancels only its own drains.
