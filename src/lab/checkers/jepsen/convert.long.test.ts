@@ -122,7 +122,7 @@ test('a value that would be ambiguous in the target format is rejected', () => {
     [write('#{1}'), /JSON cannot express #\{1\}/],
     [write('{1 2}'), /no map with the key 1/],
     [`${write(':a')}${write('":a"').replace('0', '1')}`, /:a is both a keyword and a string here/],
-    ['', /contains no operation/],
+    ['', /no operation in it/],
   ]
   for (const [text, why] of cases) assert.throws(() => convert(text, { from: 'edn', to: 'skein' }), why)
   const spaced = '{"process":0,"type":"invoke","f":"to write"}'
