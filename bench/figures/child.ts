@@ -3,6 +3,7 @@ import { othersShare } from '../cpu-usage.ts'
 import type { Block } from './page.ts'
 import { markdownOf } from './page.ts'
 import type { Effort, Section } from './section.ts'
+import { ROUNDS } from './section.ts'
 import { SECTIONS } from './sections.ts'
 
 const [effort, name, directory] = process.argv.slice(2) as [Effort, string, string?]
@@ -15,6 +16,7 @@ const result = directory === undefined || beside === undefined ? await measure(e
 const block: Block = {
   name,
   peers: result.peers,
+  rounds: ROUNDS[effort],
   othersPercent: Math.round(share() * 100),
   markdown: markdownOf(title, result),
 }

@@ -14,7 +14,7 @@ function block(name: string, rate: string, othersPercent: number): Block {
     ['load', 'Skein'],
     ['puts', rate],
   ]
-  return { name, peers, othersPercent, markdown: markdownOf(name, { peers, about: 'The load.', table }) }
+  return { name, peers, rounds: 5, othersPercent, markdown: markdownOf(name, { peers, about: 'The load.', table }) }
 }
 
 test('rerunning a section replaces it, keeps the others and restates the setup', () => {
