@@ -8,7 +8,14 @@ import { parseMetrics } from '../../src/ops/health/index.ts'
 import { httpGet } from '../../src/lab/http-get.ts'
 import type { Harness } from '../../src/objects/placement-groups/sim-cluster.testkit.ts'
 import { clusterTest } from '../../src/objects/placement-groups/sim-cluster.testkit.ts'
-import { alwaysWrites, CALL_EFFECTS, DO_PATH, GET_KEY_PATH, SPACE_PATHS } from '../../src/protocol/wire/index.ts'
+import {
+  alwaysWrites,
+  CALL_EFFECTS,
+  DO_PATH,
+  GET_KEY_PATH,
+  SCALING_PATHS,
+  SPACE_PATHS,
+} from '../../src/protocol/wire/index.ts'
 
 /** How many calls of each method the servers have received together. */
 async function callCounts({ simulation, cluster }: Harness): Promise<ReadonlyMap<string, number>> {
@@ -110,6 +117,7 @@ clusterTest(
         async (c) => (await c.memberUpdate({ id: learner, peerUrls: ['http://s9:2'] })).members.length,
       ],
       ['Cluster/MemberRemove', async (c) => (await c.memberRemove(learner)).members.length],
+      [SCALING_PATHS.setPolicy, async (c) => (await c.scaling.setPolicy({ min: 3, max: 9 })).policy],
     ]
     const prepare: Readonly<Record<string, () => Promise<unknown>>> = {
       'Maintenance/Alarm': () => plain.maintenance.raise({ memberId: 7n, alarm: 1 }),
