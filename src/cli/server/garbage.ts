@@ -23,6 +23,11 @@ const LATE_SCAVENGING_V8 = '13.6.'
  */
 export function collectLessOften(): void {
   setFlagsFromString(`--heap-growing-percent=${GROWTH}`)
+  freeBuffersEarly()
+}
+
+/** Also for the whole process. */
+export function freeBuffersEarly(): void {
   if (process.versions.v8.startsWith(LATE_SCAVENGING_V8))
     setFlagsFromString(`--scavenger-max-new-space-capacity-mb=${SCAVENGER_CAPACITY_MB}`)
 }

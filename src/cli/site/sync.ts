@@ -20,6 +20,7 @@ import { EXIT, refuse, usage } from '../exit.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 import { printable } from '../printable.ts'
+import { freeBuffersEarly } from '../server/garbage.ts'
 import { argumentsOf, required, withLock } from './directory.ts'
 import { serveMetrics } from './metrics.ts'
 import { printStatus, STATUS_FILE } from './status.ts'
@@ -28,6 +29,7 @@ const MIN_EVERY_MS = 100
 const MAX_EVERY_MS = 7 * 86_400_000
 
 export async function sync(parsed: Parsed, output: Output): Promise<number> {
+  freeBuffersEarly()
   argumentsOf(parsed)
   const directory = required(parsed, 'dir', 'DIR')
   const everyMs = everyMsOf(parsed.text('every') ?? '1m')
