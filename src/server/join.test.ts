@@ -228,3 +228,21 @@ test('joining an unreachable cluster warns once, then gives up', async () => {
   assert.match(heard[0] ?? '', /^it has not joined yet, and keeps trying for 30 s: no server answers at S2:2379/)
   assert.equal(heard[1], 'unreachable')
 })
+
+/** With fewer voters the server would join as a data server, which needs none of this. */
+const ALL_VOTE = { voterCount: 32 }
+
+for (const [code, founders, neverStarted] of [
+  ['too-many-learners', [...THREE, 'S4', 'S5'], ['N1', 'N2', 'N3', 'N4']],
+  ['not-enough-started', THREE, ['N1', 'N2']],
+  ['unhealthy-cluster', THREE, []],
+] as const)
+  inCluster(`a server gives up joining if ${code} lasts`, founders, 0, async ({ start, crash, replace, sleep }) => {
+    const cluster = founders.map((name) => ({ name, address: `${name}:2379` }))
+    await Promise.all(founders.map(async (name) => start(name, { cluster, ...ALL_VOTE })))
+    await sleep(3_000)
+    for (const name of neverStarted) await replace(0n, `http://${name}:2379`)
+    if (code === 'unhealthy-cluster') crash('S3')
+    await sleep(10_000)
+    await assert.rejects(start('S9', { join: ['S1:2379'], ...ALL_VOTE }), { code })
+  })

@@ -36,8 +36,15 @@ const CALL_MS = 3_000
 const LONGEST_CALL_MS = 15_000
 const DIAL_MS = 2_000
 const PAUSE_MS = 500
-/** Joining fails if no server could be reached for this long. A cluster that is only busy is asked until it answers. */
+/** Joining fails after this long with only `LASTING` errors. A cluster that is only busy is asked until it answers. */
 const JOIN_TIMEOUT_MS = 30_000
+/** These may need an operator: a wrong address, a limit on members, or members that do not run. */
+const LASTING: ReadonlySet<FailureCode> = new Set([
+  'unreachable',
+  'too-many-learners',
+  'not-enough-started',
+  'unhealthy-cluster',
+])
 
 /** Errors on which joining is retried: the cluster admits concurrently joining servers one at a time. */
 const BUSY: ReadonlySet<FailureCode> = new Set(['config-change-refused', 'not-enough-started', 'too-many-learners'])
@@ -58,7 +65,7 @@ export function askToJoin(
   wrap = (connection: ServerConnection, _clusterKey: Uint8Array): ServerConnection => connection,
 ): AskToJoin {
   return ({ endpoints, address, name, clusterKey }, done) => {
-    let reachedMs = world.clock.monotonicMs()
+    let busyMs = world.clock.monotonicMs()
     let callMs = CALL_MS
     const ask = (at: number): void => {
       const endpoint = endpoints[at % endpoints.length] as Address
@@ -68,13 +75,14 @@ export function askToJoin(
         connection.close()
         if ('ok' in answer) return done(answer)
         const { code, message } = answer.again
-        if (code !== 'unreachable') reachedMs = world.clock.monotonicMs()
+        const mayLast = LASTING.has(code)
+        if (!mayLast) busyMs = world.clock.monotonicMs()
         if (code === 'timed-out' || code === 'outcome-unknown') callMs = Math.min(callMs + CALL_MS, LONGEST_CALL_MS)
         world.diagnostics.log('warn', 'not-joined-yet', { endpoint, message })
         // Warn that the server has not joined yet only once, after every endpoint has been tried.
-        const limit = code === 'unreachable' ? ` for ${JOIN_TIMEOUT_MS / 1_000} s` : ''
+        const limit = mayLast ? ` for ${JOIN_TIMEOUT_MS / 1_000} s` : ''
         if (at + 1 === endpoints.length) warn(`it has not joined yet, and keeps trying${limit}: ${message}`)
-        if (world.clock.monotonicMs() - reachedMs >= JOIN_TIMEOUT_MS) return done(err(answer.again))
+        if (world.clock.monotonicMs() - busyMs >= JOIN_TIMEOUT_MS) return done(err(answer.again))
         world.clock.setTimer(at + 1 < endpoints.length ? 0 : PAUSE_MS, () => ask(at + 1))
         return undefined
       })
