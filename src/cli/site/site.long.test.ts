@@ -95,6 +95,13 @@ test('two clusters share a space through a directory', async (t) => {
     for (const name of foreign) rmSync(join(folderOf(earth), name))
   })
 
+  await t.test('the metadata files that macOS adds on a stick are not taken for bundles', async () => {
+    const sidecar = join(folderOf(earth), '._000000000001.bundle')
+    writeFileSync(sidecar, 'AppleDouble')
+    await once(mars)
+    rmSync(sidecar)
+  })
+
   await t.test('--full repairs a one-way link', async () => {
     await earth.crew.counter('days').add(1)
     await once(earth, '--queue')

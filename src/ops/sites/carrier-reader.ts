@@ -23,6 +23,9 @@ export interface CarrierReader {
 
 type Visited = { readonly sizeBytes: number; readonly atMs: number; readonly why: string | undefined }
 
+/** On FAT and exFAT, macOS keeps the attributes of `NAME` in a file `._NAME`. */
+const isBundle = ({ name }: Stored): boolean => name.endsWith(SUFFIX) && !name.includes('/._')
+
 export function createCarrierReader(
   context: AgentContext,
   onRefused: (name: string, why: string) => void,
@@ -36,7 +39,7 @@ export function createCarrierReader(
   }
   return {
     async read(take) {
-      const files = (await carrier.list(`${incoming}/`)).filter(({ name }) => name.endsWith(SUFFIX))
+      const files = (await carrier.list(`${incoming}/`)).filter(isBundle)
       const names = new Set(files.map(({ name }) => name))
       for (const name of visited.keys()) if (!names.has(name)) visited.delete(name)
       const fresh = files.filter(isNew).sort((a, b) => (a.name < b.name ? -1 : 1))
