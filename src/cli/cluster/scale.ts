@@ -2,7 +2,7 @@
 import { accessSync, constants, statSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { SkeinError } from '../../platform/base/index.ts'
+import { messageOf, SkeinError } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
 import { describeScaling } from '../../ops/health/index.ts'
 import { listenForStop } from '../../ops/node/index.ts'
@@ -159,7 +159,7 @@ async function follow(
 export function warnSparingly(output: Output): (error: unknown) => void {
   let last = { what: '', atMs: 0 }
   return (error) => {
-    const message = error instanceof Error ? error.message : String(error)
+    const message = messageOf(error)
     const what = error instanceof SkeinError ? error.code : message
     if (what === last.what && performance.now() - last.atMs < 60_000) return
     last = { what, atMs: performance.now() }

@@ -22,7 +22,6 @@ export type ReceivedReport = Report & { readonly atMs: number }
 export interface Reports {
   /** The server's last report. Undefined if it is stale or no home server reaches the server, never "no load". */
   of(server: MemberId): ReceivedReport | undefined
-  all(): ReadonlyMap<MemberId, ReceivedReport>
   /** Who has a link to the server: a home server, only its partners, or none of them. */
   reachOf(server: MemberId): 'home' | 'partners' | 'none'
 }
@@ -100,7 +99,6 @@ export function createReports(
       const report = reports.get(server)
       return report !== undefined && isFresh(report) ? report : undefined
     },
-    all: () => new Map(Array.from(reports).filter(([, report]) => isFresh(report))),
     reachOf(server) {
       if (server === self || links.isUp(server, 'control') || heardOf(server) !== undefined) return 'home'
       reached ??= new Set(Array.from(reports.values()).flatMap((report) => report.reached))

@@ -1,6 +1,5 @@
 /** What an agent is given, and the helpers that its parts share. */
 import type { Result } from '../../platform/base/index.ts'
-import { SkeinError } from '../../platform/base/index.ts'
 import type { Exchange } from '../../client/index.ts'
 import type { BundleId, Dot, VersionVector } from '../../protocol/wire/index.ts'
 import type { World } from '../../platform/world/index.ts'
@@ -63,14 +62,6 @@ export const hex = (value: number | bigint, digits: number): string => value.toS
 
 /** Names a bundle in the agent's directory. Names sort by number. */
 export const nameOf = ({ incarnation, number }: BundleId): string => `${hex(number, 12)}-${hex(incarnation, 16)}`
-
-export const sleep = ({ clock }: Pick<World, 'clock'>, ms: number): Promise<void> =>
-  new Promise((resolve) => void clock.setTimer(ms, resolve))
-
-export function unwrap<T>(result: Result<T>): T {
-  if (result.ok) return result.value
-  throw new SkeinError(result.error)
-}
 
 /** Returns a function that runs tasks one at a time, in order. */
 export function createMutex(): <T>(task: () => Promise<T>) => Promise<T> {

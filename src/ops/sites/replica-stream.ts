@@ -4,8 +4,9 @@ import type { Exchange } from '../../client/index.ts'
 import type { CrdtMessage, VersionVector } from '../../protocol/wire/index.ts'
 import { decodeCrdtMessage, encodeCrdtMessage, EXCHANGE_WINDOW } from '../../protocol/wire/index.ts'
 import { covers } from '../../replication/crdt/index.ts'
+import { sleep } from '../backup/index.ts'
 import type { AgentContext } from './context.ts'
-import { sleep, tuningOf, unwrap, vectorOf } from './context.ts'
+import { tuningOf, vectorOf } from './context.ts'
 
 /** One message of a snapshot can take as long as merging all local entries. */
 const MERGE_TIMEOUTS = 60
@@ -25,7 +26,9 @@ export interface ReplicaStream {
 
 export function streamOn(exchange: Exchange, timeoutMs: number): ReplicaStream {
   const expect = async <Type extends CrdtMessage['type']>(types: readonly Type[], ms: number) => {
-    const message = unwrap(decodeCrdtMessage(await exchange.next(ms)))
+    const decoded = decodeCrdtMessage(await exchange.next(ms))
+    if (!decoded.ok) throw new SkeinError(decoded.error)
+    const message = decoded.value
     if (types.includes(message.type as Type)) return message as Extract<CrdtMessage, { type: Type }>
     throw new SkeinError(failure('protocol-error', `the replica sent ${message.type} instead of ${types.join(' or ')}`))
   }
