@@ -127,7 +127,7 @@ async function runSeed(seed: number, durationMs: number, onKind?: (kind: TraceKi
     return {
       clients: several(CLIENTS, 'client', async (name) => work(stage, history, name)),
       mendedMs: HEALED_MS,
-      judge() {
+      check() {
         const operations = history.operations()
         const { verdict } = checkLinearizable(operations)
         const problems = [

@@ -61,7 +61,7 @@ export type ScenarioHooks = {
   /** Called once all clients have finished, with the cluster's final members. */
   settle?(members: readonly SimServer[]): Promise<void>
   /** Checks the run, even an aborted one. `problems` lists the anomalies that clients observed. */
-  judge(): {
+  check(): {
     readonly answered: number
     readonly tally?: Readonly<Record<string, number>>
     readonly problems?: readonly string[]
@@ -162,12 +162,12 @@ export async function runCase(
     stage.problems.push(describeAbortedRun(error))
   }
   simulation.onlooker?.told(eventHistoryOf(cluster.servers, simulation.nowMs))
-  const { answered, tally: counted = {}, problems: judged = [], ...seen } = play.judge()
+  const { answered, tally: counted = {}, problems: found = [], ...seen } = play.check()
   const tally = { ...counted, ...(mayJoin && nemesis.changes) }
   return {
     traceHash: simulation.traceHash(),
     // Problems are listed so that likely causes precede their effects.
-    problems: [...new Set([...cluster.problems, ...judged, ...unexpectedCrashes(simulation), ...met])],
+    problems: [...new Set([...cluster.problems, ...found, ...unexpectedCrashes(simulation), ...met])],
     operations,
     faults: nemesis.injected,
     answered,

@@ -45,7 +45,7 @@ test('shrinking drains the highest slots, and removes the highest once it is emp
   assert.deepEqual(plan({ 6: undefined }).step, resize(5, 5))
 })
 
-test('a drain goes on under a new leader, and is undone as far as the load is back', () => {
+test('a drain continues under a new leader, and is undone as far as the load is back', () => {
   assert.equal(plan({}, DRAINING, { next: 6 }).step, undefined)
   assert.deepEqual(plan({}, DRAINING, { next: 6, least: 5 }).step, resize(6, 6))
   assert.deepEqual(plan({}, DRAINING, { next: 20, least: 6 }).step, resize(8))

@@ -20,7 +20,7 @@ export function startReporter(
   const { world, self, options, directory, links, levels, transport, tasks } = member
   let last: Report | undefined
   /** The links at the last report. */
-  let told = ''
+  let reportedLinks = ''
 
   const linked = () => directory.peers.filter((id) => links.isUp(id, 'control'))
   const send = (measured: Report): void => {
@@ -32,7 +32,7 @@ export function startReporter(
     for (const to of directory.homeServers()) transport.send(to, { type: 'report', report })
     if (directory.roleOf(self) !== 'data') collector.onFrame(self, { type: 'report', report })
     last = measured
-    told = up.join()
+    reportedLinks = up.join()
   }
   const measured = (load: LoadReport): Report => {
     const disk = world.diskSpace?.(options.dataDirectory)
@@ -64,6 +64,7 @@ export function startReporter(
     },
   })
   return {
-    look: () => (last !== undefined && hasPartialView(member) && linked().join() !== told ? send(last) : undefined),
+    look: () =>
+      last !== undefined && hasPartialView(member) && linked().join() !== reportedLinks ? send(last) : undefined,
   }
 }

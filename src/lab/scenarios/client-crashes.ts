@@ -87,7 +87,7 @@ export const CLIENT_CRASHES: Scenario = {
         ),
         mendedMs: AFTER_HEAL_MS,
         settle: async () => checkReleased(state),
-        judge: () => ({
+        check: () => ({
           answered: state.held.length,
           tally: { deaths: state.deaths },
           problems: problemsOf(checkTokens(state.held)),

@@ -104,7 +104,7 @@ export async function runHotShard(
       mendedMs: 0,
       maxSettleMs: (MAX_MS + WINDOW_MS) * timeFactor + 2 * LOAD_TIMEOUT_MS,
       skipsLiveness: true,
-      judge: () => ({ answered: load?.counts.answered ?? 0, tally: { ...steps, failed: load?.failures.length ?? 0 } }),
+      check: () => ({ answered: load?.counts.answered ?? 0, tally: { ...steps, failed: load?.failures.length ?? 0 } }),
     }
   })
   const isReached = steps.split > 0 && steps.replica + steps.leader > 0

@@ -141,7 +141,7 @@ export function runKv(
           problems.push(...(await settle(table, members)))
           problems.push(...((await atEnd?.(stage, members)) ?? []))
         },
-        judge() {
+        check() {
           const operations = history.operations()
           const evidence = checkHistory(operations)
           const problems = problemsOf(evidence)

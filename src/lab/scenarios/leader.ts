@@ -60,7 +60,7 @@ export const LEADER: Scenario = {
           if (shared.does('rounds', 2 * round + 1)) await loseFollower(stage, draws, item)
         }
       }
-      return { clients: { rounds }, mendedMs: 0, judge: () => ({ answered: stage.answered, tally }) }
+      return { clients: { rounds }, mendedMs: 0, check: () => ({ answered: stage.answered, tally }) }
     })
   },
 }

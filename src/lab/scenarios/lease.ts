@@ -105,7 +105,7 @@ export const LEASE: Scenario = {
           for (const { client } of watches) client.close()
           await Promise.all(watches.map(({ told }) => told))
         },
-        judge() {
+        check() {
           const { found, ends } = checkLeaseKeys(state.told, KEPT)
           stage.problems.push(...problemsOf(found))
           checkExpiryTimes(state, ends)

@@ -82,7 +82,7 @@ export const LOCK: Scenario = {
           await settle(Object.keys(workers), state)
           history = await historyOf(state)
         },
-        judge() {
+        check() {
           const { holds, losses, overlaps, hadBy } = state
           const tally = { losses, overlaps, fenced: history.writes.length }
           return { answered: holds, tally, problems: checkLock(hadBy, history) }

@@ -105,7 +105,7 @@ export const OUTAGE_HISTORY: Scenario = {
         async settle(members) {
           reported = await outagesAccordingTo(stage, members)
         },
-        judge() {
+        check() {
           const limits = { leastMs: MIN_OUTAGE_MS, marginMs: MARGIN_MS, toleranceMs: 1_000 + electionTimeoutMs }
           const problems = seen.flatMap(({ space, acknowledgedMs, unseenMs }) =>
             checkOutages({ acknowledgedMs, unseenMs, told: reported.get(space) ?? [], ...limits }).map(

@@ -75,7 +75,7 @@ export const OUTAGE_REPLAYS: Scenario = {
         }),
         mendedMs: 0,
         settle: async () => readAll(stage, seen),
-        judge() {
+        check() {
           const lost = seen.acknowledged.filter((key) => !seen.kept.has(key))
           const problems = lost.slice(0, SHOWN).map((key) => `lost: ${key} was acknowledged, and is gone at the end`)
           const { acknowledged, kept: _, ...counts } = seen

@@ -68,7 +68,7 @@ export const SCALING: Scenario = {
         observers: { operator: async () => operate(run), ...several(2, 'hook', async (name) => hook(run, name)) },
         mendedMs: 0,
         settle: async () => checkWrites(run),
-        judge: () => ({ answered: run.tally.answered, tally: run.tally }),
+        check: () => ({ answered: run.tally.answered, tally: run.tally }),
       }
     }),
 }

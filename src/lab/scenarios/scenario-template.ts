@@ -101,7 +101,7 @@ export function scenarioFrom<State>(sketch: ScenarioTemplate<State, readonly [st
           }),
           mendedMs: AFTER_HEAL_MS,
           settle: async (servers) => settle(stage, (client) => sketch.settle(client, state, sleep, servers)),
-          judge() {
+          check() {
             const lines = sketch.lines?.(state)
             const problems = sketch.check(state).slice(0, SHOWN_PROBLEMS)
             return { answered, problems, tally: sketch.tally?.(state) ?? {}, ...(lines && { lines }) }

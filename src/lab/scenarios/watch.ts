@@ -91,7 +91,7 @@ export const WATCH: Scenario = {
           if (done === 'late')
             problems.push(`alive: not every watcher received revision ${state.last} within ${SETTLE_MS} ms`)
         },
-        judge: () => ({
+        check: () => ({
           answered: state.acknowledged.length,
           problems: problemsOf(checkWatches({ ...state, isEverything: true })),
           tally: {

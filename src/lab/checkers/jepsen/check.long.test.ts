@@ -12,7 +12,7 @@ import { missingRecordings, recordings } from './recordings.testkit.ts'
 import { HistoryParseError } from './parse-error.ts'
 import { SEED } from '../../../platform/base/property-seed.testkit.ts'
 
-function judge(text: string, format: Format, model: ModelName): HistoryVerdict {
+function verdictOf(text: string, format: Format, model: ModelName): HistoryVerdict {
   const result = checkHistory(text, { format, model })
   assert.ok(result.ok, result.ok ? '' : result.error.message)
   return result.value
@@ -27,7 +27,7 @@ function problem(text: string, format: Format, model: ModelName = 'cas-register'
 test('recorded histories of other projects get the verdicts of their authors', { skip: missingRecordings }, () => {
   const tally = { yes: 0, no: 0, unknown: 0 }
   for (const { file, text, format, model, expected } of recordings()) {
-    const found = judge(text, format, model)
+    const found = verdictOf(text, format, model)
     assert.equal(found.verdict, expected, file)
     assert.equal(found.lines.length > 0 && found.explanation.length > 1, expected === 'no', file)
     tally[found.verdict]++
@@ -45,7 +45,7 @@ const EVENTS = `{:process 0, :type :invoke, :f :write, :value 1}
 `
 
 test('a verdict of no names the lines that prove it', () => {
-  const found = judge(EVENTS, 'edn', 'register')
+  const found = verdictOf(EVENTS, 'edn', 'register')
   assert.equal(found.verdict, 'no')
   assert.deepEqual(found.lines, [1, 3, 6, 7])
   assert.deepEqual(found.explanation, [
@@ -53,8 +53,8 @@ test('a verdict of no names the lines that prove it', () => {
     '  lines 1 to 3, process 0: write 1 -> ok',
     '  lines 6 to 7, process 1: read -> ok, value 0',
   ])
-  assert.equal(judge(EVENTS.split('\n').slice(0, 5).join('\n'), 'edn', 'register').verdict, 'yes')
-  assert.equal(judge(`[${EVENTS}]`, 'edn', 'cas-register').verdict, 'no', 'a vector is read as a map a line is')
+  assert.equal(verdictOf(EVENTS.split('\n').slice(0, 5).join('\n'), 'edn', 'register').verdict, 'yes')
+  assert.equal(verdictOf(`[${EVENTS}]`, 'edn', 'cas-register').verdict, 'no', 'a vector is read as a map a line is')
 })
 
 /** Writes the history of one process. Each operation is given as `f asked -> said`. */
@@ -68,16 +68,19 @@ const inTurn = (...operations: readonly string[]): string =>
 
 test('jepsen.independent registers are checked separately', () => {
   const both = ['write [7 3] -> [7 3]', 'write [8 4] -> [8 4]', 'cas [8 [4 5]] -> [8 [4 5]]']
-  const right = judge(inTurn(...both, 'read [7 nil] -> [7 3]', 'read [8 nil] -> [8 5]'), 'edn', 'cas-register')
+  const right = verdictOf(inTurn(...both, 'read [7 nil] -> [7 3]', 'read [8 nil] -> [8 5]'), 'edn', 'cas-register')
   assert.deepEqual([right.verdict, right.objects], ['yes', 2])
-  const wrong = judge(inTurn(...both, 'read [8 nil] -> [8 4]'), 'edn', 'cas-register')
+  const wrong = verdictOf(inTurn(...both, 'read [8 nil] -> [8 4]'), 'edn', 'cas-register')
   assert.equal(wrong.verdict, 'no')
   assert.match(wrong.explanation[0] ?? '', /on key 8/)
   // Some recorders write into the invocation what was read.
-  assert.equal(judge(inTurn(...both, 'read [7 3] -> [7 3]'), 'edn', 'cas-register').verdict, 'yes')
+  assert.equal(verdictOf(inTurn(...both, 'read [7 3] -> [7 3]'), 'edn', 'cas-register').verdict, 'yes')
   // An error may be any value, even a pair that does not begin with the key.
   const failed = `{:process 1 :type :invoke :f :write :value [7 9]}\n{:process 1 :type :fail :f :write :value [:timed-out 1]}`
-  assert.equal(judge(`${failed}\n${inTurn(...both, 'read [7 nil] -> [7 3]')}`, 'edn', 'cas-register').verdict, 'yes')
+  assert.equal(
+    verdictOf(`${failed}\n${inTurn(...both, 'read [7 nil] -> [7 3]')}`, 'edn', 'cas-register').verdict,
+    'yes',
+  )
   assert.match(
     problem(inTurn('read [7 nil] -> [8 0]'), 'edn'),
     /line 2: .* completes :read on key 8, but it invoked that on 7/,
@@ -87,7 +90,7 @@ test('jepsen.independent registers are checked separately', () => {
 
 test('a register that holds pairs is not taken for several registers', () => {
   const found = (...operations: readonly string[]): readonly unknown[] => {
-    const { verdict, objects } = judge(inTurn(...operations), 'edn', 'cas-register')
+    const { verdict, objects } = verdictOf(inTurn(...operations), 'edn', 'cas-register')
     return [verdict, objects]
   }
   assert.deepEqual(found('cas [0 1] -> [0 1]', 'read nil -> 1'), ['yes', 1])
@@ -97,7 +100,7 @@ test('a register that holds pairs is not taken for several registers', () => {
 
 test('a write’s value may appear only in its completion, but must not differ there', () => {
   const found = (...operations: readonly string[]): string =>
-    judge(inTurn(...operations), 'edn', 'cas-register').verdict
+    verdictOf(inTurn(...operations), 'edn', 'cas-register').verdict
   assert.equal(found('write nil -> 3', 'read nil -> 3'), 'yes')
   assert.equal(found('write nil -> 3', 'read nil -> 4'), 'no')
   assert.equal(found('write 3 -> nil', 'cas nil -> [3 4]', 'cas [4 5] -> true', 'read nil -> 5'), 'yes')
@@ -109,7 +112,7 @@ test('a write’s value may appear only in its completion, but must not differ t
   assert.match(problem(inTurn('put "a" -> "b"'), 'edn', 'kv'), /^line 2: process 0 completes :put of "b"/)
   // An operation that failed, or has no known end, ends with an error. That need not repeat the request.
   const failed = (end: string): string => inTurn('write 1 -> :timed-out').replace(':ok', `:${end}`)
-  for (const end of ['fail', 'info']) assert.equal(judge(failed(end), 'edn', 'register').verdict, 'yes')
+  for (const end of ['fail', 'info']) assert.equal(verdictOf(failed(end), 'edn', 'register').verdict, 'yes')
   const read = (from: string, to: string): string =>
     `{"process":0,"type":"invoke","f":"read"${from}}\n{"process":0,"type":"ok","f":"read"${to},"value":null}`
   const [x, y] = [',"key":"x"', ',"key":"y"']
@@ -118,7 +121,7 @@ test('a write’s value may appear only in its completion, but must not differ t
     /^line 2: process 0 completes :read on key "y", but it invoked that on key "x"$/,
   )
   assert.match(problem(read('', y), 'skein'), /invoked that without a key$/)
-  assert.equal(judge(read(x, ''), 'skein', 'register').verdict, 'yes')
+  assert.equal(verdictOf(read(x, ''), 'skein', 'register').verdict, 'yes')
 })
 
 test('malformed input is rejected with its line number', () => {
@@ -150,7 +153,7 @@ test('malformed input is rejected with its line number', () => {
     /line 4: a number beyond 9007199254740991, which JSON does not keep/,
   )
   const texts = large('invoke', 'write', `"${written}"`) + large('ok', 'write', 'null')
-  assert.equal(judge(texts + read.replace(seen, `"${seen}"`), 'skein', 'register').verdict, 'no')
+  assert.equal(verdictOf(texts + read.replace(seen, `"${seen}"`), 'skein', 'register').verdict, 'no')
   assert.match(problem('['.repeat(300), 'edn'), /nested deeper than 200/)
   // JSON and EDN may be nested equally deep.
   for (const [levels, isTaken] of [

@@ -7,7 +7,11 @@ import { type ModelName } from './validate-responses.ts'
 /** One event of a test history, written as a line of JSON. */
 type Event = readonly [process: string, type: string, f: string, key: unknown, value: unknown, time?: number]
 
-function judge(model: ModelName, events: readonly Event[], more: Partial<CheckHistoryOptions> = {}): HistoryVerdict {
+function verdictOf(
+  model: ModelName,
+  events: readonly Event[],
+  more: Partial<CheckHistoryOptions> = {},
+): HistoryVerdict {
   const text = events.map(
     ([process, type, f, key, value, time]) =>
       `${JSON.stringify({ process, type, f, ...(key !== null && { key }), value, ...(time !== undefined && { time }) })}\n`,
@@ -31,9 +35,9 @@ test('locks with fencing tokens are checked by token order', () => {
   const a = done('a', 'acquire', null, 3)
   const b = done('b', 'acquire', null, 5)
   const write = (process: string, token: number): readonly Event[] => done(process, 'write', token, null)
-  assert.equal(judge('lock', [...a, ...write('a', 3), ...b, ...write('b', 5)]).verdict, 'yes')
+  assert.equal(verdictOf('lock', [...a, ...write('a', 3), ...b, ...write('b', 5)]).verdict, 'yes')
   // Process a was paused until it had lost the lock, and then its write was still accepted.
-  assert.deepEqual(found(judge('lock', [...a, ...b, ...write('b', 5), ...write('a', 3)])), [
+  assert.deepEqual(found(verdictOf('lock', [...a, ...b, ...write('b', 5), ...write('a', 3)])), [
     ...(['no', [5, 6, 7, 8]] as const),
     'lock-order: what the lock guards took token 3 after 5 (lines 5, 6, 7, 8)',
   ])
@@ -41,22 +45,28 @@ test('locks with fencing tokens are checked by token order', () => {
     ['a', 'invoke', 'write', null, 3],
     ['a', 'fail', 'write', null, 3],
   ]
-  assert.equal(judge('lock', [...a, ...b, ...write('b', 5), ...refused]).verdict, 'yes')
-  assert.match(judge('lock', [...b, ...a]).explanation[0] ?? '', /lock-order: the lock gave token 3 after 5/)
-  assert.match(judge('lock', [...a, ...done('b', 'acquire', null, 3)]).explanation[0] ?? '', /a and b both had token 3/)
+  assert.equal(verdictOf('lock', [...a, ...b, ...write('b', 5), ...refused]).verdict, 'yes')
+  assert.match(verdictOf('lock', [...b, ...a]).explanation[0] ?? '', /lock-order: the lock gave token 3 after 5/)
+  assert.match(
+    verdictOf('lock', [...a, ...done('b', 'acquire', null, 3)]).explanation[0] ?? '',
+    /a and b both had token 3/,
+  )
   // A process that asks for a lock that it holds gets the same token again.
-  assert.equal(judge('lock', [...a, ...a, ...b]).verdict, 'yes')
+  assert.equal(verdictOf('lock', [...a, ...a, ...b]).verdict, 'yes')
   // The tokens of different locks are not compared.
   const other = done('a', 'acquire', null, 3, 'other')
-  assert.deepEqual([judge('lock', [...b, ...other]).verdict, judge('lock', [...b, ...other]).objects], ['yes', 2])
+  assert.deepEqual(
+    [verdictOf('lock', [...b, ...other]).verdict, verdictOf('lock', [...b, ...other]).objects],
+    ['yes', 2],
+  )
 })
 
 test('locks without tokens are checked for mutual exclusion', () => {
   const acquire = (process: string): readonly Event[] => done(process, 'acquire', null, null)
   const release = (process: string): readonly Event[] => done(process, 'release', null, null)
   const turns = [...acquire('a'), ...release('a'), ...acquire('b'), ...release('b')]
-  assert.equal(judge('lock', turns).verdict, 'yes')
-  assert.deepEqual(found(judge('lock', [...acquire('a'), ...acquire('b'), ...release('a')])), [
+  assert.equal(verdictOf('lock', turns).verdict, 'yes')
+  assert.deepEqual(found(verdictOf('lock', [...acquire('a'), ...acquire('b'), ...release('a')])), [
     ...(['no', [1, 2, 3, 4]] as const),
     'lock-overlap: a and b both held the lock (lines 1, 2, 3, 4)',
   ])
@@ -66,29 +76,32 @@ test('locks without tokens are checked for mutual exclusion', () => {
     ['a', end, 'release', null, null],
   ]
   const after = (end: string): HistoryVerdict['verdict'] =>
-    judge('lock', [...acquire('a'), ...releaseAs(end), ...acquire('b'), ...release('a')]).verdict
+    verdictOf('lock', [...acquire('a'), ...releaseAs(end), ...acquire('b'), ...release('a')]).verdict
   assert.deepEqual([after('fail'), after('info'), after('ok')], ['no', 'yes', 'yes'])
   // A process that never releases a lock holds it to the end. It may acquire it again.
-  assert.deepEqual(found(judge('lock', [...acquire('a'), ...acquire('b')])), [
+  assert.deepEqual(found(verdictOf('lock', [...acquire('a'), ...acquire('b')])), [
     ...(['no', [1, 2, 3, 4]] as const),
     'lock-overlap: a and b both held the lock (lines 1, 2, 3, 4)',
   ])
-  assert.equal(judge('lock', [...acquire('a'), ...acquire('a'), ...release('a'), ...acquire('b')]).verdict, 'yes')
+  assert.equal(verdictOf('lock', [...acquire('a'), ...acquire('a'), ...release('a'), ...acquire('b')]).verdict, 'yes')
   const unended = ['a', 'invoke', 'release', null, null] as const
-  assert.equal(judge('lock', [...acquire('a'), unended, ...acquire('b')]).verdict, 'yes')
-  assert.deepEqual(found(judge('lock', release('a'))), ['unknown', [], 'no process ever held a lock'])
+  assert.equal(verdictOf('lock', [...acquire('a'), unended, ...acquire('b')]).verdict, 'yes')
+  assert.deepEqual(found(verdictOf('lock', release('a'))), ['unknown', [], 'no process ever held a lock'])
 })
 
 test('elections: a term has one leader, and terms come in order', () => {
   const won = (process: string, term: number): readonly Event[] => done(process, 'campaign', null, term)
   const told = done('c', 'observe', null, [1, 'a'])
-  assert.equal(judge('election', [...won('a', 1), ...told, ...won('b', 2)]).verdict, 'yes')
-  assert.deepEqual(found(judge('election', [...told, ...won('b', 1)])), [
+  assert.equal(verdictOf('election', [...won('a', 1), ...told, ...won('b', 2)]).verdict, 'yes')
+  assert.deepEqual(found(verdictOf('election', [...told, ...won('b', 1)])), [
     ...(['no', [1, 2, 3, 4]] as const),
     'one-leader: a and b both led in term 1 (lines 1, 2, 3, 4)',
   ])
-  assert.match(judge('election', [...won('a', 2), ...won('b', 1)]).explanation[0] ?? '', /term 1 was won after term 2/)
-  assert.equal(judge('election', done('a', 'resign', null, null)).verdict, 'unknown')
+  assert.match(
+    verdictOf('election', [...won('a', 2), ...won('b', 1)]).explanation[0] ?? '',
+    /term 1 was won after term 2/,
+  )
+  assert.equal(verdictOf('election', done('a', 'resign', null, null)).verdict, 'unknown')
 })
 
 test('leases: early expiry, late expiry and reappearance are found', () => {
@@ -102,44 +115,51 @@ test('leases: early expiry, late expiry and reappearance are found', () => {
   const grant = ['grant', 0, 10, null, 1_000] as const
   const look = (atMs: number, isThere: boolean) => ['look', atMs, atMs + 5, isThere] as const
   assert.equal(
-    judge('lease', lease(grant, look(500, true), ['renew', 900, 910], look(1_800, true), look(1_905, false))).verdict,
+    verdictOf('lease', lease(grant, look(500, true), ['renew', 900, 910], look(1_800, true), look(1_905, false)))
+      .verdict,
     'yes',
   )
-  assert.deepEqual(found(judge('lease', lease(grant, look(900, false)))), [
+  assert.deepEqual(found(verdictOf('lease', lease(grant, look(900, false)))), [
     ...(['no', [1, 2, 3, 4]] as const),
     'lease-early: lease "l" of a, 1000 ms, expired 93 ms early: it was gone at 905 ms (lines 1, 2, 3, 4)',
   ])
-  assert.equal(judge('lease', lease(grant, ['revoke', 300, 310], look(900, false))).verdict, 'yes')
+  assert.equal(verdictOf('lease', lease(grant, ['revoke', 300, 310], look(900, false))).verdict, 'yes')
   const late = lease(grant, look(4_010, true))
-  assert.equal(judge('lease', late).verdict, 'yes')
-  assert.match(judge('lease', late, { lateMs: 2_000 }).explanation[0] ?? '', /lease-immortal: .* 3000 ms after its TTL/)
+  assert.equal(verdictOf('lease', late).verdict, 'yes')
+  assert.match(
+    verdictOf('lease', late, { lateMs: 2_000 }).explanation[0] ?? '',
+    /lease-immortal: .* 3000 ms after its TTL/,
+  )
   const revoked = lease(grant, ['revoke', 300, 310], look(400, true))
-  assert.match(judge('lease', revoked).explanation[0] ?? '', /was there after it was revoked \(lines 3, 4, 5, 6\)/)
-  assert.equal(judge('lease', lease(grant)).verdict, 'unknown')
+  assert.match(verdictOf('lease', revoked).explanation[0] ?? '', /was there after it was revoked \(lines 3, 4, 5, 6\)/)
+  assert.equal(verdictOf('lease', lease(grant)).verdict, 'unknown')
   const ends = (end: string, ...events: readonly Event[]): readonly Event[] =>
     events.map(([process, type, f, key, value, time = 0]) => [process, type === 'ok' ? end : type, f, key, value, time])
   // A revocation that failed does not end the lease.
   const refused = ends('fail', ...lease(['revoke', 300, 310]))
-  assert.match(judge('lease', [...lease(grant), ...refused, ...lease(look(900, false))]).explanation[0] ?? '', /early/)
+  assert.match(
+    verdictOf('lease', [...lease(grant), ...refused, ...lease(look(900, false))]).explanation[0] ?? '',
+    /early/,
+  )
   // An indeterminate renewal can take effect only while the lease may exist.
   const unknown = ends('info', ...lease(['renew', 300, 310]))
   const seenAt = (atMs: number): HistoryVerdict['verdict'] =>
-    judge('lease', [...lease(grant), ...unknown, ...lease(look(atMs, true))], { lateMs: 2_000 }).verdict
+    verdictOf('lease', [...lease(grant), ...unknown, ...lease(look(atMs, true))], { lateMs: 2_000 }).verdict
   assert.deepEqual([seenAt(6_010), seenAt(6_011)], ['yes', 'no'])
   // An indeterminate grant can take effect only until the lease is first seen.
   const granted = ends('info', ...lease(grant))
-  assert.equal(judge('lease', [...granted, ...lease(look(90_000, true))]).verdict, 'yes')
-  assert.equal(judge('lease', [...granted, ...lease(look(500, true), look(90_000, true))]).verdict, 'no')
+  assert.equal(verdictOf('lease', [...granted, ...lease(look(90_000, true))]).verdict, 'yes')
+  assert.equal(verdictOf('lease', [...granted, ...lease(look(500, true), look(90_000, true))]).verdict, 'no')
   // A renewal or sighting proves the grant, so the lease must not expire early.
   for (const proof of [look(100, true), ['renew', 100, 105] as const])
     assert.match(
-      judge('lease', [...granted, ...lease(proof, look(500, false))]).explanation[0] ?? '',
+      verdictOf('lease', [...granted, ...lease(proof, look(500, false))]).explanation[0] ?? '',
       /lease-early: .* it was gone at 505 ms/,
     )
-  assert.equal(judge('lease', [...granted, ...lease(look(100, false), look(500, true))]).verdict, 'yes')
+  assert.equal(verdictOf('lease', [...granted, ...lease(look(100, false), look(500, true))]).verdict, 'yes')
   // An expired lease must not reappear, even within `lateMs`.
   for (const back of [look(3_000, true), ['renew', 3_000, 3_005] as const])
-    assert.deepEqual(found(judge('lease', lease(grant, look(2_000, false), back))), [
+    assert.deepEqual(found(verdictOf('lease', lease(grant, look(2_000, false), back))), [
       ...(['no', [1, 2, 3, 4, 5, 6]] as const),
       'lease-immortal: lease "l" was there after it was gone (lines 1, 2, 3, 4, 5, 6)',
     ])
@@ -160,26 +180,26 @@ test('watches: an event that is missing, repeated or different for others is fou
       [4, 'x', null],
     ],
   ]
-  assert.equal(judge('watch', [...writes, ...watch('a', ...all), ...watch('b', ...all)]).verdict, 'yes')
-  assert.deepEqual(found(judge('watch', [...writes, ...watch('a', [[2, 'x', 'a,b']], [[4, 'x', null]])])), [
+  assert.equal(verdictOf('watch', [...writes, ...watch('a', ...all), ...watch('b', ...all)]).verdict, 'yes')
+  assert.deepEqual(found(verdictOf('watch', [...writes, ...watch('a', [[2, 'x', 'a,b']], [[4, 'x', null]])])), [
     ...(['no', [3, 4]] as const),
     'watch-complete: revision 3 was acknowledged and never delivered (lines 3, 4)',
   ])
   const other = watch('b', [[2, 'x', 'c']])
   assert.match(
-    judge('watch', [...watch('a', ...all), ...other]).explanation[0] ?? '',
+    verdictOf('watch', [...watch('a', ...all), ...other]).explanation[0] ?? '',
     /watch-agree: at 2 b received put "x"="c"/,
   )
   const deleted = (revision: number | null): readonly Event[] => done('w', 'delete', null, revision, 'x')
   const put = watch('a', [[5, 'x', 1]])
-  assert.deepEqual(found(judge('watch', [...deleted(5), ...put])), [
+  assert.deepEqual(found(verdictOf('watch', [...deleted(5), ...put])), [
     ...(['no', [1, 2, 5, 6]] as const),
     'watch-complete: delete "x"= was acknowledged at 5, but watchers received put "x"=1 (lines 1, 2, 5, 6)',
   ])
-  assert.equal(judge('watch', [...deleted(null), ...put]).verdict, 'yes', 'there was nothing to delete')
+  assert.equal(verdictOf('watch', [...deleted(null), ...put]).verdict, 'yes', 'there was nothing to delete')
   const again = watch('a', [[3, 'y', 1]], [[2, 'x', 'a,b']])
-  assert.match(judge('watch', again).explanation[0] ?? '', /watch-order: a received revision 2, expected 4/)
-  assert.equal(judge('watch', writes).verdict, 'unknown')
+  assert.match(verdictOf('watch', again).explanation[0] ?? '', /watch-order: a received revision 2, expected 4/)
+  assert.equal(verdictOf('watch', writes).verdict, 'unknown')
 })
 
 test('a history that does not fit its model is rejected with the reason', () => {
@@ -196,5 +216,5 @@ test('a history that does not fit its model is rejected with the reason', () => 
       /line 4: \[1\] is not \[REVISION KEY VALUE\]/,
     ],
   ]
-  for (const [model, events, why] of cases) assert.throws(() => judge(model, events), why)
+  for (const [model, events, why] of cases) assert.throws(() => verdictOf(model, events), why)
 })

@@ -13,11 +13,11 @@ import {
   type TestTransaction,
 } from './transactions.testkit.ts'
 
-const judge = (...transactions: readonly (readonly Micro[] | TestTransaction)[]): HistoryVerdict =>
+const verdictOf = (...transactions: readonly (readonly Micro[] | TestTransaction)[]): HistoryVerdict =>
   judgeAs({ model: 'append' }, ...transactions)
 
 test('a serial history shows no anomaly', () => {
-  const verdict = judge(
+  const verdict = verdictOf(
     [['append', 'x', 1]],
     [
       ['r', 'x', [1]],
@@ -34,16 +34,16 @@ test('a serial history shows no anomaly', () => {
 })
 
 test('if no transaction depends on another one, the verdict is unknown', () => {
-  const apart = judge([['append', 'x', 1]], [['append', 'y', 1]], [['r', 'z', null]])
+  const apart = verdictOf([['append', 'x', 1]], [['append', 'y', 1]], [['r', 'z', null]])
   assert.deepEqual([apart.verdict, apart.explanation.length], ['unknown', 1])
-  assert.equal(judge([['append', 'x', 1]], [['r', 'x', null]]).verdict, 'yes')
+  assert.equal(verdictOf([['append', 'x', 1]], [['r', 'x', null]]).verdict, 'yes')
 })
 
 test('each anomaly is found and named, and no other one', () => {
   // G0 (Adya 1999, dirty write): each wrote after the other.
   assert.deepEqual(
     names(
-      judge(
+      verdictOf(
         [
           ['append', 'x', 1],
           ['append', 'y', 1],
@@ -61,11 +61,11 @@ test('each anomaly is found and named, and no other one', () => {
     ['G0'],
   )
   // G1a: a failed transaction's append was read.
-  assert.deepEqual(names(judge({ body: [['append', 'x', 1]], end: 'fail' }, [['r', 'x', [1]]])), ['G1a'])
+  assert.deepEqual(names(verdictOf({ body: [['append', 'x', 1]], end: 'fail' }, [['r', 'x', [1]]])), ['G1a'])
   // G1b: a state in the middle of a transaction was read.
   assert.deepEqual(
     names(
-      judge(
+      verdictOf(
         [
           ['append', 'x', 1],
           ['append', 'x', 2],
@@ -79,7 +79,7 @@ test('each anomaly is found and named, and no other one', () => {
   // G1c: each read what the other wrote.
   assert.deepEqual(
     names(
-      judge(
+      verdictOf(
         [
           ['append', 'x', 1],
           ['r', 'y', [1]],
@@ -95,7 +95,7 @@ test('each anomaly is found and named, and no other one', () => {
   // Read skew: it saw the new version of x, and the old one of y.
   assert.deepEqual(
     names(
-      judge(
+      verdictOf(
         [
           ['append', 'x', 1],
           ['append', 'y', 1],
@@ -112,7 +112,7 @@ test('each anomaly is found and named, and no other one', () => {
   // Lost update: both read nothing, both appended.
   assert.deepEqual(
     names(
-      judge(
+      verdictOf(
         [
           ['r', 'x', null],
           ['append', 'x', 1],
@@ -129,7 +129,7 @@ test('each anomaly is found and named, and no other one', () => {
   // Write skew: two anti-dependencies.
   assert.deepEqual(
     names(
-      judge(
+      verdictOf(
         [
           ['r', 'x', null],
           ['append', 'y', 1],
@@ -149,7 +149,7 @@ test('each anomaly is found and named, and no other one', () => {
   // The second step does not see the append of the first one.
   assert.ok(
     names(
-      judge([
+      verdictOf([
         ['append', 'x', 1],
         ['r', 'x', null],
       ]),
@@ -157,7 +157,7 @@ test('each anomaly is found and named, and no other one', () => {
   )
   assert.ok(
     names(
-      judge(
+      verdictOf(
         [
           ['r', 'x', null],
           ['r', 'x', [1]],
@@ -166,22 +166,23 @@ test('each anomaly is found and named, and no other one', () => {
       ),
     ).includes('internal'),
   )
-  assert.deepEqual(names(judge([['append', 'x', 1]], [['append', 'x', 2]], [['r', 'x', [1, 2]]], [['r', 'x', [2]]])), [
-    'incompatible-order',
-  ])
+  assert.deepEqual(
+    names(verdictOf([['append', 'x', 1]], [['append', 'x', 2]], [['r', 'x', [1, 2]]], [['r', 'x', [2]]])),
+    ['incompatible-order'],
+  )
   // A failed append was retried, so a read of it is ambiguous.
-  const again = judge({ body: [['append', 'x', 1]], end: 'fail' }, [['append', 'x', 1]], [['r', 'x', [1]]])
+  const again = verdictOf({ body: [['append', 'x', 1]], end: 'fail' }, [['append', 'x', 1]], [['r', 'x', [1]]])
   assert.deepEqual([again.verdict, names(again)], ['unknown', []])
   assert.match(again.explanation[0] ?? '', /^1 is written to "x" twice, in lines 1 and 3/)
-  assert.ok(names(judge([['append', 'x', 1]], [['r', 'x', [1, 1]]])).includes('duplicate-elements'))
+  assert.ok(names(verdictOf([['append', 'x', 1]], [['r', 'x', [1, 1]]])).includes('duplicate-elements'))
 })
 
 test('an indeterminate transaction counts as committed only if its append was read', () => {
   assert.deepEqual(
-    judge({ body: [['append', 'x', 1]], end: 'info' }, [['r', 'x', [1]]], [['r', 'x', null]]).verdict,
+    verdictOf({ body: [['append', 'x', 1]], end: 'info' }, [['r', 'x', [1]]], [['r', 'x', null]]).verdict,
     'yes',
   )
-  const skew = judge(
+  const skew = verdictOf(
     {
       body: [
         ['append', 'x', 1],
@@ -208,13 +209,14 @@ test('unread appends are ordered after all others, and after transactions that m
     ['r', 'x', [1]],
     ['r', 'y', null],
   ]
-  for (const end of ['ok', 'info'] as const) assert.deepEqual(names(judge({ body: writer, end }, half)), ['G-single'])
-  assert.equal(judge({ body: writer, end: 'info' }, [['r', 'y', null]]).verdict, 'yes')
+  for (const end of ['ok', 'info'] as const)
+    assert.deepEqual(names(verdictOf({ body: writer, end }, half)), ['G-single'])
+  assert.equal(verdictOf({ body: writer, end: 'info' }, [['r', 'y', null]]).verdict, 'yes')
   const crossed: readonly Micro[] = [
     ['append', 'y', 2],
     ['append', 'x', 2],
   ]
-  assert.deepEqual(names(judge(writer, crossed, [['r', 'x', [1]]], [['r', 'y', [2]]])), ['G0', 'G-single'])
+  assert.deepEqual(names(verdictOf(writer, crossed, [['r', 'x', [1]]], [['r', 'y', [2]]])), ['G0', 'G-single'])
 })
 
 test('many unread appends do not hide a fractured read', () => {
@@ -230,10 +232,10 @@ test('many unread appends do not hide a fractured read', () => {
     ['r', 'y', [1]],
     ['r', 'x', null],
   ]
-  const verdict = judge(...lost, writer, half, [['r', 'x', null]])
+  const verdict = verdictOf(...lost, writer, half, [['r', 'x', null]])
   assert.deepEqual([names(verdict), verdict.lines.toSorted((a, b) => a - b)], [['G-single'], [201, 203]])
   // A transaction that reads a list and appends to it must not be ordered before itself.
-  assert.equal(judge(...lost, [...half, ['append', 'x', 999]], [['append', 'y', 1]]).verdict, 'yes')
+  assert.equal(verdictOf(...lost, [...half, ['append', 'x', 999]], [['append', 'y', 1]]).verdict, 'yes')
 })
 
 test('verdicts on random histories match brute-force serializability', () => {
@@ -266,7 +268,7 @@ test('verdicts on random histories match brute-force strict serializability', ()
     names(judgeAs({ model: 'append', strict: true }, ...all))
   const [write, miss]: readonly (readonly Micro[])[] = [[['append', 'x', 1]], [['r', 'x', null]]]
   assert.ok(write !== undefined && miss !== undefined)
-  assert.deepEqual([strict(write, miss), names(judge(write, miss))], [['G-single-realtime'], []])
+  assert.deepEqual([strict(write, miss), names(verdictOf(write, miss))], [['G-single-realtime'], []])
   assert.deepEqual(strict([['append', 'x', 1]], [['append', 'x', 2]], [['r', 'x', [2, 1]]]), ['G0-realtime'])
   assert.deepEqual(strict([['r', 'x', [1]]], write), ['G1c-realtime'])
 })

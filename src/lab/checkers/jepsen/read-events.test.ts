@@ -12,7 +12,7 @@ import { readEvents } from './read-events.ts'
 import { catchParseError } from './parse-error.ts'
 
 /** Checks a history like `lab check`, guessing format and model unless given. */
-function judge(
+function verdictOf(
   text: string,
   format: Format = guessFormat(text),
   model: ModelName = guessModel(text, format),
@@ -49,8 +49,8 @@ test('the operations in a log of any version of Jepsen are read, and nothing els
     const log = (...lines: readonly string[]): string =>
       [other, nemesis, ...lines.map((line) => begin + line), other, 'java.net.ConnectException: refused', ''].join('\n')
     assert.equal(guessFormat(log(...LOGGED)), 'jepsen-log', begin)
-    assert.equal(judge(log(...LOGGED)).verdict, 'yes', begin)
-    const stale = judge(log(...LOGGED.slice(0, 3), '1\t:ok\t:read\t63').replaceAll('\n', '\r\n'))
+    assert.equal(verdictOf(log(...LOGGED)).verdict, 'yes', begin)
+    const stale = verdictOf(log(...LOGGED.slice(0, 3), '1\t:ok\t:read\t63').replaceAll('\n', '\r\n'))
     assert.deepEqual([stale.verdict, stale.operations, stale.lines], ['no', 2, [5, 6]], begin)
   }
   const transactions = ['0\t:invoke\t:txn\t[[:append 9 1]]', '0\t:ok\t:txn\t[[:append 9 1]]']
@@ -61,8 +61,8 @@ test('the operations in a log of any version of Jepsen are read, and nothing els
 test('a logged compare-and-set that failed by an error says nothing about the value', () => {
   const log = (error: string): string =>
     [...LOGGED, '1\t:invoke\t:cas\t[64 65]', `1\t:fail\t:cas\t[64 65]${error}`].join('\n')
-  assert.equal(judge(log('')).verdict, 'no', 'the value was what it expected')
-  assert.equal(judge(log('\t:connection-refused')).verdict, 'yes')
+  assert.equal(verdictOf(log('')).verdict, 'no', 'the value was what it expected')
+  assert.equal(verdictOf(log('\t:connection-refused')).verdict, 'yes')
 })
 
 /** Values that Clojure prints although EDN has no words for them. */
@@ -87,7 +87,7 @@ test('ignored fields may hold any Clojure value, also across chunks', () => {
     const text = `{:process 0 :type :invoke :f :write :value 1}
 {:process :nemesis :type :info :f :start :value ${value}}
 {:process 0 :type :info :f :write :value 1 :error [${value} ${value}]}`
-    assert.equal(judge(text).verdict, 'yes', value)
+    assert.equal(verdictOf(text).verdict, 'yes', value)
     const printed = [...ednForms([value])].map((form) => printEdn(form.value)).join()
     assert.equal([...ednForms([printed])].map((form) => printEdn(form.value)).join(), printed)
     assert.equal([...ednForms(value)].map((form) => printEdn(form.value)).join(), printed, 'letter by letter')
@@ -106,13 +106,13 @@ test('an event may omit fields that can be inferred', () => {
   const elle = `{:process 0 :type :invoke :value [[:append 1 1]]} {:process 0 :type :ok :value [[:append 1 1]]}
 {:process 1 :type :invoke :value [[:r 1 nil]]} {:process 1 :type :ok :value [[:r 1 [2 1]]]}`
   assert.equal(guessModel(elle, 'edn'), 'append')
-  assert.equal(judge(elle).verdict, 'no')
+  assert.equal(verdictOf(elle).verdict, 'no')
   // One client needs no name. Its operations are one after another.
-  assert.equal(judge(elle.replaceAll(/:process \d /g, '')).verdict, 'no')
+  assert.equal(verdictOf(elle.replaceAll(/:process \d /g, '')).verdict, 'no')
   const register = '{:process 0 :type :invoke :f :read} {:process 0 :type :ok :value 5}'
-  assert.equal(judge(register).verdict, 'no')
+  assert.equal(verdictOf(register).verdict, 'no')
   assert.equal(
-    judge(`{:process 7 :type :info :value "started"} ${register}`).verdict,
+    verdictOf(`{:process 7 :type :info :value "started"} ${register}`).verdict,
     'no',
     'a report ends no operation',
   )
@@ -143,7 +143,7 @@ test('JSON events are read in any layout', () => {
   ]
   for (const text of forms) {
     assert.equal(guessFormat(text), 'skein', text)
-    const { verdict, operations } = judge(text)
+    const { verdict, operations } = verdictOf(text)
     assert.deepEqual([verdict, operations], ['no', 2], text)
   }
   fc.assert(
@@ -181,6 +181,6 @@ test('a Jepsen history converted to JSON keeps Jepsen’s semantics', () => {
     { process: 0, type: 'invoke', f: 'read', value: null },
     { process: 0, type: 'ok', f: 'read', value: null },
   ])
-  assert.equal(judge(text, 'skein').verdict, 'no', 'nothing was there')
-  assert.equal(judge(text, 'edn').verdict, 'yes', 'the read says nothing')
+  assert.equal(verdictOf(text, 'skein').verdict, 'no', 'nothing was there')
+  assert.equal(verdictOf(text, 'edn').verdict, 'yes', 'the read says nothing')
 })

@@ -21,7 +21,7 @@ function inTurn(...operations: readonly (Operation | { readonly by: string; read
   return lines.map((line) => `${JSON.stringify(line)}\n`).join('')
 }
 
-function judge(text: string, model: ModelName): string {
+function verdictOf(text: string, model: ModelName): string {
   const result = checkHistory(text, { format: 'skein', model })
   return result.ok ? result.value.verdict : result.error.message
 }
@@ -49,7 +49,7 @@ test('a transaction whose completion has other steps is rejected, also on conver
   ]
   for (const [model, asked, said, expected] of cases) {
     const text = inTurn(['txn', asked, said])
-    assert.match(judge(text, model), expected)
+    assert.match(verdictOf(text, model), expected)
     const converted = convertHistory(
       () => [text],
       { from: 'skein', to: 'edn', model },
@@ -61,7 +61,7 @@ test('a transaction whose completion has other steps is rejected, also on conver
 
 test('a transaction’s completion adds its reads, and may be the only event with its steps', () => {
   const write: Operation = ['txn', null, [['append', 'x', 1]]]
-  assert.equal(judge(inTurn(write, ['txn', [['r', 'x', null]], [['r', 'x', [1]]]]), 'append'), 'yes')
+  assert.equal(verdictOf(inTurn(write, ['txn', [['r', 'x', null]], [['r', 'x', [1]]]]), 'append'), 'yes')
 })
 
 test('mismatched responses are rejected in all other models', () => {
@@ -82,19 +82,19 @@ test('mismatched responses are rejected in all other models', () => {
     ['lease', ['revoke', null, false, 'l'], denied],
   ]
   for (const [model, operation, expected] of cases)
-    assert.match(judge(inTurn(operation), model), expected, operation[0])
+    assert.match(verdictOf(inTurn(operation), model), expected, operation[0])
 })
 
 test('lock, lease and watch arguments may appear only in the completion', () => {
   const stale = [['acquire', null, 33], { by: 'b', does: ['acquire', null, 34] }] as const
-  assert.equal(judge(inTurn(...stale, { by: 'b', does: ['write', null, 34] }, ['write', null, 33]), 'lock'), 'no')
-  assert.equal(judge(inTurn(['grant', null, 1_000, 'l'], ['look', null, true, 'l']), 'lease'), 'yes')
-  assert.equal(judge(inTurn(['watch', null, 5], ['next', null, [[6, 'x', 1]]]), 'watch'), 'yes')
+  assert.equal(verdictOf(inTurn(...stale, { by: 'b', does: ['write', null, 34] }, ['write', null, 33]), 'lock'), 'no')
+  assert.equal(verdictOf(inTurn(['grant', null, 1_000, 'l'], ['look', null, true, 'l']), 'lease'), 'yes')
+  assert.equal(verdictOf(inTurn(['watch', null, 5], ['next', null, [[6, 'x', 1]]]), 'watch'), 'yes')
 })
 
 test('a grant may return the lease id, and a watch the server’s revision', () => {
-  assert.equal(judge(inTurn(['grant', 1_000, 7_587, 'l'], ['look', null, true, 'l']), 'lease'), 'yes')
-  assert.equal(judge(inTurn(['watch', 5, 9], ['next', null, [[6, 'x', 1]]]), 'watch'), 'yes')
+  assert.equal(verdictOf(inTurn(['grant', 1_000, 7_587, 'l'], ['look', null, true, 'l']), 'lease'), 'yes')
+  assert.equal(verdictOf(inTurn(['watch', 5, 9], ['next', null, [[6, 'x', 1]]]), 'watch'), 'yes')
 })
 
 test('a single-key watch need not deliver other keys', () => {
@@ -109,16 +109,16 @@ test('a single-key watch need not deliver other keys', () => {
     { by: 'w', does: ['watch', 5, null, 'x'] },
     { by: 'w', does: ['next', null, events] },
   ]
-  assert.equal(judge(inTurn(...writes, ...told([5, 'x', 1], [7, 'x', 3])), 'watch'), 'yes')
-  assert.equal(judge(inTurn(...writes, ...told([5, 'x', 1], [7, 'x', 4])), 'watch'), 'no')
+  assert.equal(verdictOf(inTurn(...writes, ...told([5, 'x', 1], [7, 'x', 3])), 'watch'), 'yes')
+  assert.equal(verdictOf(inTurn(...writes, ...told([5, 'x', 1], [7, 'x', 4])), 'watch'), 'no')
   const four: Operation = ['write', 4, 8, 'x']
   assert.equal(
-    judge(inTurn(...writes, four, ...told([5, 'x', 1], [8, 'x', 4])), 'watch'),
+    verdictOf(inTurn(...writes, four, ...told([5, 'x', 1], [8, 'x', 4])), 'watch'),
     'no',
     'revision 7 is missing',
   )
   // A watch of all keys must report the same changes of this one.
   const all = { by: 'v', does: ['watch', 5, null] } as const
   const other = { by: 'v', does: ['next', null, [[5, 'x', 9]]] } as const
-  assert.equal(judge(inTurn(...told([5, 'x', 1]), all, other), 'watch'), 'no')
+  assert.equal(verdictOf(inTurn(...told([5, 'x', 1]), all, other), 'watch'), 'no')
 })

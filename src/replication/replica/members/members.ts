@@ -57,7 +57,7 @@ export interface Members extends KnownMembers {
   apply(change: MemberChange | undefined, config: Config, writer: EngineWriter): Uint8Array
   /** Applies an ordinary entry that `checkMemberEntry` has accepted, and returns etcd's response. */
   applyEntry(change: MemberChange, writer: EngineWriter): Uint8Array
-  /** MemberRecords that a member's drain was cancelled, so that it may get blobs again. */
+  /** Records that a member's drain was cancelled, so that it may get blobs again. */
   reopen(id: MemberId, writer: EngineWriter): void
   /** Loads the members and removed ids from the engine, at startup and after a snapshot install. */
   load(reader: EngineReader, config: Config): void
