@@ -29,6 +29,8 @@ const SPREAD_MS = 600_000
 const QUIET_MS = 360_000
 const MAX_MS = 2_400_000
 const WAITING_MS = 5
+/** The client sheds calls that it cannot send, so a stalled space would also make no server wait. */
+const MIN_SERVED_SHARE = 0.95
 /** Faults fall into the time of the first splits and moves. */
 const FAULTS_MS = 300_000
 const FAULTS: Readonly<Partial<Record<FaultKind, number>>> = { crash: 3, stop: 1, pause: 1, isolate: 2 }
@@ -161,7 +163,11 @@ export const hasWaits = ({ longestWaitMs }: LoadWindow): boolean => longestWaitM
 
 function checkWindows(windows: readonly LoadWindow[], calmMs: number): readonly string[] {
   const late = windows.find((one) => one.atMs >= calmMs + SPREAD_MS && hasWaits(one))
+  const served = windows.at(-1)?.servedShare ?? 0
   return [
+    ...(served >= MIN_SERVED_SHARE
+      ? []
+      : [`waits: in the end only ${Math.round(served * 100)} % of the calls are served`]),
     ...(windows.some(hasWaits) ? [] : ['answers: no server ever waited, and the run proves nothing']),
     ...(late ? [`waits: after ${late.atMs / 60_000} minutes a server waits ${late.longestWaitMs.toFixed(1)} ms`] : []),
     ...(quietMsOf(windows) >= QUIET_MS ? [] : [`moves: they continue after ${MAX_MS / 60_000} minutes of steady load`]),
