@@ -12,9 +12,16 @@ const MAX_TEST_MS = 120_000
 /** A test's result: `late` if its file timed out before the test finished, `missing` if the file has no such test. */
 export type Verdict = 'passed' | 'failed' | 'late' | 'missing'
 
-export function runNamedTest(build: URL, { file, name }: NamedTest): Verdict {
+export function runNamedTest(build: URL, test: NamedTest): Verdict {
+  const pattern = `^${test.name.replaceAll(/[\\^$.*+?()[\]{}|/]/g, '\\$&')}$`
+  const alone = runFile(build, test, [`--test-name-pattern=${pattern}`])
+  // A subtest runs only if its parent matches too.
+  return alone === 'missing' ? runFile(build, test, []) : alone
+}
+
+function runFile(build: URL, { file, name }: NamedTest, flags: readonly string[]): Verdict {
   const path = fileURLToPath(new URL(file.replace(/\.ts$/, '.js'), build))
-  const { stdout, error } = spawnSync(process.execPath, ['--test-reporter=tap', path], {
+  const { stdout, error } = spawnSync(process.execPath, ['--test-reporter=tap', ...flags, path], {
     encoding: 'utf8',
     timeout: MAX_TEST_MS,
     maxBuffer: 2 ** 28,
