@@ -32,6 +32,8 @@ export interface EventBuffer {
 /** An event and its position in the order of arrival at this server. */
 type Known = { readonly event: HistoryEvent; readonly place: number }
 
+const isAboutConnection = ({ type }: HistoryEvent): boolean => type === 'away' || type === 'back'
+
 const keyOf = ({ run, number }: HistoryEvent): string => `${run} ${number}`
 
 /**
@@ -41,6 +43,7 @@ const keyOf = ({ run, number }: HistoryEvent): string => `${run} ${number}`
 export function createEventBuffer(run: string): EventBuffer {
   const known: Known[] = []
   let places = 0
+  let connectionEvents = 0
   /** The highest event number per incarnation, including evicted events. */
   const newest = new Map<string, number>()
   /** Events salvaged from a damaged history file, kept to detect duplicates when peers resend all events. */
@@ -56,10 +59,11 @@ export function createEventBuffer(run: string): EventBuffer {
     let at = known.length
     while (at > 0 && (known[at - 1] as Known).event.atMs > event.atMs) at--
     known.splice(at, 0, { event, place: places++ })
+    if (isAboutConnection(event)) connectionEvents++
     if (known.length <= MAX_EVENTS) return
-    const isAboutConnection = ({ event: { type } }: Known): boolean => type === 'away' || type === 'back'
-    const hasMany = known.filter(isAboutConnection).length > MAX_CONNECTION_EVENTS
-    known.splice(hasMany ? known.findIndex(isAboutConnection) : 0, 1)
+    const hasMany = connectionEvents > MAX_CONNECTION_EVENTS
+    const [evicted] = known.splice(hasMany ? known.findIndex((one) => isAboutConnection(one.event)) : 0, 1)
+    if (evicted !== undefined && isAboutConnection(evicted.event)) connectionEvents--
   }
 
   return {
