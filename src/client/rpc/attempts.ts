@@ -124,7 +124,7 @@ export async function runAttempts(
     if (isClosed()) return fail(call, CLOSED)
     // The caller's signal may have been aborted while the auth token was being fetched.
     if (signal?.aborted === true) throw cancelled('the call', signal)
-    call.direct = parts.firstServer?.direct?.()
+    call.direct = parts.firstServer?.direct?.(writes, trustsClocks)
     const first = call.direct === undefined ? parts.firstServer?.first(writes, trustsClocks) : DIRECT
     if (first === undefined) startAnother(call)
     else start(call, first)

@@ -60,6 +60,22 @@ for (const kind of ['strong', 'sharded'] as const) {
   })
 }
 
+clusterTest('writes bypass an endpoint that is a follower, and reads do not', { servers: 4 }, async (it) => {
+  await it.leader()
+  const operator = connectClient(it.simulation.process('operator').world, { endpoints: it.cluster.endpoints })
+  await operator.spaces.createSharded('orders')
+  await operator.space('orders', { kind: 'sharded' }).put('warm', '')
+  const { leader, copies } = (await operator.spaces.list()).at(-1) ?? assert.fail('it has a shard')
+  const follower = copies.find(({ memberId }) => memberId !== leader)?.name
+  const servers = it.cluster.servers.filter(({ name }) => name === follower || copies.every((one) => one.name !== name))
+  const client = connectClient(it.simulation.process('app').world, { endpoints: servers.map(({ address }) => address) })
+  const space = client.space('orders', { kind: 'sharded' })
+  for (let at = 0; at < 80; at++) await space.put(`key${at}`, 'value')
+  for (const { name } of servers) it.simulation.partition('app', name)
+  await space.put('direct', 'value', { timeoutMs: 200 })
+  await assert.rejects(space.get('direct', { timeoutMs: 200 }))
+})
+
 clusterTest('no call waits for a leader whose address drops all packets', TWO, async (it) => {
   const { write, holder } = await farClient(it, 'sharded')
   it.simulation.partition('app', holder)

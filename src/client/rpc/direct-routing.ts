@@ -1,7 +1,6 @@
 /**
- * Sends unary calls straight to the leader of a space or shard if no endpoint has a replica. An endpoint would forward
- * them to that same server, so only the extra hop disappears, and a few endpoints can serve a large cluster. Retries and
- * streams use the endpoints.
+ * Sends unary calls straight to the leader of a space or shard if an endpoint would forward them to it. Only the extra
+ * hop disappears, and a few endpoints can serve a large cluster. Retries and streams use the endpoints.
  */
 import type { Address, World } from '../../platform/world/index.ts'
 import type { DialledConnection, ServerConnection } from './connection.ts'
@@ -15,6 +14,7 @@ import type { FirstServer } from './sticky-routing.ts'
 /** One Raft group, as seen through the endpoints. */
 type RoutedGroup = Pick<RolesDependencies, 'connections' | 'balancer'> & {
   readonly roles: Roles
+  readonly resendWrites: boolean
   /** Addresses a shared connection's calls to this group. */
   readonly address?: (shared: ServerConnection) => ServerConnection
 }
@@ -28,7 +28,6 @@ export interface DirectRouting {
 /** A short-lived program would spend more on connecting than it saves. */
 const DIAL_AFTER_CALLS = 50
 const INTRODUCE_MS = 2_000
-const NONE: ReadonlySet<number> = new Set()
 
 export function createDirectRouting(
   world: World,
@@ -39,20 +38,24 @@ export function createDirectRouting(
   let calls = 0
 
   return {
-    over(endpoints, { connections, balancer, roles, address = (shared) => shared }) {
+    over(endpoints, { connections, balancer, roles, resendWrites, address = (shared) => shared }) {
       let last: { readonly shared: DirectServer; readonly addressed: DirectServer } | undefined
       const introduce: Introduce = (done) => {
-        const endpoint = connections[balancer.pick(NONE) ?? 0]
+        // A follower would describe itself instead of forwarding the call.
+        const followers = new Set(roles.known.flatMap((role, serverIndex) => (role === 'follows' ? [serverIndex] : [])))
+        const endpoint = connections[balancer.pick(followers) ?? 0]
         if (endpoint === undefined || credentials.metadata === undefined) return done(undefined)
         return describe(endpoint, credentials.metadata, world.clock.monotonicMs() + INTRODUCE_MS, done)
       }
       return {
         first: (writes, trustsClocks) => endpoints?.first(writes, trustsClocks),
-        direct() {
+        direct(writes, trustsClocks = false) {
           if (calls++ < DIAL_AFTER_CALLS) return undefined
           roles.ask()
           const { known } = roles
-          if (!known.includes('none') || known.includes('leads') || known.includes('follows')) return undefined
+          if (!known.includes('none') || known.includes('leads')) return undefined
+          const needsLeader = writes ? resendWrites : trustsClocks
+          if (!needsLeader && known.includes('follows')) return undefined
           const leader = roles.leader()
           const shared = leader === undefined ? undefined : pool.to(leader, introduce)
           if (shared === undefined) return undefined

@@ -16,7 +16,7 @@ export interface FirstServer {
    */
   first(writes: boolean, trustsClocks?: boolean): number | undefined
   /** A connection that bypasses the endpoints. If there is one, it is tried instead of `first`. */
-  direct?(): DirectServer | undefined
+  direct?(writes: boolean, trustsClocks?: boolean): DirectServer | undefined
   /** Records that this server answered a call that had no other responsive attempt in flight. */
   answered?(serverIndex: number): void
 }

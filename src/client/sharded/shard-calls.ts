@@ -22,9 +22,9 @@ export function callsOfShard(calls: Calls, name: string, roles: Roles): Calls {
   const address = (shared: ServerConnection): ServerConnection => connectionTo(shared, name, introduction)
   const connections = calls.connections.map(address)
   const { world, balancer, resendWrites } = calls
-  const routing =
-    connections.length < 2 ? undefined : createReplicaRouting(world, { connections, balancer, resendWrites, roles })
-  return calls.over(connections, calls.direct?.over(routing, { connections, balancer, roles, address }) ?? routing)
+  const group = { connections, balancer, resendWrites, roles }
+  const routing = connections.length < 2 ? undefined : createReplicaRouting(world, group)
+  return calls.over(connections, calls.direct?.over(routing, { ...group, address }) ?? routing)
 }
 
 /** Wraps a shared connection so that its calls are addressed to one shard. */
