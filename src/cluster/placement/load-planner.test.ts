@@ -87,6 +87,17 @@ test('a booked move counts on its target before the reports show it', () => {
   assert.deepEqual(stepsIn({ spaces, reports }, 55_000), ['replica 4: 2 to 3'])
 })
 
+test('a server is not overloaded by bookings alone', () => {
+  const spaces = [...TWO_SHARDS, shardOn(4, [2])]
+  const hot = report({ 2: 0.9 }, { otherLoad: 2, waitMs: 40 }, { type: 'moving' })
+  const planner = createLoadPlanner(0)
+  const reports = [hot, report({ 4: 0.1 }), report({}, { otherLoad: 0.2 })]
+  assert.deepEqual(stepsIn({ spaces, reports }, 30_000, planner), ['replica 2: 1 to 2'])
+  const moving = shardOn(2, [1, 2])
+  const copies = moving.copies.map((copy, at) => Object.assign({}, copy, { state: at === 0 ? 'leaving' : 'joining' }))
+  assert.deepEqual(stepsIn({ spaces: spaces.with(0, { ...moving, copies }), reports }, 120_000, planner, 35_000), [])
+})
+
 test('load that has moved to a server stays there for five minutes, while other replicas may move', () => {
   const hot = report({ 2: 0.3 }, { otherLoad: 0.5 })
   const planner = createLoadPlanner(0)
@@ -100,6 +111,20 @@ test('load that has moved to a server stays there for five minutes, while other 
   ])
   assert.deepEqual(stepsIn(passedOn, 325_000, planner, 245_000), [])
   assert.deepEqual(stepsIn(passedOn, 330_000, planner, 330_000), ['replica 2: 3 to 1'])
+})
+
+test('a server whose requests wait passes on load that has just arrived, but not back, and takes none', () => {
+  const waiting = report({ 2: 0.3 }, { otherLoad: 1.2, waitMs: 9 }, { type: 'moving' })
+  const planner = createLoadPlanner(0)
+  assert.deepEqual(stepsIn({ spaces: [shardOn(2, [1])], reports: [waiting, IDLE] }, 30_000, planner), [
+    'replica 2: 1 to 2',
+  ])
+  const spaces = [shardOn(2, [2])]
+  const slow = report({}, { otherLoad: 0.1, waitMs: 9 })
+  assert.deepEqual(stepsIn({ spaces, reports: [IDLE, waiting, slow] }, 120_000, planner, 35_000), [])
+  assert.deepEqual(stepsIn({ spaces, reports: [IDLE, waiting, IDLE] }, 125_000, planner, 125_000), [
+    'replica 2: 2 to 3',
+  ])
 })
 
 test('a server without a report takes no load, and with many of them nothing moves', () => {

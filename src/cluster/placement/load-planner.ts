@@ -19,8 +19,8 @@ const OVERLOADED_MS = 30_000
 /** How long a step stays booked after it has ended. */
 const BOOKED_MS = 30_000
 /**
- * For this long, a group's load neither leaves the server that it has moved to, nor returns to the one that it left.
- * The group's other replicas may move: otherwise their servers could only split it, which cannot be undone.
+ * For this long, a group's load does not return to the server that it left, and leaves the one that it has moved to only
+ * if requests wait there. A stricter rule would leave only splits, which cannot be undone.
  */
 const COOLDOWN_MS = 300_000
 /** A leader transfer that has not happened by then is no longer awaited. */
@@ -126,8 +126,12 @@ function book(state: PlannerState, step: LoadStep, nowMs: number, isByLoad: bool
   state.recent.set(space.number, [...(state.recent.get(space.number) ?? []), { from, to, untilMs }])
 }
 
-const isCoolingDown = ({ recent }: PlannerState, { number }: SpaceRecord, from: MemberId, to: MemberId): boolean =>
-  recent.get(number)?.some((step) => step.to === from || step.from === to) === true
+function cooldownIn({ recent }: PlannerState, { reportOf }: LoadInput): StepContext['isCoolingDown'] {
+  return ({ number }, from, to) => {
+    const waits = (reportOf(from)?.waitMs ?? 0) > WAITING_MS
+    return recent.get(number)?.some((step) => step.from === to || (step.to === from && !waits)) === true
+  }
+}
 
 function shift({ booked }: PlannerState, step: LoadStep, sign: 1 | -1): void {
   if (step.type === 'split') return
@@ -179,6 +183,10 @@ function reportedIn({ sites, reportOf }: LoadInput): readonly Reported[] {
   })
 }
 
+/** Among servers that all wait, steps would only add work and delay growth. */
+const mayTakeLoad = ({ site, report }: Reported): boolean =>
+  !site.isFull && site.isIsolated !== true && !report.isMachineFull && report.waitMs <= WAITING_MS
+
 function findOverloaded(state: PlannerState, input: LoadInput): void {
   const reported = reportedIn(input)
   const expected = input.sites.filter(({ awayMs, isDrained }) => awayMs === 0 && !isDrained).length
@@ -187,7 +195,8 @@ function findOverloaded(state: PlannerState, input: LoadInput): void {
   const before = state.overloadedSinceMs
   state.overloadedSinceMs = new Map()
   for (const { site, report } of reported) {
-    const load = loadOn(state, site.server, report)
+    // Booked arrivals do not count: their weights include the waiting at their source.
+    const load = Math.min(report.load, loadOn(state, site.server, report))
     if (load > OVERLOADED && (load > ABOVE_MEAN * mean || report.waitMs > WAITING_MS))
       state.overloadedSinceMs.set(site.server, before.get(site.server) ?? input.nowMs)
   }
@@ -204,7 +213,8 @@ function plan(state: PlannerState, input: Parameters<LoadPlanner['plan']>[0], mo
     loadOf(a.server) - loadOf(b.server) || compareIds(a.server, b.server)
   const reported = reportedIn(input)
   let targets = reported
-    .flatMap(({ site, report }) => (site.isFull || site.isIsolated === true || report.isMachineFull ? [] : [site]))
+    .filter(mayTakeLoad)
+    .map(({ site }) => site)
     .sort(byLoad)
   const sources = reported.filter(({ site }) => isDue(state, site.server, nowMs)).sort((a, b) => byLoad(b.site, a.site))
   const steps: LoadStep[] = []
@@ -214,7 +224,7 @@ function plan(state: PlannerState, input: Parameters<LoadPlanner['plan']>[0], mo
     !isNewChild(state, space) &&
     !isChanging(spaces, space) &&
     (space.kind === 'available' || input.leaderOf(space) !== undefined)
-  const context = { ...input, loadOn: loadOf, isSettled, isCoolingDown: isCoolingDown.bind(undefined, state) }
+  const context = { ...input, loadOn: loadOf, isSettled, isCoolingDown: cooldownIn(state, input) }
   for (const { site, report } of sources) {
     if (steps.length === most) break
     const maySplit =

@@ -63,7 +63,7 @@ const MINUTE_MS = 60_000
 const HOUR_MS = 60 * MINUTE_MS
 const DAY_MS = 24 * HOUR_MS
 const GROW_AFTER_MS = MINUTE_MS
-/** The planner first spreads the load over the present servers, but among overloaded ones it always finds a step. */
+/** The planner first spreads the load over the present servers, but a shifting load may keep it busy for ever. */
 const PLANNER_QUIET_MS = 30_000
 const PLANNER_LIMIT_MS = 2 * MINUTE_MS
 /** Mean busy shares above which the cluster may grow, and up to which it may shrink. */
