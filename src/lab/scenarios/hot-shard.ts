@@ -5,14 +5,21 @@
  * Times are those of the planner, which a run shortens by `TIME_FACTOR`.
  */
 import { SkeinError } from '../../platform/base/index.ts'
-import { type Client, connectClient } from '../../client/index.ts'
+import type { Client } from '../../client/index.ts'
 import type { FaultKind } from '../faults/fault.ts'
 import { drawPlan } from '../faults/plan.ts'
 import { runCase, type Stage } from '../run-case.ts'
 import type { Case, Scenario, ScenarioRun } from '../scenario.ts'
 import { meansOf } from '../sim/cpu.ts'
 import type { ScenarioDoors } from '../sim/simulation.ts'
-import { COST_FACTOR, LOAD_TIMEOUT_MS, loadServerOptions, type OfferedLoad, offerLoad } from './offered-load.ts'
+import {
+  connectLoadClient,
+  COST_FACTOR,
+  LOAD_TIMEOUT_MS,
+  loadServerOptions,
+  type OfferedLoad,
+  offerLoad,
+} from './offered-load.ts'
 import { awaitStablePlacement } from './stable-placement.ts'
 
 const WORKLOAD = { servers: 12, dataServers: 9, clients: 1 } as const
@@ -25,6 +32,8 @@ const START_MS = 30_000
 const WINDOW_MS = 60_000
 /** No server may wait after this long, or this long after the last fault. */
 const SPREAD_MS = 600_000
+/** Simulated time for the splits and moves that must follow each other. A time factor does not shorten them. */
+const STEPS_MS = 60_000
 /** The steps have ended if there is none for this long: more than a group's cooldown. */
 const QUIET_MS = 360_000
 const MAX_MS = 2_400_000
@@ -81,10 +90,8 @@ export async function runHotShard(
   }
   const run = await runCase(given, { ...doors, onLog }, loadServerOptions(timeFactor), (stage) => {
     const { simulation, cluster, problems } = stage
-    const connect = (): Client =>
-      connectClient(simulation.process('load').world, { endpoints: cluster.endpoints, timeoutMs: LOAD_TIMEOUT_MS })
     const act = async (): Promise<void> => {
-      const client = connect()
+      const client = connectLoadClient(simulation, cluster, 'load')
       await simulation.sleep(START_MS * 0.8)
       await createSpace(stage, client)
       await simulation.sleep(START_MS - simulation.nowMs)
@@ -92,10 +99,15 @@ export async function runHotShard(
       const servers = (): number => given.workload.servers * LOAD_FRACTION
       load = offerLoad({ simulation, client, space: SPACE, servers, readShare, isRunning: () => isRunning })
       const calmMs = given.plan.length === 0 ? 0 : (given.workload.durationMs - START_MS) / timeFactor
-      await watch(stage, { timeFactor, calmMs, load, steps: () => steps.leader + steps.replica + steps.split }, windows)
+      const spreadMs = calmMs + SPREAD_MS + STEPS_MS * (1 / timeFactor - 1)
+      await watch(
+        stage,
+        { timeFactor, spreadMs, load, steps: () => steps.leader + steps.replica + steps.split },
+        windows,
+      )
       isRunning = false
       await load.ended
-      problems.push(...checkWindows(windows, calmMs), ...load.problems)
+      problems.push(...checkWindows(windows, spreadMs), ...load.problems)
       if (given.plan.length === 0) problems.push(...load.failures.slice(0, 3).map((why) => `failed: ${why}`))
       problems.push(...(await awaitStablePlacement(client, async (ms) => simulation.sleep(ms))))
       problems.push(...(await load.findLost()))
@@ -128,15 +140,15 @@ async function createSpace({ simulation }: Stage, client: Client): Promise<void>
 
 type Watched = {
   readonly timeFactor: number
-  /** When the last fault ends, counted from the start of the load. */
-  readonly calmMs: number
+  /** From when no server may wait, counted from the start of the load. */
+  readonly spreadMs: number
   readonly load: OfferedLoad
   readonly steps: () => number
 }
 
 /** Records windows until the steps have ended. */
 async function watch({ simulation, cluster }: Stage, watched: Watched, windows: LoadWindow[]): Promise<void> {
-  const { timeFactor, calmMs, load, steps } = watched
+  const { timeFactor, spreadMs, load, steps } = watched
   const lengthMs = WINDOW_MS * timeFactor
   for (let atMs = WINDOW_MS; atMs <= MAX_MS; atMs += WINDOW_MS) {
     const before = cluster.servers.map(({ process: { cpu } }) => ({ cpu, usage: cpu.usage() }))
@@ -152,7 +164,7 @@ async function watch({ simulation, cluster }: Stage, watched: Watched, windows: 
       servedShare: served / Math.max(1, served + load.counts.shed - shed),
       steps: steps() - stepsBefore,
     })
-    if (atMs >= calmMs + SPREAD_MS && quietMsOf(windows) >= QUIET_MS) return
+    if (atMs >= spreadMs && quietMsOf(windows) >= QUIET_MS) return
   }
 }
 
@@ -161,8 +173,8 @@ const quietMsOf = (windows: readonly LoadWindow[]): number =>
 
 export const hasWaits = ({ longestWaitMs }: LoadWindow): boolean => longestWaitMs > WAITING_MS
 
-function checkWindows(windows: readonly LoadWindow[], calmMs: number): readonly string[] {
-  const late = windows.find((one) => one.atMs >= calmMs + SPREAD_MS && hasWaits(one))
+function checkWindows(windows: readonly LoadWindow[], spreadMs: number): readonly string[] {
+  const late = windows.find((one) => one.atMs >= spreadMs && hasWaits(one))
   const served = windows.at(-1)?.servedShare ?? 0
   return [
     ...(served >= MIN_SERVED_SHARE

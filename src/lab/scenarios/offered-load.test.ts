@@ -9,14 +9,14 @@ import { meansOf } from '../sim/cpu.ts'
 import { simulationOf } from '../sim/simulation.ts'
 import { LOAD_TIMEOUT_MS, loadServerOptions, offerLoad } from './offered-load.ts'
 
-const LOADED_MS = 10_000
+const LOADED_MS = 40_000
 
 type Measured = { busyShare: number; load: number; relayed: number; shard: number; hasReplica: boolean }
 
 /** Offers a light load to a shard on three of four servers. Returns each server's true and reported figures. */
 async function measure(readShare: number, isRelayed: boolean): Promise<readonly Measured[]> {
   const simulation = simulationOf({ seed: 1, yieldMacrotask })
-  const { servers, endpoints } = createSimCluster(simulation, 4, loadServerOptions(0.2))
+  const { servers, endpoints } = createSimCluster(simulation, 4, loadServerOptions())
   const { world } = simulation.process('client')
   return simulation.runAsync(async () => {
     const admin = connectClient(world, { endpoints, timeoutMs: LOAD_TIMEOUT_MS })

@@ -5,11 +5,12 @@
 import { SkeinError } from '../../platform/base/index.ts'
 import type { ServerOptions } from '../../cluster/member/index.ts'
 import type { Client } from '../../client/index.ts'
-import { codecs } from '../../client/index.ts'
+import { codecs, connectClient } from '../../client/index.ts'
+import type { SimCluster } from '../cluster.ts'
 import { REQUEST_MS } from '../sim/cpu.ts'
 import type { Simulation } from '../sim/simulation.ts'
 
-export const COST_FACTOR = 25
+export const COST_FACTOR = 50
 const REPLICAS = 3
 const PARTITION_KEYS = 256
 /**
@@ -19,6 +20,7 @@ const PARTITION_KEYS = 256
 const IN_FLIGHT = 20
 /** Long enough for an election among overloaded servers. */
 export const LOAD_TIMEOUT_MS = 60_000
+const CLIENT_SLOWDOWN = 5
 const IDLE_POLL_MS = 1_000
 
 /** Options for servers that model CPU time. A turn may take seconds, so the timeouts are long. */
@@ -26,14 +28,26 @@ export function loadServerOptions(timeFactor: number = 1): Partial<ServerOptions
   return {
     electionTimeoutMs: 4_000,
     heartbeatIntervalMs: 800,
+    // The memory engine's checkpoint writes the whole history, which would soon dominate the simulator's own time.
+    autoCompaction: { mode: 'periodic', retentionMs: 30_000 * timeFactor },
     // New replicas get snapshots: replaying a long log at the scaled cost would block a server for minutes.
     tuning: { keepEntries: 16, checkpointDelayMs: 1_000, load: { costFactor: COST_FACTOR, timeFactor } },
   }
 }
 
+/**
+ * Connects a client whose clock runs slow. Its fixed thresholds are meant for real costs: at scaled ones it would take
+ * every queued write for lost, and send it to all endpoints.
+ */
+export function connectLoadClient(simulation: Simulation, { endpoints }: SimCluster, name: string): Client {
+  const { world, clock } = simulation.process(name)
+  clock.setRate(1 / CLIENT_SLOWDOWN)
+  return connectClient(world, { endpoints, timeoutMs: LOAD_TIMEOUT_MS })
+}
+
 export type LoadOffer = {
   readonly simulation: Simulation
-  /** Its timeout should be `LOAD_TIMEOUT_MS`. */
+  /** From `connectLoadClient`. */
   readonly client: Client
   readonly space: string
   /** The load, as the number of servers that it would keep fully busy with perfect batching. Polled at each call. */
