@@ -4,19 +4,21 @@
  */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { tableOf } from '../figures/page.ts'
-import { measureLoad } from './load.ts'
+import { measureGrowth, measureLoad } from './load.ts'
 import { measurePlanner } from './planner.ts'
 import { measureProcesses } from './real.ts'
 import { measureCluster } from './simulated.ts'
 
 const PAGE = new URL('../../../docs/performance.md', import.meta.url)
-const DEFAULT_WORDS = ['7', '100', 'planner', 'real', 'load']
+const PARTS = ['planner', 'real', 'load', 'growth']
+const DEFAULT_WORDS = ['7', '100', ...PARTS]
 /** The smallest cluster with a data server that can lose a zone and still hold three replicas. */
 const MIN_SERVERS = 7
 
 type Table = readonly (readonly string[])[]
 const SIMULATED = 'simulated servers'
 const LOAD = 'one hot shard, 12 servers'
+const GROWTH = 'autoscaling from 3 servers'
 const OTHERS = 'real time'
 
 /** Sets the cells of one column, and adds the rows and the column that the table lacks. */
@@ -46,13 +48,13 @@ function write(corner: string, column: string, cells: ReadonlyMap<string, string
   )
 }
 
-/** `words` are numbers of simulated servers, `planner`, `real` or `load`. 1,000 servers need `--max-old-space-size=10000`. */
+/** `words` are numbers of simulated servers, or `PARTS`. 1,000 servers need `--max-old-space-size=10000`. */
 export async function benchCrowd(words: readonly string[], isSmoke: boolean, shouldWrite: boolean): Promise<void> {
-  const isKnown = (word: string): boolean =>
-    ['planner', 'real', 'load'].includes(word) || (/^\d+$/.test(word) && Number(word) >= MIN_SERVERS)
+  const isKnown = (word: string): boolean => PARTS.includes(word) || (/^\d+$/.test(word) && Number(word) >= MIN_SERVERS)
   if (!words.every(isKnown))
-    throw new Error(`crowd takes numbers of servers from ${MIN_SERVERS}, planner, real or load`)
+    throw new Error(`crowd takes numbers of servers from ${MIN_SERVERS}, or ${PARTS.join(', ')}`)
   if (isSmoke && shouldWrite) throw new Error('--write cannot be combined with --smoke')
+  const peakLoad = isSmoke ? 3 : 12
   const tables = new Map<string, Table>()
   const add = (corner: string, column: string, cells: ReadonlyMap<string, string>): void => {
     tables.set(corner, withColumn(tables.get(corner) ?? [[corner]], column, cells))
@@ -61,6 +63,7 @@ export async function benchCrowd(words: readonly string[], isSmoke: boolean, sho
   for (const word of words.length > 0 ? words : isSmoke ? ['7', 'planner'] : DEFAULT_WORDS) {
     if (word === 'planner') add(OTHERS, 'measured', isSmoke ? measurePlanner(30, 100) : measurePlanner(1_000, 10_000))
     else if (word === 'real') add(OTHERS, 'measured', await measureProcesses(isSmoke ? 12 : 40))
+    else if (word === 'growth') add(GROWTH, `load of ${peakLoad}`, await measureGrowth(peakLoad))
     else if (word === 'load')
       for (const [column, readShare] of [
         ['writes', 0],

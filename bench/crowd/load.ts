@@ -1,10 +1,11 @@
-/** One shard gets the load of 4 of 12 simulated servers, with the planner's real periods. */
-import { HOT_SHARD, hasWaits, runHotShard } from '../../src/lab/index.ts'
+/** Rebalancing by load and autoscaling in the simulator, with the planner's real periods. */
+import { growAndShrink, HOT_SHARD, hasWaits, runHotShard } from '../../src/lab/index.ts'
 import { yieldMacrotask } from '../../src/platform/world/node/index.ts'
 
 const SEED = 1
 const SMOKE_TIME_FACTOR = 0.2
 
+/** One shard gets the load of 4 of 12 servers. */
 export async function measureLoad(readShare: number, isSmoke: boolean): Promise<ReadonlyMap<string, string>> {
   const options = { timeFactor: isSmoke ? SMOKE_TIME_FACTOR : 1, readShare }
   const { run, windows } = await runHotShard(HOT_SHARD.draw(SEED), { yieldMacrotask }, options)
@@ -21,5 +22,17 @@ export async function measureLoad(readShare: number, isSmoke: boolean): Promise<
     ['busiest / mean', both(({ busiest, meanBusy }) => (busiest / meanBusy).toFixed(1))],
     ['offered calls served', both(({ servedShare }) => `${Math.round(servedShare * 100)} %`)],
     ['failed calls', String(failed)],
+  ])
+}
+
+/** Three servers get the load of `peakLoad`, and then lose it. */
+export async function measureGrowth(peakLoad: number): Promise<ReadonlyMap<string, string>> {
+  const narration = { chapter: console.error, say: (sentence: string) => console.error(sentence) }
+  const { problems, grown, shrunk } = await growAndShrink({ seed: SEED, peakLoad, yieldMacrotask }, narration)
+  if (problems.length > 0 || grown === undefined || shrunk === undefined) throw new Error(problems.join('\n'))
+  return new Map([
+    ['none waits in minute', String(grown.minutes)],
+    ['servers by then', String(grown.servers)],
+    ['minutes back to three', String(shrunk.minutes)],
   ])
 }

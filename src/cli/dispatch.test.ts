@@ -178,7 +178,7 @@ test('usage errors are reported before anything runs', async () => {
     [['status', '--data='], /--data must name a directory/],
     [['up', '--log-level', 'loud'], /--log-level must be one of debug, info, warn, error/],
     [['kill'], /for instance: skein kill S3/],
-    [['demo', 'x'], /^usage: \S*skein demo \[grow \| cap \| wide \| train \| mars\]/],
+    [['demo', 'x'], /^usage: \S*skein demo \[grow \| cap \| wide \| train \| mars \| scale\]/],
     [['keygen'], /skein keygen FILE/],
   ]
   for (const [args, message] of cases) {

@@ -50,3 +50,4 @@ export { BackupStore, type CallerLife, WELL } from './scenarios/backup-target.ts
 export { drawCall, perform } from './scenarios/kv-calls.ts'
 export { hasWaits, HOT_SHARD, runHotShard } from './scenarios/hot-shard.ts'
 export { LOAD_TIMEOUT_MS, loadServerOptions, offerLoad } from './scenarios/offered-load.ts'
+export { growAndShrink } from './scenarios/scaling-by-load.ts'

@@ -90,8 +90,14 @@ const INTERRUPTED = 130
 const WIDTH = 80
 
 export async function demo(parsed: Parsed, output: Output): Promise<number> {
+  if (parsed.positionals.join(' ') === 'scale') {
+    // Imported lazily: it loads the simulator, and starts no process.
+    await perform((await import('./demo-scale.ts')).runScaleDemo, output)
+    return EXIT.ok
+  }
   const selected =
-    DEMOS.get(parsed.positionals.join(' ')) ?? usage(`usage: ${commandName()} demo [grow | cap | wide | train | mars]`)
+    DEMOS.get(parsed.positionals.join(' ')) ??
+    usage(`usage: ${commandName()} demo [grow | cap | wide | train | mars | scale]`)
   const signals = listenForStop()
   const { path: directory, remove } = temporaryDirectory('skein-demo-')
   const world = openNodeWorld({

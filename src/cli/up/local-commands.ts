@@ -22,7 +22,7 @@ export const LOCAL_COMMANDS: readonly Command[] = [
     name: 'demo',
     group: 'cluster',
     summary: 'demonstrate failover, scaling, partitions, sharding and offline sync',
-    usage: '[grow | cap | wide | train | mars]',
+    usage: '[grow | cap | wide | train | mars | scale]',
     options: {},
     details: [
       'skein demo kills three of five servers and restarts them.',
@@ -31,9 +31,10 @@ export const LOCAL_COMMANDS: readonly Command[] = [
       'skein demo wide fills a sharded space beyond the quota of any one server.',
       'skein demo train serves a page with two offline clients that share notes. Ctrl-C stops it.',
       'skein demo mars links two clusters through a carrier that delays, loses and damages files.',
+      'skein demo scale simulates a cluster that grows under load and shrinks afterwards. It takes a minute.',
       'Each claim is checked before it is printed. Exits with 0 if all of them hold. The data is temporary.',
     ],
-    examples: ['demo', 'demo grow', 'demo cap', 'demo wide', 'demo train'],
+    examples: ['demo', 'demo grow', 'demo cap', 'demo wide', 'demo train', 'demo scale'],
     run: demo,
   },
   {
