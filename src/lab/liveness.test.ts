@@ -8,7 +8,7 @@ import { checkLiveness } from './liveness.ts'
 import { runScenario, SCENARIOS } from './scenario-registry.ts'
 
 /** Runs the liveness check. With `isCut`, all servers are partitioned from each other. */
-async function judged(seed: number, isCut: boolean): Promise<{ problems: readonly string[]; up: number }> {
+async function checked(seed: number, isCut: boolean): Promise<{ problems: readonly string[]; up: number }> {
   const simulation = createSimulation({ seed, yieldMacrotask })
   const cluster = createSimCluster(simulation, 5, { electionTimeoutMs: 300 })
   const nemesis = startNemesis({ seed, simulation, cluster, clients: [] }, [])
@@ -25,11 +25,11 @@ async function judged(seed: number, isCut: boolean): Promise<{ problems: readonl
 }
 
 test('a quorum makes progress under any minority fault, which is then healed', async () => {
-  for (let seed = 1; seed <= 4; seed++) assert.deepEqual(await judged(seed, false), { problems: [], up: 5 })
+  for (let seed = 1; seed <= 4; seed++) assert.deepEqual(await checked(seed, false), { problems: [], up: 5 })
 })
 
 test('healthy servers that commit nothing are reported as a livelock', async () => {
-  const { problems } = await judged(1, true)
+  const { problems } = await checked(1, true)
   assert.deepEqual(problems.map(checkOf), ['livelock'])
   assert.match(problems[0] ?? '', /S\d, S\d, S\d are a healthy quorum.*while S\d, S\d are not/)
 })

@@ -306,7 +306,7 @@ const EXAMPLES: readonly {
   },
 ]
 
-test('every rule has examples, and each example is judged rightly', () => {
+test('every rule has examples, and each example is checked rightly', () => {
   for (const rule of RULES) {
     const examples = EXAMPLES.filter((example) => rule.name.includes(example.rule))
     assert.equal(examples.length, 1, `examples of "${rule.name}"`)

@@ -45,7 +45,7 @@ describe('the host of plain HTTP on a loopback address', { skip: missing('curl')
         assert.equal((await ask('/metrics', host)).code, 200, host)
     })
 
-    test(`calls of the JSON gateway are judged by their origin (${version})`, async () => {
+    test(`calls of the JSON gateway are checked by their origin (${version})`, async () => {
       const range = ['-d', '{"key":"Zm9v"}'] as const
       assert.equal((await ask('/v3/kv/range', 'evil.example', ...range)).code, 200)
       assert.equal((await ask('/v3/kv/range', 'evil.example', ...range, '-H', 'Origin: http://evil.example')).code, 403)

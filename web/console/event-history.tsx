@@ -25,7 +25,7 @@ const WORDS: TimelineLabels = { leads: `leader of ${HOME}`, outage: 'outage', ou
 const EVERY_MS = 5_000
 const DAYS_MS = 60_000
 
-export type LoadedHistory = { readonly record: HistoryRecord; readonly story: IncidentReport }
+export type LoadedHistory = { readonly record: HistoryRecord; readonly incidents: IncidentReport }
 type EventHistoryState = {
   readonly range: Range
   readonly setRange: (range: Range) => void
@@ -60,7 +60,7 @@ export function useEventHistory(): EventHistoryState {
   // Keep showing the previous data while the next range loads.
   last.current = value ?? last.current
   const record = last.current
-  const known = useMemo(() => record && { record, story: buildIncidents(record) }, [record])
+  const known = useMemo(() => record && { record, incidents: buildIncidents(record) }, [record])
   const hasParts = spaces.some(({ part }) => part !== undefined)
   const { value: told } = usePolledRequest(
     async () => (hasParts ? reader.readSection('parts') : []),
@@ -71,14 +71,14 @@ export function useEventHistory(): EventHistoryState {
   )
   const cuts = useMemo(() => describeSplits(told ?? []), [told])
   // Memoised on the outages, because computing uptimes is slow with a thousand spaces.
-  const outages = known?.story.outages.map(({ fromMs, toMs }) => `${fromMs}-${toMs}`).join()
-  const uptimes = useMemo(() => days && uptimesWith(days, known?.story), [days, outages])
+  const outages = known?.incidents.outages.map(({ fromMs, toMs }) => `${fromMs}-${toMs}`).join()
+  const uptimes = useMemo(() => days && uptimesWith(days, known?.incidents), [days, outages])
   return { range, setRange, isAll, setAll, known, uptimes, cuts, refresh }
 }
 
 function buildIncidents({ past, answers, range }: HistoryRecord): IncidentReport {
-  const story = incidentReportOf(past)
-  return { ...story, told: incidentsWithSlowWrites(story, past, answers, range.stepMs) }
+  const incidents = incidentReportOf(past)
+  return { ...incidents, told: incidentsWithSlowWrites(incidents, past, answers, range.stepMs) }
 }
 
 type Props = EventHistoryState & {
@@ -101,18 +101,18 @@ export function EventHistory(props: Props): JSX.Element {
       <section class="card">
         {known !== undefined && <Totals record={known.record} />}
         <h2>Incidents</h2>
-        {known === undefined ? loading : <EventList past={known.record.past} story={known.story} />}
+        {known === undefined ? loading : <EventList past={known.record.past} incidents={known.incidents} />}
       </section>
     </div>
   )
 }
 
-function Metrics({ record, story, tooOld, isAll, setAll }: Props & LoadedHistory): JSX.Element {
+function Metrics({ record, incidents, tooOld, isAll, setAll }: Props & LoadedHistory): JSX.Element {
   const { past, answers } = record
   /** If set, only this server's metrics are plotted. */
   const [server, setServer] = useState<string>()
   const axis = axisOf(record)
-  const timeline = buildTimeline(past, story, HOME)
+  const timeline = buildTimeline(past, incidents, HOME)
   const [first] = timeline.unknown
   // Memoised, because the survey re-renders the overview more often than the metrics change.
   const charts = useMemo(() => {

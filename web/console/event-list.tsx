@@ -21,9 +21,9 @@ import { count, formatLatency } from './units.ts'
 /** The number of incidents shown initially. */
 const FIRST = 4
 
-type Props = { readonly past: ClusterHistory; readonly story: IncidentReport }
+type Props = { readonly past: ClusterHistory; readonly incidents: IncidentReport }
 
-export function EventList({ past, story: { told } }: Props): JSX.Element {
+export function EventList({ past, incidents: { told } }: Props): JSX.Element {
   const [isWhole, setWhole] = useState(false)
   const outages = told.filter(isNumbered)
   const shown = isWhole ? told : mostImportant(told)

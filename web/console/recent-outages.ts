@@ -10,15 +10,15 @@ const DAY_MS = 86_400_000
  */
 export function uptimesWith(
   answers: readonly EventHistoryResponse[],
-  story: IncidentReport | undefined,
+  incidents: IncidentReport | undefined,
 ): ReadonlyMap<string, Uptime> {
   return uptimes(
     answers.map((answer) => {
       const { days, nowMs } = answer
-      if (days === undefined || story === undefined) return answer
+      if (days === undefined || incidents === undefined) return answer
       const today = Math.floor(nowMs / DAY_MS)
       const lost = new Map<number, number>()
-      for (const { spaces, fromMs, toMs = nowMs } of story.outages.flatMap(({ gaps }) => gaps))
+      for (const { spaces, fromMs, toMs = nowMs } of incidents.outages.flatMap(({ gaps }) => gaps))
         for (const space of spaces)
           lost.set(space, (lost.get(space) ?? 0) + Math.max(0, toMs - Math.max(fromMs, today * DAY_MS)))
       const whole = Object.entries(days).map(([number, told]): [string, DaysOfSpace] => {

@@ -29,16 +29,16 @@ export const isNumbered = ({ isOutage, stalls }: Incident): boolean => isOutage 
 type OpenInterval = { readonly fromMs: number; readonly toMs: number | undefined }
 
 /** `space` selects whose leaders are drawn. */
-export function buildTimeline(past: ClusterHistory, story: IncidentReport, space: string): TimelineData {
+export function buildTimeline(past: ClusterHistory, incidents: IncidentReport, space: string): TimelineData {
   const { fromMs, toMs, servers, spaces } = past
   const whole = (one: OpenInterval): Interval => ({ fromMs: one.fromMs, toMs: one.toMs ?? toMs })
   const [number] = [...spaces].find(([, { name }]) => name === space) ?? []
-  const reigns = story.leaderships.filter(({ spaces }) => spaces.includes(number ?? 0))
+  const reigns = incidents.leaderships.filter(({ spaces }) => spaces.includes(number ?? 0))
   const laneOf = (name: string): Lane => {
     const as = (state: LaneState, all: readonly OpenInterval[]): Lane['stretches'] =>
       all.map((one) => ({ state, ...whole(one) })).filter((one) => one.toMs > fromMs)
-    const runs = story.runs.filter(({ server }) => server === name)
-    const away = story.away.filter(({ server }) => server === name)
+    const runs = incidents.runs.filter(({ server }) => server === name)
+    const away = incidents.away.filter(({ server }) => server === name)
     const led = reigns.filter(({ leader }) => leader === name)
     return { name, stretches: [...as('runs', runs), ...as('down', away), ...as('leads', led)] }
   }
@@ -48,11 +48,11 @@ export function buildTimeline(past: ClusterHistory, story: IncidentReport, space
   return {
     lanes: drawn,
     others: lanes.length - drawn.length,
-    outages: story.told
+    outages: incidents.told
       .filter(isNumbered)
       .map((one) => ({ fromMs: one.atMs, toMs: one.toMs ?? toMs, parts: one.outages?.map(whole) ?? [] }))
       .toReversed(),
-    stalls: story.told.flatMap((one) => (isNumbered(one) ? [] : (one.outages?.map(whole) ?? []))),
-    unknown: unrecordedIn(past, story),
+    stalls: incidents.told.flatMap((one) => (isNumbered(one) ? [] : (one.outages?.map(whole) ?? []))),
+    unknown: unrecordedIn(past, incidents),
   }
 }

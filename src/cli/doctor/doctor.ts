@@ -110,17 +110,17 @@ async function examineHistory(
     fetchHistory(session, asked, { lengthMs: 7 * DAY_MS, figures: { stepMs: HOUR_MS, names: ['freeBytes'] } }),
   ])
   const { past, answers } = day
-  const story = incidentReportOf(past)
+  const incidents = incidentReportOf(past)
   const lately = { fromMs: past.toMs - RECENT_MS, toMs: past.toMs + MINUTE_MS, stepMs: MINUTE_MS }
   return {
     past,
-    story,
+    incidents,
     answers,
     diskBytesOf(server) {
       const metrics = scrapes[asked.findIndex(({ name }) => name === server)]
       return metrics?.get('skein_disk_size_bytes')?.[0]?.value
     },
-    findings: [...examineSlowWrites(answers, lately, story.outages), ...examineGrowth(week.answers)],
+    findings: [...examineSlowWrites(answers, lately, incidents.outages), ...examineGrowth(week.answers)],
   }
 }
 

@@ -103,15 +103,15 @@ function tested(workshop: MutantBuilder, mutant: Mutant, test: NamedTest): Hunte
 }
 
 function report(mutant: Mutant, { seeds, check, problem }: Hunted, output: Output): void {
-  const { name, mistake } = mutant
+  const { name, bug } = mutant
   const expected = wantedOf(mutant)
   const isFound = check === expected
   const where = mutant.test === undefined ? mutant.scenario : mutant.test.file
-  if (output.json) return output.object({ name, mistake, where, found: isFound, seeds, check, expected, problem })
+  if (output.json) return output.object({ name, mistake: bug, where, found: isFound, seeds, check, expected, problem })
   const by = check === undefined ? 'not found' : isFound ? check : `${check}, not by ${expected}`
   const line = `${name.padEnd(30)} ${where.padEnd(8)} ${String(seeds).padStart(3)}  ${by}`
   output.print(paint(output, isFound ? 'green' : 'red', line))
-  if (!isFound) output.print(`  ${problem === '' ? mistake : problem.slice(0, 300)}`)
+  if (!isFound) output.print(`  ${problem === '' ? bug : problem.slice(0, 300)}`)
 }
 
 /** Runs seeds until the mutant violates its expected invariant. If it never does, returns the first other violation. */

@@ -41,12 +41,12 @@ function tableOf(mutants: readonly Mutant[], results: ReadonlyMap<string, string
 
 /** Formats the first four cells of a mutant's table row: name, bug, scenario or test file, and expected check. */
 function beginningOf(mutant: Mutant): string {
-  const { name, mistake } = mutant
+  const { name, bug } = mutant
   const sought =
     mutant.test === undefined
       ? `${mutant.scenario} | \`${mutant.check}\``
       : `\`${mutant.test.file}\` | “${mutant.test.name}”`
-  return `| \`${name}\` | ${mistake} | ${sought} | `
+  return `| \`${name}\` | ${bug} | ${sought} | `
 }
 
 function saidOfTest({ found }: MutantResult): string {

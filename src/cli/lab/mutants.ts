@@ -19,7 +19,7 @@ export type Changed = { readonly name: string; readonly edits: readonly Edit[] }
 
 export type Mutant = Changed & {
   /** A description of the bug. */
-  readonly mistake: string
+  readonly bug: string
 } & (CaughtBySeeds | CaughtByTest)
 
 export type CaughtBySeeds = {

@@ -46,7 +46,7 @@ export type FakeShard = {
   isOpen: boolean
   isListed: boolean
   readonly changes: { readonly revision: number; readonly key: string; readonly value: string }[]
-  readonly gifts: Handoff[]
+  readonly handoffs: Handoff[]
   readonly watchers: Set<Watcher>
   /** The revision of each applied write, by session and sequence number. */
   readonly written: Map<string, number>
@@ -95,7 +95,7 @@ const viewOf = ({ name, id, start, end }: FakeShard): SpaceView => ({
 
 function partFrom(number: number, start: string, end: string, revision: number): FakeShard {
   const [name, id] = [`${NAME}.${number}`, BigInt(number * 100)]
-  const lists = { changes: [], gifts: [], watchers: new Set<Watcher>(), written: new Map<string, number>() }
+  const lists = { changes: [], handoffs: [], watchers: new Set<Watcher>(), written: new Map<string, number>() }
   return { name, id, start, end, revision, isOpen: true, isListed: true, ...lists }
 }
 
@@ -133,9 +133,9 @@ function refuses(part: FakeShard, call: Call, from: string, to: string): boolean
     return true
   }
   if (!part.isOpen) return fail('transfer-in-progress')
-  const gift = part.gifts.find((one) => meets(from, to, one))
-  if (gift !== undefined)
-    return fail('part-moved', encodeShardRedirect({ part: viewOf(gift.child), revision: gift.revision }))
+  const handoff = part.handoffs.find((one) => meets(from, to, one))
+  if (handoff !== undefined)
+    return fail('part-moved', encodeShardRedirect({ part: viewOf(handoff.child), revision: handoff.revision }))
   return isIn(from, part) ? false : fail('part-moved')
 }
 
@@ -146,18 +146,18 @@ function createWatch(part: FakeShard, call: StreamCall, message: Uint8Array, id:
   const { key, rangeEnd, startRevision } = request.value.create
   const from = text(key)
   const one = { call, id, from, to: rangeEnd.length === 0 ? `${from}\0` : text(rangeEnd) }
-  const gift = part.gifts.findLast((given) => meets(one.from, one.to, given))
-  if (gift !== undefined && (startRevision === 0 || startRevision > gift.revision)) {
+  const handoff = part.handoffs.findLast((given) => meets(one.from, one.to, given))
+  if (handoff !== undefined && (startRevision === 0 || startRevision > handoff.revision)) {
     const watch = { call, id: NO_WATCH }
-    return tellWatcher(part, watch, { created: true, canceled: true, cancelReason: movedTo(gift) })
+    return tellWatcher(part, watch, { created: true, canceled: true, cancelReason: movedTo(handoff) })
   }
   tellWatcher(part, one, { created: true })
   const isMissed = ({ revision, key: changed }: FakeShard['changes'][number]): boolean =>
     startRevision > 0 && revision >= startRevision && meets(one.from, one.to, { start: changed, end: `${changed}\0` })
   const events = part.changes.filter(isMissed).map((change) => ({ type: 0, kv: kvOf(change) }))
   if (events.length > 0) tellWatcher(part, one, { events })
-  if (gift === undefined) return void part.watchers.add(one)
-  return tellWatcher(part, one, { canceled: true, cancelReason: movedTo(gift) })
+  if (handoff === undefined) return void part.watchers.add(one)
+  return tellWatcher(part, one, { canceled: true, cancelReason: movedTo(handoff) })
 }
 
 /** Runs a test with one client against the fake server. */
@@ -247,16 +247,16 @@ export async function withFakeShards(story: (played: FakeCluster) => Promise<voi
     cut(at, isOpen = true) {
       const parent = parts.find((part) => isIn(at, part)) ?? assert.fail(`no part has ${at}`)
       const child = partFrom(PARTS_FROM + parts.length, at, parent.end, parent.revision)
-      const gift = { child, start: at, end: parent.end, revision: parent.revision }
+      const handoff = { child, start: at, end: parent.end, revision: parent.revision }
       child.changes.push(...parent.changes.filter(({ key }) => isIn(key, child)))
       Object.assign(child, { isOpen, isListed: false })
       parts.push(child)
       parent.end = at
-      parent.gifts.push(gift)
+      parent.handoffs.push(handoff)
       for (const one of Array.from(parent.watchers)) {
-        if (!meets(one.from, one.to, gift)) continue
+        if (!meets(one.from, one.to, handoff)) continue
         parent.watchers.delete(one)
-        tellWatcher(parent, one, { canceled: true, cancelReason: movedTo(gift) })
+        tellWatcher(parent, one, { canceled: true, cancelReason: movedTo(handoff) })
       }
       return child
     },

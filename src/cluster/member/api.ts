@@ -185,10 +185,10 @@ function storedOf({ world, storage }: MemberState, { space, replica }: ServedSpa
       return end === undefined || end.length === 0 ? undefined : versionsFrom(space, end)
     },
     era() {
-      const { store, bounds, cuts } = replica
+      const { store, bounds, splits } = replica
       // While compaction is removing old versions, earlier size measurements are invalid. A shard split pauses that
       // removal.
-      const isRemoving = store.hasOldVersions() && !holdsOldVersions(cuts)
+      const isRemoving = store.hasOldVersions() && !holdsOldVersions(splits)
       return `${store.oldVersionsRemovedTo()} ${isRemoving ? world.clock.monotonicMs() : ''} ${latin1(bounds?.end ?? EMPTY)}`
     },
   })
@@ -214,7 +214,7 @@ function openQuota(
       // A shard split pauses compaction, so writes must not wait for it to free space.
       history: history && {
         ...history,
-        makeRoom: (isFull) => !holdsOldVersions(replica.cuts) && history.makeRoom(isFull),
+        makeRoom: (isFull) => !holdsOldVersions(replica.splits) && history.makeRoom(isFull),
       },
       refusal: (sizes) => (hasFullFolder() ? partitionKeyFull(name, sizes) : shardFull(name, sizes)),
     })

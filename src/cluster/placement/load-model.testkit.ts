@@ -130,7 +130,7 @@ export function runModel({ seed, servers, rates, minutes }: ModelOptions): Model
     }
     shard.rate /= 2
     const { preferredLeader: _, ...child } = { ...space, number: groupId(shards.length + 2) }
-    const part = { first: groupId(2), start: step.at, end: EMPTY, cutFrom: { giver: space.number, isOpen: true } }
+    const part = { first: groupId(2), start: step.at, end: EMPTY, cutFrom: { parent: space.number, isOpen: true } }
     shards.push({ ...shard, record: { ...child, part } })
     return change(space, {}, 'load')
   }

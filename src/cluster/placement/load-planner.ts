@@ -241,7 +241,7 @@ function plan(state: PlannerState, input: Parameters<LoadPlanner['plan']>[0], mo
 
 /** Whether the shard comes from a split that is still booked, so that its weight is not known yet. */
 function isNewChild({ bookings }: PlannerState, { part }: SpaceRecord): boolean {
-  const step = part?.cutFrom && bookings.get(part.cutFrom.giver)?.step
+  const step = part?.cutFrom && bookings.get(part.cutFrom.parent)?.step
   return step?.type === 'split' && part !== undefined && equalBytes(part.start, step.at)
 }
 

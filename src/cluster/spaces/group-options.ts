@@ -37,7 +37,7 @@ export function spaceGroupOptions(
     ...common,
     name: space.name,
     isReserved: home.isReserved(number),
-    ...(part && { bounds: part, isHeir: part.cutFrom !== undefined }),
+    ...(part && { bounds: part, isChild: part.cutFrom !== undefined }),
     raft: { ...common.raft, electionTimeoutMs, heartbeatIntervalMs, alignHeartbeats: true },
     timerGridMs: heartbeatIntervalMs * TIMER_GRID,
   }

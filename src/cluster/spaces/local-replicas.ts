@@ -153,7 +153,7 @@ export function createLocalReplicas({ keeping, held, figures: kept, onEnd }: Loc
           locals.get(number)?.regrouping.wake()
           locals.get(number)?.giving?.wake()
           // Wake the parent shard's split task, which may be waiting for this child shard to elect a leader.
-          if (part?.cutFrom !== undefined) locals.get(part.cutFrom.giver)?.giving?.wake()
+          if (part?.cutFrom !== undefined) locals.get(part.cutFrom.parent)?.giving?.wake()
           const server = leader === undefined ? undefined : addresses.serverOf(leader)
           const known = server === undefined ? undefined : member.directory.nameOf(server)
           recordOlderLeader(member, number, server, newTerm)
@@ -182,7 +182,7 @@ export function createLocalReplicas({ keeping, held, figures: kept, onEnd }: Loc
           ? made.requests
           : requestsOfShard(made.requests, {
               replica,
-              movedTo: (gift) => movedTo(keeping, spaceNameOf(space), gift),
+              movedTo: (handoff) => movedTo(keeping, spaceNameOf(space), handoff),
               early,
             })
       const close = (): void => {
@@ -207,7 +207,7 @@ export function createLocalReplicas({ keeping, held, figures: kept, onEnd }: Loc
       if (founders[0] === copy && replica.status().term <= 1)
         campaignEarly(member, replica, () => groups.get(number) === replica)
       // Wake the parent shard's split task, which may be waiting for the child shard's replica on this server.
-      if (space.part?.cutFrom !== undefined) locals.get(space.part.cutFrom.giver)?.giving?.wake()
+      if (space.part?.cutFrom !== undefined) locals.get(space.part.cutFrom.parent)?.giving?.wake()
     },
     look() {
       for (const { regrouping, giving } of locals.values()) {

@@ -22,8 +22,8 @@ test('keys received in a shard split do not count as client writes', () => {
     get store() {
       return { revision, addedBytes: 0, handover: { hasDiscarded: () => false }, oldVersionsRemovedTo: () => -1 }
     },
-    get cuts() {
-      return { highest: 0, gifts: [], receiving }
+    get splits() {
+      return { highest: 0, handoffs: [], receiving }
     },
   }
   const empty = { next: () => false, close: () => undefined }

@@ -74,7 +74,7 @@ export function createSpaceStatsTracker({ member, home, available, served }: Spa
     const replica = groups.get(space)
     // Only the leader measures a strong space. Skip a child shard that is still receiving its keys: those revisions are
     // not client writes.
-    if (replica?.status().role !== 'leader' || replica.cuts.receiving !== undefined) return undefined
+    if (replica?.status().role !== 'leader' || replica.splits.receiving !== undefined) return undefined
     const { revision, addedBytes, handover } = replica.store
     // Split-off keys are deleted after the compacted versions, so their deletion must trigger a size scan of its own.
     const isRemoving = handover.hasDiscarded() ? 1 / 2 : 0

@@ -58,8 +58,8 @@ function keysIn({ home }: SpacesContext, part: SpaceRecord['part']): Pick<SpaceV
 /** The parent shard's name during a split, otherwise ''. */
 function parentShardOf({ home }: SpacesContext, part: SpaceRecord['part']): string {
   if (part?.cutFrom === undefined || part.cutFrom.isOpen) return ''
-  const { giver } = part.cutFrom
-  return spaceNumbered(home.spaces(), giver)?.name ?? ''
+  const { parent } = part.cutFrom
+  return spaceNumbered(home.spaces(), parent)?.name ?? ''
 }
 
 /** The reason for a shard's ongoing split, or why a large shard cannot split. */
@@ -72,9 +72,9 @@ function splitReasonOf({ served }: SpacesContext, { number, part, copies: [first
 const AUTO_SPLIT_REASONS: ReadonlySet<string> = new Set<SplitReason>(['size', 'end', 'load'])
 
 /** The redirect to a child shard, even if the local catalogue does not list it yet. */
-export function movedTo(keeping: SpacesContext, space: string, gift: Handoff): ShardRedirect {
+export function movedTo(keeping: SpacesContext, space: string, handoff: Handoff): ShardRedirect {
   const { home, member, served } = keeping
-  const { heir: child, start, end, revision } = gift
+  const { child, start, end, revision } = handoff
   const record = spaceNumbered(home.spaces(), child)
   if (record !== undefined) return { part: viewOf(keeping, record), revision }
   const name = shardNameOf(space, child)

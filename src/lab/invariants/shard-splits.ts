@@ -42,11 +42,12 @@ export function createSplitInvariant(onProblem: (problem: string) => void): Spli
     applied(server, shard, engine, store) {
       const own = known.get(shard)
       // A child replica that has applied nothing yet counts as still waiting for its keys.
-      const { gifts, receiving } = loadSplits(engine, {
+      const { handoffs, receiving } = loadSplits(engine, {
         space: spaceId(shard),
-        ...(own && { bounds: own, isHeir: true }),
+        ...(own && { bounds: own, isChild: true }),
       })
-      for (const gift of gifts) if (gift.phase !== 'discarded') compare(server, shard, gift.heir, gift, store)
+      for (const handoff of handoffs)
+        if (handoff.phase !== 'discarded') compare(server, shard, handoff.child, handoff, store)
       if (own !== undefined && receiving === undefined) compare(server, shard, shard, own, store)
     },
   }

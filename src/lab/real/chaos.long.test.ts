@@ -49,7 +49,7 @@ async function chaos(target: TargetName, durationMs: number): Promise<ChaosResul
 test('Skein under chaos is linearizable', async () => {
   const { verdict, faults, explanation, history } = await chaos('skein', 6_000)
   assert.deepEqual([verdict, explanation], ['yes', []])
-  assert.match(readFileSync(history, 'utf8'), /"type":"ok","f":"cas".*"value":false/, 'refusals are judged too')
+  assert.match(readFileSync(history, 'utf8'), /"type":"ok","f":"cas".*"value":false/, 'refusals are checked too')
   assert.ok(faults.length > 0)
 })
 
@@ -87,14 +87,14 @@ test('a run stopped early checks its partial history and leaves no process', asy
 test('the lock check fails two increments from one value, and passes sequential ones', () => {
   const event = (process: number, type: string, from: string | null, to: string): string =>
     JSON.stringify({ process, type, f: 'cas', key: 'counter0', value: [from, to], time: 0 })
-  const judge = (...events: readonly string[]): string | false => {
+  const check = (...events: readonly string[]): string | false => {
     const found = checkHistory(events.join('\n'), { format: 'skein', model: 'cas-register' })
     return found.ok && found.value.verdict
   }
   const [a, b] = [event(0, 'invoke', null, '1'), event(1, 'invoke', null, '1')]
-  assert.equal(judge(a, b, event(0, 'ok', null, '1'), event(1, 'ok', null, '1')), 'no')
-  assert.equal(judge(a, b, event(0, 'ok', null, '1'), event(1, 'info', null, '1')), 'yes')
-  assert.equal(judge(a, event(0, 'ok', null, '1'), event(1, 'invoke', '1', '2'), event(1, 'ok', '1', '2')), 'yes')
+  assert.equal(check(a, b, event(0, 'ok', null, '1'), event(1, 'ok', null, '1')), 'no')
+  assert.equal(check(a, b, event(0, 'ok', null, '1'), event(1, 'info', null, '1')), 'yes')
+  assert.equal(check(a, event(0, 'ok', null, '1'), event(1, 'invoke', '1', '2'), event(1, 'ok', '1', '2')), 'yes')
 })
 
 test('a plan depends only on its seed, and heals all faults before the run ends', () => {

@@ -251,9 +251,9 @@ async function assertGuarded(isAlone: boolean): Promise<void> {
 
 test('a check may return a list of violations, like the lab’s checkers', async () => {
   const simulated = (found: readonly string[]): Promise<unknown> =>
-    lab.simulate(async () => found, { seeds: 1, checks: { judged: (result) => result } })
+    lab.simulate(async () => found, { seeds: 1, checks: { checked: (result) => result } })
   await simulated([])
-  await assert.rejects(simulated(['one thing', 'another']), /judged: one thing\n +another/)
+  await assert.rejects(simulated(['one thing', 'another']), /checked: one thing\n +another/)
   const reigns = ['ann', 'bob'].map((leader) => ({ term: 1, leader }))
   const elected = lab.simulate(() => reigns, { seeds: 1, checks: { elections: checkElections } })
   await assert.rejects(elected, /elections: one-leader: ann and bob both led in term 1/)
@@ -261,7 +261,7 @@ test('a check may return a list of violations, like the lab’s checkers', async
 
 test('a check passes only with a recognized success value', async () => {
   const simulated = (said: unknown): Promise<unknown> =>
-    lab.simulate(() => {}, { seeds: 1, checks: { judged: () => said } })
+    lab.simulate(() => {}, { seeds: 1, checks: { checked: () => said } })
   for (const fine of [
     undefined,
     true,
@@ -279,14 +279,14 @@ test('a check passes only with a recognized success value', async () => {
     [checkLinearizable(history.operations()), /the verdict is no: [^]*client: 'bob'[^]*value: 'old'/],
     [checkHistory('{', { format: 'skein', model: 'register' }), /line 1/],
     [{ verdict: 'unknown', explanation: ['too long'] }, /the verdict is unknown: too long/],
-    [new Error('lost'), /judged: lost/],
+    [new Error('lost'), /checked: lost/],
     [Promise.resolve(false), /does not hold/],
-    [[''], /judged: ''/],
-    [null, /judged: null/],
-    [0, /judged: 0/],
+    [[''], /checked: ''/],
+    [null, /checked: null/],
+    [0, /checked: 0/],
     [new Set(['key']), /'key'/],
   ]
-  for (const [said, why] of wrong) await assert.rejects(simulated(said), failsWith('judged', why))
+  for (const [said, why] of wrong) await assert.rejects(simulated(said), failsWith('checked', why))
 })
 
 test('a run with no seeds is rejected', async () => {

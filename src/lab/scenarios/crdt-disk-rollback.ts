@@ -30,12 +30,12 @@ export type RollbackResult = {
 }
 
 /** Runs the disk rollback check. `strong` names a strong space that may have a replica on the rolled-back server. */
-export async function checkDiskRollbacks(cuts: PartitionContext, strong: string): Promise<RollbackResult> {
-  const { stage, client } = cuts
+export async function checkDiskRollbacks(context: PartitionContext, strong: string): Promise<RollbackResult> {
+  const { stage, client } = context
   const draws = drawsOf(stage.seed, 'images', 'all')
   // Wait for the cluster to settle: there may be no leader yet right after a partition.
-  const problems = [...(await awaitNoMoves(cuts))]
-  const server = problems.length === 0 ? await chooseServer(cuts, draws) : undefined
+  const problems = [...(await awaitNoMoves(context))]
+  const server = problems.length === 0 ? await chooseServer(context, draws) : undefined
   if (server === undefined) return { problems, setBack: 0 }
   /** Fingerprint of the server's Raft state: terms and indexes of the home group and the strong space. */
   const raftState = async (): Promise<string | undefined> => {
@@ -52,7 +52,7 @@ export async function checkDiskRollbacks(cuts: PartitionContext, strong: string)
   let setBack = 0
   while (setBack < TIMES && problems.length === 0) {
     const item = setBack * ITEMS
-    problems.push(...(await use(cuts, server, `image-${setBack}`, (one) => draws.fraction(item + one))))
+    problems.push(...(await use(context, server, `image-${setBack}`, (one) => draws.fraction(item + one))))
     await stage.simulation.sleep(draws.fraction(item + ITEMS - 1) * MAX_UPTIME_MS)
     // Stop if the Raft state changed since the disk image. Ask twice: the first call after a crash may hit a broken
     // connection.
@@ -62,10 +62,10 @@ export async function checkDiskRollbacks(cuts: PartitionContext, strong: string)
     server.start()
     setBack++
   }
-  if (problems.length === 0) problems.push(...(await use(cuts, server, 'image-last', () => 0)))
-  if (problems.length === 0) problems.push(...(await awaitNoMoves(cuts)))
+  if (problems.length === 0) problems.push(...(await use(context, server, 'image-last', () => 0)))
+  if (problems.length === 0) problems.push(...(await awaitNoMoves(context)))
   if (problems.length === 0)
-    problems.push(...(await awaitConvergence(cuts, `${server.name} was rolled back to an old disk image`)))
+    problems.push(...(await awaitConvergence(context, `${server.name} was rolled back to an old disk image`)))
   return { problems, setBack }
 }
 

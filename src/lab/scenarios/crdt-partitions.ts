@@ -48,29 +48,29 @@ export type PartitionContext = {
  * Partitions the cluster several times, writes on each side, and checks convergence after healing. Returns the problems
  * found.
  */
-export async function checkPartitions(cuts: PartitionContext): Promise<readonly string[]> {
-  const { stage, spaces } = cuts
-  const problems = [...(await awaitNoMoves(cuts)), ...(await awaitConvergence(cuts, 'the end of all faults'))]
+export async function checkPartitions(context: PartitionContext): Promise<readonly string[]> {
+  const { stage, spaces } = context
+  const problems = [...(await awaitNoMoves(context)), ...(await awaitConvergence(context, 'the end of all faults'))]
   for (let cut = 1; cut <= PARTITION_ROUNDS && problems.length === 0; cut++) {
     const draws = drawsOf(stage.seed, 'cut', String(cut))
     // Include servers that are still joining, or they would bridge the partition.
     const servers = stage.cluster.servers.filter(({ removed }) => !removed)
     if (servers.length < 2) return problems
     const parts = drawSides(servers, draws)
-    const heal = separate(cuts, servers, parts, draws)
+    const heal = separate(context, servers, parts, draws)
     const act = async (server: SimServer, place: number): Promise<void> => {
       const part = { cut, part: parts[place] ?? 0 }
       const own = drawsOf(stage.seed, `cut ${cut}`, server.name)
       const reached = servers.filter((_, other) => parts[other] === part.part)
       for (const [number, space] of spaces.entries())
         problems.push(
-          ...(await writeAlone(cuts, { server, part, reached, space }, (item) => own.fraction(number * 64 + item))),
+          ...(await writeAlone(context, { server, part, reached, space }, (item) => own.fraction(number * 64 + item))),
         )
     }
     await Promise.all(servers.map(act))
     heal()
-    if (cuts.doMove) problems.push(...(await awaitNoMoves(cuts)))
-    problems.push(...(await awaitConvergence(cuts, `the end of partition ${cut}`)))
+    if (context.doMove) problems.push(...(await awaitNoMoves(context)))
+    problems.push(...(await awaitConvergence(context, `the end of partition ${cut}`)))
   }
   return problems
 }
@@ -171,8 +171,8 @@ async function writeAlone(
 }
 
 /** Waits until all replicas of each space have converged. */
-export async function awaitConvergence(cuts: PartitionContext, since: string): Promise<string[]> {
-  const found = await Promise.all(cuts.spaces.map(async (space) => equal(cuts, space, since)))
+export async function awaitConvergence(context: PartitionContext, since: string): Promise<string[]> {
+  const found = await Promise.all(context.spaces.map(async (space) => equal(context, space, since)))
   return found.flat()
 }
 

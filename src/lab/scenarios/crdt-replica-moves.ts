@@ -31,18 +31,21 @@ const NEW_REPLICAS = 2
 const BALLAST = { count: 40, bytes: 40_000 } as const
 
 /** Runs the scripted replica moves (move one, shrink to one, add several) and returns the problems found. */
-export async function checkReplicaMoves(cuts: PartitionContext): Promise<readonly string[]> {
-  const [space = ''] = cuts.spaces
-  const ballast = cuts.client.space(space, { kind: 'available' })
+export async function checkReplicaMoves(context: PartitionContext): Promise<readonly string[]> {
+  const [space = ''] = context.spaces
+  const ballast = context.client.space(space, { kind: 'available' })
   for (let i = 0; i < BALLAST.count; i++) await ballast.register(`ballast-${i}`).put('x'.repeat(BALLAST.bytes))
   for (const [number, move] of [moveOne, shrinkToOne, addSeveral].entries()) {
-    const problems = [...(await awaitNoMoves(cuts)), ...(await awaitConvergence(cuts, `the end of ${number} moves`))]
-    const servers = cuts.stage.cluster.servers.filter(({ removed, running }) => !removed && running !== undefined)
-    const draws = drawsOf(cuts.stage.seed, 'move', String(number))
-    if (problems.length === 0) problems.push(...(await move({ ...cuts, space, draws, servers })))
+    const problems = [
+      ...(await awaitNoMoves(context)),
+      ...(await awaitConvergence(context, `the end of ${number} moves`)),
+    ]
+    const servers = context.stage.cluster.servers.filter(({ removed, running }) => !removed && running !== undefined)
+    const draws = drawsOf(context.stage.seed, 'move', String(number))
+    if (problems.length === 0) problems.push(...(await move({ ...context, space, draws, servers })))
     if (problems.length > 0) return problems
   }
-  return [...(await awaitNoMoves(cuts)), ...(await awaitConvergence(cuts, 'the end of all moves'))]
+  return [...(await awaitNoMoves(context)), ...(await awaitConvergence(context, 'the end of all moves'))]
 }
 
 /**

@@ -81,10 +81,10 @@ const TEMPLATE: ScenarioTemplate<State, readonly [stage: Stage]> = {
   async settle(client, state, sleep, servers) {
     const { stage, ledger, strong, problems } = state
     await REGISTER.settle(client.space(STRONG), strong, sleep, servers)
-    const cuts = { stage, ledger, spaces: SPACES, client, doMove: doMove(stage.seed) }
-    problems.push(...(await checkPartitions(cuts)))
+    const context = { stage, ledger, spaces: SPACES, client, doMove: doMove(stage.seed) }
+    problems.push(...(await checkPartitions(context)))
     if (problems.length === 0) {
-      const images = await checkDiskRollbacks(cuts, STRONG)
+      const images = await checkDiskRollbacks(context, STRONG)
       problems.push(...images.problems)
       state.setBack = images.setBack
     }

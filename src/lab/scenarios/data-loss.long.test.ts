@@ -9,8 +9,8 @@ import { type Case, runScenario, type Scenario, scenarioOf, type ScenarioRun } f
 
 async function run(scenario: Scenario | undefined, seed: number, expects = scenario?.expects): Promise<ScenarioRun> {
   assert.ok(scenario !== undefined)
-  const judged = expects === undefined ? scenario : { ...scenario, expects }
-  return runScenario(judged, scenario.draw(seed, { clients: 2 }), { yieldMacrotask })
+  const checked = expects === undefined ? scenario : { ...scenario, expects }
+  return runScenario(checked, scenario.draw(seed, { clients: 2 }), { yieldMacrotask })
 }
 
 test('checkers detect acknowledged writes lost by disks that fake fsync', async () => {

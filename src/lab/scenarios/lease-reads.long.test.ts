@@ -17,9 +17,9 @@ test('a frozen leader clock makes only lease reads stale', async () => {
   const frozen = scenarioOf('frozen')
   assert.ok(frozen !== undefined)
   const { seed, plan, workload } = frozen.draw(1)
-  const { expects: _, ...judged } = frozen
+  const { expects: _, ...checked } = frozen
   const problemsOf = async (trustsClocks: boolean): Promise<readonly string[]> =>
-    (await runScenario(judged, { seed, plan, workload: { ...workload, trustsClocks } }, { yieldMacrotask })).problems
+    (await runScenario(checked, { seed, plan, workload: { ...workload, trustsClocks } }, { yieldMacrotask })).problems
   assert.match((await problemsOf(true)).join('\n'), /^linearizable: /m)
   assert.deepEqual(await problemsOf(false), [])
 })

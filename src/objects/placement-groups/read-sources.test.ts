@@ -91,7 +91,10 @@ type Stage = {
 }
 
 /** Asks all repair sources for a blob that no server has. */
-function judged({ copies, awayMs, silent = [] }: Stage): { readonly code: unknown; readonly asked: readonly string[] } {
+function checked({ copies, awayMs, silent = [] }: Stage): {
+  readonly code: unknown
+  readonly asked: readonly string[]
+} {
   const asked: string[] = []
   const answer = (server: string): BlobReader => ({
     next(done) {
@@ -123,7 +126,7 @@ test('a blob is not declared lost while a replica is unreachable, and all other 
   const [here, all] = [{ 1: 0, 2: 0, 3: 0, 4: 0 }, ['1', '2', '3', '4']]
   const copies = { 1: 'stays', 2: 'stays', 3: 'stays' } as const
   const leaving = { ...copies, 3: 'leaving' } as const
-  assert.deepEqual(judged({ copies, awayMs: here }), { code: 'not-found', asked: all })
+  assert.deepEqual(checked({ copies, awayMs: here }), { code: 'not-found', asked: all })
   const cases: readonly (readonly [Stage, string])[] = [
     [{ copies, awayMs: { ...here, 3: 1 } }, 'connection-lost'],
     [{ copies, awayMs: { 1: 0, 2: 0 } }, 'connection-lost'],
@@ -137,5 +140,5 @@ test('a blob is not declared lost while a replica is unreachable, and all other 
     [{ copies: leaving, awayMs: { ...here, 3: 61_000 } }, 'not-found'],
     [{ copies: leaving, awayMs: { 1: 0, 2: 0 } }, 'not-found'],
   ]
-  for (const [stage, code] of cases) assert.equal(judged(stage).code, code, JSON.stringify(stage))
+  for (const [stage, code] of cases) assert.equal(checked(stage).code, code, JSON.stringify(stage))
 })

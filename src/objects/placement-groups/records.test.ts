@@ -17,17 +17,17 @@ const record = (...states: readonly GroupReplica['state'][]): PlacementGroupReco
 
 test('while a single-server cluster grows, a blob needs a second disk as soon as there is one', () => {
   const growing = record('stays', 'joining', 'joining')
-  const judge = (having: readonly MemberId[], able: readonly MemberId[]): boolean =>
+  const check = (having: readonly MemberId[], able: readonly MemberId[]): boolean =>
     isDurable(growing, having, () => able)
   assert.equal(
     isDurable(record('stays'), idsOf(1n), () => idsOf(1n)),
     true,
   )
-  assert.equal(judge(idsOf(1n), idsOf(1n, 2n)), false)
-  assert.equal(judge(idsOf(1n, 3n), idsOf(1n, 2n, 3n)), true)
+  assert.equal(check(idsOf(1n), idsOf(1n, 2n)), false)
+  assert.equal(check(idsOf(1n, 3n), idsOf(1n, 2n, 3n)), true)
   // Writes do not wait for servers that are unreachable or have rejected the blob.
-  assert.equal(judge(idsOf(1n), idsOf(1n)), true)
-  assert.equal(judge([], []), false)
+  assert.equal(check(idsOf(1n), idsOf(1n)), true)
+  assert.equal(check([], []), false)
 })
 
 test('with two complete replicas one disk is never enough, and a joining replica can be the second', () => {

@@ -28,7 +28,7 @@ const signed = (method: string, path: string, names: string, signature: string, 
 type Request = ReturnType<typeof signed>
 const codeOf = (result: Result<unknown, S3Error>) => (result.ok ? undefined : result.error.code)
 
-const judge = (request: Request, secret = SECRET) => {
+const check = (request: Request, secret = SECRET) => {
   const target = targetOf(request)
   const signature = readSignature(request, target)
   return signature.ok
@@ -76,23 +76,23 @@ test('AWS’s example signatures are verified', () => {
     signed('GET', '/?prefix=J&max-keys=2', NAMES, list),
     PRESIGNED,
   ])
-    assert.deepEqual(judge(request), ok(), request.path)
+    assert.deepEqual(check(request), ok(), request.path)
 })
 
 test('a signature over the encoded path matches the unencoded path', () => {
-  assert.deepEqual(judge({ ...PUT, path: '/test$file.text' }), ok())
+  assert.deepEqual(check({ ...PUT, path: '/test$file.text' }), ok())
 })
 
 test('a modified request, a wrong secret and an unsigned header are rejected', () => {
-  assert.equal(codeOf(judge(GET, 'other')), 'SignatureDoesNotMatch')
-  assert.equal(codeOf(judge({ ...GET, method: 'DELETE' })), 'SignatureDoesNotMatch')
-  assert.equal(codeOf(judge({ ...GET, path: '/test.txt?acl' })), 'SignatureDoesNotMatch')
+  assert.equal(codeOf(check(GET, 'other')), 'SignatureDoesNotMatch')
+  assert.equal(codeOf(check({ ...GET, method: 'DELETE' })), 'SignatureDoesNotMatch')
+  assert.equal(codeOf(check({ ...GET, path: '/test.txt?acl' })), 'SignatureDoesNotMatch')
   assert.equal(
-    codeOf(judge({ ...GET, fields: new Map([...GET.fields, ['range', 'bytes=0-8']]) })),
+    codeOf(check({ ...GET, fields: new Map([...GET.fields, ['range', 'bytes=0-8']]) })),
     'SignatureDoesNotMatch',
   )
   const copying = { ...PRESIGNED, fields: new Map([...PRESIGNED.fields, ['x-amz-copy-source', '/other/secret']]) }
-  assert.equal(codeOf(judge(copying)), 'AccessDenied')
+  assert.equal(codeOf(check(copying)), 'AccessDenied')
 })
 
 test('a signed request is valid for 15 minutes, and a presigned URL until it expires', () => {
@@ -120,10 +120,10 @@ test('S3 requests are recognized by their signature, and V2 or malformed signatu
   const oldUrl = { ...PRESIGNED, path: '/test.txt?AWSAccessKeyId=AKIAIOSFODNN7EXAMPLE&Signature=vjby%3D&Expires=1' }
   assert.ok(isSigned(oldUrl))
   for (const request of [old, oldUrl]) {
-    const answer = judge(request)
+    const answer = check(request)
     assert.match(answer.ok ? '' : answer.error.message, /Signature Version 4/)
   }
   for (const text of ['AWS4-HMAC-SHA256 ', 'AWS4-HMAC-SHA256 Credential=a,SignedHeaders=b,Signature=c'])
-    assert.equal(codeOf(judge(header(text))), 'AuthorizationHeaderMalformed')
-  assert.equal(codeOf(judge({ ...PRESIGNED, path: '/x?X-Amz-Signature=1' })), 'AuthorizationQueryParametersError')
+    assert.equal(codeOf(check(header(text))), 'AuthorizationHeaderMalformed')
+  assert.equal(codeOf(check({ ...PRESIGNED, path: '/x?X-Amz-Signature=1' })), 'AuthorizationQueryParametersError')
 })

@@ -47,8 +47,8 @@ function sentences(
     // The other servers also hold an unresponsive server's events.
     return [name, silent.includes(name) ? undefined : { ...answer, events }] as const
   })
-  const { told: story } = incidentReportOf(mergeHistories(new Map(told), nowS * 1_000))
-  return story.toReversed().map(({ text }) => text.replaceAll('\u00a0', ' '))
+  const { told: report } = incidentReportOf(mergeHistories(new Map(told), nowS * 1_000))
+  return report.toReversed().map(({ text }) => text.replaceAll('\u00a0', ' '))
 }
 
 const BEGUN = `
@@ -60,11 +60,11 @@ const BEGUN = `
 test('a healthy cluster has no incidents', () => assert.deepEqual(sentences(BEGUN), []))
 
 test('a quick failover after a leader is killed is an incident, but no outage', () => {
-  const story = sentences(`${BEGUN}
+  const report = sentences(`${BEGUN}
     10    S2 away server=S1 since=10
     10.5  S2 leads term=3 spaces=1-2
     64    S1 started alive=9.8`)
-  assert.deepEqual(story, [
+  assert.deepEqual(report, [
     'Within 500 ms default and orders got another leader, because S1 led and was killed. S2 led from then on. S1 was back after 54 s.',
   ])
 })
@@ -86,11 +86,11 @@ test('failed starts do not hide an outage, even if peers connected briefly', () 
 })
 
 test('an outage ends with the first entry that the next leader has committed', () => {
-  const story = sentences(`${BEGUN}
+  const report = sentences(`${BEGUN}
     10    S2 away server=S1 since=10
     12.1  S2 leads term=4 spaces=1-2
     20    S1 started alive=9.8`)
-  assert.deepEqual(story, [
+  assert.deepEqual(report, [
     'For 2.1 s nothing could be written to default and orders, because S1 led and was killed. S2 led from then on. S1 was back after 10 s.',
   ])
 })
@@ -118,7 +118,7 @@ test('an available space accepts writes while one replica is up', () => {
 })
 
 test('moving a replica of an available space causes no outage', () => {
-  const story = sentences(`${BEGUN}
+  const report = sentences(`${BEGUN}
     2     S3 serves spaces=3
     8     S1 serves spaces=3
     9     S3 leaves spaces=3
@@ -128,7 +128,7 @@ test('moving a replica of an available space causes no outage', () => {
     25    S1 started alive=19.9
     26    S1 serves spaces=3
     30    S2 serves spaces=3`)
-  assert.match(story.join(), /For 6.0 s nothing could be written to carts, because S1 was killed, and there is no/)
+  assert.match(report.join(), /For 6.0 s nothing could be written to carts, because S1 was killed, and there is no/)
 })
 
 test('an available space is down only while no replica has a writable disk', () => {
@@ -146,7 +146,7 @@ test('an available space is down only while no replica has a writable disk', () 
 })
 
 test('a stuck replica counts as having served, even if that event was dropped', () => {
-  const story = sentences(`${BEGUN}
+  const report = sentences(`${BEGUN}
     20    S1 serves spaces=3
     50    S2 away server=S1 since=50
     50    S3 away server=S1 since=50
@@ -154,19 +154,19 @@ test('a stuck replica counts as having served, even if that event was dropped', 
     60    S1 serves spaces=3
     81    S2 stuck spaces=3 since=80
     82    S2 serves spaces=3`)
-  assert.doesNotMatch(story.join(), /carts/)
+  assert.doesNotMatch(report.join(), /carts/)
 })
 
 test('a replica does not stay stuck if its clock is set back', () => {
-  const story = sentences(`${BEGUN}
+  const report = sentences(`${BEGUN}
     2     S1 serves spaces=3
     21    S1 stuck spaces=3 since=20
     18    S1 serves spaces=3`)
-  assert.deepEqual(story, [])
+  assert.deepEqual(report, [])
 })
 
 test('an outage is reported even if all replicas have moved since', () => {
-  const story = sentences(`${BEGUN}
+  const report = sentences(`${BEGUN}
     2     S3 serves spaces=3
     20    S1 away server=S3 since=20
     20    S2 away server=S3 since=20
@@ -175,7 +175,7 @@ test('an outage is reported even if all replicas have moved since', () => {
     40    S1 serves spaces=3
     41    S2 serves spaces=3
     42    S3 leaves spaces=3`)
-  assert.deepEqual(story, [
+  assert.deepEqual(report, [
     'For 11 s nothing could be written to carts, because no replica was running. S3 was back after 10 s.',
   ])
 })
@@ -215,7 +215,7 @@ test('a lost quorum is named as the cause, and an ongoing outage is marked', () 
 })
 
 test('a peer’s events from an earlier incarnation say nothing about the present', () => {
-  const story = sentences(
+  const report = sentences(
     `${BEGUN}
     5     S1 back server=S2
     82    S3 away server=S1 since=82
@@ -223,13 +223,13 @@ test('a peer’s events from an earlier incarnation say nothing about the presen
     90    S1 started alive=81.5`,
     ['S2'],
   )
-  assert.deepEqual(story, [
+  assert.deepEqual(report, [
     'For 18 s until now nothing could be written to default and orders, because S1 and S2 were down, and 2 of 3 servers are needed. S1 was back after 8.0 s.',
   ])
 })
 
 test('a space needs a quorum of its own replicas', () => {
-  const story = sentences(
+  const report = sentences(
     `${BEGUN}
     1     S4 started
     1     S5 started
@@ -242,61 +242,61 @@ test('a space needs a quorum of its own replicas', () => {
     [],
     ['S1', 'S2', 'S3', 'S4', 'S5'],
   )
-  assert.deepEqual(story, [
+  assert.deepEqual(report, [
     'For 21 s nothing could be written to orders, because S2 and S3 were killed, and 2 of 3 replicas are needed. S2 and S3 were back within 30 s.',
   ])
 })
 
 test('servers that were down one after another are no lost quorum', () => {
-  const story = sentences(`${BEGUN}
+  const report = sentences(`${BEGUN}
     10    S1 stalled term=2 spaces=1-2 since=10
     20    S1 away server=S2 since=20
     25    S2 started alive=20
     40    S1 away server=S3 since=40
     45    S3 started alive=40
     90    S1 goes-on term=2 spaces=1-2`)
-  assert.equal(story.length, 1)
-  assert.match(story[0] ?? '', /because S1 led and (could not replicate writes|was partitioned)/)
+  assert.equal(report.length, 1)
+  assert.match(report[0] ?? '', /because S1 led and (could not replicate writes|was partitioned)/)
 })
 
 test('a leader whose writes reach no quorum is an outage too', () => {
-  const story = sentences(`${BEGUN}
+  const report = sentences(`${BEGUN}
     11    S1 stalled term=2 spaces=2 since=10
     14    S1 goes-on term=2 spaces=2`)
-  assert.deepEqual(story, [
+  assert.deepEqual(report, [
     'For 4.0 s nothing could be written to orders, because S1 led and could not replicate writes to a quorum.',
   ])
 })
 
 test('a stalled leader’s events are ignored after its successor took over', () => {
-  const story = sentences(`${BEGUN}
+  const report = sentences(`${BEGUN}
     10.4  S2 leads term=3 spaces=1-2
     13    S1 stalled term=2 spaces=1-2 since=10
     13    S1 goes-on term=2 spaces=1-2
     13.1  S1 ends term=2 spaces=1-2 since=13`)
-  assert.deepEqual(story, [])
+  assert.deepEqual(report, [])
 })
 
 test('a partitioned leader’s term ends when it last heard a quorum, not when it notices', () => {
-  const story = sentences(`${BEGUN}
+  const report = sentences(`${BEGUN}
     10.2  S2 away server=S1 since=10
     10.2  S3 away server=S1 since=10
     11    S1 ends term=2 spaces=1-2 since=10
     11.5  S3 leads term=3 spaces=1-2`)
-  assert.deepEqual(story, [
+  assert.deepEqual(report, [
     'For 1.5 s nothing could be written to default and orders, because S1 led and was partitioned from other servers. S3 led from then on.',
   ])
 })
 
 test('leaders are ordered by term despite clock skew', () => {
-  const story = sentences(`${BEGUN}
+  const report = sentences(`${BEGUN}
     20    S1 ends term=2 spaces=1-2 since=20
     19.9  S2 leads term=3 spaces=1-2`)
-  assert.deepEqual(story, [])
+  assert.deepEqual(report, [])
 })
 
 test('a rolling restart is one incident', () => {
-  const story = sentences(`${BEGUN}
+  const report = sentences(`${BEGUN}
     10 S1 stopping
     10 S1 ends term=2 spaces=1-2 since=10
     10 S2 leads term=3 spaces=1-2
@@ -305,7 +305,7 @@ test('a rolling restart is one incident', () => {
     20 S2 ends term=3 spaces=1-2 since=20
     20 S3 leads term=4 spaces=1-2
     25 S2 started alive=20.1`)
-  assert.deepEqual(story, ['S1 and S2 were restarted one after another, each within 4.9 s. There was no outage.'])
+  assert.deepEqual(report, ['S1 and S2 were restarted one after another, each within 4.9 s. There was no outage.'])
 })
 
 test('a server that is only unreachable from here does not count as down', () => {
@@ -313,7 +313,7 @@ test('a server that is only unreachable from here does not count as down', () =>
 })
 
 test('restarts during an outage do not hide it', () => {
-  const story = sentences(`${BEGUN}
+  const report = sentences(`${BEGUN}
     11 S1 stalled term=2 spaces=1-2 since=10
     20 S2 stopping
     22 S2 started alive=20
@@ -323,7 +323,7 @@ test('restarts during an outage do not hide it', () => {
     40 S1 ends term=2 spaces=1-2 since=10
     42 S1 started alive=40
     60 S2 leads term=3 spaces=1-2`)
-  assert.match(story.join(), /For 50 s nothing could be written/)
+  assert.match(report.join(), /For 50 s nothing could be written/)
 })
 
 test('the incidents of a thousand spaces are computed quickly', () => {
@@ -337,7 +337,7 @@ test('the incidents of a thousand spaces are computed quickly', () => {
 })
 
 test('a planned stop of all servers is no outage', () => {
-  const story = sentences(`${BEGUN}
+  const report = sentences(`${BEGUN}
     10 S2 stopping
     10 S3 stopping
     10 S1 stopping
@@ -346,26 +346,26 @@ test('a planned stop of all servers is no outage', () => {
     70 S2 started alive=10
     70 S3 started alive=10
     71 S3 leads term=3 spaces=1-2`)
-  assert.deepEqual(story, ['All servers were stopped for 61 s.'])
+  assert.deepEqual(report, ['All servers were stopped for 61 s.'])
 })
 
 test('a server was up until any peer last heard from it, even if others were partitioned earlier', () => {
-  const story = sentences(`${BEGUN}
+  const report = sentences(`${BEGUN}
     20    S2 away server=S1 since=20
     20.4  S2 leads term=3 spaces=1-2
     25    S3 away server=S1 since=12
     30    S1 started`)
-  assert.deepEqual(story, [
+  assert.deepEqual(report, [
     'Within 400 ms default and orders got another leader, because S1 led and was killed. S2 led from then on. S1 was back after 10 s.',
   ])
 })
 
 test('quota and corruption alarms are outages with their cause', () => {
-  const story = sentences(`${BEGUN}
+  const report = sentences(`${BEGUN}
     10    S1 stalled term=2 spaces=1 since=9 why=quota
     40    S1 goes-on term=2 spaces=1
     50    S1 stalled term=2 spaces=2 since=49 why=damage`)
-  assert.deepEqual(story, [
+  assert.deepEqual(report, [
     'For 31 s nothing could be written to default, because the quota was reached.',
     'For 51 s until now nothing could be written to orders, because a replica was corrupt.',
   ])
@@ -391,7 +391,7 @@ test('a leader on an older version is no outage, but losing it is', () => {
 })
 
 test('killing three servers one after another is one incident', () => {
-  const story = sentences(`${BEGUN}
+  const report = sentences(`${BEGUN}
     10    S2 away server=S1 since=10
     11.5  S2 leads term=3 spaces=1-2
     14    S3 away server=S2 since=14
@@ -400,7 +400,7 @@ test('killing three servers one after another is one incident', () => {
     42    S3 started alive=16
     43    S1 leads term=4 spaces=1
     46    S3 leads term=4 spaces=2`)
-  assert.deepEqual(story, [
+  assert.deepEqual(report, [
     'For up to 32 s nothing could be written to default and orders, because S1, S2 and S3 were killed, and 2 of 3 servers are needed. S1 and S3 led from then on. Writes to default and orders also stopped, for 1.5 s. S1, S2 and S3 were back within 30 s.',
   ])
 })

@@ -37,7 +37,7 @@ function minutes(
   const answers = SERVERS.map((name) => server(name, name === 'S1' ? columns : {}, events))
   const told = new Map(answers.map((answer) => [answer.name, answer.name === 'S3' ? undefined : answer]))
   const past = mergeHistories(told, 24 * HOUR_MS)
-  const known = { past, story: incidentReportOf(past), answers, diskBytesOf: () => 100 }
+  const known = { past, incidents: incidentReportOf(past), answers, diskBytesOf: () => 100 }
   const whole = findings.map((finding): Finding => ({
     code: '',
     severity: 'error',

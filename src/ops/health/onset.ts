@@ -6,7 +6,7 @@ import type { IncidentReport } from './incidents.ts'
 
 export type KnownHistory = {
   readonly past: ClusterHistory
-  readonly story: IncidentReport
+  readonly incidents: IncidentReport
   /** Each server's event history response, which includes its metrics at one-minute resolution. */
   readonly answers: readonly EventHistoryResponse[]
   /** Returns the size of a server's disk in bytes. */
@@ -21,12 +21,12 @@ const SLOW_MS = 100
 const LOW_DISK = 0.1
 
 /** When the server went down. */
-const absence: SinceOf = ({ server }, { story }) =>
-  story.away.findLast((one) => one.server === server && one.toMs === undefined)?.fromMs
+const absence: SinceOf = ({ server }, { incidents }) =>
+  incidents.away.findLast((one) => one.server === server && one.toMs === undefined)?.fromMs
 
 /** When the ongoing write outage began: of the space that the finding names, or else of any space. */
-const outage: SinceOf = ({ what }, { story }) =>
-  story.outages.find(
+const outage: SinceOf = ({ what }, { incidents }) =>
+  incidents.outages.find(
     ({ spaces, toMs }) =>
       toMs === undefined && (!/\bspace\b/i.test(what) || spaces.some((name) => what.split(/[^\w-]+/).includes(name))),
   )?.fromMs

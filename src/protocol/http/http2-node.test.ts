@@ -60,14 +60,14 @@ test('our HTTP/2 and node:http2 behave the same in every client and server pairi
         ])
         // node:http2 ends a stream before it resets it, so it is chance how much its client gets. Only the code is
         // compared.
-        const judged = (seen: readonly Seen[]): Seen[] =>
+        const checked = (seen: readonly Seen[]): Seen[] =>
           seen.map((one, i) => {
             const { reset } = (scripts[i] as Script).answer
             return reset?.when === 'after the body' ? resetBy(reset.code) : one
           })
-        const expected = judged(nodeToNode)
+        const expected = checked(nodeToNode)
         assert.deepEqual(nodeToOurs, expected, 'our server, asked by node:http2')
-        assert.deepEqual(judged(oursToNode), expected, 'our client, answered by node:http2')
+        assert.deepEqual(checked(oursToNode), expected, 'our client, answered by node:http2')
         assert.deepEqual(oursToOurs, expected, 'our client and our server')
       } finally {
         await Promise.all([node.close(), ours.close()])

@@ -157,11 +157,11 @@ const spaceRecords: Readonly<Record<string, SpaceRecord>> = {
   'part with a zone': { ...space, name: 'visitors.7', part, leadZone: 'eu-1a' },
   'with a preferred leader': { ...space, preferredLeader: A },
   'shard with a preferred leader': { ...space, name: 'visitors.7', part, preferredLeader: A },
-  'closed heir': { ...space, name: 'visitors.7', part: { ...part, cutFrom: { giver: groupId(6), isOpen: false } } },
+  'closed heir': { ...space, name: 'visitors.7', part: { ...part, cutFrom: { parent: groupId(6), isOpen: false } } },
   'open heir with a zone': {
     ...space,
     name: 'visitors.7',
-    part: { ...part, cutFrom: { giver: groupId(6), isOpen: true } },
+    part: { ...part, cutFrom: { parent: groupId(6), isOpen: true } },
     leadZone: 'eu-1a',
   },
 }
@@ -203,11 +203,11 @@ const memberRecords: Readonly<Record<string, MemberRecord>> = {
 }
 
 const splitEntries: Readonly<Record<string, SplitEntry>> = {
-  begin: { type: 'begin', heir: G, at: utf8('m/') },
-  drop: { type: 'drop', heir: G },
-  give: { type: 'give', heir: G },
-  given: { type: 'given', heir: G },
-  discard: { type: 'discard', heir: G },
+  begin: { type: 'begin', child: G, at: utf8('m/') },
+  drop: { type: 'drop', child: G },
+  give: { type: 'give', child: G },
+  given: { type: 'given', child: G },
+  discard: { type: 'discard', child: G },
   receive: { type: 'receive' },
   'take pages': {
     type: 'take',
@@ -227,16 +227,16 @@ const splitEntries: Readonly<Record<string, SplitEntry>> = {
   open: { type: 'open', revision: 258 },
 }
 const shardSplits: Readonly<Record<string, ShardSplits>> = {
-  none: { highest: 0, gifts: [] },
-  running: { highest: 7, running: { heir: G, at: utf8('m/'), since: 258 }, gifts: [] },
-  'receiving pages': { highest: 0, receiving: { type: 'key', key: utf8('n') }, gifts: [] },
-  'receiving changes': { highest: 0, receiving: { type: 'change', main: 258, sub: 3 }, gifts: [] },
+  none: { highest: 0, handoffs: [] },
+  running: { highest: 7, running: { child: G, at: utf8('m/'), since: 258 }, handoffs: [] },
+  'receiving pages': { highest: 0, receiving: { type: 'key', key: utf8('n') }, handoffs: [] },
+  'receiving changes': { highest: 0, receiving: { type: 'change', main: 258, sub: 3 }, handoffs: [] },
   gifts: {
     highest: 9,
-    gifts: [
-      { heir: groupId(9), ...low, revision: 9, phase: 'closed' },
-      { heir: groupId(8), ...middle, revision: 8, phase: 'given' },
-      { heir: groupId(7), ...high, revision: 7, phase: 'discarded' },
+    handoffs: [
+      { child: groupId(9), ...low, revision: 9, phase: 'closed' },
+      { child: groupId(8), ...middle, revision: 8, phase: 'given' },
+      { child: groupId(7), ...high, revision: 7, phase: 'discarded' },
     ],
   },
 }

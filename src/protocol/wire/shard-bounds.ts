@@ -18,7 +18,7 @@ export type SpaceShard = ShardBounds & {
   readonly first: GroupId
   /** The parent shard and the state of the split. Set only on a shard created by a split. */
   readonly cutFrom?: {
-    readonly giver: GroupId
+    readonly parent: GroupId
     /** Whether the child shard serves clients. Until then the parent may still own the keys, and neither is moved. */
     readonly isOpen: boolean
   }

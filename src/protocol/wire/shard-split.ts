@@ -25,15 +25,15 @@ export type SplitPair = { readonly key: Uint8Array; readonly stored: Uint8Array 
 
 export type SplitEntry =
   /** Starts a split at the key `at`. The parent retains all changes from now on, so that the child can catch up. */
-  | { readonly type: 'begin'; readonly heir: GroupId; readonly at: Uint8Array }
+  | { readonly type: 'begin'; readonly child: GroupId; readonly at: Uint8Array }
   /** Aborts the split, in the parent shard's log. */
-  | { readonly type: 'drop'; readonly heir: GroupId }
+  | { readonly type: 'drop'; readonly child: GroupId }
   /** The parent shard rejects requests for the moved keys from now on. */
-  | { readonly type: 'give'; readonly heir: GroupId }
+  | { readonly type: 'give'; readonly child: GroupId }
   /** Records in the parent's log that the child shard is open. */
-  | { readonly type: 'given'; readonly heir: GroupId }
+  | { readonly type: 'given'; readonly child: GroupId }
   /** The parent shard deletes the moved keys. */
-  | { readonly type: 'discard'; readonly heir: GroupId }
+  | { readonly type: 'discard'; readonly child: GroupId }
   /** Initialises the child shard, which rejects clients until it is open. */
   | { readonly type: 'receive' }
   /**
@@ -59,7 +59,7 @@ export type HandoffPhase = 'closed' | 'given' | 'discarded'
 
 /** A key range that a shard has handed over to a child shard. */
 export type Handoff = ShardBounds & {
-  readonly heir: GroupId
+  readonly child: GroupId
   /** The last revision at which the parent owned the keys. */
   readonly revision: number
   readonly phase: HandoffPhase
@@ -70,8 +70,8 @@ export type ShardSplits = {
   /** The highest known child shard number, or 0. Shard numbers are never reused. */
   readonly highest: number
   /** The split in progress. `since` is the parent's revision when it started. */
-  readonly running?: { readonly heir: GroupId; readonly at: Uint8Array; readonly since: number }
-  readonly gifts: readonly Handoff[]
+  readonly running?: { readonly child: GroupId; readonly at: Uint8Array; readonly since: number }
+  readonly handoffs: readonly Handoff[]
   /** How much a child shard has copied from its parent. Set only until the child is open to clients. */
   readonly receiving?: SplitPosition
 }
@@ -86,11 +86,11 @@ const ENTRY = format(
   'an entry of a cut',
   VERSION,
   oneOf<SplitEntry>('entry of a cut', {
-    begin: [1, { heir: group, at: ownBytes }],
-    drop: [2, { heir: group }],
-    give: [3, { heir: group }],
-    given: [4, { heir: group }],
-    discard: [5, { heir: group }],
+    begin: [1, { child: group, at: ownBytes }],
+    drop: [2, { child: group }],
+    give: [3, { child: group }],
+    given: [4, { child: group }],
+    discard: [5, { child: group }],
     receive: [6, {}],
     take: [7, { from: POSITION, to: POSITION, pairs: list(record<SplitPair>({ key: bytes, stored: bytes })) }],
     open: [8, { revision: count }],
@@ -107,11 +107,11 @@ const SPLITS = format(
   VERSION,
   record<ShardSplits>({
     highest: u32,
-    running: lenientOptional(record({ heir: group, at: ownBytes, since: count })),
+    running: lenientOptional(record({ child: group, at: ownBytes, since: count })),
     receiving: lenientOptional(POSITION),
-    gifts: list(
+    handoffs: list(
       withBounds<Handoff>({
-        heir: group,
+        child: group,
         ...BOUNDS,
         revision: count,
         phase: word('phase of a cut', ['closed', 'given', 'discarded']),

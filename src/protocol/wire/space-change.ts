@@ -144,7 +144,7 @@ export type MarkChange = { readonly server: MemberId; readonly mark: ServerMark 
 
 export type NewShard = ShardBounds & Pick<SpaceRecord, 'wanted' | 'copies'>
 
-const VERSION = { strong: 1, available: 2, zoned: 3, part: 4, heir: 5 } as const
+const VERSION = { strong: 1, available: 2, zoned: 3, part: 4, child: 5 } as const
 const HAS_PREFERRED_LEADER = 128
 type Replicas = Pick<SpaceRecord, 'wanted' | 'copies'>
 
@@ -224,12 +224,12 @@ export function decodeSpaceChange(bytes: Uint8Array): Result<SpaceChange> {
 type Head = Replicas & Pick<SpaceRecord, 'number' | 'name' | 'version' | 'founders'>
 const HEAD = record<Head>({ number: group, name: spaceName, version: u32, ...REPLICAS, founders: list(member) })
 const SHARD = withBounds<Omit<SpaceShard, 'cutFrom'>>({ first: group, ...BOUNDS })
-const SPLIT_FROM = record<NonNullable<SpaceShard['cutFrom']>>({ giver: group, isOpen: flag })
+const SPLIT_FROM = record<NonNullable<SpaceShard['cutFrom']>>({ parent: group, isOpen: flag })
 
 export function encodeSpaceRecord(space: SpaceRecord): Uint8Array {
   const writer = startWriter()
   const { part, leadZone, preferredLeader } = space
-  const shardVersion = part?.cutFrom === undefined ? 'part' : 'heir'
+  const shardVersion = part?.cutFrom === undefined ? 'part' : 'child'
   const version =
     VERSION[part !== undefined ? shardVersion : leadZone === undefined ? (space.kind ?? 'strong') : 'zoned']
   putU8(writer, version + (preferredLeader === undefined ? 0 : HAS_PREFERRED_LEADER))
@@ -245,13 +245,13 @@ export function decodeSpaceRecord(bytes: Uint8Array): Result<SpaceRecord> {
   const reader = startReader(bytes)
   const first = getU8(reader)
   const version = first % HAS_PREFERRED_LEADER
-  const isShard = version === VERSION.part || version === VERSION.heir
+  const isShard = version === VERSION.part || version === VERSION.child
   const hasZone = isShard || version === VERSION.zoned
   const kind = hasZone ? {} : kindOf(reader, version)
   const head = HEAD.get(reader)
   const own = isShard && SHARD.get(reader)
   const leadZone = hasZone ? zone.get(reader) : ''
-  const cutFrom = version === VERSION.heir && { cutFrom: SPLIT_FROM.get(reader) }
+  const cutFrom = version === VERSION.child && { cutFrom: SPLIT_FROM.get(reader) }
   const part = own !== false && { part: { ...own, ...cutFrom } }
   const preferred = first !== version && { preferredLeader: member.get(reader) }
   return finishReader(reader, 'the record of a space', {

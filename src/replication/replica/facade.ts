@@ -22,10 +22,10 @@ export function replicaInterface(replica: ReplicaState): Replica {
     get bounds() {
       return applier.bounds
     },
-    get cuts() {
-      return applier.cuts
+    get splits() {
+      return applier.splits
     },
-    onCuts(changed) {
+    onSplits(changed) {
       replica.splitListeners.add(changed)
       return () => void replica.splitListeners.delete(changed)
     },

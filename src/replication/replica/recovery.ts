@@ -174,14 +174,14 @@ function reserveEntries({ space, bootstrap = [], rootPasswordHash, isReserved }:
 }
 
 /** A shard's bootstrap entries set its key range before it serves any request. It has no users of its own. */
-function boundsEntries({ space, bootstrap = [], bounds, isHeir = false }: ReplicaOptions): readonly Entry[] {
+function boundsEntries({ space, bootstrap = [], bounds, isChild = false }: ReplicaOptions): readonly Entry[] {
   if (bounds === undefined) return []
   const entry = (place: number, kind: 'bounds' | 'cut', body: Uint8Array): Entry => {
     const data = encodeCommand({ ...originOf(bootstrap, place), kind, space, body })
     return { index: logIndex(place + 1), term: FIRST_TERM, type: 'normal', data }
   }
   const own = entry(1, 'bounds', encodeShardBounds(bounds))
-  return isHeir ? [own, entry(2, 'cut', encodeSplitEntry({ type: 'receive' }))] : [own]
+  return isChild ? [own, entry(2, 'cut', encodeSplitEntry({ type: 'receive' }))] : [own]
 }
 
 type Founders = NonNullable<ReplicaOptions['bootstrap']>

@@ -195,7 +195,7 @@ function openApplier(replica: () => ReplicaState, start: RaftStart, parts: Appli
       for (const changed of Array.from(replica().authListeners)) changed()
     },
     onRestored: () => replica().leases.onLeadership(),
-    onCuts() {
+    onSplits() {
       for (const changed of Array.from(replica().splitListeners)) changed()
     },
   })

@@ -76,7 +76,7 @@ export type ReplicaOptions = {
   /** The initial key range of a new shard. Must be equal on all founding members. */
   readonly bounds?: ShardBounds | undefined
   /** Whether this is a child shard, which rejects clients until it has received its keys from its parent. */
-  readonly isHeir?: boolean | undefined
+  readonly isChild?: boolean | undefined
   /**
    * Whether the space was created for a restore from backup, and rejects clients until it finishes. Equal on all
    * replicas.
@@ -251,9 +251,9 @@ export interface Replica {
   /** The Raft group's key range, if it is a shard. */
   readonly bounds: ShardBounds | undefined
   /** The shard's split state. Immutable: each change creates a new object. */
-  readonly cuts: ShardSplits
+  readonly splits: ShardSplits
   /** Subscribes to changes of the shard's split state. Returns an unsubscribe function. */
-  onCuts(changed: () => void): () => void
+  onSplits(changed: () => void): () => void
   /** The error for clients while the cluster mirrors an etcd or the space is being restored, otherwise undefined. */
   refusalOfClients(): Failure | undefined
   /** Progress of a restore of the whole cluster. Undefined unless this is the home group, and one has begun. */

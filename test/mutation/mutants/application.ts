@@ -4,7 +4,7 @@ import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 export const APPLICATION_MUTANTS: readonly Mutant[] = [
   {
     name: 'limit-of-last-window',
-    mistake: 'a caller’s usage in one window of a rate limit still counts in the next one',
+    bug: 'a caller’s usage in one window of a rate limit still counts in the next one',
     edits: [
       {
         file: 'src/client/primitives/rate-limit-algorithms.ts',
@@ -18,7 +18,7 @@ export const APPLICATION_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'job-taken-unawares',
-    mistake: 'a job stays claimed by a worker that does not know of it, because the response to the claim was lost',
+    bug: 'a job stays claimed by a worker that does not know of it, because the response to the claim was lost',
     edits: [
       {
         file: 'src/client/queue/client-dispatch.ts',
@@ -32,7 +32,7 @@ export const APPLICATION_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'limit-counts-last-call',
-    mistake: 'of the calls that a large rate limit records together, only the last ones count',
+    bug: 'of the calls that a large rate limit records together, only the last ones count',
     edits: [
       {
         file: 'src/client/primitives/rate-limit-algorithms.ts',
@@ -47,7 +47,7 @@ export const APPLICATION_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'job-waits-for-vanished',
-    mistake: 'a job waits for the worker that was woken for it, although that one has vanished and others are idle',
+    bug: 'a job waits for the worker that was woken for it, although that one has vanished and others are idle',
     edits: [
       {
         file: 'src/cluster/member/requests/job-waiters.ts',
@@ -61,7 +61,7 @@ export const APPLICATION_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'lock-freed-unseen',
-    mistake: 'a client that waits for a lock misses that it was released before the client began to watch',
+    bug: 'a client that waits for a lock misses that it was released before the client began to watch',
     edits: [
       {
         file: 'src/client/wait-scope.ts',
@@ -75,7 +75,7 @@ export const APPLICATION_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'watch-outlives-its-call',
-    mistake: 'the watches of a disconnected client are kept, and still receive events',
+    bug: 'the watches of a disconnected client are kept, and still receive events',
     edits: [
       { file: 'src/api/etcd/watch-stream.ts', text: 'onCancel: () => close(open),', replacement: 'onCancel() {},' },
     ],

@@ -6,7 +6,7 @@ const LINE = 'src/client/locks/wait-queue.ts'
 export const CLIENT_MUTANTS: readonly Mutant[] = [
   {
     name: 'duplicate-after-retry',
-    mistake: 'a write that its client retries takes effect twice',
+    bug: 'a write that its client retries takes effect twice',
     edits: [
       {
         file: 'src/replication/replica/apply/apply-command.ts',
@@ -20,7 +20,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'number-of-another',
-    mistake: 'a write that reuses a session’s sequence number gets the earlier write’s response, and has no effect',
+    bug: 'a write that reuses a session’s sequence number gets the earlier write’s response, and has no effect',
     edits: [
       {
         file: 'src/replication/replica/proposals/sessions.ts',
@@ -34,7 +34,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'resent-under-new-number',
-    mistake: 'the client retries a write under a new sequence number',
+    bug: 'the client retries a write under a new sequence number',
     edits: [
       {
         file: 'src/client/rpc/write-tracker.ts',
@@ -48,7 +48,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'resent-without-session',
-    mistake: 'the client retries a write that no server can deduplicate',
+    bug: 'the client retries a write that no server can deduplicate',
     edits: [
       {
         file: 'src/client/rpc/write-tracker.ts',
@@ -67,7 +67,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'unknown-called-failed',
-    mistake: 'the client reports the last refusal though an earlier attempt may have taken effect',
+    bug: 'the client reports the last refusal though an earlier attempt may have taken effect',
     edits: [
       {
         file: 'src/client/rpc/attempts.ts',
@@ -82,7 +82,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'late-server-waited-for',
-    mistake: 'the client waits for a server that is partitioned from the leader, although others would answer',
+    bug: 'the client waits for a server that is partitioned from the leader, although others would answer',
     edits: [
       {
         file: 'src/client/rpc/attempts.ts',
@@ -96,7 +96,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'waiter-gives-up-after-compaction',
-    mistake: 'a lock’s waiter gives up if the history was compacted while it was partitioned',
+    bug: 'a lock’s waiter gives up if the history was compacted while it was partitioned',
     edits: [
       {
         file: 'src/client/wait-scope.ts',
@@ -110,7 +110,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'watch-lost-on-failover',
-    mistake: 'after a failover, a watch resumes from the new server’s revision, not from its own',
+    bug: 'after a failover, a watch resumes from the new server’s revision, not from its own',
     edits: [
       {
         file: 'src/client/watches/watch.ts',
@@ -124,7 +124,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'watch-resumes-one-early',
-    mistake: 'after a failover, a watch requests its last revision again and delivers duplicates',
+    bug: 'after a failover, a watch requests its last revision again and delivers duplicates',
     edits: [
       {
         file: 'src/client/watches/watch.ts',
@@ -139,7 +139,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'lease-counted-from-answer',
-    mistake: 'the client counts a lease’s TTL from the response, not from the request',
+    bug: 'the client counts a lease’s TTL from the response, not from the request',
     edits: [
       {
         file: 'src/client/leases/leases.ts',
@@ -154,7 +154,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'lock-after-any-change',
-    mistake: 'a waiter takes the lock when its predecessor in the queue is gone, although another client holds it',
+    bug: 'a waiter takes the lock when its predecessor in the queue is gone, although another client holds it',
     edits: [
       {
         file: LINE,
@@ -169,7 +169,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'lock-not-fenced',
-    mistake: 'the comparison that should hold while the lock is held always holds',
+    bug: 'the comparison that should hold while the lock is held always holds',
     edits: [
       {
         file: 'src/client/locks/lock-handle.ts',
@@ -183,7 +183,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'lock-neighbour-unseen',
-    mistake: 'a client that joins the wait queue right after another does not see that one',
+    bug: 'a client that joins the wait queue right after another does not see that one',
     edits: [
       {
         file: 'src/protocol/wire/lock-keys.ts',
@@ -197,7 +197,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'job-completed-by-former-worker',
-    mistake: 'a worker completes a job that it has lost to another one',
+    bug: 'a worker completes a job that it has lost to another one',
     edits: [
       {
         file: 'src/client/queue/claimed-job.ts',
@@ -212,7 +212,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'job-claimed-twice',
-    mistake: 'a worker takes a job that another one has',
+    bug: 'a worker takes a job that another one has',
     edits: [
       {
         file: 'src/client/queue/claims.ts',
@@ -232,7 +232,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'job-before-its-time',
-    mistake: 'delayed jobs are delivered before they are due',
+    bug: 'delayed jobs are delivered before they are due',
     edits: [
       {
         file: 'src/client/queue/client-dispatch.ts',
@@ -256,7 +256,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'job-tried-once-more',
-    mistake: 'a job gets one attempt more than its limit',
+    bug: 'a job gets one attempt more than its limit',
     edits: [
       {
         file: 'src/client/queue/key-layout.ts',
@@ -270,7 +270,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'counter-not-compared',
-    mistake: 'a counter is written without comparing it, so concurrent updates are lost',
+    bug: 'a counter is written without comparing it, so concurrent updates are lost',
     edits: [
       {
         file: 'src/client/primitives/cas-updates.ts',
@@ -284,7 +284,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'limit-forgotten',
-    mistake: 'what a subject has used of its limit is forgotten when another client writes it',
+    bug: 'what a subject has used of its limit is forgotten when another client writes it',
     edits: [
       {
         file: 'src/client/primitives/cas-updates.ts',

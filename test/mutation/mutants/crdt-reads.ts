@@ -20,7 +20,7 @@ const EXPIRY = {
 export const CRDT_READ_MUTANTS: readonly Mutant[] = [
   {
     name: 'available-client-wanders',
-    mistake: 'a client of an available space asks another server for each call',
+    bug: 'a client of an available space asks another server for each call',
     edits: [{ file: 'src/client/client.ts', text: 'staysAtServer: true', replacement: 'staysAtServer: false' }],
     test: {
       file: 'src/client/rpc/replica-routing.long.test.ts',
@@ -29,7 +29,7 @@ export const CRDT_READ_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'available-own-writes-missed',
-    mistake: 'a replica answers a client without waiting for that client’s writes to other replicas',
+    bug: 'a replica answers a client without waiting for that client’s writes to other replicas',
     edits: [
       {
         file: 'src/replication/crdt/read-your-writes.ts',
@@ -44,7 +44,7 @@ export const CRDT_READ_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'available-stops-untold',
-    mistake: 'a server stops before other replicas have its latest writes',
+    bug: 'a server stops before other replicas have its latest writes',
     edits: [
       { file: 'src/cluster/spaces/available-replicas.ts', text: 'let open = copies.size', replacement: 'let open = 0' },
     ],
@@ -55,7 +55,7 @@ export const CRDT_READ_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'available-lost-told-late',
-    mistake: 'changes that came only from a lost replica are relayed as late as other changes',
+    bug: 'changes that came only from a lost replica are relayed as late as other changes',
     edits: [
       {
         file: 'src/replication/crdt/anti-entropy-responder.ts',
@@ -70,7 +70,7 @@ export const CRDT_READ_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'available-watch-over-cut',
-    mistake: 'a watch resumes from a truncated log as if it were complete',
+    bug: 'a watch resumes from a truncated log as if it were complete',
     edits: [
       {
         file: 'src/replication/crdt/watches.ts',
@@ -82,7 +82,7 @@ export const CRDT_READ_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'available-fresh-since-answer',
-    mistake: 'a replica counts its freshness from the response, not from its request',
+    bug: 'a replica counts its freshness from the response, not from its request',
     edits: [
       {
         file: 'src/replication/crdt/bounded-staleness.ts',
@@ -94,7 +94,7 @@ export const CRDT_READ_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'available-fresh-without-writes',
-    mistake: 'a replica counts as fresh once it has a peer’s version vector, without the writes',
+    bug: 'a replica counts as fresh once it has a peer’s version vector, without the writes',
     edits: [
       {
         file: 'src/replication/crdt/bounded-staleness.ts',
@@ -106,7 +106,7 @@ export const CRDT_READ_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'available-time-left-misread',
-    mistake: 'a remaining TTL is read as a time on the replica’s own clock',
+    bug: 'a remaining TTL is read as a time on the replica’s own clock',
     edits: [
       {
         file: 'src/replication/crdt/ttl.ts',
@@ -118,7 +118,7 @@ export const CRDT_READ_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'available-addition-ends-early',
-    mistake: 'an increment joins a generation of its counter that expires before the increment should',
+    bug: 'an increment joins a generation of its counter that expires before the increment should',
     edits: [
       {
         file: 'src/replication/crdt/draft.ts',

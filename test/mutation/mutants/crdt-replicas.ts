@@ -4,7 +4,7 @@ import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 export const CRDT_REPLICA_MUTANTS: readonly Mutant[] = [
   {
     name: 'copy-gone-though-others-are-away',
-    mistake: 'a replica is deleted although the remaining ones are unreachable and lack its latest writes',
+    bug: 'a replica is deleted although the remaining ones are unreachable and lack its latest writes',
     edits: [
       {
         file: 'src/replication/crdt/anti-entropy.ts',
@@ -18,7 +18,7 @@ export const CRDT_REPLICA_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'copy-answers-before-filled',
-    mistake: 'a new replica serves requests before it has caught up',
+    bug: 'a new replica serves requests before it has caught up',
     edits: [
       {
         file: 'src/cluster/spaces/available-moves.ts',
@@ -32,7 +32,7 @@ export const CRDT_REPLICA_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'copy-filled-by-another-new-one',
-    mistake: 'a new replica counts as complete once it has caught up with another new, empty one',
+    bug: 'a new replica counts as complete once it has caught up with another new, empty one',
     edits: [
       {
         file: 'src/cluster/spaces/available-moves.ts',
@@ -46,7 +46,7 @@ export const CRDT_REPLICA_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'copy-waits-for-one-that-is-away',
-    mistake: 'a new replica is complete only once it has caught up with every other one, even an unreachable one',
+    bug: 'a new replica is complete only once it has caught up with every other one, even an unreachable one',
     edits: [
       {
         file: 'src/cluster/spaces/available-moves.ts',

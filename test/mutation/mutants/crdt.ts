@@ -11,7 +11,7 @@ const FOUND_BY = {
 export const CRDT_MUTANTS: readonly Mutant[] = [
   {
     name: 'available-counter-forgets-server',
-    mistake: 'anti-entropy keeps one share of a counter, and drops the increments of other servers',
+    bug: 'anti-entropy keeps one share of a counter, and drops the increments of other servers',
     edits: [
       {
         file: 'src/replication/crdt/crdt-values.ts',
@@ -23,7 +23,7 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'available-addition-lost',
-    mistake: 'a deletion also removes concurrent writes that it has not observed',
+    bug: 'a deletion also removes concurrent writes that it has not observed',
     edits: [
       {
         file: 'src/replication/crdt/crdt-values.ts',
@@ -35,7 +35,7 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'available-removed-returns',
-    mistake: 'anti-entropy restores values from the other replica that were removed here',
+    bug: 'anti-entropy restores values from the other replica that were removed here',
     edits: [
       {
         file: 'src/replication/crdt/crdt-values.ts',
@@ -47,7 +47,7 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'available-removal-missed',
-    mistake: 'anti-entropy keeps values here that were removed at the other replica',
+    bug: 'anti-entropy keeps values here that were removed at the other replica',
     edits: [
       {
         file: 'src/replication/crdt/crdt-values.ts',
@@ -59,7 +59,7 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'available-dot-used-twice',
-    mistake: 'a server keeps its actor id across a restart, so a disk that is rolled back reuses dots',
+    bug: 'a server keeps its actor id across a restart, so a disk that is rolled back reuses dots',
     edits: [
       {
         file: 'src/replication/crdt/recovery.ts',
@@ -71,8 +71,7 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'available-torn-log-trusted',
-    mistake:
-      'a replica continues a log that has lost its tail, and writes entries that the next start treats as applied',
+    bug: 'a replica continues a log that has lost its tail, and writes entries that the next start treats as applied',
     edits: [
       {
         file: 'src/replication/crdt/recovery.ts',
@@ -84,7 +83,7 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'available-vector-ahead',
-    mistake: 'a replica adopts the version vector of a peer that only sent a request',
+    bug: 'a replica adopts the version vector of a peer that only sent a request',
     edits: [
       {
         file: 'src/replication/crdt/anti-entropy.ts',
@@ -96,7 +95,7 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'available-gap-ignored',
-    mistake: 'a replica answers from a truncated log as if it were complete',
+    bug: 'a replica answers from a truncated log as if it were complete',
     edits: [
       {
         file: 'src/replication/crdt/anti-entropy-responder.ts',
@@ -108,7 +107,7 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'available-writes-lost-in-comparison',
-    mistake: 'writes that a replica accepts during anti-entropy are not applied to the result',
+    bug: 'writes that a replica accepts during anti-entropy are not applied to the result',
     edits: [
       {
         file: 'src/replication/crdt/full-sync-receiver.ts',
@@ -120,7 +119,7 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'available-answer-before-disk',
-    mistake: 'a write is acknowledged before it is in the log',
+    bug: 'a write is acknowledged before it is in the log',
     edits: [
       {
         file: 'src/replication/crdt/writes.ts',
@@ -133,7 +132,7 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'available-life-by-server',
-    mistake: 'a deleted counter continues to count increments that were in flight',
+    bug: 'a deleted counter continues to count increments that were in flight',
     edits: [
       {
         file: 'src/replication/crdt/crdt-values.ts',
@@ -145,7 +144,7 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'available-unknown-not-asked-back',
-    mistake: 'a replica that replaces another is mistaken for it, and not asked for its changes',
+    bug: 'a replica that replaces another is mistaken for it, and not asked for its changes',
     edits: [
       {
         file: 'src/replication/crdt/anti-entropy.ts',
@@ -160,7 +159,7 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'available-unlisted-asked-once',
-    mistake: 'a replica that the catalogue does not list yet is asked once only',
+    bug: 'a replica that the catalogue does not list yet is asked once only',
     edits: [
       {
         file: 'src/replication/crdt/anti-entropy.ts',
@@ -175,7 +174,7 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'available-needs-leader',
-    mistake: 'a replica accepts no writes while the home group has no leader',
+    bug: 'a replica accepts no writes while the home group has no leader',
     edits: [
       {
         file: 'src/cluster/spaces/available-replicas.ts',
@@ -189,7 +188,7 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'available-runs-counted',
-    mistake: 'a server derives its actor ids from a counter on disk, so a rollback reuses dots',
+    bug: 'a server derives its actor ids from a counter on disk, so a rollback reuses dots',
     edits: [
       {
         file: 'src/cluster/spaces/member-events.ts',
@@ -205,7 +204,7 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'available-last-writer-wins',
-    mistake: 'a register’s value replaces concurrent ones that its server has not observed',
+    bug: 'a register’s value replaces concurrent ones that its server has not observed',
     edits: [
       {
         file: 'src/replication/crdt/crdt-values.ts',
@@ -219,7 +218,7 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'available-leaves-unconfirmed',
-    mistake: 'a replica is deleted before another one has all its writes',
+    bug: 'a replica is deleted before another one has all its writes',
     edits: [
       {
         file: 'src/cluster/spaces/available-moves.ts',
@@ -234,7 +233,7 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'available-leaves-while-writing',
-    mistake: 'a leaving replica ignores writes that are being synced, which are acknowledged and then deleted',
+    bug: 'a leaving replica ignores writes that are being synced, which are acknowledged and then deleted',
     edits: [
       {
         file: 'src/replication/crdt/replica.ts',
@@ -249,7 +248,7 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'available-unlisted-deleted',
-    mistake: 'a replica that left the catalogue is deleted with the writes that it accepted during a partition',
+    bug: 'a replica that left the catalogue is deleted with the writes that it accepted during a partition',
     edits: [
       {
         file: 'src/cluster/spaces/replica-reconciler.ts',
@@ -264,7 +263,7 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'available-comparison-begun-anew',
-    mistake: 'a replica that is receiving a peer’s state requests it again, which restarts the transfer',
+    bug: 'a replica that is receiving a peer’s state requests it again, which restarts the transfer',
     edits: [
       {
         file: 'src/replication/crdt/anti-entropy.ts',
@@ -279,7 +278,7 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'available-early-question-answered',
-    mistake: 'a replica restarts its response for a request that was sent before the response arrived',
+    bug: 'a replica restarts its response for a request that was sent before the response arrived',
     edits: [
       {
         file: 'src/replication/crdt/anti-entropy.ts',
@@ -294,7 +293,7 @@ export const CRDT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'available-not-asked-after-cut',
-    mistake: 'a replica does not start anti-entropy when a partition heals',
+    bug: 'a replica does not start anti-entropy when a partition heals',
     edits: [
       {
         file: 'src/replication/crdt/anti-entropy.ts',

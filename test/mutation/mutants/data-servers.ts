@@ -11,7 +11,7 @@ const file = 'src/cluster/member/metadata/data-servers.test.ts'
 export const DATA_SERVER_MUTANTS: readonly Mutant[] = [
   {
     name: 'older-metadata-applied',
-    mistake: 'a data server applies an update that a newer one has overtaken',
+    bug: 'a data server applies an update that a newer one has overtaken',
     edits: [{ file: STORE, text: 'if (update.index <= index) return done(ok())', replacement: '' }],
     test: {
       file: 'src/cluster/member/metadata/metadata-store.test.ts',
@@ -20,7 +20,7 @@ export const DATA_SERVER_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'metadata-before-the-disk',
-    mistake: 'a data server uses metadata before it is durable',
+    bug: 'a data server uses metadata before it is durable',
     edits: [{ file: STORE, text: '    waiting = []\n', replacement: '    waiting = []\n    adopt()\n' }],
     scenario,
     check: 'metadata',
@@ -28,7 +28,7 @@ export const DATA_SERVER_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'delta-without-deletions',
-    mistake: 'a delta lacks the records that were deleted',
+    bug: 'a delta lacks the records that were deleted',
     edits: [
       {
         file: 'src/replication/replica/metadata-journal.ts',
@@ -42,8 +42,7 @@ export const DATA_SERVER_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'feed-confirms-without-leader',
-    mistake:
-      'a data server takes its metadata for current without a barrier, and so creates and deletes replicas by it',
+    bug: 'a data server takes its metadata for current without a barrier, and so creates and deletes replicas by it',
     edits: [
       {
         file: 'src/cluster/member/metadata/feed.ts',
@@ -57,13 +56,13 @@ export const DATA_SERVER_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'empty-home-replica-takes-over',
-    mistake: 'a promoted server takes its metadata from a replica that has not caught up',
+    bug: 'a promoted server takes its metadata from a replica that has not caught up',
     edits: [{ file: DATA_SERVER, text: 'replica.status().appliedIndex < store.index', replacement: 'store.index < 0' }],
     test: { file, name: 'the vote of a server that stays away moves, and that server is the first choice next time' },
   },
   {
     name: 'serves-without-metadata',
-    mistake: 'a data server starts to serve before it knows the users',
+    bug: 'a data server starts to serve before it knows the users',
     edits: [
       {
         file: DATA_SERVER,
@@ -75,7 +74,7 @@ export const DATA_SERVER_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'removal-not-judged-when-applied',
-    mistake: 'a data server is removed although an entry before its removal gave it a replica',
+    bug: 'a data server is removed although an entry before its removal gave it a replica',
     edits: [{ file: ENTRIES, text: 'spacesOn(catalogue.spaces, id).length > 0', replacement: 'id < 0n' }],
     test: {
       file: ENTRIES_TEST,
@@ -84,7 +83,7 @@ export const DATA_SERVER_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'objects-ignore-closing',
-    mistake: 'a blob replica that was planned from old metadata is placed on a server that was found empty',
+    bug: 'a blob replica that was planned from old metadata is placed on a server that was found empty',
     edits: [
       {
         file: 'src/objects/placement-groups/replica-set-changes.ts',
@@ -99,7 +98,7 @@ export const DATA_SERVER_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'note-of-earlier-closing-counts',
-    mistake: 'a server that was reopened still counts as empty of blobs',
+    bug: 'a server that was reopened still counts as empty of blobs',
     edits: [{ file: 'src/replication/replica/members/members.ts', text: ', isEmptied: false', replacement: '' }],
     test: {
       file: ENTRIES_TEST,
@@ -108,7 +107,7 @@ export const DATA_SERVER_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'level-not-announced',
-    mistake: 'a server does not announce a new feature level on its links',
+    bug: 'a server does not announce a new feature level on its links',
     edits: [
       {
         file: 'src/cluster/member/members/level-announcements.ts',
@@ -123,7 +122,7 @@ export const DATA_SERVER_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'removed-server-promoted',
-    mistake: 'the leader changes the configuration before it has applied the earlier changes of data servers',
+    bug: 'the leader changes the configuration before it has applied the earlier changes of data servers',
     edits: [
       {
         file: 'src/replication/replica/members/member-changes.ts',
@@ -138,7 +137,7 @@ export const DATA_SERVER_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'added-voter-demoted',
-    mistake: 'the leader takes the vote of a member that an operator added after setting the number of voters',
+    bug: 'the leader takes the vote of a member that an operator added after setting the number of voters',
     edits: [
       {
         file: 'src/replication/replica/members/members.ts',
@@ -150,13 +149,13 @@ export const DATA_SERVER_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'late-publish-applied',
-    mistake: 'what an earlier incarnation published replaces newer addresses',
+    bug: 'what an earlier incarnation published replaces newer addresses',
     edits: [{ file: ENTRIES, text: '< (record.incarnation ?? 0n)', replacement: '< 0n' }],
     test: { file: ENTRIES_TEST, name: 'an earlier incarnation and another instance cannot change a record' },
   },
   {
     name: 'former-partner-kept',
-    mistake: 'a data server keeps its link to a former partner',
+    bug: 'a data server keeps its link to a former partner',
     edits: [
       {
         file: 'src/cluster/member/members/sparse-links.ts',
@@ -171,7 +170,7 @@ export const DATA_SERVER_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'standby-not-awaited',
-    mistake: 'the leader enlists more data servers while it connects to the first',
+    bug: 'the leader enlists more data servers while it connects to the first',
     edits: [
       {
         file: 'src/cluster/spaces/home-group-healer.ts',

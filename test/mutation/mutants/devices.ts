@@ -18,8 +18,7 @@ const LOSSES = {
 export const DEVICE_MUTANTS: readonly Mutant[] = [
   {
     name: 'device-late-attempt',
-    mistake:
-      'a replica accepts an attempt that it rejected before, although the device has since sent the writes elsewhere',
+    bug: 'a replica accepts an attempt that it rejected before, although the device has since sent the writes elsewhere',
     edits: [
       {
         file: 'src/replication/crdt/offline-clients.ts',
@@ -34,7 +33,7 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'device-replaces-unseen',
-    mistake: 'a device’s write replaces all values of the replica, including those that the device has not observed',
+    bug: 'a device’s write replaces all values of the replica, including those that the device has not observed',
     edits: [
       {
         file: 'src/replication/crdt/offline-clients.ts',
@@ -46,7 +45,7 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'device-asks-anybody',
-    mistake: 'an unanswered batch goes to the next server that the device reaches',
+    bug: 'an unanswered batch goes to the next server that the device reaches',
     edits: [
       {
         file: 'src/client/offline/push.ts',
@@ -59,7 +58,7 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'device-taken-write-vanishes',
-    mistake: 'a write disappears from the device when a server accepts it, and reappears with the next pull',
+    bug: 'a write disappears from the device when a server accepts it, and reappears with the next pull',
     edits: [
       {
         file: 'src/client/offline/push-responses.ts',
@@ -74,8 +73,7 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'device-batch-lost-unasked',
-    mistake:
-      'a restarted replica decides a batch’s outcome alone, although its log may have lost the batch and others may have it',
+    bug: 'a restarted replica decides a batch’s outcome alone, although its log may have lost the batch and others may have it',
     edits: [
       {
         file: 'src/replication/crdt/offline-clients.ts',
@@ -87,7 +85,7 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'device-forgets-too-early',
-    mistake: 'a device forgets a write that it has read back, although only one replica has it',
+    bug: 'a device forgets a write that it has read back, although only one replica has it',
     edits: [
       {
         file: 'src/client/offline/retained-writes.ts',
@@ -99,7 +97,7 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'device-forgets-own-write',
-    mistake: 'after a disk is lost, a device resends a value that its next one replaced, and both remain',
+    bug: 'after a disk is lost, a device resends a value that its next one replaced, and both remain',
     edits: [
       {
         file: 'src/client/offline/push-responses.ts',
@@ -115,7 +113,7 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'device-decided-elsewhere',
-    mistake: 'a server answers for the addressed one, which may still accept the batch',
+    bug: 'a server answers for the addressed one, which may still accept the batch',
     edits: [
       {
         file: 'src/api/etcd/offline-push.ts',
@@ -130,7 +128,7 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'device-noted-later',
-    mistake: 'a device’s batch number is recorded in a later log entry than its writes',
+    bug: 'a device’s batch number is recorded in a later log entry than its writes',
     edits: [
       {
         file: 'src/replication/crdt/offline-clients.ts',
@@ -143,7 +141,7 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'device-vector-apart',
-    mistake: 'a device stores what it has seen before the values that belong to it',
+    bug: 'a device stores what it has seen before the values that belong to it',
     edits: [
       {
         file: 'src/client/offline/pull.ts',
@@ -159,7 +157,7 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'device-batch-grows',
-    mistake: 'a new write joins a batch that was already sent',
+    bug: 'a new write joins a batch that was already sent',
     edits: [
       {
         file: 'src/client/offline/batches.ts',
@@ -171,7 +169,7 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'device-number-not-stored',
-    mistake: 'a device keeps its id after its store has failed, so batch numbers are reused',
+    bug: 'a device keeps its id after its store has failed, so batch numbers are reused',
     edits: [
       {
         file: 'src/client/offline/client-ids.ts',
@@ -186,7 +184,7 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'device-store-not-in-order',
-    mistake: 'a slow store saves newer data although it has not saved earlier data',
+    bug: 'a slow store saves newer data although it has not saved earlier data',
     edits: [
       {
         file: 'src/client/offline/device.ts',

@@ -8,19 +8,19 @@ const file = 'src/cluster/member/groups/failover.test.ts'
 export const FAILOVER_MUTANTS: readonly Mutant[] = [
   {
     name: 'failover-waits-for-timeout',
-    mistake: 'followers wait for the election timeout although the connection to the leader has closed',
+    bug: 'followers wait for the election timeout although the connection to the leader has closed',
     edits: [{ file: OPTIONS, text: 'leaderLostStepMs: electionTimeoutMs * LEADER_LOST_STEP,', replacement: '' }],
     test: { file, name: 'a killed leader is replaced in a tenth of the election timeout' },
   },
   {
     name: 'failover-step-below-round-trip',
-    mistake: 'followers campaign less than a round trip apart',
+    bug: 'followers campaign less than a round trip apart',
     edits: [{ file: OPTIONS, text: 'const LEADER_LOST_STEP = 1 / 2', replacement: 'const LEADER_LOST_STEP = 1 / 20' }],
     test: { file, name: 'distant regions do not split the vote' },
   },
   {
     name: 'failover-without-stickiness',
-    mistake: 'a follower that still hears the leader grants a pre-vote',
+    bug: 'a follower that still hears the leader grants a pre-vote',
     edits: [
       { file: ELECTION, text: ' || core.now - core.leaderHeardMs < core.options.electionTimeoutMs', replacement: '' },
     ],
@@ -28,7 +28,7 @@ export const FAILOVER_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'reconnect-without-heartbeat',
-    mistake: 'a leader that has reconnected stays silent until its next regular heartbeat',
+    bug: 'a leader that has reconnected stays silent until its next regular heartbeat',
     edits: [
       { file: 'src/raft/replication.ts', text: 'sendHeartbeats(core, core.reads, [peer])', replacement: 'return' },
     ],
@@ -36,7 +36,7 @@ export const FAILOVER_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'failover-within-lease',
-    mistake: 'a follower takes a closed connection for the end of the lease that it granted',
+    bug: 'a follower takes a closed connection for the end of the lease that it granted',
     edits: [
       {
         file: ELECTION,

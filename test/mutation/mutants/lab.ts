@@ -9,7 +9,7 @@ const READINESS = 'src/cluster/member/members/readiness.ts'
 export const LAB_MUTANTS: readonly Mutant[] = [
   {
     name: 'ready-for-ever',
-    mistake: 'a server that has caught up once reports ready, however far it lags',
+    bug: 'a server that has caught up once reports ready, however far it lags',
     edits: [
       {
         file: READINESS,
@@ -24,7 +24,7 @@ export const LAB_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'durable-before-the-disk',
-    mistake: 'the status reports entries as durable while they are still being written',
+    bug: 'the status reports entries as durable while they are still being written',
     edits: [
       {
         file: 'src/replication/replica/facade.ts',
@@ -38,7 +38,7 @@ export const LAB_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'peers-not-remembered',
-    mistake: 'a server answers a peer before it has its instance id on disk, and never writes it',
+    bug: 'a server answers a peer before it has its instance id on disk, and never writes it',
     edits: [
       {
         file: 'src/cluster/member/members/peer-events.ts',
@@ -52,7 +52,7 @@ export const LAB_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'peers-remembered-late',
-    mistake: 'a server answers a peer while it is still persisting that peer’s instance id',
+    bug: 'a server answers a peer while it is still persisting that peer’s instance id',
     edits: [
       {
         file: 'src/cluster/member/members/peer-events.ts',
@@ -66,7 +66,7 @@ export const LAB_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'beginning-not-noted',
-    mistake: 'a server participates without recording it, and would not notice a missing log after a restart',
+    bug: 'a server participates without recording it, and would not notice a missing log after a restart',
     edits: [
       {
         file: 'src/cluster/member/metadata/home-events.ts',
@@ -80,7 +80,7 @@ export const LAB_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'missing-log-unnoticed',
-    mistake: 'a server whose log is gone starts empty, and votes although it has lost its term and vote',
+    bug: 'a server whose log is gone starts empty, and votes although it has lost its term and vote',
     edits: [
       {
         file: 'src/cluster/member/open-member.ts',
@@ -94,7 +94,7 @@ export const LAB_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'farewell-forgotten',
-    mistake: 'a server that was removed stops without recording it',
+    bug: 'a server that was removed stops without recording it',
     edits: [
       {
         file: 'src/cluster/member/members/removal.ts',
@@ -108,7 +108,7 @@ export const LAB_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'list-at-start-ignored',
-    mistake: 'a server dials only its peers’ earlier addresses, not those in its member list',
+    bug: 'a server dials only its peers’ earlier addresses, not those in its member list',
     edits: [
       {
         file: 'src/cluster/member/members/directory.ts',
@@ -122,7 +122,7 @@ export const LAB_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'move-not-told',
-    mistake: 'a server that has moved does not publish its new address, so all others keep the old one',
+    bug: 'a server that has moved does not publish its new address, so all others keep the old one',
     edits: [
       {
         file: 'src/cluster/member/members/publish-addresses.ts',
@@ -136,7 +136,7 @@ export const LAB_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'move-forgotten-in-restart',
-    mistake: 'a server that restarts before it could publish its new address never publishes it',
+    bug: 'a server that restarts before it could publish its new address never publishes it',
     edits: [
       {
         file: 'src/cluster/member/members/identity.ts',
@@ -150,7 +150,7 @@ export const LAB_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'agreed-addresses-ignored',
-    mistake: 'a server dials the addresses in its member list, not those that its peers have published',
+    bug: 'a server dials the addresses in its member list, not those that its peers have published',
     edits: [
       {
         file: 'src/cluster/member/members/directory.ts',
@@ -164,7 +164,7 @@ export const LAB_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'removal-forgotten-in-restart',
-    mistake: 'restarted servers forget removed members, so one that was down never learns of its removal',
+    bug: 'restarted servers forget removed members, so one that was down never learns of its removal',
     edits: [
       {
         file: 'src/replication/replica/members/members.ts',
@@ -178,7 +178,7 @@ export const LAB_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'newcomer-not-readdressed',
-    mistake: 'a change to the address of a member that has not started is silently ignored',
+    bug: 'a change to the address of a member that has not started is silently ignored',
     edits: [
       {
         file: 'src/replication/replica/members/members.ts',
@@ -192,7 +192,7 @@ export const LAB_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'proclaimed-without-lease',
-    mistake: 'the value that an elected client proclaims does not expire with its lease',
+    bug: 'the value that an elected client proclaims does not expire with its lease',
     edits: [
       {
         file: 'src/client/locks/election.ts',
@@ -207,7 +207,7 @@ export const LAB_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'lease-of-first-version',
-    mistake: 'a key that is written again with its lease is no longer deleted together with it',
+    bug: 'a key that is written again with its lease is no longer deleted together with it',
     edits: [
       {
         file: 'src/storage/mvcc/write.ts',
@@ -222,7 +222,7 @@ export const LAB_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'short-outage-untold',
-    mistake: 'an outage is reported only if it is longer than five seconds',
+    bug: 'an outage is reported only if it is longer than five seconds',
     edits: [
       { file: 'src/ops/health/incidents.ts', text: 'const OUTAGE_MS = 1_000', replacement: 'const OUTAGE_MS = 5_000' },
     ],
@@ -232,7 +232,7 @@ export const LAB_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'outage-ends-late',
-    mistake: 'an outage ends three seconds after the next leader has committed its first entry',
+    bug: 'an outage ends three seconds after the next leader has committed its first entry',
     edits: [
       {
         file: 'src/cluster/member/history/event-history.ts',

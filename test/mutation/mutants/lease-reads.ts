@@ -6,7 +6,7 @@ const LEADER_LEASE = 'src/raft/leader-lease.ts'
 export const LEASE_READ_MUTANTS: readonly Mutant[] = [
   {
     name: 'lease-beyond-drift',
-    mistake: 'a leader relies on its lease for longer than clocks allow',
+    bug: 'a leader relies on its lease for longer than clocks allow',
     edits: [
       {
         file: LEADER_LEASE,
@@ -21,7 +21,7 @@ export const LEASE_READ_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'lease-without-promises',
-    mistake: 'a leader serves lease reads whether or not its followers have granted the lease',
+    bug: 'a leader serves lease reads whether or not its followers have granted the lease',
     edits: [{ file: LEADER_LEASE, text: '&& leaseHolds(core) ? core.commit', replacement: '? core.commit' }],
     scenario: 'clocks',
     check: 'linearizable',
@@ -29,7 +29,7 @@ export const LEASE_READ_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'promise-forgotten',
-    mistake: 'a follower grants a leader lease, and still votes within it',
+    bug: 'a follower grants a leader lease, and still votes within it',
     edits: [
       { file: LEADER_LEASE, text: 'Math.max(core.leaseGrantedUntil, core.now + durationMs)', replacement: 'core.now' },
     ],
@@ -40,7 +40,7 @@ export const LEASE_READ_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'lease-in-transfer',
-    mistake: 'a leader relies on its lease after it has invited another server to lead',
+    bug: 'a leader relies on its lease after it has invited another server to lead',
     edits: [
       { file: 'src/raft/leader-transfer.ts', text: 'core.isLeaseVoid = true', replacement: 'core.isLeaseVoid = false' },
     ],

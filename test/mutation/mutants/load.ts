@@ -9,7 +9,7 @@ const file = 'src/cluster/placement/load-planner.test.ts'
 export const LOAD_MUTANTS: readonly Mutant[] = [
   {
     name: 'load-move-not-booked',
-    mistake: 'a move by load is not booked, so several servers choose the same target',
+    bug: 'a move by load is not booked, so several servers choose the same target',
     edits: [
       {
         file: PLANNER,
@@ -21,7 +21,7 @@ export const LOAD_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'missing-report-is-no-load',
-    mistake: 'a server without a report counts as idle',
+    bug: 'a server without a report counts as idle',
     edits: [
       {
         file: PLANNER,
@@ -36,7 +36,7 @@ export const LOAD_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'load-move-helps-nobody',
-    mistake: 'a replica moves although its target will be as overloaded as its source was',
+    bug: 'a replica moves although its target will be as overloaded as its source was',
     edits: [
       {
         file: STEPS,
@@ -48,19 +48,19 @@ export const LOAD_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'count-undoes-load',
-    mistake: 'balancing by count moves busy replicas to busy servers',
+    bug: 'balancing by count moves busy replicas to busy servers',
     edits: [{ file: PLANNER, text: 'const CALM = 0.4', replacement: 'const CALM = 40' }],
     test: { file, name: 'balancing by count moves load only to servers that stay calm, and none that is unknown' },
   },
   {
     name: 'split-without-waiting',
-    mistake: 'a shard is split although no request waits',
+    bug: 'a shard is split although no request waits',
     edits: [{ file: STEPS, text: 'report.waitMs <= WAITING_MS', replacement: 'report.waitMs < -WAITING_MS' }],
     test: { file, name: 'a shard is split only while requests wait, its load divides, and a server could take a part' },
   },
   {
     name: 'reads-are-no-load',
-    mistake: 'reads do not count towards the weight of a replica',
+    bug: 'reads do not count towards the weight of a replica',
     edits: [{ file: METER, text: 'read: 0.75,', replacement: 'read: 0,' }],
     test: {
       file: 'src/lab/scenarios/offered-load.test.ts',
@@ -69,7 +69,7 @@ export const LOAD_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'load-move-from-idle-server',
-    mistake: 'the planner relieves servers that are not overloaded',
+    bug: 'the planner relieves servers that are not overloaded',
     edits: [
       { file: PLANNER, text: 'load > OVERLOADED && (', replacement: 'load > OVERLOADED / 50 || (' },
       { file: STEPS, text: 'const MARGIN = 0.1', replacement: 'const MARGIN = -0.3' },

@@ -4,7 +4,7 @@ import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 export const NOTARY_MUTANTS: readonly Mutant[] = [
   {
     name: 'notary-nodes-like-leaves',
-    mistake: 'inner nodes are hashed like leaves, so that two hashes can be passed off as a change',
+    bug: 'inner nodes are hashed like leaves, so that two hashes can be passed off as a change',
     edits: [
       {
         file: 'src/ops/proof/merkle.ts',
@@ -16,7 +16,7 @@ export const NOTARY_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'notary-old-root-believed',
-    mistake: 'a verifier takes the old root from the proof, and does not compare it with its own',
+    bug: 'a verifier takes the old root from the proof, and does not compare it with its own',
     edits: [
       {
         file: 'src/ops/proof/verify.ts',
@@ -31,7 +31,7 @@ export const NOTARY_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'notary-begins-behind',
-    mistake: 'after a restart, a notary resumes after the last signed change without verifying that revision',
+    bug: 'after a restart, a notary resumes after the last signed change without verifying that revision',
     edits: [
       {
         file: 'src/ops/notary/follow.ts',
@@ -47,7 +47,7 @@ export const NOTARY_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'notary-signs-unsynced',
-    mistake: 'a notary signs changes that are not on its disk yet',
+    bug: 'a notary signs changes that are not on its disk yet',
     edits: [
       {
         file: 'src/ops/notary/leaves.ts',
@@ -62,7 +62,7 @@ export const NOTARY_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'notary-adds-twice',
-    mistake: 'changes that were stored without their signature on a full disk are appended again once it has space',
+    bug: 'changes that were stored without their signature on a full disk are appended again once it has space',
     edits: [
       {
         file: 'src/ops/notary/tree-store.ts',
@@ -76,7 +76,7 @@ export const NOTARY_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'notary-doubts-what-is-new',
-    mistake: 'a restarted notary compares changes that it has signed since with an earlier read',
+    bug: 'a restarted notary compares changes that it has signed since with an earlier read',
     edits: [
       {
         file: 'src/ops/notary/audit.ts',

@@ -10,7 +10,7 @@ const found = (check: string, seeds: number): { scenario: string; check: string;
 export const OBJECT_VERSION_MUTANTS: readonly Mutant[] = [
   {
     name: 'files-version-overwritten',
-    mistake: 'a server that does not know yet that a bucket is versioned overwrites the current version',
+    bug: 'a server that does not know yet that a bucket is versioned overwrites the current version',
     edits: [
       { file: 'src/objects/s3/versioning/bucket-versioning.ts', text: 'deleteOp(bucketKey(bucket)),', replacement: '' },
       { file: 'src/objects/s3/write-unversioned.ts', text: 'neverVersioned(req.bucket), ', replacement: '' },
@@ -19,7 +19,7 @@ export const OBJECT_VERSION_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'files-late-write-replaces-version',
-    mistake: 'a bucket that keeps versions still has the record that writes of older servers demand',
+    bug: 'a bucket that keeps versions still has the record that writes of older servers demand',
     edits: [
       { file: 'src/objects/s3/versioning/bucket-versioning.ts', text: 'deleteOp(bucketKey(bucket)),', replacement: '' },
     ],
@@ -30,7 +30,7 @@ export const OBJECT_VERSION_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'files-marker-frees-parts',
-    mistake: 'a delete marker frees the content of the version that it hides',
+    bug: 'a delete marker frees the content of the version that it hides',
     edits: [
       {
         file: 'src/objects/s3/versioning/version-ops.ts',
@@ -45,7 +45,7 @@ export const OBJECT_VERSION_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'files-null-twice',
-    mistake: 'a new null version does not replace an old one',
+    bug: 'a new null version does not replace an old one',
     edits: [
       {
         file: 'src/objects/s3/versioning/version-ops.ts',
@@ -57,7 +57,7 @@ export const OBJECT_VERSION_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'files-next-not-compared',
-    mistake: 'an old version becomes the current one again although it was removed meanwhile',
+    bug: 'an old version becomes the current one again although it was removed meanwhile',
     edits: [
       {
         file: 'src/objects/s3/versioning/delete-version.ts',
@@ -69,7 +69,7 @@ export const OBJECT_VERSION_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'files-id-comes-again',
-    mistake: 'a key that is created again reuses the ids of removed versions',
+    bug: 'a key that is created again reuses the ids of removed versions',
     edits: [
       {
         file: 'src/objects/metadata/versions.ts',
@@ -84,7 +84,7 @@ export const OBJECT_VERSION_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'files-versions-same-time',
-    mistake: 'two versions of a key in quick succession have the same timestamp',
+    bug: 'two versions of a key in quick succession have the same timestamp',
     edits: [
       {
         file: 'src/objects/s3/versioning/version-ops.ts',
@@ -96,7 +96,7 @@ export const OBJECT_VERSION_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'files-undelete-over-new',
-    mistake: 'an undeleted object hides a version that was written meanwhile',
+    bug: 'an undeleted object hides a version that was written meanwhile',
     edits: [
       {
         file: 'src/objects/s3/versioning/undelete.ts',
@@ -111,7 +111,7 @@ export const OBJECT_VERSION_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'files-rule-by-own-clock',
-    mistake: 'lifecycle rules use the clock of the server that applies them',
+    bug: 'lifecycle rules use the clock of the server that applies them',
     edits: [
       { file: 'src/server/object-storage.ts', text: 'clock: server.clock }', replacement: 'clock: world.clock }' },
     ],
@@ -119,7 +119,7 @@ export const OBJECT_VERSION_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'files-rule-counts-markers',
-    mistake: 'delete markers count towards the noncurrent versions that a lifecycle rule retains',
+    bug: 'delete markers count towards the noncurrent versions that a lifecycle rule retains',
     edits: [
       {
         file: 'src/objects/s3/lifecycle/bucket-scan.ts',
@@ -134,7 +134,7 @@ export const OBJECT_VERSION_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'files-check-skips-versions',
-    mistake: 'the check of all objects skips the content of versions that have an id',
+    bug: 'the check of all objects skips the content of versions that have an id',
     edits: [
       {
         file: 'src/objects/s3/check-objects.ts',

@@ -4,7 +4,7 @@ import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 export const MANY_OBJECTS_MUTANTS: readonly Mutant[] = [
   {
     name: 'many-files-first-page-compared',
-    mistake: 'a server reads only the first page of a placement group’s records, and treats all other blobs as orphans',
+    bug: 'a server reads only the first page of a placement group’s records, and treats all other blobs as orphans',
     edits: [
       {
         file: 'src/objects/placement-groups/group-scan.ts',
@@ -18,7 +18,7 @@ export const MANY_OBJECTS_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'many-files-few-shards-a-day',
-    mistake: 'the daily anti-entropy stops after its first batch of placement groups',
+    bug: 'the daily anti-entropy stops after its first batch of placement groups',
     edits: [
       {
         file: 'src/objects/placement-groups/anti-entropy-scheduler.ts',
@@ -32,7 +32,7 @@ export const MANY_OBJECTS_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'many-files-first-page-ended',
-    mistake: 'lifecycle rules are applied only to the first page of a bucket’s objects',
+    bug: 'lifecycle rules are applied only to the first page of a bucket’s objects',
     edits: [
       { file: 'src/objects/s3/lifecycle/bucket-scan.ts', text: 'isOver: !isTruncated', replacement: 'isOver: true' },
     ],
@@ -42,7 +42,7 @@ export const MANY_OBJECTS_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'many-files-check-ends-early',
-    mistake: 'a check that finds too many objects for one response reports that there are no more',
+    bug: 'a check that finds too many objects for one response reports that there are no more',
     edits: [
       {
         file: 'src/objects/s3/check-objects.ts',

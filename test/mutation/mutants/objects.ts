@@ -10,7 +10,7 @@ const found = (check: string, seeds: number): { scenario: string; check: string;
 export const OBJECT_MUTANTS: readonly Mutant[] = [
   {
     name: 'files-condition-judged-before',
-    mistake: 'a write’s precondition is evaluated before the transaction, not in it',
+    bug: 'a write’s precondition is evaluated before the transaction, not in it',
     edits: [
       {
         file: 'src/objects/s3/write-unversioned.ts',
@@ -22,7 +22,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'files-winner-locked-out',
-    mistake: 'a client that retries a successful create after a lost response is refused because the object exists',
+    bug: 'a client that retries a successful create after a lost response is refused because the object exists',
     edits: [
       {
         file: 'src/objects/s3/write-unversioned.ts',
@@ -34,7 +34,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'files-late-write-counts',
-    mistake: 'a write that was delayed between servers overwrites its client’s later write',
+    bug: 'a write that was delayed between servers overwrites its client’s later write',
     edits: [
       {
         file: 'src/objects/s3/write-unversioned.ts',
@@ -49,7 +49,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'files-read-from-any-copy',
-    mistake: 'an object is read from a replica that may be stale',
+    bug: 'an object is read from a replica that may be stale',
     edits: [
       {
         file: 'src/objects/metadata/transactions.ts',
@@ -61,7 +61,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'files-answered-after-one-disk',
-    mistake: 'a blob of an object counts once one server has it on disk',
+    bug: 'a blob of an object counts once one server has it on disk',
     edits: [
       { file: 'src/platform/base/defaults.ts', text: 'MIN_SAFE_REPLICAS = 2', replacement: 'MIN_SAFE_REPLICAS = 1' },
     ],
@@ -69,7 +69,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'files-one-disk-while-growing',
-    mistake: 'one disk is enough for a blob until a second replica has caught up',
+    bug: 'one disk is enough for a blob until a second replica has caught up',
     edits: [
       {
         file: 'src/objects/placement-groups/records.ts',
@@ -84,7 +84,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'files-removed-after-a-stale-read',
-    mistake: 'a blob is removed because a replica of the metadata that may be stale has no record of it',
+    bug: 'a blob is removed because a replica of the metadata that may be stale has no record of it',
     edits: [
       {
         file: 'src/objects/placement-groups/group-scan.ts',
@@ -99,7 +99,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'files-of-another-life-removed',
-    mistake: 'blobs of an earlier generation of the space are treated as orphans',
+    bug: 'blobs of an earlier generation of the space are treated as orphans',
     edits: [
       {
         file: 'src/objects/placement-groups/blob-storage.ts',
@@ -114,7 +114,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'files-copy-stays-early',
-    mistake: 'a replica of a placement group counts as complete before it has every blob',
+    bug: 'a replica of a placement group counts as complete before it has every blob',
     edits: [
       {
         file: 'src/objects/placement-groups/reconciler.ts',
@@ -129,8 +129,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'files-part-not-compared',
-    mistake:
-      'an object refers to a blob without checking that it still exists, and that its placement group has not moved',
+    bug: 'an object refers to a blob without checking that it still exists, and that its placement group has not moved',
     edits: [
       {
         file: 'src/objects/s3/write-unversioned.ts',
@@ -146,7 +145,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'files-copy-frees-content',
-    mistake: 'the content of an object that is copied onto itself is freed',
+    bug: 'the content of an object that is copied onto itself is freed',
     edits: [
       {
         file: 'src/objects/s3/write-unversioned.ts',
@@ -161,7 +160,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'objects-metadata-of-old-content',
-    mistake: 'a copy onto itself writes its metadata although the content was replaced meanwhile',
+    bug: 'a copy onto itself writes its metadata although the content was replaced meanwhile',
     edits: [
       {
         file: 'src/objects/s3/write-unversioned.ts',
@@ -176,7 +175,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'objects-copy-undoes-deletion',
-    mistake: 'in a bucket with versions, a copy onto itself does not check that its source is still current',
+    bug: 'in a bucket with versions, a copy onto itself does not check that its source is still current',
     edits: [
       {
         file: 'src/objects/s3/versioning/add-version.ts',
@@ -191,7 +190,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'objects-replaced-server-leaves',
-    mistake: 'a replaced server is removed while it still has blobs',
+    bug: 'a replaced server is removed while it still has blobs',
     edits: [
       {
         file: 'src/replication/replica/members/member-changes.ts',
@@ -206,7 +205,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'objects-drained-replicas-count',
-    mistake: 'replicas on servers that were drained during an upload count towards its durability',
+    bug: 'replicas on servers that were drained during an upload count towards its durability',
     edits: [
       {
         file: 'src/objects/placement-groups/records.ts',
@@ -221,7 +220,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'objects-outer-prefix-ignored',
-    mistake: 'a lifecycle rule with a prefix beside an empty filter expires the whole bucket',
+    bug: 'a lifecycle rule with a prefix beside an empty filter expires the whole bucket',
     edits: [
       { file: 'src/objects/s3/lifecycle/filter.ts', text: ", ...conditionsOf(rule, 'Prefix')]", replacement: ']' },
     ],
@@ -232,7 +231,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'files-name-not-durable',
-    mistake: 'a chunk is acknowledged before its directory entry is durable',
+    bug: 'a chunk is acknowledged before its directory entry is durable',
     edits: [
       {
         file: 'src/storage/blobs/blob-writer.ts',
@@ -247,7 +246,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'files-last-block-unchecked',
-    mistake: 'the checksum of the last block of a chunk is not compared',
+    bug: 'the checksum of the last block of a chunk is not compared',
     edits: [
       {
         file: 'src/storage/blobs/layout.ts',
@@ -267,7 +266,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'files-changed-on-the-way',
-    mistake: 'a server stores data from a peer without verifying the checksum',
+    bug: 'a server stores data from a peer without verifying the checksum',
     edits: [
       {
         file: 'src/protocol/wire/checksummed-stream.ts',
@@ -282,7 +281,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'files-moved-to-full-disk',
-    mistake: 'a replica of a placement group moves to a server whose disk is full',
+    bug: 'a replica of a placement group moves to a server whose disk is full',
     edits: [
       {
         file: 'src/objects/placement-groups/capacity.ts',
@@ -297,7 +296,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'files-late-part-stays',
-    mistake: 'a blob that arrives after its record was deleted stays for a day',
+    bug: 'a blob that arrives after its record was deleted stays for a day',
     edits: [
       {
         file: 'src/objects/placement-groups/deletions.ts',
@@ -312,7 +311,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'backup-forgets-too-much',
-    mistake: 'pruning old backups also removes the content of objects that later ones need',
+    bug: 'pruning old backups also removes the content of objects that later ones need',
     edits: [
       {
         file: 'src/ops/backup/prune.ts',
@@ -326,8 +325,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'prune-lists-before-lock',
-    mistake:
-      'pruning lists the backups before it has the lock, and deletes the content of one that completes meanwhile',
+    bug: 'pruning lists the backups before it has the lock, and deletes the content of one that completes meanwhile',
     edits: [
       { file: 'src/ops/backup/prune.ts', text: 'const all = await readManifests(context)', replacement: '' },
       {
@@ -343,7 +341,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'restore-overwrites-new-object',
-    mistake: 'a restore replaces an object that was written after the restore had found its key free',
+    bug: 'a restore replaces an object that was written after the restore had found its key free',
     edits: [
       {
         file: 'src/objects/s3/backup-restore/restore-object.ts',
@@ -358,7 +356,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'backup-reads-names-once',
-    mistake: 'a backup lacks the objects that were deleted while it ran',
+    bug: 'a backup lacks the objects that were deleted while it ran',
     edits: [
       {
         file: 'src/ops/backup/save.ts',
@@ -372,7 +370,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'backup-lock-sleeps',
-    mistake: 'a command whose machine was suspended continues to remove content after another one has taken over',
+    bug: 'a command whose machine was suspended continues to remove content after another one has taken over',
     edits: [
       {
         file: 'src/ops/backup/context.ts',

@@ -17,7 +17,7 @@ const PRIORITIES = {
 export const QUEUE_MUTANTS: readonly Mutant[] = [
   {
     name: 'cursor-not-stored',
-    mistake: 'the cursor of a batched queue is not stored',
+    bug: 'the cursor of a batched queue is not stored',
     edits: [
       { file: SEGMENTS, text: 'write.put({ ...PUT_DEFAULTS, key, value: utf8(cursor) })', replacement: 'return' },
     ],
@@ -27,7 +27,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'segment-deleted-early',
-    mistake: 'a segment is deleted before its last job is taken',
+    bug: 'a segment is deleted before its last job is taken',
     edits: [
       {
         file: SEGMENTS,
@@ -41,7 +41,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'lost-batch-not-unpacked',
-    mistake: 'the packed jobs of a lost worker are not unpacked',
+    bug: 'the packed jobs of a lost worker are not unpacked',
     edits: [
       {
         file: 'src/storage/mvcc/held-batches.ts',
@@ -55,7 +55,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'unpacked-job-loses-place',
-    mistake: 'an unpacked job goes to the back of the queue',
+    bug: 'an unpacked job goes to the back of the queue',
     edits: [
       {
         file: 'src/storage/mvcc/queue-keys.ts',
@@ -67,7 +67,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'held-after-completion',
-    mistake: 'a completed job counts as held while its batch has others',
+    bug: 'a completed job counts as held while its batch has others',
     edits: [
       {
         file: 'src/storage/mvcc/held-batches.ts',
@@ -81,7 +81,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'enqueue-survives-failure',
-    mistake: 'the segment of a failed transaction is not rolled back',
+    bug: 'the segment of a failed transaction is not rolled back',
     edits: [
       {
         file: 'src/storage/mvcc/apply.ts',
@@ -94,7 +94,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'custom-priority-ignored',
-    mistake: 'the index ignores metadata that is written after its job',
+    bug: 'the index ignores metadata that is written after its job',
     edits: [
       {
         file: 'src/storage/mvcc/queue-index.ts',
@@ -106,7 +106,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'custom-priority-stays-indexed',
-    mistake: 'a claimed job with a custom id and a priority stays indexed as free',
+    bug: 'a claimed job with a custom id and a priority stays indexed as free',
     edits: [
       {
         file: 'src/storage/mvcc/queue-index.ts',
@@ -118,7 +118,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'job-of-ended-claim',
-    mistake: 'a job whose claim has expired with its lease is not free again',
+    bug: 'a job whose claim has expired with its lease is not free again',
     edits: [
       {
         file: 'src/storage/mvcc/queue-index.ts',
@@ -130,7 +130,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'index-not-taken-back',
-    mistake: 'the index of free jobs is not rolled back with a write',
+    bug: 'the index of free jobs is not rolled back with a write',
     edits: [
       { file: 'src/storage/mvcc/rollback.ts', text: 'queues.follow(writer, key, newest, before)', replacement: '' },
     ],
@@ -138,13 +138,13 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'job-given-back-and-taken',
-    mistake: 'the transaction that requeues a job claims it again',
+    bug: 'the transaction that requeues a job claims it again',
     edits: [{ file: 'src/storage/mvcc/dequeue.ts', text: ' || write.hasChanged(claims)', replacement: '' }],
     test: TAKEN,
   },
   {
     name: 'time-of-one-clock',
-    mistake: 'the highest of the clocks counts instead of the median',
+    bug: 'the highest of the clocks counts instead of the median',
     edits: [
       {
         file: 'src/replication/replica/cluster-time.ts',
@@ -156,7 +156,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'time-goes-back',
-    mistake: 'a new leader uses only the clocks, even if a later time was already applied',
+    bug: 'a new leader uses only the clocks, even if a later time was already applied',
     edits: [
       {
         file: 'src/replication/replica/cluster-time.ts',
@@ -171,7 +171,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'jobs-before-the-upgrade',
-    mistake: 'servers hand out jobs before the upgrade of the cluster is finished',
+    bug: 'servers hand out jobs before the upgrade of the cluster is finished',
     edits: [
       {
         file: 'src/cluster/member/requests/maintenance-requests.ts',

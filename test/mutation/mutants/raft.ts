@@ -13,7 +13,7 @@ const LIMITS = 'src/cluster/member/limits.ts'
 export const RAFT_MUTANTS: readonly Mutant[] = [
   {
     name: 'commit-older-term',
-    mistake: 'an entry of an older term is committed by counting (Raft 5.4.2)',
+    bug: 'an entry of an older term is committed by counting (Raft 5.4.2)',
     edits: [
       {
         file: COMMIT,
@@ -27,7 +27,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'commit-undurable',
-    mistake: 'the leader counts entries that are not on its own disk yet',
+    bug: 'the leader counts entries that are not on its own disk yet',
     edits: [
       { file: COMMIT, text: 'id === core.id ? log.persisted :', replacement: 'id === core.id ? log.lastIndex :' },
     ],
@@ -37,7 +37,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'commit-by-half',
-    mistake: 'half of an even number of voters counts as a majority',
+    bug: 'half of an even number of voters counts as a majority',
     edits: [
       {
         file: QUORUM,
@@ -51,7 +51,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'joint-left-early',
-    mistake: 'joint consensus is left before the new configuration is committed',
+    bug: 'joint consensus is left before the new configuration is committed',
     edits: [
       {
         file: COMMIT,
@@ -66,7 +66,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'joint-commit-by-one-half',
-    mistake: 'in a joint configuration a majority of the new half commits',
+    bug: 'in a joint configuration a majority of the new half commits',
     edits: [
       {
         file: QUORUM,
@@ -80,7 +80,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'joint-vote-by-one-half',
-    mistake: 'in a joint configuration a majority of the new half elects',
+    bug: 'in a joint configuration a majority of the new half elects',
     edits: [
       {
         file: QUORUM,
@@ -94,7 +94,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'change-without-joint',
-    mistake: 'one voter replaces another in a single step',
+    bug: 'one voter replaces another in a single step',
     edits: [
       {
         file: 'src/raft/config.ts',
@@ -108,7 +108,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'change-while-open',
-    mistake: 'a membership change starts before the last one is committed',
+    bug: 'a membership change starts before the last one is committed',
     edits: [
       {
         file: PROPOSALS,
@@ -127,7 +127,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'change-before-own-commit',
-    mistake: 'a new leader changes the membership before it has committed anything (erratum of 2015)',
+    bug: 'a new leader changes the membership before it has committed anything (erratum of 2015)',
     edits: [{ file: PROPOSALS, text: 'if (log.termAt(core.commit) !== term) {', replacement: 'if (term < 0) {' }],
     scenario: 'members',
     check: 'raft membership',
@@ -135,7 +135,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'vote-not-persisted',
-    mistake: 'a vote is granted without being persisted, and is granted again after a crash',
+    bug: 'a vote is granted without being persisted, and is granted again after a crash',
     edits: [
       {
         file: READIES,
@@ -149,7 +149,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'vote-before-durable',
-    mistake: 'a vote is sent while it is being written',
+    bug: 'a vote is sent while it is being written',
     edits: [
       {
         file: ELECTION,
@@ -163,7 +163,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'vote-to-stale-log',
-    mistake: 'a vote is given to a candidate whose log is behind',
+    bug: 'a vote is given to a candidate whose log is behind',
     edits: [
       {
         file: ELECTION,
@@ -177,7 +177,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'vote-twice',
-    mistake: 'a second candidate of the same term gets a vote too',
+    bug: 'a second candidate of the same term gets a vote too',
     edits: [
       {
         file: ELECTION,
@@ -191,7 +191,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'ack-before-durable',
-    mistake: 'a follower acknowledges entries that are still being written',
+    bug: 'a follower acknowledges entries that are still being written',
     edits: [
       {
         file: APPENDS,
@@ -205,7 +205,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'committed-truncated',
-    mistake: 'a delayed append truncates committed entries',
+    bug: 'a delayed append truncates committed entries',
     edits: [
       {
         file: APPENDS,
@@ -229,7 +229,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'uncommitted-truncated',
-    mistake: 'a delayed append truncates later entries that were acknowledged',
+    bug: 'a delayed append truncates later entries that were acknowledged',
     edits: [
       {
         file: APPENDS,
@@ -243,7 +243,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'snapshot-over-newer',
-    mistake: 'a snapshot that is older than the state replaces it',
+    bug: 'a snapshot that is older than the state replaces it',
     edits: [
       { file: APPENDS, text: 'if (meta.index > core.commit) {', replacement: 'if (meta.index > 0) {' },
       {
@@ -259,7 +259,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'heartbeat-commits-all',
-    mistake: 'a heartbeat commits entries that the follower may not have',
+    bug: 'a heartbeat commits entries that the follower may not have',
     edits: [
       {
         file: 'src/raft/replication.ts',
@@ -273,7 +273,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'apply-before-durable',
-    mistake: 'entries are applied that are committed and not on this disk yet',
+    bug: 'entries are applied that are committed and not on this disk yet',
     edits: [
       {
         file: READIES,
@@ -287,7 +287,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'read-unconfirmed',
-    mistake: 'a leader answers reads without confirming its term with a quorum',
+    bug: 'a leader answers reads without confirming its term with a quorum',
     edits: [{ file: READS, text: 'reads.confirm(quorumRound(core))', replacement: 'reads.confirm(Number.MAX_VALUE)' }],
     scenario: 'clash',
     check: 'revisions',
@@ -295,7 +295,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'read-before-own-commit',
-    mistake: 'a new leader answers reads before it has committed anything in its term',
+    bug: 'a new leader answers reads before it has committed anything in its term',
     edits: [{ file: READS, text: 'core.log.termAt(core.commit) === core.term', replacement: 'core.term > 0' }],
     scenario: 'kv',
     check: 'linearizable',
@@ -303,7 +303,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'read-confirmed-by-any-follower',
-    mistake: 'a leader takes one follower’s request as confirmation of its term, although the two are no quorum',
+    bug: 'a leader takes one follower’s request as confirmation of its term, although the two are no quorum',
     edits: [{ file: READS, text: 'id === core.id || id === follower', replacement: 'id === core.id || follower > 0n' }],
     test: {
       file: 'src/raft/dissertation-reads.test.ts',
@@ -312,7 +312,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'no-prevote',
-    mistake: 'PreVote is left out: a server that was partitioned deposes a healthy leader',
+    bug: 'PreVote is left out: a server that was partitioned deposes a healthy leader',
     edits: [{ file: LIMITS, text: 'preVote: true', replacement: 'preVote: false' }],
     scenario: 'leader',
     check: 'undisturbed',
@@ -320,7 +320,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'elections-without-end',
-    mistake: 'a server that does not hear the leader keeps starting elections, and others vote',
+    bug: 'a server that does not hear the leader keeps starting elections, and others vote',
     edits: [
       { file: LIMITS, text: 'preVote: true', replacement: 'preVote: false' },
       {
@@ -335,7 +335,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'acknowledged-alone',
-    mistake: 'the leader acknowledges entries that no other server has yet, as in asynchronous replication',
+    bug: 'the leader acknowledges entries that no other server has yet, as in asynchronous replication',
     edits: [
       {
         file: COMMIT,
@@ -350,7 +350,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'no-check-quorum',
-    mistake: 'CheckQuorum is left out: a partitioned leader does not step down',
+    bug: 'CheckQuorum is left out: a partitioned leader does not step down',
     edits: [{ file: LIMITS, text: 'checkQuorum: true', replacement: 'checkQuorum: false' }],
     scenario: 'leader',
     check: 'steps-down',
@@ -358,7 +358,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'no-stickiness',
-    mistake: 'a follower that hears a healthy leader votes to depose it',
+    bug: 'a follower that hears a healthy leader votes to depose it',
     edits: [
       {
         file: ELECTION,
@@ -372,7 +372,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'no-no-op',
-    mistake: 'a new leader appends nothing: no reads until a client writes',
+    bug: 'a new leader appends nothing: no reads until a client writes',
     edits: [
       {
         file: ELECTION,

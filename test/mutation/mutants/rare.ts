@@ -4,7 +4,7 @@ import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 export const RARE_MUTANTS: readonly Mutant[] = [
   {
     name: 'snapshot-flag-kept',
-    mistake: 'the mark of a freshly installed snapshot stays while term and configuration do',
+    bug: 'the mark of a freshly installed snapshot stays while term and configuration do',
     edits: [
       {
         file: 'src/replication/replica/apply/applier.ts',
@@ -19,7 +19,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'snapshot-flag-inherited',
-    mistake: 'applying entries carries the mark of a freshly installed snapshot over',
+    bug: 'applying entries carries the mark of a freshly installed snapshot over',
     edits: [
       {
         file: 'src/replication/replica/apply/applier.ts',
@@ -34,7 +34,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'snapshot-flag-unread',
-    mistake: 'after a restart the applier does not know that the mark of a snapshot is still stored',
+    bug: 'after a restart the applier does not know that the mark of a snapshot is still stored',
     edits: [
       {
         file: 'src/replication/replica/apply/applier.ts',
@@ -49,7 +49,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'lost-tail-taken-for-snapshot',
-    mistake: 'a log that ends before the applied index is reset, as after a snapshot',
+    bug: 'a log that ends before the applied index is reset, as after a snapshot',
     edits: [
       {
         file: 'src/replication/replica/recovery.ts',
@@ -64,7 +64,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'lost-tail-has-last-term',
-    mistake: 'entries beyond the end of the log are assumed to have its last term',
+    bug: 'entries beyond the end of the log are assumed to have its last term',
     edits: [
       {
         file: 'src/replication/replica/recovery.ts',
@@ -79,7 +79,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'address-update-ends-joining',
-    mistake: 'a joining server whose address is corrected is never promoted',
+    bug: 'a joining server whose address is corrected is never promoted',
     edits: [
       {
         file: 'src/replication/replica/members/members.ts',
@@ -94,7 +94,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'address-update-forgets-predecessor',
-    mistake: 'a successor whose address is corrected no longer replaces a member',
+    bug: 'a successor whose address is corrected no longer replaces a member',
     edits: [
       {
         file: 'src/replication/replica/members/members.ts',
@@ -109,7 +109,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'address-update-forgets-instance',
-    mistake: 'a member whose address is corrected counts as never started',
+    bug: 'a member whose address is corrected counts as never started',
     edits: [
       {
         file: 'src/replication/replica/members/members.ts',
@@ -124,7 +124,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'address-update-gives-vote',
-    mistake: 'a server becomes a voter when its address is corrected, before it has started',
+    bug: 'a server becomes a voter when its address is corrected, before it has started',
     edits: [
       {
         file: 'src/replication/replica/members/member-rules.ts',
@@ -139,7 +139,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'address-update-not-stored',
-    mistake: 'a corrected address is lost at a restart',
+    bug: 'a corrected address is lost at a restart',
     edits: [
       {
         file: 'src/replication/replica/members/members.ts',
@@ -155,7 +155,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'shrink-keeps-dead-replicas',
-    mistake: 'a space that shrinks drops live replicas and keeps dead ones',
+    bug: 'a space that shrinks drops live replicas and keeps dead ones',
     edits: [
       {
         file: 'src/cluster/placement/plan.ts',
@@ -170,7 +170,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'shrink-loses-quorum',
-    mistake: 'a replica is removed although most of the remaining ones are dead',
+    bug: 'a replica is removed although most of the remaining ones are dead',
     edits: [
       {
         file: 'src/replication/replica/members/member-rules.ts',
@@ -185,7 +185,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'shrink-half-is-quorum',
-    mistake: 'a replica is removed if half of the remaining ones answer',
+    bug: 'a replica is removed if half of the remaining ones answer',
     edits: [
       {
         file: 'src/replication/replica/members/member-rules.ts',
@@ -200,7 +200,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'shrink-tries-two-replicas',
-    mistake: 'only the first two leaving replicas are tried, although the quorum needs both',
+    bug: 'only the first two leaving replicas are tried, although the quorum needs both',
     edits: [
       {
         file: 'src/cluster/spaces/reconfigure.ts',
@@ -215,7 +215,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'distant-replica-down-counts',
-    mistake: 'appends to a distant replica are delayed because of another one that is down',
+    bug: 'appends to a distant replica are delayed because of another one that is down',
     edits: [
       {
         file: 'src/raft/lazy-replication.ts',
@@ -231,7 +231,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'distant-replica-late-by-newest',
-    mistake: 'a silent replica counts as prompt as long as it is sent new appends',
+    bug: 'a silent replica counts as prompt as long as it is sent new appends',
     edits: [
       {
         file: 'src/raft/lazy-replication.ts',
@@ -246,7 +246,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'distant-replica-paused-counts',
-    mistake: 'a replica whose window is full counts as prompt',
+    bug: 'a replica whose window is full counts as prompt',
     edits: [
       {
         file: 'src/raft/lazy-replication.ts',
@@ -261,7 +261,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'restart-drops-lease',
-    mistake: 'recovery does not pass the stored lease promise on to Raft',
+    bug: 'recovery does not pass the stored lease promise on to Raft',
     edits: [
       {
         file: 'src/replication/replica/recovery.ts',
@@ -276,7 +276,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'restart-twice-drops-lease',
-    mistake: 'the first write after a restart erases the stored lease promise',
+    bug: 'the first write after a restart erases the stored lease promise',
     edits: [
       {
         file: 'src/raft/core.ts',
@@ -291,7 +291,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'restart-grants-pre-vote',
-    mistake: 'a follower grants pre-votes within a lease',
+    bug: 'a follower grants pre-votes within a lease',
     edits: [
       {
         file: 'src/raft/election.ts',
@@ -306,7 +306,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'restart-before-lease-durable',
-    mistake: 'a lease promise is confirmed before its write has begun',
+    bug: 'a lease promise is confirmed before its write has begun',
     edits: [{ file: 'src/raft/leader-lease.ts', text: 'core.durableGrantMs >= minMs && ', replacement: '' }],
     test: {
       file: 'src/raft/dissertation-reads.test.ts',
@@ -315,7 +315,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'restart-shortens-lease',
-    mistake: 'a shorter lease promise replaces a longer one on disk',
+    bug: 'a shorter lease promise replaces a longer one on disk',
     edits: [
       {
         file: 'src/raft/leader-lease.ts',
@@ -330,7 +330,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'compacted-waiter-takes-lock',
-    mistake: 'a waiter takes a compaction for the release of the lock',
+    bug: 'a waiter takes a compaction for the release of the lock',
     edits: [
       {
         file: 'src/client/locks/wait-queue.ts',
@@ -345,7 +345,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'compacted-waiter-spins',
-    mistake: 'a waiter watches again from a compacted revision',
+    bug: 'a waiter watches again from a compacted revision',
     edits: [
       {
         file: 'src/client/locks/wait-queue.ts',
@@ -360,7 +360,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'compacted-waiter-fails',
-    mistake: 'a waiter fails although the lock is free after a compaction',
+    bug: 'a waiter fails although the lock is free after a compaction',
     edits: [
       { file: 'src/client/wait-scope.ts', text: "['compacted', 'wrong-cluster']", replacement: "['wrong-cluster']" },
     ],
@@ -371,7 +371,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'compacted-waiter-without-key',
-    mistake: 'a waiter gets the lock although its own key is gone',
+    bug: 'a waiter gets the lock although its own key is gone',
     edits: [
       {
         file: 'src/client/locks/wait-queue.ts',
@@ -386,7 +386,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'compacted-service-grants-lock',
-    mistake: 'the Lock service takes a compaction for the release of the lock',
+    bug: 'the Lock service takes a compaction for the release of the lock',
     edits: [
       {
         file: 'src/api/etcd/wait-queue.ts',
@@ -401,7 +401,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'compacted-service-fails',
-    mistake: 'the Lock service does not recognise a compaction',
+    bug: 'the Lock service does not recognise a compaction',
     edits: [
       { file: 'src/api/etcd/inner-calls.ts', text: 'compactRevision > 0 ?', replacement: 'compactRevision < 0 ?' },
     ],
@@ -412,11 +412,11 @@ export const RARE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'split-refuses-lagging-watch',
-    mistake: 'a watch that resumes from before a split is sent to the child at once',
+    bug: 'a watch that resumes from before a split is sent to the child at once',
     edits: [
       {
         file: 'src/cluster/spaces/sharding/shard-requests.ts',
-        text: '(spec.startRevision === 0 || spec.startRevision > gift.revision)',
+        text: '(spec.startRevision === 0 || spec.startRevision > handoff.revision)',
         replacement: 'spec.startRevision >= 0',
       },
     ],
@@ -427,11 +427,11 @@ export const RARE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'split-keeps-resumed-watch',
-    mistake: 'a watch that resumes from before a split is never sent to the child',
+    bug: 'a watch that resumes from before a split is never sent to the child',
     edits: [
       {
         file: 'src/cluster/spaces/sharding/shard-requests.ts',
-        text: '      if (gift !== undefined) stream.whenSynced()\n',
+        text: '      if (handoff !== undefined) stream.whenSynced()\n',
         replacement: '',
       },
     ],
@@ -442,7 +442,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'split-skips-child-changes',
-    mistake: 'a watch begins in the child shard at its present revision',
+    bug: 'a watch begins in the child shard at its present revision',
     edits: [
       {
         file: 'src/client/sharded/sharded-watch.ts',
@@ -457,7 +457,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'split-cancels-unsynced-watch',
-    mistake: 'a split ends a watch that has not received all changes of the parent',
+    bug: 'a split ends a watch that has not received all changes of the parent',
     edits: [
       {
         file: 'src/cluster/spaces/sharding/shard-requests.ts',
@@ -472,7 +472,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'split-forgets-unsynced-watch',
-    mistake: 'a watch that lags at a split is not sent to the child once it has caught up',
+    bug: 'a watch that lags at a split is not sent to the child once it has caught up',
     edits: [
       {
         file: 'src/cluster/spaces/sharding/shard-requests.ts',
@@ -487,12 +487,12 @@ export const RARE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'split-skips-last-revision',
-    mistake: 'a watch that needs only the last revision before a split misses it',
+    bug: 'a watch that needs only the last revision before a split misses it',
     edits: [
       {
         file: 'src/cluster/spaces/sharding/shard-requests.ts',
-        text: 'spec.startRevision > gift.revision',
-        replacement: 'spec.startRevision >= gift.revision',
+        text: 'spec.startRevision > handoff.revision',
+        replacement: 'spec.startRevision >= handoff.revision',
       },
     ],
     test: {
@@ -502,7 +502,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'split-hides-dropped-change',
-    mistake: 'a watch is not notified that the last change before a split was dropped',
+    bug: 'a watch is not notified that the last change before a split was dropped',
     edits: [
       {
         file: 'src/storage/mvcc/range-transfer.ts',
@@ -517,7 +517,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'peer-ttl-unchecked',
-    mistake: 'a TTL from a peer may be so large that it cannot be stored',
+    bug: 'a TTL from a peer may be so large that it cannot be stored',
     edits: [{ file: 'src/replication/crdt/validation.ts', text: ' || endsMs > MAX_NUMBER', replacement: '' }],
     test: {
       file: 'src/replication/crdt/validation.test.ts',
@@ -526,7 +526,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'peer-advances-own-actor',
-    mistake: 'a snapshot from a peer may raise the sequence number of this replica',
+    bug: 'a snapshot from a peer may raise the sequence number of this replica',
     edits: [
       { file: 'src/replication/crdt/validation.ts', text: 'lastOwn.number + 1 }', replacement: 'MAX_NUMBER + 1 }' },
     ],
@@ -537,7 +537,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'peer-changes-snapshot-vector',
-    mistake: 'a later message of a snapshot may have values that the first vector does not cover',
+    bug: 'a later message of a snapshot may have values that the first vector does not cover',
     edits: [
       {
         file: 'src/replication/crdt/full-sync-receiver.ts',

@@ -8,7 +8,7 @@ const KEEPER = 'src/replication/replica/leases/lease-manager.ts'
 export const REPLICA_MUTANTS: readonly Mutant[] = [
   {
     name: 'proposal-applied-twice',
-    mistake: 'a proposal that reached the log twice takes effect twice',
+    bug: 'a proposal that reached the log twice takes effect twice',
     edits: [
       {
         file: COMMANDS,
@@ -23,7 +23,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'window-not-from-snapshot',
-    mistake: 'after a snapshot a server knows only the proposals that it had applied before',
+    bug: 'after a snapshot a server knows only the proposals that it had applied before',
     edits: [
       {
         file: 'src/replication/replica/apply/applier.ts',
@@ -38,7 +38,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'refused-though-open',
-    mistake: 'a refusal is passed on while another attempt may still take effect',
+    bug: 'a refusal is passed on while another attempt may still take effect',
     edits: [
       {
         file: PROPOSALS,
@@ -53,7 +53,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'late-called-failed',
-    mistake: 'a write that was not committed in time is reported as having no effect',
+    bug: 'a write that was not committed in time is reported as having no effect',
     edits: [
       {
         file: PROPOSALS,
@@ -68,7 +68,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'stopping-called-failed',
-    mistake: 'a server that stops reports pending writes as having no effect',
+    bug: 'a server that stops reports pending writes as having no effect',
     edits: [
       {
         file: PROPOSALS,
@@ -83,7 +83,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'snapshot-loses-pairs',
-    mistake: 'the pair at which a chunk is full is in neither that chunk nor the next one',
+    bug: 'the pair at which a chunk is full is in neither that chunk nor the next one',
     edits: [
       {
         file: 'src/replication/replica/snapshots/snapshot-sender.ts',
@@ -97,7 +97,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'snapshot-labelled-older',
-    mistake: 'a snapshot is labelled with the log’s first index, not with the state’s index',
+    bug: 'a snapshot is labelled with the log’s first index, not with the state’s index',
     edits: [
       {
         file: 'src/replication/replica/snapshots/snapshot-sender.ts',
@@ -112,7 +112,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'snapshot-reset-unmarked',
-    mistake: 'nothing records a crash between installing a snapshot and resetting the log',
+    bug: 'nothing records a crash between installing a snapshot and resetting the log',
     edits: [
       {
         file: 'src/replication/replica/snapshots/snapshot-sender.ts',
@@ -127,7 +127,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'lease-expired-by-deposed',
-    mistake: 'a lease expiry that a deposed leader proposes takes effect',
+    bug: 'a lease expiry that a deposed leader proposes takes effect',
     edits: [
       {
         file: COMMANDS,
@@ -142,7 +142,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'lease-expired-by-follower',
-    mistake: 'followers, which receive no keep-alives, expire leases',
+    bug: 'followers, which receive no keep-alives, expire leases',
     edits: [
       {
         file: COMMANDS,
@@ -161,7 +161,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'lease-renewed-unconfirmed',
-    mistake: 'a leader renews leases without confirming its term with a quorum',
+    bug: 'a leader renews leases without confirming its term with a quorum',
     edits: [
       {
         file: KEEPER,
@@ -177,7 +177,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'lease-renewed-too-late',
-    mistake: 'a lease is renewed after its expiry was proposed',
+    bug: 'a lease is renewed after its expiry was proposed',
     edits: [
       {
         file: 'src/replication/replica/leases/lessor.ts',
@@ -192,7 +192,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'lease-forgotten-by-new-leader',
-    mistake: 'a new leader does not track the existing leases',
+    bug: 'a new leader does not track the existing leases',
     edits: [
       {
         file: KEEPER,
@@ -206,7 +206,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'voter-at-once',
-    mistake: 'a server that joins votes before it has caught up, or even runs',
+    bug: 'a server that joins votes before it has caught up, or even runs',
     edits: [
       {
         file: 'src/replication/replica/members/member-rules.ts',
@@ -221,7 +221,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'slow-answer-to-read-ignored',
-    mistake: 'a ReadIndex response is ignored once the request was repeated, so a distant follower never serves a read',
+    bug: 'a ReadIndex response is ignored once the request was repeated, so a distant follower never serves a read',
     edits: [
       {
         file: 'src/replication/replica/reads.ts',

@@ -14,7 +14,7 @@ const INTERRUPTED = {
 export const RESTORE_MUTANTS: readonly Mutant[] = [
   {
     name: 'restore-applies-duplicates',
-    mistake: 'records of a restore that are sent again are not recognised',
+    bug: 'records of a restore that are sent again are not recognised',
     edits: [
       {
         file: RESTORING,
@@ -26,7 +26,7 @@ export const RESTORE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'restore-visible-after-restart',
-    mistake: 'a replica that restarts during a restore shows the revisions that it has so far',
+    bug: 'a replica that restarts during a restore shows the revisions that it has so far',
     edits: [
       {
         file: APPLIER,
@@ -38,13 +38,13 @@ export const RESTORE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'restore-progress-not-from-snapshot',
-    mistake: 'a replica that installs a snapshot during a restore keeps its old progress',
+    bug: 'a replica that installs a snapshot during a restore keeps its old progress',
     edits: [{ file: APPLIER, text: '    state.restore = loadRestore(engine, options)\n', replacement: '' }],
     test: FAULTS,
   },
   {
     name: 'restore-detaches-keys',
-    mistake: 'restored keys are not attached to their leases',
+    bug: 'restored keys are not attached to their leases',
     edits: [
       {
         file: 'src/storage/mvcc/loading.ts',
@@ -56,7 +56,7 @@ export const RESTORE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'restore-begins-open',
-    mistake: 'a space that is created for a restore accepts clients until the restore begins',
+    bug: 'a space that is created for a restore accepts clients until the restore begins',
     edits: [
       {
         file: 'src/cluster/spaces/group-options.ts',
@@ -68,7 +68,7 @@ export const RESTORE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'restore-accepts-gap',
-    mistake: 'a restore accepts records although earlier ones are missing',
+    bug: 'a restore accepts records although earlier ones are missing',
     edits: [
       {
         file: RESTORING,
@@ -80,13 +80,13 @@ export const RESTORE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'cluster-restore-counts-step-twice',
-    mistake: 'a step of a cluster restore that is reported again counts as the next one',
+    bug: 'a step of a cluster restore that is reported again counts as the next one',
     edits: [{ file: RESTORING, text: "  if (entry.step < done) return ok('restored')\n", replacement: '' }],
     test: INTERRUPTED,
   },
   {
     name: 'cluster-restore-forgets-user-numbers',
-    mistake: 'the catalogue does not load the restored numbers of users',
+    bug: 'the catalogue does not load the restored numbers of users',
     edits: [
       { file: RESTORING, text: 'if (hasUsers && isHome(state))', replacement: 'if (hasUsers && !isHome(state))' },
     ],
@@ -94,7 +94,7 @@ export const RESTORE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'cluster-restore-into-used-cluster',
-    mistake: 'a cluster restore begins although a space was created after the command had checked',
+    bug: 'a cluster restore begins although a space was created after the command had checked',
     edits: [{ file: RESTORING, text: 'if (hasSpaces ||', replacement: 'if ((hasSpaces && steps === 0) ||' }],
     test: { file: WHOLE, name: 'a restore never mixes with what clients have written' },
   },

@@ -10,7 +10,7 @@ const inSizing = (name: string) => ({ file: 'src/cluster/placement/sizing.test.t
 export const SCALING_MUTANTS: readonly Mutant[] = [
   {
     name: 'join-outside-the-number',
-    mistake: 'a server joins although the policy has no slot for it',
+    bug: 'a server joins although the policy has no slot for it',
     edits: [
       {
         file: 'src/replication/replica/members/member-entries.ts',
@@ -24,7 +24,7 @@ export const SCALING_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'number-falls-before-removal',
-    mistake: 'the number falls when a drain begins, so the hook stops a server that has data',
+    bug: 'the number falls when a drain begins, so the hook stops a server that has data',
     edits: [
       {
         file: SLOTS,
@@ -38,7 +38,7 @@ export const SCALING_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'taken-slot-given-up',
-    mistake: 'an empty slot is given up although a server has joined in it meanwhile',
+    bug: 'an empty slot is given up although a server has joined in it meanwhile',
     edits: [{ file: SLOTS, text: 'if (highestSlot(slots, members) > servers)', replacement: 'if (servers < 0)' }],
     test: {
       file: 'src/replication/replica/spaces/slots.test.ts',
@@ -47,7 +47,7 @@ export const SCALING_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'sizer-undoes-operator-drain',
-    mistake: 'the sizer keeps its mark on a server that an operator drains, and later undoes that drain',
+    bug: 'the sizer keeps its mark on a server that an operator drains, and later undoes that drain',
     edits: [
       {
         file: 'src/replication/replica/spaces/catalogue.ts',
@@ -59,7 +59,7 @@ export const SCALING_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'hook-stops-without-leader',
-    mistake: 'a hook may stop servers by a number that no leader has confirmed',
+    bug: 'a hook may stop servers by a number that no leader has confirmed',
     edits: [
       {
         file: 'src/ops/scale/follow-size.ts',
@@ -71,19 +71,19 @@ export const SCALING_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'missing-report-shrinks',
-    mistake: 'the sizer counts a server without a report as idle',
+    bug: 'the sizer counts a server without a report as idle',
     edits: [{ file: SIZING, text: 'isKnown && unreported === 0 && ', replacement: '' }],
     test: inSizing('a missing report does not count as no load'),
   },
   {
     name: 'size-oscillates',
-    mistake: 'the wait before shrinking never doubles',
+    bug: 'the wait before shrinking never doubles',
     edits: [{ file: SIZING, text: 'doublings + Number(wasHasty)', replacement: 'doublings * Number(wasHasty)' }],
     test: inSizing('in the model a peak every 20 minutes does not make the size oscillate'),
   },
   {
     name: 'rejoin-deletes-replica',
-    mistake: 'a removed member’s directory is deleted although it holds a replica',
+    bug: 'a removed member’s directory is deleted although it holds a replica',
     edits: [
       { file: 'src/cli/server/rejoin.ts', text: 'hosted.list.length > 0', replacement: 'hosted.list.length < 0' },
     ],

@@ -21,8 +21,7 @@ const CHOICE = 'src/replication/replica/spaces/split-point.test.ts'
 export const SHARDING_MUTANTS: readonly Mutant[] = [
   {
     name: 'wide-token-ahead-of-reader',
-    mistake:
-      'a watch’s resume token covers events that are still buffered, so a slow reader that resumes misses changes',
+    bug: 'a watch’s resume token covers events that are still buffered, so a slow reader that resumes misses changes',
     edits: [
       {
         file: 'src/client/sharded/sharded-watch.ts',
@@ -36,11 +35,11 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'cut-changes-from-last-page',
-    mistake: 'a child shard gets only the changes since its last page, and keeps stale values from earlier pages',
+    bug: 'a child shard gets only the changes since its last page, and keeps stale values from earlier pages',
     edits: [
       {
         file: 'src/replication/replica/spaces/split-steps.ts',
-        text: 'const first = (cuts.running?.since ?? 0) + 1',
+        text: 'const first = (splits.running?.since ?? 0) + 1',
         replacement: 'const first = store.revision + 1',
       },
     ],
@@ -48,49 +47,49 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'cut-removes-old-versions',
-    mistake: 'a parent shard forgets a deletion during a split, and the key survives in the child',
+    bug: 'a parent shard forgets a deletion during a split, and the key survives in the child',
     edits: [
       {
         file: 'src/replication/replica/spaces/splits.ts',
-        text: "return running !== undefined || gifts.some(({ phase }) => phase === 'closed')",
-        replacement: "return running === undefined && gifts.some(({ phase }) => phase === 'closed')",
+        text: "return running !== undefined || handoffs.some(({ phase }) => phase === 'closed')",
+        replacement: "return running === undefined && handoffs.some(({ phase }) => phase === 'closed')",
       },
     ],
     test: SPLIT,
   },
   {
     name: 'cut-dropped-after-give',
-    mistake: 'a split is aborted after the keys were handed over, so no shard has them',
+    bug: 'a split is aborted after the keys were handed over, so no shard has them',
     edits: [
       {
         file: 'src/replication/replica/spaces/splits.ts',
-        text: 'if (running?.heir === entry.heir) return { highest, gifts }',
-        replacement: 'if (highest === entry.heir) return { highest, gifts: [] }',
+        text: 'if (running?.child === entry.child) return { highest, handoffs }',
+        replacement: 'if (highest === entry.child) return { highest, handoffs: [] }',
       },
     ],
     test: SPLIT_OUTCOME,
   },
   {
     name: 'cut-discards-before-open',
-    mistake: 'a parent shard deletes keys before the child is open',
+    bug: 'a parent shard deletes keys before the child is open',
     edits: [
       {
         file: 'src/replication/replica/spaces/splits.ts',
-        text: "return withPhase(cuts, entry, 'given', 'discarded')",
-        replacement: "return withPhase(cuts, entry, 'closed', 'discarded')",
+        text: "return withPhase(splits, entry, 'given', 'discarded')",
+        replacement: "return withPhase(splits, entry, 'closed', 'discarded')",
       },
     ],
     test: SPLIT_OUTCOME,
   },
   {
     name: 'cut-refuses-repeated-writes',
-    mistake: 'the retry of a write that took effect before a split is refused, and the client writes again',
+    bug: 'the retry of a write that took effect before a split is refused, and the client writes again',
     edits: [
       {
         file: 'src/replication/replica/apply/apply-command.ts',
         text: '    if (earlier !== undefined) {',
         replacement:
-          '    const asked = operationOf(command)\n    const { bounds, cuts } = state\n    const isHere = bounds === undefined || !asked.ok || checkWriteInShard({ bounds, cuts }, asked.value) === undefined\n    if (earlier !== undefined && isHere) {',
+          '    const asked = operationOf(command)\n    const { bounds, splits } = state\n    const isHere = bounds === undefined || !asked.ok || checkWriteInShard({ bounds, splits }, asked.value) === undefined\n    if (earlier !== undefined && isHere) {',
       },
     ],
     test: {
@@ -100,13 +99,13 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'cut-unseen-by-long-reads',
-    mistake: 'a read that began before a split reports keys as missing, because the parent has deleted them',
+    bug: 'a read that began before a split reports keys as missing, because the parent has deleted them',
     edits: [
       {
         file: 'src/cluster/member/requests/read-scheduler.ts',
-        text: 'bounds === undefined ? undefined : checkReadInShard({ bounds, cuts }, job.read.request)',
+        text: 'bounds === undefined ? undefined : checkReadInShard({ bounds, splits }, job.read.request)',
         replacement:
-          'bounds === undefined || job.isLong ? undefined : checkReadInShard({ bounds, cuts }, job.read.request)',
+          'bounds === undefined || job.isLong ? undefined : checkReadInShard({ bounds, splits }, job.read.request)',
       },
     ],
     test: {
@@ -116,7 +115,7 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'wide-part-writes-anything',
-    mistake: 'a shard accepts writes to keys of another shard, where no read finds them',
+    bug: 'a shard accepts writes to keys of another shard, where no read finds them',
     edits: [
       {
         file: 'src/replication/replica/apply/apply-command.ts',
@@ -128,20 +127,20 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'wide-part-reads-anything',
-    mistake: 'a shard reports keys as missing, although another shard has them',
+    bug: 'a shard reports keys as missing, although another shard has them',
     edits: [
       {
         file: 'src/cluster/member/requests/read-scheduler.ts',
-        text: 'bounds === undefined ? undefined : checkReadInShard({ bounds, cuts }, job.read.request)',
+        text: 'bounds === undefined ? undefined : checkReadInShard({ bounds, splits }, job.read.request)',
         replacement:
-          'bounds !== undefined ? undefined : checkReadInShard({ bounds: bounds as never, cuts }, job.read.request)',
+          'bounds !== undefined ? undefined : checkReadInShard({ bounds: bounds as never, splits }, job.read.request)',
       },
     ],
     test: SHARD_BOUNDS,
   },
   {
     name: 'wide-transaction-over-folders',
-    mistake: 'a transaction over two partition keys works while one shard has both, and fails after a split',
+    bug: 'a transaction over two partition keys works while one shard has both, and fails after a split',
     edits: [
       {
         file: 'src/protocol/wire/partition-keys.ts',
@@ -156,7 +155,7 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'wide-scan-repeats-last-key',
-    mistake: 'a scan that resumes in a shard reads the last key again',
+    bug: 'a scan that resumes in a shard reads the last key again',
     edits: [
       {
         file: 'src/client/sharded/sharded-scan.ts',
@@ -171,7 +170,7 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'wide-token-repeats',
-    mistake: 'a watch that resumes from a token delivers the last changes again',
+    bug: 'a watch that resumes from a token delivers the last changes again',
     edits: [
       {
         file: 'src/client/sharded/sharded-watch.ts',
@@ -185,8 +184,8 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
     },
   },
   {
-    name: 'wide-heir-watched-too-late',
-    mistake: 'a watch resumes in the child shard at the revision that the parent has reached',
+    name: 'wide-child-watched-too-late',
+    bug: 'a watch resumes in the child shard at the revision that the parent has reached',
     edits: [
       {
         file: 'src/client/sharded/sharded-watch.ts',
@@ -201,7 +200,7 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'wide-refusal-doubted',
-    mistake: 'a write whose first response was lost fails if its key has moved, although no shard has applied it',
+    bug: 'a write whose first response was lost fails if its key has moved, although no shard has applied it',
     edits: [
       {
         file: 'src/client/rpc/attempts.ts',
@@ -216,7 +215,7 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'growth-cuts-what-is-left',
-    mistake: 'after a split has directed all new keys to the child, the parent is split repeatedly',
+    bug: 'after a split has directed all new keys to the child, the parent is split repeatedly',
     edits: [
       {
         file: 'src/cluster/spaces/sharding/auto-split.ts',
@@ -228,7 +227,7 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'growth-stops-when-full',
-    mistake: 'a full shard is not split, although only that frees space',
+    bug: 'a full shard is not split, although only that frees space',
     edits: [
       {
         file: 'src/cluster/spaces/sharding/auto-split.ts',
@@ -240,7 +239,7 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'growth-asks-without-pause',
-    mistake: 'a shard that cannot be split now requests it every second',
+    bug: 'a shard that cannot be split now requests it every second',
     edits: [
       {
         file: 'src/cluster/spaces/sharding/auto-split.ts',
@@ -252,8 +251,7 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'growth-copies-what-stays',
-    mistake:
-      'a shard whose keys are dates is split in the middle, so half of it is copied and the next split comes as soon',
+    bug: 'a shard whose keys are dates is split in the middle, so half of it is copied and the next split comes as soon',
     edits: [
       {
         file: 'src/replication/replica/spaces/split-point.ts',
@@ -265,7 +263,7 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'load-cut-follows-writes',
-    mistake: 'a shard is split for its write load although the load only moves to the child',
+    bug: 'a shard is split for its write load although the load only moves to the child',
     edits: [
       {
         file: 'src/replication/replica/spaces/split-point.ts',
@@ -280,7 +278,7 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'load-cut-helps-nobody',
-    mistake: 'a shard is split for its write load although every other server is as busy',
+    bug: 'a shard is split for its write load although every other server is as busy',
     edits: [
       {
         file: 'src/cluster/spaces/sharding/hot-shards.ts',
@@ -295,7 +293,7 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'growth-fails-writers',
-    mistake: 'writes to a shard that is being split fail instead of waiting for space',
+    bug: 'writes to a shard that is being split fail instead of waiting for space',
     edits: [{ file: 'src/client/classify-error.ts', text: "  'part-full',\n", replacement: '' }],
     test: {
       file: 'src/cluster/spaces/sharding/auto-split.long.test.ts',
@@ -304,7 +302,7 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'growth-stops-all-writes',
-    mistake: 'a full shard also rejects smaller values, so clients cannot free space with them',
+    bug: 'a full shard also rejects smaller values, so clients cannot free space with them',
     edits: [
       {
         file: 'src/cluster/member/storage/shard-quota.ts',

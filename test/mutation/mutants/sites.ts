@@ -9,13 +9,13 @@ const SIMULATION = {
 export const SITE_MUTANTS: readonly Mutant[] = [
   {
     name: 'site-ignores-base',
-    mistake: 'an agent imports a delta before the replica has what precedes it',
+    bug: 'an agent imports a delta before the replica has what precedes it',
     edits: [{ file: 'src/ops/sites/inbox.ts', text: ' && covers(vector, header.base)', replacement: '' }],
     ...SIMULATION,
   },
   {
     name: 'site-partial-snapshot',
-    mistake: 'an agent takes a snapshot for complete once its last piece is there',
+    bug: 'an agent takes a snapshot for complete once its last piece is there',
     edits: [
       {
         file: 'src/ops/sites/records.ts',
@@ -28,19 +28,19 @@ export const SITE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'site-ignores-loss',
-    mistake: 'an agent does not notice that the other site has lost acknowledged writes',
+    bug: 'an agent does not notice that the other site has lost acknowledged writes',
     edits: [{ file: 'src/ops/sites/outbox.ts', text: '!covers(have, ledger.acked)', replacement: 'have.size < 0' }],
     test: { file, name: 'a site that has lost its data is refilled after it joins again' },
   },
   {
     name: 'site-no-tick-jump',
-    mistake: 'an agent that has lost its directory counts its ticks from zero',
+    bug: 'an agent that has lost its directory counts its ticks from zero',
     edits: [{ file: 'src/ops/sites/outbox.ts', text: 'ledger.tick = Math.max(ledger.tick, seen)', replacement: '' }],
     test: { file, name: 'an agent that has lost its directory is heard again on an old link' },
   },
   {
     name: 'site-no-marker',
-    mistake: 'an agent uses a replica that lacks the marker, such as a restored one',
+    bug: 'an agent uses a replica that lacks the marker, such as a restored one',
     edits: [
       {
         file: 'src/ops/sites/replica-stream.ts',
@@ -57,13 +57,13 @@ export const SITE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'site-echoes',
-    mistake: 'an agent sends back what the other site has sent',
+    bug: 'an agent sends back what the other site has sent',
     edits: [{ file: 'src/ops/sites/outbox.ts', text: 'spool.cursor = union(spool.cursor, have)', replacement: '' }],
     test: { file, name: 'a write crosses a link once: it is not echoed, and not resent in a blackout' },
   },
   {
     name: 'site-never-resends',
-    mistake: 'an agent does not resend a bundle that the carrier has lost',
+    bug: 'an agent does not resend a bundle that the carrier has lost',
     edits: [
       { file: 'src/ops/sites/outbox.ts', text: 'tickOf(bundle.file) < seen', replacement: 'tickOf(bundle.file) < 0' },
     ],

@@ -9,7 +9,7 @@ const LEAVING = { file: 'src/replication/replica/members/replacement-model.test.
 export const SPACES_MUTANTS: readonly Mutant[] = [
   {
     name: 'space-deleted-by-name',
-    mistake: 'a delayed deletion also deletes a space that was created under the same name since',
+    bug: 'a delayed deletion also deletes a space that was created under the same name since',
     edits: [
       {
         file: 'src/replication/replica/spaces/space-records.ts',
@@ -24,7 +24,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'space-placement-of-old-catalogue',
-    mistake: 'a placement from a stale catalogue is applied, and can bring back a replica whose data is gone',
+    bug: 'a placement from a stale catalogue is applied, and can bring back a replica whose data is gone',
     edits: [
       {
         file: 'src/replication/replica/spaces/catalogue.ts',
@@ -36,8 +36,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'server-leaves-if-others-answer',
-    mistake:
-      'a server leaves the cluster if the other replicas of its spaces answer at that moment, which may change before it has left',
+    bug: 'a server leaves the cluster if the other replicas of its spaces answer at that moment, which may change before it has left',
     edits: [
       {
         file: CHANGES,
@@ -50,7 +49,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'replaced-server-leaves-with-copies',
-    mistake: 'a server that was replaced leaves as soon as its successor votes, whatever is still on it',
+    bug: 'a server that was replaced leaves as soon as its successor votes, whatever is still on it',
     edits: [{ file: CHANGES, text: 'holdsData: hasReplicas', replacement: 'holdsData: (server) => server < 0n' }],
     scenario: 'leaving',
     check: 'majority',
@@ -58,7 +57,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'space-made-on-leaving-server',
-    mistake: 'a new space gets a replica on a server that is a member only in the old half of a joint configuration',
+    bug: 'a new space gets a replica on a server that is a member only in the old half of a joint configuration',
     edits: [
       {
         file: CHANGES,
@@ -70,7 +69,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'server-leaves-before-new-space-is-known',
-    mistake: 'a server leaves although a change that gives it a replica is in the log and not applied',
+    bug: 'a server leaves although a change that gives it a replica is in the log and not applied',
     edits: [
       {
         file: CHANGES,
@@ -82,7 +81,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'space-copy-takes-place-of-earlier',
-    mistake: 'a replica answers what was meant for an earlier replica on the same server',
+    bug: 'a replica answers what was meant for an earlier replica on the same server',
     edits: [
       {
         file: 'src/cluster/member/groups/groups.ts',
@@ -97,7 +96,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'space-copy-unlisted-unheard',
-    mistake: 'a server with a stale catalogue ignores newer replicas, so their space has no leader',
+    bug: 'a server with a stale catalogue ignores newer replicas, so their space has no leader',
     edits: [
       {
         file: 'src/cluster/member/groups/replica-addresses.ts',
@@ -112,8 +111,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'space-copy-deleted-early',
-    mistake:
-      'a server deletes its replica as soon as that is marked as leaving, while it is still a member of its group',
+    bug: 'a server deletes its replica as soon as that is marked as leaving, while it is still a member of its group',
     edits: [
       {
         file: 'src/cluster/spaces/replica-reconciler.ts',
@@ -127,7 +125,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'space-copy-forgotten-early',
-    mistake: 'a leaving replica is dropped from the catalogue before its group has committed its removal',
+    bug: 'a leaving replica is dropped from the catalogue before its group has committed its removal',
     edits: [
       {
         file: 'src/cluster/spaces/reconfigure.ts',
@@ -141,7 +139,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'space-catalogue-not-confirmed',
-    mistake: 'a server deletes replicas by a catalogue that may be stale, after a restart even recently created ones',
+    bug: 'a server deletes replicas by a catalogue that may be stale, after a restart even recently created ones',
     edits: [
       {
         file: 'src/cluster/spaces/replica-reconciler.ts',
@@ -155,8 +153,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'space-copy-not-noted',
-    mistake:
-      'a replica participates before its server has recorded it: after a crash it starts empty, without its term and vote',
+    bug: 'a replica participates before its server has recorded it: after a crash it starts empty, without its term and vote',
     edits: [
       {
         file: 'src/cluster/spaces/replica-reconciler.ts',
@@ -170,7 +167,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'space-copies-of-dead-left',
-    mistake: 'replicas on a server that stays down are not rebuilt',
+    bug: 'replicas on a server that stays down are not rebuilt',
     edits: [
       {
         file: 'src/cluster/placement/plan.ts',
@@ -184,7 +181,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'space-copies-of-absent-moved',
-    mistake: 'replicas move away from a server that has just been lost, and may be back at once',
+    bug: 'replicas move away from a server that has just been lost, and may be back at once',
     edits: [
       {
         file: 'src/cluster/placement/plan.ts',
@@ -198,7 +195,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'space-copies-moved-for-nothing',
-    mistake: 'replicas move between servers that have equally many',
+    bug: 'replicas move between servers that have equally many',
     edits: [
       {
         file: 'src/cluster/placement/plan.ts',
@@ -212,7 +209,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'space-size-not-told',
-    mistake: 'only the server that leads a space knows how large it is',
+    bug: 'only the server that leads a space knows how large it is',
     edits: [
       {
         file: 'src/cluster/spaces/space-stats.ts',
@@ -227,7 +224,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'space-size-after-compaction',
-    mistake: 'a space seems to be as large after compaction as it was before',
+    bug: 'a space seems to be as large after compaction as it was before',
     edits: [
       {
         file: 'src/cluster/spaces/space-stats.ts',
@@ -242,7 +239,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'space-right-outlives-user',
-    mistake: 'a new user with a deleted user’s name inherits its permissions on available spaces',
+    bug: 'a new user with a deleted user’s name inherits its permissions on available spaces',
     edits: [
       {
         file: 'src/replication/replica/apply/apply-command.ts',
@@ -257,7 +254,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'level-of-absent-forgotten',
-    mistake: 'a restarted server forgets its peers’ feature levels, so one that is down blocks every new feature',
+    bug: 'a restarted server forgets its peers’ feature levels, so one that is down blocks every new feature',
     edits: [
       {
         file: 'src/cluster/member/members/feature-levels.ts',
@@ -272,7 +269,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'level-refused-too-early',
-    mistake: 'a feature is refused right after a cluster starts, because not every member has connected yet',
+    bug: 'a feature is refused right after a cluster starts, because not every member has connected yet',
     edits: [
       {
         file: 'src/replication/replica/members/member-changes.ts',
@@ -287,8 +284,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'space-lost-write-called-refused',
-    mistake:
-      'a forwarded write whose response was lost is reported as refused, because another server refuses it later',
+    bug: 'a forwarded write whose response was lost is reported as refused, because another server refuses it later',
     edits: [{ file: 'src/server/forwarding.ts', text: 'call.fail(open ?? status)', replacement: 'call.fail(status)' }],
     test: {
       file: 'src/cluster/spaces/forwarding.test.ts',

@@ -10,7 +10,7 @@ const REPAIRED = { file: ABSENCE, name: 'every server learns that a data server 
 export const SPARSE_LINK_MUTANTS: readonly Mutant[] = [
   {
     name: 'needed-link-closes',
-    mistake: 'a server closes the link of a visitor, which a group needs while catalogues differ',
+    bug: 'a server closes the link of a visitor, which a group needs while catalogues differ',
     edits: [
       { file: 'src/cluster/member/members/sparse-links.ts', text: ', ...visitors.keys()])]', replacement: '])]' },
     ],
@@ -18,25 +18,25 @@ export const SPARSE_LINK_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'absence-not-relayed',
-    mistake: 'a home server does not tell the others that it has lost a server',
+    bug: 'a home server does not tell the others that it has lost a server',
     edits: [{ file: REPORTS, text: '      note(peer, true)\n', replacement: '' }],
     test: REPAIRED,
   },
   {
     name: 'marks-ignored',
-    mistake: 'a data server takes a marked server for running',
+    bug: 'a data server takes a marked server for running',
     edits: [{ file: 'src/cluster/spaces/member-events.ts', text: " && markOf(server) !== 'away'", replacement: '' }],
     test: REPAIRED,
   },
   {
     name: 'partners-not-asked',
-    mistake: 'the leader replaces a server that its partners still reach',
+    bug: 'the leader replaces a server that its partners still reach',
     edits: [{ file: REPORTS, text: "reached.has(server) ? 'partners' : 'none'", replacement: "'none'" }],
     test: { file: ABSENCE, name: 'a server that only partners reach keeps its replicas, and gets no new ones' },
   },
   {
     name: 'mark-starts-repair',
-    mistake: 'the leader takes a mark from before its start for a long absence',
+    bug: 'the leader takes a mark from before its start for a long absence',
     edits: [
       {
         file: 'src/cluster/spaces/replica-rebalancer.ts',
@@ -48,7 +48,7 @@ export const SPARSE_LINK_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'move-not-counted',
-    mistake: 'moves of one turn do not count against the limits of their servers',
+    bug: 'moves of one turn do not count against the limits of their servers',
     edits: [
       {
         file: 'src/cluster/placement/plan.ts',
@@ -60,7 +60,7 @@ export const SPARSE_LINK_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'no-brake',
-    mistake: 'rebalancing goes on while half of the servers are away',
+    bug: 'rebalancing goes on while half of the servers are away',
     edits: [
       {
         file: 'src/cluster/placement/plan.ts',

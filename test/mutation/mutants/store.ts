@@ -9,7 +9,7 @@ const LARGE_RANGES = 'src/cluster/spaces/large-ranges.long.test.ts'
 export const STORE_MUTANTS: readonly Mutant[] = [
   {
     name: 'range-not-pinned',
-    mistake: 'garbage collection does not wait for a range that is being sent',
+    bug: 'garbage collection does not wait for a range that is being sent',
     edits: [
       {
         file: 'src/replication/replica/maintenance/version-gc-scheduler.ts',
@@ -21,7 +21,7 @@ export const STORE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'range-reads-removed-versions',
-    mistake: 'a sliced range continues after its versions were removed, and omits keys',
+    bug: 'a sliced range continues after its versions were removed, and omits keys',
     edits: [
       {
         file: 'src/storage/mvcc/sliced-range.ts',
@@ -36,7 +36,7 @@ export const STORE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'stale-read-as-linearizable',
-    mistake: 'a linearizable read is answered from this server’s state as it is',
+    bug: 'a linearizable read is answered from this server’s state as it is',
     edits: [
       {
         file: 'src/cluster/member/requests/key-requests.ts',
@@ -50,7 +50,7 @@ export const STORE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'revision-reused',
-    mistake: 'a restarted server starts one revision too low',
+    bug: 'a restarted server starts one revision too low',
     edits: [
       {
         file: 'src/storage/mvcc/store.ts',
@@ -64,7 +64,7 @@ export const STORE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'revision-for-nothing',
-    mistake: 'a deletion that finds nothing takes a revision',
+    bug: 'a deletion that finds nothing takes a revision',
     edits: [
       {
         file: 'src/storage/mvcc/write.ts',
@@ -78,7 +78,7 @@ export const STORE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'compare-missing-key',
-    mistake: 'a comparison with the value of a key that is not there holds',
+    bug: 'a comparison with the value of a key that is not there holds',
     edits: [
       {
         file: 'src/storage/mvcc/compare.ts',
@@ -92,7 +92,7 @@ export const STORE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'version-not-counted',
-    mistake: 'a change of a key does not increment its version',
+    bug: 'a change of a key does not increment its version',
     edits: [
       {
         file: 'src/storage/mvcc/write.ts',
@@ -106,7 +106,7 @@ export const STORE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'compaction-one-too-far',
-    mistake: 'compaction removes what can still be read at the compacted revision',
+    bug: 'compaction removes what can still be read at the compacted revision',
     edits: [
       {
         file: 'src/storage/mvcc/version-gc.ts',
@@ -120,7 +120,7 @@ export const STORE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'key-keeps-old-lease',
-    mistake: 'a key that is attached to another lease stays attached to the first one as well',
+    bug: 'a key that is attached to another lease stays attached to the first one as well',
     edits: [
       {
         file: 'src/storage/mvcc/rollback.ts',
@@ -134,7 +134,7 @@ export const STORE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'watch-misses-snapshot',
-    mistake: 'watchers miss the changes that a received snapshot skipped',
+    bug: 'watchers miss the changes that a received snapshot skipped',
     edits: [{ file: HUB, text: 'hub.store = next\n      markAllUnsynced(hub)', replacement: 'hub.store = next' }],
     test: {
       file: 'src/storage/mvcc/watch.test.ts',
@@ -143,7 +143,7 @@ export const STORE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'watch-ignores-filter',
-    mistake: 'a watch for only puts, or only deletes, receives both',
+    bug: 'a watch for only puts, or only deletes, receives both',
     edits: [
       {
         file: DELIVERY,
@@ -157,7 +157,7 @@ export const STORE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'watch-progress-too-early',
-    mistake: 'a lagging watch is notified that it has caught up',
+    bug: 'a lagging watch is notified that it has caught up',
     edits: [
       {
         file: HUB,
@@ -172,13 +172,13 @@ export const STORE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'watch-twice-at-the-seam',
-    mistake: 'a watcher that has caught up receives the last slice again',
+    bug: 'a watcher that has caught up receives the last slice again',
     edits: [{ file: DELIVERY, text: 'watcher.next = through + 1', replacement: 'watcher.next = through' }],
     test: { file: 'src/storage/mvcc/watch.test.ts', name: 'history of any size is delivered in time slices' },
   },
   {
     name: 'prev-kv-of-now',
-    mistake: 'an event from history has the new value as its previous one',
+    bug: 'an event from history has the new value as its previous one',
     edits: [{ file: DELIVERY, text: 'store.valueAt(key, main - 1)', replacement: 'store.valueAt(key, main)' }],
     scenario: 'watch',
     check: 'watch-previous',
@@ -186,7 +186,7 @@ export const STORE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'progress-before-start',
-    mistake: 'a watch is notified of progress from before its start revision',
+    bug: 'a watch is notified of progress from before its start revision',
     edits: [
       {
         file: 'src/api/etcd/watch-stream.ts',

@@ -4,7 +4,7 @@ import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 export const TRANSPORT_MUTANTS: readonly Mutant[] = [
   {
     name: 'changed-record-taken',
-    mistake: 'members do not verify authentication tags, and accept records that were modified in transit',
+    bug: 'members do not verify authentication tags, and accept records that were modified in transit',
     edits: [
       {
         file: 'src/replication/transport/framing.ts',
@@ -18,7 +18,7 @@ export const TRANSPORT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'key-for-any-certificate',
-    mistake: 'every trusted certificate gets the cluster key, also that of a client',
+    bug: 'every trusted certificate gets the cluster key, also that of a client',
     edits: [
       {
         file: 'src/server/key-handover.ts',
@@ -33,7 +33,7 @@ export const TRANSPORT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'key-for-started-member',
-    mistake: 'a member that has run before gets the cluster key again',
+    bug: 'a member that has run before gets the cluster key again',
     edits: [
       { file: 'src/server/key-handover.ts', text: 'clientUrls.length === 0', replacement: 'clientUrls.length >= 0' },
     ],
@@ -44,7 +44,7 @@ export const TRANSPORT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'second-cluster-key',
-    mistake: 'the first member generates a cluster key although the others have one',
+    bug: 'the first member generates a cluster key although the others have one',
     edits: [{ file: 'src/server/key-handover.ts', text: ' && refusals.length === 0', replacement: '' }],
     test: {
       file: 'src/server/peer-port.test.ts',
@@ -53,7 +53,7 @@ export const TRANSPORT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'peer-port-serves-clients',
-    mistake: 'a peer URL answers calls without the token of a member',
+    bug: 'a peer URL answers calls without the token of a member',
     edits: [
       { file: 'src/server/peer-port.ts', text: '!isOpen && !isMember(call)', replacement: '!isOpen && call.cancelled' },
     ],

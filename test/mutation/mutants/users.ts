@@ -11,7 +11,7 @@ const found = (check: string, seeds: number): { scenario: string; check: string;
 export const USERS_MUTANTS: readonly Mutant[] = [
   {
     name: 'space-root-rules-cluster',
-    mistake: 'the user root of any space may change the members of the cluster',
+    bug: 'the user root of any space may change the members of the cluster',
     edits: [
       {
         file: 'src/api/etcd/authorization.ts',
@@ -27,7 +27,7 @@ export const USERS_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'space-root-defragments-all',
-    mistake: 'the user root of any space may defragment a whole server, which has all spaces in one file',
+    bug: 'the user root of any space may defragment a whole server, which has all spaces in one file',
     edits: [
       {
         file: 'src/api/etcd/authorization.ts',
@@ -39,7 +39,7 @@ export const USERS_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'writer-compares-values',
-    mistake: 'a transaction reveals to a write-only user whether a key has a certain value',
+    bug: 'a transaction reveals to a write-only user whether a key has a certain value',
     edits: [
       {
         file: 'src/replication/replica/auth/authorization.ts',
@@ -51,7 +51,7 @@ export const USERS_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'writer-reads-available-space',
-    mistake: 'a write-only user of an available space can also read it',
+    bug: 'a write-only user of an available space can also read it',
     edits: [
       {
         file: 'src/api/etcd/authorization.ts',
@@ -63,7 +63,7 @@ export const USERS_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'login-outlives-password',
-    mistake: 'an auth token stays valid after the password was changed, and after the user was recreated',
+    bug: 'an auth token stays valid after the password was changed, and after the user was recreated',
     edits: [
       {
         file: USERS,
@@ -75,7 +75,7 @@ export const USERS_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'watch-outlives-login',
-    mistake: 'a watch continues although the auth token that opened it is no longer valid',
+    bug: 'a watch continues although the auth token that opened it is no longer valid',
     edits: [
       {
         file: USERS,
@@ -87,7 +87,7 @@ export const USERS_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'write-by-former-rights',
-    mistake: 'a write is applied with the permissions that its server checked, although users have changed since',
+    bug: 'a write is applied with the permissions that its server checked, although users have changed since',
     edits: [
       {
         file: 'src/replication/replica/auth/authorization.ts',
@@ -99,7 +99,7 @@ export const USERS_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'right-shortened-by-another',
-    mistake: 'a permission that lies within another one cuts off the rest of that range',
+    bug: 'a permission that lies within another one cuts off the rest of that range',
     edits: [
       {
         file: 'src/replication/replica/auth/permissions.ts',
@@ -111,7 +111,7 @@ export const USERS_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'caller-is-the-server-that-passes-on',
-    mistake: 'a forwarded call gets the identity of the forwarding server',
+    bug: 'a forwarded call gets the identity of the forwarding server',
     edits: [
       {
         file: USERS,
@@ -123,7 +123,7 @@ export const USERS_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'caller-not-vouched-for',
-    mistake: 'a forwarding server does not pass on the name in the client’s certificate',
+    bug: 'a forwarding server does not pass on the name in the client’s certificate',
     edits: [
       {
         file: 'src/server/forwarding.ts',
@@ -135,7 +135,7 @@ export const USERS_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'caller-by-certificate-alone',
-    mistake: 'a forwarding server vouches for the name in the certificate, although the caller has an auth token',
+    bug: 'a forwarding server vouches for the name in the certificate, although the caller has an auth token',
     edits: [
       {
         file: 'src/server/forwarding.ts',
@@ -147,7 +147,7 @@ export const USERS_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'takeover-ignores-permissions',
-    mistake: 'a cluster replaces an etcd although the permissions of a role have changed there',
+    bug: 'a cluster replaces an etcd although the permissions of a role have changed there',
     edits: [
       {
         file: 'src/ops/node/follow/comparison.ts',

@@ -6,7 +6,7 @@ const SCAN = 'src/storage/wal/scan.ts'
 export const WAL_MUTANTS: readonly Mutant[] = [
   {
     name: 'ack-before-fdatasync',
-    mistake: 'batches are acknowledged that are written and not synced',
+    bug: 'batches are acknowledged that are written and not synced',
     edits: [
       {
         file: 'src/storage/wal/writer.ts',
@@ -25,7 +25,7 @@ export const WAL_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'newest-segment-not-missed',
-    mistake: 'a log that has lost its newest segment counts as intact',
+    bug: 'a log that has lost its newest segment counts as intact',
     edits: [
       {
         file: 'src/storage/wal/recovery.ts',
@@ -39,7 +39,7 @@ export const WAL_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'full-disk-acknowledged',
-    mistake: 'a batch that failed on a full disk is acknowledged',
+    bug: 'a batch that failed on a full disk is acknowledged',
     edits: [
       {
         file: 'src/storage/wal/log.ts',
@@ -53,7 +53,7 @@ export const WAL_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'refused-batch-left',
-    mistake: 'a partial write on a full disk stays at the end of a finished segment, and counts as the next batch',
+    bug: 'a partial write on a full disk stays at the end of a finished segment, and counts as the next batch',
     edits: [
       {
         file: 'src/storage/wal/writer.ts',
@@ -68,7 +68,7 @@ export const WAL_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'append-overtakes-read',
-    mistake: 'a read of the log that an append overtakes reports corruption',
+    bug: 'a read of the log that an append overtakes reports corruption',
     edits: [
       {
         file: 'src/storage/wal/read-entries.ts',
@@ -81,7 +81,7 @@ export const WAL_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'checksum-ignored',
-    mistake: 'a batch whose payload is torn is accepted as valid',
+    bug: 'a batch whose payload is torn is accepted as valid',
     edits: [
       {
         file: SCAN,
@@ -95,7 +95,7 @@ export const WAL_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'torn-tail-cut-too-far',
-    mistake: 'the last valid batch is truncated together with a torn tail',
+    bug: 'the last valid batch is truncated together with a torn tail',
     edits: [
       {
         file: 'src/storage/wal/open.ts',
@@ -111,7 +111,7 @@ export const WAL_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'damage-cut',
-    mistake: 'corruption of data that was known to be durable is truncated like a torn tail',
+    bug: 'corruption of data that was known to be durable is truncated like a torn tail',
     edits: [
       {
         file: 'src/storage/wal/recovery.ts',
@@ -126,7 +126,7 @@ export const WAL_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'last-batch-not-rewritten',
-    mistake: 'recovery reports a last batch that may never have been synced',
+    bug: 'recovery reports a last batch that may never have been synced',
     edits: [
       {
         file: 'src/storage/wal/open.ts',
@@ -140,7 +140,7 @@ export const WAL_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'compaction-beyond-durable',
-    mistake: 'the log is compacted up to what is applied, and not up to what the engine has on disk',
+    bug: 'the log is compacted up to what is applied, and not up to what the engine has on disk',
     edits: [
       {
         file: 'src/replication/replica/apply/applier.ts',

@@ -12,11 +12,11 @@ import { decodePeerFrame } from '../../../protocol/wire/index.ts'
 import { restoreServer, type RunningServer, type ServerOptions } from '../index.ts'
 import type { Identity } from './identity.ts'
 import { createLevels } from './feature-levels.ts'
-import { type ClusterTest, clusterTest as anyStory } from '../scenario.testkit.ts'
+import { type ClusterTest, clusterTest as anyClusterTest } from '../scenario.testkit.ts'
 
 /** New clusters start at the newest feature level, so these start as if upgraded. */
-const story: typeof anyStory = (name, options, tell) =>
-  anyStory(name, { ...options, server: { ...options.server, beginsAsOlder: true } }, tell)
+const upgradedTest: typeof anyClusterTest = (name, options, tell) =>
+  anyClusterTest(name, { ...options, server: { ...options.server, beginsAsOlder: true } }, tell)
 
 /** Peer connections that speak and require only the protocol of feature level 0. */
 const olderLinks: CreateLinks = (world, options, handlers) => {
@@ -51,29 +51,33 @@ async function need(it: ClusterTest, server: SimServer): Promise<string> {
 const levels = (it: ClusterTest): readonly (number | undefined)[] =>
   it.cluster.servers.map((server) => server.running?.status().level)
 
-story('a feature is rejected until the last server is upgraded, whichever server leads or is asked', {}, async (it) => {
-  const [first, second, third] = it.cluster.servers as [SimServer, SimServer, SimServer]
-  const upgrade = await downgrade(it, third)
-  for (const leader of [first, third]) {
-    const now = await it.leader()
-    if (now !== leader) assert.equal(await it.moveLeader(now, leader), 'ok')
-    await it.until('all know the leader', () => it.cluster.leader() === leader)
-    await it.leader()
-    for (const asked of [first, second]) {
-      assert.equal(
-        await need(it, asked),
-        'unimplemented: not every server of this cluster knows level 1 (spaces) yet: install 0.2.0 or newer on S3 (0.1.0)',
-      )
+upgradedTest(
+  'a feature is rejected until the last server is upgraded, whichever server leads or is asked',
+  {},
+  async (it) => {
+    const [first, second, third] = it.cluster.servers as [SimServer, SimServer, SimServer]
+    const upgrade = await downgrade(it, third)
+    for (const leader of [first, third]) {
+      const now = await it.leader()
+      if (now !== leader) assert.equal(await it.moveLeader(now, leader), 'ok')
+      await it.until('all know the leader', () => it.cluster.leader() === leader)
+      await it.leader()
+      for (const asked of [first, second]) {
+        assert.equal(
+          await need(it, asked),
+          'unimplemented: not every server of this cluster knows level 1 (spaces) yet: install 0.2.0 or newer on S3 (0.1.0)',
+        )
+      }
     }
-  }
-  assert.deepEqual(levels(it), [0, 0, 0])
-  upgrade()
-  await restart(it, third)
-  await it.leader()
-  assert.equal(await need(it, second), 'ok')
-  assert.equal(await need(it, third), 'ok')
-  await it.until('all have the level', () => levels(it).every((level) => level === 1))
-})
+    assert.deepEqual(levels(it), [0, 0, 0])
+    upgrade()
+    await restart(it, third)
+    await it.leader()
+    assert.equal(await need(it, second), 'ok')
+    assert.equal(await need(it, third), 'ok')
+    await it.until('all have the level', () => levels(it).every((level) => level === 1))
+  },
+)
 
 /** The result of `etcdctl downgrade validate`: the cluster version, or the error. */
 async function backTo(it: ClusterTest, server: SimServer, version: string, action = 0): Promise<string> {
@@ -88,25 +92,33 @@ async function backTo(it: ClusterTest, server: SimServer, version: string, actio
   return ended.status.code === 0 && answer.ok ? answer.value.version : ended.status.message
 }
 
-story('the etcd cluster version is the oldest member’s, and downgrade to 3.4 is valid at level 0', {}, async (it) => {
-  const [first, , third] = it.cluster.servers as [SimServer, SimServer, SimServer]
-  await it.leader()
-  assert.equal(await backTo(it, first, '3.4'), '3.5.0')
-  assert.equal(await backTo(it, first, '3.4.7', 1), '3.5.0')
-  assert.equal(await backTo(it, first, '3.5'), 'etcdserver: invalid downgrade target version')
-  assert.equal(await backTo(it, first, 'older'), 'etcdserver: wrong downgrade target version format')
-  assert.equal(await backTo(it, first, '', 2), 'etcdserver: no inflight downgrade job')
-  assert.equal(await backTo(it, first, '3.4', 3), 'etcdserver: unknown method')
-  const upgrade = await downgrade(it, third)
-  assert.equal(await backTo(it, first, '3.4'), 'etcdserver: invalid downgrade target version', 'it speaks 3.4 already')
-  upgrade()
-  await restart(it, third)
-  assert.equal(await backTo(it, first, '3.4'), '3.5.0')
-  assert.equal(await need(it, first), 'ok')
-  assert.equal(await backTo(it, first, '3.4'), 'etcdserver: invalid downgrade target version')
-})
+upgradedTest(
+  'the etcd cluster version is the oldest member’s, and downgrade to 3.4 is valid at level 0',
+  {},
+  async (it) => {
+    const [first, , third] = it.cluster.servers as [SimServer, SimServer, SimServer]
+    await it.leader()
+    assert.equal(await backTo(it, first, '3.4'), '3.5.0')
+    assert.equal(await backTo(it, first, '3.4.7', 1), '3.5.0')
+    assert.equal(await backTo(it, first, '3.5'), 'etcdserver: invalid downgrade target version')
+    assert.equal(await backTo(it, first, 'older'), 'etcdserver: wrong downgrade target version format')
+    assert.equal(await backTo(it, first, '', 2), 'etcdserver: no inflight downgrade job')
+    assert.equal(await backTo(it, first, '3.4', 3), 'etcdserver: unknown method')
+    const upgrade = await downgrade(it, third)
+    assert.equal(
+      await backTo(it, first, '3.4'),
+      'etcdserver: invalid downgrade target version',
+      'it speaks 3.4 already',
+    )
+    upgrade()
+    await restart(it, third)
+    assert.equal(await backTo(it, first, '3.4'), '3.5.0')
+    assert.equal(await need(it, first), 'ok')
+    assert.equal(await backTo(it, first, '3.4'), 'etcdserver: invalid downgrade target version')
+  },
+)
 
-story(
+upgradedTest(
   'a downgraded server is rejected once the feature level has been raised',
   { problems: /version-mismatch/ },
   async (it) => {
@@ -124,7 +136,7 @@ story(
   },
 )
 
-story('servers send their version only to peers that understand the frame', {}, async (it) => {
+upgradedTest('servers send their version only to peers that understand the frame', {}, async (it) => {
   const [first, second, third] = it.cluster.servers as [SimServer, SimServer, SimServer]
   const told: string[] = []
   /** Records the sender and receiver of each version frame. */
@@ -169,7 +181,7 @@ test('a peer’s version is the last reported one, or else derived from its feat
   assert.equal(levels.versionOf(member), '0.2.0')
 })
 
-story('concurrent first uses of features raise the level once', {}, async (it) => {
+upgradedTest('concurrent first uses of features raise the level once', {}, async (it) => {
   const [first] = it.cluster.servers as [SimServer]
   await it.leader()
   const before = first.running?.status().lastIndex ?? 0
@@ -178,7 +190,7 @@ story('concurrent first uses of features raise the level once', {}, async (it) =
   assert.ok((first.running?.status().lastIndex ?? 0) - before < 5, 'one entry raises it')
 })
 
-story('a feature waits a bounded time for members that have not connected yet', {}, async (it) => {
+upgradedTest('a feature waits a bounded time for members that have not connected yet', {}, async (it) => {
   const [first, second, third] = it.cluster.servers as [SimServer, SimServer, SimServer]
   third.crash({ silent: false })
   await it.until('two are there', () => first.running !== undefined && second.running !== undefined)
@@ -191,7 +203,7 @@ story('a feature waits a bounded time for members that have not connected yet', 
   assert.equal(await answer, 'ok')
 })
 
-story('a member that is down blocks no feature, even after all others have restarted', {}, async (it) => {
+upgradedTest('a member that is down blocks no feature, even after all others have restarted', {}, async (it) => {
   const leader = await it.leader()
   const [absent, other] = (await it.followers()) as [SimServer, SimServer]
   // Wait until the peers have persisted its feature level.
@@ -205,33 +217,39 @@ story('a member that is down blocks no feature, even after all others have resta
   await it.until('it has the level', () => absent.running?.status().level === 1)
 })
 
-story('the feature level carries over to a new member, a snapshot, a backup and a restored cluster', {}, async (it) => {
-  const leader = await it.leader()
-  assert.equal(await need(it, leader), 'ok')
-  await it.fill(leader, 300)
-  const fourth = it.cluster.join('S4')
-  await it.until('it votes', () => fourth.running?.status().isLearner === false)
-  assert.ok(it.count('snapshot-begins') > 0, 'it came by snapshot')
-  assert.equal(fourth.running?.status().level, 1)
+upgradedTest(
+  'the feature level carries over to a new member, a snapshot, a backup and a restored cluster',
+  {},
+  async (it) => {
+    const leader = await it.leader()
+    assert.equal(await need(it, leader), 'ok')
+    await it.fill(leader, 300)
+    const fourth = it.cluster.join('S4')
+    await it.until('it votes', () => fourth.running?.status().isLearner === false)
+    assert.ok(it.count('snapshot-begins') > 0, 'it came by snapshot')
+    assert.equal(fourth.running?.status().level, 1)
 
-  const client = connectClient(it.simulation.process('operator').world, { endpoints: [leader.address] })
-  const parts: Uint8Array[] = []
-  for await (const { bytes } of client.maintenance.snapshot()) parts.push(bytes)
-  client.close()
-  const { world } = it.simulation.process('restored')
-  const cluster = [{ name: 'restored', address: 'restored:2379' }]
-  const common = { name: 'restored', dataDirectory: 'data', cluster, clusterToken: 'new', engine: 'memory' } as const
-  await new Promise((done) => world.disk.replace('backup', [concatBytes(parts)], done))
-  const restored = await new Promise<Result<unknown>>((done) =>
-    restoreServer(world, { ...common, file: 'backup' }, done),
-  )
-  assert.ok(restored.ok)
-  const options = { ...common, listen: 'restored:2379', clusterKey: new Uint8Array(32), insecure: true }
-  const started = await new Promise<Result<RunningServer>>((done) => startServer(world, options, () => undefined, done))
-  assert.ok(started.ok)
-  assert.equal(started.value.status().level, 1)
-  await new Promise<void>((done) => started.value.stop(done))
-})
+    const client = connectClient(it.simulation.process('operator').world, { endpoints: [leader.address] })
+    const parts: Uint8Array[] = []
+    for await (const { bytes } of client.maintenance.snapshot()) parts.push(bytes)
+    client.close()
+    const { world } = it.simulation.process('restored')
+    const cluster = [{ name: 'restored', address: 'restored:2379' }]
+    const common = { name: 'restored', dataDirectory: 'data', cluster, clusterToken: 'new', engine: 'memory' } as const
+    await new Promise((done) => world.disk.replace('backup', [concatBytes(parts)], done))
+    const restored = await new Promise<Result<unknown>>((done) =>
+      restoreServer(world, { ...common, file: 'backup' }, done),
+    )
+    assert.ok(restored.ok)
+    const options = { ...common, listen: 'restored:2379', clusterKey: new Uint8Array(32), insecure: true }
+    const started = await new Promise<Result<RunningServer>>((done) =>
+      startServer(world, options, () => undefined, done),
+    )
+    assert.ok(started.ok)
+    assert.equal(started.value.status().level, 1)
+    await new Promise<void>((done) => started.value.stop(done))
+  },
+)
 
 /** Simulates an older version, and reports if its log receives a feature level that it could not read. */
 function older(onLevel: () => void): (options: ServerOptions) => Partial<ServerOptions> {
@@ -258,8 +276,8 @@ function older(onLevel: () => void): (options: ServerOptions) => Partial<ServerO
 
 for (const seed of [1, 2, 3, 4, 5, 6]) {
   const name = `a server that goes back just while the level rises never gets the entry that raises it (seed ${seed})`
-  story(name, { seed, problems: /version-mismatch/ }, async (it) => {
-    const draws = drawsOf(seed, 'levels', 'story')
+  upgradedTest(name, { seed, problems: /version-mismatch/ }, async (it) => {
+    const draws = drawsOf(seed, 'levels', 'upgradedTest')
     const [back] = (await it.followers()) as [SimServer]
     const others = it.cluster.servers.filter((server) => server !== back)
     let got = 0

@@ -65,7 +65,7 @@ function scene(requestTimeoutMs = 1_000_000): {
     get bounds() {
       return bounds
     },
-    cuts: { highest: 0, gifts: [] },
+    splits: { highest: 0, handoffs: [] },
     watches: { open: () => assert.fail('nothing is watched here') },
   }
   const router = createKeyRequests(

@@ -21,7 +21,7 @@ export interface KeyRequests {
   close(): void
 }
 
-export type Source = Pick<Replica, 'propose' | 'linearizable' | 'bounds' | 'cuts'> & {
+export type Source = Pick<Replica, 'propose' | 'linearizable' | 'bounds' | 'splits'> & {
   readonly store: Pick<Replica['store'], 'read' | 'readSliced'>
   readonly watches: Pick<Replica['watches'], 'open'>
 }

@@ -35,7 +35,7 @@ const MAX_STALL_MS = 30_000
 /** Sliced ranges of one client that may run beside its long read. Their slices fit the connection's output limit. */
 const MAX_STREAMING = 16
 
-export type ReadSource = Pick<Replica, 'bounds' | 'cuts'> & {
+export type ReadSource = Pick<Replica, 'bounds' | 'splits'> & {
   readonly store: Pick<Replica['store'], 'read' | 'readSliced'>
 }
 
@@ -251,9 +251,9 @@ function finish(reads: KeyReads, job: OpenRead, result: Result<Answer>): void {
 function stepRead(reads: KeyReads, job: OpenRead): Result<Answer> | undefined {
   if (reads.isClosed) return err(failure('stopping', 'this server is shutting down'))
   if (job.read.cancelled()) return err(failure('timed-out', 'the client has gone'))
-  const { store, bounds, cuts } = reads.source
+  const { store, bounds, splits } = reads.source
   // A split may have moved keys out of this shard since the read began, and they must not be reported as absent.
-  const misplaced = bounds === undefined ? undefined : checkReadInShard({ bounds, cuts }, job.read.request)
+  const misplaced = bounds === undefined ? undefined : checkReadInShard({ bounds, splits }, job.read.request)
   if (misplaced !== undefined) return err(misplaced)
   if (store !== job.store) {
     if (job.hasWritten) return err(failure('stale', 'a Raft snapshot replaced this replica during the read'))

@@ -19,14 +19,14 @@ const RECORD = {
   copies: [COPY],
   founders: [],
 }
-const heirOf = (parent: number, number: number): object => ({
+const childOf = (parent: number, number: number): object => ({
   ...RECORD,
   number,
-  part: { ...RECORD.part, cutFrom: { giver: parent, isOpen: false } },
+  part: { ...RECORD.part, cutFrom: { parent, isOpen: false } },
 })
 
 /** Returns the times, in seconds, of the split requests within two hours. */
-function asked({ spaces = [RECORD], cuts = {}, fails = false, bytes = 2_000, alarm = 0 }): readonly number[] {
+function asked({ spaces = [RECORD], splits = {}, fails = false, bytes = 2_000, alarm = 0 }): readonly number[] {
   const simulation = createSimulation({ seed: 1 })
   const { world } = simulation.process('a')
   const keys = ['a/1', 'b/1'].map((key) => ({ key: utf8(key), bytes: bytes / 2, revision: 1, isNew: false }))
@@ -34,7 +34,7 @@ function asked({ spaces = [RECORD], cuts = {}, fails = false, bytes = 2_000, ala
     status: () => ({ role: 'leader' }),
     bounds: RECORD.part,
     alarms: () => (alarm === 0 ? [] : [{ memberId: 1n, alarm }]),
-    cuts: { highest: 0, gifts: [], ...cuts },
+    splits: { highest: 0, handoffs: [], ...splits },
     store: { addedBytes: 0, sample: () => keys },
   }
   const settings = { electionTimeoutMs: 1_000, requestTimeoutMs: 5_000 }
@@ -82,17 +82,17 @@ test('rejected splits are retried with growing backoff', () => {
 })
 
 test('an aborted split is not retried for ten minutes', () => {
-  const [first = 0, ...others] = asked({ cuts: { highest: 7 } })
+  const [first = 0, ...others] = asked({ splits: { highest: 7 } })
   assert.ok(first >= 600 && first < 610, `after ${first} s`)
   assert.deepEqual(others, [])
-  assert.deepEqual(asked({ cuts: { highest: 7, gifts: [{ heir: 7 }] } }), [1])
+  assert.deepEqual(asked({ splits: { highest: 7, handoffs: [{ child: 7 }] } }), [1])
 })
 
 test('a split waits for replica moves, the shard’s running split, and the concurrency limit', () => {
   assert.deepEqual(asked({ spaces: [{ ...RECORD, copies: [{ ...COPY, state: 'joining' }] }] }), [])
-  assert.deepEqual(asked({ spaces: [RECORD, heirOf(PART, 3) as typeof RECORD] }), [])
+  assert.deepEqual(asked({ spaces: [RECORD, childOf(PART, 3) as typeof RECORD] }), [])
   const others = (count: number): (typeof RECORD)[] =>
-    Array.from({ length: count }, (_, n) => heirOf(100 + n, 200 + n) as typeof RECORD)
+    Array.from({ length: count }, (_, n) => childOf(100 + n, 200 + n) as typeof RECORD)
   assert.deepEqual(asked({ spaces: [RECORD, ...others(8)] }), [])
   assert.deepEqual(asked({ spaces: [RECORD, ...others(7)] }), [1])
 })
@@ -112,7 +112,7 @@ test('after a load split, only later writes count towards the next', () => {
     status: () => ({ role: 'leader' }),
     bounds: RECORD.part,
     alarms: () => [],
-    cuts: { highest: 0, gifts: [] },
+    splits: { highest: 0, handoffs: [] },
     store: {
       addedBytes: 0,
       revision: 10 * writes,
@@ -147,7 +147,7 @@ test('after a load split, only later writes count towards the next', () => {
   startAutoSplit(keeping as never, {
     cut(_ask, _session, _deadlineMs, done) {
       times.push(simulation.nowMs)
-      spaces = [RECORD, heirOf(PART, 3) as typeof RECORD]
+      spaces = [RECORD, childOf(PART, 3) as typeof RECORD]
       world.clock.setTimer(cutMs, () => (spaces = [RECORD]))
       done(ok(undefined as never))
     },

@@ -51,7 +51,7 @@ type ShardSize = { readonly sizeBytes: number; readonly limitBytes: number }
 const INITIAL_STATE: SplitState = { lookedAt: undefined, bounds: undefined, failures: 0, untilMs: 0, dropped: 0 }
 
 /** Starts the periodic split task. */
-export function startAutoSplit(keeping: SpacesContext, cuts: Pick<ShardSplits, 'cut'>): void {
+export function startAutoSplit(keeping: SpacesContext, splits: Pick<ShardSplits, 'cut'>): void {
   const { member, home, served } = keeping
   const busy = createHotShards(keeping)
   const { world, options, settings, groups, tasks } = member
@@ -74,8 +74,8 @@ export function startAutoSplit(keeping: SpacesContext, cuts: Pick<ShardSplits, '
   const dueOf = ({ number }: SpaceRecord, replica: Replica): SplitState | undefined => {
     const one = known.get(number) ?? { ...INITIAL_STATE }
     known.set(number, one)
-    const { highest, running, gifts } = replica.cuts
-    if (running === undefined && highest > one.dropped && gifts.every(({ heir: child }) => child !== highest)) {
+    const { highest, running, handoffs } = replica.splits
+    if (running === undefined && highest > one.dropped && handoffs.every(({ child }) => child !== highest)) {
       one.dropped = highest
       one.untilMs = nowMs() + PAUSES.longestMs
       // After an aborted split, force a new size measurement: a full shard cannot grow enough to trigger one.
@@ -118,7 +118,7 @@ export function startAutoSplit(keeping: SpacesContext, cuts: Pick<ShardSplits, '
     ended: StepDone,
   ): void => {
     world.diagnostics.log('info', 'part-grown', { part: part.name, ...sizes, why })
-    cuts.cut({ name: spaceNameOf(part), at, why }, undefined, nowMs() + settings.requestTimeoutMs, (result) => {
+    splits.cut({ name: spaceNameOf(part), at, why }, undefined, nowMs() + settings.requestTimeoutMs, (result) => {
       if (result.ok) {
         one.lookedAt = addedBytes
         one.failures = 0
@@ -134,8 +134,8 @@ export function startAutoSplit(keeping: SpacesContext, cuts: Pick<ShardSplits, '
   const look = (ended: StepDone): void => {
     const spaces = spacesOn(home.spaces(), member.self)
     const led = new Set<GroupId>()
-    const inCuts = splittingShards(home.spaces())
-    const hasRoom = inCuts.size < 2 * MAX_CONCURRENT_SPLITS
+    const inSplits = splittingShards(home.spaces())
+    const hasRoom = inSplits.size < 2 * MAX_CONCURRENT_SPLITS
     let next = hasRoom ? undefined : ended
     for (const part of spaces) {
       const replica = isOpenShard(part) ? groups.get(part.number) : undefined
@@ -143,8 +143,9 @@ export function startAutoSplit(keeping: SpacesContext, cuts: Pick<ShardSplits, '
       led.add(part.number)
       // During a split, the shard's write rate and history still include the split-off keys, so restart its hot-shard
       // timer.
-      if (inCuts.has(part.number)) busy.forget(part.number)
-      if (next !== undefined || inCuts.has(part.number) || part.copies.some(({ state }) => state !== 'stays')) continue
+      if (inSplits.has(part.number)) busy.forget(part.number)
+      if (next !== undefined || inSplits.has(part.number) || part.copies.some(({ state }) => state !== 'stays'))
+        continue
       // Skip a shard with a CORRUPT alarm: its split would not start, and would block replica moves for ten minutes. A
       // NOSPACE alarm must not prevent a split.
       if (replica.alarms().some(({ alarm }) => alarm === ALARM_TYPE.corrupt)) continue

@@ -4,16 +4,16 @@ import { createSimulation } from '../../../lab/index.ts'
 import type { ShardSplits } from '../../../protocol/wire/index.ts'
 import { createEarlyRequests } from './early-requests.ts'
 
-const CLOSED: ShardSplits = { highest: 0, gifts: [], receiving: { type: 'change', main: 1, sub: 0 } }
-const OPEN: ShardSplits = { highest: 0, gifts: [] }
+const CLOSED: ShardSplits = { highest: 0, handoffs: [], receiving: { type: 'change', main: 1, sub: 0 } }
+const OPEN: ShardSplits = { highest: 0, handoffs: [] }
 
 test('requests wait a bounded time for a child shard to open', () => {
   const simulation = createSimulation({ seed: 1 })
   const { world } = simulation.process('S1')
   let changed = (): void => undefined
   const part = {
-    cuts: CLOSED,
-    onCuts(listener: () => void) {
+    splits: CLOSED,
+    onSplits(listener: () => void) {
       changed = listener
       return () => undefined
     },
@@ -27,11 +27,11 @@ test('requests wait a bounded time for a child shard to open', () => {
   changed()
   ask('b')
   assert.deepEqual(answered, [])
-  part.cuts = OPEN
+  part.splits = OPEN
   changed()
   ask('c')
   assert.deepEqual(answered, ['a 100', 'b 100', 'c 100'])
-  part.cuts = CLOSED
+  part.splits = CLOSED
   ask('d')
   simulation.run({ untilMs: 1_000 })
   assert.equal(answered[3], 'd 600')

@@ -32,16 +32,16 @@ async function enable(it: ClusterTest): Promise<Client> {
 }
 
 /** Each shard's start key, as `client` sees it in the space list. */
-const cutsSeenBy = async (client: Client): Promise<readonly (string | undefined)[]> =>
+const splitsSeenBy = async (client: Client): Promise<readonly (string | undefined)[]> =>
   (await client.spaces.list()).flatMap(({ part }) => (part === undefined ? [] : [part.from && text(part.from)]))
 
 clusterTest('only permitted users see a sharded space’s boundaries', FOUR, async (it) => {
   const root = await enable(it)
   await root.spaces.allow('users', 'ann', 'read')
   const [ann, eve] = [clientAs(it, 'ann'), clientAs(it, 'eve')]
-  assert.deepEqual(await cutsSeenBy(root), [undefined, 'm/'])
-  assert.deepEqual(await cutsSeenBy(ann), [undefined, 'm/'])
-  assert.deepEqual(await cutsSeenBy(eve), [undefined, undefined])
+  assert.deepEqual(await splitsSeenBy(root), [undefined, 'm/'])
+  assert.deepEqual(await splitsSeenBy(ann), [undefined, 'm/'])
+  assert.deepEqual(await splitsSeenBy(eve), [undefined, undefined])
   assert.equal(await codeOf(eve.space('users', { kind: 'wide' }).scan().all()), 'permission-denied')
 
   // Listing the shards directly is rejected too.

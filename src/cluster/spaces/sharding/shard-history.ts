@@ -8,14 +8,14 @@ export function shardHistoryOf(
   events: readonly HistoryEvent[],
 ): readonly HistoryShard[] {
   const spaces = home.spaces()
-  const cuts = new Map(events.flatMap((event) => (event.type === 'cut' ? [[event.part, event] as const] : [])))
+  const splits = new Map(events.flatMap((event) => (event.type === 'cut' ? [[event.part, event] as const] : [])))
   return spaces.flatMap((space): readonly HistoryShard[] => {
     const { name, part } = space
     if (part === undefined) return []
     const figures = served.figuresOf(space)
-    const told = cuts.get(name)
+    const told = splits.get(name)
     // The split event may have expired from the history, so fall back to the parent shard recorded in the catalogue.
-    const parent = spaces.find(({ number }) => number === part.cutFrom?.giver)?.name
+    const parent = spaces.find(({ number }) => number === part.cutFrom?.parent)?.name
     const cut = told === undefined ? parent && { from: parent } : { from: told.from, why: told.why, atMs: told.atMs }
     return [{ space: spaceNameOf(space), part: name, ...figures, ...(cut && { cut }) }]
   })

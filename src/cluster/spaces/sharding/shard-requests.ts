@@ -12,9 +12,9 @@ import { encodeShardRedirect, redirectToCancelReason, intersectBounds } from '..
 import type { EarlyRequests } from './early-requests.ts'
 
 export type ShardSource = {
-  readonly replica: Pick<Replica, 'cuts' | 'onCuts'>
+  readonly replica: Pick<Replica, 'splits' | 'onSplits'>
   /** Builds the redirect to the child shard. */
-  readonly movedTo: (gift: Handoff) => ShardRedirect
+  readonly movedTo: (handoff: Handoff) => ShardRedirect
   readonly early: Pick<EarlyRequests, 'whenOpen'>
 }
 
@@ -29,8 +29,8 @@ export function requestsOfShard(requests: Requests, source: ShardSource): Reques
 }
 
 function withRedirect(error: Failure, { replica, movedTo }: ShardSource): Failure {
-  const gift = replica.cuts.gifts.find(({ heir: child }) => child === error.details?.['heir'])
-  return gift === undefined ? error : { ...error, details: { moved: encodeShardRedirect(movedTo(gift)) } }
+  const handoff = replica.splits.handoffs.find(({ child }) => child === error.details?.['heir'])
+  return handoff === undefined ? error : { ...error, details: { moved: encodeShardRedirect(movedTo(handoff)) } }
 }
 
 function watchShard(
@@ -45,20 +45,20 @@ function watchShard(
    */
   let isAsked = false
 
-  const giftIn = (keys: KeyInterval): Handoff | undefined =>
-    replica.cuts.gifts.find((gift) => intersectBounds(gift, keys) !== undefined)
+  const handoffIn = (keys: KeyInterval): Handoff | undefined =>
+    replica.splits.handoffs.find((handoff) => intersectBounds(handoff, keys) !== undefined)
 
   /** Cancels watches on moved keys. A lagging watch first delivers its events from before the split. */
   const look = (): void => {
-    if (replica.cuts.gifts.length === 0) return
+    if (replica.splits.handoffs.length === 0) return
     let isLate = false
     for (const [watchId, keys] of Array.from(watches)) {
-      const gift = giftIn(keys)
-      if (gift === undefined) continue
+      const handoff = handoffIn(keys)
+      if (handoff === undefined) continue
       if (stream.isSynced(watchId)) {
         watches.delete(watchId)
         stream.cancel(watchId)
-        sink.onMoved?.(watchId, redirectToCancelReason(movedTo(gift)))
+        sink.onMoved?.(watchId, redirectToCancelReason(movedTo(handoff)))
       } else isLate = true
     }
     if (isLate) stream.whenSynced()
@@ -81,19 +81,19 @@ function watchShard(
     },
     onRights: (refusal) => sink.onRights(refusal),
   })
-  const stopListening = replica.onCuts(look)
+  const stopListening = replica.onSplits(look)
 
   return {
     create(spec) {
-      const early = checkShardOpen(replica.cuts)
+      const early = checkShardOpen(replica.splits)
       if (early !== undefined) return err(early)
-      const gift = giftIn(spec)
-      const isOver = gift !== undefined && (spec.startRevision === 0 || spec.startRevision > gift.revision)
-      if (isOver) return err(failure('invalid-request', redirectToCancelReason(movedTo(gift))))
+      const handoff = handoffIn(spec)
+      const isOver = handoff !== undefined && (spec.startRevision === 0 || spec.startRevision > handoff.revision)
+      if (isOver) return err(failure('invalid-request', redirectToCancelReason(movedTo(handoff))))
       const created = stream.create(spec)
       if (!created.ok) return created
       watches.set(created.value, { key: spec.key, rangeEnd: spec.rangeEnd })
-      if (gift !== undefined) stream.whenSynced()
+      if (handoff !== undefined) stream.whenSynced()
       return ok(created.value)
     },
     cancel(watchId) {

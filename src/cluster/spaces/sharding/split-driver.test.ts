@@ -8,21 +8,21 @@ import type { Handoff, SpaceRecord } from '../../../protocol/wire/index.ts'
 import { createTasks } from '../../../platform/tasks/index.ts'
 import { driveSplits } from './split-driver.ts'
 
-const [GIVER, HEIR] = [groupId(2), groupId(3)]
+const [PARENT, CHILD] = [groupId(2), groupId(3)]
 const NEXT = memberId(7n)
-const PART = { first: GIVER, start: utf8('m/'), end: EMPTY, cutFrom: { giver: GIVER, isOpen: false } }
+const PART = { first: PARENT, start: utf8('m/'), end: EMPTY, cutFrom: { parent: PARENT, isOpen: false } }
 
 /** Runs a split on a server without a replica of the child shard. `spaces` is its catalogue. */
 function letsLead(spaces: readonly SpaceRecord[]): void {
   const simulation = createSimulation({ seed: 1 })
   const { world } = simulation.process('S1')
-  let gifts: readonly Handoff[] = []
+  let handoffs: readonly Handoff[] = []
   const asked: unknown[] = []
   const replica = {
-    group: GIVER,
+    group: PARENT,
     bounds: { start: EMPTY, end: EMPTY },
-    get cuts() {
-      return { highest: gifts.length === 0 ? 0 : HEIR, gifts }
+    get splits() {
+      return { highest: handoffs.length === 0 ? 0 : CHILD, handoffs }
     },
     status: () => ({ role: 'leader' }),
     whenWhole: (callback: () => void) => callback(),
@@ -45,7 +45,7 @@ function letsLead(spaces: readonly SpaceRecord[]): void {
   parent.wake()
   simulation.run({ untilMs: 20_000 })
   assert.deepEqual(asked, [], 'the part still has the keys')
-  gifts = [{ heir: HEIR, start: PART.start, end: EMPTY, revision: 5, phase: 'closed' }]
+  handoffs = [{ child: CHILD, start: PART.start, end: EMPTY, revision: 5, phase: 'closed' }]
   parent.wake()
   simulation.run({ untilMs: 32_000 })
   assert.equal(asked[0], NEXT)
@@ -53,7 +53,7 @@ function letsLead(spaces: readonly SpaceRecord[]): void {
 }
 
 test('a leader without a child replica transfers leadership once the keys are released', () => {
-  letsLead([{ number: HEIR, name: 'users.3', part: PART } as unknown as SpaceRecord])
+  letsLead([{ number: CHILD, name: 'users.3', part: PART } as unknown as SpaceRecord])
 })
 
 test('the leader also transfers if its catalogue does not list the child yet', () => {
@@ -63,7 +63,7 @@ test('the leader also transfers if its catalogue does not list the child yet', (
 test('a split backs off while the child shard has no leader', () => {
   const simulation = createSimulation({ seed: 1 })
   const { world } = simulation.process('S1')
-  const gift: Handoff = { heir: HEIR, start: PART.start, end: EMPTY, revision: 5, phase: 'closed' }
+  const handoff: Handoff = { child: CHILD, start: PART.start, end: EMPTY, revision: 5, phase: 'closed' }
   let [reads, taken] = [0, 0]
   let leader: unknown
   const changes = (): unknown => {
@@ -71,15 +71,15 @@ test('a split backs off while the child shard has no leader', () => {
     return { pairs: [], next: { main: 6, sub: 0 } }
   }
   const replica = {
-    group: GIVER,
+    group: PARENT,
     bounds: { start: EMPTY, end: EMPTY },
-    cuts: { highest: HEIR, gifts: [gift] },
+    splits: { highest: CHILD, handoffs: [handoff] },
     store: { handover: { changes } },
     status: () => ({ role: 'leader' }),
     whenWhole: (callback: () => void) => callback(),
   }
   const child = {
-    cuts: { highest: 0, gifts: [], receiving: { type: 'change', main: 1, sub: 0 } },
+    splits: { highest: 0, handoffs: [], receiving: { type: 'change', main: 1, sub: 0 } },
     status: () => ({ leader }),
     propose: (_request: unknown, done: (result: Result<unknown>) => void) =>
       world.endOfTurn(() => {

@@ -45,8 +45,8 @@ export type SplitDriverContext = {
   readonly copyOf: (group: GroupId) => Replica | undefined
 }
 
-type PendingSplit = { readonly heir: GroupId; readonly at: Uint8Array }
-type Progress = { readonly heir: GroupId; readonly at: SplitPosition | undefined; readonly sinceMs: number }
+type PendingSplit = { readonly child: GroupId; readonly at: Uint8Array }
+type Progress = { readonly child: GroupId; readonly at: SplitPosition | undefined; readonly sinceMs: number }
 
 /**
  * Starts the task that carries out a shard's splits. Wake it after each catalogue change, and each leader change of the
@@ -71,18 +71,18 @@ export function driveSplits({
   let told = ''
 
   /** Whether the moved keys are unavailable: the parent shard has released them and the child shard is not open yet. */
-  const isPausing = (): boolean => replica.cuts.gifts.some(({ phase }) => phase === 'closed')
+  const isPausing = (): boolean => replica.splits.handoffs.some(({ phase }) => phase === 'closed')
 
   /**
    * The split in progress, if any. Once the parent shard has released its keys, its own log is authoritative, so the
    * split finishes even while the home group has no quorum.
    */
   const pendingSplit = (): PendingSplit | undefined => {
-    const gift = replica.cuts.gifts.find(({ phase }) => phase === 'closed')
-    if (gift !== undefined) return { heir: gift.heir, at: gift.start }
+    const handoff = replica.splits.handoffs.find(({ phase }) => phase === 'closed')
+    if (handoff !== undefined) return { child: handoff.child, at: handoff.start }
     if (!splittingShards(home.spaces()).has(number)) return undefined
-    const record = home.spaces().find(({ part }) => part?.cutFrom?.giver === number && !part.cutFrom.isOpen)
-    return record?.part && { heir: record.number, at: record.part.start }
+    const record = home.spaces().find(({ part }) => part?.cutFrom?.parent === number && !part.cutFrom.isOpen)
+    return record?.part && { child: record.number, at: record.part.start }
   }
 
   const look = (ended: StepDone): void => {
@@ -95,7 +95,7 @@ export function driveSplits({
     const wanted = pendingSplit()
     if (wanted === undefined) return discard(ended)
     return replica.whenWhole(() => {
-      const child = copyOf(wanted.heir)
+      const child = copyOf(wanted.child)
       const steps = stepsOf(wanted, child)
       if (steps.length > 0) return carryOut(steps, wanted, child, ended)
       if (isPausing() && progress !== undefined && nowMs() - progress.sinceMs > WITHOUT_CHILD_MS) leadElsewhere()
@@ -113,15 +113,15 @@ export function driveSplits({
   }
 
   const stepsOf = (wanted: PendingSplit, child: Replica | undefined): readonly SplitStep[] => {
-    const { heir: to } = wanted
-    const receiving = child?.cuts.receiving
-    if (progress?.heir !== to) changesSinceMs = undefined
-    if (progress?.heir !== to || !isSame(progress.at, receiving))
-      progress = { heir: to, at: receiving, sinceMs: nowMs() }
+    const { child: to } = wanted
+    const receiving = child?.splits.receiving
+    if (progress?.child !== to) changesSinceMs = undefined
+    if (progress?.child !== to || !isSame(progress.at, receiving))
+      progress = { child: to, at: receiving, sinceMs: nowMs() }
     if (receiving?.type === 'change') changesSinceMs ??= nowMs()
     return nextSplitSteps({
-      giver: replica,
-      heir: child?.cuts,
+      parent: replica,
+      child: child?.splits,
       wanted,
       isStuck: nowMs() - progress.sinceMs > STUCK_MS,
       isSlow: changesSinceMs !== undefined && nowMs() - changesSinceMs > SLOW_MS,
@@ -138,7 +138,7 @@ export function driveSplits({
 
   const carryOut = (
     steps: readonly SplitStep[],
-    { heir: to }: PendingSplit,
+    { child: to }: PendingSplit,
     child: Replica | undefined,
     ended: StepDone,
   ): void => {
@@ -154,7 +154,7 @@ export function driveSplits({
           done(result)
         })
       } else {
-        const part = step.to === 'giver' ? replica : child
+        const part = step.to === 'parent' ? replica : child
         part?.propose({ kind: 'cut', bytes: encodeSplitEntry(step.entry), ...common }, done)
       }
     }
@@ -163,7 +163,7 @@ export function driveSplits({
   /** Discards split-off keys after their retention period. */
   const discard = (ended: StepDone): void => {
     let untilMs = Number.POSITIVE_INFINITY
-    for (const { heir: child, phase } of replica.cuts.gifts) {
+    for (const { child, phase } of replica.splits.handoffs) {
       if (phase !== 'given') continue
       const sinceMs = givenMs.get(child) ?? nowMs()
       givenMs.set(child, sinceMs)
@@ -171,7 +171,7 @@ export function driveSplits({
         untilMs = Math.min(untilMs, sinceMs + keptMs)
         continue
       }
-      const bytes = encodeSplitEntry({ type: 'discard', heir: child })
+      const bytes = encodeSplitEntry({ type: 'discard', child })
       return replica.propose(
         { kind: 'cut', bytes, session: undefined, deadlineMs: nowMs() + 4 * electionTimeoutMs },
         (result) => ended(result, 0),

@@ -41,6 +41,6 @@ clusterTest('a write to a key that moves in a split is barely slower than others
   }
   assert.ok(
     pausedMs < usualMs * MAX_LATENCY_RATIO,
-    `the slowest writes take ${pausedMs} ms during cuts, and else ${usualMs} ms`,
+    `the slowest writes take ${pausedMs} ms during splits, and else ${usualMs} ms`,
   )
 })

@@ -106,8 +106,8 @@ test('watches: a bookmark that comes too early, or too late, or hides a change i
 
 test('watches of all keys: an undelivered revision is a gap', () => {
   const segments = [segment('w', HISTORY, 5)]
-  const judged = checkWatches({ segments, acknowledged: ACKNOWLEDGED, compactAsked: 0, isEverything: true })
-  assert.deepEqual(problemsOf(judged), [
+  const checked = checkWatches({ segments, acknowledged: ACKNOWLEDGED, compactAsked: 0, isEverything: true })
+  assert.deepEqual(problemsOf(checked), [
     'watch-order: w received revision 7, expected 6',
     'watch-order: w received revision 9, expected 8',
   ])
@@ -217,19 +217,19 @@ test('leases: exactly the attached keys are deleted, atomically, and no lease li
     kv: { ...kv(key, 'x', revision, revision, 1), lease },
   })
   const gone = (key: string, revision: number): WatchEvent => ({ type: 'delete', kv: kv(key, '', revision, 0, 0) })
-  const judge = (revisions: readonly (readonly WatchEvent[])[], kept: readonly string[] = []): readonly string[] => {
+  const check = (revisions: readonly (readonly WatchEvent[])[], kept: readonly string[] = []): readonly string[] => {
     const told = new Map(revisions.map((events, i) => [i + 2, { events, atMs: i }]))
     return checks(checkLeaseKeys(told, new Set(kept)).found)
   }
   const [a, b, free] = [put('a', 2, 7n), put('b', 3, 7n), put('free', 4, 0n)]
   const both = [gone('a', 5), gone('b', 5)]
-  assert.deepEqual(judge([[a], [b], [free], both]), [])
-  assert.deepEqual(judge([[a], [b], [free], [gone('a', 5)], [gone('b', 6)]]), ['lease-keys'])
-  assert.deepEqual(judge([[a], [b], [free], [...both, gone('free', 5)]]), ['lease-keys'])
-  assert.deepEqual(judge([[a], [b], [free], both, [put('c', 6, 7n)]]), ['lease-keys'])
-  assert.deepEqual(judge([[a], [b], [free]]), ['lease-immortal'])
-  assert.deepEqual(judge([[a], [b], [free]], ['a', 'b']), [])
-  assert.deepEqual(judge([[a], [b], [], both]), [])
+  assert.deepEqual(check([[a], [b], [free], both]), [])
+  assert.deepEqual(check([[a], [b], [free], [gone('a', 5)], [gone('b', 6)]]), ['lease-keys'])
+  assert.deepEqual(check([[a], [b], [free], [...both, gone('free', 5)]]), ['lease-keys'])
+  assert.deepEqual(check([[a], [b], [free], both, [put('c', 6, 7n)]]), ['lease-keys'])
+  assert.deepEqual(check([[a], [b], [free]]), ['lease-immortal'])
+  assert.deepEqual(check([[a], [b], [free]], ['a', 'b']), [])
+  assert.deepEqual(check([[a], [b], [], both]), [])
   const told = new Map([[3, { events: [b], atMs: 0 }]])
   assert.deepEqual(checks(checkLeaseKeys(told, new Set(['b'])).found), ['watch-complete'])
 })

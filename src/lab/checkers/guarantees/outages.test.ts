@@ -7,8 +7,8 @@ const every = (fromMs: number, toMs: number): readonly number[] =>
   Array.from({ length: (toMs - fromMs) / 50 }, (_, i) => fromMs + i * 50)
 /** No write was acknowledged from 5 s to 8 s, or from 9 s to 9.6 s. */
 const acknowledgedMs = [...every(0, 5_050), ...every(8_000, 9_050), ...every(9_600, 12_000)]
-const judge = (...told: readonly (readonly [number, number])[]): readonly string[] => judgeWith([], told)
-const judgeWith = (unseenMs: readonly number[], told: readonly (readonly [number, number])[]): readonly string[] =>
+const check = (...told: readonly (readonly [number, number])[]): readonly string[] => checkWith([], told)
+const checkWith = (unseenMs: readonly number[], told: readonly (readonly [number, number])[]): readonly string[] =>
   checkOutages({
     acknowledgedMs,
     unseenMs,
@@ -18,18 +18,18 @@ const judgeWith = (unseenMs: readonly number[], told: readonly (readonly [number
     toleranceMs: 1_300,
   }).map((problem) => problem.split(':')[0] as string)
 
-test('an accurately reported outage passes', () => assert.deepEqual(judge([5_200, 7_700]), []))
+test('an accurately reported outage passes', () => assert.deepEqual(check([5_200, 7_700]), []))
 
 test('missing, spurious and mistimed outages are found', () => {
-  assert.deepEqual(judge(), ['untold'])
-  assert.deepEqual(judge([5_000, 8_000], [9_000, 10_100]), ['invented'])
-  assert.deepEqual(judge([2_000, 5_000]), ['untold', 'invented'])
+  assert.deepEqual(check(), ['untold'])
+  assert.deepEqual(check([5_000, 8_000], [9_000, 10_100]), ['invented'])
+  assert.deepEqual(check([2_000, 5_000]), ['untold', 'invented'])
 })
 
 test('reporting is optional for a gap in which clients tried no live server', () => {
-  assert.deepEqual(judgeWith([6_000], []), [])
-  assert.deepEqual(judgeWith([6_000], [[5_000, 8_000]]), [])
-  assert.deepEqual(judgeWith([8_500], []), ['untold'])
+  assert.deepEqual(checkWith([6_000], []), [])
+  assert.deepEqual(checkWith([6_000], [[5_000, 8_000]]), [])
+  assert.deepEqual(checkWith([8_500], []), ['untold'])
 })
 
 test('an outage may be shorter, but not longer, than a gap in which clients reached no server', () => {

@@ -16,9 +16,9 @@ function verdictOf(
     ([process, type, f, key, value, time]) =>
       `${JSON.stringify({ process, type, f, ...(key !== null && { key }), value, ...(time !== undefined && { time }) })}\n`,
   )
-  const judged = checkHistory(text, { format: 'skein', model, ...more })
-  assert.ok(judged.ok, judged.ok ? '' : judged.error.message)
-  return judged.value
+  const checked = checkHistory(text, { format: 'skein', model, ...more })
+  assert.ok(checked.ok, checked.ok ? '' : checked.error.message)
+  return checked.value
 }
 
 /** The two events of an operation that no other one overlaps. */

@@ -5,7 +5,7 @@ import type { HistoryVerdict } from './check.ts'
 import {
   interleaved,
   isSerializable,
-  checkSequential as judgeAs,
+  checkSequential as checkAs,
   checkEvents,
   LIST,
   type Micro,
@@ -14,7 +14,7 @@ import {
 } from './transactions.testkit.ts'
 
 const verdictOf = (...transactions: readonly (readonly Micro[] | TestTransaction)[]): HistoryVerdict =>
-  judgeAs({ model: 'append' }, ...transactions)
+  checkAs({ model: 'append' }, ...transactions)
 
 test('a serial history shows no anomaly', () => {
   const verdict = verdictOf(
@@ -265,7 +265,7 @@ test('verdicts on random histories match brute-force strict serializability', ()
   )
   assert.ok(tally.yes > 200 && tally.no > 200, `one-sided: ${JSON.stringify(tally)}`)
   const strict = (...all: readonly (readonly Micro[])[]): readonly string[] =>
-    names(judgeAs({ model: 'append', strict: true }, ...all))
+    names(checkAs({ model: 'append', strict: true }, ...all))
   const [write, miss]: readonly (readonly Micro[])[] = [[['append', 'x', 1]], [['r', 'x', null]]]
   assert.ok(write !== undefined && miss !== undefined)
   assert.deepEqual([strict(write, miss), names(verdictOf(write, miss))], [['G-single-realtime'], []])

@@ -4,7 +4,7 @@ import fc from 'fast-check'
 import {
   interleaved,
   isSerializable,
-  checkSequential as judgeAs,
+  checkSequential as checkAs,
   checkEvents,
   type Micro,
   names,
@@ -18,7 +18,7 @@ const txn = (text: string): Micro[] =>
 const told = (text: string, end: 'ok' | 'fail' | 'info'): TestTransaction => ({ body: txn(text), end })
 const anomalies = (linearizableKeys: boolean, ...all: readonly (string | TestTransaction)[]): readonly string[] =>
   names(
-    judgeAs(
+    checkAs(
       { model: 'rw-register', linearizableKeys },
       ...all.map((one) => (typeof one === 'string' ? txn(one) : one)),
     ),
@@ -62,7 +62,7 @@ test('many unread writes do not hide a fractured read', () => {
 
 test('a key with a duplicate value is skipped, and the rest is checked', () => {
   const verdict = (...all: readonly (string | TestTransaction)[]) =>
-    judgeAs({ model: 'rw-register' }, ...all.map((one) => (typeof one === 'string' ? txn(one) : one)))
+    checkAs({ model: 'rw-register' }, ...all.map((one) => (typeof one === 'string' ? txn(one) : one)))
   const retried = verdict(told('wx1', 'fail'), 'wx1', 'rx1')
   assert.deepEqual(
     [retried.verdict, ...retried.explanation],
@@ -107,7 +107,7 @@ test('no serial order explains a random history whose verdict is no', () => {
 })
 
 test('strict serializability orders versions by real time, and such anomalies violate no weaker level', () => {
-  const strict = (...all: readonly string[]) => judgeAs({ model: 'rw-register', strict: true }, ...all.map(txn))
+  const strict = (...all: readonly string[]) => checkAs({ model: 'rw-register', strict: true }, ...all.map(txn))
   const stale = strict('wx1', 'wx2', 'rx1')
   assert.deepEqual([names(stale), stale.violates], [['cyclic-versions-realtime'], 'strict-serializable'])
   assert.deepEqual(stale.lines, [1, 3, 5])

@@ -19,8 +19,8 @@ test('a CRL revokes its certificates even after it expires, and several CRLs com
 
   const lists = read(one.revoke('bad')) + read(other.revokeLongAgo('worse'))
   const revocations = readRevocations(lists)
-  const judged = [good, bad, worse].map((certificate) => isRevoked(certificate, revocations))
-  assert.deepEqual(judged, [false, true, true])
+  const checked = [good, bad, worse].map((certificate) => isRevoked(certificate, revocations))
+  assert.deepEqual(checked, [false, true, true])
   const ends = Date.UTC(2020, 0, 2)
   assert.deepEqual(revocations.validities, [{ of: 'revocations', fromMs: Date.UTC(2020, 0, 1), untilMs: ends }])
 })

@@ -79,7 +79,7 @@ export type ApplierHandlers = {
   /** Called after the metadata has changed, once `metadataSince` has been used. */
   readonly onMetadata: () => void
   /** Called after applying entries that changed this shard's split state, and after a snapshot install. */
-  readonly onCuts: () => void
+  readonly onSplits: () => void
   /** Called once a restore from backup has been applied. The restored leases were not announced by `onLease`. */
   readonly onRestored: () => void
 }
@@ -95,7 +95,7 @@ export interface Applier {
   /** The Raft group's key range, if it is a shard. */
   readonly bounds: ShardBounds | undefined
   /** The shard's split state. Immutable: each change creates a new object. */
-  readonly cuts: ShardSplits
+  readonly splits: ShardSplits
   /** The store's watchers. They survive a snapshot install. */
   readonly watches: WatchHub
   /** Delivers applied changes to watchers; schedules another turn if more remain. */
@@ -188,8 +188,8 @@ export function createApplier(
     get bounds() {
       return state.bounds
     },
-    get cuts() {
-      return state.cuts
+    get splits() {
+      return state.splits
     },
     get appliedIndex() {
       return state.appliedIndex
@@ -255,8 +255,8 @@ function openState(
     members,
     alarms: openAlarms(engine, space),
     catalogue: openCatalogue(engine, space),
-    bounds: loadBounds(engine, space) ?? (options.isHeir === true ? options.bounds : undefined),
-    cuts: loadSplits(engine, options),
+    bounds: loadBounds(engine, space) ?? (options.isChild === true ? options.bounds : undefined),
+    splits: loadSplits(engine, options),
     auth: openAuth(engine, space),
     follow: loadFollow(engine, space),
     restore: loadRestore(engine, options),
@@ -274,7 +274,7 @@ function openState(
       store: () => state.store,
       appliedIndex: () => state.appliedIndex,
       isNeeded: () => state.watches.needsHistory(),
-      isHeld: () => holdsOldVersions(state.cuts),
+      isHeld: () => holdsOldVersions(state.splits),
       wake: () => handlers.wake(),
     }),
     logCompaction: createLogCompaction(options),
@@ -292,7 +292,7 @@ function openState(
     leasesGranted: 0,
     leasesRevoked: 0,
   }
-  resumeDiscards(state.cuts, store)
+  resumeDiscards(state.splits, store)
   return state
 }
 
@@ -383,7 +383,7 @@ function applyEntries(state: ApplierState, entries: readonly Entry[]): void {
   const spacesBefore = state.catalogue.spaces
   const { auth } = state
   const authBefore = auth.changes
-  const cutsBefore = state.cuts
+  const cutsBefore = state.splits
   let batch: Batch = { count: 0, config: configBefore, sizeBytes: 0 }
   // How many log entries fit in a time slice is known only afterwards, so the engine asks for the applied index at the
   // batch's end.
@@ -419,7 +419,7 @@ function applyEntries(state: ApplierState, entries: readonly Entry[]): void {
   if (state.auth !== auth || auth.changes !== authBefore) handlers.onAuth()
   if (hasMetadata) handlers.onMetadata()
   if (state.store !== store) handlers.onRestored()
-  if (state.cuts !== cutsBefore) handlers.onCuts()
+  if (state.splits !== cutsBefore) handlers.onSplits()
 }
 
 type Batch = { readonly count: number; readonly config: Position['config']; readonly sizeBytes: number }
@@ -508,8 +508,8 @@ function restore(state: ApplierState, staged: EngineRestore, meta: SnapshotMeta,
     state.alarms = openAlarms(engine, space)
     state.catalogue = openCatalogue(engine, space)
     state.bounds = loadBounds(engine, space)
-    state.cuts = loadSplits(engine, options)
-    resumeDiscards(state.cuts, state.store)
+    state.splits = loadSplits(engine, options)
+    resumeDiscards(state.splits, state.store)
     state.auth = openAuth(engine, space)
     state.follow = loadFollow(engine, space)
     state.restore = loadRestore(engine, options)
@@ -533,7 +533,7 @@ function restore(state: ApplierState, staged: EngineRestore, meta: SnapshotMeta,
     handlers.onSpaces()
     handlers.onAuth()
     handlers.onMetadata()
-    handlers.onCuts()
+    handlers.onSplits()
     handlers.wake()
   })
 }

@@ -61,7 +61,7 @@ export type AppliedState = {
   windows: DedupWindows
   /** The Raft group's key range, if it is a shard. */
   bounds: ShardBounds | undefined
-  cuts: ShardSplits
+  splits: ShardSplits
   readonly members: Members
   appliedIndex: LogIndex
   /** Counts transactions since this server's start, for metrics. */
@@ -226,11 +226,11 @@ function applyOperation(
   user: CommandUser | undefined,
   slice: Slice,
 ): Result<Answer> | undefined {
-  const { alarms, auth, bounds, catalogue, cuts, members, store } = state
+  const { alarms, auth, bounds, catalogue, splits, members, store } = state
   // A write resumed from an earlier time slice was authorized when it began.
   const needsAuthCheck = auth.isEnabled && store.isWhole()
   const rejection =
-    (bounds !== undefined && store.isWhole() ? checkWriteInShard({ bounds, cuts }, operation) : undefined) ??
+    (bounds !== undefined && store.isWhole() ? checkWriteInShard({ bounds, splits }, operation) : undefined) ??
     (store.isWhole() ? checkWriteWhileFollowing(state.follow, operation) : undefined) ??
     refusalWhileRestoring(state.restore, operation) ??
     alarms.refusal(operation) ??

@@ -107,7 +107,7 @@ function childRecordOf(
   return {
     number,
     name: shardNameOf(spaceNameOf(parent), number),
-    part: { first, start: at, end, cutFrom: { giver: parent.number, isOpen: false } },
+    part: { first, start: at, end, cutFrom: { parent: parent.number, isOpen: false } },
     wanted,
     version: 1,
     copies,

@@ -20,7 +20,7 @@ import { operationOf } from '../apply/operations.ts'
 import { recordKey } from '../metadata-records.ts'
 
 /** A shard's current key range and its split history. */
-export type ShardKeys = { readonly bounds: ShardBounds; readonly cuts: ShardSplits }
+export type ShardKeys = { readonly bounds: ShardBounds; readonly splits: ShardSplits }
 
 /** Loads a shard's key range from the engine; undefined if the Raft group is not a shard. */
 export function loadBounds(engine: EngineReader, space: SpaceId): ShardBounds | undefined {
@@ -38,7 +38,7 @@ export function writeBounds(writer: EngineWriter, space: SpaceId, bounds: ShardB
 /** The error if this shard cannot accept the write, otherwise undefined. */
 export function checkWriteInShard(part: ShardKeys, operation: Operation): Failure | undefined {
   const { type } = operation
-  const rejection = CLIENT_OPERATIONS.has(type) ? checkShardOpen(part.cuts) : undefined
+  const rejection = CLIENT_OPERATIONS.has(type) ? checkShardOpen(part.splits) : undefined
   if (rejection !== undefined) return rejection
   if (type === 'put') return checkKeysInShard(part, [{ key: operation.request.key, rangeEnd: EMPTY }])
   if (type === 'deleteRange') return checkKeysInShard(part, [operation.request])
@@ -48,12 +48,12 @@ export function checkWriteInShard(part: ShardKeys, operation: Operation): Failur
 
 /** Whether this shard would reject a write not yet proposed, as far as this server knows. */
 export function isMisplacedWrite(
-  { bounds, cuts }: { readonly bounds: ShardBounds | undefined; readonly cuts: ShardSplits },
+  { bounds, splits }: { readonly bounds: ShardBounds | undefined; readonly splits: ShardSplits },
   { kind, bytes }: Pick<Command, 'kind'> & { readonly bytes: Uint8Array },
 ): boolean {
   if (bounds === undefined) return false
   const operation = operationOf({ kind, body: bytes })
-  return operation.ok && checkWriteInShard({ bounds, cuts }, operation.value) !== undefined
+  return operation.ok && checkWriteInShard({ bounds, splits }, operation.value) !== undefined
 }
 
 /** Client operations, which a new child shard rejects until it has received all its keys from its parent. */
@@ -67,14 +67,14 @@ const CLIENT_OPERATIONS: ReadonlySet<Operation['type']> = new Set([
 ])
 
 /** The error if this is a child shard that is still receiving its keys, otherwise undefined. */
-export function checkShardOpen(cuts: ShardSplits | undefined): Failure | undefined {
-  if (cuts?.receiving === undefined) return undefined
+export function checkShardOpen(splits: ShardSplits | undefined): Failure | undefined {
+  if (splits?.receiving === undefined) return undefined
   return failure('transfer-in-progress', 'this shard is being created, and is receiving its keys from its parent')
 }
 
 /** The error if this shard cannot serve the read. A range may span partition keys; a transaction may not. */
 export function checkReadInShard(part: ShardKeys, request: ReadRequest): Failure | undefined {
-  const rejection = checkShardOpen(part.cuts)
+  const rejection = checkShardOpen(part.splits)
   if (rejection !== undefined) return rejection
   if ('compare' in request) return checkKeysInShard(part, keysOfTransaction(request))
   return covers(part.bounds, request.key, request.rangeEnd) ? undefined : shardMovedError(part, request)
@@ -89,8 +89,8 @@ function checkKeysInShard(part: ShardKeys, keys: readonly KeyInterval[]): Failur
 }
 
 /** Builds a `part-moved` error. Its details name the child shard that took the keys, if any. */
-function shardMovedError({ cuts }: ShardKeys, keys: KeyInterval): Failure {
+function shardMovedError({ splits }: ShardKeys, keys: KeyInterval): Failure {
   const message = `the requested shard does not have the key ${JSON.stringify(text(keys.key))}`
-  const handoff = cuts.gifts.find((one) => intersectBounds(one, keys) !== undefined)
-  return failure('part-moved', message, handoff && { heir: handoff.heir, revision: handoff.revision })
+  const handoff = splits.handoffs.find((one) => intersectBounds(one, keys) !== undefined)
+  return failure('part-moved', message, handoff && { heir: handoff.child, revision: handoff.revision })
 }

@@ -139,7 +139,7 @@ export const splittingShards: (spaces: Spaces) => ReadonlySet<GroupId> = memoize
   for (const { number, part } of spaces) {
     if (part?.cutFrom === undefined || part.cutFrom.isOpen) continue
     found.add(number)
-    found.add(part.cutFrom.giver)
+    found.add(part.cutFrom.parent)
   }
   return found
 })

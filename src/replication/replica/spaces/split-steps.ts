@@ -7,18 +7,18 @@ import type { MvccStore } from '../../../storage/mvcc/index.ts'
 import type { SplitEntry, SplitPosition, ShardBounds, ShardSplits } from '../../../protocol/wire/index.ts'
 
 export type SplitStep =
-  | { readonly to: 'giver' | 'heir'; readonly entry: SplitEntry }
+  | { readonly to: 'parent' | 'child'; readonly entry: SplitEntry }
   /** The split is over; record in the catalogue whether the child shard now serves clients or was abandoned. */
   | { readonly to: 'catalogue'; readonly isOpen: boolean }
 
 type SplitTake = Extract<SplitEntry, { type: 'take' }>
 
 export type SplitShards = {
-  readonly giver: { readonly bounds: ShardBounds | undefined; readonly cuts: ShardSplits; readonly store: MvccStore }
+  readonly parent: { readonly bounds: ShardBounds | undefined; readonly splits: ShardSplits; readonly store: MvccStore }
   /** Split state applied by this server's replica of the child shard. Undefined if there is no replica yet. */
-  readonly heir: ShardSplits | undefined
+  readonly child: ShardSplits | undefined
   /** The split requested in the catalogue. */
-  readonly wanted: { readonly heir: GroupId; readonly at: Uint8Array }
+  readonly wanted: { readonly child: GroupId; readonly at: Uint8Array }
   /** Whether the child shard has stalled for so long that the split is aborted. */
   readonly isStuck: boolean
   /**
@@ -40,48 +40,48 @@ const MAX_PIPELINED_ENTRIES = 16
  */
 export function nextSplitSteps(parts: SplitShards): readonly SplitStep[] {
   const steps: SplitStep[] = []
-  const isGiven = parts.giver.cuts.gifts.some(({ heir }) => heir === parts.wanted.heir)
-  let { heir } = parts
+  const isGiven = parts.parent.splits.handoffs.some(({ child }) => child === parts.wanted.child)
+  let { child } = parts
   for (;;) {
-    const step = nextSplitStep({ ...parts, heir })
+    const step = nextSplitStep({ ...parts, child })
     if (step !== undefined) steps.push(step)
-    if (!isGiven || steps.length === MAX_PIPELINED_ENTRIES || step?.to !== 'heir' || step.entry.type !== 'take')
+    if (!isGiven || steps.length === MAX_PIPELINED_ENTRIES || step?.to !== 'child' || step.entry.type !== 'take')
       return steps
-    heir = { highest: 0, gifts: [], receiving: step.entry.to }
+    child = { highest: 0, handoffs: [], receiving: step.entry.to }
   }
 }
 
-function nextSplitStep({ giver, heir, wanted, isStuck, isSlow }: SplitShards): SplitStep | undefined {
-  const { cuts, store } = giver
-  const number = wanted.heir
-  const handoff = cuts.gifts.find((one) => one.heir === number)
+function nextSplitStep({ parent, child, wanted, isStuck, isSlow }: SplitShards): SplitStep | undefined {
+  const { splits, store } = parent
+  const number = wanted.child
+  const handoff = splits.handoffs.find((one) => one.child === number)
   if (handoff !== undefined && handoff.phase !== 'closed') return { to: 'catalogue', isOpen: true }
   if (handoff !== undefined) {
-    if (heir === undefined) return undefined
-    const { receiving } = heir
-    if (receiving === undefined) return { to: 'giver', entry: { type: 'given', heir: number } }
+    if (child === undefined) return undefined
+    const { receiving } = child
+    if (receiving === undefined) return { to: 'parent', entry: { type: 'given', child: number } }
     const hasAll = receiving.type === 'change' && receiving.main > handoff.revision
     return {
-      to: 'heir',
-      entry: hasAll ? { type: 'open', revision: handoff.revision } : nextTake(giver, receiving, handoff),
+      to: 'child',
+      entry: hasAll ? { type: 'open', revision: handoff.revision } : nextTake(parent, receiving, handoff),
     }
   }
-  const isRunning = cuts.running?.heir === number
+  const isRunning = splits.running?.child === number
   // The parent shard has seen this child shard's number but has no split in progress with it, so the split was aborted.
-  if (!isRunning && cuts.highest >= number) return { to: 'catalogue', isOpen: false }
-  const drop = { to: 'giver', entry: { type: 'drop', heir: number } } as const
-  if (isStuck || heir === undefined) return isStuck ? drop : undefined
-  if (!isRunning) return { to: 'giver', entry: { type: 'begin', ...wanted } }
-  const { receiving } = heir
+  if (!isRunning && splits.highest >= number) return { to: 'catalogue', isOpen: false }
+  const drop = { to: 'parent', entry: { type: 'drop', child: number } } as const
+  if (isStuck || child === undefined) return isStuck ? drop : undefined
+  if (!isRunning) return { to: 'parent', entry: { type: 'begin', ...wanted } }
+  const { receiving } = child
   if (receiving === undefined) return drop
-  const take = nextTake(giver, receiving, { start: wanted.at, end: giver.bounds?.end ?? wanted.at })
+  const take = nextTake(parent, receiving, { start: wanted.at, end: parent.bounds?.end ?? wanted.at })
   // Cut over when one log entry can bring the child shard up to date, so that clients barely wait.
   const isNear = receiving.type === 'change' && take.to.type === 'change' && take.to.main > store.revision
-  if (isNear || (isSlow && receiving.type === 'change')) return { to: 'giver', entry: { type: 'give', heir: number } }
-  return { to: 'heir', entry: take }
+  if (isNear || (isSlow && receiving.type === 'change')) return { to: 'parent', entry: { type: 'give', child: number } }
+  return { to: 'child', entry: take }
 }
 
-function nextTake({ cuts, store }: SplitShards['giver'], from: SplitPosition, keys: ShardBounds): SplitTake {
+function nextTake({ splits, store }: SplitShards['parent'], from: SplitPosition, keys: ShardBounds): SplitTake {
   if (from.type === 'change') {
     const { pairs, next } = store.handover.changes(keys, from)
     return { type: 'take', from, to: { type: 'change', ...next }, pairs }
@@ -89,7 +89,7 @@ function nextTake({ cuts, store }: SplitShards['giver'], from: SplitPosition, ke
   const { pairs, next } = store.handover.page({ start: from.key, end: keys.end })
   // After the last page of keys is copied to the child shard, replay all changes since the split began, even for keys
   // already copied.
-  const first = (cuts.running?.since ?? 0) + 1
+  const first = (splits.running?.since ?? 0) + 1
   return {
     type: 'take',
     from,

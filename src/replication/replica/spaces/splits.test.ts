@@ -29,9 +29,9 @@ type Shard = SplitState & { readonly engine: SortedEngine }
 function opened(engine: SortedEngine): Shard {
   // A small batch size, so that a split spans several pages.
   const store = openStore(engine, SPACE, { maxPairsPerTransfer: 2 })
-  const cuts = loadSplits(engine, { space: SPACE })
-  resumeDiscards(cuts, store)
-  return { engine, store, cuts, bounds: loadBounds(engine, SPACE) }
+  const splits = loadSplits(engine, { space: SPACE })
+  resumeDiscards(splits, store)
+  return { engine, store, splits, bounds: loadBounds(engine, SPACE) }
 }
 
 function begun(start: Uint8Array): Shard {
@@ -56,9 +56,9 @@ const kvs = (shard: Shard, from = ''): readonly unknown[] => {
   return response.value.kvs
 }
 
-const wanted = { heir: CHILD, at: AT }
+const wanted = { child: CHILD, at: AT }
 const stepsOf = (parent: Shard, child: Shard | undefined, isStuck = false): readonly SplitStep[] =>
-  nextSplitSteps({ giver: parent, heir: child?.cuts, wanted, isStuck, isSlow: false })
+  nextSplitSteps({ parent, child: child?.splits, wanted, isStuck, isSlow: false })
 const step = (parent: Shard, child: Shard, isStuck = false): SplitStep =>
   stepsOf(parent, child, isStuck)[0] ?? assert.fail('there is a replica of the child')
 
@@ -76,13 +76,13 @@ const action: fc.Arbitrary<Action> = fc.oneof(
 
 /** Writes as a client would. Returns false if the shard does not own the key. */
 function write(shard: Shard, type: 'put' | 'delete', key: string, value: string): boolean {
-  const { bounds, cuts, store, engine } = shard
+  const { bounds, splits, store, engine } = shard
   assert.ok(bounds)
   const operation =
     type === 'put'
       ? ({ type, request: putRequest(key, value) } as const)
       : ({ type: 'deleteRange', request: { key: utf8(key), rangeEnd: EMPTY, prevKv: false } } as const)
-  if (checkWriteInShard({ bounds, cuts }, operation) !== undefined) return false
+  if (checkWriteInShard({ bounds, splits }, operation) !== undefined) return false
   assert.ok(store.apply(operation, engine.writer).ok)
   store.saveCount(engine.writer)
   return true
@@ -98,8 +98,8 @@ test('the child ends up with the parent’s data despite writes, duplicates and 
       const earlier: ReturnType<typeof step>[] = []
       let count = 0
       const take = (one: ReturnType<typeof step>): void => {
-        if (one.to === 'giver') log(parent, one.entry)
-        else if (one.to === 'heir') log(child, one.entry)
+        if (one.to === 'parent') log(parent, one.entry)
+        else if (one.to === 'child') log(child, one.entry)
       }
       const perform = (one: Action): void => {
         if ('key' in one) {
@@ -123,7 +123,7 @@ test('the child ends up with the parent’s data despite writes, duplicates and 
           )
         } else if (one.type === 'remove') {
           for (const shard of [parent, child])
-            if (!holdsOldVersions(shard.cuts)) shard.store.removeOldVersions(3, shard.engine.writer)
+            if (!holdsOldVersions(shard.splits)) shard.store.removeOldVersions(3, shard.engine.writer)
         } else [parent, child] = [opened(parent.engine), opened(child.engine)]
       }
       for (const one of actions) perform(one)
@@ -131,12 +131,12 @@ test('the child ends up with the parent’s data despite writes, duplicates and 
         assert.ok(steps < 100, 'the cut does not end')
         perform({ type: 'step' })
       }
-      const [handoff] = parent.cuts.gifts
-      assert.ok(handoff && child.cuts.receiving === undefined && parent.bounds)
+      const [handoff] = parent.splits.handoffs
+      assert.ok(handoff && child.splits.receiving === undefined && parent.bounds)
       assert.equal(text(parent.bounds.end), 'm/')
       assert.ok(child.store.revision >= handoff.revision)
       const before = kvs(child, 'm/')
-      log(parent, { type: 'discard', heir: CHILD })
+      log(parent, { type: 'discard', child: CHILD })
       for (const shard of [parent, child]) while (!shard.store.removeOldVersions(2, shard.engine.writer));
       assert.deepEqual(kvs(child, 'm/'), before, 'the removal of old versions changes nothing')
       const found = [...kvs(parent), ...kvs(child)] as { key: Uint8Array; value: Uint8Array }[]
@@ -159,20 +159,20 @@ test('after cutover the child gets all remaining changes at once and opens', () 
   const [parent, child] = [begun(EMPTY), begun(AT)]
   log(child, { type: 'receive' })
   for (const key of ['m/1', 'm/2', 'n']) write(parent, 'put', key, '1')
-  while (step(parent, child).to !== 'giver' || parent.cuts.running === undefined) {
+  while (step(parent, child).to !== 'parent' || parent.splits.running === undefined) {
     const next = step(parent, child)
-    if (next.to !== 'catalogue') log(next.to === 'giver' ? parent : child, next.entry)
+    if (next.to !== 'catalogue') log(next.to === 'parent' ? parent : child, next.entry)
   }
   // These writes arrive while the last entry before `give` is being committed.
   for (const key of ['m/3', 'm/4', 'm/5', 'a']) write(parent, 'put', key, '1')
-  log(parent, { type: 'give', heir: CHILD })
+  log(parent, { type: 'give', child: CHILD })
   const steps = stepsOf(parent, child)
   assert.deepEqual(
     steps.map((one) => one.to !== 'catalogue' && one.entry.type),
     ['take', 'take', 'open'],
   )
-  for (const one of steps) if (one.to === 'heir') log(child, one.entry)
-  assert.equal(child.cuts.receiving, undefined)
+  for (const one of steps) if (one.to === 'child') log(child, one.entry)
+  assert.equal(child.splits.receiving, undefined)
   assert.equal(kvs(child).length, 6)
 })
 
@@ -183,7 +183,7 @@ test('a key keeps its revisions and version in the child, where earlier revision
   write(parent, 'put', 'a', '1')
   const before = kvs(parent, 'm/')
   for (let next = step(parent, child); next.to !== 'catalogue'; next = step(parent, child))
-    log(next.to === 'giver' ? parent : child, next.entry)
+    log(next.to === 'parent' ? parent : child, next.entry)
   assert.deepEqual(kvs(child), before)
   assert.deepEqual([child.store.revision, child.store.compactedRevision], [5, 5])
   write(child, 'put', 'm/1', '4')
@@ -195,31 +195,31 @@ test('of an abort and a cutover, the first in the log wins', () => {
   assert.ok(parent && child)
   log(child, { type: 'receive' })
   log(parent, { type: 'begin', ...wanted })
-  assert.equal(step(parent, child, true).to, 'giver')
-  log(parent, { type: 'drop', heir: CHILD })
-  log(parent, { type: 'give', heir: CHILD })
-  assert.equal(JSON.stringify(parent.cuts), '{"highest":9,"gifts":[]}')
+  assert.equal(step(parent, child, true).to, 'parent')
+  log(parent, { type: 'drop', child: CHILD })
+  log(parent, { type: 'give', child: CHILD })
+  assert.equal(JSON.stringify(parent.splits), '{"highest":9,"handoffs":[]}')
   log(parent, { type: 'begin', ...wanted })
-  assert.equal(parent.cuts.running, undefined, 'the number of a child shard is never used again')
+  assert.equal(parent.splits.running, undefined, 'the number of a child shard is never used again')
   assert.deepEqual(step(parent, child), { to: 'catalogue', isOpen: false })
   const next = groupId(10)
-  log(parent, { type: 'begin', heir: next, at: AT })
-  log(parent, { type: 'give', heir: next })
-  log(parent, { type: 'drop', heir: next })
-  assert.equal(parent.cuts.gifts[0]?.heir, next)
-  log(parent, { type: 'discard', heir: next })
-  assert.equal(parent.cuts.gifts[0]?.phase, 'closed', 'nobody else is known to have the keys yet')
+  log(parent, { type: 'begin', child: next, at: AT })
+  log(parent, { type: 'give', child: next })
+  log(parent, { type: 'drop', child: next })
+  assert.equal(parent.splits.handoffs[0]?.child, next)
+  log(parent, { type: 'discard', child: next })
+  assert.equal(parent.splits.handoffs[0]?.phase, 'closed', 'nobody else is known to have the keys yet')
 })
 
 test('a split whose child never starts on the leader’s server is aborted for good', () => {
   const parent = begun(EMPTY)
   const next = (isStuck: boolean): unknown => stepsOf(parent, undefined, isStuck)[0]
   assert.equal(next(false), undefined)
-  assert.deepEqual(next(true), { to: 'giver', entry: { type: 'drop', heir: CHILD } })
-  log(parent, { type: 'drop', heir: CHILD })
+  assert.deepEqual(next(true), { to: 'parent', entry: { type: 'drop', child: CHILD } })
+  log(parent, { type: 'drop', child: CHILD })
   assert.deepEqual(next(false), { to: 'catalogue', isOpen: false })
   log(parent, { type: 'begin', ...wanted })
-  assert.equal(parent.cuts.running, undefined)
+  assert.equal(parent.splits.running, undefined)
 })
 
 test('while replicas diverge no split starts or deletes keys, but one past cutover completes', () => {
@@ -230,7 +230,7 @@ test('while replicas diverge no split starts or deletes keys, but one past cutov
       { type: 'begin', ...wanted },
       { type: 'take', from: { type: 'key', key: AT }, to: { type: 'change', main: 2, sub: 0 }, pairs: [] },
       { type: 'open', revision: 1 },
-      ...(['drop', 'give', 'given', 'discard'] as const).map((type) => ({ type, heir: CHILD })),
+      ...(['drop', 'give', 'given', 'discard'] as const).map((type) => ({ type, child: CHILD })),
     ]
     return entries.filter((request) => alarms.refusal({ type: 'cut', request }) !== undefined).map(({ type }) => type)
   }
@@ -246,15 +246,15 @@ test('a parent redirects moved keys to the child, which rejects all requests unt
   const [parent, child] = [begun(EMPTY), begun(AT)]
   log(child, { type: 'receive' })
   const read = (shard: Shard, key: string): unknown => {
-    const { bounds, cuts } = shard
+    const { bounds, splits } = shard
     assert.ok(bounds)
-    const { code, details } = checkReadInShard({ bounds, cuts }, rangeRequest(key)) ?? {}
+    const { code, details } = checkReadInShard({ bounds, splits }, rangeRequest(key)) ?? {}
     return [code, details]
   }
   assert.deepEqual(read(child, 'm/1'), ['transfer-in-progress', undefined])
   assert.equal(write(child, 'put', 'm/1', '1'), false)
   log(parent, { type: 'begin', ...wanted })
-  log(parent, { type: 'give', heir: CHILD })
+  log(parent, { type: 'give', child: CHILD })
   assert.deepEqual(read(parent, 'm/1'), ['part-moved', { heir: CHILD, revision: 1 }])
   assert.deepEqual(read(parent, 'a'), [undefined, undefined])
 })
@@ -273,10 +273,10 @@ test('replicas have equal hashes while each deletes the moved keys at its own pa
   assert.equal(hash(child), 'compacted')
   for (const shard of copies) {
     log(shard, { type: 'begin', ...wanted })
-    log(shard, { type: 'give', heir: CHILD })
+    log(shard, { type: 'give', child: CHILD })
     assert.equal(hash(shard), 'compacted')
-    log(shard, { type: 'given', heir: CHILD })
-    log(shard, { type: 'discard', heir: CHILD })
+    log(shard, { type: 'given', child: CHILD })
+    log(shard, { type: 'discard', child: CHILD })
     write(shard, 'put', 'a', '2')
   }
   const [first, second] = copies as [Shard, Shard]
