@@ -18,7 +18,8 @@
  * - `listings [NAMES]`: listings in a bucket of a million objects.
  * - `versions [COUNT]`: listings of a million versions or delete markers.
  * - `scaling [WRITES]`: throughput by server count.
- * - `crowd [SERVERS... | planner | real | load] [--write]`: large simulated clusters, their planner, 40 real processes, a hot shard.
+ * - `crowd [SERVERS... | planner | real | load | growth] [--write]`: large simulated clusters, their planner, 40 real
+ *   processes, a hot shard, autoscaling.
  * - `wide [servers [COUNT...] | skein | redis | large [MIB] | scans]`: a sharded space, against Redis Cluster.
  * - `available [COUNTERS]`: an available space, against a strong one and Redis.
  * - `sites [latency | blackout | loss | load | snapshot]`: a link between two clusters, against its targets.

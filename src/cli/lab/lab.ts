@@ -186,9 +186,10 @@ function withGuard(subcommand: Subcommand): Subcommand {
 }
 
 function labList(output: Output): number {
+  const width = Math.max(...SCENARIOS.map(({ name }) => name.length))
   for (const { name, summary } of SCENARIOS) {
     if (output.json) output.object({ name, summary })
-    else output.print(`${name.padEnd(10)}${summary}`)
+    else output.print(`${name.padEnd(width)}  ${summary}`)
   }
   return EXIT.ok
 }
