@@ -1,6 +1,6 @@
 /** Servers that are replaced or drained while they hold objects, or while an upload is sent to them. */
 import assert from 'node:assert/strict'
-import { text, utf8 } from '../../platform/base/index.ts'
+import { equalBytes, text, utf8 } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
 import { connectClient } from '../../client/index.ts'
 import { OBJECT_METADATA_SPACE } from '../../protocol/wire/index.ts'
@@ -73,9 +73,16 @@ async function uploadWhileDraining(b: Harness, path: string, body: Uint8Array): 
 
 const BODY = contentOf(100_000, 1)
 
+async function assertStored(b: Harness): Promise<void> {
+  const { status, body } = await b.ask(0, { method: 'GET', path: '/photos/a' })
+  assert.equal(status, 200)
+  // A failing `deepEqual` would take gigabytes to compute the difference.
+  assert.ok(equalBytes(body, BODY))
+}
+
 clusterTest('an object survives the drain of its receivers', { servers: 5, seed: 32 }, async (b) => {
   await uploadWhileDraining(b, '/photos/a', BODY)
-  assert.deepEqual((await b.ask(0, { method: 'GET', path: '/photos/a' })).body, BODY)
+  await assertStored(b)
 })
 
 clusterTest('a part survives the drain of its receivers', { servers: 5, seed: 33 }, async (b) => {
@@ -86,5 +93,5 @@ clusterTest('a part survives the drain of its receivers', { servers: 5, seed: 33
   const part = `<Part><PartNumber>1</PartNumber><ETag>${await found('ETag', 'GET', path)}</ETag></Part>`
   const body = utf8(`<CompleteMultipartUpload>${part}</CompleteMultipartUpload>`)
   assert.equal((await b.ask(0, { method: 'POST', path, body })).status, 200)
-  assert.deepEqual((await b.ask(0, { method: 'GET', path: '/photos/a' })).body, BODY)
+  await assertStored(b)
 })
