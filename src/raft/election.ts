@@ -142,11 +142,11 @@ function campaignAsSubstitute(core: Core): void {
 }
 
 /**
- * Several servers may campaign at once after rejecting a lagging candidate's pre-vote. To avoid a split vote, all but
- * the one with the longest log, then the lowest id, become followers again.
+ * Several servers may campaign at once, for example after rejecting a lagging candidate's pre-vote. To avoid a split
+ * vote, all but the one with the longest log, then the lowest id, become followers again.
  */
 function yieldToBetterCandidate(core: Core, { from, lastIndex, lastTerm }: MessageOf<'vote'>): void {
-  if (core.role !== 'preCandidate' || !core.isSubstituteCandidate) return
+  if (core.role !== 'preCandidate' || !(core.isSubstituteCandidate || core.options.breakPreVoteTies === true)) return
   const isEqual = lastIndex === core.log.lastIndex && lastTerm === core.log.lastTerm
   if (!isEqual || from < core.id) becomeFollower(core, core.term, undefined)
 }

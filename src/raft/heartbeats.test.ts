@@ -21,6 +21,17 @@ test('aligned heartbeats are due at multiples of the interval, whenever the lead
   }
 })
 
+test('two followers whose timers fire together split the vote, unless pre-vote ties are broken', () => {
+  for (const breakPreVoteTies of [false, true]) {
+    const group = createGroup(3, { options: { electionTimeoutMs: 1_000, breakPreVoteTies } })
+    group.elect(1)
+    group.pass(2_000, 2, 3)
+    group.settle(1)
+    const roles = [2, 3].map((name) => group.at(name).raft.status().role)
+    assert.deepEqual(roles, breakPreVoteTies ? ['leader', 'follower'] : ['candidate', 'candidate'])
+  }
+})
+
 test('a leader that steps down reports when a quorum last answered it', () => {
   const group = createGroup(5, { options: { heartbeatIntervalMs: 100, electionTimeoutMs: 1_000 } })
   group.elect(1)

@@ -257,6 +257,11 @@ export type RaftOptions = {
    * because all of them have the same clock.
    */
   readonly alignHeartbeats?: boolean
+  /**
+   * Of two servers that ask for pre-votes at once, one gives up. For hosts that round timers to a grid, where election
+   * timeouts often coincide, and each split vote costs another timeout.
+   */
+  readonly breakPreVoteTies?: boolean
   readonly preVote: boolean
   readonly checkQuorum: boolean
   /** Maximum clock drift between members. Only lease reads rely on it (`Raft.leaseReadIndex`). */
