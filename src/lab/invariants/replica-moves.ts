@@ -2,7 +2,7 @@
  * Invariant: the catalogue's reason for adding or removing a replica was true when the home group's leader logged the
  * change. A needless move costs time and risks data.
  */
-import type { MemberId } from '../../platform/base/index.ts'
+import type { MemberId, Term } from '../../platform/base/index.ts'
 import { spaceId } from '../../platform/base/index.ts'
 import type { EngineReader } from '../../storage/engine/index.ts'
 import type { RaftBasicStatus } from '../../raft/index.ts'
@@ -32,6 +32,8 @@ export interface Moves {
   /** Number of servers eligible to host replicas: neither drained nor being replaced. Infinity while unknown. */
   readonly able: number
 }
+
+type LeaderState = { readonly engine: EngineReader; readonly config: Config; readonly term: Term }
 
 export type MovesContext = {
   readonly tell: (problem: string) => void
@@ -97,8 +99,11 @@ export function createMoves({
   let mayHaveSpaces = false
   /** Per space, the latest record version whose placement was checked. */
   const checkedVersions = new Map<number, number>()
-  /** Per space, the last placement in the log. A leader appends several at once, each building on the earlier ones. */
-  const written = new Map<number, Placement>()
+  /**
+   * Per space, the last placement that a leader appended. It appends several at once, each building on the earlier ones,
+   * but not on those of a deposed leader.
+   */
+  const written = new Map<`${Term} ${number}`, Placement>()
   /** Membership on the server with the highest applied index. A new leader may lag behind it. */
   let newestKnown: Eligibility | undefined
   /** When each server that was drained or being replaced became eligible for replicas again. */
@@ -150,7 +155,7 @@ export function createMoves({
     }
   }
 
-  const checkPlacement = (placement: Placement, command: Command, engine: EngineReader, config: Config): void => {
+  const checkPlacement = (placement: Placement, command: Command, { engine, config, term }: LeaderState): void => {
     const catalogue = openCatalogue(engine, HOME)
     const before = catalogue.spaces.find(({ number }) => number === placement.number)
     // A concurrent replica placement changed the space's record first, so this placement is a no-op.
@@ -165,7 +170,7 @@ export function createMoves({
     const going = placement.copies.filter(({ id, state }) => state === 'leaving' && stateOf(id) !== 'leaving')
     if (coming.length + going.length === 0) return
     const copiesOf = ({ number, version, copies }: SpaceRecord): readonly SpaceReplica[] => {
-      const next = written.get(number)
+      const next = written.get(`${term} ${number}`)
       return next?.version === version ? next.copies : copies
     }
     const here = eligibilityIn(engine, config)
@@ -205,8 +210,8 @@ export function createMoves({
             if (!command.ok || command.value.kind !== 'space') continue
             const change = decodeSpaceChange(command.value.body)
             if (!change.ok || change.value.type !== 'place') continue
-            checkPlacement(change.value, command.value, engine, config)
-            written.set(change.value.number, change.value)
+            checkPlacement(change.value, command.value, { engine, config, term })
+            written.set(`${term} ${change.value.number}`, change.value)
           }
         },
         persisted() {},
