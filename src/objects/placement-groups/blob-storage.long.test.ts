@@ -100,6 +100,16 @@ clusterTest('an upload may take minutes, even after others were rejected', { see
   assert.deepEqual((await b.ask(1, { method: 'GET', path: '/photos/slow' })).body, body)
 })
 
+// From seed 16 of the scenario `files`.
+clusterTest('two servers whose clocks disagree store each other’s blobs', { servers: 2, seed: 6 }, async (b) => {
+  // Longer than a token lasts, but within the skew that S3 allows a client.
+  b.cluster.servers[0]?.process.clock.jumpWall(600_000)
+  // Servers exchange clock readings every ten seconds.
+  await b.simulation.sleep(12_000)
+  const put = { method: 'PUT', path: '/photos/large', body: contentOf(20_000, 8) }
+  for (const server of [0, 1]) assert.equal((await b.ask(server, put)).status, 200)
+})
+
 clusterTest('a server with a wrong clock accepts uploads like the others', { seed: 6 }, async (b) => {
   const put = { method: 'PUT', path: '/photos/large', body: contentOf(20_000, 8) }
   // Servers exchange clock readings every ten seconds.
