@@ -115,7 +115,10 @@ export const OBJECT_VERSION_MUTANTS: readonly Mutant[] = [
     edits: [
       { file: 'src/server/object-storage.ts', text: 'clock: server.clock }', replacement: 'clock: world.clock }' },
     ],
-    ...found('rule', 30),
+    test: {
+      file: 'src/objects/placement-groups/stale-servers.test.ts',
+      name: 'one clock that runs days ahead expires no object',
+    },
   },
   {
     name: 'files-rule-counts-markers',

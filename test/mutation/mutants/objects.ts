@@ -57,7 +57,10 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
         replacement: 'limit, withoutCount: true, serializable: true }',
       },
     ],
-    ...found('linearizable', 30),
+    test: {
+      file: 'src/objects/placement-groups/stale-servers.test.ts',
+      name: 'a partitioned server never serves an overwritten object',
+    },
   },
   {
     name: 'files-answered-after-one-disk',
