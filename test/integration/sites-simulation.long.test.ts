@@ -184,15 +184,14 @@ async function simulate(seed: number): Promise<readonly string[]> {
   return [...happened, ...ends.flatMap(({ log }) => log)]
 }
 
-test('three sites stay causally consistent and converge, whatever the carrier does', async (t) => {
-  const events: string[] = []
-  for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++)
-    events.push(
-      ...(await simulate(seed).catch((error: unknown) => {
-        t.diagnostic(`SKEIN_SEED=${seed} SKEIN_SEEDS=1 npm test -- sites-simulation`)
-        throw error
-      })),
-    )
+const events: string[] = []
+
+for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++)
+  test(`three sites stay causally consistent and converge (SKEIN_SEED=${seed})`, async () => {
+    events.push(...(await simulate(seed)))
+  })
+
+test('the histories of three sites reach every kind of recovery', { skip: SEEDS < 4 && 'too few seeds' }, (t) => {
   const cases = [
     /sending a snapshot/,
     /has lost writes/,
@@ -202,7 +201,7 @@ test('three sites stay causally consistent and converge, whatever the carrier do
   ]
   const counts = cases.map((one) => [one.source, events.filter((event) => one.test(event)).length] as const)
   t.diagnostic(JSON.stringify(Object.fromEntries(counts)))
-  if (SEEDS >= 4) for (const [name, count] of counts) assert.ok(count > 0, `no history reached: ${name}`)
+  for (const [name, count] of counts) assert.ok(count > 0, `no history reached: ${name}`)
 })
 
 async function twoSites(isQueue: boolean, weather: Weather): Promise<Sites> {

@@ -30,7 +30,11 @@ test('each mutant has a unique name, and an existing scenario with seeds or an e
     else {
       // The formatter moves a long title to its own line.
       const source = readFileSync(`${ROOT}${mutant.test.file}`, 'utf8').replaceAll(/\(\s+/g, '(')
-      assert.ok(source.includes(`('${mutant.test.name}'`), name)
+      const title = mutant.test.name
+      assert.ok(
+        source.includes(`('${title}'`) || source.includes(`(\`${title.replace(/=\d+\)$/, '=${seed})')}\``),
+        name,
+      )
     }
     assert.ok(edits.length > 0 && /^[a-z][a-z-]*$/.test(name), name)
     for (const { text, replacement } of edits) assert.notEqual(text, replacement, name)

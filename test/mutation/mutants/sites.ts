@@ -3,7 +3,7 @@ import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
 const file = 'test/integration/sites-simulation.long.test.ts'
 const SIMULATION = {
-  test: { file, name: 'three sites stay causally consistent and converge, whatever the carrier does' },
+  test: { file, name: 'three sites stay causally consistent and converge (SKEIN_SEED=1)' },
 } as const
 
 export const SITE_MUTANTS: readonly Mutant[] = [
