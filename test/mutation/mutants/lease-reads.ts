@@ -23,9 +23,10 @@ export const LEASE_READ_MUTANTS: readonly Mutant[] = [
     name: 'lease-without-promises',
     bug: 'a leader serves lease reads whether or not its followers have granted the lease',
     edits: [{ file: LEADER_LEASE, text: '&& leaseHolds(core) ? core.commit', replacement: '? core.commit' }],
-    scenario: 'clocks',
-    check: 'linearizable',
-    seeds: 20,
+    test: {
+      file: 'src/raft/dissertation-reads.test.ts',
+      name: '6.4.1: lease reads need no round trip, for an election timeout minus the clock drift',
+    },
   },
   {
     name: 'promise-forgotten',

@@ -90,7 +90,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
     ],
     scenario: 'regroup',
     check: 'raft votes',
-    seeds: 15,
+    seeds: 40,
   },
   {
     name: 'change-without-joint',

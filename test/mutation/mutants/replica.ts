@@ -157,7 +157,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     ],
     scenario: 'lease',
     check: 'lease-early',
-    seeds: 10,
+    seeds: 40,
   },
   {
     name: 'lease-renewed-unconfirmed',
