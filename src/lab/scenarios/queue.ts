@@ -41,6 +41,8 @@ const WAIT_LIMIT_MS = 1_000
 /** Whether the other scenarios with jobs use a batched queue. Odd seeds of `application` run below its feature level. */
 export const isBatchedSeed = (seed: number): boolean => seed % 6 === 0
 
+const kindOf = (seed: number): State['kind'] => KINDS[seed % KINDS.length] as State['kind']
+
 const queueOf = (client: Client): JobQueue<string> => client.queue('jobs', codecs.text)
 
 /** Completes a job and writes its result; the result key's version reveals a double completion. */
@@ -109,8 +111,9 @@ async function takeSeveral({ client, fraction, passedMs }: OperationContext, sta
 export const QUEUE: ScenarioTemplate<State, readonly [stage?: Stage]> = {
   name: 'queue',
   summary: 'clients push jobs and idle workers take them: each acknowledged job is completed exactly once',
+  needsFeatureLevel: (seed) => kindOf(seed) !== 'ordinary',
   begin: (stage) => ({
-    kind: KINDS[(stage?.seed ?? 1) % KINDS.length] as State['kind'],
+    kind: kindOf(stage?.seed ?? 1),
     reached: { packed: 0, switches: 0 },
     cancelled: new Map(),
     stillHeld: [],

@@ -42,6 +42,8 @@ export type ScenarioTemplate<State, Given extends readonly unknown[] = readonly 
   begin(...given: Given): State
   /** Sets up the scenario's data once, before any client's first operation. */
   prepare?(client: Client, state: State, sleep: (ms: number) => Promise<void>): Promise<void>
+  /** Whether this seed needs a feature level, which a cluster never reaches while a member is out of reach. */
+  needsFeatureLevel?(seed: number): boolean
   /** Performs one client operation. On failure it must record the possible outcomes and rethrow the client's error. */
   act(turn: OperationContext, state: State): Promise<void>
   /**
@@ -81,7 +83,9 @@ export function scenarioFrom<State>(sketch: ScenarioTemplate<State, readonly [st
     summary,
     draw(seed, changes) {
       const servers = SIZES[seed % SIZES.length] as number
-      const planet = drawTopology(seed)
+      const drawn = drawTopology(seed)
+      const isBlocked = servers > (TOPOLOGIES[drawn].away ?? servers) && sketch.needsFeatureLevel?.(seed) === true
+      const planet = isBlocked ? 'lan' : drawn
       return drawCase(seed, { servers, clients: CLIENTS, durationMs: DURATION_MS, planet, ...changes })
     },
     run: async (given, doors) => {

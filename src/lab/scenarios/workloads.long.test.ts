@@ -235,3 +235,9 @@ for (const [seed, kind, leastSwitches] of [
     assert.deepEqual(problems, [])
     assert.ok((tally['packed'] ?? 0) > 0 && (tally['switches'] ?? 0) >= leastSwitches, JSON.stringify(tally))
   })
+
+test('a batched queue runs where its cluster can reach the feature level', () => {
+  // This seed draws five servers, one of them on Mars, and a queue that is switched to batched.
+  const planetOf = (scenario: string): unknown => scenarioOf(scenario)?.draw(47_000_010).workload.planet
+  assert.deepEqual([planetOf('queue'), planetOf('set')], ['lan', 'mars'])
+})
