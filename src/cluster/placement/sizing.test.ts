@@ -68,6 +68,20 @@ test('the cluster shrinks by a quarter after 15 idle minutes, but not during a r
   assert.equal(after(HOUR_MS, times(12, IDLE), { isFragile: true }).next, 12)
 })
 
+test('a missing report pauses a shrink that is under way, and load ends it', () => {
+  const nextAfter = (interruption: Partial<SizingInput>): readonly number[] => {
+    let { memory } = after(15 * MINUTE_MS, times(12, IDLE))
+    return [{}, interruption, {}].map((more, at) => {
+      const nowMs = (16 + 2 * at) * MINUTE_MS
+      const sizing = planSize(memory, { ...QUIET, nowMs, size: 9, loads: times(9, IDLE), ...more })
+      ;({ memory } = sizing)
+      return sizing.next
+    })
+  }
+  assert.deepEqual(nextAfter({ loads: times(8, IDLE), unreported: 1 }), [9, 9, 7])
+  assert.deepEqual(nextAfter({ loads: times(9, { ...IDLE, busyShare: 0.55 }) }), [9, 9, 9])
+})
+
 test('a missing report does not count as no load', () => {
   assert.equal(after(HOUR_MS, times(11, IDLE), { size: 12, unreported: 1 }).next, 12)
   assert.equal(after(HOUR_MS, times(8, OVERLOADED), { size: 12, unreported: 4 }).next, 12)

@@ -93,10 +93,13 @@ export function planSize(before: SizingMemory, input: SizingInput): Sizing {
   const floor = floorOf(input, 'grow')
   const enough = Math.max(floorOf(input, 'shrink').needed, Math.ceil(busy / BUSY.shrink) + lost)
   const isLow = isKnown && unreported === 0 && !input.isFragile && enough < size
+  const resized = afterResize(before, input)
+  // Removing servers itself causes gaps in the reports. They pause a shrink, but do not restart its long wait.
+  const isShrinking = enough < size && (resized.shrankMs ?? -Infinity) > (before.lowSinceMs ?? Infinity)
   const memory: SizingMemory = {
-    ...afterResize(before, input),
+    ...resized,
     highSinceMs: isHigh ? (before.highSinceMs ?? nowMs) : undefined,
-    lowSinceMs: isLow ? (before.lowSinceMs ?? nowMs) : undefined,
+    lowSinceMs: isLow || isShrinking ? (before.lowSinceMs ?? nowMs) : undefined,
   }
   const least = Math.max(floor.needed, Math.min(size, Math.ceil(busy / BUSY.grow) + lost))
   const since = (atMs: number | undefined, otherwise: number): number => (atMs === undefined ? otherwise : nowMs - atMs)
@@ -110,7 +113,7 @@ export function planSize(before: SizingMemory, input: SizingInput): Sizing {
   if (growth.needed > size) return { ...growth, next: growth.needed, least: size, memory }
 
   const lowMs = since(memory.lowSinceMs, -1)
-  if (lowMs < shrinkAfterMs * 2 ** (memory.doublings ?? 0))
+  if (!isLow || lowMs < shrinkAfterMs * 2 ** (memory.doublings ?? 0))
     return { needed: size, reasons: [], next: size, least, memory }
   const isPausing = since(memory.shrankMs, Infinity) < SHRINK_PAUSE * shrinkAfterMs
   const next = isPausing ? size : Math.max(enough, size - Math.max(1, Math.floor(size * MAX_SHRINK)))
