@@ -2,6 +2,7 @@
  * Tokens that authenticate server-to-server RPCs. They expire after minutes by the cluster's median clock, so a server
  * with a skewed clock can still store objects.
  */
+import { medianOf } from '../../replication/replica/index.ts'
 import type { MemberState } from '../member/index.ts'
 import { rootToken, rootTokenCheck } from '../member/index.ts'
 
@@ -16,7 +17,9 @@ export type ServerTokens = {
 }
 
 export function createServerTokens({ options, clocks }: Pick<MemberState, 'options' | 'clocks'>): ServerTokens {
-  const isRootToken = rootTokenCheck(clocks.agreed, options.clusterKey)
+  // Two voters have two medians, and each issues tokens by its own clock. Both count, or they could store no objects.
+  const nowMsFor = (issuedMs: number): number => medianOf(clocks.look(), issuedMs) ?? clocks.agreed.clock.wallMs()
+  const isRootToken = rootTokenCheck(nowMsFor, options.clusterKey)
   let current = { token: '', issuedMs: Number.NEGATIVE_INFINITY }
   return {
     serverToken() {

@@ -25,10 +25,7 @@ export interface MemberClocks {
    * A clock with the voters' median wall time, so that one skewed clock expires no token or upload. Falls back to local
    * time until a majority has reported.
    */
-  readonly agreed: Pick<World, 'clock'> & {
-    /** Like `clock.wallMs`, but of two middle clocks it takes the one nearer to `atMs` instead of to its own. */
-    readonly wallNear: (atMs: number) => number
-  }
+  readonly agreed: Pick<World, 'clock'>
   /** The voters' median wall time, or undefined until a majority has reported. */
   agreedMs(): number | undefined
   /** The wall clocks of the home group's voters. */
@@ -108,10 +105,7 @@ export function createMemberClocks({
   const agreedMs = (): number | undefined => medianOf(look(), clock.wallMs())
 
   return {
-    agreed: {
-      clock: { ...clock, wallMs: () => agreedMs() ?? clock.wallMs() },
-      wallNear: (atMs) => medianOf(look(), atMs) ?? clock.wallMs(),
-    },
+    agreed: { clock: { ...clock, wallMs: () => agreedMs() ?? clock.wallMs() } },
     agreedMs,
     look,
     heard: (from, wallMs) => void ahead.set(from, wallMs - clock.monotonicMs()),

@@ -42,23 +42,19 @@ export interface Tokens {
   holderOf(token: string): Holder | undefined
 }
 
-type Clocks = { readonly clock: Pick<World['clock'], 'wallMs'>; readonly wallNear?: (atMs: number) => number }
-
-/** Of two voters whose clocks disagree, each issues tokens by its own, and must accept those of the other. */
-const ageOf = ({ clock, wallNear }: Clocks, issuedMs: number): number =>
-  Math.abs((wallNear?.(issuedMs) ?? clock.wallMs()) - issuedMs)
+type Clocks = { readonly clock: Pick<World['clock'], 'wallMs'> }
 
 export function createTokens(
-  clocks: Clocks & Pick<World, 'clock'>,
+  { clock }: Pick<World, 'clock'>,
   clusterKey: Uint8Array,
   generation: ClusterId,
   ttlMs: number,
 ): Tokens {
   const seen = new Map<string, { readonly holder: Holder; readonly usedMs: number }>()
   return {
-    issue: (holder) => ok(issueToken(clocks, clusterKey, generation, holder)),
+    issue: (holder) => ok(issueToken({ clock }, clusterKey, generation, holder)),
     holderOf(token) {
-      const nowMs = clocks.clock.monotonicMs()
+      const nowMs = clock.monotonicMs()
       const known = seen.get(token)
       seen.delete(token)
       if (known !== undefined && nowMs - known.usedMs <= ttlMs) {
@@ -67,7 +63,7 @@ export function createTokens(
         return known.holder
       }
       const opened = openToken(clusterKey, generation, token)
-      if (opened === undefined || ageOf(clocks, opened.issuedMs) > ttlMs) return undefined
+      if (opened === undefined || Math.abs(clock.wallMs() - opened.issuedMs) > ttlMs) return undefined
       if (seen.size >= MAX_SEEN) for (const oldest of seen.keys()) if (seen.delete(oldest)) break
       seen.set(token, { holder: opened.holder, usedMs: nowMs })
       return opened.holder
@@ -81,14 +77,17 @@ export function rootToken(clocks: Clocks, clusterKey: Uint8Array): string {
 }
 
 /** Returns a check for unexpired root tokens signed with the cluster key. It verifies each token's signature once. */
-export function rootTokenCheck(clocks: Clocks, clusterKey: Uint8Array): (token: string) => boolean {
+export function rootTokenCheck(
+  nowMsFor: (issuedMs: number) => number,
+  clusterKey: Uint8Array,
+): (token: string) => boolean {
   const issuedMsOf = memoizeRecent(MAX_ROOT_TOKENS, (token: string) => {
     const opened = openToken(clusterKey, ALL_SPACES as ClusterId, token)
     return opened?.holder.name === 'root' ? opened.issuedMs : undefined
   })
   return (token) => {
     const issuedMs = issuedMsOf(token)
-    return issuedMs !== undefined && ageOf(clocks, issuedMs) <= TOKEN_TTL_MS
+    return issuedMs !== undefined && Math.abs(nowMsFor(issuedMs) - issuedMs) <= TOKEN_TTL_MS
   }
 }
 
