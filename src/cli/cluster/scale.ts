@@ -49,6 +49,7 @@ export async function scale(parsed: Parsed, output: Output): Promise<number> {
       const status = await (parsed.flag('off') ? client.scaling.clearPolicy() : applyBounds(client, bounds))
       if (output.json) output.object(status)
       else for (const line of describeScaling(status)) output.print(inOneLine(line))
+      if (hookOf !== undefined && status.policy === undefined) output.progress('The hook waits for a policy.')
     }
     await (hookOf === undefined ? apply() : follow(client, session, { hookOf, apply }, output))
     return EXIT.ok
@@ -72,6 +73,9 @@ export async function applyBounds({ scaling }: Client, bounds: Bounds | undefine
   const { policy } = status
   const min = bounds.min ?? policy?.min ?? MIN_SCALING_VOTERS
   const max = bounds.max ?? policy?.max ?? usage('a new scaling policy needs --max')
+  const named = (name: 'min' | 'max', value: number): string =>
+    bounds[name] === undefined ? `the policy’s --${name} ${value}` : `--${name} ${value}`
+  if (min > max) usage(`${named('min', min)} is above ${named('max', max)}`)
   const shrinkAfterMs = bounds.shrinkAfterMs ?? policy?.shrinkAfterMs
   if (min === policy?.min && max === policy.max && shrinkAfterMs === policy.shrinkAfterMs) return status
   return scaling.setPolicy({ min, max, ...(shrinkAfterMs !== undefined && { shrinkAfterMs }) })

@@ -177,6 +177,8 @@ test('a hook gets the number, and may only add servers without a leader', async 
       const page = (await (await fetch(`http://127.0.0.1:${port}/scale`)).json()) as { wanted: number }
       assert.equal(page.wanted, 3)
       assert.match(await (await fetch(`http://127.0.0.1:${port}/metrics`)).text(), /^skein_servers_wanted 3$/m)
+      const refused = await skein(['scale', '--min', '9', '--data', directory])
+      assert.deepEqual([refused.code, /--min 9 is above the policy’s --max 8/.test(refused.stderr)], [3, true])
       await run('kill', 'S1', 'S2')
       await called('3 S1 [1]')
     } finally {
