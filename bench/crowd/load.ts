@@ -31,7 +31,7 @@ export async function measureGrowth(peakLoad: number): Promise<ReadonlyMap<strin
   const { problems, grown, shrunk } = await growAndShrink({ seed: SEED, peakLoad, yieldMacrotask }, narration)
   if (problems.length > 0 || grown === undefined || shrunk === undefined) throw new Error(problems.join('\n'))
   return new Map([
-    ['none waits in minute', String(grown.minutes)],
+    ['minutes until no request waits', String(grown.minutes)],
     ['servers by then', String(grown.servers)],
     ['minutes back to three', String(shrunk.minutes)],
   ])

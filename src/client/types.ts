@@ -33,8 +33,8 @@ export type ClientOptions = {
    */
   readonly hedgeReads?: HedgeOptions
   /**
-   * Dials the leader of a space or shard if an endpoint would forward calls to it, and uses the endpoints while it
-   * cannot be reached. Turn it off if all calls must pass a proxy. Default: true.
+   * Dials the leader of a space or shard that no endpoint leads, unless all endpoints have a replica, and uses the
+   * endpoints while it cannot be reached. Turn it off if all calls must pass a proxy. Default: true.
    */
   readonly dialLeaders?: boolean
   /**

@@ -53,6 +53,7 @@ export function createDirectRouting(
           if (calls++ < DIAL_AFTER_CALLS) return undefined
           roles.ask()
           const { known } = roles
+          // Only an endpoint without a replica can introduce the leader.
           if (!known.includes('none') || known.includes('leads')) return undefined
           const needsLeader = writes ? resendWrites : trustsClocks
           if (!needsLeader && known.includes('follows')) return undefined

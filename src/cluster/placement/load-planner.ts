@@ -195,7 +195,7 @@ function findOverloaded(state: PlannerState, input: LoadInput): void {
   const before = state.overloadedSinceMs
   state.overloadedSinceMs = new Map()
   for (const { site, report } of reported) {
-    // Booked arrivals do not count: their weights include the waiting at their source.
+    // Bookings alone overload no server: their weights include the waiting at their source.
     const load = Math.min(report.load, loadOn(state, site.server, report))
     if (load > OVERLOADED && (load > ABOVE_MEAN * mean || report.waitMs > WAITING_MS))
       state.overloadedSinceMs.set(site.server, before.get(site.server) ?? input.nowMs)

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { text, utf8 } from '../../platform/base/index.ts'
 import { clusterTest } from './sim-cluster.testkit.ts'
 
+/** The shortened day of lifecycle rules. */
 const DAY_MS = 60_000
 const RULE = '<Rule><Status>Enabled</Status><Filter/><Expiration><Days>1</Days></Expiration></Rule>'
 
