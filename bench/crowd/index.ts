@@ -48,7 +48,7 @@ function write(corner: string, column: string, cells: ReadonlyMap<string, string
   )
 }
 
-/** `words` are numbers of simulated servers, or `PARTS`. 1,000 servers need `--max-old-space-size=10000`. */
+/** `words` are numbers of simulated servers, or `PARTS`. For 1,000 servers, see docs/performance.md. */
 export async function benchCrowd(words: readonly string[], isSmoke: boolean, shouldWrite: boolean): Promise<void> {
   const isKnown = (word: string): boolean => PARTS.includes(word) || (/^\d+$/.test(word) && Number(word) >= MIN_SERVERS)
   if (!words.every(isKnown))
