@@ -21,7 +21,7 @@ type State = {
   readonly stillHeld: string[]
   readonly asked: Map<string, PushedOptions>
   readonly acknowledged: Set<string>
-  /** Offset of the servers' median wall clock from simulated time, sampled at each job push and take. */
+  /** How far cluster time may be ahead, sampled at each job push and take. */
   readonly aheadMs: number[]
   /** Each delivery of a job, with the true simulated time. */
   readonly begun: { readonly id: string; readonly atMs: number }[]
@@ -158,7 +158,7 @@ export const QUEUE: ScenarioTemplate<State, readonly [stage?: Stage]> = {
   },
   tally: ({ reached }) => reached,
   check({ asked, acknowledged, aheadMs, begun, results, dead, cancelled, stillHeld }) {
-    // If most servers' clocks leap, delayed jobs may legitimately start early by that much.
+    // If clocks leap, delayed jobs may legitimately start early by that much.
     const leapsMs = aheadMs.length > 0 ? Math.max(...aheadMs) - Math.min(...aheadMs) : 0
     const mostEarlyMs = INEXACT_MS + leapsMs
     const done = [...results]

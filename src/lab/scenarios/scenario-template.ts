@@ -8,6 +8,7 @@ import type { ServerOptions } from '../../cluster/member/index.ts'
 import { type Draws, drawsOf } from '../sim/keyed-random.ts'
 import type { SimServer } from '../cluster.ts'
 import { drawTopology, TOPOLOGIES } from '../topologies.ts'
+import { FAR_MS, withQuietStart } from './space-plan.ts'
 import { runCase, several, type Stage } from '../run-case.ts'
 import { drawCase, type Scenario } from '../scenario.ts'
 
@@ -28,7 +29,10 @@ export type OperationContext = {
   readonly wallMs: () => number
   /** True elapsed simulated time, which no machine can observe. */
   readonly passedMs: () => number
-  /** Offset of the median server wall clock from simulated time. It changes if most clocks leap. */
+  /**
+   * How far cluster time may be ahead of simulated time: by the median wall clock, and by the leap of any monotonic clock,
+   * against which a leader keeps the others' wall clocks.
+   */
   readonly aheadMs: () => number
 }
 
@@ -42,7 +46,7 @@ export type ScenarioTemplate<State, Given extends readonly unknown[] = readonly 
   begin(...given: Given): State
   /** Sets up the scenario's data once, before any client's first operation. */
   prepare?(client: Client, state: State, sleep: (ms: number) => Promise<void>): Promise<void>
-  /** Whether this seed needs a feature level, which a cluster never reaches while a member is out of reach. */
+  /** Whether this seed needs a feature level, which a cluster reaches only once it has heard every member. */
   needsFeatureLevel?(seed: number): boolean
   /** Performs one client operation. On failure it must record the possible outcomes and rethrow the client's error. */
   act(turn: OperationContext, state: State): Promise<void>
@@ -84,9 +88,10 @@ export function scenarioFrom<State>(sketch: ScenarioTemplate<State, readonly [st
     draw(seed, changes) {
       const servers = SIZES[seed % SIZES.length] as number
       const drawn = drawTopology(seed)
-      const isBlocked = servers > (TOPOLOGIES[drawn].away ?? servers) && sketch.needsFeatureLevel?.(seed) === true
-      const planet = isBlocked ? 'lan' : drawn
-      return drawCase(seed, { servers, clients: CLIENTS, durationMs: DURATION_MS, planet, ...changes })
+      const needsLevel = sketch.needsFeatureLevel?.(seed) === true
+      const planet = needsLevel && drawn === 'mars' ? 'lan' : drawn
+      const given = drawCase(seed, { servers, clients: CLIENTS, durationMs: DURATION_MS, planet, ...changes })
+      return needsLevel && given.workload.planet !== 'lan' ? withQuietStart(given, FAR_MS) : given
     },
     run: async (given, doors) => {
       const { electionTimeoutMs } = TOPOLOGIES[given.workload.planet ?? 'lan']
@@ -127,9 +132,10 @@ function once(stage: Stage, prepare: (client: Client) => Promise<void>): () => P
   return () => (prepared ??= begin())
 }
 
-function medianClock(servers: readonly SimServer[]): number {
+function aheadOf(servers: readonly SimServer[], nowMs: number): number {
   const clocks = servers.map(({ process }) => process.world.clock.wallMs()).toSorted((a, b) => a - b)
-  return clocks[Math.floor(clocks.length / 2)] ?? 0
+  const leapsMs = servers.map(({ process }) => process.clock.localMs(nowMs) - nowMs)
+  return (clocks[Math.floor(clocks.length / 2)] ?? 0) - nowMs + Math.max(...leapsMs)
 }
 
 /** Runs one client until the run stops, and returns its number of successful operations. */
@@ -157,7 +163,7 @@ async function work(
         sleep: (ms) => simulation.sleep(ms),
         wallMs: () => world.clock.wallMs(),
         passedMs: () => simulation.nowMs,
-        aheadMs: () => medianClock(cluster.servers) - simulation.nowMs,
+        aheadMs: () => aheadOf(cluster.servers, simulation.nowMs),
       })
       answered++
     } catch (error) {

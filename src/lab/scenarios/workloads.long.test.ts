@@ -236,6 +236,15 @@ for (const [seed, kind, leastSwitches] of [
     assert.ok((tally['packed'] ?? 0) > 0 && (tally['switches'] ?? 0) >= leastSwitches, JSON.stringify(tally))
   })
 
+for (const [seed, what] of [
+  [47_000_054, 'the leader’s monotonic clock leaps'],
+  [47_000_058, 'all servers crash early on a slow network'],
+] as const)
+  test(`the queue’s checks hold if ${what}`, async () => {
+    const scenario = scenarioOf('queue') ?? assert.fail()
+    assert.deepEqual((await runScenario(scenario, scenario.draw(seed), { yieldMacrotask })).problems, [])
+  })
+
 test('a batched queue runs where its cluster can reach the feature level', () => {
   // This seed draws five servers, one of them on Mars, and a queue that is switched to batched.
   const planetOf = (scenario: string): unknown => scenarioOf(scenario)?.draw(47_000_010).workload.planet
