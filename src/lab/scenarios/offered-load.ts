@@ -58,6 +58,11 @@ export type LoadOffer = {
   /** The fraction of calls that go to one partition key. Default: 0. */
   readonly hotShare?: number
   readonly maxInFlight?: () => number
+  /**
+   * The same bound for each sixteenth of the keys. Without it, all calls of a large cluster would queue at its slowest
+   * server, which at scaled costs takes longer than an election timeout.
+   */
+  readonly maxInFlightPerRange?: number
 }
 
 const HOT_PARTITION_KEY = 'acme/'
@@ -87,19 +92,19 @@ export function offerLoad(offer: LoadOffer): OfferedLoad {
   /** Each key has one write at a time, with growing values, so a read must return at least this. */
   const acknowledged = new Map<string, number>()
   const writing = new Set<string>()
-  const inFlight = new Set<Promise<void>>()
+  /** Each call's key range. */
+  const inFlight = new Map<Promise<void>, string>()
   const counts = { answered: 0, shed: 0 }
   const failures: string[] = []
   const problems: string[] = []
 
-  const call = async (n: number): Promise<void> => {
-    const isHot = draws.fraction(4 * n) < hotShare
-    const prefix = isHot
-      ? HOT_PARTITION_KEY
-      : `${draws
-          .integer(4 * n + 1, PARTITION_KEYS)
-          .toString(16)
-          .padStart(2, '0')}/`
+  const prefixOf = (n: number): string => {
+    if (draws.fraction(4 * n) < hotShare) return HOT_PARTITION_KEY
+    const number = draws.integer(4 * n + 1, PARTITION_KEYS)
+    return `${number.toString(16).padStart(2, '0')}/`
+  }
+
+  const call = async (n: number, prefix: string): Promise<void> => {
     let key = `${prefix}0`
     if (draws.fraction(4 * n + 2) < readShare) {
       const least = acknowledged.get(key) ?? 0
@@ -121,19 +126,22 @@ export function offerLoad(offer: LoadOffer): OfferedLoad {
       const servers = offer.servers()
       await simulation.sleep(servers > 0 ? callMs / servers : IDLE_POLL_MS)
       if (servers === 0) continue
-      if (inFlight.size >= maxInFlight()) {
+      const prefix = prefixOf(n)
+      const range = prefix.charAt(0)
+      const inRange = Array.from(inFlight.values()).filter((other) => other === range).length
+      if (inFlight.size >= maxInFlight() || inRange >= (offer.maxInFlightPerRange ?? Infinity)) {
         counts.shed++
         continue
       }
-      const one: Promise<void> = call(n)
+      const one: Promise<void> = call(n, prefix)
         .catch((error: unknown) => {
           if (!(error instanceof SkeinError)) throw error
           failures.push(`${error.code}: ${error.message}`)
         })
         .then(() => void inFlight.delete(one))
-      inFlight.add(one)
+      inFlight.set(one, range)
     }
-    await Promise.all(inFlight)
+    await Promise.all(inFlight.keys())
   }
 
   return {

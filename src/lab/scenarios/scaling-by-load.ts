@@ -21,7 +21,7 @@ const QUIET_LOAD = 0.1
 const LIMIT_MINUTES = { grow: 20, shrink: 60 } as const
 const SPACE = 'users'
 const SPLITS = Array.from('123456789abcdef', (digit) => `${digit}0/`)
-const IN_FLIGHT_PER_SERVER = 6
+const IN_FLIGHT = { perServer: 6, perRange: 16 } as const
 
 export type Narration = {
   readonly chapter: (title: string) => void
@@ -81,7 +81,8 @@ async function raiseAndDropLoad(run: Run): Promise<Growth> {
     space: SPACE,
     servers: () => offered ?? 0,
     isRunning: () => offered !== undefined,
-    maxInFlight: () => IN_FLIGHT_PER_SERVER * running(),
+    maxInFlight: () => IN_FLIGHT.perServer * running(),
+    maxInFlightPerRange: IN_FLIGHT.perRange,
   })
 
   chapter(`${FIRST_SERVERS} simulated servers with ${SPLITS.length + 1} shards get the load of ${peakLoad}.`)
@@ -92,6 +93,7 @@ async function raiseAndDropLoad(run: Run): Promise<Growth> {
     return isAllServed && waitMs <= WAITING_MS
   })
   if (grown === undefined) return { problems: [`requests still wait after ${LIMIT_MINUTES.grow} minutes`] }
+  if (load.failures.length > 0) return { problems: load.failures.slice(0, 3) }
   if (grown.servers < peakLoad) return { problems: [`${grown.servers} servers carry the load of ${peakLoad}`] }
   say(`After ${grown.minutes} minutes ${grown.servers} servers take every request without a queue.`, grown)
 
