@@ -35,7 +35,7 @@ export type Growth = {
   readonly shrunk?: Minute
 }
 
-type Run = Narration & {
+type GrowthRun = Narration & {
   readonly peakLoad: number
   readonly simulation: Simulation
   readonly cluster: SimCluster
@@ -71,7 +71,7 @@ export async function growAndShrink(
   return { ...growth, problems: [...growth.problems, ...cluster.problems, ...unexpectedCrashes(simulation)] }
 }
 
-async function raiseAndDropLoad(run: Run): Promise<Growth> {
+async function raiseAndDropLoad(run: GrowthRun): Promise<Growth> {
   const { simulation, cluster, peakLoad, chapter, say } = run
   const running = (): number => cluster.servers.filter((server) => server.running !== undefined).length
   let offered: number | undefined = peakLoad
@@ -116,7 +116,7 @@ type Minute = { readonly minutes: number; readonly servers: number; readonly wai
 
 /** Reports each change of size, until a minute satisfies `isReached`. Waiting is the simulator's own measurement. */
 async function watch(
-  { simulation, cluster, client, say }: Run,
+  { simulation, cluster, client, say }: GrowthRun,
   limitMinutes: number,
   isReached: (minute: Minute) => boolean,
 ): Promise<Minute | undefined> {
