@@ -157,8 +157,8 @@ const spaceRecords: Readonly<Record<string, SpaceRecord>> = {
   'part with a zone': { ...space, name: 'visitors.7', part, leadZone: 'eu-1a' },
   'with a preferred leader': { ...space, preferredLeader: A },
   'shard with a preferred leader': { ...space, name: 'visitors.7', part, preferredLeader: A },
-  'closed heir': { ...space, name: 'visitors.7', part: { ...part, cutFrom: { parent: groupId(6), isOpen: false } } },
-  'open heir with a zone': {
+  'closed child': { ...space, name: 'visitors.7', part: { ...part, cutFrom: { parent: groupId(6), isOpen: false } } },
+  'open child with a zone': {
     ...space,
     name: 'visitors.7',
     part: { ...part, cutFrom: { parent: groupId(6), isOpen: true } },

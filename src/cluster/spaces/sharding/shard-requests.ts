@@ -29,7 +29,7 @@ export function requestsOfShard(requests: Requests, source: ShardSource): Reques
 }
 
 function withRedirect(error: Failure, { replica, movedTo }: ShardSource): Failure {
-  const handoff = replica.splits.handoffs.find(({ child }) => child === error.details?.['heir'])
+  const handoff = replica.splits.handoffs.find(({ child }) => child === error.details?.['child'])
   return handoff === undefined ? error : { ...error, details: { moved: encodeShardRedirect(movedTo(handoff)) } }
 }
 

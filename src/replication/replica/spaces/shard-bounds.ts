@@ -92,5 +92,5 @@ function checkKeysInShard(part: ShardKeys, keys: readonly KeyInterval[]): Failur
 function shardMovedError({ splits }: ShardKeys, keys: KeyInterval): Failure {
   const message = `the requested shard does not have the key ${JSON.stringify(text(keys.key))}`
   const handoff = splits.handoffs.find((one) => intersectBounds(one, keys) !== undefined)
-  return failure('part-moved', message, handoff && { heir: handoff.child, revision: handoff.revision })
+  return failure('part-moved', message, handoff && { child: handoff.child, revision: handoff.revision })
 }

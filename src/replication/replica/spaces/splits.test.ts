@@ -255,7 +255,7 @@ test('a parent redirects moved keys to the child, which rejects all requests unt
   assert.equal(write(child, 'put', 'm/1', '1'), false)
   log(parent, { type: 'begin', ...wanted })
   log(parent, { type: 'give', child: CHILD })
-  assert.deepEqual(read(parent, 'm/1'), ['part-moved', { heir: CHILD, revision: 1 }])
+  assert.deepEqual(read(parent, 'm/1'), ['part-moved', { child: CHILD, revision: 1 }])
   assert.deepEqual(read(parent, 'a'), [undefined, undefined])
 })
 
