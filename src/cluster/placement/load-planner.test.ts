@@ -164,6 +164,19 @@ test('balancing by count moves load only to servers that stay calm, and none tha
   assert.equal(allows(report({ 2: 0.1 }), undefined), false)
 })
 
+test('a group may be balanced by count again at once, and each move counts on its target', () => {
+  const reports = [report({ 2: 0.12, 3: 0.12 }), report({ 2: 0.12 }), IDLE, IDLE, report({}, { otherLoad: 0.3 })]
+  const gate = createLoadPlanner(0).gate(inputOf({ spaces: TWO_SHARDS, reports }, 0))
+  const move = (group: number, from: number, to: number) =>
+    ({ type: 'replica', space: shardOn(group, [1, 2]), from: id(from), to: id(to) }) as const
+  gate.book(move(2, 1, 3))
+  assert.equal(gate.allows(move(2, 2, 4)), true)
+  assert.equal(gate.allows(move(2, 3, 5)), false, 'server 3 has not reported the replica yet')
+  gate.book(move(2, 2, 4))
+  gate.book(move(3, 1, 4))
+  assert.equal(gate.allows(move(3, 1, 4)), false)
+})
+
 test('the view names load that no step can spread', () => {
   const { part: _, ...strong } = shardOn(4, [2])
   const hotKey: KeyLoad = { type: 'partition-key', key: utf8('acme/'), share: 0.9 }

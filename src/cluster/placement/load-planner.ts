@@ -73,7 +73,8 @@ type PlannerState = {
   readonly timeFactor: number
   /** Until then, reports may lack the effects of an earlier planner's steps. */
   readonly readyMs: number
-  readonly bookings: Map<GroupId, Booking>
+  /** A group has one step by load, or any number of moves by count. */
+  readonly bookings: Map<GroupId, readonly Booking[]>
   /** The sum of the booked weights, by server. */
   readonly booked: Map<MemberId, number>
   /** The steps whose cooldown lasts, oldest first. */
@@ -105,20 +106,23 @@ export function createLoadPlanner(startMs: number, timeFactor: number = 1): Load
     gate: (input) => ({
       allows: (move) => allows(state, input, move),
       book(move) {
-        const weight = weightOf(input, move) ?? 0
-        if (weight >= IDLE_WEIGHT && !state.bookings.has(move.space.number))
-          book(state, { ...move, weight }, input.nowMs, false)
+        const weight = weightOf(state, input, move) ?? 0
+        if (weight >= IDLE_WEIGHT) book(state, { ...move, weight }, input.nowMs, false)
       },
     }),
     lastStepMs(nowMs) {
-      const isActing = Array.from(state.bookings.values()).some((one) => one.isByLoad && one.endedMs === undefined)
+      const isActing = allBookings(state).some((one) => one.isByLoad && one.endedMs === undefined)
       return isActing || !state.hasReports || nowMs < readyMs ? nowMs : state.lastStepMs
     },
   }
 }
 
+const allBookings = ({ bookings }: PlannerState): readonly Booking[] => Array.from(bookings.values()).flat()
+const bookingsOf = ({ bookings }: PlannerState, group: GroupId): readonly Booking[] => bookings.get(group) ?? []
+
 function book(state: PlannerState, step: LoadStep, nowMs: number, isByLoad: boolean): void {
-  state.bookings.set(step.space.number, { step, isByLoad, beganMs: nowMs, endedMs: undefined })
+  const booking = { step, isByLoad, beganMs: nowMs, endedMs: undefined }
+  state.bookings.set(step.space.number, [...bookingsOf(state, step.space.number), booking])
   shift(state, step, 1)
   if (!isByLoad || step.type === 'split') return
   const { from, to, space } = step
@@ -141,13 +145,16 @@ function shift({ booked }: PlannerState, step: LoadStep, sign: 1 | -1): void {
 
 function followBookings(state: PlannerState, input: LoadInput): void {
   const { nowMs } = input
-  for (const [number, booking] of state.bookings) {
+  for (const booking of allBookings(state)) {
     if (booking.endedMs === undefined && !isUnderWay(booking, input)) {
       booking.endedMs = nowMs
       if (booking.isByLoad) state.lastStepMs = nowMs
     }
     if (nowMs - (booking.endedMs ?? nowMs) < BOOKED_MS * state.timeFactor) continue
-    state.bookings.delete(number)
+    const { number } = booking.step.space
+    const others = bookingsOf(state, number).filter((one) => one !== booking)
+    if (others.length === 0) state.bookings.delete(number)
+    else state.bookings.set(number, others)
     shift(state, booking.step, -1)
   }
   if (state.bookings.size === 0) state.booked.clear()
@@ -241,15 +248,15 @@ function plan(state: PlannerState, input: Parameters<LoadPlanner['plan']>[0], mo
 
 /** Whether the shard comes from a split that is still booked, so that its weight is not known yet. */
 function isNewChild({ bookings }: PlannerState, { part }: SpaceRecord): boolean {
-  const step = part?.cutFrom && bookings.get(part.cutFrom.parent)?.step
+  const step = part?.cutFrom && bookings.get(part.cutFrom.parent)?.[0]?.step
   return step?.type === 'split' && part !== undefined && equalBytes(part.start, step.at)
 }
 
 /** Whether the server has been overloaded for long enough, and is not waiting for earlier steps. */
-function isDue({ overloadedSinceMs, bookings, timeFactor }: PlannerState, server: MemberId, nowMs: number): boolean {
-  if (nowMs - (overloadedSinceMs.get(server) ?? nowMs) < OVERLOADED_MS * timeFactor) return false
+function isDue(state: PlannerState, server: MemberId, nowMs: number): boolean {
+  if (nowMs - (state.overloadedSinceMs.get(server) ?? nowMs) < OVERLOADED_MS * state.timeFactor) return false
   let underWay = 0
-  for (const { step, endedMs } of bookings.values()) {
+  for (const { step, endedMs } of allBookings(state)) {
     if (step.from !== server) continue
     // The halves of a split shard may be all that the server needs to shed.
     if (step.type === 'split') return false
@@ -259,22 +266,29 @@ function isDue({ overloadedSinceMs, bookings, timeFactor }: PlannerState, server
 }
 
 /** Undefined if either server has not reported. */
-function weightOf({ reportOf }: LoadInput, { type, space, from, to }: CountMove): number | undefined {
+function weightOf(
+  state: PlannerState,
+  { reportOf }: LoadInput,
+  { type, space, from, to }: CountMove,
+): number | undefined {
   const [source, target] = [reportOf(from), reportOf(to)]
   if (source === undefined || target === undefined) return undefined
-  return weightIn(source, space.number) - (type === 'leader' ? weightIn(target, space.number) : 0)
+  const reported = weightIn(source, space.number) - (type === 'leader' ? weightIn(target, space.number) : 0)
+  // The source's report may not show yet what has just moved there.
+  const arrived = bookingsOf(state, space.number).filter(({ step }) => step.type !== 'split' && step.to === from)
+  return Math.max(reported, ...arrived.map(({ step }) => step.weight))
 }
 
 function allows(state: PlannerState, input: LoadInput, move: CountMove): boolean {
   const { number } = move.space
-  const weight = weightOf(input, move)
+  const weight = weightOf(state, input, move)
   const target = input.reportOf(move.to)
   if (weight === undefined || target === undefined || state.recent.has(number)) return false
   // The reports do not show yet what the halves of a split weigh.
-  if (state.bookings.get(number)?.isByLoad === true || isNewChild(state, move.space)) return false
+  if (bookingsOf(state, number).some(({ isByLoad }) => isByLoad) || isNewChild(state, move.space)) return false
   // Servers that share the cores of one machine measure each other's load, and no step by load helps them.
   if (weight < IDLE_WEIGHT || (target.isMachineFull && input.reportOf(move.from)?.isMachineFull === true)) return true
-  return !state.bookings.has(number) && loadOn(state, move.to, target) + TARGET_FACTOR * weight < CALM
+  return loadOn(state, move.to, target) + TARGET_FACTOR * weight < CALM
 }
 
 /** Adapts a gate to `PlacementContext.admitsBalance`. */

@@ -5,8 +5,8 @@ import type { HistogramReader } from '../../base/index.ts'
 import type { Cpu } from '../index.ts'
 import { time } from './time.ts'
 
-/** Below this busy share it does not matter who else wants the cores, and they are not checked. */
-const MIN_BUSY_SHARE = 0.25
+/** Below this busy share the cores are not checked. Waiting can triple it, so it must be under a third of a calm load. */
+const MIN_BUSY_SHARE = 0.1
 /** A thread that gets less CPU time than this fraction of its busy time is being preempted or throttled. */
 const STARVED_FRACTION = 0.7
 const MAX_IDLE_FRACTION = 0.1
