@@ -21,6 +21,13 @@ import { planLeaderTransfer } from '../placement/index.ts'
 const STEADY_TIMEOUTS = 5
 /** Cooldown before transferring the same space to the same server again, in election timeouts. */
 const PAUSE_TIMEOUTS = 60
+/**
+ * The first cooldown for a preferred leader, which doubles up to `PAUSE_TIMEOUTS`. The home leader counts the space as
+ * led there and plans no other way, so one failed transfer must not stall it for long.
+ */
+const FIRST_PAUSE_TIMEOUTS = 4
+
+type Transfer = { readonly space: GroupId; readonly to: MemberId; readonly atMs: number; readonly pauseMs: number }
 
 /** Starts the periodic leader rebalancing task. */
 export function rebalanceLeaders(keeping: SpacesContext, gateNow: () => CountGate | undefined): void {
@@ -28,14 +35,21 @@ export function rebalanceLeaders(keeping: SpacesContext, gateNow: () => CountGat
   const { world, self, settings, directory, groups, levels, tasks } = member
   const { electionTimeoutMs, heartbeatIntervalMs } = settings
   const upSinceMs = new Map<MemberId, number>()
-  const handedOver: { readonly space: GroupId; readonly to: MemberId; readonly atMs: number }[] = []
+  const longestPauseMs = electionTimeoutMs * PAUSE_TIMEOUTS
+  /** Recent transfers, oldest first. They outlast the longest cooldown, so that the backoff does not start again. */
+  const handedOver: Transfer[] = []
   /** The inputs of the last plan, if it gave this server nothing to do. Planning reads every space. */
   let idleWith: readonly unknown[] = []
 
   const dueTransfers = createDueTransfers(keeping, electionTimeoutMs * STEADY_TIMEOUTS)
   const choose = createLeaderChoice(keeping, gateNow)
-  const hadIt = (space: GroupId, server: MemberId): boolean =>
-    handedOver.some((one) => one.space === space && one.to === server)
+  const lastTransfer = (space: GroupId, server: MemberId): Transfer | undefined =>
+    handedOver.findLast((one) => one.space === space && one.to === server)
+  const lasts = ({ atMs, pauseMs }: Transfer): boolean => world.clock.monotonicMs() - atMs < pauseMs
+  const isCoolingDown = (space: GroupId, server: MemberId): boolean => {
+    const last = lastTransfer(space, server)
+    return last !== undefined && lasts(last)
+  }
 
   /** Returns the servers that have been reachable for a while. */
   const steady = (nowMs: number): readonly MemberId[] => {
@@ -53,7 +67,7 @@ export function rebalanceLeaders(keeping: SpacesContext, gateNow: () => CountGat
       const isAtRest = space.copies.every(({ state }) => state === 'stays')
       const others = space.copies
         .map(({ server }) => server)
-        .filter((server) => server !== leader && !hadIt(space.number, server))
+        .filter((server) => server !== leader && !isCoolingDown(space.number, server))
       return [{ space: space.number, leader, others: isAtRest ? others : [], wished: wishedFor(keeping, space) }]
     })
 
@@ -63,7 +77,9 @@ export function rebalanceLeaders(keeping: SpacesContext, gateNow: () => CountGat
     const replica = groups.get(space)
     if (record === undefined || copy === undefined || replica?.status().role !== 'leader') return ended()
     const nowMs = world.clock.monotonicMs()
-    handedOver.push({ space, to, atMs: nowMs })
+    const backoffMs = Math.max(electionTimeoutMs * FIRST_PAUSE_TIMEOUTS, 2 * (lastTransfer(space, to)?.pauseMs ?? 0))
+    const pauseMs = why === 'preferred' ? Math.min(backoffMs, longestPauseMs) : longestPauseMs
+    handedOver.push({ space, to, atMs: nowMs, pauseMs })
     return replica.transferLeadership(copy.id, nowMs + electionTimeoutMs, (result) => {
       const names = { space: record.name, from: directory.nameOf(self), to: directory.nameOf(to) }
       world.diagnostics.log('info', 'leader-moves', { ...names, why, success: result.ok })
@@ -74,15 +90,14 @@ export function rebalanceLeaders(keeping: SpacesContext, gateNow: () => CountGat
 
   const step = (ended: StepDone): void => {
     const nowMs = world.clock.monotonicMs()
-    while (handedOver[0] !== undefined && nowMs - handedOver[0].atMs >= electionTimeoutMs * PAUSE_TIMEOUTS)
-      handedOver.shift()
+    while (handedOver[0] !== undefined && nowMs - handedOver[0].atMs >= 2 * longestPauseMs) handedOver.shift()
     const servers = steady(nowMs)
     if (levels.current >= LEVELS.loads) {
-      const due = dueTransfers(servers).find(({ space, to }) => !hadIt(space, to))
+      const due = dueTransfers(servers).find(({ space, to }) => !isCoolingDown(space, to))
       if (due !== undefined) return handOver(due, ended)
       return home.status().role === 'leader' ? choose(servers, ended) : ended()
     }
-    const inputs = [home.spaces(), served.version(), handedOver.length, ...servers]
+    const inputs = [home.spaces(), served.version(), handedOver.filter(lasts).length, ...servers]
     if (inputs.length === idleWith.length && inputs.every((one, at) => one === idleWith[at])) return ended()
     const next = planLeaderTransfer(servers, ledSpaces())
     idleWith = next?.from === self ? [] : inputs

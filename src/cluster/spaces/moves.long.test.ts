@@ -223,7 +223,7 @@ clusterTest('leaders are rebalanced onto new servers, and stay there', { servers
   assert.equal(it.count('leader-moves'), moves, 'nothing moves once the leaders are spread')
 })
 
-clusterTest('a server that returns leads spaces again', { servers: 3 }, async (it) => {
+clusterTest('a server that returns leads spaces again, each time', { servers: 3 }, async (it) => {
   await it.leader()
   const client = clientOf(it)
   for (let i = 0; i < 6; i++) await client.spaces.create(`s${i}`)
@@ -231,10 +231,13 @@ clusterTest('a server that returns leads spaces again', { servers: 3 }, async (i
   assert.ok(one)
   const ledByIt = async (): Promise<number> =>
     (await client.spaces.list()).slice(1).filter(({ leader }) => leader === one.member?.id).length
-  one.crash({ keepWrites: true, silent: false })
-  await until(it, 'it leads nothing', async () => (await ledByIt()) === 0)
-  one.start()
-  await until(it, 'it leads two of six', async () => (await ledByIt()) === 2)
+  // In three rounds, one of the other two servers must hand over the same space again.
+  for (let round = 1; round <= 4; round++) {
+    one.crash({ keepWrites: true, silent: false })
+    await until(it, 'it leads nothing', async () => (await ledByIt()) === 0)
+    one.start()
+    await until(it, `it leads two of six in round ${round}`, async () => (await ledByIt()) === 2, 25_000)
+  }
 })
 
 clusterTest('replicas in one zone spread to other zones', { servers: 3, server: { zone: 'a' } }, async (it) => {
