@@ -13,8 +13,8 @@ import type { ServerView } from '../../ops/node/supervisor/index.ts'
 
 const SPACES = ['carts', 'mail', 'orders', 'prices', 'stock', 'users'] as const
 const REPLICATION_FACTOR = 3
-/** Timeout for rebalancing replicas and leaders. */
-const LIMIT_MS = 60_000
+/** Timeout for rebalancing replicas and leaders. A move may wait 30 s for the load reports after an earlier one. */
+const LIMIT_MS = 120_000
 const POLL_MS = 100
 
 type Scene = {
@@ -30,7 +30,7 @@ export async function runGrowthDemo(servers: DemoServers, connect: Connect, narr
   narrator.chapter('Three servers keep six spaces.')
   await makeSpaces(client, first.servers, narrator)
   const load = startLoad(client, SPACES)
-  narrator.say('From now on an application writes to all of them, without a pause.', {})
+  narrator.say('From now on an application keeps writing to all of them.', {})
   try {
     const scene = { client, load, teller: narrator }
     narrator.chapter('Three more servers join.')
@@ -144,9 +144,15 @@ async function untilTrue(
     const spaces = await listSpaces(client)
     const isAtRest = spaces.every(({ copies }) => copies.every(({ state }) => state === undefined))
     if (isAtRest && isTrue(spaces)) return spaces
-    expect(performance.now() < end, `after ${LIMIT_MS / 1000} s it is still not true that ${what}`)
+    const found = spaces.map(placementOf).join('; ')
+    expect(performance.now() < end, `after ${LIMIT_MS / 1000} s it is still not true that ${what} (${found})`)
     await pause(POLL_MS)
   }
+}
+
+function placementOf({ name, copies, leader }: SpaceInfo): string {
+  const replicas = copies.map((one) => [one.name, one.memberId === leader ? 'leader' : one.state].join(' ').trim())
+  return `${name}: ${replicas.join(', ')}`
 }
 
 const listSpaces = async (client: Client): Promise<readonly SpaceInfo[]> =>
@@ -157,7 +163,7 @@ function showPlaces(spaces: readonly SpaceInfo[], servers: readonly ServerView[]
   const rows = servers.map(({ name }) => {
     const cells = spaces.map((space) => {
       if (ledBy([space], name).length > 0) return { text: 'leads', style: 'green' } as const
-      return { text: replicasOn([space], name).length > 0 ? 'copy' : '' }
+      return { text: replicasOn([space], name).length > 0 ? 'replica' : '' }
     })
     return { cells: [{ text: name }, ...cells] }
   })

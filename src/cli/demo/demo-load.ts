@@ -4,8 +4,8 @@ import type { Client } from '../../client/index.ts'
 import { pause } from '../cluster/wait-for-leader.ts'
 
 const PREFIX = 'payment/'
-/** The pause between writes to a space, which leaves CPU time for the servers. */
-const PAUSE_MS = 10
+/** The pause between writes to a space. Balancing by count moves no busy replica to a busy server. */
+const PAUSE_MS = 50
 
 export interface Load {
   readonly acknowledged: number
