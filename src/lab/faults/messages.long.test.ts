@@ -113,10 +113,12 @@ test('messages are dropped, duplicated, reordered and forged at the given rates'
 })
 
 const kvRun = async (plan: FaultPlan, servers: number, durationMs: number, onLog?: ScenarioDoors['onLog']) => {
+  // A cluster does not recover from a Byzantine server, so the run must not wait for that.
+  const isHopeless = plan.some(({ kind }) => kind === 'liar')
   const kv = scenarioOf('kv')
   assert.ok(kv !== undefined)
   const doors = { yieldMacrotask, ...(onLog && { onLog }) }
-  return kv.run({ ...kv.draw(3, { servers, clients: 1, durationMs }), plan }, doors)
+  return kv.run({ ...kv.draw(3, { servers, clients: 1, durationMs, isHopeless }), plan }, doors)
 }
 
 test('a cluster tolerates lost, duplicated and reordered messages', async () => {
