@@ -70,7 +70,7 @@ export function skeinHandlers(requests: Requests, clockMs: () => number): Readon
   const follow: UnaryHandler = (bytes, call) => {
     const entry = decodeFollowEntry(bytes)
     if (!entry.ok) return rejectCall(call, entry.error)
-    const lacking = requests.lacksFollowing()
+    const lacking = requests.lacks('follow')
     if (lacking !== undefined) return rejectCall(call, lacking)
     const { deadlineMs } = call
     return requests.write({ kind: 'follow', by: call, bytes, session: undefined, deadlineMs }, (result) => {

@@ -178,8 +178,6 @@ export interface Requests {
   following(): { readonly record: FollowRecord; readonly lastsMs: number; readonly silentMs: number } | undefined
   /** The progress of a restore of the whole cluster, if one has begun. Only the space `default` has it. */
   clusterRestore(): ClusterRestore | undefined
-  /** Returns an error if the cluster feature level is too low for a live migration from etcd. */
-  lacksFollowing(): Failure | undefined
   /** Transfers leadership, and completes once the target leads. As in etcd, only the leader accepts this. */
   moveLeader(to: MemberId, deadlineMs: number, done: (result: Result<void>) => void): void
   /** The reason the server is not ready, or undefined. `part` restricts the check to one condition. */
@@ -193,8 +191,6 @@ export interface Requests {
   awaitJob(queue: Uint8Array, wake: () => void, spare?: number): () => void
   /** Returns an error if the named feature needs a higher cluster feature level. Never raises the level. */
   lacks(name: GatedFeature): Failure | undefined
-  /** Whether the cluster feature level supports lease holder names. */
-  keepsHolders(): boolean
   /**
    * The cluster's current time for the timestamps of key changes, or an error if the cluster feature level is too low
    * for them.

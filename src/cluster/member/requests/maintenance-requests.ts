@@ -27,25 +27,13 @@ export function createServerMaintenance({
   world,
   storage,
   levels,
-}: MemberState): Pick<
-  Requests,
-  | 'storage'
-  | 'isDiskFull'
-  | 'defragment'
-  | 'commonLevel'
-  | 'lacks'
-  | 'keepsHolders'
-  | 'finishUpgrade'
-  | 'lacksFollowing'
-> {
+}: MemberState): Pick<Requests, 'storage' | 'isDiskFull' | 'defragment' | 'commonLevel' | 'lacks' | 'finishUpgrade'> {
   const { engine } = storage
   return {
     storage: () => storage.sizes(),
     isDiskFull: () => storage.isFull(),
-    lacksFollowing: () => (levels.current >= LEVELS.follow ? undefined : levels.lacking('follow')),
     commonLevel: () => levels.common,
     lacks: (name) => (levels.current >= LEVELS[name] ? undefined : levels.lacking(name)),
-    keepsHolders: () => levels.current >= LEVELS.times,
     finishUpgrade: (deadlineMs, done) => levels.need(NEWEST_FEATURE, deadlineMs, done),
     defragment(done) {
       const before = engine.stats().diskBytes
