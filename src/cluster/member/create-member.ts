@@ -11,6 +11,7 @@ import { HOME_GROUP } from './groups/home-group.ts'
 import type { Identity } from './members/identity.ts'
 import { createIdentityStore } from './members/identity-store.ts'
 import { createLeaderless } from './groups/leaderless.ts'
+import { isFounder } from './members/initial-feature-level.ts'
 import { createLevels, protocols } from './members/feature-levels.ts'
 import { createLevelAnnouncements } from './members/level-announcements.ts'
 import { LIMITS } from './limits.ts'
@@ -56,7 +57,9 @@ export function createMember(context: MemberContext, first: Identity): MemberSta
   const directory = createDirectory({ world, self, links, identity: () => identity.current, ...dialling(context) })
   const transport = createTransport(world, links, () => directory.peers)
   const home = (): Metadata | undefined => metadataOf(member)
-  const levels = createLevels({ self, links, identity, home, requestTimeoutMs, nowMs: () => world.clock.monotonicMs() })
+  const nowMs = (): number => world.clock.monotonicMs()
+  const founded = isFounder({ options, identity })
+  const levels = createLevels({ self, isFounder: founded, links, identity, home, requestTimeoutMs, nowMs })
   const tasks = createTasks(world)
   const clocks = createMemberClocks({ world, tasks, self, home, directory, levels, transport })
   const remembered = openHistory(context, first, { tasks, transport, clocks, directory })

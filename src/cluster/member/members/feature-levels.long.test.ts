@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { concatBytes, EMPTY, memberId, protocolOf, type Result, VERSION } from '../../../platform/base/index.ts'
-import { connectClient, createServerConnection, type CallResult } from '../../../client/index.ts'
+import { codecs, connectClient, createServerConnection, type CallResult } from '../../../client/index.ts'
 import { startServer } from '../../../server/index.ts'
 import { drawsOf, type SimServer } from '../../../lab/index.ts'
 import { type CreateLinks, createLinks } from '../../../replication/transport/index.ts'
@@ -166,6 +166,7 @@ test('a peer’s version is the last reported one, or else derived from its feat
   const current = { peerLevels: new Map([[member, 0]]), level: 0 } as unknown as Identity
   const levels = createLevels({
     self: memberId(1n),
+    isFounder: false,
     home: () => undefined,
     requestTimeoutMs: 1,
     nowMs: () => 0,
@@ -304,3 +305,17 @@ for (const seed of [1, 2, 3, 4, 5, 6]) {
     assert.equal(await need(it, back), 'ok')
   })
 }
+
+anyClusterTest('a gated call waits for a new cluster to reach its level, but not for ever', {}, async (it) => {
+  const [first, , late] = it.cluster.servers as [SimServer, SimServer, SimServer]
+  late.crash({ keepWrites: true, silent: false })
+  const client = connectClient(it.simulation.process('app').world, { endpoints: [first.address], timeoutMs: 30_000 })
+  const batch = async () => client.queue('mail', codecs.text).configure({ batched: true })
+  await it.until('two servers have a leader', () => first.running?.status().leader !== undefined)
+  await assert.rejects(batch(), { code: 'unimplemented' })
+  late.start()
+  await it.until('the last server is connected', () => it.count('peer-up', { peer: late.name }) > 0)
+  assert.equal(first.running?.status().level, 0)
+  await batch()
+  client.close()
+})

@@ -32,7 +32,10 @@ export interface Levels {
    * `done` succeeds. Errors: `unimplemented`, naming the servers to upgrade, and those of any write.
    */
   readonly need: (name: GatedFeature, deadlineMs: number, done: (result: Result<void>) => void) => void
-  /** The `unimplemented` error for a feature above the cluster's level, with the remedy. */
+  /**
+   * The `unimplemented` error for a feature above the cluster's level, with the remedy. It is a retryable error instead
+   * while a new cluster is about to reach its level.
+   */
   lacking(name: GatedFeature): Failure
   /** Whether any member has reported a level too low for this feature. */
   isAnyOlder(name: GatedFeature): boolean
@@ -46,6 +49,8 @@ export interface Levels {
 
 export type LevelsContext = {
   readonly self: MemberId
+  /** Whether this process has bootstrapped its member, so that the first leader raises the level unasked. */
+  readonly isFounder: boolean
   readonly links: Pick<Links, 'requireProtocol' | 'isUp'>
   readonly identity: Pick<IdentityStore, 'current' | 'change'>
   readonly home: () => Metadata | undefined
@@ -61,7 +66,10 @@ export function protocols(level: number): Pick<LinksOptions, 'lowestProtocol' | 
   return { lowestProtocol: protocolOf(level), highestProtocol: protocolOf(MAX_SUPPORTED_LEVEL) }
 }
 
-export function createLevels({ self, links, identity, home, requestTimeoutMs, nowMs }: LevelsContext): Levels {
+export function createLevels(context: LevelsContext): Levels {
+  const { self, isFounder, links, identity, home, requestTimeoutMs, nowMs } = context
+  /** When this server started, or last heard a peer for the first time. */
+  let newestPeerMs = nowMs()
   /** The feature level that each peer has reported since this server started. */
   const heard = new Map<MemberId, number>()
   const versions = new Map<MemberId, string>()
@@ -146,11 +154,15 @@ export function createLevels({ self, links, identity, home, requestTimeoutMs, no
       const membership = home()?.status().membership
       const old = membership === undefined ? [] : behind(membership, LEVELS[name])
       if (old.length > 0) return needsUpgrade(LEVELS[name], old)
+      // The wait is bounded, because a member may never start.
+      if (isFounder && current() === 0 && nowMs() - newestPeerMs < requestTimeoutMs)
+        return failure('too-many-requests', 'the new cluster has not reached its feature level yet')
       const text = `the cluster does not use ${describeLevel(LEVELS[name])} before its upgrade is finished: run \`skein upgrade finish\``
       return failure('unimplemented', text)
     },
     heard(member, protocol) {
       const level = levelOf(protocol)
+      if (!heard.has(member)) newestPeerMs = nowMs()
       heard.set(member, level)
       // Forget the peer's version on each handshake: it may have been downgraded to a release that does not report one.
       versions.delete(member)

@@ -10,12 +10,15 @@ import type { MemberState } from '../member.ts'
 
 const RETRY_MS = 1_000
 
-/** Whether the cluster has no writes and this is the first incarnation of a bootstrap member. */
-export function isNewCluster({ options, identity, groups }: MemberState): boolean {
+/** Whether this is the first incarnation of a bootstrap member. */
+export function isFounder({ options, identity }: Pick<MemberState, 'options' | 'identity'>): boolean {
   const { joined, incarnation } = identity.current
-  if (joined || incarnation !== 1n || options.beginsAsOlder === true) return false
-  return groups.get(HOME_GROUP)?.status().revision === 1
+  return !joined && incarnation === 1n && options.beginsAsOlder !== true
 }
+
+/** Whether this server has bootstrapped a cluster that has no writes yet. */
+export const isNewCluster = (member: MemberState): boolean =>
+  isFounder(member) && member.groups.get(HOME_GROUP)?.status().revision === 1
 
 /**
  * Raises a new cluster's feature level; call on becoming leader. Waits for members that have not started, and gives up
