@@ -3,11 +3,10 @@
  * past its lease cannot affect a job that another worker now has.
  */
 import { failure, SkeinError } from '../../platform/base/index.ts'
-import type { Entry } from '../keys/entry.ts'
 import type { Lease } from '../lease-types.ts'
 import { stillExists } from '../locks/wait-queue.ts'
 import type { Operation } from '../keys/transaction.ts'
-import type { ClaimAttempt, Taken } from './claims.ts'
+import type { ClaimAttempt, StoredJob, Taken } from './claims.ts'
 import { claimText } from './claims.ts'
 import { retainWith } from './completed-jobs.ts'
 import { delayOperations } from './delayed-jobs.ts'
@@ -50,7 +49,7 @@ export function claimedJobOf(
     batch,
     isUnpacked: batch === undefined,
     sinceMs: world.clock.wallMs(),
-    get signal() {
+    signal() {
       controller ??= new AbortController()
       if (ended !== undefined) controller.abort(ended)
       return controller.signal
@@ -217,7 +216,7 @@ export async function requeue(session: Session, hold: ClaimedJob, how: RequeueOp
  */
 function requeueWithDelay(
   records: Records,
-  { key: id, bytes }: Entry<Uint8Array>,
+  { key: id, bytes }: StoredJob,
   known: JobMetadata | undefined,
   atMs: number,
 ): readonly Operation<unknown>[] {

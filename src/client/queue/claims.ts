@@ -15,9 +15,12 @@ import { keyIn, SETTINGS, DEFAULT_METADATA } from './key-layout.ts'
 
 const DEFAULT_METADATA_BYTES = codecs.json<JobMetadata>().encode(DEFAULT_METADATA)
 
+/** What a worker needs of a job's key. A whole `Entry` is costly to create for every job. */
+export type StoredJob = Pick<Entry<Uint8Array>, 'key' | 'keyBytes' | 'bytes' | 'modRevision'>
+
 /** A claimed job, as read by the claiming transaction. */
 export type Taken = {
-  readonly job: Entry<Uint8Array>
+  readonly job: StoredJob
   readonly about: Entry<JobMetadata> | undefined
   /** The name of the job's batch, if it is packed. */
   readonly batch?: string | undefined

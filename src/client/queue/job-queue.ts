@@ -12,8 +12,7 @@ import type { ResponseOp } from '../../protocol/etcd/index.ts'
 import type { Bytes } from '../bytes.ts'
 import { toBytes } from '../bytes.ts'
 import type { Codec } from '../codec.ts'
-import { codecs, encodeValue, checkedCodec } from '../codec.ts'
-import { entryOf } from '../keys/entry.ts'
+import { codecs, decodeValue, encodeValue, checkedCodec } from '../codec.ts'
 import type { ClusterTime } from '../primitives/cluster-time.ts'
 import type { AwaitJob } from './await-job.ts'
 import type { KeyCleanup } from '../leases/key-cleanup.ts'
@@ -254,18 +253,12 @@ function queueOf<T>(parts: QueueDependencies, known: KnownQueue, codec: Codec<T>
 
 function jobOf<T>(session: Session, hold: ClaimedJob, codec: Codec<T>, warn: Warn): Job<T> {
   const { job, place, held } = hold
-  const decoded = entryOf(codec, 0, { ...job, key: job.keyBytes, value: job.bytes })
+  let decoded: { readonly value: T } | undefined
   return {
     id: job.key,
-    get value() {
-      return decoded.value
-    },
     token: place.token,
     attempt: attemptOf(hold),
     held,
-    get signal() {
-      return hold.signal
-    },
     async complete(...operations) {
       await complete(session, [{ hold, operations }])
     },
@@ -290,6 +283,14 @@ function jobOf<T>(session: Session, hold: ClaimedJob, codec: Codec<T>, warn: War
         hold,
         progress === undefined ? undefined : text(encodeValue(json, place.key, progress)),
       )
+    },
+    // Getters come last: V8 adds each property after one through a slow path.
+    get value() {
+      decoded ??= { value: decodeValue(codec, job.keyBytes, job.modRevision, job.bytes) }
+      return decoded.value
+    },
+    get signal() {
+      return hold.signal()
     },
   }
 }

@@ -11,11 +11,11 @@ import type { Entry } from '../keys/entry.ts'
 import type { Lease } from '../lease-types.ts'
 import type { Operation } from '../keys/transaction.ts'
 import { expected } from '../keys/transaction.ts'
-import type { View } from '../watches/view-types.ts'
-import type { ClaimAttempt, Taken } from './claims.ts'
+import type { ClaimAttempt, StoredJob, Taken } from './claims.ts'
 import { readClaim } from './claims.ts'
 import { isNested, nestedIn } from './read-queue.ts'
 import type { JobMetadata } from './key-layout.ts'
+import { keyIn } from './key-layout.ts'
 import { packedOperation } from './packed.ts'
 import type { Session } from './session.ts'
 import { acquireSessionLease } from './session-lease.ts'
@@ -106,12 +106,13 @@ export async function prepareServerTake(session: Session, most: number, spare = 
         batching.isOn = isBatched
       }
       const batch = batchName(lease.id, own)
+      const prefixBytes = keyIn(records.jobs, '').length
       const taken = jobs.flatMap(({ job, about, isPacked }) =>
         job === undefined
           ? []
           : [
               {
-                job: entryIn(records.jobs, job),
+                job: storedJobOf(job, prefixBytes),
                 about: about && aboutOf(session, about),
                 batch: isPacked === true ? batch : undefined,
               },
@@ -141,9 +142,8 @@ export function fallBackIfUnsupported({ served, world }: Session, error: unknown
   return true
 }
 
-function entryIn<T>(view: View<T>, kv: KeyValue): Entry<T> {
-  const entry = view.op.get('').read({ type: 'range', range: { kvs: [kv], more: false, count: 1 } })
-  return entry as Entry<T>
+function storedJobOf({ key, value, modRevision }: KeyValue, prefixBytes: number): StoredJob {
+  return { key: text(key.subarray(prefixBytes)), keyBytes: key, bytes: value, modRevision }
 }
 
 /**
@@ -151,7 +151,8 @@ function entryIn<T>(view: View<T>, kv: KeyValue): Entry<T> {
  * again.
  */
 function aboutOf({ records }: Session, kv: KeyValue): Entry<JobMetadata> {
-  const entry = entryIn(records.about, kv)
+  const range = { kvs: [kv], more: false, count: 1 }
+  const entry = records.about.op.get('').read({ type: 'range', range }) as Entry<JobMetadata>
   const { atMs: _atMs, ...value } = entry.value
   return { ...entry, value }
 }

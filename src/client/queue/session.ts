@@ -11,6 +11,7 @@ import type { HolderLease, HoldOptions, Scope, ClientEnvironment } from '../wait
 import type { ErrorReporter } from '../background-errors.ts'
 import { createErrorReporter } from '../background-errors.ts'
 import type { StoreCalls } from '../store-calls.ts'
+import type { StoredJob } from './claims.ts'
 import type { Entry } from '../keys/entry.ts'
 import type { Comparison } from '../keys/transaction.ts'
 import type { Lease } from '../lease-types.ts'
@@ -27,7 +28,7 @@ const DEFAULT_BACKOFF: BackoffLimits = { firstMs: 100, longestMs: 5_000 }
 
 /** A job claimed by one of this client's workers. */
 export type ClaimedJob = {
-  readonly job: Entry<Uint8Array>
+  readonly job: StoredJob
   readonly about: Entry<JobMetadata> | undefined
   readonly place: WaiterKey
   readonly held: Comparison
@@ -36,8 +37,8 @@ export type ClaimedJob = {
   /** Whether the job is known to have its own keys. */
   isUnpacked: boolean
   readonly lease: Lease
-  /** Aborted once this worker no longer owns the job. */
-  readonly signal: AbortSignal
+  /** Returns a signal that aborts once this worker no longer owns the job. */
+  readonly signal: () => AbortSignal
   readonly isOver: () => boolean
   /**
    * Whether the claim's lease was lost before the job was completed, failed or requeued; another worker may have it.

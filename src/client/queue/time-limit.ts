@@ -22,6 +22,6 @@ export function limitTime(
     hold.abort(error)
     hold.overtime = recordFailure(session, hold, error, { ended: (isDead) => onTimedOut(error, isDead) })
   })
-  signals.on(hold.signal, () => timer.cancel())
+  signals.on(hold.signal(), () => timer.cancel())
   return () => timer.cancel()
 }

@@ -118,13 +118,15 @@ export function changeBatch(write: Write, queue: Queue, { action, batch: name, i
   return ok(true)
 }
 
+type Decoded = { readonly batch: HeldBatch | undefined; readonly ids: ReadonlySet<string> }
+
 /**
  * Creates the evaluator of one transaction's compares on packed claims. It returns undefined if the job is not in the
  * compare's batch: the job's own claim key then decides.
  */
 export function createHeldCompare(): (write: Write, compare: Compare) => boolean | undefined {
   // A worker completes a batch with one compare per job, so decode the batch once.
-  let last: { readonly name: string; readonly prefix: string; readonly batch: HeldBatch | undefined } | undefined
+  let last: (Decoded & { readonly name: string; readonly prefix: string }) | undefined
   return (write, compare) => {
     const { key, rangeEnd, batch: name = '' } = compare
     const claim = latin1(key)
@@ -133,9 +135,10 @@ export function createHeldCompare(): (write: Write, compare: Compare) => boolean
     const [prefix, id] = [claim.slice(0, at), claim.slice(at + CLAIMS.length)]
     if (last?.name !== name || last.prefix !== prefix) {
       const held = keyOf({ prefix: key.subarray(0, at + 1) }, 'held', name)
-      last = { name, prefix, batch: readBatch(name, held, write.earlier(held)) }
+      const batch = readBatch(name, held, write.earlier(held))
+      last = { name, prefix, batch, ids: new Set(batch?.jobs.map((job) => job.id)) }
     }
-    if (last.batch?.jobs.some((job) => job.id === id) !== true) return undefined
+    if (last.batch === undefined || !last.ids.has(id)) return undefined
     const { token, lease } = last.batch
     return holds(compare, { key, value: EMPTY, createRevision: token, modRevision: token, version: 1, lease })
   }
