@@ -28,7 +28,14 @@ export function skeinSide({ endpoints }: Cluster, { batched = false, library = t
   const touchSession = promisify(store.touch.bind(store))
   const texts = client.with({ codec: codecs.text })
   const lock = async () => client.lock('lock', { ttlSeconds: LOCK_SECONDS })
-  const push = async (queue: string, value: number) => queueOf(client, queue).push(value)
+  // An application keeps its queues, as the BullMQ side does.
+  const producers = new Map<string, ReturnType<typeof queueOf>>()
+  const producer = (name: string) => {
+    const queue = producers.get(name) ?? queueOf(client, name)
+    producers.set(name, queue)
+    return queue
+  }
+  const push = async (queue: string, value: number) => producer(queue).push(value)
   return {
     push,
     async work(name, workers, onJob) {
@@ -49,7 +56,7 @@ export function skeinSide({ endpoints }: Cluster, { batched = false, library = t
     },
     async shortRequest(queue, user, value) {
       const found = await readSession(user)
-      await limiter.takeWith(user, [queueOf(client, queue).op.push(value)])
+      await limiter.takeWith(user, [producer(queue).op.push(value)])
       await touchSession(user, found ?? data)
     },
     put: async () => client.put('put', 'value'),

@@ -13,10 +13,21 @@ import { commitIn, startSkein } from '../cluster.ts'
 import { PREFETCH, startRabbitMq } from '../rabbitmq.ts'
 import { startRedis } from '../redis.ts'
 import type { Effort, Result, Sample, Section } from './section.ts'
-import { CHECKPOINT_WAIT_MS, inTurns, RATE_LEGEND, rateCells, ROUNDS, sample, shown } from './section.ts'
+import {
+  CHECKPOINT_WAIT_MS,
+  inTurns,
+  RATE_LEGEND,
+  rateCells,
+  ROUNDS,
+  sample,
+  shown,
+  WRITE_ROUND_MS,
+} from './section.ts'
 
+/** A round repeats bursts of this many jobs until its time is over. */
 const JOBS = 3_000
-const WARM_UP_JOBS = 6_000
+/** The JIT needs about 40,000 batched jobs. */
+const WARM_UP_MS = 15_000
 const IDLE_JOBS = 40
 const PUSHES_IN_FLIGHT = 50
 const WORKERS: readonly number[] = [10, 50]
@@ -88,16 +99,16 @@ async function measureRates(
 ): Promise<readonly (readonly Sample[])[]> {
   const scale = effort === 'smoke' ? 1 / 50 : 1
   const pools = await Promise.all(brokers.map(async (broker) => startWorkers(broker, workers)))
-  const warmUpJobs = workers === WORKERS[0] ? WARM_UP_JOBS : JOBS / 3
-  await inTurns(pools, 1, async ({ round }) => round(warmUpJobs * scale))
-  const samples = await inTurns(pools, ROUNDS[effort], async ({ round }) => round(JOBS * scale))
+  const warmUpMs = workers === WORKERS[0] ? WARM_UP_MS : WRITE_ROUND_MS
+  await inTurns(pools, 1, async ({ round }) => round(JOBS * scale, warmUpMs * scale))
+  const samples = await inTurns(pools, ROUNDS[effort], async ({ round }) => round(JOBS * scale, WRITE_ROUND_MS * scale))
   for (const { stop } of pools) await stop()
   return samples
 }
 
-type Pool = { readonly round: (jobs: number) => Promise<Sample>; readonly stop: () => Promise<void> }
+type Pool = { readonly round: (jobs: number, forMs: number) => Promise<Sample>; readonly stop: () => Promise<void> }
 
-/** A round lasts until all its pushes are acknowledged and all its jobs have started. */
+/** A burst lasts until all its pushes are acknowledged and all its jobs have started. */
 async function startWorkers({ push, work, kind = 'jobs', pids, waitMs = 0 }: Broker, workers: number): Promise<Pool> {
   const queue = `${kind}-${workers}`
   let onJob: (value: number) => void = () => undefined
@@ -117,5 +128,11 @@ async function startWorkers({ push, work, kind = 'jobs', pids, waitMs = 0 }: Bro
     return jobs
   }
   const cpuMs = (): number => pids.reduce((sum, pid) => sum + spentMs(pid), 0)
-  return { round: async (jobs) => sample(cpuMs, waitMs, async () => flow(jobs)), stop }
+  const bursts = async (jobs: number, forMs: number): Promise<number> => {
+    const endMs = performance.now() + forMs
+    let count = 0
+    while (performance.now() < endMs) count += await flow(jobs)
+    return count
+  }
+  return { round: async (jobs, forMs) => sample(cpuMs, waitMs, async () => bursts(jobs, forMs)), stop }
 }
