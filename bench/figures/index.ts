@@ -58,7 +58,7 @@ function chosen(wanted: readonly string[], all: readonly string[]): readonly str
 async function runSection(args: readonly [Effort, string, ...string[]]): Promise<Block | undefined> {
   const [, name] = args
   const startMs = performance.now()
-  console.error(`Measuring ${name}, which takes up to four minutes...`)
+  console.error(`Measuring ${name}, which takes up to six minutes...`)
   // Not `startProcess`, whose SIGKILL would keep the child from killing its servers.
   const child = spawn(process.execPath, [CHILD, ...args], {
     stdio: ['ignore', 'inherit', 'inherit', 'ipc'],

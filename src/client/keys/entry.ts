@@ -66,16 +66,15 @@ export function entryOf<T>(codec: Codec<T>, prefixBytes: number, kv: KeyValue): 
   const entry: Entry<T> = {
     key: text(kv.key.subarray(prefixBytes)),
     keyBytes: kv.key,
+    get value() {
+      decoded ??= { value: decodeValue(codec, kv.key, modRevision, kv.value) }
+      return decoded.value
+    },
     bytes: kv.value,
     createRevision,
     modRevision,
     version,
     lease,
-    // Last: V8 adds each property after a getter through a slow path.
-    get value() {
-      decoded ??= { value: decodeValue(codec, kv.key, modRevision, kv.value) }
-      return decoded.value
-    },
   }
   return Object.defineProperties(entry, DISPLAY_METHODS)
 }

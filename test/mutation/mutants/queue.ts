@@ -71,8 +71,8 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/storage/mvcc/held-batches.ts',
-        text: '(job) => job.id === id',
-        replacement: '(job) => job.id !== id.slice(1)',
+        text: '!last.ids.has(id)',
+        replacement: 'last.ids.has(id.slice(1))',
       },
     ],
     scenario: 'queue',
