@@ -126,7 +126,7 @@ async function runSeed(seed: number, durationMs: number, onKind?: (kind: TraceKi
     const history = createHistory()
     return {
       clients: several(CLIENTS, 'client', async (name) => work(stage, history, name)),
-      mendedMs: HEALED_MS,
+      afterHealMs: HEALED_MS,
       check() {
         const operations = history.operations()
         const { verdict } = checkLinearizable(operations)

@@ -33,13 +33,13 @@ async function write(simulation: Simulation, client: Client, key: Uint8Array, ta
   }
 }
 
-type Story = (simulation: Simulation, cluster: SimCluster) => void
+type TestBody = (simulation: Simulation, cluster: SimCluster) => void
 
-async function run(seed: number, story: Story): Promise<readonly { versions: number; tally: Tally }[]> {
+async function run(seed: number, body: TestBody): Promise<readonly { versions: number; tally: Tally }[]> {
   const simulation = createSimulation({ seed, yieldMacrotask })
   const cluster = createSimCluster(simulation, 3)
   const { world } = simulation.process('client')
-  story(simulation, cluster)
+  body(simulation, cluster)
   return simulation.runAsync(
     async () => {
       // The servers do not listen yet, and a call fails at once.
@@ -58,7 +58,7 @@ async function run(seed: number, story: Story): Promise<readonly { versions: num
   )
 }
 
-const leaderDies: Story = (simulation, cluster) => {
+const leaderDies: TestBody = (simulation, cluster) => {
   for (const atMs of [2_000, 3_500, 5_000]) {
     simulation.at(atMs, () => {
       const leader = cluster.leader() ?? cluster.servers[0]
@@ -68,7 +68,7 @@ const leaderDies: Story = (simulation, cluster) => {
   }
 }
 
-const connectionsBreak: Story = (simulation, cluster) => {
+const connectionsBreak: TestBody = (simulation, cluster) => {
   for (let atMs = 1_500; atMs < RUN_MS; atMs += 150) {
     simulation.at(atMs, () => {
       for (const server of cluster.servers) simulation.resetConnections('client', server.name)
@@ -76,7 +76,7 @@ const connectionsBreak: Story = (simulation, cluster) => {
   }
 }
 
-const answersAreLost: Story = (simulation, cluster) => {
+const answersAreLost: TestBody = (simulation, cluster) => {
   for (const [i, server] of cluster.servers.entries()) {
     simulation.at(1_500 + i * 1_500, () => simulation.partition(server.name, 'client', { oneWay: true }))
     simulation.at(2_700 + i * 1_500, () => {
@@ -87,10 +87,10 @@ const answersAreLost: Story = (simulation, cluster) => {
 }
 
 describe('client in the simulated world', () => {
-  for (const [name, story] of Object.entries({ leaderDies, connectionsBreak, answersAreLost })) {
+  for (const [name, body] of Object.entries({ leaderDies, connectionsBreak, answersAreLost })) {
     for (const seed of [1, 2]) {
       test(`${name}: every write is acknowledged and takes effect once (seed ${seed})`, async () => {
-        const results = await run(seed, story)
+        const results = await run(seed, body)
         for (const { versions, tally } of results) {
           assert.deepEqual(tally.failures, [])
           assert.ok(tally.acknowledged > 20, `only ${tally.acknowledged} writes`)

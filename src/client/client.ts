@@ -148,12 +148,12 @@ function createAvailableSpaces(world: World, options: ClientOptions): OpenedSpac
   return openOnce((name) => {
     const own = { ...options, resendWrites: false, staysAtServer: true, metadata: inSpace(options.metadata, name) }
     const calls = observed(createCalls(world, own), options.onCall)
-    const rooms = createStreamPool(streamServersOf(calls, false), calls.newConnections)
+    const streamPool = createStreamPool(streamServersOf(calls, false), calls.newConnections)
     const writes = createOwnWrites()
     const warn = throttleWarnings(world.warn)
-    const watches = createAvailableWatches({ rooms, signals: calls.signals, own: writes })
-    const devices = createDeviceCalls(calls, rooms)
-    const exchanges = createExchanges(rooms)
+    const watches = createAvailableWatches({ streamPool, signals: calls.signals, own: writes })
+    const devices = createDeviceCalls(calls, streamPool)
+    const exchanges = createExchanges(streamPool)
     const streams = { devices, exchange: exchanges.open }
     return {
       space: availableWithNameChecks(createAvailableSpace(calls.call, watches, writes, streams, warn), warn),

@@ -22,7 +22,7 @@ export {
   type PartitionOptions,
   type SimProcess,
   type Simulation,
-  type ScenarioDoors,
+  type ScenarioRunOptions,
   type SimulationOptions,
 } from './sim/simulation.ts'
 export type { TraceEvent, TraceKind } from './sim/trace.ts'

@@ -18,7 +18,7 @@ async function checked(seed: number, isCut: boolean): Promise<{ problems: readon
     if (isCut)
       for (const { name } of cluster.servers)
         for (const other of cluster.servers) if (other.name !== name) simulation.partition(name, other.name)
-    nemesis.mend()
+    nemesis.healAll()
     const problems = await checkLiveness(stage, nemesis)
     return { problems, up: cluster.servers.filter(({ up }) => up).length }
   })

@@ -20,7 +20,7 @@ import { createHealthChecker } from './health-reports.ts'
 import type { Case, ScenarioRun, Workload } from './scenario.ts'
 import { createSimCluster, movedAddresses, type SimCluster, type SimServer } from './cluster.ts'
 import { drawsOf } from './sim/keyed-random.ts'
-import { type ScenarioDoors, type Simulation, simulationOf } from './sim/simulation.ts'
+import { type ScenarioRunOptions, type Simulation, simulationOf } from './sim/simulation.ts'
 
 /** The simulation context that a scenario's clients use. */
 export interface Stage {
@@ -53,7 +53,7 @@ export type ScenarioHooks = {
   /** Returns the client that holds the contended resource, so that a fault can target it. */
   readonly holder?: () => string | undefined
   /** How long clients keep running after all faults have healed, in simulated ms. */
-  readonly mendedMs: number
+  readonly afterHealMs: number
   /** Overrides `MAX_SETTLE_MS`, for clients that continue until the cluster has reached some state. */
   readonly maxSettleMs?: number
   /** Omits the liveness check, whose faults would disturb what the clients observe after the plan's. */
@@ -82,11 +82,11 @@ const LAZY_REPLICATION_DELAYS_MS = [0, 5, 0, 40] as const
 
 export async function runCase(
   { seed, plan, workload }: Case,
-  doors: ScenarioDoors,
+  runOptions: ScenarioRunOptions,
   server: Partial<ServerOptions>,
   direct: (stage: Stage) => ScenarioHooks,
 ): Promise<ScenarioRun> {
-  const simulation = simulationOf({ seed, ...doors })
+  const simulation = simulationOf({ seed, ...runOptions })
   const mayJoin = workload.mayJoin === true || changesMembers(plan)
   const { dataServers = 0 } = workload
   const options = optionsOf(seed, workload, server)
@@ -135,10 +135,10 @@ export async function runCase(
     const all = [...working, ...observers].map(async ([, act]) => act())
     await simulation.sleep(workload.durationMs)
     if (workload.isHopeless !== true) {
-      nemesis.mend()
+      nemesis.healAll()
       if (play.skipsLiveness !== true) stage.problems.push(...(await checkLiveness(stage, nemesis, server)))
       stage.problems.push(...(await nemesis.repaired()))
-      await simulation.sleep(play.mendedMs)
+      await simulation.sleep(play.afterHealMs)
     }
     stage.running = false
     reporter?.stop()

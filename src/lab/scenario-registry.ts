@@ -15,7 +15,7 @@ import { LOCK } from './scenarios/lock.ts'
 import { LOST, LYING, OLD } from './scenarios/data-loss.ts'
 import { checkOf } from './problems.ts'
 import type { Case, Scenario, ScenarioRun } from './scenario.ts'
-import type { ScenarioDoors } from './sim/simulation.ts'
+import type { ScenarioRunOptions } from './sim/simulation.ts'
 import type { TraceEvent } from './sim/trace.ts'
 import { DEVICES } from './scenarios/offline-clients.ts'
 import { FILES } from './scenarios/s3.ts'
@@ -108,8 +108,12 @@ export function scenarioOf(name: string): Scenario | undefined {
  * violates guarantees on purpose (`expects`), it passes when an expected check fails, and fails when a lost
  * acknowledged write goes undetected.
  */
-export async function runScenario(scenario: Scenario, given: Case, doors: ScenarioDoors): Promise<ScenarioRun> {
-  const run = await scenario.run(given, doors)
+export async function runScenario(
+  scenario: Scenario,
+  given: Case,
+  runOptions: ScenarioRunOptions,
+): Promise<ScenarioRun> {
+  const run = await scenario.run(given, runOptions)
   const { expects } = scenario
   const loss = expects === undefined ? 'none' : (scenario.lossOf?.(given, run) ?? 'acknowledged')
   if (expects !== undefined && loss !== 'none') {
@@ -126,9 +130,11 @@ export async function verifyRun(
   scenario: Scenario,
   given: Case,
   traceHash: string,
-  doors: ScenarioDoors,
+  runOptions: ScenarioRunOptions,
 ): Promise<string | undefined> {
-  const why = await differenceOf(traceHash, (onEvent) => scenario.run(given, { ...doors, ...(onEvent && { onEvent }) }))
+  const why = await differenceOf(traceHash, (onEvent) =>
+    scenario.run(given, { ...runOptions, ...(onEvent && { onEvent }) }),
+  )
   return why && `deterministic: ${why}`
 }
 

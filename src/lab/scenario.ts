@@ -7,7 +7,7 @@ import { changesMembers, drawPlan } from './faults/plan.ts'
 import type { FaultCounts, FaultKind, FaultPlan } from './faults/fault.ts'
 import type { Evidence, Operation } from './checkers/index.ts'
 import { type TopologyName, TOPOLOGIES } from './topologies.ts'
-import type { ScenarioDoors } from './sim/simulation.ts'
+import type { ScenarioRunOptions } from './sim/simulation.ts'
 
 /** Cluster size, clients and duration of a run. */
 export type Workload = {
@@ -75,7 +75,7 @@ export interface Scenario {
   readonly leastServers?: number
   /** Generates the case for a seed. `changes` override the workload before faults are drawn. */
   draw(seed: number, changes?: Partial<Workload>): Case
-  run(given: Case, doors: ScenarioDoors): Promise<ScenarioRun>
+  run(given: Case, runOptions: ScenarioRunOptions): Promise<ScenarioRun>
 }
 
 /** No faults are injected before this time, so that the first leader election is undisturbed. */

@@ -35,17 +35,19 @@ export function startDowntimeCounter({
  * Adds outages that ended at least `SETTLED_MS` ago to the daily downtime totals. Returns false if newer ones remain to
  * be counted.
  */
-function count(past: ClusterHistory, days: Server['days']): boolean {
-  const { outages, leaderships: reigns } = incidentReportOf(past)
-  days.keepOnly(new Set(past.spaces.keys()))
+function count(eventHistory: ClusterHistory, days: Server['days']): boolean {
+  const { outages, leaderships: reigns } = incidentReportOf(eventHistory)
+  days.keepOnly(new Set(eventHistory.spaces.keys()))
   const fresh = new Map(
-    Array.from(past.spaces.keys()).flatMap((space) => (days.has(space) ? [] : [[space, past.toMs] as const])),
+    Array.from(eventHistory.spaces.keys()).flatMap((space) =>
+      days.has(space) ? [] : [[space, eventHistory.toMs] as const],
+    ),
   )
   if (fresh.size > 0)
     for (const { spaces, fromMs } of reigns)
       for (const space of spaces) if ((fresh.get(space) ?? 0) > fromMs) fresh.set(space, fromMs)
   for (const [space, sinceMs] of fresh) days.begin(space, sinceMs)
-  const settledMs = past.toMs - SETTLED_MS
+  const settledMs = eventHistory.toMs - SETTLED_MS
   const gaps = outages.flatMap((outage) => outage.gaps).toSorted((one, other) => (one.toMs ?? 0) - (other.toMs ?? 0))
   for (const { spaces, fromMs, toMs = Infinity } of gaps)
     if (toMs <= settledMs) for (const space of spaces) days.add(space, fromMs, toMs)

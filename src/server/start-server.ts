@@ -149,7 +149,7 @@ export function startServer(
           lookNow = startMetricsSampler({ world, server, ports, vitals })
           world.diagnostics.log('info', 'serving', { name: options.name, address: main.address, version: VERSION })
           startDowntimeCounter(server)
-          server.past.record({ type: 'started' })
+          server.eventHistory.record({ type: 'started' })
           const stop = (): void => {
             others.value.stop()
             services.stop()
@@ -257,7 +257,7 @@ function running(
       }
       stopping = [done]
       world.diagnostics.log('info', 'stopping')
-      server.past.record({ type: 'stopping' })
+      server.eventHistory.record({ type: 'stopping' })
       server.handOver(() => {
         services.stop()
         drainAll(ports(), LIMITS.drainMs, () =>

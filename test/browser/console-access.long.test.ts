@@ -38,10 +38,10 @@ async function begin(t: TestContext, options: readonly string[] = [], ca?: strin
 }
 
 test('by TLS', { skip: missing('chromium') || missing('openssl') }, async (t) => {
-  const authority = createTestCa(t)
-  const { cert, key } = authority.issue('server')
-  const options = ['--tls-cert', cert, '--tls-key', key, '--tls-ca', authority.ca]
-  const { servers, browser } = await begin(t, options, readFileSync(authority.ca, 'utf8'))
+  const testCa = createTestCa(t)
+  const { cert, key } = testCa.issue('server')
+  const options = ['--tls-cert', cert, '--tls-key', key, '--tls-ca', testCa.ca]
+  const { servers, browser } = await begin(t, options, readFileSync(testCa.ca, 'utf8'))
   // The browser does not trust the test CA.
   const tab = await openTab(browser, { ignoreHTTPSErrors: true }, servers.endpoints)
   await tab.page.goto(`https://${servers.endpoints[0]}/console/`)

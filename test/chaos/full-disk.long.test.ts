@@ -21,8 +21,8 @@ function unmountable(): string | false {
   return can ? false : 'a file system cannot be mounted here'
 }
 
-const story = 'a disk that fills and empties: writes are refused, reads go on, and nothing acknowledged is lost'
-test(story, { skip: unmountable() }, async () => {
+const title = 'a disk that fills and empties: writes are refused, reads go on, and nothing acknowledged is lost'
+test(title, { skip: unmountable() }, async () => {
   const directory = mkdtempSync(join(tmpdir(), 'skein-full-'))
   assert.ok(mountTmpfs(directory, 40))
   // A server that a failed test leaves running would keep the process alive.

@@ -21,7 +21,7 @@ async function restart({ cluster, minutes }: Scene, name: string, how: 'stop' | 
   server.start()
 }
 
-const STORIES: Readonly<Record<string, readonly [cast: Cast, story: (scene: Scene) => Promise<void>]>> = {
+const STORIES: Readonly<Record<string, readonly [cast: Cast, body: (scene: Scene) => Promise<void>]>> = {
   'a restart, and a crash of the leader': [
     { servers: 3 },
     async (scene) => {
@@ -95,7 +95,7 @@ test('a firing alert is reported with its start time', { skip: missing('promtool
   ])
 })
 
-for (const [name, [cast, story]] of Object.entries(STORIES))
+for (const [name, [cast, body]] of Object.entries(STORIES))
   test(`no alert fires because of ${name}`, { skip: missing('promtool') }, async () => {
-    assert.deepEqual(await firing(await record(cast, story)), [])
+    assert.deepEqual(await firing(await record(cast, body)), [])
   })

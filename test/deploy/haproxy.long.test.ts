@@ -49,21 +49,21 @@ test(
   'clients behind HAProxy keep working while servers die',
   { skip: missing('haproxy') || missing('openssl') },
   async (t) => {
-    const authority = createTestCa(t)
-    const { cert, key } = authority.issue('server')
-    const tls = ['--tls-cert', cert, '--tls-key', key, '--tls-ca', authority.ca]
+    const testCa = createTestCa(t)
+    const { cert, key } = testCa.issue('server')
+    const tls = ['--tls-cert', cert, '--tls-key', key, '--tls-ca', testCa.ca]
     const servers = await serverProcesses(3, tls)
     t.after(() => servers.close())
     const [port] = (await freePorts(1)) as [number]
-    const file = join(authority.directory, 'haproxy.cfg')
-    writeFileSync(file, asSince33(configure(port, authority.ca, servers.endpoints)))
+    const file = join(testCa.directory, 'haproxy.cfg')
+    writeFileSync(file, asSince33(configure(port, testCa.ca, servers.endpoints)))
     execFileSync('haproxy', ['-c', '-q', '-f', file], { stdio: 'pipe' })
 
     for (const i of [0, 1, 2]) servers.start(i)
     const proxy = spawn('haproxy', ['-db', '-q', '-f', file], { stdio: 'ignore' })
     t.after(() => proxy.kill('SIGKILL'))
 
-    const ca = readFileSync(authority.ca)
+    const ca = readFileSync(testCa.ca)
     for (const endpoint of servers.endpoints) while (!(await isReady(endpoint, ca))) await pause(20)
     const post = (path: string, body: object): Promise<Row> =>
       new Promise((resolve, reject) => {

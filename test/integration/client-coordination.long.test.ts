@@ -37,9 +37,9 @@ function ctl(endpoints: readonly string[], ...args: string[]): { said: () => str
   }
 }
 
-type Story = (client: Client, other: Client, endpoints: readonly string[]) => Promise<unknown>
+type TestBody = (client: Client, other: Client, endpoints: readonly string[]) => Promise<unknown>
 
-const STORIES: Readonly<Record<string, Story>> = {
+const STORIES: Readonly<Record<string, TestBody>> = {
   'a lock: one at a time, in order, with growing tokens': async (client, other) => {
     const order: string[] = []
     const tokens: number[] = []
@@ -395,8 +395,8 @@ describe('coordination', () => {
       pair = two(skein.endpoints)
     })
     after(async () => skein?.close())
-    for (const [name, story] of Object.entries(STORIES))
-      test(name, async () => assert.deepEqual(await story(...pair, skein.endpoints), EXPECTED[name]))
+    for (const [name, body] of Object.entries(STORIES))
+      test(name, async () => assert.deepEqual(await body(...pair, skein.endpoints), EXPECTED[name]))
     test('shares a lock with etcdctl', { skip: missing('etcdctl') }, async () =>
       besideEtcdctl(pair[0], skein.endpoints),
     )
@@ -410,8 +410,8 @@ describe('coordination', () => {
       pair = two(etcd.endpoints)
     })
     after(async () => etcd?.close())
-    for (const [name, story] of Object.entries(STORIES))
-      test(name, async () => assert.deepEqual(await story(...pair, etcd.endpoints), EXPECTED[name]))
+    for (const [name, body] of Object.entries(STORIES))
+      test(name, async () => assert.deepEqual(await body(...pair, etcd.endpoints), EXPECTED[name]))
     test('shares a lock with etcdctl', { skip: missing('etcdctl') }, async () => besideEtcdctl(pair[0], etcd.endpoints))
   })
 })

@@ -20,7 +20,7 @@ type Rig = {
   ) => Promise<EmbeddedServer>
 }
 
-async function withDirectory(story: (rig: Rig) => Promise<void>): Promise<void> {
+async function withDirectory(body: (rig: Rig) => Promise<void>): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), 'skein-kept-key-'))
   const ports = await freePorts(2)
   const started: EmbeddedServer[] = []
@@ -31,7 +31,7 @@ async function withDirectory(story: (rig: Rig) => Promise<void>): Promise<void> 
     return server
   }
   try {
-    await story({ directory, ports, start })
+    await body({ directory, ports, start })
   } finally {
     await Promise.all(started.map((server) => server.stop()))
     rmSync(directory, { recursive: true, force: true })

@@ -18,7 +18,7 @@ const isTooOld = major < 24 || (major === 24 && minor < 5)
 const skip = isTooOld ? 'Node.js knows X25519MLKEM768 from 24.5 on' : missing('openssl')
 
 test('current servers and clients negotiate a post-quantum key', { skip }, async (t) => {
-  const authority = createTestCa(t)
+  const testCa = createTestCa(t)
   const dataDirectory = mkdtempSync(join(tmpdir(), 'skein-keys-'))
   const [port] = await freePorts(1)
   const address = `127.0.0.1:${port}`
@@ -30,13 +30,13 @@ test('current servers and clients negotiate a post-quantum key', { skip }, async
     engine: 'memory',
     thread: false,
     clusterKey: new Uint8Array(32).fill(5),
-    tls: { files: { ...authority.issue('server'), ca: authority.ca } },
+    tls: { files: { ...testCa.issue('server'), ca: testCa.ca } },
   })
   t.after(async () => {
     await server.stop()
     rmSync(dataDirectory, { recursive: true, force: true })
   })
-  const options = { port: Number(port), host: '127.0.0.1', ca: readFileSync(authority.ca), ALPNProtocols: ['h2'] }
+  const options = { port: Number(port), host: '127.0.0.1', ca: readFileSync(testCa.ca), ALPNProtocols: ['h2'] }
   const socket = tls.connect(options)
   t.after(() => socket.destroy())
   await new Promise((resolve, reject) => socket.once('secureConnect', resolve).once('error', reject))

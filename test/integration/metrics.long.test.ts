@@ -32,11 +32,11 @@ async function scrape(endpoint: string): Promise<string> {
 
 /** Scrapes a TLS server, whose metrics include its certificate's expiry. */
 async function scrapeWithTls(t: TestContext): Promise<Scrape> {
-  const authority = createTestCa(t)
-  const tls = { files: { ...authority.issue('server', { days: 3 }), ca: authority.ca } }
+  const testCa = createTestCa(t)
+  const tls = { files: { ...testCa.issue('server', { days: 3 }), ca: testCa.ca } }
   const secure = await startCluster(1, { tls, peerTls: tls })
   t.after(() => secure.close())
-  const samples = await scrapeOf(secure.endpoints[0] as string, { ca: readFileSync(authority.ca, 'utf8') }, 10_000)
+  const samples = await scrapeOf(secure.endpoints[0] as string, { ca: readFileSync(testCa.ca, 'utf8') }, 10_000)
   assert.ok(samples !== undefined)
   const days = (name: string): readonly number[] =>
     (samples.get(name) ?? []).map(({ value }) => Math.round(value / 86_400))

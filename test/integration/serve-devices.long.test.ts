@@ -166,8 +166,8 @@ test('devices fail over while servers are down, and application errors are not e
 })
 
 test('the client’s TLS and auth options are used', { skip: missing('openssl') }, async (t) => {
-  const authority = createTestCa(t)
-  const files = { ...authority.issue('server'), ca: authority.ca }
+  const testCa = createTestCa(t)
+  const files = { ...testCa.issue('server'), ca: testCa.ca }
   const data = temporaryDirectory()
   const [port] = await freePorts(1)
   const options = { dataDirectory: data.path, listen: `127.0.0.1:${port}`, engine: 'memory', thread: false } as const
@@ -181,7 +181,7 @@ test('the client’s TLS and auth options are used', { skip: missing('openssl') 
   await server.client.users.grant('root', 'root')
   await server.client.users.enable()
   const auth = { username: 'root', password: 'secret' }
-  const own = Skein.connect({ endpoints: [server.address], tls: { ca: readFileSync(authority.ca, 'utf8') }, auth })
+  const own = Skein.connect({ endpoints: [server.address], tls: { ca: readFileSync(testCa.ca, 'utf8') }, auth })
   t.after(() => own.close())
   const safe = own.space('safe', { kind: 'available' })
   const { url, close } = await listen(serveDevices(safe, { allow: () => allowed('ann') }))

@@ -65,22 +65,22 @@ async function assertReported(
 
 describe('why TLS fails', { skip: missing('openssl') }, () => {
   test('a server whose certificate is refused', async (t) => {
-    const authority = createTestCa(t)
-    const { ca } = authority
+    const testCa = createTestCa(t)
+    const { ca } = testCa
     const cases: readonly (readonly [pair: Pair, ca: string, told: Expected])[] = [
       [
-        authority.issue('old', { times: PAST }),
+        testCa.issue('old', { times: PAST }),
         ca,
         { message: /has expired/, hint: /Renew the certificate of that server/ },
       ],
-      [authority.issue('early', { times: FUTURE }), ca, { message: /is not valid yet/, hint: /clock of this machine/ }],
+      [testCa.issue('early', { times: FUTURE }), ca, { message: /is not valid yet/, hint: /clock of this machine/ }],
       [
-        authority.issue('other', { names: 'IP:127.0.0.9' }),
+        testCa.issue('other', { names: 'IP:127.0.0.9' }),
         ca,
         { message: /for other names than this address \(IP Address:127\.0\.0\.9\)/, hint: /subjectAltName/ },
       ],
       [
-        authority.issue('good'),
+        testCa.issue('good'),
         createTestCa(t, 'another').ca,
         { message: /is not trusted/, hint: /Give the CA that signed .*--tls-ca/ },
       ],
@@ -92,9 +92,9 @@ describe('why TLS fails', { skip: missing('openssl') }, () => {
   })
 
   test('one side speaks TLS and the other does not; SKEIN_TLS_CA is enough for the command', async (t) => {
-    const authority = createTestCa(t)
-    const { ca } = authority
-    const secure = await start(t, { tls: { ...textsOf(authority.issue('server')), ca: readFileSync(ca, 'utf8') } })
+    const testCa = createTestCa(t)
+    const { ca } = testCa
+    const secure = await start(t, { tls: { ...textsOf(testCa.issue('server')), ca: readFileSync(ca, 'utf8') } })
     const plain = await start(t)
     const speaksTls = { message: /it speaks TLS, and this side does not/, hint: /Give the CA .*--tls-ca/ }
     await assertReported(secure.address, undefined, undefined, speaksTls)
@@ -105,11 +105,11 @@ describe('why TLS fails', { skip: missing('openssl') }, () => {
   })
 
   test('a client whose certificate is refused', async (t) => {
-    const authority = createTestCa(t)
-    const { ca } = authority
-    const shown = (name: string, times?: readonly [string, string]): Pair => authority.issue(name, times && { times })
+    const testCa = createTestCa(t)
+    const { ca } = testCa
+    const shown = (name: string, times?: readonly [string, string]): Pair => testCa.issue(name, times && { times })
     const [good, old, early, revoked] = [shown('good'), shown('old', PAST), shown('early', FUTURE), shown('revoked')]
-    const files = { ...shown('server'), ca, crl: authority.revoke('revoked') }
+    const files = { ...shown('server'), ca, crl: testCa.revoke('revoked') }
     const { address } = await start(t, { tls: { files, requestClientCert: true } })
     const cases: readonly (readonly [pair: Pair | undefined, told: Expected])[] = [
       [undefined, { message: /shows no certificate/, hint: /--tls-cert FILE --tls-key FILE/ }],
@@ -131,8 +131,8 @@ describe('why TLS fails', { skip: missing('openssl') }, () => {
   })
 
   test('a member whose certificate has expired is named by the others', async (t) => {
-    const authority = createTestCa(t)
-    const ca = readFileSync(authority.ca, 'utf8')
+    const testCa = createTestCa(t)
+    const ca = readFileSync(testCa.ca, 'utf8')
     const cluster: readonly Member[] = (await freePorts(2)).map((port, i) => ({
       name: `S${i + 1}`,
       address: `127.0.0.1:${port}`,
@@ -143,8 +143,8 @@ describe('why TLS fails', { skip: missing('openssl') }, () => {
       return { name, listen: address, cluster, clusterKey, tls: { ...textsOf(pair), ca } }
     }
     const [first, second] = cluster as [Member, Member]
-    await start(t, as(second, authority.issue('old', { times: PAST })))
-    await start(t, as(first, authority.issue('good')), (event) => {
+    await start(t, as(second, testCa.issue('old', { times: PAST })))
+    await start(t, as(first, testCa.issue('good')), (event) => {
       if (event.type === 'peer-refused') refused.push(event.reason)
     })
     await until(() => refused.some(({ message }) => message.includes('has expired')))

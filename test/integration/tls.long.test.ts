@@ -41,9 +41,9 @@ async function membersOf(count: number): Promise<readonly Member[]> {
   return (await freePorts(count)).map((port, i) => ({ name: `S${i + 1}`, address: `127.0.0.1:${port}` }))
 }
 
-function connectAs(t: TestContext, authority: TestCa, endpoint: string, name?: string): Client {
-  const own = name === undefined ? {} : textsOf(authority.issue(name))
-  const ca = readFileSync(authority.ca, 'utf8')
+function connectAs(t: TestContext, testCa: TestCa, endpoint: string, name?: string): Client {
+  const own = name === undefined ? {} : textsOf(testCa.issue(name))
+  const ca = readFileSync(testCa.ca, 'utf8')
   const client = Skein.connect({ endpoints: [endpoint], tls: { ca, ...own }, timeoutMs: 20_000 })
   t.after(() => client.close())
   return client
@@ -56,9 +56,9 @@ async function read(client: Client): Promise<string | undefined> {
 
 describe('servers that require client certificates', { skip: missing('openssl') }, () => {
   test('a valid, allowed and unrevoked certificate is accepted, and others get a reason', async (t) => {
-    const authority = createTestCa(t)
+    const testCa = createTestCa(t)
     // An expired CRL must not lock out all clients.
-    const files = { ...authority.issue('server'), ca: authority.ca, crl: authority.revokeLongAgo() }
+    const files = { ...testCa.issue('server'), ca: testCa.ca, crl: testCa.revokeLongAgo() }
     const rules = {
       requestClientCert: true,
       allowedCommonNames: ['ann', 'server'],
@@ -68,33 +68,33 @@ describe('servers that require client certificates', { skip: missing('openssl') 
     const server = await start(t, members[0] as Member, members, { tls: { files, ...rules } })
     const { address } = server
     await server.client.put('k', 'v')
-    const ann = connectAs(t, authority, address, 'ann')
+    const ann = connectAs(t, testCa, address, 'ann')
     assert.equal(await read(ann), 'v')
 
     const refused = (why: RegExp): object => ({ code: 'certificate-refused', message: why })
-    await assert.rejects(connectAs(t, authority, address).get('k'), refused(/the client shows no certificate/))
+    await assert.rejects(connectAs(t, testCa, address).get('k'), refused(/the client shows no certificate/))
     await assert.rejects(
-      connectAs(t, authority, address, 'bob').put('k', 'w'),
+      connectAs(t, testCa, address, 'bob').put('k', 'w'),
       refused(/certificate "bob" \(serial \w+\), which has none of the allowed names/),
     )
     const stranger = textsOf(createTestCa(t, 'another').issue('ann-of-another'))
-    const strange = { endpoints: [address], tls: { ca: readFileSync(authority.ca, 'utf8'), ...stranger } }
+    const strange = { endpoints: [address], tls: { ca: readFileSync(testCa.ca, 'utf8'), ...stranger } }
     const other = Skein.connect(strange)
     t.after(() => other.close())
     await assert.rejects(other.get('k'), refused(/was issued by an unknown authority/))
-    const watch = connectAs(t, authority, address).watch({ key: 'k' })
+    const watch = connectAs(t, testCa, address).watch({ key: 'k' })
     await assert.rejects(watch.started, refused(/shows no certificate/))
 
     // The server also accepts this client by a host name of its certificate, and a wildcard counts.
-    authority.issue('hosted', { names: 'DNS:*.clients.example' })
-    const pair = { cert: join(authority.directory, 'hosted.pem'), key: join(authority.directory, 'hosted-key.pem') }
-    const hosted = Skein.connect({ endpoints: [address], tls: { files: { ...pair, ca: authority.ca } } })
+    testCa.issue('hosted', { names: 'DNS:*.clients.example' })
+    const pair = { cert: join(testCa.directory, 'hosted.pem'), key: join(testCa.directory, 'hosted-key.pem') }
+    const hosted = Skein.connect({ endpoints: [address], tls: { files: { ...pair, ca: testCa.ca } } })
     t.after(() => hosted.close())
     assert.equal(await read(hosted), 'v')
 
-    authority.revoke('hosted')
+    testCa.revoke('hosted')
     const again = async (): Promise<string | undefined> => {
-      const late = Skein.connect({ endpoints: [address], tls: { files: { ...pair, ca: authority.ca } } })
+      const late = Skein.connect({ endpoints: [address], tls: { files: { ...pair, ca: testCa.ca } } })
       const said = await read(late).catch((error: Error) => error.message)
       late.close()
       return said
@@ -106,12 +106,12 @@ describe('servers that require client certificates', { skip: missing('openssl') 
   })
 
   test('probes need no certificate but metrics do, and session resumption does not bypass the check', async (t) => {
-    const authority = createTestCa(t)
-    const files = { ...authority.issue('server'), ca: authority.ca }
+    const testCa = createTestCa(t)
+    const files = { ...testCa.issue('server'), ca: testCa.ca }
     const members = await membersOf(1)
     const server = await start(t, members[0] as Member, members, { tls: { files, requestClientCert: true } })
     await server.client.put('k', 'v')
-    const ca = readFileSync(authority.ca)
+    const ca = readFileSync(testCa.ca)
     const ask = (path: string, own: object = {}): Promise<number | undefined> =>
       new Promise((resolve, reject) => {
         const heard = ({ statusCode }: { readonly statusCode?: number | undefined }): void => resolve(statusCode)
@@ -119,7 +119,7 @@ describe('servers that require client certificates', { skip: missing('openssl') 
       })
     for (const path of ['/health', '/readyz', '/version']) assert.equal(await ask(path), 200, path)
     assert.equal(await ask('/metrics'), 403)
-    const own = textsOf(authority.issue('scraper'))
+    const own = textsOf(testCa.issue('scraper'))
     assert.equal(await ask('/metrics', own), 200)
 
     const sessionOf = (
@@ -144,11 +144,11 @@ describe('servers that require client certificates', { skip: missing('openssl') 
   })
 
   test('a member with a wrongly named certificate is rejected until it has a valid one', async (t) => {
-    const authority = createTestCa(t)
+    const testCa = createTestCa(t)
     const members = await membersOf(3)
     const events: ServerEvent[] = []
     const as = (name: string): Partial<StartOptions> => {
-      const shared = { files: { ...authority.issue(name), ca: authority.ca }, requestClientCert: true }
+      const shared = { files: { ...testCa.issue(name), ca: testCa.ca }, requestClientCert: true }
       return { tls: shared, peerTls: { ...shared, allowedCommonNames: ['member'] } }
     }
     const [first, second, third] = members as [Member, Member, Member]
@@ -169,19 +169,19 @@ describe('servers that require client certificates', { skip: missing('openssl') 
   })
 
   test('etcdctl also gets the reason', { skip: missing('etcdctl') }, async (t) => {
-    const authority = createTestCa(t)
-    const files = { ...authority.issue('server'), ca: authority.ca }
+    const testCa = createTestCa(t)
+    const files = { ...testCa.issue('server'), ca: testCa.ca }
     const members = await membersOf(1)
     const server = await start(t, members[0] as Member, members, { tls: { files, requestClientCert: true } })
     await server.client.put('k', 'v')
-    const { cert, key } = authority.issue('ann')
+    const { cert, key } = testCa.issue('ann')
     const run = async (...own: readonly string[]): Promise<string> => {
       const args = [
         ...LONG_TIMEOUTS,
         '--endpoints',
         `https://${server.address}`,
         '--cacert',
-        authority.ca,
+        testCa.ca,
         ...own,
         'get',
         'k',
@@ -196,14 +196,14 @@ describe('servers that require client certificates', { skip: missing('openssl') 
     'the JSON gateway requires an accepted certificate, over both HTTP versions',
     { skip: missing('curl') },
     async (t) => {
-      const authority = createTestCa(t)
-      const files = { ...authority.issue('server'), ca: authority.ca }
+      const testCa = createTestCa(t)
+      const files = { ...testCa.issue('server'), ca: testCa.ca }
       const members = await membersOf(1)
       const { address } = await start(t, members[0] as Member, members, { tls: { files, requestClientCert: true } })
-      const { cert, key } = authority.issue('ann')
+      const { cert, key } = testCa.issue('ann')
       const ask = async (...options: readonly string[]): Promise<string> => {
         const body = ['-d', '{"key":"YQ==","value":"Yg=="}', `https://${address}/v3/kv/put`]
-        const { stdout } = await promisify(execFile)('curl', ['-s', '--cacert', authority.ca, ...options, ...body])
+        const { stdout } = await promisify(execFile)('curl', ['-s', '--cacert', testCa.ca, ...options, ...body])
         return stdout
       }
       for (const version of ['--http1.1', '--http2']) {
@@ -214,8 +214,8 @@ describe('servers that require client certificates', { skip: missing('openssl') 
   )
 
   test('clients must meet the minimum TLS version and share a cipher suite', async (t) => {
-    const authority = createTestCa(t)
-    const files = { ...authority.issue('server'), ca: authority.ca }
+    const testCa = createTestCa(t)
+    const files = { ...testCa.issue('server'), ca: testCa.ca }
     const speak = async (
       options: Pick<TlsOptions, 'minVersion' | 'cipherSuites'>,
       client: tls.ConnectionOptions,
@@ -226,7 +226,7 @@ describe('servers that require client certificates', { skip: missing('openssl') 
       const socket = tls.connect({
         host,
         port,
-        ca: readFileSync(authority.ca, 'utf8'),
+        ca: readFileSync(testCa.ca, 'utf8'),
         ...client,
       } as tls.ConnectionOptions)
       return new Promise((resolve) => {

@@ -76,9 +76,9 @@ export function useEventHistory(): EventHistoryState {
   return { range, setRange, isAll, setAll, known, uptimes, cuts, refresh }
 }
 
-function buildIncidents({ past, answers, range }: HistoryRecord): IncidentReport {
-  const incidents = incidentReportOf(past)
-  return { ...incidents, told: incidentsWithSlowWrites(incidents, past, answers, range.stepMs) }
+function buildIncidents({ eventHistory, answers, range }: HistoryRecord): IncidentReport {
+  const incidents = incidentReportOf(eventHistory)
+  return { ...incidents, told: incidentsWithSlowWrites(incidents, eventHistory, answers, range.stepMs) }
 }
 
 type Props = EventHistoryState & {
@@ -101,18 +101,22 @@ export function EventHistory(props: Props): JSX.Element {
       <section class="card">
         {known !== undefined && <Totals record={known.record} />}
         <h2>Incidents</h2>
-        {known === undefined ? loading : <EventList past={known.record.past} incidents={known.incidents} />}
+        {known === undefined ? (
+          loading
+        ) : (
+          <EventList eventHistory={known.record.eventHistory} incidents={known.incidents} />
+        )}
       </section>
     </div>
   )
 }
 
 function Metrics({ record, incidents, tooOld, isAll, setAll }: Props & LoadedHistory): JSX.Element {
-  const { past, answers } = record
+  const { eventHistory, answers } = record
   /** If set, only this server's metrics are plotted. */
   const [server, setServer] = useState<string>()
   const axis = axisOf(record)
-  const timeline = buildTimeline(past, incidents, HOME)
+  const timeline = buildTimeline(eventHistory, incidents, HOME)
   const [first] = timeline.unknown
   // Memoised, because the survey re-renders the overview more often than the metrics change.
   const charts = useMemo(() => {
@@ -125,7 +129,7 @@ function Metrics({ record, incidents, tooOld, isAll, setAll }: Props & LoadedHis
         {...timeline}
         unknown={timeline.unknown.filter(({ toMs }) => toMs > axis.fromMs)}
         axis={axis}
-        nowMs={past.toMs}
+        nowMs={eventHistory.toMs}
         charts={charts}
         words={WORDS}
         server={server}
@@ -135,7 +139,7 @@ function Metrics({ record, incidents, tooOld, isAll, setAll }: Props & LoadedHis
           {isAll ? 'Fewer metrics' : 'More metrics'}
         </button>
       </Timeline>
-      <Notes record={record} tooOld={tooOld} beginMs={first?.fromMs === past.fromMs ? first.toMs : undefined} />
+      <Notes record={record} tooOld={tooOld} beginMs={first?.fromMs === eventHistory.fromMs ? first.toMs : undefined} />
     </>
   )
 }

@@ -21,9 +21,9 @@ import { count, formatLatency } from './units.ts'
 /** The number of incidents shown initially. */
 const FIRST = 4
 
-type Props = { readonly past: ClusterHistory; readonly incidents: IncidentReport }
+type Props = { readonly eventHistory: ClusterHistory; readonly incidents: IncidentReport }
 
-export function EventList({ past, incidents: { told } }: Props): JSX.Element {
+export function EventList({ eventHistory, incidents: { told } }: Props): JSX.Element {
   const [isWhole, setWhole] = useState(false)
   const outages = told.filter(isNumbered)
   const shown = isWhole ? told : mostImportant(told)
@@ -35,7 +35,7 @@ export function EventList({ past, incidents: { told } }: Props): JSX.Element {
           <ol class="told">
             {some.map((one) => (
               <li key={`${one.atMs} ${one.text}`}>
-                <time>{formatTimeOn(past, one.atMs)}</time>
+                <time>{formatTimeOn(eventHistory, one.atMs)}</time>
                 {isNumbered(one) && <Badge tone="bad">Outage {outages.length - outages.indexOf(one)}</Badge>}
                 {one.stalls !== undefined && <Badge tone="warn">{count(one.stalls, 'stall')}</Badge>}
                 {one.toMs === undefined && <Badge tone="neutral">ongoing</Badge>}
@@ -71,8 +71,8 @@ type NotesProps = {
 
 /** Notes on the history: where it starts, and which servers did not contribute. */
 export function Notes({ record, tooOld, beginMs }: NotesProps): JSX.Element {
-  const { past, answers } = record
-  const { silent, servers } = past
+  const { eventHistory, answers } = record
+  const { silent, servers } = eventHistory
   const older = silent.filter((name) => tooOld.includes(name))
   const away = silent.filter((name) => !tooOld.includes(name))
   const witnesses = servers.filter((name) => !silent.includes(name))
@@ -80,7 +80,7 @@ export function Notes({ record, tooOld, beginMs }: NotesProps): JSX.Element {
   const { large } = usePage().cluster
   const notes = [
     large !== undefined && `The metrics cover ${answers.length} of ${large.servers} servers.`,
-    beginMs !== undefined && `The history begins at ${formatTimeOn(past, beginMs)}.`,
+    beginMs !== undefined && `The history begins at ${formatTimeOn(eventHistory, beginMs)}.`,
     away.length > 0 &&
       `${who(away, 'has', 'have')} sent no history, so this is what ${who(witnesses, 'knows', 'know')}.`,
     older.length > 0 && `${who(older, 'keeps', 'keep')} no history, because of an older version.`,
@@ -90,8 +90,8 @@ export function Notes({ record, tooOld, beginMs }: NotesProps): JSX.Element {
 }
 
 /** The requests of the whole range. */
-export function Totals({ record: { past, answers, range } }: { readonly record: HistoryRecord }): JSX.Element {
-  const whole = { fromMs: past.fromMs, toMs: past.toMs + range.stepMs, stepMs: range.stepMs }
+export function Totals({ record: { eventHistory, answers, range } }: { readonly record: HistoryRecord }): JSX.Element {
+  const whole = { fromMs: eventHistory.fromMs, toMs: eventHistory.toMs + range.stepMs, stepMs: range.stepMs }
   const all = (metric: HistoryMetric): number => series(answers, whole, metric, 1)[0] ?? 0
   const totals = {
     Writes: all('writes').toLocaleString('en-US'),

@@ -16,7 +16,7 @@ export type Range = { readonly name: string; readonly lengthMs: number; readonly
 
 export type HistoryRecord = {
   readonly range: Range
-  readonly past: ClusterHistory
+  readonly eventHistory: ClusterHistory
   /** Each server's response, with its metrics for the whole range. */
   readonly answers: readonly EventHistoryResponse[]
 }
@@ -115,7 +115,7 @@ export function createHistoryReader(cluster: Cluster): HistoryReader {
     })
     return {
       range,
-      past: mergeHistories(new Map(responses), range.lengthMs),
+      eventHistory: mergeHistories(new Map(responses), range.lengthMs),
       answers: servers.flatMap(({ address }) => known.get(address) ?? []),
     }
   }

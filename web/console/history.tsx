@@ -22,7 +22,7 @@ export function History(): JSX.Element {
   const { space, place, item } = usePage().route
   const [most, setMost] = useState(FIRST)
   const [isKey, name] = item === undefined ? [false, place] : [true, item]
-  const past = usePoll(
+  const eventHistory = usePoll(
     async (client, signal) => readKeyHistory(client, { prefix: name, isKey, most }, signal),
     [name.join(), isKey, most],
     { everyMs: EVERY_MS },
@@ -33,7 +33,7 @@ export function History(): JSX.Element {
         History of {name.length > 0 && <bdi>{`${escapeBytes(name)}${isKey ? '' : '…'} in `}</bdi>}
         {space}
       </h1>
-      <PollResult of={past}>
+      <PollResult of={eventHistory}>
         {({ changes, hasMore, isCut }: KeyHistory) => (
           <>
             {changes.length === 0 && !isCut && <p>Nothing has changed here.</p>}
@@ -44,7 +44,7 @@ export function History(): JSX.Element {
                   change={change}
                   name={name}
                   isKey={isKey}
-                  onDone={past.refresh}
+                  onDone={eventHistory.refresh}
                 />
               ))}
             </ol>

@@ -77,9 +77,9 @@ function marginFigure({ margin: { servers, group, isComplete }, standing }: Heal
 
 /** Covers the last minute, rounded to the range's steps. */
 function trafficFigures(record: HistoryRecord | undefined): readonly Figure[] {
-  const { answers = [], past, range: { stepMs } = { stepMs: RECENT_MS } } = record ?? {}
+  const { answers = [], eventHistory, range: { stepMs } = { stepMs: RECENT_MS } } = record ?? {}
   const lengthMs = Math.max(RECENT_MS, stepMs)
-  const nowMs = past?.toMs ?? 0
+  const nowMs = eventHistory?.toMs ?? 0
   const recent = { fromMs: nowMs - lengthMs, toMs: nowMs + stepMs, stepMs }
   const [writes, reads] = (['writes', 'reads'] as const).map((metric) => rate(answers, recent, metric, 1)[0])
   const [failed] = series(answers, recent, 'failed', 1)

@@ -19,16 +19,16 @@ export const RANGES: readonly Range[] = [
 ]
 
 /** Both ends are multiples of a point's width, so that past points keep their values as time passes. */
-export function axisOf({ past, range, answers }: HistoryRecord): StepRange {
+export function axisOf({ eventHistory, range, answers }: HistoryRecord): StepRange {
   const { stepMs } = range
   // Servers drop old events sooner than old metrics.
   const beginsMs = answers.map(({ from = 0, columns }) => {
     const first = columns?.ranMs?.findIndex((value) => value !== null) ?? -1
     return first < 0 ? Infinity : (from + first) * stepMs
   })
-  const ageMs = past.toMs - Math.min(past.events[0]?.atMs ?? past.toMs, ...beginsMs)
+  const ageMs = eventHistory.toMs - Math.min(eventHistory.events[0]?.atMs ?? eventHistory.toMs, ...beginsMs)
   const lengthMs = range === AUTO ? Math.min(range.lengthMs, Math.max(MINUTE_MS, ageMs + stepMs)) : range.lengthMs
   const pointMs = Math.ceil(lengthMs / stepMs / MAX_POINTS) * stepMs
-  const toMs = (Math.floor(past.toMs / pointMs) + 1) * pointMs
+  const toMs = (Math.floor(eventHistory.toMs / pointMs) + 1) * pointMs
   return { fromMs: toMs - Math.ceil(lengthMs / pointMs) * pointMs, toMs, stepMs }
 }

@@ -29,8 +29,8 @@ export const isNumbered = ({ isOutage, stalls }: Incident): boolean => isOutage 
 type OpenInterval = { readonly fromMs: number; readonly toMs: number | undefined }
 
 /** `space` selects whose leaders are drawn. */
-export function buildTimeline(past: ClusterHistory, incidents: IncidentReport, space: string): TimelineData {
-  const { fromMs, toMs, servers, spaces } = past
+export function buildTimeline(eventHistory: ClusterHistory, incidents: IncidentReport, space: string): TimelineData {
+  const { fromMs, toMs, servers, spaces } = eventHistory
   const whole = (one: OpenInterval): Interval => ({ fromMs: one.fromMs, toMs: one.toMs ?? toMs })
   const [number] = [...spaces].find(([, { name }]) => name === space) ?? []
   const reigns = incidents.leaderships.filter(({ spaces }) => spaces.includes(number ?? 0))
@@ -53,6 +53,6 @@ export function buildTimeline(past: ClusterHistory, incidents: IncidentReport, s
       .map((one) => ({ fromMs: one.atMs, toMs: one.toMs ?? toMs, parts: one.outages?.map(whole) ?? [] }))
       .toReversed(),
     stalls: incidents.told.flatMap((one) => (isNumbered(one) ? [] : (one.outages?.map(whole) ?? []))),
-    unknown: unrecordedIn(past, incidents),
+    unknown: unrecordedIn(eventHistory, incidents),
   }
 }

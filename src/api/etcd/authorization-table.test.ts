@@ -63,8 +63,8 @@ function requestsOf(told: {
   const pass = (): never => {
     throw new Error('the call is past its guard')
   }
-  const past: unknown = new Proxy(pass, { get: () => past })
-  const only = (known: object): unknown => new Proxy(known, { get: (of, name) => Reflect.get(of, name) ?? past })
+  const anything: unknown = new Proxy(pass, { get: () => anything })
+  const only = (known: object): unknown => new Proxy(known, { get: (of, name) => Reflect.get(of, name) ?? anything })
   const usersOf = (user: Caller, root: Caller) => ({
     callerOf() {
       told.onLook?.()

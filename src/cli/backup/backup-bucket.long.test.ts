@@ -32,7 +32,7 @@ const variables = (address: string, { id, secret }: Key): Readonly<Record<string
 })
 
 /** Backs up twice, checks, prunes, and restores a deleted object. */
-async function story(
+async function saveAndRestore(
   { address, key }: { readonly address: string; readonly key: Key },
   place: string,
   env: Readonly<Record<string, string>>,
@@ -66,7 +66,7 @@ test('a cluster is backed up to a bucket, and S3 errors are reported', async (t)
   const other = await begin(t, join(directory.path, 'two'), 'backups')
   const env = variables(other.address, other.key)
   const place = 's3://backups/every night/größe+1%20'
-  assert.doesNotMatch(await story(own, place, env), /If-None-Match/)
+  assert.doesNotMatch(await saveAndRestore(own, place, env), /If-None-Match/)
 
   const save = ['--all-spaces', '--files', '--endpoints', own.address]
   const wrong = await skein(['backup', place, ...save], { env: { ...env, AWS_SECRET_ACCESS_KEY: 'wrong' } })
@@ -113,7 +113,7 @@ test('a cluster is saved into the bucket of a server that ignores conditions', {
   const peer = spawn(process.execPath, [PEER ?? '', ...words], { stdio: ['ignore', 'pipe', 'inherit'] })
   t.after(() => peer.kill('SIGKILL'))
   await once(peer.stdout, 'data')
-  const told = await story(
+  const told = await saveAndRestore(
     own,
     's3://backups/nightly',
     variables(`127.0.0.1:${port}`, { id: 'S3RVER', secret: 'S3RVER' }),

@@ -17,12 +17,14 @@ import type { RestoredObjects } from '../../ops/node/backup/index.ts'
 import type { Snapshot } from './restore-source.ts'
 
 export async function restoreBucket(parsed: Parsed, output: Output, { context, moment }: Snapshot): Promise<number> {
-  const wish = restoreOptionsOf(parsed)
+  const restoreOptions = restoreOptionsOf(parsed)
   const objects = moment.files ?? refuse('not-found', 'this snapshot has no objects', 'Choose another one with --at.')
   return withClient(parsed, async (client, session) => {
     // Check now that the destination bucket exists: a restore with no objects to write would not notice a wrong name.
-    if (wish.to !== undefined) await requireBucket(client, wish.to)
-    const report = await withObjectCalls(session, async (calls) => restoreObjects(context, calls, objects, wish))
+    if (restoreOptions.to !== undefined) await requireBucket(client, restoreOptions.to)
+    const report = await withObjectCalls(session, async (calls) =>
+      restoreObjects(context, calls, objects, restoreOptions),
+    )
     return printObjects(output, { report, withKeys: false })
   })
 }

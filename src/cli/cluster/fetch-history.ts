@@ -10,7 +10,7 @@ const REQUEST_TIMEOUT_MS = 2_000
 const MAX_RESPONSE_BYTES = 4 * 1024 * 1024
 
 export type FetchedHistory = {
-  readonly past: ClusterHistory
+  readonly eventHistory: ClusterHistory
   /** Each server's response, with the requested metrics. */
   readonly answers: readonly EventHistoryResponse[]
 }
@@ -34,7 +34,7 @@ export async function fetchHistory(
   }
   const responses = await fanOut(asked, async ({ name, address }) => [name, await ask(address)] as const)
   return {
-    past: mergeHistories(new Map(responses), lengthMs),
+    eventHistory: mergeHistories(new Map(responses), lengthMs),
     answers: responses.flatMap(([, answer]) => answer ?? []),
   }
 }

@@ -32,22 +32,24 @@ export async function showHistory(
   const lengthMs = 'withinMs' in from ? from.withinMs : Math.max(0, Date.now() - from.since.getTime())
   const stepMs = lengthMs > MINUTE_RETENTION_MS ? HOUR_MS : MINUTE_MS
   const figures = { stepMs, names: SLOW_WRITE_METRICS }
-  const { past, answers } = await fetchHistory(session, standing.asked, { lengthMs, figures })
-  const incidents = incidentsWithSlowWrites(incidentReportOf(past), past, answers, stepMs)
-  const older = standing.asked.filter((server) => keepsNoHistory(server) && past.silent.includes(server.name))
+  const { eventHistory, answers } = await fetchHistory(session, standing.asked, { lengthMs, figures })
+  const incidents = incidentsWithSlowWrites(incidentReportOf(eventHistory), eventHistory, answers, stepMs)
+  const older = standing.asked.filter((server) => keepsNoHistory(server) && eventHistory.silent.includes(server.name))
   if (output.json) {
-    const { fromMs, toMs, silent } = past
+    const { fromMs, toMs, silent } = eventHistory
     output.object({ from: timeOf(fromMs), to: timeOf(toMs), events: incidents.toReversed().map(incidentJson), silent })
   } else {
-    const [first] = past.events
-    if (first !== undefined && first.atMs > past.fromMs) output.print(`The history begins at ${secondOf(first.atMs)}.`)
+    const [first] = eventHistory.events
+    if (first !== undefined && first.atMs > eventHistory.fromMs)
+      output.print(`The history begins at ${secondOf(first.atMs)}.`)
     for (const one of incidents.toReversed()) output.print(incidentLine(one, output))
-    if (past.silent.length === past.servers.length) output.print('No server returned its event history.')
+    if (eventHistory.silent.length === eventHistory.servers.length)
+      output.print('No server returned its event history.')
     else if (incidents.length === 0) output.print('No server was down, and every space accepted writes throughout.')
     if (older.length > 0)
       output.print(`${older.map(({ name }) => name).join(', ')} sent no history: that version keeps none.`)
-    const away = past.silent.filter((name) => !older.some((one) => one.name === name))
-    if (away.length > 0 && away.length < past.servers.length)
+    const away = eventHistory.silent.filter((name) => !older.some((one) => one.name === name))
+    if (away.length > 0 && away.length < eventHistory.servers.length)
       output.print(`This is what the others know: ${away.join(', ')} did not answer.`)
   }
   return isWritable(standing) ? EXIT.ok : EXIT.unreachable
@@ -57,8 +59,8 @@ export async function showHistory(
 export async function ongoingIncidents(session: CommandSession, { asked }: ClusterState): Promise<readonly Incident[]> {
   const answering = asked.filter(({ status }) => status !== undefined)
   if (answering.length === 0) return []
-  const { past } = await fetchHistory(session, asked, { lengthMs: 0 })
-  return incidentReportOf(past).told.filter(({ toMs }) => toMs === undefined)
+  const { eventHistory } = await fetchHistory(session, asked, { lengthMs: 0 })
+  return incidentReportOf(eventHistory).told.filter(({ toMs }) => toMs === undefined)
 }
 
 export const secondOf = (ms: number): string => `${timeOf(ms).slice(0, 19)}Z`

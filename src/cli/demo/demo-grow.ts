@@ -20,7 +20,7 @@ const POLL_MS = 100
 type Scene = {
   readonly client: Client
   readonly load: Load
-  readonly teller: Narrator
+  readonly narrator: Narrator
 }
 
 export async function runGrowthDemo(servers: DemoServers, connect: Connect, narrator: Narrator): Promise<void> {
@@ -32,7 +32,7 @@ export async function runGrowthDemo(servers: DemoServers, connect: Connect, narr
   const load = startLoad(client, SPACES)
   narrator.say('From now on an application keeps writing to all of them.', {})
   try {
-    const scene = { client, load, teller: narrator }
+    const scene = { client, load, narrator }
     narrator.chapter('Three more servers join.')
     const more = await servers.join(3)
     const all = [...first.servers, ...more.servers]
@@ -66,7 +66,7 @@ async function makeSpaces(client: Client, servers: readonly ServerView[], narrat
 }
 
 async function untilSpread(
-  { client, load, teller: narrator }: Scene,
+  { client, load, narrator }: Scene,
   servers: readonly ServerView[],
   joined: readonly ServerView[],
 ): Promise<void> {
@@ -86,7 +86,7 @@ async function untilSpread(
 }
 
 async function untilHealed(
-  { client, load, teller: narrator }: Scene,
+  { client, load, narrator }: Scene,
   lost: ServerView,
   left: readonly ServerView[],
   before: readonly SpaceInfo[],

@@ -22,8 +22,8 @@ test('the default demo kills three of five servers, loses no write and leaves no
 })
 
 /** Runs a demo to completion, and returns its JSON output for each step. */
-async function runDemo(...story: readonly string[]): Promise<readonly Record<string, unknown>[]> {
-  const running = startSkein(['demo', ...story, '--json'], { env })
+async function runDemo(...body: readonly string[]): Promise<readonly Record<string, unknown>[]> {
+  const running = startSkein(['demo', ...body, '--json'], { env })
   // Each step of the demo has a limit of its own. Together they may take longer than any other command.
   await once(running.child, 'close')
   assert.equal(running.child.exitCode, 0, running.stderr())

@@ -109,11 +109,11 @@ async function examineHistory(
     }),
     fetchHistory(session, asked, { lengthMs: 7 * DAY_MS, figures: { stepMs: HOUR_MS, names: ['freeBytes'] } }),
   ])
-  const { past, answers } = day
-  const incidents = incidentReportOf(past)
-  const lately = { fromMs: past.toMs - RECENT_MS, toMs: past.toMs + MINUTE_MS, stepMs: MINUTE_MS }
+  const { eventHistory, answers } = day
+  const incidents = incidentReportOf(eventHistory)
+  const lately = { fromMs: eventHistory.toMs - RECENT_MS, toMs: eventHistory.toMs + MINUTE_MS, stepMs: MINUTE_MS }
   return {
-    past,
+    eventHistory,
     incidents,
     answers,
     diskBytesOf(server) {

@@ -96,14 +96,14 @@ function http(address: string, path: string, headers = {}): Promise<{ status?: n
 }
 
 function tlsRows(t: TestContext): Readonly<Record<string, Row>> {
-  const [authority, other] = [createTestCa(t), createTestCa(t, 'other')]
-  const server = authority.issue('server')
-  const ca = readFileSync(authority.ca, 'utf8')
+  const [testCa, other] = [createTestCa(t), createTestCa(t, 'other')]
+  const server = testCa.issue('server')
+  const ca = readFileSync(testCa.ca, 'utf8')
   const clients = {
     anonymous: {},
-    root: textsOf(authority.issue('root', { names: 'DNS:app.example.com' })),
-    revoked: textsOf(authority.issue('revoked', { names: 'DNS:app.example.com' })),
-    elsewhere: textsOf(authority.issue('elsewhere', { names: 'DNS:a*.example.com' })),
+    root: textsOf(testCa.issue('root', { names: 'DNS:app.example.com' })),
+    revoked: textsOf(testCa.issue('revoked', { names: 'DNS:app.example.com' })),
+    elsewhere: textsOf(testCa.issue('elsewhere', { names: 'DNS:a*.example.com' })),
     stranger: textsOf(other.issue('stranger', { names: 'DNS:app.example.com' })),
   }
   const admitted = async (address: string): Promise<string> => {
@@ -126,7 +126,7 @@ function tlsRows(t: TestContext): Readonly<Record<string, Row>> {
     return `${before}; with auth: ${(await admitted(address)) || 'nobody'}`
   }
   const tls = [`--cert-file=${server.cert}`, `--key-file=${server.key}`, '--bcrypt-cost=4']
-  const trusted = `--trusted-ca-file=${authority.ca}`
+  const trusted = `--trusted-ca-file=${testCa.ca}`
   const suite = async (address: string): Promise<string> => {
     const asked = ['ECDHE-ECDSA-AES128-GCM-SHA256', 'ECDHE-ECDSA-AES256-GCM-SHA384']
     return String(await Promise.all(asked.map((ciphers) => canWrite(address, { ca, ciphers, maxVersion: 'TLSv1.2' }))))
@@ -150,7 +150,7 @@ function tlsRows(t: TestContext): Readonly<Record<string, Row>> {
       expected: 'root revoked elsewhere; with auth: root',
     },
     'a CRL and an allowed host': {
-      flags: [...tls, trusted, `--client-crl-file=${authority.revoke('revoked')}`],
+      flags: [...tls, trusted, `--client-crl-file=${testCa.revoke('revoked')}`],
       variables: { ETCD_CLIENT_CERT_ALLOWED_HOSTNAME: 'app.example.com' },
       probe: admitted,
       expected: 'root',
@@ -163,7 +163,7 @@ function tlsRows(t: TestContext): Readonly<Record<string, Row>> {
     'a misspelt boolean': { flags: tls, variables: { ETCD_CLIENT_CERT_AUTH: 'ture' }, expected: REFUSED },
     'a flag that contradicts its variable': {
       flags: [...tls, '--trusted-ca-file='],
-      variables: { ETCD_TRUSTED_CA_FILE: authority.ca },
+      variables: { ETCD_TRUSTED_CA_FILE: testCa.ca },
       expected: REFUSED,
     },
   }

@@ -63,10 +63,10 @@ function portsOf(pid: number): readonly number[] {
 }
 
 test('the peer URL gives the cluster key to an added member, and to no other certificate', { skip }, async (t) => {
-  const [authority, foreign] = [createTestCa(t), createTestCa(t, 'foreign')]
-  const { ca } = authority
-  const own = authority.issue('member', { usage: 'serverAuth,clientAuth', days: 1 })
-  const server = authority.issue('server', { usage: 'serverAuth' })
+  const [testCa, foreign] = [createTestCa(t), createTestCa(t, 'foreign')]
+  const { ca } = testCa
+  const own = testCa.issue('member', { usage: 'serverAuth,clientAuth', days: 1 })
+  const server = testCa.issue('server', { usage: 'serverAuth' })
   const port = await freePortRange(6)
   const [client, second, peer, metrics, newClient, newPeer] = Array.from(
     { length: 6 },
@@ -94,16 +94,16 @@ test('the peer URL gives the cluster key to an added member, and to no other cer
   await using plaintext = Skein.connect({ endpoints: [second], timeoutMs: CLIENT_MS })
   await plaintext.memberAdd({ peerUrls: [`https://${newPeer}`], isLearner: true })
   const request = encodeGetKeyRequest({ address: newPeer })
-  const application = authority.issue('application', { usage: 'clientAuth' })
+  const application = testCa.issue('application', { usage: 'clientAuth' })
   const refused = {
     'no certificate': undefined,
     'a foreign CA': foreign.issue('member'),
     'a client on the same host': application,
-    'a client that is named like the host': authority.issue('named', {
+    'a client that is named like the host': testCa.issue('named', {
       names: 'email:a@example.com',
       subject: '/CN=127.0.0.1',
     }),
-    'a server elsewhere': authority.issue('elsewhere', { names: 'IP:127.0.0.2' }),
+    'a server elsewhere': testCa.issue('elsewhere', { names: 'IP:127.0.0.2' }),
   }
   for (const [what, pair] of Object.entries(refused))
     assert.equal(await call(peer, ca, pair, GET_KEY_PATH, request), 'certificate-refused', what)

@@ -7,10 +7,10 @@ import { translate } from './etcd-flags.ts'
 import type { Peering, Stored } from './etcd-peers.ts'
 import { peeringOf } from './etcd-peers.ts'
 
-const authority = createTestCa({ after: (remove) => after(remove as () => void) })
-const { cert, key } = authority.issue('peer')
+const testCa = createTestCa({ after: (remove) => after(remove as () => void) })
+const { cert, key } = testCa.issue('peer')
 const TLS = `--peer-cert-file=${cert} --peer-key-file=${key}`
-const MTLS = `${TLS} --peer-trusted-ca-file=${authority.ca} --peer-client-cert-auth=true`
+const MTLS = `${TLS} --peer-trusted-ca-file=${testCa.ca} --peer-client-cert-auth=true`
 const membersAt = (scheme: string): string =>
   `--listen-peer-urls=${scheme}://0.0.0.0:2380 --initial-cluster=c=${scheme}://c:2380,a=${scheme}://a:2380,b=${scheme}://b:2380`
 const [PLAIN, SECURE] = [membersAt('http'), membersAt('https')]
@@ -43,7 +43,7 @@ test('the cluster key is handed over only with both flags for mTLS, and generate
   const joins = `--name=a ${SECURE} ${MTLS} --initial-cluster-state=existing`
   assert.deepEqual(handoverOf(joins), { sources: ['c:2380', 'b:2380'], otherwise: 'time-out' })
   assert.deepEqual(peering(joins).words, ['--join=c:2380,b:2380', '--advertise=a:2380'])
-  for (const flags of [PLAIN, `${SECURE} ${TLS}`, `${SECURE} ${TLS} --peer-trusted-ca-file=${authority.ca}`]) {
+  for (const flags of [PLAIN, `${SECURE} ${TLS}`, `${SECURE} ${TLS} --peer-trusted-ca-file=${testCa.ca}`]) {
     assert.throws(() => peering(`--name=a ${flags}`), { message: /several members need a cluster key/ })
     assert.equal(handoverOf(`--name=a ${flags} --cluster-key-file=key`), undefined)
     assert.equal(peering(`--name=a ${flags}`, { hasKey: true }).peers?.keyHandover, undefined)
@@ -58,7 +58,7 @@ test('several members refuse flags for peers that a single server only warns of'
     ],
     ['--peer-auto-tls', /cannot do what --peer-auto-tls/],
     [`${MTLS} --peer-client-cert-file=other`, /cannot do what --peer-client-cert-file/],
-    [`${MTLS} --peer-key-file=${authority.directory}/none`, /--peer-key-file/],
+    [`${MTLS} --peer-key-file=${testCa.directory}/none`, /--peer-key-file/],
     [`${MTLS} --listen-peer-urls=http://0.0.0.0:2380`, /says http, but there is a --peer-cert-file/],
     ['--peer-cert-file=', /says https, which needs --peer-cert-file/],
   ]

@@ -33,7 +33,7 @@ type Play = {
   readonly next: () => Promise<Served>
 }
 
-function story(name: string, tell: (play: Play) => Promise<void>): void {
+function body(name: string, tell: (play: Play) => Promise<void>): void {
   test(name, async () => {
     const simulation = createSimulation({ seed: 1, yieldMacrotask })
     const { world } = simulation.process('client')
@@ -62,8 +62,8 @@ function story(name: string, tell: (play: Play) => Promise<void>): void {
       choose: () => 0,
       authorize: (done: (metadata: Map<string, string>) => void) => done(new Map()),
     }
-    const rooms = createStreamPool(servers, () => [connection])
-    const watches = createAvailableWatches({ rooms, signals: createSignals(), own: createOwnWrites() })
+    const streamPool = createStreamPool(servers, () => [connection])
+    const watches = createAvailableWatches({ streamPool, signals: createSignals(), own: createOwnWrites() })
     const next = async (): Promise<Served> => {
       while (streams.length === 0) await simulation.sleep(1)
       return streams.shift() as Served
@@ -82,7 +82,7 @@ function element(name: string, value: Uint8Array): WireChange {
   return { type: VALUE_TYPE.set, name: utf8(name), element: value, ...nothing }
 }
 
-story('reports a reset even if the watch has delivered no change yet', async (play) => {
+body('reports a reset even if the watch has delivered no change yet', async (play) => {
   const watch = play.watches.open(EMPTY, {})
   const changes = watch[Symbol.asyncIterator]()
   const server = await play.next()
@@ -94,7 +94,7 @@ story('reports a reset even if the watch has delivered no change yet', async (pl
   assert.deepEqual((await changes.next()).value, { type: 'set', name: 'ann', element: 'pen', has: true })
 })
 
-story('restarts from scratch if the server is lost before sending a token', async (play) => {
+body('restarts from scratch if the server is lost before sending a token', async (play) => {
   const watch = play.watches.open(EMPTY, {})
   const first = await play.next()
   assert.equal(first.asked.existing, false)
@@ -105,7 +105,7 @@ story('restarts from scratch if the server is lost before sending a token', asyn
   assert.deepEqual([asked.existing, asked.token.length], [true, 0])
 })
 
-story('rejects a watch beyond the limit or after close', async ({ watches }) => {
+body('rejects a watch beyond the limit or after close', async ({ watches }) => {
   const first = watches.open(EMPTY, {})
   for (let i = 1; i < 10_000; i++) watches.open(EMPTY, {})
   await assert.rejects(watches.open(EMPTY, {}).started, { code: 'too-many-requests' })
@@ -116,7 +116,7 @@ story('rejects a watch beyond the limit or after close', async ({ watches }) => 
   await assert.rejects(watches.open(EMPTY, {})[Symbol.asyncIterator]().next(), /the client is closed/)
 })
 
-story('fails if all servers are at their watch limit, unless already established', async (play) => {
+body('fails if all servers are at their watch limit, unless already established', async (play) => {
   const refused = play.watches.open(EMPTY, {})
   const first = await play.next()
   first.end(GRPC_STATUS.resourceExhausted)
@@ -132,7 +132,7 @@ story('fails if all servers are at their watch limit, unless already established
   watch.close()
 })
 
-story('a watch with `existing` starts without a reset', async (play) => {
+body('a watch with `existing` starts without a reset', async (play) => {
   const watch = play.watches.open(EMPTY, { existing: true, once: true })
   const server = await play.next()
   server.answer({ reset: true })
@@ -142,7 +142,7 @@ story('a watch with `existing` starts without a reset', async (play) => {
   assert.deepEqual(heard, [{ type: 'set', name: 'ann', element: 'pen', has: true }])
 })
 
-story('an undecodable value throws only when it is read', async (play) => {
+body('an undecodable value throws only when it is read', async (play) => {
   const watch = play.watches.open(EMPTY, { codec: codecs.json(), existing: true, once: true })
   const server = await play.next()
   const register = { ...element('photo', EMPTY), type: VALUE_TYPE.register }

@@ -62,7 +62,7 @@ export interface AvailableWatch<T = string> extends AsyncIterable<AvailableChang
 }
 
 export type AvailableWatchHost = {
-  readonly rooms: StreamPool
+  readonly streamPool: StreamPool
   readonly signals: Signals
   /** The client's own writes, so that a lagging replica does not report them as new changes. */
   readonly own: Pick<OwnWrites, 'names'>
@@ -79,7 +79,7 @@ type BufferedChange = { readonly change: WireChange | undefined; readonly bytes:
 
 /** Opens a watch. `show` maps each wire change (undefined for a reset) to the item to yield. */
 function openAvailableWatch<Shown>(
-  { rooms, signals, own, open, refusal }: Opener,
+  { streamPool, signals, own, open, refusal }: Opener,
   map: Uint8Array,
   options: Omit<AvailableWatchOptions, 'codec'>,
   show: (change: WireChange | undefined) => Shown,
@@ -155,7 +155,7 @@ function openAvailableWatch<Shown>(
     wake()
   }
 
-  const slot = rooms.take()
+  const slot = streamPool.take()
   const stream = createFailoverStream(slot.servers, {
     path: AVAILABLE_PATHS.watch,
     openTimeoutMs: () => OPEN_TIMEOUT_MS,
@@ -277,7 +277,7 @@ export function createAvailableWatches(host: AvailableWatchHost): AvailableWatch
     close() {
       isClosed = true
       for (const close of Array.from(open)) close()
-      host.rooms.close()
+      host.streamPool.close()
     },
   }
 }

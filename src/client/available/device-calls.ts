@@ -33,7 +33,7 @@ export interface DeviceCalls {
 
 export function createDeviceCalls(
   { asker, credentials, deadlineOf, world }: Calls,
-  rooms: StreamPool,
+  streamPool: StreamPool,
 ): DeviceCalls & { close(): void } {
   const open = new Set<(why: Failure) => void>()
   let isClosed = false
@@ -49,7 +49,7 @@ export function createDeviceCalls(
       return asker.ask({ path: DEVICE_PATHS.push, message, writes: false, deadlineMs, signal, as: metadataOf(token) })
     },
     pull(token, message, { heard, ended }) {
-      const slot = rooms.take()
+      const slot = streamPool.take()
       let hasBegun = false
       let isOver = false
       let failures = 0

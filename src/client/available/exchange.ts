@@ -28,11 +28,11 @@ const TOO_OLD: Failure = {
   hint: 'Upgrade all servers of the cluster to Skein 0.5.0 or later.',
 }
 
-export function createExchanges(rooms: StreamPool): { open(): Promise<Exchange>; close(): void } {
+export function createExchanges(streamPool: StreamPool): { open(): Promise<Exchange>; close(): void } {
   const open = new Set<(why: Failure) => void>()
   let isClosed = false
   return {
-    open: () => (isClosed ? Promise.reject(new SkeinError(CLOSED)) : openExchange(rooms, open)),
+    open: () => (isClosed ? Promise.reject(new SkeinError(CLOSED)) : openExchange(streamPool, open)),
     close() {
       isClosed = true
       for (const end of Array.from(open)) end(CLOSED)
@@ -40,8 +40,8 @@ export function createExchanges(rooms: StreamPool): { open(): Promise<Exchange>;
   }
 }
 
-async function openExchange(rooms: StreamPool, open: Set<(why: Failure) => void>): Promise<Exchange> {
-  const slot = rooms.take()
+async function openExchange(streamPool: StreamPool, open: Set<(why: Failure) => void>): Promise<Exchange> {
+  const slot = streamPool.take()
   const { world, connections } = slot.servers
   /** From this time on, it is enough to have tried each server once. */
   const slowMs = world.clock.monotonicMs() + OPEN_TIMEOUT_MS

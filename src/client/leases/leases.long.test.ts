@@ -11,7 +11,7 @@ import { PUT_DEFAULTS } from '../../protocol/etcd/index.ts'
 
 type Stage = { readonly simulation: Simulation; readonly cluster: SimCluster; readonly client: Client }
 
-async function staged<T>(seed: number, story: (stage: Stage) => Promise<T>): Promise<T> {
+async function staged<T>(seed: number, body: (stage: Stage) => Promise<T>): Promise<T> {
   const simulation = createSimulation({ seed, yieldMacrotask })
   const cluster = createSimCluster(simulation, 3)
   return simulation.runAsync(
@@ -19,7 +19,7 @@ async function staged<T>(seed: number, story: (stage: Stage) => Promise<T>): Pro
       await simulation.sleep(2_000)
       const { world } = simulation.process('client')
       const client = connectClient(world, { endpoints: cluster.endpoints, timeoutMs: 20_000 })
-      const told = await story({ simulation, cluster, client })
+      const told = await body({ simulation, cluster, client })
       client.close()
       return told
     },

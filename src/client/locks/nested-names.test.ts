@@ -6,7 +6,7 @@ import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import type { Client } from '../index.ts'
 import { codecs, connectClient } from '../index.ts'
 
-async function tell(story: (client: Client, other: Client) => Promise<void>): Promise<void> {
+async function tell(body: (client: Client, other: Client) => Promise<void>): Promise<void> {
   const simulation = createSimulation({ seed: 1, yieldMacrotask })
   const { endpoints } = createSimCluster(simulation, 1)
   await simulation.runAsync(
@@ -14,7 +14,7 @@ async function tell(story: (client: Client, other: Client) => Promise<void>): Pr
       await simulation.sleep(3_000)
       const clients = ['one', 'other'].map((name) => connectClient(simulation.process(name).world, { endpoints }))
       const [client, other] = clients as [Client, Client]
-      await story(client, other)
+      await body(client, other)
       for (const each of clients) each.close()
     },
     { untilMs: 300_000 },

@@ -67,7 +67,7 @@ function deviceOf(state: DeviceState): Device {
   const { clock, watchNetwork } = state.surroundings
   const sending = createPushLoop(state, {
     refresh: () => pulling.again(),
-    doubt: (sinceMs) => pulling.onPushTimeout(sinceMs),
+    onTimeout: (sinceMs) => pulling.onPushTimeout(sinceMs),
   })
   const pulling = createPullStream(state, (news, isBack) => sending.heard(news, isBack))
   const connect = (isOther = false): void => {

@@ -74,14 +74,14 @@ function assertCountedOnce({ writes, kept, mirror }: DeviceState): void {
 }
 
 function assertStored(state: DeviceState, records: ReadonlyMap<string, string>): void {
-  const { identity, batch, mirror, recovery: doubt, formerNames } = state
+  const { identity, batch, mirror, recovery, formerNames } = state
   const stored = readRecords(records)
   const byId = <T extends { readonly id: number }>(all: Map<number, T>): T[] =>
     Array.from(all.values()).sort((a, b) => a.id - b.id)
   const inMemory: typeof stored = {
     identity,
     // During session recovery the batch is persisted only at the end.
-    batch: doubt === undefined ? batch : stored.batch,
+    batch: recovery === undefined ? batch : stored.batch,
     seen: Array.from(mirror.seen, ([run, number]) => ({ run, number })),
     cells: mirror.cells,
     writes: Array.from(state.writes.values()),

@@ -217,7 +217,7 @@ test('the push timeout doubles up to two minutes, and resets on a response', () 
 })
 
 test('closing at any point leaves no timers or requests', () => {
-  const story: readonly ((stage: Stage) => unknown)[] = [
+  const script: readonly ((stage: Stage) => unknown)[] = [
     (stage) => stage.hear({}),
     (stage) => put(stage, 'b25l'),
     (stage) => stage.answer(FAILED),
@@ -227,10 +227,10 @@ test('closing at any point leaves no timers or requests', () => {
     (stage) => stage.answer(FAILED),
     (stage) => stage.cut(),
   ]
-  for (let steps = 0; steps <= story.length; steps++) {
+  for (let steps = 0; steps <= script.length; steps++) {
     const store = createTestStore()
     const stage = play(store, false)
-    for (const step of story.slice(0, steps)) step(stage)
+    for (const step of script.slice(0, steps)) step(stage)
     const before = [stage.sent.length, stage.counts.pulls, stage.counts.changes, new Map(store.records)]
     stage.device.close(() => undefined)
     stage.answer({ type: 'copied' })

@@ -80,10 +80,10 @@ test('each increment is stored, sent or rejected exactly once, whatever fails du
         if (health === 'full') store.health = 'well'
         stage.run(11_000)
         add(stage, 32n)
-        const story = `${health} in commit ${step}`
+        const title = `${health} in commit ${step}`
         const sumOf = (writes: Iterable<{ readonly amount: string }>): number =>
           Array.from(writes).reduce((sum, { amount }) => sum + Number(amount), 0)
-        assert.equal(stage.device.state.hasFailed, health === 'broken', story)
+        assert.equal(stage.device.state.hasFailed, health === 'broken', title)
         const stored = Number(
           play({ ...createTestStore(), load: (done) => store.load(done) }, false).device.shown(LIKES).sum,
         )
@@ -91,8 +91,8 @@ test('each increment is stored, sent or rejected exactly once, whatever fails du
         stage.changeNetwork()
         stage.hear({})
         const sent = sumOf(stage.sent[0]?.writes ?? [])
-        if (health !== 'broken') assert.deepEqual([stored, sent, handedBack], [63, 63, 0], story)
-        else assert.deepEqual([stored & sent, handedBack & sent, stored | sent | handedBack], [0, 0, 63], story)
+        if (health !== 'broken') assert.deepEqual([stored, sent, handedBack], [63, 63, 0], title)
+        else assert.deepEqual([stored & sent, handedBack & sent, stored | sent | handedBack], [0, 0, 63], title)
       }
 })
 

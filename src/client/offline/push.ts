@@ -37,10 +37,10 @@ export interface PushLoop {
 type Link = {
   readonly refresh: () => void
   /** Reports that a push sent at `sinceMs` timed out. */
-  readonly doubt: (sinceMs: number) => void
+  readonly onTimeout: (sinceMs: number) => void
 }
 
-export function createPushLoop(state: DeviceState, { refresh, doubt }: Link): PushLoop {
+export function createPushLoop(state: DeviceState, { refresh, onTimeout }: Link): PushLoop {
   const { clock } = state.surroundings
   let target: Target | undefined
   let isBusy = false
@@ -49,7 +49,7 @@ export function createPushLoop(state: DeviceState, { refresh, doubt }: Link): Pu
   let retryMs = 0
   /** How many startup recovery queries were inconclusive because a replica was unreachable. */
   let inconclusive = 0
-  const { push, giveUp } = createTimedPush(state.surroundings, doubt)
+  const { push, giveUp } = createTimedPush(state.surroundings, onTimeout)
 
   /** Pushes the next batch. With `isProbe`, sends a durability probe if there are no pending writes. */
   const pump = (isProbe = false): void => {
@@ -121,22 +121,22 @@ export function createPushLoop(state: DeviceState, { refresh, doubt }: Link): Pu
   /**
    * Queries a client id's last batch number, to learn what was sent before a restart while local storage was failing.
    */
-  const queryEarlierSession = (doubt: SessionRecovery, from: Target): void => {
+  const queryEarlierSession = (recovery: SessionRecovery, from: Target): void => {
     const { batch } = state
     const { ids: _ids, ...sent } = batch ?? { ...from, device: '', attempt: 1, ids: [] }
-    const about = doubt.about === 'run' ? { ...from, device: doubt.fallbackSender, attempt: 1 } : sent
+    const about = recovery.about === 'run' ? { ...from, device: recovery.fallbackSender, attempt: 1 } : sent
     isBusy = true
     push({ ...about, number: NEVER_REACHED, writes: [] }, (answer) => {
       isBusy = false
-      if (state.isClosed || state.recovery !== doubt) return undefined
+      if (state.isClosed || state.recovery !== recovery) return undefined
       if (answer.type === 'failed') return wait()
       const known = answer.type === 'behind' ? answer.known : 0
       // An unreachable replica may have writes sent before the restart. Wait only briefly: it may be down for days.
       const isWhole = answer.type !== 'behind' || answer.isWhole
-      if (doubt.about === 'run' && !isWhole && inconclusive++ < MAX_INCONCLUSIVE) return wait()
-      const updated = doubt.about === 'run' ? { ...doubt, door: from.door, isWhole } : doubt
-      if (doubt.about === 'run' && known === 0 && doubt.door === undefined) state.recovery = undefined
-      else if (doubt.about === 'run' && batch !== undefined) state.recovery = { ...updated, about: 'batch' }
+      if (recovery.about === 'run' && !isWhole && inconclusive++ < MAX_INCONCLUSIVE) return wait()
+      const updated = recovery.about === 'run' ? { ...recovery, door: from.door, isWhole } : recovery
+      if (recovery.about === 'run' && known === 0 && recovery.door === undefined) state.recovery = undefined
+      else if (recovery.about === 'run' && batch !== undefined) state.recovery = { ...updated, about: 'batch' }
       else {
         state.recovery = { ...updated, about: 'news' }
         // Discard the stored batch: before the restart it was never sent, or was not accepted.
@@ -162,12 +162,12 @@ export function createPushLoop(state: DeviceState, { refresh, doubt }: Link): Pu
       const isOther = target?.server !== from.server || target.door !== from.door
       const { life, server, door } = from
       target = { life, server, door }
-      const { recovery: doubt, batch } = state
-      const isAnswer = from.whole && doubt?.about === 'news' && batch === undefined
-      if (isAnswer && doubt.door !== door) {
+      const { recovery, batch } = state
+      const isAnswer = from.whole && recovery?.about === 'news' && batch === undefined
+      if (isAnswer && recovery.door !== door) {
         // The pull stream moved to another replica, which may lack the writes sent before the restart: query it too.
         inconclusive = 0
-        state.recovery = { ...doubt, about: 'run' }
+        state.recovery = { ...recovery, about: 'run' }
       } else if (isAnswer) {
         const records: Records = new Map()
         resolveEarlierSession(state, records)

@@ -6,10 +6,10 @@ import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import type { Client, ClientOptions } from '../index.ts'
 import { connectClient } from '../index.ts'
 
-type Story = (client: Client, cluster: SimCluster, simulation: Simulation) => Promise<void>
+type TestBody = (client: Client, cluster: SimCluster, simulation: Simulation) => Promise<void>
 
 /** Runs a test once the cluster has a leader and the client is connected to all three servers. */
-export async function withCluster(seed: number, options: Partial<ClientOptions>, story: Story): Promise<void> {
+export async function withCluster(seed: number, options: Partial<ClientOptions>, body: TestBody): Promise<void> {
   const simulation = createSimulation({ seed, yieldMacrotask })
   const cluster = createSimCluster(simulation, 3)
   await simulation.runAsync(
@@ -18,7 +18,7 @@ export async function withCluster(seed: number, options: Partial<ClientOptions>,
       const { world } = simulation.process('client')
       const client = connectClient(world, { endpoints: cluster.endpoints, ...options })
       await Promise.all(Array.from({ length: 30 }, async (_, i) => client.put(`warm${i}`, '1')))
-      await story(client, cluster, simulation)
+      await body(client, cluster, simulation)
       client.close()
     },
     { untilMs: 200_000 },

@@ -25,7 +25,7 @@ type Told = {
 }
 
 /** Starts six servers, and creates a space with three replicas. */
-async function tell(kind: 'strong' | 'available', story: (told: Told) => Promise<void>): Promise<void> {
+async function tell(kind: 'strong' | 'available', body: (told: Told) => Promise<void>): Promise<void> {
   const simulation = createSimulation({ seed: 1, yieldMacrotask })
   const cluster = createSimCluster(simulation, 6)
   await simulation.runAsync(
@@ -42,7 +42,7 @@ async function tell(kind: 'strong' | 'available', story: (told: Told) => Promise
       )
       await client.spaces.create('orders', { kind })
       const nameOf = (address: string): string => cluster.servers.find((one) => one.address === address)?.name ?? ''
-      await story({
+      await body({
         client,
         cluster,
         simulation,

@@ -7,20 +7,20 @@ import { createStreamPool } from './stream-pool.ts'
 
 test('a hundred streams share a connection, which closes when the last is released', () => {
   const open = new Set<ServerConnection>()
-  const rooms = createStreamPool({} as StreamServers, () => {
+  const streamPool = createStreamPool({} as StreamServers, () => {
     const connection: Partial<ServerConnection> = { close: () => void open.delete(connection as ServerConnection) }
     open.add(connection as ServerConnection)
     return [connection as ServerConnection]
   })
-  const taken = Array.from({ length: 250 }, () => rooms.take())
+  const taken = Array.from({ length: 250 }, () => streamPool.take())
   assert.deepEqual([new Set(taken.map(({ servers }) => servers.connections[0])).size, open.size], [3, 3])
   for (const { release } of taken.slice(0, 100)) release()
   assert.equal(open.size, 2)
   for (const { release } of taken.slice(100, 120)) release()
-  assert.ok(open.has(rooms.take().servers.connections[0] as ServerConnection))
+  assert.ok(open.has(streamPool.take().servers.connections[0] as ServerConnection))
   for (const { release } of taken.slice(120)) release()
   // One connection is kept for the next stream.
   assert.equal(open.size, 1)
-  rooms.close()
+  streamPool.close()
   assert.equal(open.size, 0)
 })

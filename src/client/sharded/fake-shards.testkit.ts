@@ -161,7 +161,7 @@ function createWatch(part: FakeShard, call: StreamCall, message: Uint8Array, id:
 }
 
 /** Runs a test with one client against the fake server. */
-export async function withFakeShards(story: (played: FakeCluster) => Promise<void>): Promise<void> {
+export async function withFakeShards(body: (played: FakeCluster) => Promise<void>): Promise<void> {
   const simulation = createSimulation({ seed: 1, yieldMacrotask })
   const parts = [partFrom(PARTS_FROM, '', '', 10)]
   const asked: string[] = []
@@ -275,7 +275,7 @@ export async function withFakeShards(story: (played: FakeCluster) => Promise<voi
           (opened) => (opened.ok ? resolve() : reject(new Error(opened.error.message))),
         )
       })
-      await story(played)
+      await body(played)
       client.close()
     },
     { untilMs: 300_000 },

@@ -35,7 +35,7 @@ type Play = {
 /** Servers `a` and `b`. `serve` may answer each request. */
 async function play(
   serve: (stream: Served, request: WatchRequest) => void,
-  story: (play: Play) => Promise<void>,
+  body: (play: Play) => Promise<void>,
 ): Promise<void> {
   const simulation = createSimulation({ seed: 1, yieldMacrotask })
   const { world } = simulation.process('client')
@@ -95,7 +95,7 @@ async function play(
     settle: async (ms = 50) => simulation.sleep(ms),
   }
   await simulation.runAsync(async () => {
-    await story(played)
+    await body(played)
     mux.close()
   })
 }

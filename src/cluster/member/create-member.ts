@@ -154,8 +154,8 @@ const allowedBy = (levels: MemberState['levels']) => ({
 })
 
 /** Callbacks by which the groups that this server leads feed its event and job history. */
-const historyCallbacks = ({ past, jobs }: Pick<MemberState, 'past' | 'jobs'>) => ({
-  onWrites: past.tellOfSpace,
+const historyCallbacks = ({ eventHistory, jobs }: Pick<MemberState, 'eventHistory' | 'jobs'>) => ({
+  onWrites: eventHistory.recordSpaceEvent,
   onJobEnds: jobs.ended,
 })
 
@@ -164,15 +164,21 @@ function openHistory(
   { world, options, settings }: MemberContext,
   { member, incarnation }: Identity,
   { tasks, transport, clocks, directory }: Pick<MemberState, 'tasks' | 'transport' | 'clocks' | 'directory'>,
-): Pick<MemberState, 'past' | 'pastExchange' | 'figures' | 'days' | 'jobs'> {
-  const pastExchange = createEventExchange({ self: member, tasks, transport, directory, past: () => past })
-  const past = createEventHistory({
+): Pick<MemberState, 'eventHistory' | 'eventExchange' | 'figures' | 'days' | 'jobs'> {
+  const eventExchange = createEventExchange({
+    self: member,
+    tasks,
+    transport,
+    directory,
+    eventHistory: () => eventHistory,
+  })
+  const eventHistory = createEventHistory({
     world,
     directory: options.dataDirectory,
     name: settings.name,
     run: `${member.toString(16)}.${incarnation}`,
     agreedMs: clocks.agreedMs,
-    onRecorded: pastExchange.tell,
+    onRecorded: eventExchange.tell,
   })
   const kept = {
     world,
@@ -181,7 +187,7 @@ function openHistory(
     wallMs: clocks.agreed.clock.wallMs,
   }
   const figures = createMetricsHistory({ ...kept, run: Number(incarnation) })
-  return { past, pastExchange, figures, days: createDailyDowntime(kept), jobs: createJobCounts(kept) }
+  return { eventHistory, eventExchange, figures, days: createDailyDowntime(kept), jobs: createJobCounts(kept) }
 }
 
 /** The URL scheme that this server advertises. */
@@ -223,7 +229,7 @@ export function closeMember(member: MemberState): void {
  * Flushes and closes the files of the event, metrics, downtime and job histories, and a data server's metadata. Call it after the last event is
  * recorded.
  */
-export function closeFiles({ past, figures, days, jobs, dataServer }: MemberState, done: () => void): void {
+export function closeFiles({ eventHistory, figures, days, jobs, dataServer }: MemberState, done: () => void): void {
   const last = (): void => (dataServer === undefined ? done() : dataServer.close(done))
-  past.close(() => figures.close(() => days.close(() => jobs.close(last))))
+  eventHistory.close(() => figures.close(() => days.close(() => jobs.close(last))))
 }

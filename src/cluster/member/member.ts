@@ -58,8 +58,8 @@ export type MemberState = MemberContext & {
   readonly clocks: MemberClocks
   readonly tasks: Tasks
   readonly traffic: ServerTraffic
-  readonly past: EventHistory
-  readonly pastExchange: EventExchange
+  readonly eventHistory: EventHistory
+  readonly eventExchange: EventExchange
   readonly figures: MetricsHistory
   /** Daily write downtime per space. */
   readonly days: DailyDowntime

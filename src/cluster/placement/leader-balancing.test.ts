@@ -13,12 +13,12 @@ const spacesOn = (...copies: readonly (readonly number[])[]): readonly LedSpace[
 
 /** Like `spacesOn`, with the servers of the preferred leader zone. */
 const wishing = (
-  wished: readonly MemberId[] | undefined,
+  inLeaderZone: readonly MemberId[] | undefined,
   ...copies: readonly (readonly number[])[]
 ): readonly LedSpace[] =>
   copies.map((servers, i) => {
     const [leader, ...others] = ids(...servers)
-    return { space: groupId(i + 2), leader: leader as MemberId, others, wished }
+    return { space: groupId(i + 2), leader: leader as MemberId, others, inLeaderZone }
   })
 
 /** Returns a function that draws whole numbers below the given one. */
@@ -50,8 +50,8 @@ function rest(
       if (one.space !== step.space) return one
       assert.ok(one.leader === step.from && one.others.includes(step.to))
       const others = [...one.others.filter((other) => other !== step.to), step.from]
-      const { space, wished } = one
-      return { space, leader: step.to, others, wished }
+      const { space, inLeaderZone } = one
+      return { space, leader: step.to, others, inLeaderZone }
     })
   }
 }
@@ -98,14 +98,14 @@ test('transfers always converge without reversals, and leaders end up in their p
     const spaces = Array.from({ length: draw(20) }, (_, i): LedSpace => {
       const copies = [...all].sort(() => draw(3) - 1).slice(0, 1 + draw(5))
       const [leader, ...others] = copies
-      const wish = draw(2) === 0 ? {} : { wished: inZone(draw(zones)).filter((id) => copies.includes(id)) }
+      const wish = draw(2) === 0 ? {} : { inLeaderZone: inZone(draw(zones)).filter((id) => copies.includes(id)) }
       return { space: groupId(i + 2), leader: leader as MemberId, others, ...wish }
     })
     const [end] = rest(steady, spaces)
-    for (const { space, leader, others, wished } of end) {
-      const isElsewhere = wished !== undefined && steady.includes(leader) && !wished.includes(leader)
+    for (const { space, leader, others, inLeaderZone } of end) {
+      const isElsewhere = inLeaderZone !== undefined && steady.includes(leader) && !inLeaderZone.includes(leader)
       assert.ok(
-        !isElsewhere || !others.some((id) => wished.includes(id) && steady.includes(id)),
+        !isElsewhere || !others.some((id) => inLeaderZone.includes(id) && steady.includes(id)),
         `seed ${seed}: ${space}`,
       )
     }

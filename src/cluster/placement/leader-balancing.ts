@@ -10,7 +10,7 @@ export type LedSpace = {
   /** Other servers with an up-to-date replica, which could lead immediately. */
   readonly others: readonly MemberId[]
   /** Servers in the space's preferred leader zone. Undefined if there is no preference. */
-  readonly wished?: readonly MemberId[] | undefined
+  readonly inLeaderZone?: readonly MemberId[] | undefined
 }
 
 export type LeaderTransfer = {
@@ -38,11 +38,12 @@ type SpacesByLeader = ReadonlyMap<MemberId, readonly LedSpace[]>
 
 /** Moves one space's leadership to its preferred zone, to the server there that leads the fewest spaces. */
 function planZoneTransfer(led: SpacesByLeader, spaces: readonly LedSpace[]): LeaderTransfer | undefined {
-  for (const { space, leader, others, wished } of spaces) {
-    if (wished === undefined || wished.includes(leader) || !led.has(leader)) continue
+  for (const { space, leader, others, inLeaderZone } of spaces) {
+    if (inLeaderZone === undefined || inLeaderZone.includes(leader) || !led.has(leader)) continue
     let best: MemberId | undefined
     for (const to of others)
-      if (wished.includes(to) && countOf(led, to) < (best === undefined ? UNREACHABLE : countOf(led, best))) best = to
+      if (inLeaderZone.includes(to) && countOf(led, to) < (best === undefined ? UNREACHABLE : countOf(led, best)))
+        best = to
     if (best !== undefined) return { space, from: leader, to: best, why: 'zone' }
   }
   return undefined
@@ -80,8 +81,8 @@ function planBalance(led: SpacesByLeader): LeaderTransfer | undefined {
 }
 
 /** Candidates for a leader transfer. A leader in its preferred zone may only move within that zone. */
-const candidatesOf = ({ leader, others, wished }: LedSpace): readonly MemberId[] =>
-  wished?.includes(leader) === true ? others.filter((one) => wished.includes(one)) : others
+const candidatesOf = ({ leader, others, inLeaderZone }: LedSpace): readonly MemberId[] =>
+  inLeaderZone?.includes(leader) === true ? others.filter((one) => inLeaderZone.includes(one)) : others
 
 const UNREACHABLE = Number.POSITIVE_INFINITY
 const countOf = (led: SpacesByLeader, server: MemberId): number => led.get(server)?.length ?? UNREACHABLE

@@ -16,7 +16,7 @@ const GRACE_TIMEOUTS = 3
 
 /** Starts the task. Wake it after each membership change. */
 export function markAbsences({ member, home, served, reports }: SpacesContext): Task {
-  const { world, settings, directory, tasks, past } = member
+  const { world, settings, directory, tasks, eventHistory } = member
   const { electionTimeoutMs } = settings
   const nowMs = (): number => world.clock.monotonicMs()
   const unfed = createPeerDowntime(nowMs, (id) => reports.reachOf(id) === 'home', electionTimeoutMs)
@@ -33,7 +33,7 @@ export function markAbsences({ member, home, served, reports }: SpacesContext): 
     if (directory.roleOf(server) !== 'data' || (mark === 'away') === (before === 'away')) return
     const name = directory.nameOf(server)
     const sinceMs = nowMs() - unfed.awayMs(server)
-    past.record(mark === 'away' ? { type: 'away', server: name, sinceMs } : { type: 'back', server: name })
+    eventHistory.record(mark === 'away' ? { type: 'away', server: name, sinceMs } : { type: 'back', server: name })
   }
 
   const step = (ended: StepDone): void => {

@@ -99,7 +99,7 @@ export type AvailableReplicasContext = Pick<MemberContext, 'world' | 'options' |
   readonly transport: Pick<ServerTransport, 'of'>
   readonly home: () => Metadata | undefined
   readonly directory: Pick<Directory, 'nameOf'>
-  readonly past: Pick<EventHistory, 'tellOfSpace'>
+  readonly eventHistory: Pick<EventHistory, 'recordSpaceEvent'>
   /** The space's local size, or undefined until measured. */
   readonly sizeOf: (space: GroupId) => number | undefined
 }
@@ -114,7 +114,7 @@ type Open = {
 }
 
 export function createAvailableReplicas(context: AvailableReplicasContext): AvailableReplicas {
-  const { world, options, storage, self, cluster, groups, transport, home, directory, past, sizeOf } = context
+  const { world, options, storage, self, cluster, groups, transport, home, directory, eventHistory, sizeOf } = context
   const { nameOf } = directory
   const { log, engine } = storage
   const quotaBytes = quotaOf(options.quotaBytes)
@@ -169,7 +169,7 @@ export function createAvailableReplicas(context: AvailableReplicasContext): Avai
         recovered: groups.recovered(number),
         ...(beforeStart && { beforeStart }),
         peers: () => peersOf(number),
-        onStall: (sinceMs: number | undefined) => recordStall(past, number, copies.get(number), sinceMs),
+        onStall: (sinceMs: number | undefined) => recordStall(eventHistory, number, copies.get(number), sinceMs),
         send: (to: MemberId, message: Extract<PeerFrame, { type: 'causal' }>['message']) =>
           sendBulk(to, { type: 'causal', group: number, message }),
       }
@@ -178,14 +178,14 @@ export function createAvailableReplicas(context: AvailableReplicasContext): Avai
         if (isClosed) return copy.close()
         const traffic = new Traffic(world.cpu)
         context.traffic.groups.set(number, traffic)
-        const face: AvailableReplica = {
+        const replica: AvailableReplica = {
           name,
           clusterId: generationIdOf(cluster, number),
           memberId: self,
           refusalOf(caller, access) {
             const metadata = home()
             if (metadata === undefined) return failure('stopping', 'this server is shutting down')
-            return authorizeValues(metadata.auth, caller, { name, rights: metadata.rightsIn(number) }, access)
+            return authorizeValues(metadata.auth, caller, { name, permissions: metadata.rightsIn(number) }, access)
           },
           write: copy.write,
           ...counted(readsOf(copy), traffic),
@@ -200,12 +200,18 @@ export function createAvailableReplicas(context: AvailableReplicasContext): Avai
           devices: copy.devices,
           deviceTokens,
           attach: copy.attach,
-          isServing: () => replicas.get(number) === face,
+          isServing: () => replicas.get(number) === replica,
           siteMarkers: (done) => readSiteMarkers(copy, done),
           isAt: (server) => listed(number).some((one) => one.server === server),
           distance: (done) => copy.measure((copies) => done(copies.map(distanceOf))),
         }
-        copies.set(number, { copy, api: face, stopListening: storage.listen(copy), isServing: false, isStuck: false })
+        copies.set(number, {
+          copy,
+          api: replica,
+          stopListening: storage.listen(copy),
+          isServing: false,
+          isStuck: false,
+        })
         return done()
       })
     },
@@ -214,7 +220,7 @@ export function createAvailableReplicas(context: AvailableReplicasContext): Avai
       const open = copies.get(space)
       if (open === undefined) return
       open.isServing = true
-      if (!open.isStuck) past.tellOfSpace(space, { type: 'serves' })
+      if (!open.isStuck) eventHistory.recordSpaceEvent(space, { type: 'serves' })
     },
     get(space) {
       const open = copies.get(space)
@@ -289,14 +295,15 @@ const counted = ({ read, list }: ValueReads, traffic: Traffic): ValueReads => ({
 const EMPTY_REPLICA: ReplicationState = { hasAllOf: () => false, canGo: () => true, askAgain() {} }
 
 function recordStall(
-  past: AvailableReplicasContext['past'],
+  eventHistory: AvailableReplicasContext['eventHistory'],
   space: GroupId,
   open: Open | undefined,
   sinceMs: number | undefined,
 ): void {
   if (open === undefined) return
   open.isStuck = sinceMs !== undefined
-  if (open.isServing) past.tellOfSpace(space, sinceMs === undefined ? { type: 'serves' } : { type: 'stuck', sinceMs })
+  if (open.isServing)
+    eventHistory.recordSpaceEvent(space, sinceMs === undefined ? { type: 'serves' } : { type: 'stuck', sinceMs })
 }
 
 function overQuota(sizeBytes: number, addedBytes: number, quotaBytes: number): Failure | undefined {

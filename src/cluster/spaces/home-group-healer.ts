@@ -18,7 +18,10 @@ import type { ReplicaRebalancer } from './replica-rebalancer.ts'
 const CONNECT_TIMEOUTS = 5
 
 /** Starts the task that heals the home group. Wake it after each membership change. */
-export function healHomeGroup({ member, home, served }: SpacesContext, mover: Pick<ReplicaRebalancer, 'sites'>): Task {
+export function healHomeGroup(
+  { member, home, served }: SpacesContext,
+  rebalancer: Pick<ReplicaRebalancer, 'sites'>,
+): Task {
   const { world, settings, tasks, directory } = member
   const { electionTimeoutMs, replaceAfterMs } = settings
   const nowMs = (): number => world.clock.monotonicMs()
@@ -41,7 +44,9 @@ export function healHomeGroup({ member, home, served }: SpacesContext, mover: Pi
     if (kinds.size === 0 && !hasTooMany) return ended(ok(), UNTIL_WOKEN)
     if (role !== 'leader') return ended()
     // A data server that only its partners reach could not catch up.
-    const sites = mover.sites().filter(({ server, isIsolated }) => isIsolated !== true || kinds.get(server) !== 'data')
+    const sites = rebalancer
+      .sites()
+      .filter(({ server, isIsolated }) => isIsolated !== true || kinds.get(server) !== 'data')
     // A server that has just connected has not announced its zone yet, and would seem to be in a new one.
     if (sites.some(({ server, awayMs }) => awayMs === 0 && !served.hasSite(server))) return ended()
     const replaced = new Set<MemberId | undefined>(members.map(({ replaces }) => replaces))

@@ -13,7 +13,7 @@ import { spaceNumbered } from '../../replication/replica/index.ts'
 import type { StepDone } from '../../platform/tasks/index.ts'
 import type { SpacesContext } from './context.ts'
 import type { DueTransfer } from './load/preferred-leaders.ts'
-import { createDueTransfers, createLeaderChoice, wishedFor } from './load/preferred-leaders.ts'
+import { createDueTransfers, createLeaderChoice, serversInLeaderZone } from './load/preferred-leaders.ts'
 import type { CountGate, LedSpace } from '../placement/index.ts'
 import { planLeaderTransfer } from '../placement/index.ts'
 
@@ -30,8 +30,8 @@ const FIRST_PAUSE_TIMEOUTS = 4
 type Transfer = { readonly space: GroupId; readonly to: MemberId; readonly atMs: number; readonly pauseMs: number }
 
 /** Starts the periodic leader rebalancing task. */
-export function rebalanceLeaders(keeping: SpacesContext, gateNow: () => CountGate | undefined): void {
-  const { member, home, served } = keeping
+export function rebalanceLeaders(context: SpacesContext, gateNow: () => CountGate | undefined): void {
+  const { member, home, served } = context
   const { world, self, settings, directory, groups, levels, tasks } = member
   const { electionTimeoutMs, heartbeatIntervalMs } = settings
   const upSinceMs = new Map<MemberId, number>()
@@ -41,8 +41,8 @@ export function rebalanceLeaders(keeping: SpacesContext, gateNow: () => CountGat
   /** The inputs of the last plan, if it gave this server nothing to do. Planning reads every space. */
   let idleWith: readonly unknown[] = []
 
-  const dueTransfers = createDueTransfers(keeping, electionTimeoutMs * STEADY_TIMEOUTS)
-  const choose = createLeaderChoice(keeping, gateNow)
+  const dueTransfers = createDueTransfers(context, electionTimeoutMs * STEADY_TIMEOUTS)
+  const choose = createLeaderChoice(context, gateNow)
   const lastTransfer = (space: GroupId, server: MemberId): Transfer | undefined =>
     handedOver.findLast((one) => one.space === space && one.to === server)
   const lasts = ({ atMs, pauseMs }: Transfer): boolean => world.clock.monotonicMs() - atMs < pauseMs
@@ -68,7 +68,14 @@ export function rebalanceLeaders(keeping: SpacesContext, gateNow: () => CountGat
       const others = space.copies
         .map(({ server }) => server)
         .filter((server) => server !== leader && !isCoolingDown(space.number, server))
-      return [{ space: space.number, leader, others: isAtRest ? others : [], wished: wishedFor(keeping, space) }]
+      return [
+        {
+          space: space.number,
+          leader,
+          others: isAtRest ? others : [],
+          inLeaderZone: serversInLeaderZone(context, space),
+        },
+      ]
     })
 
   const handOver = ({ space, to, why }: DueTransfer, ended: StepDone): void => {

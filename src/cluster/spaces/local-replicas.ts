@@ -53,7 +53,7 @@ export interface LocalReplicas {
 }
 
 export type LocalReplicasContext = {
-  readonly keeping: SpacesContext
+  readonly context: SpacesContext
   readonly held: HostedReplicas
   readonly figures: Pick<SpaceStatsTracker, 'of'>
   /** Called when a replica stops serving, so that its streams can be closed. */
@@ -77,8 +77,8 @@ type KnownGroup = { readonly leaderless: Leaderless; readonly addresses: Replica
 
 const NONE: ReadonlySet<MemberId> = new Set()
 
-export function createLocalReplicas({ keeping, held, figures: kept, onEnd }: LocalReplicasContext): LocalReplicas {
-  const { member, home, available, served } = keeping
+export function createLocalReplicas({ context, held, figures: kept, onEnd }: LocalReplicasContext): LocalReplicas {
+  const { member, home, available, served } = context
   const { world, groups, settings, identity } = member
   const locals = new Map<GroupId, Local>()
   const knownGroups = new Map<GroupId, KnownGroup>()
@@ -182,7 +182,7 @@ export function createLocalReplicas({ keeping, held, figures: kept, onEnd }: Loc
           ? made.requests
           : requestsOfShard(made.requests, {
               replica,
-              movedTo: (handoff) => movedTo(keeping, spaceNameOf(space), handoff),
+              movedTo: (handoff) => movedTo(context, spaceNameOf(space), handoff),
               early,
             })
       const close = (): void => {
@@ -191,7 +191,7 @@ export function createLocalReplicas({ keeping, held, figures: kept, onEnd }: Loc
         made.close()
       }
       const api = { ...made, requests, isJoining, close }
-      const giving = space.part === undefined ? undefined : startSplitTask(keeping, name, replica)
+      const giving = space.part === undefined ? undefined : startSplitTask(context, name, replica)
       const regrouping = reconfigure({
         world,
         tasks: member.tasks,
@@ -223,8 +223,8 @@ export function createLocalReplicas({ keeping, held, figures: kept, onEnd }: Loc
 }
 
 /** Starts a shard's split task. */
-function startSplitTask(keeping: SpacesContext, name: string, replica: Replica): Task {
-  const { member, home } = keeping
+function startSplitTask(context: SpacesContext, name: string, replica: Replica): Task {
+  const { member, home } = context
   return driveSplits({
     world: member.world,
     tasks: member.tasks,
@@ -232,7 +232,7 @@ function startSplitTask(keeping: SpacesContext, name: string, replica: Replica):
     replica,
     copyOf: member.groups.get,
     keptMs: member.options.tuning?.givenKeptMs,
-    onCut: (child) => recordSplit(keeping, name, child),
+    onCut: (child) => recordSplit(context, name, child),
     electionTimeoutMs: member.settings.electionTimeoutMs,
   })
 }
@@ -242,5 +242,5 @@ function recordSplit({ member, home }: SpacesContext, from: string, child: Group
   const record = spaceNumbered(home.spaces(), child)
   const reason = record?.copies[0]?.reason
   const why = reason === 'size' || reason === 'end' || reason === 'load' ? reason : 'asked'
-  if (record !== undefined) member.past.record({ type: 'cut', part: record.name, from, why })
+  if (record !== undefined) member.eventHistory.record({ type: 'cut', part: record.name, from, why })
 }

@@ -14,13 +14,13 @@ import type { Reporter } from './reporter.ts'
 
 /** Starts the task. Wake it after each change of the members or the catalogue, and when a home server's link closes. */
 export function followPartners(
-  keeping: SpacesContext,
+  context: SpacesContext,
   held: Pick<HostedReplicas, 'list'>,
   reporter: Pick<Reporter, 'look'>,
 ): Task {
-  const { member, home } = keeping
+  const { member, home } = context
   const { self, directory, tasks, settings } = member
-  const feeders = createFeederChoice(keeping)
+  const feeders = createFeederChoice(context)
   const partners = (): readonly MemberId[] => {
     // A replica that the catalogue no longer lists may still have writes to hand over.
     const stored = held.list.flatMap(({ space }) => spaceNumbered(home.spaces(), space) ?? [])

@@ -20,12 +20,12 @@ const OLD = failure('unimplemented', 'a server is too old')
 
 /** A fake home group that applies permission changes at once, unless `fails` says otherwise. */
 function open(fails: { reading?: boolean; level?: boolean; changing?: boolean } = {}) {
-  const rights = new Map<number, Map<string, SpacePermission>>()
+  const permissions = new Map<number, Map<string, SpacePermission>>()
   const asked: string[] = []
   const { allow, users } = createSpacePermissions({
     home: {
       spaces: () => SPACES,
-      rightsIn: (number: number) => rights.get(number) ?? new Map(),
+      rightsIn: (number: number) => permissions.get(number) ?? new Map(),
       linearizable(_deadlineMs: number, done: (fresh: Result<void>) => void) {
         asked.push('newest')
         done(fails.reading === true ? err(NO_LEADER) : ok())
@@ -44,10 +44,10 @@ function open(fails: { reading?: boolean; level?: boolean; changing?: boolean } 
     ) {
       asked.push('change')
       if (fails.changing === true) return done(err(NO_LEADER))
-      const users = rights.get(one.number) ?? new Map<string, SpacePermission>()
+      const users = permissions.get(one.number) ?? new Map<string, SpacePermission>()
       if (one.right === undefined) users.delete(one.user)
       else users.set(one.user, one.right)
-      rights.set(one.number, users)
+      permissions.set(one.number, users)
       return done(ok())
     },
   } as unknown as SpacePermissionsContext)

@@ -44,10 +44,10 @@ type ReconcilerState = LocalReplicasContext & {
   retry: Timer | undefined
 }
 
-export function createReplicaReconciler(context: LocalReplicasContext): ReplicaReconciler {
-  const locals = createLocalReplicas(context)
+export function createReplicaReconciler(given: LocalReplicasContext): ReplicaReconciler {
+  const locals = createLocalReplicas(given)
   const reconciler: ReconcilerState = {
-    ...context,
+    ...given,
     locals,
     busy: new Set(),
     isConfirming: false,
@@ -77,8 +77,8 @@ function wantedHere({ home, member }: SpacesContext): ReadonlyMap<GroupId, Assig
 }
 
 /** Whether the space has no local replica that is open, opening or being deleted. */
-function isFree({ busy, locals, keeping }: ReconcilerState, space: GroupId): boolean {
-  return !busy.has(space) && !locals.has(space) && !keeping.available.isOpen(space)
+function isFree({ busy, locals, context }: ReconcilerState, space: GroupId): boolean {
+  return !busy.has(space) && !locals.has(space) && !context.available.isOpen(space)
 }
 
 /** Whether this server has no replica of the space, open or on disk. */
@@ -88,8 +88,8 @@ function isNew(reconciler: ReconcilerState, space: GroupId): boolean {
 
 function reconcile(reconciler: ReconcilerState): void {
   if (reconciler.isClosed) return
-  const { keeping, held, busy, locals } = reconciler
-  const wanted = wantedHere(keeping)
+  const { context, held, busy, locals } = reconciler
+  const wanted = wantedHere(context)
   let isDifferent = false
   for (const { space, copy, isLeaving } of held.list) {
     const now = wanted.get(space)
@@ -99,11 +99,11 @@ function reconcile(reconciler: ReconcilerState): void {
   for (const space of wanted.keys()) isDifferent ||= isNew(reconciler, space)
   if (isDifferent) confirm(reconciler)
   locals.look()
-  keeping.available.look()
+  context.available.look()
 }
 
 function reconcileLater(reconciler: ReconcilerState): void {
-  reconciler.retry ??= reconciler.keeping.member.world.clock.setTimer(RETRY_MS, () => {
+  reconciler.retry ??= reconciler.context.member.world.clock.setTimer(RETRY_MS, () => {
     reconciler.retry = undefined
     reconcile(reconciler)
   })
@@ -111,7 +111,7 @@ function reconcileLater(reconciler: ReconcilerState): void {
 
 function confirm(reconciler: ReconcilerState): void {
   if (reconciler.isConfirming) return
-  const { home, member } = reconciler.keeping
+  const { home, member } = reconciler.context
   reconciler.isConfirming = true
   home.linearizable(member.world.clock.monotonicMs() + member.settings.requestTimeoutMs, ({ ok }) => {
     reconciler.isConfirming = false
@@ -123,12 +123,12 @@ function confirm(reconciler: ReconcilerState): void {
 
 /** Creates and deletes replicas. Must run in the turn of the linearizable read, before the catalogue can change. */
 function applyCatalogue(reconciler: ReconcilerState): void {
-  const { keeping, held, busy } = reconciler
-  const wanted = wantedHere(keeping)
+  const { context, held, busy } = reconciler
+  const wanted = wantedHere(context)
   for (const one of held.list) {
     const now = wanted.get(one.space)
     if (busy.has(one.space) || (!one.isLeaving && now?.copy === one.copy)) continue
-    const space = one.isLeaving ? undefined : spaceNumbered(keeping.home.spaces(), one.space)
+    const space = one.isLeaving ? undefined : spaceNumbered(context.home.spaces(), one.space)
     if (space?.kind !== 'available') deleteReplica(reconciler, one)
     else if (now === undefined) handOver(reconciler, one, space)
     else adopt(reconciler, now)
@@ -138,7 +138,7 @@ function applyCatalogue(reconciler: ReconcilerState): void {
 
 /** Reopens a replica that this server created before its last restart. */
 function reopen(reconciler: ReconcilerState, one: AssignedReplica): void {
-  const { groups, world } = reconciler.keeping.member
+  const { groups, world } = reconciler.context.member
   const { number, name } = one.space
   reconciler.busy.add(number)
   if (groups.has(number)) return open(reconciler, one)
@@ -150,7 +150,7 @@ function reopen(reconciler: ReconcilerState, one: AssignedReplica): void {
 
 /** Deletes a local replica of an available space that the catalogue no longer lists, once its writes are replicated. */
 function handOver(reconciler: ReconcilerState, one: HostedReplica, space: SpaceRecord): void {
-  const { available } = reconciler.keeping
+  const { available } = reconciler.context
   const copy = available.comparedWithOthers(one.space)
   if (copy !== undefined) return isHandedOver(space, copy) ? deleteReplica(reconciler, one) : reconcileLater(reconciler)
   reconciler.busy.add(one.space)
@@ -159,7 +159,7 @@ function handOver(reconciler: ReconcilerState, one: HostedReplica, space: SpaceR
 
 /** Adopts the local data of an available space under a new replica id. */
 function adopt(reconciler: ReconcilerState, one: AssignedReplica): void {
-  const { available } = reconciler.keeping
+  const { available } = reconciler.context
   const { number } = one.space
   reconciler.busy.add(number)
   const keep = (): void => persistReplica(reconciler, one, () => serveAvailable(reconciler, one))
@@ -168,7 +168,7 @@ function adopt(reconciler: ReconcilerState, one: AssignedReplica): void {
 }
 
 function begin(reconciler: ReconcilerState, one: AssignedReplica): void {
-  const { groups } = reconciler.keeping.member
+  const { groups } = reconciler.context.member
   const { number } = one.space
   reconciler.busy.add(number)
   const start = (): void => open(reconciler, one, (begin) => persistReplica(reconciler, one, begin))
@@ -183,7 +183,7 @@ function begin(reconciler: ReconcilerState, one: AssignedReplica): void {
  * WAL and cannot be created twice.
  */
 function persistReplica(reconciler: ReconcilerState, one: AssignedReplica, then: () => void): void {
-  const { groups, world } = reconciler.keeping.member
+  const { groups, world } = reconciler.context.member
   reconciler.held.put({ space: one.space.number, copy: one.copy, isLeaving: false }, (saved) => {
     if (reconciler.isClosed) return groups.close(one.space.number)
     if (saved.ok) return then()
@@ -196,7 +196,7 @@ function persistReplica(reconciler: ReconcilerState, one: AssignedReplica, then:
 /** Opens a local replica. A new one takes no part in replication until its `beforeStart` hook calls `start`. */
 function open(reconciler: ReconcilerState, one: AssignedReplica, beforeStart?: (start: () => void) => void): void {
   if (reconciler.isClosed) return
-  const { member, home, available } = reconciler.keeping
+  const { member, home, available } = reconciler.context
   const { number, name, kind } = one.space
   if (kind === 'available') return available.open(one.space, () => serveAvailable(reconciler, one), beforeStart)
   const environment = Object.assign(reconciler.locals.environmentOf(one.space), beforeStart && { beforeStart })
@@ -210,7 +210,7 @@ function open(reconciler: ReconcilerState, one: AssignedReplica, beforeStart?: (
 }
 
 function serveAvailable(reconciler: ReconcilerState, one: AssignedReplica): void {
-  const { available, served } = reconciler.keeping
+  const { available, served } = reconciler.context
   serve(reconciler, one, () => {
     available.serve(one.space.number)
     served.changed()
@@ -220,19 +220,19 @@ function serveAvailable(reconciler: ReconcilerState, one: AssignedReplica): void
 function serve(reconciler: ReconcilerState, { space, copy }: AssignedReplica, begin: () => void): void {
   reconciler.busy.delete(space.number)
   begin()
-  reconciler.keeping.member.world.diagnostics.log('info', 'copy-serves', { space: space.name, copy })
+  reconciler.context.member.world.diagnostics.log('info', 'copy-serves', { space: space.name, copy })
   reconcile(reconciler)
 }
 
 function deleteReplica(reconciler: ReconcilerState, one: HostedReplica): void {
-  const { keeping, held, busy, locals } = reconciler
-  const { groups, world, past } = keeping.member
+  const { context, held, busy, locals } = reconciler
+  const { groups, world, eventHistory } = context.member
   const { space } = one
   busy.add(space)
-  if (keeping.available.isOpen(space)) {
-    keeping.available.close(space)
-    past.tellOfSpace(space, { type: 'leaves' })
-    keeping.served.changed()
+  if (context.available.isOpen(space)) {
+    context.available.close(space)
+    eventHistory.recordSpaceEvent(space, { type: 'leaves' })
+    context.served.changed()
   }
   locals.end(space)
   groups.close(space)

@@ -70,7 +70,7 @@ export interface Server {
   /** A clock with the cluster's median wall time. */
   readonly clock: World['clock']
   readonly tasks: Tasks
-  readonly past: Pick<EventHistory, 'record'>
+  readonly eventHistory: Pick<EventHistory, 'record'>
   /** Yields the JSON of an `EventHistoryResponse` in chunks. */
   history(asked: EventHistoryQuery): Iterator<string, void>
   /** Samples the aggregate metrics of the local replicas. */
@@ -119,31 +119,31 @@ export function openServer(
 
 function serverOf({ member, home, held, listener: keeper, close }: OpenedMember<SpaceListener>): Server {
   const { served, available, reports } = keeper
-  const keeping = { member, home, served, available, reports }
+  const context = { member, home, served, available, reports }
   let onCopyEnd: (requests: Requests) => void = () => undefined
   const api = createDefaultApi(member, home, () => served.homeFiguresOf(home.status().leader ?? member.self)?.sizeBytes)
-  const figures = createSpaceStatsTracker(keeping)
-  const copies = createReplicaReconciler({ keeping, held, figures, onEnd: (requests) => onCopyEnd(requests) })
-  const mover = createReplicaRebalancer(keeping, () => balancer.gate())
-  const availableMoves = moveAvailableReplicas(keeping)
-  const spaces = createSpaces(keeping, copies, mover, api.requests.users)
-  const meter = createLoadMeter(keeping)
-  const balancer: LoadBalancer = startLoadBalancer(keeping, mover, spaces)
-  rebalanceLeaders(keeping, balancer.gate)
-  const healing = healHomeGroup(keeping, mover)
-  startAutoSplit(keeping, spaces)
-  const late = createLaggingReplicas(keeping)
-  const reporter = startReporter(keeping, copies.served, reports, meter.measure)
-  const partners = followPartners(keeping, held, reporter)
-  const marking = markAbsences(keeping)
+  const figures = createSpaceStatsTracker(context)
+  const copies = createReplicaReconciler({ context, held, figures, onEnd: (requests) => onCopyEnd(requests) })
+  const rebalancer = createReplicaRebalancer(context, () => balancer.gate())
+  const availableMoves = moveAvailableReplicas(context)
+  const spaces = createSpaces(context, copies, rebalancer, api.requests.users)
+  const meter = createLoadMeter(context)
+  const balancer: LoadBalancer = startLoadBalancer(context, rebalancer, spaces)
+  rebalanceLeaders(context, balancer.gate)
+  const healing = healHomeGroup(context, rebalancer)
+  startAutoSplit(context, spaces)
+  const late = createLaggingReplicas(context)
+  const reporter = startReporter(context, copies.served, reports, meter.measure)
+  const partners = followPartners(context, held, reporter)
+  const marking = markAbsences(context)
   const onMembers = (): void => {
     for (const task of [healing, partners, marking]) task.wake()
   }
-  startSizer(keeping, { sites: mover.sites, load: () => balancer.view() })
+  startSizer(context, { sites: rebalancer.sites, load: () => balancer.view() })
   const onSpaces = (): void => {
     partners.wake()
     copies.look()
-    mover.wake()
+    rebalancer.wake()
     availableMoves.wake()
     served.changed()
   }
@@ -171,9 +171,9 @@ function serverOf({ member, home, held, listener: keeper, close }: OpenedMember<
     late,
     clock: member.clocks.agreed.clock,
     tasks: member.tasks,
-    past: member.past,
-    history: (asked) => historyOf(member, asked, (events) => shardHistoryOf(keeping, events)),
-    figures: createServerStats(keeping),
+    eventHistory: member.eventHistory,
+    history: (asked) => historyOf(member, asked, (events) => shardHistoryOf(context, events)),
+    figures: createServerStats(context),
     keepFigures: member.figures.add,
     remembered: () => historyViewOf(member),
     hasPartialView: () => hasPartialView(member),

@@ -201,12 +201,12 @@ function needLevelFor(
 }
 
 export function createSpaces(
-  keeping: SpacesContext,
+  context: SpacesContext,
   copies: Pick<ReplicaReconciler, 'get'>,
-  mover: Pick<ReplicaRebalancer, 'sites' | 'expected'>,
+  rebalancer: Pick<ReplicaRebalancer, 'sites' | 'expected'>,
   users: Pick<Users, 'callerOf' | 'refusalOfLogin'>,
 ): Spaces {
-  const { member, home, served, available } = keeping
+  const { member, home, served, available } = context
   const { world, self, settings, directory, identity, clocks, options } = member
   const limit = (deadlineMs: number): number =>
     Math.min(deadlineMs, world.clock.monotonicMs() + settings.requestTimeoutMs)
@@ -218,7 +218,7 @@ export function createSpaces(
       home.propose({ kind: 'space', bytes, session, deadlineMs: limit(deadlineMs) }, (result) => {
         if (!result.ok) return done(result)
         const record = decodeSpaceRecord(result.value.body)
-        return done(record.ok ? ok(viewOf(keeping, record.value)) : record)
+        return done(record.ok ? ok(viewOf(context, record.value)) : record)
       })
     checkSession(session, limit(deadlineMs), (stale) => (stale === undefined ? propose() : done(err(stale))))
   }
@@ -233,7 +233,7 @@ export function createSpaces(
     const attempt = (told: typeof done): void =>
       home.linearizable(limit(deadlineMs), (fresh) => {
         if (!fresh.ok) return told(fresh)
-        const servers = placeNew(wanted, mover.sites(), home.spaces())
+        const servers = placeNew(wanted, rebalancer.sites(), home.spaces())
         const copies = servers.map((server) => initialReplica(randomReplicaId(world), server))
         if (copies.length === 0) return told(err(failure('config-change-refused', NO_SERVER)))
         if (isReserved === true) return change({ type: 'reserve', name, wanted, copies }, session, deadlineMs, told)
@@ -246,7 +246,7 @@ export function createSpaces(
   const readers = createShardMapAccess(home, users)
   const list: Spaces['list'] = ({ serializable, parts }, by, deadlineMs, done) => {
     const listed = (): Result<readonly SpaceView[]> => {
-      const all = allSpaces(keeping)
+      const all = allSpaces(context)
       if (!parts) return ok(legacyViews(all, home.drained()))
       const seen = all.filter(({ name }) => name !== OBJECT_METADATA_SPACE)
       return ok(readers.withoutSecrets(seen, by))
@@ -256,15 +256,15 @@ export function createSpaces(
   }
 
   return {
-    locate: (name, isHomeSilent = home.status().leader === undefined) => locate(keeping, copies, name, isHomeSilent),
+    locate: (name, isHomeSilent = home.status().leader === undefined) => locate(context, copies, name, isHomeSilent),
     othersWith: (name) =>
       served.holdersOf(name).flatMap((server) => (server === self ? [] : (directory.addressOf(server) ?? []))),
     recordOf: spaceOf,
-    margins: () => spaceMargins(keeping),
+    margins: () => spaceMargins(context),
     membersWith: (name) => (spaceOf(name)?.copies ?? []).map(serverOf),
     membersWithAll: (name) => wholeIn(spaceOf(name)),
-    missingReplicas: (name) => lackingIn(spaceOf(name), mover.expected()),
-    expected: mover.expected,
+    missingReplicas: (name) => lackingIn(spaceOf(name), rebalancer.expected()),
+    expected: rebalancer.expected,
     assured: () => assuredBy(home),
     announcePorts: served.announcePorts,
     metrics() {
@@ -291,7 +291,7 @@ export function createSpaces(
     create(asked, session, deadlineMs, done) {
       const refusal = refuseCreate(asked.name, asked.copies)
       if (refusal !== undefined) return done(refusal)
-      return needLevelFor(keeping, asked, deadlineMs, (allowed) =>
+      return needLevelFor(context, asked, deadlineMs, (allowed) =>
         allowed.ok ? create(asked, session, deadlineMs, done) : done(allowed),
       )
     },
@@ -300,15 +300,15 @@ export function createSpaces(
       return member.levels.need('files', deadlineMs, (allowed) => {
         if (!allowed.ok) return done(allowed)
         const replicas =
-          Math.min(mover.expected(), assuredBy(home)) >= METADATA_REPLICAS ? METADATA_REPLICAS : DEFAULT_REPLICAS
+          Math.min(rebalancer.expected(), assuredBy(home)) >= METADATA_REPLICAS ? METADATA_REPLICAS : DEFAULT_REPLICAS
         return create({ name: OBJECT_METADATA_SPACE, copies: replicas }, undefined, deadlineMs, (made) =>
           // Treat `space-exists` as success: another server may have created the object metadata space concurrently.
           done(made.ok || made.error.code === 'space-exists' ? ok() : made),
         )
       })
     },
-    planCopies: planningCopies(member, mover),
-    servers: () => mover.sites().map((site) => Object.assign({ address: directory.addressOf(site.server) }, site)),
+    planCopies: planningCopies(member, rebalancer),
+    servers: () => rebalancer.sites().map((site) => Object.assign({ address: directory.addressOf(site.server) }, site)),
     ...createServerTokens(member),
     delete(name, session, deadlineMs, done) {
       if (name === 'default')
@@ -338,19 +338,19 @@ export function createSpaces(
       levels: member.levels,
       limit,
       change,
-      sites: mover.sites,
+      sites: rebalancer.sites,
       drawCopyId: () => randomReplicaId(world),
-      viewOf: (space) => viewOf(keeping, space),
+      viewOf: (space) => viewOf(context, space),
       refuseNew: refuseCreate,
     }),
     ...createSpaceMoves({
       member,
       home,
-      sites: mover.sites,
+      sites: rebalancer.sites,
       change,
       // Include the object metadata space: a drain is not complete until the blobs have moved too.
       list: (deadlineMs, done) =>
-        home.linearizable(limit(deadlineMs), (confirmed) => done(confirmed.ok ? ok(allSpaces(keeping)) : confirmed)),
+        home.linearizable(limit(deadlineMs), (confirmed) => done(confirmed.ok ? ok(allSpaces(context)) : confirmed)),
     }),
   }
 }

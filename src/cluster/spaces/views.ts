@@ -16,14 +16,14 @@ import { OBJECT_METADATA_SPACE, shardNameOf, shardedSpaceNameOf } from '../../pr
 import type { SpacesContext } from './context.ts'
 
 /** Returns all spaces that this server knows, `default` first. */
-export function allSpaces(keeping: SpacesContext): readonly SpaceView[] {
-  const data = keeping.member.directory.list().filter(({ isData }) => isData === true)
-  const dataServers = data.map(({ id }) => replicaViewOn(keeping, memberId(id)))
-  return [{ ...defaultSpace(keeping), dataServers }, ...keeping.home.spaces().map((space) => viewOf(keeping, space))]
+export function allSpaces(context: SpacesContext): readonly SpaceView[] {
+  const data = context.member.directory.list().filter(({ isData }) => isData === true)
+  const dataServers = data.map(({ id }) => replicaViewOn(context, memberId(id)))
+  return [{ ...defaultSpace(context), dataServers }, ...context.home.spaces().map((space) => viewOf(context, space))]
 }
 
-export function viewOf(keeping: SpacesContext, space: SpaceRecord): SpaceView {
-  const { served, member } = keeping
+export function viewOf(context: SpacesContext, space: SpaceRecord): SpaceView {
+  const { served, member } = context
   const { number, name, kind, wanted, leadZone = '', part } = space
   return {
     name,
@@ -35,15 +35,15 @@ export function viewOf(keeping: SpacesContext, space: SpaceRecord): SpaceView {
     ...figuresIn(served.figuresOf({ number, name })),
     leadZone,
     partOf: part === undefined ? '' : (shardedSpaceNameOf(name) ?? ''),
-    ...keysIn(keeping, part),
-    cutFrom: parentShardOf(keeping, part),
-    cutWhy: splitReasonOf(keeping, space),
+    ...keysIn(context, part),
+    cutFrom: parentShardOf(context, part),
+    cutWhy: splitReasonOf(context, space),
     copies: [
       ...space.copies.map(({ server, state, reason }) =>
-        state === 'stays' ? replicaViewOn(keeping, server) : replicaViewOn(keeping, server, state, reason),
+        state === 'stays' ? replicaViewOn(context, server) : replicaViewOn(context, server, state, reason),
       ),
       ...(name === OBJECT_METADATA_SPACE
-        ? serversWithFilesAlone(keeping, space).map((server) => replicaViewOn(keeping, server))
+        ? serversWithFilesAlone(context, space).map((server) => replicaViewOn(context, server))
         : []),
     ],
   }
@@ -72,21 +72,21 @@ function splitReasonOf({ served }: SpacesContext, { number, part, copies: [first
 const AUTO_SPLIT_REASONS: ReadonlySet<string> = new Set<SplitReason>(['size', 'end', 'load'])
 
 /** The redirect to a child shard, even if the local catalogue does not list it yet. */
-export function movedTo(keeping: SpacesContext, space: string, handoff: Handoff): ShardRedirect {
-  const { home, member, served } = keeping
+export function movedTo(context: SpacesContext, space: string, handoff: Handoff): ShardRedirect {
+  const { home, member, served } = context
   const { child, start, end, revision } = handoff
   const record = spaceNumbered(home.spaces(), child)
-  if (record !== undefined) return { part: viewOf(keeping, record), revision }
+  if (record !== undefined) return { part: viewOf(context, record), revision }
   const name = shardNameOf(space, child)
   const part: SpaceView = {
-    ...defaultSpace(keeping),
+    ...defaultSpace(context),
     name,
     partOf: space,
     clusterId: generationIdOf(member.identity.current.cluster, child),
     leader: served.leaderOf({ number: child, name }) ?? 0n,
     partStart: start,
     partEnd: end,
-    copies: served.holdersOf(name).map((server) => replicaViewOn(keeping, server)),
+    copies: served.holdersOf(name).map((server) => replicaViewOn(context, server)),
   }
   return { part, revision }
 }
@@ -99,8 +99,8 @@ function serversWithFilesAlone({ member }: SpacesContext, { copies }: SpaceRecor
     .filter((id) => copies.every(({ server }) => server !== id) && member.listener().hasFiles(id))
 }
 
-function defaultSpace(keeping: SpacesContext): SpaceView {
-  const { member, home } = keeping
+function defaultSpace(context: SpacesContext): SpaceView {
+  const { member, home } = context
   const members = member.directory.list().filter(({ isData }) => isData !== true)
   return {
     name: 'default',
@@ -115,8 +115,8 @@ function defaultSpace(keeping: SpacesContext): SpaceView {
     partEnd: EMPTY,
     cutFrom: '',
     cutWhy: '',
-    ...homeFigures(keeping),
-    copies: members.map(({ id }) => replicaViewOn(keeping, memberId(id))),
+    ...homeFigures(context),
+    copies: members.map(({ id }) => replicaViewOn(context, memberId(id))),
   }
 }
 

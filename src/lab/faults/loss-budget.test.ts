@@ -92,12 +92,12 @@ test('a majority of voters stays intact under any sequence of losses and replace
   const size = fc.integer({ min: 1, max: 7 })
   const steps = fc.array(fc.tuple(fc.constantFrom('lose', 'replace'), fc.nat({ max: 6 })), { maxLength: 40 })
   fc.assert(
-    fc.property(size, steps, (count, story) => {
+    fc.property(size, steps, (count, actions) => {
       let voters = ids(...Array.from({ length: count }, (_, i) => i + 1))
       let next = 100
       const lost = new Set<MemberId>()
       const budget = createLossBudget(() => [config(voters)])
-      for (const [act, place] of story) {
+      for (const [act, place] of actions) {
         const member = voters[place % count] as MemberId
         if (act === 'lose' && budget.take(member)) lost.add(member)
         if (act === 'replace') voters = [...voters.filter((one) => one !== member), ...ids(next++)]

@@ -18,7 +18,7 @@ async function membersOf({ simulation, cluster }: Scene): Promise<{ voters: stri
 async function after(plan: FaultPlan, servers = 3): Promise<Scene> {
   const it = scene(plan, servers)
   await it.awaitTo(6_000)
-  it.nemesis.mend()
+  it.nemesis.healAll()
   assert.deepEqual(await it.simulation.runAsync(async () => it.nemesis.repaired()), [])
   assert.deepEqual(it.cluster.problems, [])
   return it

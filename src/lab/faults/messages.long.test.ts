@@ -5,7 +5,7 @@ import type { Links } from '../../replication/transport/index.ts'
 import { LIMITS } from '../../cluster/member/index.ts'
 import { decodePeerFrame, encodePeerFrame } from '../../protocol/wire/index.ts'
 import { yieldMacrotask } from '../../platform/world/node/index.ts'
-import { checkOf, createSimulation, drawsOf, type FaultPlan, type ScenarioDoors, scenarioOf } from '../index.ts'
+import { checkOf, createSimulation, drawsOf, type FaultPlan, type ScenarioRunOptions, scenarioOf } from '../index.ts'
 import { createSimMessages, type MessageEffect } from '../message-faults.ts'
 
 const [ONE, TWO] = [memberId(1n), memberId(2n)]
@@ -112,13 +112,13 @@ test('messages are dropped, duplicated, reordered and forged at the given rates'
   assert.deepEqual([lied.heard.length, lied.told.length], [0, 100])
 })
 
-const kvRun = async (plan: FaultPlan, servers: number, durationMs: number, onLog?: ScenarioDoors['onLog']) => {
+const kvRun = async (plan: FaultPlan, servers: number, durationMs: number, onLog?: ScenarioRunOptions['onLog']) => {
   // A cluster does not recover from a Byzantine server, so the run must not wait for that.
   const isHopeless = plan.some(({ kind }) => kind === 'liar')
   const kv = scenarioOf('kv')
   assert.ok(kv !== undefined)
-  const doors = { yieldMacrotask, ...(onLog && { onLog }) }
-  return kv.run({ ...kv.draw(3, { servers, clients: 1, durationMs, isHopeless }), plan }, doors)
+  const runOptions = { yieldMacrotask, ...(onLog && { onLog }) }
+  return kv.run({ ...kv.draw(3, { servers, clients: 1, durationMs, isHopeless }), plan }, runOptions)
 }
 
 test('a cluster tolerates lost, duplicated and reordered messages', async () => {

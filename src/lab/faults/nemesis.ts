@@ -14,15 +14,15 @@ export interface Nemesis {
   /** The injected faults, in order. */
   readonly came: readonly FaultThatCame[]
   /** Heals all faults permanently and restarts every server that is down. */
-  mend(): void
+  healAll(): void
   /**
    * Injects these faults now, without counting them in `injected`, until the returned function is called. Only valid
-   * after `mend` has healed the plan's faults.
+   * after `healAll` has healed the plan's faults.
    */
   inflict(faults: FaultPlan): () => void
   /** Counts of the membership changes that the plan caused. */
   readonly changes: Readonly<Changes>
-  /** Resolves with any problems once all membership changes and replacements are complete. Only valid after `mend`. */
+  /** Resolves with any problems once all membership changes and replacements are complete. Only valid after `healAll`. */
   repaired(): Promise<readonly string[]>
 }
 
@@ -90,7 +90,7 @@ export function startNemesis(
     injected,
     came,
     changes: operator.changes,
-    mend() {
+    healAll() {
       isOver = true
       for (const undo of active) undo()
       active.clear()

@@ -107,7 +107,7 @@ test('latency, bandwidth and stall faults affect only their links and are healed
   isAbout(lateMs(scene, 'S1', 'S2', 1), 1_000, 'the pair alone, and for good')
   assert.ok(!simulation.link('S1', 'client').blocked)
   assert.deepEqual(nemesis.injected, { 'slow-links': 1, 'slow-pair': 1, 'narrow-links': 1, stall: 1 })
-  nemesis.mend()
+  nemesis.healAll()
   isAbout(lateMs(scene, 'S1', 'S2', 1), 0, 'after the end of all faults')
 })
 
@@ -120,7 +120,7 @@ test('the tail of delays is long: half come early, and one in a thousand takes 3
   assert.ok(at(0.999) > 200 && at(0.999) < 500, `99.9 % ${at(0.999)}`)
   const mean = late.reduce((sum, ms) => sum + ms, 0) / late.length
   assert.ok(mean > 8 && mean < 12, `mean ${mean}`)
-  scene.nemesis.mend()
+  scene.nemesis.healAll()
   const after = Array.from({ length: 1_000 }, () => lateMs(scene, 'S1', 'S2', 0)).sort((a, b) => a - b)
   assert.ok((after[990] ?? 0) < 0.5, `99 % ${after[990]} ms once it is over`)
 })

@@ -11,10 +11,10 @@ test('recording leaves the trace unchanged, and captures messages, timings and s
   const kv = scenarioOf('kv')
   assert.ok(kv !== undefined)
   const given: Case = { ...kv.draw(3, { servers: 3, clients: 1, durationMs: 1_000 }), plan: PLAN }
-  const doors = { yieldMacrotask }
-  const alone = await runScenario(kv, given, doors)
+  const runOptions = { yieldMacrotask }
+  const alone = await runScenario(kv, given, runOptions)
   const film = createFilm()
-  const run = await runScenario(kv, given, { ...doors, onlooker: film.onlooker })
+  const run = await runScenario(kv, given, { ...runOptions, onlooker: film.onlooker })
   assert.equal(run.traceHash, alone.traceHash)
 
   const picture = film.develop({ build: 'b', scenario: 'kv', given }, run)

@@ -71,7 +71,7 @@ export function startFaultInjection(simulation: Simulation, seed: number, faults
     },
     mended: simulation.call<void>((done) =>
       simulation.at(HEALED_MS, () => {
-        nemesis?.mend()
+        nemesis?.healAll()
         done()
       }),
     ),

@@ -206,8 +206,8 @@ export const BACKUPS: Scenario = {
     plan: [],
     workload: { servers: 3, clients: 4, durationMs: DURATION_MS, ...changes },
   }),
-  async run({ seed, workload }, doors) {
-    const simulation = simulationOf({ seed, ...doors })
+  async run({ seed, workload }, runOptions) {
+    const simulation = simulationOf({ seed, ...runOptions })
     const cluster = createSimCluster(simulation, workload.servers, {
       electionTimeoutMs: ELECTION_TIMEOUT_MS,
       tuning: { files: { inlineBytes: 1_024, chunkBytes: 16_384, blockBytes: 1_024 } },

@@ -56,7 +56,7 @@ function settingsOf(seed: Seed): RunSettings {
     electionTimeoutMs: 150,
     requestTimeoutMs: 7_000,
     longestPadding: 0,
-    mendedMs: 500,
+    afterHealMs: 500,
     tuning: {
       // With no retained Raft log entries, a server cannot recover from losing its storage engine's files.
       keepEntries: draws.integer(0, 2) * 64,

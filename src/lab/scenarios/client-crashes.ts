@@ -78,14 +78,14 @@ export const CLIENT_CRASHES: Scenario = {
   summary:
     'clients crash during calls on locks, elections and jobs: the next client takes over, and each job completes',
   draw: (seed, changes) => drawCase(seed, { ...SHAPE, ...changes }),
-  run: async (given, doors) =>
-    runCase(given, doors, { electionTimeoutMs: 300 }, (stage) => {
+  run: async (given, runOptions) =>
+    runCase(given, runOptions, { electionTimeoutMs: 300 }, (stage) => {
       const state: State = { stage, held: [], pushed: new Set(), deaths: 0 }
       return {
         clients: several(given.workload.clients, 'holder', async (name, i) =>
           work(state, name, drawsOf(stage.seed, 'holder', String(i))),
         ),
-        mendedMs: AFTER_HEAL_MS,
+        afterHealMs: AFTER_HEAL_MS,
         settle: async () => checkReleased(state),
         check: () => ({
           answered: state.held.length,

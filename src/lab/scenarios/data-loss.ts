@@ -27,7 +27,7 @@ export const LOST: Scenario = {
     const times = { fromMs: FIRST_FAULT_MS, untilMs: workload.durationMs }
     return { seed, plan: drawPlan({ seed, servers: workload.servers, ...times, without, share: 1 }), workload }
   },
-  run: async (given, doors) => KV.run(given, doors),
+  run: async (given, runOptions) => KV.run(given, runOptions),
 }
 
 export const LYING: Scenario = broken(
@@ -65,7 +65,7 @@ function broken(name: string, summary: string, planOf: (fromMs: number, untilMs:
       const untilMs = Math.round(workload.durationMs - 500 - draws.fraction(1) * 500)
       return { seed, plan: planOf(fromMs, untilMs), workload }
     },
-    run: async (given, doors) => KV.run(given, doors),
+    run: async (given, runOptions) => KV.run(given, runOptions),
     lossOf,
   }
 }

@@ -39,7 +39,7 @@ export const DATA_SERVERS: Scenario = {
     const plan = [...given.plan, ...drawLongAbsence(seed, given.workload)].sort((a, b) => a.atMs - b.atMs)
     return withQuietStart({ ...given, plan }, JOINING_MS)
   },
-  async run(given, doors) {
+  async run(given, runOptions) {
     const acknowledged: Acknowledged = { spaces: new Map(), deleted: new Set() }
     const drawn = drawRunSettings(given.seed)
     const settings = {
@@ -54,7 +54,7 @@ export const DATA_SERVERS: Scenario = {
       tally.becameHome = stage.cluster.feed?.promoted ?? 0
       return [...(await checkSpaces(stage, acknowledged)), ...(await awaitCurrentMetadata(stage, members))]
     }
-    const run = await runKv(() => settings, atEnd)(given, doors)
+    const run = await runKv(() => settings, atEnd)(given, runOptions)
     return { ...run, tally: { ...run.tally, ...tally } }
   },
 }

@@ -11,7 +11,7 @@ import { drawPlan } from '../faults/plan.ts'
 import { runCase, type Stage } from '../run-case.ts'
 import type { Case, Scenario, ScenarioRun } from '../scenario.ts'
 import { meansOf } from '../sim/cpu.ts'
-import type { ScenarioDoors } from '../sim/simulation.ts'
+import type { ScenarioRunOptions } from '../sim/simulation.ts'
 import {
   connectLoadClient,
   COST_FACTOR,
@@ -70,25 +70,25 @@ export const HOT_SHARD: Scenario = {
     const plan = hasFaults ? drawPlan({ seed, servers: workload.servers, ...times, weights: FAULTS, share: 1 }) : []
     return { seed, plan, workload }
   },
-  async run(given, doors) {
+  async run(given, runOptions) {
     const readShare = READ_SHARES[Math.floor(given.seed / 2) % READ_SHARES.length] ?? 0
-    return (await runHotShard(given, doors, { timeFactor: TIME_FACTOR, readShare })).run
+    return (await runHotShard(given, runOptions, { timeFactor: TIME_FACTOR, readShare })).run
   },
 }
 
 export async function runHotShard(
   given: Case,
-  doors: ScenarioDoors,
+  runOptions: ScenarioRunOptions,
   { timeFactor, readShare }: HotShardOptions,
 ): Promise<{ readonly run: ScenarioRun; readonly windows: readonly LoadWindow[] }> {
   const steps = { leader: 0, replica: 0, split: 0 }
   const windows: LoadWindow[] = []
   let load: OfferedLoad | undefined
-  const onLog: ScenarioDoors['onLog'] = (process, atMs, level, event, fields) => {
+  const onLog: ScenarioRunOptions['onLog'] = (process, atMs, level, event, fields) => {
     if (event === 'load-step') steps[fields?.['step'] as keyof typeof steps]++
-    doors.onLog?.(process, atMs, level, event, fields)
+    runOptions.onLog?.(process, atMs, level, event, fields)
   }
-  const run = await runCase(given, { ...doors, onLog }, loadServerOptions(timeFactor), (stage) => {
+  const run = await runCase(given, { ...runOptions, onLog }, loadServerOptions(timeFactor), (stage) => {
     const { simulation, cluster, problems } = stage
     const act = async (): Promise<void> => {
       const client = connectLoadClient(simulation, cluster, 'load')
@@ -115,7 +115,7 @@ export async function runHotShard(
     }
     return {
       clients: { load: act },
-      mendedMs: 0,
+      afterHealMs: 0,
       maxSettleMs: (MAX_MS + WINDOW_MS) * timeFactor + 2 * LOAD_TIMEOUT_MS,
       skipsLiveness: true,
       check: () => ({ answered: load?.counts.answered ?? 0, tally: { ...steps, failed: load?.failures.length ?? 0 } }),

@@ -91,6 +91,6 @@ export function denseFaultSettings(seed: Seed): RunSettings {
       segmentBytes: 65_536,
       snapshotTimeoutMs: 200,
     },
-    mendedMs: 500,
+    afterHealMs: 500,
   }
 }

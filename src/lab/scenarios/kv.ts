@@ -96,13 +96,13 @@ export function runKv(
   settingsOf: (seed: Seed) => RunSettings = drawRunSettings,
   atEnd?: (stage: Stage, members: readonly SimServer[]) => Promise<readonly string[]>,
 ): Scenario['run'] {
-  return async (given, doors) => {
+  return async (given, runOptions) => {
     const {
       electionTimeoutMs,
       requestTimeoutMs,
       longestPadding,
       tuning,
-      mendedMs,
+      afterHealMs,
       ballast = 0,
       space,
       server: more,
@@ -117,7 +117,7 @@ export function runKv(
       corruptCheckMs: HASH_CHECK_MS,
       ...more,
     } as const
-    return runCase(given, doors, server, (stage) => {
+    return runCase(given, runOptions, server, (stage) => {
       const { seed, simulation, cluster, problems } = stage
       const history = createHistory(() => simulation.nowMs)
       const { trustsClocks } = given.workload
@@ -136,7 +136,7 @@ export function runKv(
           ...(space !== undefined && { founder: async () => found(stage, space) }),
           ...clientsOf?.(stage),
         },
-        mendedMs,
+        afterHealMs,
         async settle(members) {
           problems.push(...(await settle(table, members)))
           problems.push(...((await atEnd?.(stage, members)) ?? []))
@@ -280,7 +280,7 @@ export type RunSettings = {
   readonly clientsOf?: (stage: Stage) => ScenarioHooks['clients']
   readonly tuning: NonNullable<ServerOptions['tuning']>
   /** How long clients keep running after all faults have healed. */
-  readonly mendedMs: number
+  readonly afterHealMs: number
 }
 
 /** Draws a seed's timeouts, log retention and value sizes. */
@@ -295,7 +295,7 @@ export function drawRunSettings(seed: Seed): RunSettings {
     ballast,
     // Checkpoint less often with filler keys, since each checkpoint writes megabytes.
     tuning: { ...SMALL, keepEntries: one(1, KEPT_ENTRIES), ...(ballast > 0 && { checkpointDelayMs: 1_000 }) },
-    mendedMs: AFTER_HEAL_MS,
+    afterHealMs: AFTER_HEAL_MS,
   }
 }
 

@@ -38,10 +38,10 @@ export const LEADER: Scenario = {
     const servers = SIZES[drawsOf(seed, 'leader', 'stages').integer(0, SIZES.length)] as number
     return { seed, plan: [], workload: { servers, clients: 1, durationMs: 0, ...changes } }
   },
-  async run(given, doors) {
+  async run(given, runOptions) {
     const draws = drawsOf(given.seed, 'leader', 'stages')
     const timeoutMs = ELECTION_TIMEOUTS_MS[draws.integer(1, ELECTION_TIMEOUTS_MS.length)] as number
-    return runCase(given, doors, { electionTimeoutMs: timeoutMs }, (shared) => {
+    return runCase(given, runOptions, { electionTimeoutMs: timeoutMs }, (shared) => {
       const { simulation, cluster, problems } = shared
       const tally = { lostLeaders: 0, lostFollowers: 0 }
       const stage: LeaderStage = { simulation, cluster, problems, timeoutMs, tally, answered: 0 }
@@ -60,7 +60,7 @@ export const LEADER: Scenario = {
           if (shared.does('rounds', 2 * round + 1)) await loseFollower(stage, draws, item)
         }
       }
-      return { clients: { rounds }, mendedMs: 0, check: () => ({ answered: stage.answered, tally }) }
+      return { clients: { rounds }, afterHealMs: 0, check: () => ({ answered: stage.answered, tally }) }
     })
   },
 }

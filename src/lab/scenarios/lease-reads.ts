@@ -36,7 +36,7 @@ export const FROZEN: Scenario = {
     const { workload } = KV.draw(seed, { ...SHAPE, ...changes, trustsClocks: true })
     return { seed, plan: [{ kind: 'unaware-leader', atMs: FROZEN_MS, params: { mode: 'hold' } }], workload }
   },
-  run: async (given, doors) => KV.run(given, doors),
+  run: async (given, runOptions) => KV.run(given, runOptions),
   lossOf,
 }
 

@@ -75,11 +75,11 @@ export const LEASE: Scenario = {
   summary:
     'three servers, clients that hold leases: none expires early or never, and its keys are deleted in one revision',
   draw: (seed, changes) => drawCase(seed, { servers: 3, clients: 4, durationMs: 15_000, ...changes }, NEVER),
-  async run(given, doors) {
+  async run(given, runOptions) {
     const character = drawsOf(given.seed, 'leases', 'character')
     const electionTimeoutMs = ELECTION_TIMEOUTS_MS[character.integer(0, ELECTION_TIMEOUTS_MS.length)] as number
     const goneMs = (MAX_TTL_SECONDS * 1_000 + electionTimeoutMs) / SLOWEST_CLOCK + SETTLE_MS
-    return runCase(given, doors, { electionTimeoutMs, tuning: TUNING }, (stage) => {
+    return runCase(given, runOptions, { electionTimeoutMs, tuning: TUNING }, (stage) => {
       const { seed, simulation, cluster } = stage
       const state: State = { stage, held: [], told: new Map() }
       const watches: { readonly client: Client; readonly told: Promise<void> }[] = []
@@ -99,7 +99,7 @@ export const LEASE: Scenario = {
           hold(name, drawsOf(seed, 'holder', String(i)), state),
         ),
         observers: Object.fromEntries(watchers),
-        mendedMs: 0,
+        afterHealMs: 0,
         async settle() {
           await onlyOneLeft(state, goneMs)
           for (const { client } of watches) client.close()

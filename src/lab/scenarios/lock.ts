@@ -59,8 +59,8 @@ export const LOCK: Scenario = {
   summary: 'three servers, workers that lose a lock and still write: the check of fencing tokens rejects those writes',
   draw: (seed, changes) =>
     withHolderPartitions(drawCase(seed, { servers: 3, clients: 3, durationMs: 12_000, ...changes })),
-  run: async (given, doors) =>
-    runCase(given, doors, { electionTimeoutMs: 300 }, (stage) => {
+  run: async (given, runOptions) =>
+    runCase(given, runOptions, { electionTimeoutMs: 300 }, (stage) => {
       const state: State = {
         stage,
         holder: undefined,
@@ -77,7 +77,7 @@ export const LOCK: Scenario = {
       return {
         clients: workers,
         holder: () => state.holder,
-        mendedMs: 3_000,
+        afterHealMs: 3_000,
         async settle() {
           await settle(Object.keys(workers), state)
           history = await historyOf(state)

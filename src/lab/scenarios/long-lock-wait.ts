@@ -52,8 +52,8 @@ export const WAITING: Scenario = {
     plan: [],
     workload: { servers: SERVERS, clients: 2, durationMs: lengthOf(seed), ...changes },
   }),
-  async run({ seed, workload }, doors) {
-    const simulation = simulationOf({ seed, ...doors })
+  async run({ seed, workload }, runOptions) {
+    const simulation = simulationOf({ seed, ...runOptions })
     const cluster = createSimCluster(simulation, workload.servers, {
       electionTimeoutMs: ELECTION_TIMEOUT_MS,
       autoCompaction: { mode: 'periodic', retentionMs: RETENTION_MS },

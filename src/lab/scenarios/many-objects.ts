@@ -187,8 +187,8 @@ export const manyFiles = (count: number): Scenario => ({
     plan: [],
     workload: { servers: SERVERS, clients: 1, durationMs: DAY_MS, ...changes },
   }),
-  async run({ seed, workload }, doors) {
-    const simulation = simulationOf({ seed, ...doors })
+  async run({ seed, workload }, runOptions) {
+    const simulation = simulationOf({ seed, ...runOptions })
     const pageRecords = Math.max(MIN_PAGE_RECORDS, Math.round(count / FILES_FOR_RECORD))
     const cluster = createSimCluster(simulation, workload.servers, {
       electionTimeoutMs: ELECTION_TIMEOUT_MS,

@@ -89,9 +89,9 @@ export const OUTAGE_HISTORY: Scenario = {
     const plan = hasWrongClock ? withWrongClock(seed, drawn.plan) : limitPowerLosses(drawn.plan, drawn.workload.servers)
     return { ...drawn, plan }
   },
-  async run(given, doors) {
+  async run(given, runOptions) {
     const { electionTimeoutMs } = TOPOLOGIES[given.workload.planet ?? 'lan']
-    return runCase(given, doors, { electionTimeoutMs }, (stage) => {
+    return runCase(given, runOptions, { electionTimeoutMs }, (stage) => {
       const tried = [...stage.cluster.servers]
       const seen = SPACES.map((space): WitnessNotes => ({ space, tried, acknowledgedMs: [], unseenMs: [] }))
       let reported: ReadonlyMap<string, readonly Interval[]> = new Map()
@@ -101,7 +101,7 @@ export const OUTAGE_HISTORY: Scenario = {
             seen.map((notes) => [`witness-${server.name}-${notes.space}`, async () => write(stage, server, notes)]),
           ),
         ),
-        mendedMs: AFTER_HEAL_MS,
+        afterHealMs: AFTER_HEAL_MS,
         async settle(members) {
           reported = await outagesAccordingTo(stage, members)
         },

@@ -52,12 +52,12 @@ export const OUTAGE_REPLAYS: Scenario = {
     const moved = plan.map((fault) => Object.assign({}, fault, { atMs, untilMs }))
     return { seed, plan: moved, workload: { ...workload, durationMs: untilMs + AFTER_MS, ...changes } }
   },
-  async run(given, doors) {
+  async run(given, runOptions) {
     const { electionTimeoutMs } = TOPOLOGIES[given.workload.planet ?? 'lan']
     // In a partial partition the leader keeps its quorum, so it must not be deposed.
     const keepsLeader = given.plan.every(({ kind }) => kind === 'cut-pair')
     const faultMs = Math.min(given.workload.durationMs, ...given.plan.map(({ atMs }) => atMs))
-    return runCase(given, doors, { electionTimeoutMs }, (stage) => {
+    return runCase(given, runOptions, { electionTimeoutMs }, (stage) => {
       const seen: SeenWrites = {
         acknowledged: [],
         kept: new Set(),
@@ -73,7 +73,7 @@ export const OUTAGE_REPLAYS: Scenario = {
           await (isReady ??= letFirstLead(stage, seen))
           await write(stage, name, seen, faultMs)
         }),
-        mendedMs: 0,
+        afterHealMs: 0,
         settle: async () => readAll(stage, seen),
         check() {
           const lost = seen.acknowledged.filter((key) => !seen.kept.has(key))

@@ -60,7 +60,7 @@ function settingsOf(seed: Seed): RunSettings {
     electionTimeoutMs: 150,
     requestTimeoutMs: 7_000,
     longestPadding: 0,
-    mendedMs: 500,
+    afterHealMs: 500,
     tuning: {
       keepEntries: drawsOf(seed, 'character', 'returned').integer(0, 2) * 64,
       checkpointBytes: 2_048,

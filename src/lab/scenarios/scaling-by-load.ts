@@ -9,7 +9,7 @@ import type { Hook } from '../../ops/scale/index.ts'
 import { createSimCluster, type SimCluster } from '../cluster.ts'
 import { unexpectedCrashes } from '../problems.ts'
 import { meansOf } from '../sim/cpu.ts'
-import { type ScenarioDoors, type Simulation, simulationOf } from '../sim/simulation.ts'
+import { type ScenarioRunOptions, type Simulation, simulationOf } from '../sim/simulation.ts'
 import { connectLoadClient, COST_FACTOR, LOAD_TIMEOUT_MS, loadServerOptions, offerLoad } from './offered-load.ts'
 import { applyToSlots } from './sim-slots.ts'
 
@@ -44,7 +44,7 @@ type GrowthRun = Narration & {
 
 /** `peakLoad` is the number of servers that the load would keep fully busy with perfect batching. */
 export async function growAndShrink(
-  options: ScenarioDoors & { readonly seed: number; readonly peakLoad: number },
+  options: ScenarioRunOptions & { readonly seed: number; readonly peakLoad: number },
   narration: Narration,
 ): Promise<Growth> {
   const simulation = simulationOf(options)

@@ -54,8 +54,8 @@ export const SCALING: Scenario = {
     return { seed, workload, plan: drawPlan({ seed, servers: MOST, weights: WEIGHTS, share: 0.8, ...times }) }
   },
   // In half of the seeds votes move to higher slots, and must come back before the cluster can shrink.
-  run: async (given, doors) =>
-    runCase(given, doors, { voterCount: 5, ...(given.seed % 2 === 0 && { replaceAfterMs: 1_500 }) }, (stage) => {
+  run: async (given, runOptions) =>
+    runCase(given, runOptions, { voterCount: 5, ...(given.seed % 2 === 0 && { replaceAfterMs: 1_500 }) }, (stage) => {
       const run: Run = {
         stage,
         written: new Map(Object.keys(SPACES).map((name) => [name, []])),
@@ -66,7 +66,7 @@ export const SCALING: Scenario = {
       return {
         clients: several(given.workload.clients, 'client', async (name) => write(run, name)),
         observers: { operator: async () => operate(run), ...several(2, 'hook', async (name) => hook(run, name)) },
-        mendedMs: 0,
+        afterHealMs: 0,
         settle: async () => checkWrites(run),
         check: () => ({ answered: run.tally.answered, tally: run.tally }),
       }

@@ -93,10 +93,10 @@ export function scenarioFrom<State>(sketch: ScenarioTemplate<State, readonly [st
       const given = drawCase(seed, { servers, clients: CLIENTS, durationMs: DURATION_MS, planet, ...changes })
       return needsLevel && given.workload.planet !== 'lan' ? withQuietStart(given, FAR_MS) : given
     },
-    run: async (given, doors) => {
+    run: async (given, runOptions) => {
       const { electionTimeoutMs } = TOPOLOGIES[given.workload.planet ?? 'lan']
       const own = typeof sketch.server === 'function' ? sketch.server(given.seed) : sketch.server
-      return runCase(given, doors, { electionTimeoutMs, ...own }, (stage) => {
+      return runCase(given, runOptions, { electionTimeoutMs, ...own }, (stage) => {
         const state = sketch.begin(stage)
         let answered = 0
         const sleep = async (ms: number): Promise<void> => stage.simulation.sleep(ms)
@@ -108,7 +108,7 @@ export function scenarioFrom<State>(sketch: ScenarioTemplate<State, readonly [st
             const count = await work(stage, own, draws, (turn) => sketch.act(turn, state))
             answered += count
           }),
-          mendedMs: AFTER_HEAL_MS,
+          afterHealMs: AFTER_HEAL_MS,
           settle: async (servers) => settle(stage, (client) => sketch.settle(client, state, sleep, servers)),
           check() {
             const lines = sketch.lines?.(state)

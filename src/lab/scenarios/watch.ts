@@ -50,8 +50,8 @@ export const WATCH: Scenario = {
   summary:
     'three servers, clients that watch everything: ordered, unique, reliable, atomic, resumable, right previous values',
   draw: (seed, changes) => drawCase(seed, { servers: 3, clients: 3, durationMs: 8_000, ...changes }),
-  run: async (given, doors) =>
-    runCase(given, doors, { tuning: TUNING }, (stage) => {
+  run: async (given, runOptions) =>
+    runCase(given, runOptions, { tuning: TUNING }, (stage) => {
       const { seed, simulation, problems } = stage
       const { clients } = given.workload
       const state: State = {
@@ -80,7 +80,7 @@ export const WATCH: Scenario = {
             watching.push(followRaw(name, drawsOf(seed, 'plain', String(i)), state))
           }),
         },
-        mendedMs: 3_000,
+        afterHealMs: 3_000,
         async settle() {
           state.last = await lastWrite(state)
           // Close watchers that received the final write before it was known to be final, or they would wait forever.

@@ -41,7 +41,10 @@ export type SimulationOptions = ProcessListeners & {
 }
 
 /** The simulation options that a scenario gets from its caller: `yieldMacrotask` and the listeners. */
-export type ScenarioDoors = Pick<SimulationOptions, 'yieldMacrotask' | 'onlooker' | 'onEvent' | 'onLog' | 'onProbe'>
+export type ScenarioRunOptions = Pick<
+  SimulationOptions,
+  'yieldMacrotask' | 'onlooker' | 'onEvent' | 'onLog' | 'onProbe'
+>
 
 export type RunLimits = {
   /** Stops the run before the first event after this simulated time, and advances the clock to it. */
@@ -107,7 +110,7 @@ const DEFAULT_MAX_EVENTS = 100_000_000
 const DEFAULT_GIVE_UP_MS = 60_000
 
 /** Creates the simulation for one run of a built-in scenario, from its seed and the caller's listeners. */
-export function simulationOf(run: ScenarioDoors & { readonly seed: Seed }): Simulation {
+export function simulationOf(run: ScenarioRunOptions & { readonly seed: Seed }): Simulation {
   const { seed, yieldMacrotask, onlooker, onEvent, onLog, onProbe } = run
   return createSimulation({
     seed,

@@ -140,7 +140,7 @@ export function createBlobStorage(given: BlobStorageContext): BlobStorage {
         const working = [
           collectGarbage({ ...context, files }),
           expirePins({ world, tasks, files, leads, leastRoomBytes: capacity.minFreeBytes }),
-          rebalanceGroups({ ...fenced, map, rooms: capacity }),
+          rebalanceGroups({ ...fenced, map, capacities: capacity }),
         ]
         ends.push(reconciler.close, ...working.map(({ end }) => end))
         map.start()

@@ -28,7 +28,7 @@ function begin() {
     return room === undefined ? undefined : { roomAndOne: Number.isFinite(room) ? room + 1 : 0, shards: [tally] }
   }
   const shard = () => ({ number: 7, copies: state.copies.map(([on, phase]) => ({ server: server(on), state: phase })) })
-  const rooms = createCapacityTracker({
+  const capacities = createCapacityTracker({
     world: { clock: { monotonicMs: () => state.nowMs } },
     map: { all: () => [shard()], get: (number: number) => (number === 7 ? shard() : undefined) },
     self: server(1),
@@ -43,13 +43,13 @@ function begin() {
   } as unknown as CapacityContext)
   const ask = (): Capacity => {
     const told: Capacity[] = []
-    rooms.ask((room) => void told.push(room))
+    capacities.ask((room) => void told.push(room))
     assert.ok(told[0] !== undefined && told.length === 1)
     return told[0]
   }
   const leastBytes = (): number => {
     const told: number[] = []
-    rooms.minFreeBytes((bytes) => void told.push(bytes))
+    capacities.minFreeBytes((bytes) => void told.push(bytes))
     return told[0] ?? Number.NaN
   }
   return { state, ask, leastBytes }

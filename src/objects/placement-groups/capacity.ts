@@ -35,7 +35,7 @@ type JoiningReplica = { readonly shard: number; readonly server: MemberId }
 export function createCapacityTracker(context: CapacityContext): CapacityTracker {
   const { world, map } = context
   /** The last reported free space of each server, kept through short outages. */
-  const rooms = new Map<MemberId, number>()
+  const capacities = new Map<MemberId, number>()
   const sizes = new Map<GroupId, number>()
   let askedMs = Number.NEGATIVE_INFINITY
   let coming: readonly JoiningReplica[] = []
@@ -45,7 +45,7 @@ export function createCapacityTracker(context: CapacityContext): CapacityTracker
     map.get(shard)?.copies.some((replica) => replica.server === server && replica.state === 'joining') === true
 
   const room = (): Capacity => {
-    const left = new Map(rooms)
+    const left = new Map(capacities)
     // Subtract from the free space the replicas that finished joining since the poll. The placement planner accounts
     // for those still joining.
     for (const one of coming)
@@ -56,7 +56,7 @@ export function createCapacityTracker(context: CapacityContext): CapacityTracker
   const record = (answers: Survey): void => {
     const heard = new Map<GroupId, number>()
     for (const [server, { roomAndOne, shards }] of answers) {
-      rooms.set(server, roomAndOne === 0 ? UNLIMITED : roomAndOne - 1)
+      capacities.set(server, roomAndOne === 0 ? UNLIMITED : roomAndOne - 1)
       for (const { shard, bytes } of shards) heard.set(groupId(shard), Math.max(bytes, heard.get(groupId(shard)) ?? 0))
     }
     for (const [shard, bytes] of heard) sizes.set(shard, bytes)

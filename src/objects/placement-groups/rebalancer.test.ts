@@ -83,7 +83,7 @@ test('all moves off a server that is in every placement group start at once', ()
     leads: () => true,
     confirmMembers: (done) => done(ok()),
     passFence,
-    rooms: ENDLESS,
+    capacities: ENDLESS,
     plan,
   })
   simulation.run({ untilMs: simulation.nowMs + 1_000 })
@@ -114,7 +114,7 @@ test('a planner with a stale member list evicts no replica', () => {
       if (isFed) sites = SERVERS.map((server) => site(server))
       done(isFed ? ok() : err(failure('no-leader', 'no home server answers')))
     },
-    rooms: ENDLESS,
+    capacities: ENDLESS,
     plan: () => planFor(sites, shards),
   })
   simulation.run({ untilMs: simulation.nowMs + 10_000 })

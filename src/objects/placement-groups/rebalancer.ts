@@ -36,7 +36,7 @@ export type RebalancerContext = {
   readonly confirmMembers: (done: Done<void>) => void
   /** See `closing.ts`. */
   readonly passFence: (done: Done<number, AnyFailure>) => void
-  readonly rooms: Pick<CapacityTracker, 'ask'>
+  readonly capacities: Pick<CapacityTracker, 'ask'>
   /** Plans the next replica changes. `ageMs` returns how long a replica has been in its replica set. */
   readonly plan: (
     spaces: readonly SpaceRecord[],
@@ -46,7 +46,7 @@ export type RebalancerContext = {
 }
 
 export function rebalanceGroups(context: RebalancerContext): Task {
-  const { world, tasks, map, leads, confirmMembers, passFence, rooms, plan } = context
+  const { world, tasks, map, leads, confirmMembers, passFence, capacities, plan } = context
   const { clock } = world
   const listedMs = new Map<MemberId, number>()
   let noted: readonly PlacementGroup[] = []
@@ -83,7 +83,7 @@ export function rebalanceGroups(context: RebalancerContext): Task {
     const isMoving = shards.some(({ copies }) => copies.some(({ state }) => state === 'joining'))
     if (!isMoving && planned().length === 0 && now < askedMs + CAPACITY_POLL_MS) return ended()
     askedMs = now
-    return rooms.ask((room) =>
+    return capacities.ask((room) =>
       confirmMembers((confirmed) => {
         if (!confirmed.ok) return ended(confirmed)
         if (planned(room).length === 0) return ended(ok(), isMoving ? MOVING_MS : POLL_MS)

@@ -34,7 +34,7 @@ function bench(copies: readonly GroupReplica[] = JOINING): {
   readonly run: (ms: number) => void
   readonly states: readonly string[]
   readonly commits: readonly TxnRequest[]
-  readonly keeper: Reconciler
+  readonly reconciler: Reconciler
   readonly chunks: ChunkStore
   /** The paths of all files on this disk. */
   readonly files: () => readonly string[]
@@ -106,17 +106,17 @@ function bench(copies: readonly GroupReplica[] = JOINING): {
     },
     chunks: createChunkStore(world, 'files', SIZES, () => (result.hasRoom ? 100 : 0)),
   } as unknown as ReconcilerContext
-  const keeper = createReconciler(context)
-  keeper.compareAll()
+  const reconciler = createReconciler(context)
+  reconciler.compareAll()
   const paths = (): readonly string[] => disk.files().map(({ path }) => path)
   const flip = (): void => assert.notEqual(disk.damage('flip', 'files'), undefined)
   const move = (moved: readonly GroupReplica[]): void => {
     const before = shard
     shard = { ...shard, copies: moved }
     kvs[0] = storedAs(placementGroupKey(BLOB.shard), encodePlacementGroup(shard))
-    keeper.onShard(shard, before)
+    reconciler.onShard(shard, before)
   }
-  return Object.assign(result, { keeper, chunks: context.chunks, files: paths, flip, move })
+  return Object.assign(result, { reconciler, chunks: context.chunks, files: paths, flip, move })
 }
 
 test('a joining replica is promoted only once it has every blob that exists', () => {
@@ -133,7 +133,7 @@ test('a chunk is not deleted because a stale metadata replica lacks its record',
   const b = bench()
   b.other = Uint8Array.of(1, 2, 3)
   b.run(20_000)
-  b.keeper.compareAll()
+  b.reconciler.compareAll()
   b.run(20_000)
   assert.deepEqual(b.files(), [`files/05/${BLOB.id}-0`])
 })
@@ -141,7 +141,7 @@ test('a chunk is not deleted because a stale metadata replica lacks its record',
 test('a blob that arrives after this server left its placement group is removed', () => {
   const b = bench([copy(2n, 'stays'), copy(3n, 'stays')])
   b.run(20_000)
-  const chunks = observeWrites(b.chunks, b.keeper.onWritten)
+  const chunks = observeWrites(b.chunks, b.reconciler.onWritten)
   const writer = chunks.begin(BLOB, { onRoom() {}, onFailure() {} })
   writer.write(Uint8Array.of(1, 2, 3))
   let files: readonly string[] = []
@@ -155,14 +155,14 @@ test('a blob whose record was deleted is removed, whether in progress or arrivin
     const b = bench([copy(1n, 'stays'), copy(2n, 'stays'), copy(3n, 'stays')])
     b.other = Uint8Array.of(1, 2, 3)
     b.run(20_000)
-    const chunks = observeWrites(b.chunks, b.keeper.onWritten)
+    const chunks = observeWrites(b.chunks, b.reconciler.onWritten)
     const deleted = { ...BLOB, id: 'b'.repeat(32) }
     const heard: string[] = []
     const begin = (): BlobWriter =>
       chunks.begin(deleted, { onRoom() {}, onFailure: ({ code }) => void heard.push(code) })
     const early = isLate ? undefined : begin()
     early?.write(Uint8Array.of(1, 2, 3))
-    b.keeper.onBlob({ stored: storedAs(blobKey(deleted), EMPTY), isDeleted: true, before: undefined })
+    b.reconciler.onBlob({ stored: storedAs(blobKey(deleted), EMPTY), isDeleted: true, before: undefined })
     b.run(20_000)
     const writer = early ?? begin()
     writer.write(Uint8Array.of(4))
@@ -186,7 +186,7 @@ test('missing blobs are refetched every 30 seconds, however often anti-entropy w
   const b = bench()
   b.other = 'connection-lost'
   for (let i = 0; i < 20; i++) {
-    b.keeper.compareAll()
+    b.reconciler.compareAll()
     b.run(1_000)
   }
   b.asked = 0
@@ -200,13 +200,13 @@ test('an unfetched chunk does not count as corruption, but a flipped bit does', 
   b.other = 'connection-lost'
   b.run(20_000)
   b.other = Uint8Array.of(1, 2, 3)
-  b.keeper.check(BLOB)
+  b.reconciler.check(BLOB)
   b.run(5_000)
-  assert.deepEqual([b.files().length, b.keeper.damage], [1, { found: 0, mended: 0 }])
+  assert.deepEqual([b.files().length, b.reconciler.damage], [1, { found: 0, mended: 0 }])
   b.flip()
-  b.keeper.check(BLOB)
+  b.reconciler.check(BLOB)
   b.run(5_000)
-  assert.deepEqual(b.keeper.damage, { found: 1, mended: 1 })
+  assert.deepEqual(b.reconciler.damage, { found: 1, mended: 1 })
 })
 
 test('a server with a full disk fetches nothing until it has space', () => {
@@ -248,7 +248,7 @@ test('peers asking each other for a lost blob cause no feedback loop', () => {
   // A new loss is rechecked once.
   b.run(100_000)
   b.asked = 0
-  b.keeper.miss(BLOB)
+  b.reconciler.miss(BLOB)
   b.run(100_000)
   assert.equal(b.asked, 0)
 })
@@ -259,7 +259,7 @@ test('a miss on a blob still being written does not trigger anti-entropy', () =>
   b.run(20_000)
   const readsAfterMiss = (blob: typeof BLOB): number => {
     b.reads = 0
-    b.keeper.miss(blob)
+    b.reconciler.miss(blob)
     b.run(40_000)
     return b.reads
   }

@@ -20,7 +20,7 @@ type Stage = {
   readonly save: (between?: () => Promise<unknown>, calls?: ObjectBackupCalls) => Promise<SaveReport>
   readonly restore: (
     saved: SaveReport,
-    wish?: Partial<Parameters<typeof restoreObjects>[3]>,
+    restoreOptions?: Partial<Parameters<typeof restoreObjects>[3]>,
     calls?: ObjectBackupCalls,
   ) => Promise<RestoreReport>
 }
@@ -68,9 +68,9 @@ export function withCluster(use: (stage: Stage) => Promise<void>): () => Promise
           ])
           return saveCluster(context, { cluster: 'c', spaces, files, owner: 'test' })
         },
-        async restore({ moment }, wish = {}, own = calls) {
+        async restore({ moment }, restoreOptions = {}, own = calls) {
           assert.ok(moment.files !== undefined)
-          return restoreObjects(context, own, moment.files, { start: '', ...wish })
+          return restoreObjects(context, own, moment.files, { start: '', ...restoreOptions })
         },
       })
       client.close()

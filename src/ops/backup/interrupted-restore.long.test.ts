@@ -21,8 +21,8 @@ test(
       writeBlob: async () => Promise.reject(new SkeinError(failure('permission-denied', 'it is interrupted'))),
     }
     await assert.rejects(restore(saved, {}, failing), { code: 'permission-denied' })
-    for (const wish of [{ start: 'photos/a', isOne: true }, { start: 'photos/a' }]) {
-      assert.deepEqual((await restore(saved, wish)).staysClosed, ['photos'])
+    for (const options of [{ start: 'photos/a', isOne: true }, { start: 'photos/a' }]) {
+      assert.deepEqual((await restore(saved, options)).staysClosed, ['photos'])
       assert.equal((await s3('GET', '/photos/b'))[0], 503)
     }
     const { files, kept, staysClosed } = await restore(saved, { start: 'photos/' })

@@ -78,7 +78,7 @@ test(
     const saved = await save()
     await s3('DELETE', '/photos/2026/cat.jpg')
     for (const bucket of ['photos', 'empty']) await client.buckets.delete(bucket)
-    for (const wish of [
+    for (const options of [
       { start: 'photo/' },
       { start: '/' },
       { start: 'photos/2027/' },
@@ -86,7 +86,7 @@ test(
       { start: 'photos/', isOne: true },
       { start: 'photos/', to: 'nowhere' },
     ])
-      await assert.rejects(restore(saved, wish), { code: 'not-found' }, JSON.stringify(wish))
+      await assert.rejects(restore(saved, options), { code: 'not-found' }, JSON.stringify(options))
     assert.deepEqual(await client.buckets.list(), [])
     assert.deepEqual((await restore(saved, { start: 'empty/' })).buckets, ['empty'])
   }),

@@ -7,10 +7,10 @@ import type { WriteGap, ClusterHistory, Incarnation } from './event-history.ts'
 type Service = { readonly run: string; readonly fromMs: number; toMs: number; ranMs: number }
 
 export function gapsOfAvailableSpaces(
-  past: ClusterHistory,
+  eventHistory: ClusterHistory,
   runs: ReadonlyMap<string, Incarnation>,
 ): readonly WriteGap[] {
-  const alike = groupSpaces(past.events, past.spaces)
+  const alike = groupSpaces(eventHistory.events, eventHistory.spaces)
   const served = new Map<SpaceGroup, Service[]>()
   const servicesOf = (spaces: SpaceRanges): readonly Service[][] =>
     (alike.get(spaces) ?? []).map((group) => {
@@ -19,7 +19,7 @@ export function gapsOfAvailableSpaces(
       return services
     })
   // Sort events by sequence number rather than time, because a server's clock may have been set back.
-  for (const event of past.events.toSorted((one, other) => one.number - other.number)) {
+  for (const event of eventHistory.events.toSorted((one, other) => one.number - other.number)) {
     if (event.type !== 'serves' && event.type !== 'leaves' && event.type !== 'stuck') continue
     const { run, atMs } = event
     const endMs = runs.get(run)?.toMs ?? Infinity
@@ -44,7 +44,7 @@ export function gapsOfAvailableSpaces(
   return Array.from(served).flatMap(([spaces, services]) => {
     const gaps = gapsBetween(spaces, services)
     if (gaps.length === 0) return gaps
-    const servers = past.spaces.get(spaces[0])?.servers ?? []
+    const servers = eventHistory.spaces.get(spaces[0])?.servers ?? []
     const knownMs = Math.max(...servers.map((server) => knownSinceMs(server, services, runs)))
     return gaps.filter(({ fromMs }) => fromMs >= knownMs)
   })

@@ -163,14 +163,14 @@ function disconnectsIn(events: readonly HistoryEvent[]): readonly Disconnect[] {
 /**
  * Reconstructs every incarnation (process lifetime) of every server from the event history, keyed by incarnation id.
  */
-export function incarnationsOf(past: ClusterHistory): ReadonlyMap<string, Incarnation> {
-  const { events, servers, silent } = past
+export function incarnationsOf(eventHistory: ClusterHistory): ReadonlyMap<string, Incarnation> {
+  const { events, servers, silent } = eventHistory
   const runs = new Map<string, Incarnation>()
   const lost = groupBy(disconnectsIn(events), ({ server }) => server)
   for (const [server, own] of groupBy(events, ({ by }) => by)) {
     const reported = inOrder(groupBy(own, ({ run }) => run))
     // A server that was removed from the cluster is missing from `servers`. Treat it like one that did not respond.
-    const isOver = (silent.includes(server) || !servers.includes(server)) && isGone(past, server)
+    const isOver = (silent.includes(server) || !servers.includes(server)) && isGone(eventHistory, server)
     for (const [i, [run, [first, ...more]]] of reported.entries()) {
       const next = reported[i + 1]?.[1]
       const all = [first, ...more]
@@ -271,16 +271,16 @@ function lostMs({ events }: ClusterHistory, server: string, fromMs: number, next
 
 /** Returns, for each space, the intervals in which each server was leader, and those in which no write could commit. */
 export function leadershipsOf(
-  past: ClusterHistory,
+  eventHistory: ClusterHistory,
   runs: ReadonlyMap<string, Incarnation>,
 ): { readonly reigns: readonly Leadership[]; readonly gaps: readonly WriteGap[] } {
   const reigns: Leadership[] = []
   const gaps: WriteGap[] = []
-  for (const [spaces, leads] of leadsOf(past, runs))
+  for (const [spaces, leads] of leadsOf(eventHistory, runs))
     for (const [i, { leader, fromMs, stalls, isOlder, ...reported }] of leads.entries()) {
       const next = leads[i + 1]
-      const endMs = isOlder ? lostMs(past, leader, fromMs, next?.fromMs) : reported.endMs
-      const toMs = Math.max(fromMs, Math.min(endMs ?? past.toMs, next?.fromMs ?? past.toMs))
+      const endMs = isOlder ? lostMs(eventHistory, leader, fromMs, next?.fromMs) : reported.endMs
+      const toMs = Math.max(fromMs, Math.min(endMs ?? eventHistory.toMs, next?.fromMs ?? eventHistory.toMs))
       reigns.push({ space: spaces[0], spaces, leader, fromMs, toMs })
       let outMs = endMs === undefined ? undefined : toMs
       for (const stall of stalls)

@@ -72,17 +72,21 @@ type Interruption = Outage & {
   readonly gone: readonly Downtime[]
 }
 
-export function incidentReportOf(past: ClusterHistory): IncidentReport {
-  const runs = incarnationsOf(past)
-  const away = downtimesOf(past, runs)
-  const { reigns, gaps: unled } = leadershipsOf(past, runs)
-  const gaps = [...unled, ...gapsOfAvailableSpaces(past, runs)].toSorted((one, other) => one.fromMs - other.fromMs)
+export function incidentReportOf(eventHistory: ClusterHistory): IncidentReport {
+  const runs = incarnationsOf(eventHistory)
+  const away = downtimesOf(eventHistory, runs)
+  const { reigns, gaps: unled } = leadershipsOf(eventHistory, runs)
+  const gaps = [...unled, ...gapsOfAvailableSpaces(eventHistory, runs)].toSorted(
+    (one, other) => one.fromMs - other.fromMs,
+  )
   const restarts = rollingRestartsIn(away)
   const restarted = new Set(restarts.flat())
-  const existing = gaps.filter(({ spaces: [first] }) => past.spaces.has(first))
-  const interruptions = joined(existing, past.toMs).flatMap((some) => interruptionOf(past, some, away, restarted) ?? [])
+  const existing = gaps.filter(({ spaces: [first] }) => eventHistory.spaces.has(first))
+  const interruptions = joined(existing, eventHistory.toMs).flatMap(
+    (some) => interruptionOf(eventHistory, some, away, restarted) ?? [],
+  )
   const outages = interruptions.filter(({ isOutage }) => isOutage)
-  const isRecent = ({ toMs }: Pick<Span, 'toMs'>): boolean => toMs === undefined || toMs >= past.fromMs
+  const isRecent = ({ toMs }: Pick<Span, 'toMs'>): boolean => toMs === undefined || toMs >= eventHistory.fromMs
 
   const failures = chainsOf(away, isSameFailure)
   const { causes, stalls } = groupByCause(interruptions, failures, isRecent)
@@ -91,14 +95,14 @@ export function incidentReportOf(past: ClusterHistory): IncidentReport {
   for (const group of causes) {
     const downtimes = downtimesDuring(group)
     for (const one of downtimes) explained.add(one)
-    incidents.push(aboutInterruptions(past, group, downtimes))
+    incidents.push(aboutInterruptions(eventHistory, group, downtimes))
   }
   for (const failure of failures) {
     const rest = failure.filter((one) => !explained.has(one))
     if (rest.length > 0) incidents.push(aboutFailure(rest, outages))
   }
-  for (const chain of restarts) incidents.push(aboutRestarts(chain, outages, past))
-  for (const rebalancing of rebalancingsIn(past.events)) incidents.push({ ...rebalancing, isOutage: false })
+  for (const chain of restarts) incidents.push(aboutRestarts(chain, outages, eventHistory))
+  for (const rebalancing of rebalancingsIn(eventHistory.events)) incidents.push({ ...rebalancing, isOutage: false })
   return {
     told: incidents.filter(isRecent).toSorted((one, other) => other.atMs - one.atMs),
     outages: outages.filter(isRecent),
@@ -154,28 +158,28 @@ function joined(gaps: readonly WriteGap[], nowMs: number): readonly (readonly [W
 }
 
 function interruptionOf(
-  past: ClusterHistory,
+  eventHistory: ClusterHistory,
   gaps: Some<WriteGap>,
   away: readonly Downtime[],
   restarted: ReadonlySet<Downtime>,
 ): Interruption | undefined {
   const { fromMs, toMs } = spanOf(gaps)
-  const endMs = toMs ?? past.toMs
+  const endMs = toMs ?? eventHistory.toMs
   const lengthMs = endMs - fromMs
   const gone = away.filter((one) => one.fromMs <= endMs && (one.toMs ?? Infinity) > fromMs - TOGETHER_MS)
   const stopped = gone.filter(({ how }) => how === 'was stopped')
   const allMs = Math.max(...stopped.map((one) => one.fromMs))
   const stoppedMs = (name: string): number =>
     Math.max(0, ...stopped.flatMap((one) => (one.server === name ? Math.min(one.toMs ?? endMs, endMs) - allMs : [])))
-  const offMs = past.servers.reduce((leastMs, name) => Math.min(leastMs, stoppedMs(name)), Infinity)
+  const offMs = eventHistory.servers.reduce((leastMs, name) => Math.min(leastMs, stoppedMs(name)), Infinity)
   const isPlanned = offMs > 0 && lengthMs - offMs < STARTING_MS
-  const isOutage = !isPlanned && isLong(gaps[0], past.toMs)
+  const isOutage = !isPlanned && isLong(gaps[0], eventHistory.toMs)
   const before = leadersOf(gaps, 'before')
   // Do not report quick leader transfers for rebalancing or a rolling restart.
   if (!isPlanned && !isOutage && !gone.some((one) => before.includes(one.server) && !restarted.has(one)))
     return undefined
-  const spaces = [...new Set(gaps.flatMap((gap) => gap.spaces.map((one) => past.spaces.get(one)?.name ?? '')))]
-  return { spaces, fromMs, toMs, gaps, lengthMs, isOutage, isPlanned, cause: causeOf(past, gaps, gone), gone }
+  const spaces = [...new Set(gaps.flatMap((gap) => gap.spaces.map((one) => eventHistory.spaces.get(one)?.name ?? '')))]
+  return { spaces, fromMs, toMs, gaps, lengthMs, isOutage, isPlanned, cause: causeOf(eventHistory, gaps, gone), gone }
 }
 
 /** Splits spans, which are sorted by start, into chains. `isNext` gets the chain's last span and its latest end. */
@@ -253,14 +257,18 @@ function lengthOf(group: readonly Interruption[]): string {
 }
 
 /** Describes the worst of the interruptions in full, and sums up the others. */
-function aboutInterruptions(past: ClusterHistory, group: Some<Interruption>, downtimes: readonly Downtime[]): Incident {
+function aboutInterruptions(
+  eventHistory: ClusterHistory,
+  group: Some<Interruption>,
+  downtimes: readonly Downtime[],
+): Incident {
   const { fromMs: atMs, toMs } = spanOf(group)
   const rank = (one: Interruption): number => Number(one.isOutage) + Number(one.isOutage && one.toMs === undefined)
   const [worst = group[0]] = group.toSorted((a, b) => rank(b) - rank(a) || b.lengthMs - a.lengthMs)
   const { isOutage, cause } = worst
   const length = formatDuration(worst.lengthMs)
   if (worst.isPlanned) {
-    const all = past.servers.length === 1 ? `${past.servers[0]} was` : 'All servers were'
+    const all = eventHistory.servers.length === 1 ? `${eventHistory.servers[0]} was` : 'All servers were'
     return { atMs, toMs, text: `${all} stopped for ${length}.`, isOutage: false }
   }
   const alike = group.filter((one) => rank(one) === rank(worst) && one.cause.text === cause.text)

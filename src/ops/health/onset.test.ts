@@ -36,8 +36,8 @@ function minutes(
 ): unknown {
   const answers = SERVERS.map((name) => server(name, name === 'S1' ? columns : {}, events))
   const told = new Map(answers.map((answer) => [answer.name, answer.name === 'S3' ? undefined : answer]))
-  const past = mergeHistories(told, 24 * HOUR_MS)
-  const known = { past, incidents: incidentReportOf(past), answers, diskBytesOf: () => 100 }
+  const eventHistory = mergeHistories(told, 24 * HOUR_MS)
+  const known = { eventHistory, incidents: incidentReportOf(eventHistory), answers, diskBytesOf: () => 100 }
   const whole = findings.map((finding): Finding => ({
     code: '',
     severity: 'error',

@@ -5,7 +5,7 @@ import type { ClusterHistory } from './event-history.ts'
 import type { IncidentReport } from './incidents.ts'
 
 export type KnownHistory = {
-  readonly past: ClusterHistory
+  readonly eventHistory: ClusterHistory
   readonly incidents: IncidentReport
   /** Each server's event history response, which includes its metrics at one-minute resolution. */
   readonly answers: readonly EventHistoryResponse[]
@@ -34,8 +34,10 @@ const outage: SinceOf = ({ what }, { incidents }) =>
 /**
  * Returns when the finding's server lost its connection to the finding's `peer`, or to its last peer if none is named.
  */
-const disconnection: SinceOf = ({ server, peer }, { past }) => {
-  const about = past.events.filter((event) => event.by === server && (event.type === 'away' || event.type === 'back'))
+const disconnection: SinceOf = ({ server, peer }, { eventHistory }) => {
+  const about = eventHistory.events.filter(
+    (event) => event.by === server && (event.type === 'away' || event.type === 'back'),
+  )
   const last = new Map(about.flatMap((event) => ('server' in event ? [[event.server, event] as const] : [])))
   const lost = Array.from(last.values()).flatMap((event) =>
     event.type === 'away' && (peer === undefined || event.server === peer) ? [event.sinceMs] : [],

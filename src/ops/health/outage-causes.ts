@@ -40,11 +40,11 @@ function awayTogether(gone: readonly Downtime[], fromMs: number): readonly Downt
 
 /** Names the down servers that caused an outage by loss of quorum, or returns undefined if the quorum was not lost. */
 function missingOf(
-  past: ClusterHistory,
+  eventHistory: ClusterHistory,
   gaps: readonly WriteGap[],
   gone: readonly Downtime[],
 ): OutageCause | undefined {
-  const replicaSets = gaps.map(({ spaces: [first] }) => past.spaces.get(first)?.servers ?? past.servers)
+  const replicaSets = gaps.map(({ spaces: [first] }) => eventHistory.spaces.get(first)?.servers ?? eventHistory.servers)
   const absent = awayTogether(gone, Math.min(...gaps.map(({ fromMs }) => fromMs))).filter(({ server }) =>
     replicaSets.some((servers) => servers.includes(server)),
   )
@@ -58,12 +58,12 @@ function missingOf(
     downtimes: absent,
   })
   const [size = 0, ...otherSizes] = new Set(replicaSets.map(({ length }) => length))
-  if (past.servers.length === 1) return cause()
+  if (eventHistory.servers.length === 1) return cause()
   if (gaps.every(isOfAvailableSpace)) return cause(', and there is no other replica')
   // Omit "N of M are needed" if the affected spaces have different replication factors, and so different quorums.
   if (otherSizes.length > 0) return cause()
   if (size === 1) return cause(', and there is no other replica')
-  const what = size === past.servers.length ? 'servers' : 'replicas'
+  const what = size === eventHistory.servers.length ? 'servers' : 'replicas'
   return cause(`, and ${Math.floor(size / 2) + 1} of ${size} ${what} are needed`)
 }
 
@@ -76,36 +76,36 @@ const OUTAGE_CAUSES: Readonly<Record<NonNullable<WriteGap['why']>, string>> = {
 
 /** `gone` are the downtimes that overlap the gaps. */
 export function causeOf(
-  past: ClusterHistory,
+  eventHistory: ClusterHistory,
   gaps: readonly [WriteGap, ...WriteGap[]],
   gone: readonly Downtime[],
 ): OutageCause {
   const [{ why }] = gaps
   if (why !== undefined && gaps.every((gap) => gap.why === why))
     return { type: 'storage', text: OUTAGE_CAUSES[why], downtimes: [] }
-  const missing = missingOf(past, gaps, gone)
+  const missing = missingOf(eventHistory, gaps, gone)
   if (missing !== undefined) return missing
   // An available space is down only if all its replicas are. They have moved since, so the servers cannot be named.
   if (gaps.every(isOfAvailableSpace)) return { type: 'down', text: 'no replica was running', downtimes: gone }
   const before = leadersOf(gaps, 'before')
   const leaders = gone.filter(({ server }) => before.includes(server))
-  if (leaders.length === 0) return { type: 'stall', text: describeStall(past, gaps), downtimes: [] }
+  if (leaders.length === 0) return { type: 'stall', text: describeStall(eventHistory, gaps), downtimes: [] }
   const text = [...new Set(leaders.map(({ server, how }) => `${server} led and ${how}`))].join(', and ')
   return { type: 'down', text, downtimes: leaders }
 }
 
-function describeStall(past: ClusterHistory, gaps: readonly WriteGap[]): string {
+function describeStall(eventHistory: ClusterHistory, gaps: readonly WriteGap[]): string {
   const fromMs = Math.min(...gaps.map((gap) => gap.fromMs))
-  const toMs = Math.max(...gaps.map((gap) => gap.toMs ?? past.toMs))
+  const toMs = Math.max(...gaps.map((gap) => gap.toMs ?? eventHistory.toMs))
   const [before, after] = [leadersOf(gaps, 'before'), leadersOf(gaps, 'after')]
-  const cut = past.events.flatMap((event) =>
+  const cut = eventHistory.events.flatMap((event) =>
     event.type === 'away' && event.sinceMs >= fromMs - TOGETHER_MS && event.sinceMs <= toMs
       ? [event.by, event.server]
       : [],
   )
   const led = `${formatList(before)} led and`
   // If the former leader recorded no events (an older version), all that is known is that it stopped responding.
-  if (before.every((name) => past.events.every(({ by }) => by !== name))) return `${led} stopped answering`
+  if (before.every((name) => eventHistory.events.every(({ by }) => by !== name))) return `${led} stopped answering`
   if (before.some((name) => cut.includes(name)))
     return `${led} ${before.length > 1 ? 'were' : 'was'} partitioned from other servers`
   return before.join() === after.join()

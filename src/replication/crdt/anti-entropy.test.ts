@@ -164,8 +164,8 @@ test('a peer gets a sync request only when it is listed, connects or is reset', 
     copy.updatePeers()
   }
   const hear = (number: number) => (): void => say(1, { type: 'ask', vector: upTo(number) })
-  const story = [list(true), hear(1), hear(2), hear(1), reconnect, list(true), list(false), reconnect, list(true)]
-  assert.deepEqual(story.map(asks), [0, 0, 0, 1, 1, 0, 0, 0, 1])
+  const steps = [list(true), hear(1), hear(2), hear(1), reconnect, list(true), list(false), reconnect, list(true)]
+  assert.deepEqual(steps.map(asks), [0, 0, 0, 1, 1, 0, 0, 0, 1])
 })
 
 test('a reconnected peer gets no response until it asks again', () => {

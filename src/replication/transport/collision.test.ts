@@ -33,6 +33,6 @@ const TABLE: readonly (readonly [string, 'accept' | 'busy', Parameters<typeof re
   ['the same dial, twice', 'busy', [offer(), theirs, undefined, false]],
 ]
 
-for (const [story, verdict, given] of TABLE) {
-  test(`crossing dials: ${story}: ${verdict}`, () => assert.equal(resolveCollision(...given), verdict))
+for (const [body, verdict, given] of TABLE) {
+  test(`crossing dials: ${body}: ${verdict}`, () => assert.equal(resolveCollision(...given), verdict))
 }

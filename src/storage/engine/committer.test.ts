@@ -91,17 +91,17 @@ test('the server stops on any other commit error, or if a retry hangs for two mi
 })
 
 test('end calls back once, when all commits have succeeded or the rest hit a full disk', () => {
-  for (const story of ['idle', 'not begun', 'succeeds', 'refused', 'refused before']) {
-    const { simulation, committer, given, told, run, end } = begin(story === 'idle' ? 0 : 10)
-    if (story !== 'not begun') run(10)
-    if (story === 'refused before') end('disk-full')
+  for (const variant of ['idle', 'not begun', 'succeeds', 'refused', 'refused before']) {
+    const { simulation, committer, given, told, run, end } = begin(variant === 'idle' ? 0 : 10)
+    if (variant !== 'not begun') run(10)
+    if (variant === 'refused before') end('disk-full')
     committer.end(() => told.push('ended'))
-    assert.equal(told.includes('ended'), story === 'idle' || story === 'refused before', story)
+    assert.equal(told.includes('ended'), variant === 'idle' || variant === 'refused before', variant)
     run(10)
-    for (let i = 0; i < 10; i++) end(story === 'refused' ? 'disk-full' : 'ok', 1)
+    for (let i = 0; i < 10; i++) end(variant === 'refused' ? 'disk-full' : 'ok', 1)
     run(200_000)
-    const all = story === 'idle' ? [] : [0, 1, 2, 3, 4, 5, 6, 7, 8, 9]
-    assert.deepEqual(told, [...(story.startsWith('refused') ? ['disk-full'] : all), 'ended'], story)
-    assert.deepEqual([given.length, simulation.findings], [story.startsWith('refused') ? 8 : all.length, []])
+    const all = variant === 'idle' ? [] : [0, 1, 2, 3, 4, 5, 6, 7, 8, 9]
+    assert.deepEqual(told, [...(variant.startsWith('refused') ? ['disk-full'] : all), 'ended'], variant)
+    assert.deepEqual([given.length, simulation.findings], [variant.startsWith('refused') ? 8 : all.length, []])
   }
 })

@@ -32,31 +32,31 @@ async function run(program: string, args: readonly string[]): Promise<Outcome> {
 
 describe('certificates as users', { skip }, () => {
   const ends: (() => unknown)[] = []
-  let authority: TestCa
+  let testCa: TestCa
   let skein: TestCluster
   let etcd: string
   const shown = new Map<string, Pair>()
   const certificate = (name: string): Pair => {
-    const known = shown.get(name) ?? authority.issue(name)
+    const known = shown.get(name) ?? testCa.issue(name)
     shown.set(name, known)
     return known
   }
   const as = (name: string, line: string, endpoint: string): Promise<Outcome> => {
     const { cert, key } = certificate(name)
-    const tls = ['--cacert', authority.ca, '--cert', cert, '--key', key]
+    const tls = ['--cacert', testCa.ca, '--cert', cert, '--key', key]
     return run('etcdctl', [...LONG_TIMEOUTS, '--endpoints', `https://${endpoint}`, ...tls, ...argv(line)])
   }
   const post = (name: string, path: string, body: object, endpoint: string, token = ''): Promise<Outcome> => {
     const { cert, key } = certificate(name)
-    const tls = ['--cacert', authority.ca, '--cert', cert, '--key', key]
+    const tls = ['--cacert', testCa.ca, '--cert', cert, '--key', key]
     const header = token === '' ? [] : ['-H', `authorization: ${token}`]
     const url = `https://${endpoint}${path}`
     return run('curl', ['-s', '-w', ' %{http_code}', ...tls, ...header, '-d', JSON.stringify(body), url])
   }
 
   before(async () => {
-    authority = createTestCa({ after: (end) => void ends.push(end as () => unknown) })
-    const files = { ...authority.issue('server'), ca: authority.ca }
+    testCa = createTestCa({ after: (end) => void ends.push(end as () => unknown) })
+    const files = { ...testCa.issue('server'), ca: testCa.ca }
     const [client, peer] = await freePorts(2)
     etcd = `127.0.0.1:${client}`
     const directory = mkdtempSync(join(tmpdir(), 'skein-etcd-'))
@@ -145,7 +145,7 @@ describe('certificates as users', { skip }, () => {
 
   test('as etcd: the gateway rejects a certificate with a common name, and accepts a password with one that has none', async () => {
     const body = { key: Buffer.from('ann/1').toString('base64') }
-    shown.set('nameless', authority.issue('nameless', { subject: '/O=clients' }))
+    shown.set('nameless', testCa.issue('nameless', { subject: '/O=clients' }))
     const login = { name: 'root', password: 'secret' }
     for (const path of ['/v3/kv/range', '/v3beta/kv/range', '/v3/auth/authenticate', '/v3/nothing'])
       assert.match(
@@ -163,12 +163,12 @@ describe('certificates as users', { skip }, () => {
   })
 
   test('an expired, revoked or wrongly named certificate is rejected even if its user exists', async () => {
-    const files = { ...certificate('server'), ca: authority.ca }
-    const late = authority.issue('late', { subject: '/CN=ann', days: -1 })
-    const revoked = authority.issue('revoked', { subject: '/CN=ann', names: 'DNS:app.example' })
-    const other = authority.issue('other', { subject: '/CN=ann', names: 'DNS:other.example' })
-    const right = authority.issue('right', { subject: '/CN=ann', names: 'DNS:app.example' })
-    const tls = { files: { ...files, crl: authority.revoke('revoked') }, requestClientCert: true }
+    const files = { ...certificate('server'), ca: testCa.ca }
+    const late = testCa.issue('late', { subject: '/CN=ann', days: -1 })
+    const revoked = testCa.issue('revoked', { subject: '/CN=ann', names: 'DNS:app.example' })
+    const other = testCa.issue('other', { subject: '/CN=ann', names: 'DNS:other.example' })
+    const right = testCa.issue('right', { subject: '/CN=ann', names: 'DNS:app.example' })
+    const tls = { files: { ...files, crl: testCa.revoke('revoked') }, requestClientCert: true }
     const strict = await startCluster(1, {
       tls: { ...tls, allowedHostNames: ['app.example', 'localhost'] },
       bcryptCost: 4,
@@ -188,7 +188,7 @@ describe('certificates as users', { skip }, () => {
           key,
           ...argv(line),
         ])
-      const root = authority.issue('root')
+      const root = testCa.issue('root')
       for (const line of ['user add root:secret', 'user grant-role root root', 'user add ann --no-password'])
         assert.equal((await ask(root, line)).code, 0, line)
       for (const line of ['user grant-role ann root', 'auth enable'])

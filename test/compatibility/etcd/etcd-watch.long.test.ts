@@ -332,12 +332,12 @@ describe("etcd's Watch through gRPC", { skip }, () => {
     await Promise.all([skein?.close(), etcd?.close()])
   })
 
-  for (const [name, story] of Object.entries(SCENARIOS)) {
+  for (const [name, body] of Object.entries(SCENARIOS)) {
     test(`as etcd: ${name}`, async () => {
       const [expected, actual] = await Promise.all(
         [theirs, ours].map(async (side) => {
           side.base = await side.put('base', name)
-          const told = await story(side)
+          const told = await body(side)
           side.closeStreams()
           return plainAnswers(told as readonly WatchAnswer[])
         }),

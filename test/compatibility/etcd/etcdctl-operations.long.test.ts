@@ -30,7 +30,7 @@ const CHECK_MS = 240_000
 const skip = missing('etcdctl') || missing('etcd')
 
 type Side = { readonly name: string; readonly endpoints: readonly string[] }
-type Story = (side: Side) => Promise<unknown>
+type TestBody = (side: Side) => Promise<unknown>
 
 describe('etcdctl 3.4, as an operator uses it', { skip }, () => {
   const directory = mkdtempSync(join(tmpdir(), 'skein-operations-'))
@@ -49,9 +49,9 @@ describe('etcdctl 3.4, as an operator uses it', { skip }, () => {
     { name: 'etcd', endpoints: etcd.endpoints },
     { name: 'skein', endpoints: skein.endpoints },
   ]
-  const asEtcd = (name: string, story: Story): void => {
+  const asEtcd = (name: string, body: TestBody): void => {
     test(`as etcd: ${name}`, async () => {
-      const [expected, actual] = await Promise.all(sides().map(story))
+      const [expected, actual] = await Promise.all(sides().map(body))
       assert.deepEqual(actual, expected)
     })
   }

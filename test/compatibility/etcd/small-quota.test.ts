@@ -11,7 +11,7 @@ const QUOTA_BYTES = 13 * 4096
 
 type Answer = { readonly code?: number; readonly header?: { readonly revision: string }; readonly dbSize?: string }
 
-async function story(endpoint: string): Promise<readonly unknown[]> {
+async function testBody(endpoint: string): Promise<readonly unknown[]> {
   const post = async (path: string, body: object): Promise<Answer> => {
     const response = await fetch(`http://${endpoint}/v3/${path}`, { method: 'POST', body: JSON.stringify(body) })
     return (await response.json()) as Answer
@@ -38,7 +38,7 @@ test('a small quota accepts writes, fills up and recovers, as in etcd', { skip: 
     startEtcd(1, ['--quota-backend-bytes', String(QUOTA_BYTES)]),
   ])
   t.after(() => Promise.all([skein.close(), etcd.close()]))
-  const [ours, theirs] = await Promise.all([skein.endpoints[0] as string, etcd.endpoints[0] as string].map(story))
+  const [ours, theirs] = await Promise.all([skein.endpoints[0] as string, etcd.endpoints[0] as string].map(testBody))
   assert.deepEqual(ours, theirs)
   assert.deepEqual(theirs, [undefined, true, ['NOSPACE'], 8, undefined])
 })

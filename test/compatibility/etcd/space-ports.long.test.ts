@@ -91,8 +91,8 @@ test(
   'a space is used through any server where clients and members must show certificates',
   { skip: missing('openssl') },
   async (t) => {
-    const authority = createTestCa(t)
-    const files = { ...authority.issue('server'), ca: authority.ca }
+    const testCa = createTestCa(t)
+    const files = { ...testCa.issue('server'), ca: testCa.ca }
     const ports = (await freePorts(4)).map((port) => `127.0.0.1:${port}`)
     const cluster = await startCluster(4, (place) => ({
       tls: { files, requestClientCert: true, allowedCommonNames: ['ann'] },
@@ -100,9 +100,9 @@ test(
       listenSpaces: { orders: ports[place] ?? '' },
     }))
     const world = openNodeWorld({ onFail: fail })
-    const tls = { ca: readFileSync(authority.ca, 'utf8'), ...textsOf(authority.issue('ann')) }
+    const tls = { ca: readFileSync(testCa.ca, 'utf8'), ...textsOf(testCa.issue('ann')) }
     const client = connectClient(world, { endpoints: cluster.endpoints, tls })
-    const bob = connectClient(world, { endpoints: ports, tls: { ...tls, ...textsOf(authority.issue('bob')) } })
+    const bob = connectClient(world, { endpoints: ports, tls: { ...tls, ...textsOf(testCa.issue('bob')) } })
     try {
       await client.spaces.create('orders')
       for (const [place, port] of ports.entries()) {

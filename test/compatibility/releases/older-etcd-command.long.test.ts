@@ -19,8 +19,8 @@ test(
   'skein etcd keeps the data and cluster key of 0.4.0, and takes a second member',
   { skip: missing(commit) },
   async (t) => {
-    const authority = createTestCa(t)
-    const { cert, key } = authority.issue('peer')
+    const testCa = createTestCa(t)
+    const { cert, key } = testCa.issue('peer')
     const port = await freePortRange(4)
     const [clientUrl, peerUrl] = [
       (at: number) => `http://127.0.0.1:${port + at}`,
@@ -30,7 +30,7 @@ test(
       `etcd --name=m${at} --data-dir=${join(temporary.path, `m${at}`)} --listen-client-urls=${clientUrl(at)}
     --advertise-client-urls=${clientUrl(at)} --listen-peer-urls=${peerUrl(at)} --initial-advertise-peer-urls=${peerUrl(at)}
     --initial-cluster=m0=${peerUrl(0)}${at === 0 ? '' : `,m1=${peerUrl(1)} --initial-cluster-state=existing`}
-    --peer-cert-file=${cert} --peer-key-file=${key} --peer-trusted-ca-file=${authority.ca} --peer-client-cert-auth`.split(
+    --peer-cert-file=${cert} --peer-key-file=${key} --peer-trusted-ca-file=${testCa.ca} --peer-client-cert-auth`.split(
         /\s+/,
       )
     const keyOf = (at: number): string => readFileSync(join(temporary.path, `m${at}`, 'cluster-key'), 'utf8')

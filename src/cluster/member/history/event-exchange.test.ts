@@ -14,7 +14,7 @@ import { createEventHistory } from './event-history.ts'
 /** Well below the one-minute anti-entropy interval. */
 const SOON_MS = 1_000
 
-type Side = { readonly id: MemberId; readonly past: EventHistory; readonly exchange: EventExchange }
+type Side = { readonly id: MemberId; readonly eventHistory: EventHistory; readonly exchange: EventExchange }
 type Stage = {
   /** Starts an incarnation of a server, with no connections. */
   readonly open: (machine: SimProcess, run: number) => Side
@@ -44,9 +44,9 @@ function stage(name: string, act: (stage: Stage) => Promise<void>): void {
             return 'sent'
           },
         },
-        past: () => past,
+        eventHistory: () => eventHistory,
       })
-      const past = createEventHistory({
+      const eventHistory = createEventHistory({
         world,
         directory: 'data',
         name: machine.name,
@@ -54,8 +54,8 @@ function stage(name: string, act: (stage: Stage) => Promise<void>): void {
         agreedMs: () => world.clock.wallMs(),
         onRecorded: exchange.tell,
       })
-      past.record({ type: 'started' })
-      return { id, past, exchange }
+      eventHistory.record({ type: 'started' })
+      return { id, eventHistory, exchange }
     }
     await simulation.runAsync(async () => {
       for (const { world } of machines)
@@ -79,8 +79,8 @@ function stage(name: string, act: (stage: Stage) => Promise<void>): void {
   })
 }
 
-const eventsOf = ({ past }: Side): readonly string[] =>
-  past
+const eventsOf = ({ eventHistory }: Side): readonly string[] =>
+  eventHistory
     .since()
     .events.map(({ run, number, type }) => `${run} ${number} ${type}`)
     .toSorted()
@@ -93,14 +93,14 @@ stage('a server that is connected before it has read its file lacks nothing, and
   connect(one, other)
   await sleep(SOON_MS)
   disconnect(one, other)
-  one.past.record({ type: 'away', server: 'S2', sinceMs: 0 })
-  other.past.record({ type: 'away', server: 'S1', sinceMs: 0 })
+  one.eventHistory.record({ type: 'away', server: 'S2', sinceMs: 0 })
+  other.eventHistory.record({ type: 'away', server: 'S1', sinceMs: 0 })
   await sleep(SOON_MS)
   machines[1].crash({ keepWrites: true, silent: false })
   machines[1].restart()
   const restarted = open(machines[1], 2)
   connect(one, restarted)
-  one.past.record({ type: 'back', server: 'S2' })
+  one.eventHistory.record({ type: 'back', server: 'S2' })
   await sleep(SOON_MS)
   assert.equal(eventsOf(one).length, 6)
   assert.deepEqual(eventsOf(restarted), eventsOf(one))
@@ -112,7 +112,7 @@ stage('what damaged lines had comes back from the others, once', async (it) => {
   const other = open(machines[1], 1)
   connect(one, other)
   for (const server of ['S3', 'S4', 'S5']) {
-    one.past.record({ type: 'back', server })
+    one.eventHistory.record({ type: 'back', server })
     await sleep(SOON_MS)
   }
   machines[1].crash({ keepWrites: true, silent: false })
@@ -127,5 +127,5 @@ stage('what damaged lines had comes back from the others, once', async (it) => {
   await sleep(SOON_MS)
   assert.equal(eventsOf(one).length, 6)
   assert.deepEqual(eventsOf(restarted), eventsOf(one))
-  assert.deepEqual(one.past.missing(restarted.past.known()), [])
+  assert.deepEqual(one.eventHistory.missing(restarted.eventHistory.known()), [])
 })

@@ -31,7 +31,7 @@ type ExchangeContext = {
   readonly directory: Pick<Directory, 'isSparse' | 'roleOf'>
   readonly tasks: Tasks
   readonly transport: Pick<ServerTransport, 'send'>
-  readonly past: () => Pick<EventHistory, 'hear' | 'known' | 'missing' | 'whenRead'>
+  readonly eventHistory: () => Pick<EventHistory, 'hear' | 'known' | 'missing' | 'whenRead'>
 }
 
 /** An incarnation's id begins with its member's. */
@@ -40,7 +40,13 @@ function isOf(member: MemberId): (one: { readonly run: string }) => boolean {
   return ({ run }) => run.startsWith(prefix)
 }
 
-export function createEventExchange({ self, directory, tasks, transport, past }: ExchangeContext): EventExchange {
+export function createEventExchange({
+  self,
+  directory,
+  tasks,
+  transport,
+  eventHistory,
+}: ExchangeContext): EventExchange {
   /** Connected peers whose version supports the event exchange. */
   const peers = new Set<MemberId>()
   /**
@@ -50,9 +56,9 @@ export function createEventExchange({ self, directory, tasks, transport, past }:
   const current = new Set<MemberId>()
   const hasOnlyOwn = (id: MemberId): boolean => directory.isSparse() && directory.roleOf(id) === 'data'
   const compare = (peer: MemberId): void =>
-    past().whenRead(() => {
+    eventHistory().whenRead(() => {
       if (hasOnlyOwn(self)) return
-      const { sinceMs, runs } = past().known()
+      const { sinceMs, runs } = eventHistory().known()
       transport.send(peer, { type: 'pastKnown', sinceMs, runs: hasOnlyOwn(peer) ? runs.filter(isOf(peer)) : runs })
     })
   const send = (peer: MemberId, events: readonly HistoryEvent[]): void => {
@@ -79,14 +85,14 @@ export function createEventExchange({ self, directory, tasks, transport, past }:
     tell,
     onFrame(from, frame) {
       if (frame.type === 'pastKnown')
-        return past().whenRead(() => {
+        return eventHistory().whenRead(() => {
           if (hasOnlyOwn(from)) return
           current.add(from)
-          const missing = past().missing(frame)
+          const missing = eventHistory().missing(frame)
           send(from, hasOnlyOwn(self) ? missing.filter(isOf(self)) : missing)
         })
       const events = frame.events.flatMap((text) => decodeHistoryEvent(text) ?? [])
-      past().hear(events)
+      eventHistory().hear(events)
       return hasOnlyOwn(from) ? tell(events) : undefined
     },
     onUp(peer, protocol) {

@@ -35,14 +35,14 @@ function stage(name: string, act: (stage: Stage) => Promise<void>): void {
     })
   })
 }
-const types = (past: EventHistory): readonly string[] => past.since().events.map(({ type }) => type)
+const types = (eventHistory: EventHistory): readonly string[] => eventHistory.since().events.map(({ type }) => type)
 
 stage(
   'a killed process loses nothing, and its next run knows when it was last alive',
   async ({ machine, open, sleep }) => {
     const first = open(1)
     first.record({ type: 'started' })
-    for (const space of [3, 1, 2]) first.tellOfSpace(groupId(space), { type: 'leads', term: term(4) })
+    for (const space of [3, 1, 2]) first.recordSpaceEvent(groupId(space), { type: 'leads', term: term(4) })
     await sleep(5_500)
     const diedMs = machine.world.clock.wallMs()
     machine.crash({ keepWrites: true, silent: false })
@@ -60,12 +60,12 @@ stage(
 )
 
 stage('events of a space keep their order, also if they are told together', async ({ open, sleep }) => {
-  const past = open(1)
-  past.record({ type: 'started' })
+  const eventHistory = open(1)
+  eventHistory.record({ type: 'started' })
   for (const told of [{ type: 'serves' }, { type: 'stuck', sinceMs: 0 }, { type: 'serves' }] as const)
-    for (const space of [3, 4]) past.tellOfSpace(groupId(space), told)
+    for (const space of [3, 4]) eventHistory.recordSpaceEvent(groupId(space), told)
   await sleep(100)
-  assert.deepEqual(types(past), ['started', 'serves', 'stuck', 'serves'])
+  assert.deepEqual(types(eventHistory), ['started', 'serves', 'stuck', 'serves'])
 })
 
 stage('starts that fail say nothing, and do not hide when the server last ran', async ({ machine, open, sleep }) => {
@@ -131,28 +131,28 @@ stage('damaged lines are left out, and the others stay', async ({ machine, open,
 })
 
 stage('a connection that flaps pushes nothing else out, and the file has a bound', async ({ machine, open, sleep }) => {
-  const past = open(1)
-  past.record({ type: 'started' })
-  past.tellOfSpace(groupId(1), { type: 'leads', term: term(1) })
+  const eventHistory = open(1)
+  eventHistory.record({ type: 'started' })
+  eventHistory.recordSpaceEvent(groupId(1), { type: 'leads', term: term(1) })
   for (let i = 0; i < 9_000; i++) {
-    past.record(i % 2 === 0 ? { type: 'away', server: 'S2', sinceMs: 0 } : { type: 'back', server: 'S2' })
+    eventHistory.record(i % 2 === 0 ? { type: 'away', server: 'S2', sinceMs: 0 } : { type: 'back', server: 'S2' })
     if (i % 100 === 0) await sleep(60)
   }
   await sleep(1_000)
-  assert.deepEqual(types(past).slice(0, 2), ['started', 'leads'])
-  assert.ok(types(past).length <= 2_000)
+  assert.deepEqual(types(eventHistory).slice(0, 2), ['started', 'leads'])
+  assert.ok(types(eventHistory).length <= 2_000)
   assert.ok((machine.disk.peek(FILE)?.length ?? 0) <= 256 * 1024)
 })
 
 stage('a disk that refuses is asked again a minute later, and nothing is lost until then', async (it) => {
   const { machine, open, sleep } = it
-  const past = open(1)
+  const eventHistory = open(1)
   await sleep(100)
   machine.disk.fault = () => 'disk-full'
-  past.record({ type: 'started' })
+  eventHistory.record({ type: 'started' })
   await sleep(5_000)
   machine.disk.fault = undefined
-  past.record({ type: 'back', server: 'S2' })
+  eventHistory.record({ type: 'back', server: 'S2' })
   await sleep(70_000)
   machine.crash({ keepWrites: true, silent: false })
   machine.restart()
@@ -162,35 +162,35 @@ stage('a disk that refuses is asked again a minute later, and nothing is lost un
 })
 
 stage('a page that knows the mark of an answer is told only what is new', async ({ open, sleep }) => {
-  const past = open(1)
-  past.record({ type: 'started' })
+  const eventHistory = open(1)
+  eventHistory.record({ type: 'started' })
   await sleep(100)
-  const { mark } = past.since()
-  assert.deepEqual(past.since(mark).events, [])
-  past.record({ type: 'stopping' })
+  const { mark } = eventHistory.since()
+  assert.deepEqual(eventHistory.since(mark).events, [])
+  eventHistory.record({ type: 'stopping' })
   await sleep(100)
-  const told: readonly HistoryEvent[] = past.since(mark).events
+  const told: readonly HistoryEvent[] = eventHistory.since(mark).events
   assert.deepEqual(
     told.map(({ type }) => type),
     ['stopping'],
   )
-  assert.equal(past.since('other:1').events.length, 2)
+  assert.equal(eventHistory.since('other:1').events.length, 2)
 })
 
 stage('servers find out what the other lacks, and tell each event once', async ({ open, sleep }) => {
   const [one, other] = [open(1), open(2)]
-  for (const past of [one, other]) past.record({ type: 'started' })
+  for (const eventHistory of [one, other]) eventHistory.record({ type: 'started' })
   await sleep(100)
   for (let i = 0; i < 2; i++) {
     other.hear(one.missing(other.known()))
     one.hear(other.missing(one.known()))
     other.hear(one.missing({ sinceMs: 0, runs: [] }))
   }
-  const runsIn = (past: EventHistory): readonly string[] =>
-    past
+  const runsIn = (eventHistory: EventHistory): readonly string[] =>
+    eventHistory
       .since()
       .events.map(({ run }) => run)
       .toSorted()
-  for (const past of [one, other]) assert.deepEqual(runsIn(past), ['a.1', 'a.2'])
+  for (const eventHistory of [one, other]) assert.deepEqual(runsIn(eventHistory), ['a.1', 'a.2'])
   assert.deepEqual(one.missing({ sinceMs: Number.MAX_SAFE_INTEGER, runs: [] }), [])
 })

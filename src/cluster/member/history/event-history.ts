@@ -42,7 +42,7 @@ type SpaceEvent =
 export interface EventHistory {
   /** Records an event. Times in `news` are on the local monotonic clock. */
   record(news: HistoryEventBody): void
-  tellOfSpace(space: GroupId, told: SpaceEvent): void
+  recordSpaceEvent(space: GroupId, told: SpaceEvent): void
   /** The known events, oldest first. With the `mark` of an earlier result, only those added since. */
   since(mark?: string): { readonly mark: string; readonly events: readonly HistoryEvent[] }
   /** Merges a peer's events. Each incarnation's events must arrive in order. */
@@ -162,7 +162,7 @@ export function createEventHistory({
       isStopping ||= news.type === 'stopping'
       add({ atMs: clock.monotonicMs(), news })
     },
-    tellOfSpace(space, told) {
+    recordSpaceEvent(space, told) {
       // Equal events of several spaces are merged, but only into one queued after this space's last event, to preserve
       // its event order.
       const after = lastPlaces.get(space) ?? -1

@@ -12,7 +12,7 @@ import type { MemberState } from '../member.ts'
  * leader.
  */
 export function recordOlderLeader(
-  { past, levels, directory, self }: Pick<MemberState, 'past' | 'levels' | 'directory' | 'self'>,
+  { eventHistory, levels, directory, self }: Pick<MemberState, 'eventHistory' | 'levels' | 'directory' | 'self'>,
   group: GroupId,
   leader: MemberId | undefined,
   term: Term,
@@ -20,5 +20,5 @@ export function recordOlderLeader(
   if (leader === undefined || leader === self) return
   const level = levels.ofGroup(HOME_GROUP).of(leader)
   if (level !== undefined && level < LEVELS.events)
-    past.tellOfSpace(group, { type: 'follows', term, server: directory.nameOf(leader) })
+    eventHistory.recordSpaceEvent(group, { type: 'follows', term, server: directory.nameOf(leader) })
 }

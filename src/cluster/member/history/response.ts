@@ -14,11 +14,11 @@ import type { HistoryView } from './history-view.ts'
 const PIECE = 100
 
 export function historyViewOf(member: MemberState): HistoryView {
-  const { past, clocks, directory } = member
+  const { eventHistory, clocks, directory } = member
   const members = directory.list().map(({ id }) => memberId(id))
   const isSilent = (id: MemberId): boolean => !isConnected(member, id)
   return {
-    ...past.since(),
+    ...eventHistory.since(),
     nowMs: clocks.agreed.clock.wallMs(),
     servers: members.map((id) => nameIn(member, id)),
     silent: members.filter(isSilent).map((id) => nameIn(member, id)),
@@ -32,8 +32,8 @@ export function* historyOf(
   { after, figures, also }: EventHistoryQuery,
   partsOf: (events: readonly HistoryEvent[]) => readonly HistoryShard[],
 ): Generator<string, void, void> {
-  const { past, clocks, settings } = member
-  const { mark, events } = past.since(after)
+  const { eventHistory, clocks, settings } = member
+  const { mark, events } = eventHistory.since(after)
   const nowMs = Math.round(clocks.agreed.clock.wallMs())
   const head = { name: settings.name, nowMs, mark, latencyBoundsMs: LATENCY_BOUNDS_MS }
   yield `${JSON.stringify(head).slice(0, -1)},"spaces":{`
@@ -58,7 +58,7 @@ export function* historyOf(
     }
     yield ']'
   }
-  if (also?.has('parts') === true) yield `,"parts":${JSON.stringify(partsOf(past.since().events))}`
+  if (also?.has('parts') === true) yield `,"parts":${JSON.stringify(partsOf(eventHistory.since().events))}`
   yield '}\n'
 }
 

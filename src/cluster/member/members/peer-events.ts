@@ -16,7 +16,7 @@ export function linksHandlers(member: () => MemberState): LinksHandlers {
   const away = new Set<MemberId>()
   return {
     onFrame(from, _lane, bytes) {
-      const { transport, stopper, groups, levels, listener, clocks, pastExchange, feedSource, dataServer } = member()
+      const { transport, stopper, groups, levels, listener, clocks, eventExchange, feedSource, dataServer } = member()
       const frame = transport.decode(from, bytes)
       if (frame?.type === 'metadataRequest') member().directory.noteFed(from)
       if (frame?.type === 'stopping') stopper.peerStops(from)
@@ -26,14 +26,25 @@ export function linksHandlers(member: () => MemberState): LinksHandlers {
       else if (frame?.type === 'version') levels.heardVersion(from, frame.version)
       else if (frame?.type === 'clock') clocks.heard(from, frame.wallMs)
       else if (frame?.type === 'clocks') for (const { server, wallMs } of frame.clocks) clocks.heard(server, wallMs)
-      else if (frame?.type === 'pastKnown' || frame?.type === 'pastEvents') pastExchange.onFrame(from, frame)
+      else if (frame?.type === 'pastKnown' || frame?.type === 'pastEvents') eventExchange.onFrame(from, frame)
       else if (frame?.type === 'metadataRequest') feedSource.onRequest(from, frame)
       else if (frame?.type === 'metadataRecords' || frame?.type === 'metadataReply') dataServer?.onFrame(from, frame)
       else if (frame !== undefined) groups.onFrame(from, frame)
     },
     onUp(peer, lane, protocol) {
-      const { world, directory, transport, stopper, groups, levels, refused, listener, clocks, past, pastExchange } =
-        member()
+      const {
+        world,
+        directory,
+        transport,
+        stopper,
+        groups,
+        levels,
+        refused,
+        listener,
+        clocks,
+        eventHistory,
+        eventExchange,
+      } = member()
       member().levelAnnouncements.onUp(peer, lane)
       refused.delete(peer)
       stopper.peerIsBack(peer)
@@ -46,22 +57,22 @@ export function linksHandlers(member: () => MemberState): LinksHandlers {
       if (lane !== 'control') return
       clocks.onUp(peer)
       member().dataServer?.wake()
-      pastExchange.onUp(peer, protocol)
+      eventExchange.onUp(peer, protocol)
       const isSmall = !directory.isSparse() && directory.peers.length <= MAX_PEERS_WITH_FIRST_EVENTS
-      if (away.delete(peer) || isSmall) past.record({ type: 'back', server: directory.nameOf(peer) })
+      if (away.delete(peer) || isSmall) eventHistory.record({ type: 'back', server: directory.nameOf(peer) })
     },
     onDown(peer, lane, reason, heardMs) {
-      const { world, directory, groups, listener, past, pastExchange } = member()
+      const { world, directory, groups, listener, eventHistory, eventExchange } = member()
       world.diagnostics.log('info', 'peer-down', { peer: directory.nameOf(peer), lane, reason: reason?.message })
       groups.onPeerDown(peer, lane)
       listener().onDown(peer, lane)
       if (lane !== 'control') return
       member().dataServer?.onDown(peer)
-      pastExchange.onDown(peer)
+      eventExchange.onDown(peer)
       // The sparse links of data servers come and go. The leader records their absence when it marks them.
       if (directory.isSparse() && [peer, member().self].some((id) => directory.roleOf(id) === 'data')) return
       away.add(peer)
-      past.record({ type: 'away', server: directory.nameOf(peer), sinceMs: heardMs })
+      eventHistory.record({ type: 'away', server: directory.nameOf(peer), sinceMs: heardMs })
     },
     onDrain(peer, lane) {
       if (lane !== 'bulk') return

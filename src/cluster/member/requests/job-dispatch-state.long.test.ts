@@ -146,12 +146,12 @@ clusterTest('claiming jobs needs read and write permission on the whole queue', 
   const { users } = open(it, it.cluster.endpoints).client
   await users.add('root', 'secret')
   await users.grant('root', 'root')
-  const rights = {
+  const permissions = {
     all: ['readwrite', 'mails/'],
     reads: ['read', 'mails/'],
     part: ['readwrite', 'mails/jobs/'],
   } as const
-  for (const [name, [right, prefix]] of Object.entries(rights)) {
+  for (const [name, [right, prefix]] of Object.entries(permissions)) {
     await users.add(name, 'secret')
     await users.roles.add(name)
     await users.roles.allow(name, right, { prefix })

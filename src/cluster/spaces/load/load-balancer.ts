@@ -36,11 +36,11 @@ export interface LoadBalancer {
 }
 
 export function startLoadBalancer(
-  keeping: SpacesContext,
-  mover: Pick<ReplicaRebalancer, 'sites' | 'capacity' | 'ageMs'>,
+  context: SpacesContext,
+  rebalancer: Pick<ReplicaRebalancer, 'sites' | 'capacity' | 'ageMs'>,
   splits: ShardSplits,
 ): LoadBalancer {
-  const { member, home, served, reports } = keeping
+  const { member, home, served, reports } = context
   const { world, levels, options, tasks } = member
   const { timeFactor } = loadTuningOf(options)
   const taken = { leader: 0, replica: 0, split: 0 }
@@ -55,7 +55,7 @@ export function startLoadBalancer(
   }
   const inputNow = (): LoadInput => ({
     nowMs: world.clock.monotonicMs(),
-    sites: mover.sites(),
+    sites: rebalancer.sites(),
     spaces: home.spaces(),
     reportOf: (server) => reports.of(server)?.load,
     leaderOf: served.leaderOf,
@@ -67,16 +67,16 @@ export function startLoadBalancer(
     const input = inputNow()
     planner.observe(input)
     if (isBraking(input.sites)) return ended()
-    const room = createMoveRoom({ ...input, ageMs: mover.ageMs, capacity: mover.capacity })
+    const room = createMoveRoom({ ...input, ageMs: rebalancer.ageMs, capacity: rebalancer.capacity })
     const steps = planner.plan({ ...input, takeRoom: room }, MAX_STEPS_AT_ONCE)
     if (steps.length === 0) return ended()
     const done = whenAll(steps.length, ended)
     for (const one of steps) {
       const load = input.reportOf(one.from)?.load ?? 0
-      begin(keeping, splits, one, (result) => {
+      begin(context, splits, one, (result) => {
         if (result.ok) {
           taken[one.type]++
-          record(keeping, one, load)
+          record(context, one, load)
         }
         done(result)
       })
@@ -137,7 +137,7 @@ function begin(
   }
 }
 
-function record({ member: { world, directory, past } }: SpacesContext, step: LoadStep, load: number): void {
+function record({ member: { world, directory, eventHistory } }: SpacesContext, step: LoadStep, load: number): void {
   const fields = {
     step: step.type,
     space: step.space.name,
@@ -147,5 +147,5 @@ function record({ member: { world, directory, past } }: SpacesContext, step: Loa
     weight: Number(step.weight.toFixed(2)),
   }
   world.diagnostics.log('info', 'load-step', fields)
-  past.record({ type: 'relieved', ...fields })
+  eventHistory.record({ type: 'relieved', ...fields })
 }

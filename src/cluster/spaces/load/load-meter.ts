@@ -57,8 +57,8 @@ type Usage = {
 const unitsOf = ({ reads, writes, relays, bytes }: TrafficCounts): number =>
   reads * COST.read + writes * COST.write + relays * COST.relay + bytes * COST.byte
 
-export function createLoadMeter(keeping: SpacesContext): LoadMeter {
-  const { world, options, traffic } = keeping.member
+export function createLoadMeter(context: SpacesContext): LoadMeter {
+  const { world, options, traffic } = context.member
   const { cpu, clock } = world
   if (cpu === undefined) return { measure: () => IDLE, metrics: () => [] }
   const { costFactor, timeFactor } = loadTuningOf(options)
@@ -78,7 +78,7 @@ export function createLoadMeter(keeping: SpacesContext): LoadMeter {
     const before = usages
     usages = new Map()
     for (const [group, counted] of traffic.groups) {
-      const { entries, addedBytes, store, isLeader } = countersOf(keeping, group)
+      const { entries, addedBytes, store, isLeader } = countersOf(context, group)
       const known = before.get(group) ?? { store: undefined, units: 0, readUnits: 0, entryRate: 0 }
       // A snapshot replaces the store, and advances the counters by work that was not done here.
       const last = 'entries' in known && known.store === store ? known : { ...known, entries, addedBytes }
@@ -112,7 +112,7 @@ export function createLoadMeter(keeping: SpacesContext): LoadMeter {
     const perUnit = load === 0 ? 0 : load / Math.max(units, unexplained)
     const replicas = Array.from(usages, ([space, usage]) => {
       const weight = usage.units * perUnit
-      return { space, weight, keys: weight > SPLIT_WEIGHT ? sampleKeys(keeping, space, usage) : undefined }
+      return { space, weight, keys: weight > SPLIT_WEIGHT ? sampleKeys(context, space, usage) : undefined }
     }).filter(({ weight }) => weight >= MIN_REPORTED_WEIGHT)
     return {
       ...sample,
@@ -128,7 +128,7 @@ export function createLoadMeter(keeping: SpacesContext): LoadMeter {
       measure()
       return latest
     },
-    metrics: () => metricsOf(keeping, latest),
+    metrics: () => metricsOf(context, latest),
   }
 }
 

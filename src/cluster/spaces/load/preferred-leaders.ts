@@ -17,25 +17,28 @@ import type { LoadBalancer } from './load-balancer.ts'
 const REPLAN_CALLS = 10
 
 /** The servers of the group's replicas in its preferred leader zone. Undefined if it has none. */
-export const wishedFor = ({ served }: SpacesContext, { leadZone, copies }: SpaceRecord): LedSpace['wished'] =>
+export const serversInLeaderZone = (
+  { served }: SpacesContext,
+  { leadZone, copies }: SpaceRecord,
+): LedSpace['inLeaderZone'] =>
   leadZone === undefined
     ? undefined
     : copies.flatMap(({ server }) => (served.siteOf(server).zone === leadZone ? [server] : []))
 
 /** The preferred leader, if it can lead. The preferred zone overrides it while a server there is up. */
-function preferredOf(keeping: SpacesContext, space: SpaceRecord, steady: ReadonlySet<MemberId>): MemberId | undefined {
+function preferredOf(context: SpacesContext, space: SpaceRecord, steady: ReadonlySet<MemberId>): MemberId | undefined {
   const { preferredLeader: server } = space
   if (server === undefined || !steady.has(server)) return undefined
-  const wished = wishedFor(keeping, space)?.filter((one) => steady.has(one)) ?? []
-  return wished.length === 0 || wished.includes(server) ? server : undefined
+  const inLeaderZone = serversInLeaderZone(context, space)?.filter((one) => steady.has(one)) ?? []
+  return inLeaderZone.length === 0 || inLeaderZone.includes(server) ? server : undefined
 }
 
 /** Returns the home leader's step, which names at most one preferred leader. `steady` servers may be named. */
 export function createLeaderChoice(
-  keeping: SpacesContext,
+  context: SpacesContext,
   gateNow: LoadBalancer['gate'],
 ): (steady: readonly MemberId[], ended: StepDone) => void {
-  const { member, home, served } = keeping
+  const { member, home, served } = context
   /** The inputs of the last plan, if it found nothing to do. Planning reads every space. */
   let idleWith: readonly unknown[] = []
   let calls = 0
@@ -48,15 +51,16 @@ export function createLeaderChoice(
     const led = home.spaces().flatMap((space): readonly LedSpace[] => {
       const actual = served.leaderOf(space)
       if (actual === undefined) return []
-      const from = preferredOf(keeping, space, steady) ?? actual
-      const wished = wishedFor(keeping, space)
-      const isInZone = wished?.includes(from) ?? true
+      const from = preferredOf(context, space, steady) ?? actual
+      const inLeaderZone = serversInLeaderZone(context, space)
+      const isInZone = inLeaderZone?.includes(from) ?? true
       const mayLead = (to: MemberId): boolean =>
         to !== from &&
-        ((!isInZone && wished?.includes(to) === true) || (gate?.allows({ type: 'leader', space, from, to }) ?? true))
+        ((!isInZone && inLeaderZone?.includes(to) === true) ||
+          (gate?.allows({ type: 'leader', space, from, to }) ?? true))
       const isAtRest = space.copies.every(({ state }) => state === 'stays')
       const others = isAtRest ? space.copies.map(({ server }) => server).filter(mayLead) : []
-      return [{ space: space.number, leader: from, others, wished }]
+      return [{ space: space.number, leader: from, others, inLeaderZone }]
     })
     const next = planLeaderTransfer(servers, led)
     const space = next && spaceNumbered(home.spaces(), next.space)
@@ -76,10 +80,10 @@ export type DueTransfer = Omit<LeaderTransfer, 'why'> & { readonly why: LeaderTr
  * keeps a group whose preference has not changed, since the preferred server may have handed it over to shut down.
  */
 export function createDueTransfers(
-  keeping: SpacesContext,
+  context: SpacesContext,
   graceMs: number,
 ): (steady: readonly MemberId[]) => readonly DueTransfer[] {
-  const { member, home, served } = keeping
+  const { member, home, served } = context
   const { world, self: from } = member
   /** For each local group, when this server last did not lead it, and the preference at that time. */
   let followed = new Map<GroupId, { readonly atMs: number; readonly preferred: MemberId | undefined }>()
@@ -94,12 +98,12 @@ export function createDueTransfers(
       const last = (leads ? before.get(space.number) : undefined) ?? { atMs: nowMs, preferred: space.preferredLeader }
       followed.set(space.number, last)
       if (!leads || space.copies.some(({ state }) => state !== 'stays')) return []
-      const to = preferredOf(keeping, space, steady)
-      const wished = wishedFor(keeping, space)
-      if (wished !== undefined && !wished.includes(from)) {
+      const to = preferredOf(context, space, steady)
+      const inLeaderZone = serversInLeaderZone(context, space)
+      if (inLeaderZone !== undefined && !inLeaderZone.includes(from)) {
         // This needs no preference, so a group returns to its zone even while the home group has no quorum.
-        const inZone = to ?? wished.find((server) => steady.has(server))
-        if (inZone !== undefined && wished.includes(inZone))
+        const inZone = to ?? inLeaderZone.find((server) => steady.has(server))
+        if (inZone !== undefined && inLeaderZone.includes(inZone))
           return [{ space: space.number, from, to: inZone, why: 'zone' }]
       }
       const isDue = to !== last.preferred || nowMs - last.atMs >= graceMs

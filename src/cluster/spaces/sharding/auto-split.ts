@@ -51,9 +51,9 @@ type ShardSize = { readonly sizeBytes: number; readonly limitBytes: number }
 const INITIAL_STATE: SplitState = { lookedAt: undefined, bounds: undefined, failures: 0, untilMs: 0, dropped: 0 }
 
 /** Starts the periodic split task. */
-export function startAutoSplit(keeping: SpacesContext, splits: Pick<ShardSplits, 'cut'>): void {
-  const { member, home, served } = keeping
-  const busy = createHotShards(keeping)
+export function startAutoSplit(context: SpacesContext, splits: Pick<ShardSplits, 'cut'>): void {
+  const { member, home, served } = context
+  const busy = createHotShards(context)
   const { world, options, settings, groups, tasks } = member
   const limitBytes = options.tuning?.cutBytes ?? Math.min(quotaOf(options.quotaBytes) / 2, MAX_SHARD_BYTES)
   const nowMs = (): number => world.clock.monotonicMs()

@@ -28,7 +28,7 @@ export function shardAuthOf(home: Home, record: SpaceRecord | undefined): ShardA
  */
 function refusalIn(home: Home, name: string, first: GroupId): RefusalOfValues {
   return (caller, access) => {
-    const refusal = authorizeValues(home.auth, caller, { name, rights: home.rightsIn(first) }, access)
+    const refusal = authorizeValues(home.auth, caller, { name, permissions: home.rightsIn(first) }, access)
     if (refusal?.code !== 'permission-denied' || home.spaces().some(({ part }) => part?.first === first)) return refusal
     // A deleted space has no permissions. Report `space-unknown` instead of a denial, so that the client looks for a
     // recreated space.

@@ -27,9 +27,9 @@ test('a CRL revokes its certificates even after it expires, and several CRLs com
 
 test('a malformed or truncated CRL is rejected', needs, (t) => {
   assert.throws(() => readRevocations('hello'), /no list of revoked certificates/)
-  const authority = createTestCa(t)
-  authority.issue('bad')
-  const [head = '', ...lines] = readFileSync(authority.revoke('bad'), 'utf8').trimEnd().split('\n')
+  const testCa = createTestCa(t)
+  testCa.issue('bad')
+  const [head = '', ...lines] = readFileSync(testCa.revoke('bad'), 'utf8').trimEnd().split('\n')
   const tail = lines.pop()
   const cut = [head, ...lines.slice(0, 2), tail].join('\n')
   assert.throws(() => readRevocations(cut), RangeError)

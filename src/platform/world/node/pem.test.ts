@@ -31,13 +31,13 @@ const FORMS: Readonly<Record<string, (pem: string) => Uint8Array>> = {
 
 for (const [name, formOf] of Object.entries(FORMS)) {
   test(`the files of a listener may be in this form: ${name}`, needs, async (t) => {
-    const authority = createTestCa(t)
-    const [pair, bad] = [authority.issue('server'), authority.issue('bad')]
+    const testCa = createTestCa(t)
+    const [pair, bad] = [testCa.issue('server'), testCa.issue('bad')]
     const serial = new X509Certificate(readFileSync(bad.cert)).serialNumber.toLowerCase()
-    const original = { ...pair, ca: authority.ca, crl: authority.revoke('bad') }
+    const original = { ...pair, ca: testCa.ca, crl: testCa.revoke('bad') }
     const files = Object.fromEntries(
       Object.entries(original).map(([part, path]) => {
-        const changed = join(authority.directory, `changed-${part}`)
+        const changed = join(testCa.directory, `changed-${part}`)
         writeFileSync(changed, formOf(readFileSync(path, 'utf8')))
         return [part, changed]
       }),

@@ -69,8 +69,8 @@ async function until(what: string, holds: () => boolean | Promise<boolean>): Pro
 const filesOf = ({ cert, key }: Pair): TlsOptions => ({ files: { cert, key } })
 
 test('new connections get a renewed certificate, but never a half-written one', needs, async (t) => {
-  const authority = createTestCa(t)
-  const [used, second] = [authority.issue('first'), authority.issue('second')]
+  const testCa = createTestCa(t)
+  const [used, second] = [testCa.issue('first'), testCa.issue('second')]
   const { world, told } = openWorld(t)
   const listening = await listen(world, filesOf(used))
   assert.ok(listening.ok)
@@ -93,10 +93,10 @@ test('new connections get a renewed certificate, but never a half-written one', 
 })
 
 test('a directory that is exchanged by a symbolic link, as Kubernetes does it', needs, async (t) => {
-  const authority = createTestCa(t)
-  const volume = join(authority.directory, 'volume')
+  const testCa = createTestCa(t)
+  const volume = join(testCa.directory, 'volume')
   const show = (generation: string): void => {
-    const { cert, key } = authority.issue(generation)
+    const { cert, key } = testCa.issue(generation)
     mkdirSync(join(volume, generation), { recursive: true })
     copyFileSync(cert, join(volume, generation, 'tls.crt'))
     copyFileSync(key, join(volume, generation, 'tls.key'))
@@ -123,8 +123,8 @@ test('a dialler presents its current certificate and trusts the new CA', needs, 
   const seen: (string | undefined)[] = []
   const own = old.issue('dialler')
   const options: TlsOptions = { files: { ...own, ca: old.ca } }
-  const dialTo = async (authority: typeof old): Promise<void> => {
-    const server: TlsOptions = { files: { ...authority.issue('server'), ca: authority.ca }, requestClientCert: true }
+  const dialTo = async (testCa: typeof old): Promise<void> => {
+    const server: TlsOptions = { files: { ...testCa.issue('server'), ca: testCa.ca }, requestClientCert: true }
     const listening = await listen(world, server, ({ tlsIdentity }) => void seen.push(tlsIdentity?.commonName))
     assert.ok(listening.ok)
     const { address } = listening.value

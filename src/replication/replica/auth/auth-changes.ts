@@ -21,7 +21,7 @@ export type AuthState = {
   readonly users: Map<string, UserRecord>
   readonly roles: Map<string, RoleRecord>
   /** Cache of each user's merged permissions, cleared whenever users or roles change. */
-  readonly rights: Map<string, RangePermissions>
+  readonly permissions: Map<string, RangePermissions>
   isEnabled: boolean
   /** The auth revision, which increases with each change of users and roles. */
   revision: number
@@ -137,7 +137,7 @@ export const AUTH_CHANGES: Readonly<Record<AuthChange['type'], Change>> = {
 function changed(auth: AuthState, writer: EngineWriter, isNewRevision = true): Result<void> {
   if (isNewRevision) auth.revision++
   auth.changes++
-  auth.rights.clear()
+  auth.permissions.clear()
   writer.put(recordKey(auth.space, 'auth', EMPTY), encodeAuthRecord(auth))
   return ok()
 }

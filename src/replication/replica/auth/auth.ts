@@ -45,7 +45,7 @@ export function openAuth(engine: EngineReader, space: SpaceId): Auth {
   const { isEnabled, revision } = stored === undefined ? NEW : read(decodeAuthRecord(stored))
   const users = new Map(load(engine, space, 'authUser', decodeUserRecord).map((user) => [user.name, user]))
   const roles = new Map(load(engine, space, 'authRole', decodeRoleRecord).map((role) => [role.name, role]))
-  const auth: AuthState = { space, users, roles, rights: new Map(), isEnabled, revision, changes: 0, sizeBytes: 0 }
+  const auth: AuthState = { space, users, roles, permissions: new Map(), isEnabled, revision, changes: 0, sizeBytes: 0 }
   for (const user of users.values()) auth.sizeBytes += encodeUserRecord(user).length
   for (const role of roles.values()) auth.sizeBytes += encodeRoleRecord(role).length
 
@@ -64,10 +64,10 @@ export function openAuth(engine: EngineReader, space: SpaceId): Auth {
     userNames: () => Array.from(users.keys()).sort(byBytes),
     roleNames: () => Array.from(roles.keys()).sort(byBytes),
     permissionsOf(user) {
-      const known = auth.rights.get(user.name)
+      const known = auth.permissions.get(user.name)
       if (known !== undefined) return known
       const found = mergePermissions(user.roles.flatMap((role) => roles.get(role)?.permissions ?? []))
-      auth.rights.set(user.name, found)
+      auth.permissions.set(user.name, found)
       return found
     },
     rootPasswordHash: () => (auth.isEnabled ? (users.get(ROOT)?.passwordHash ?? '') : undefined),

@@ -95,26 +95,26 @@ export function authorizeRoot(auth: Auth, user: CommandUser | undefined): Failur
 }
 
 /**
- * The authorization error for accessing an available space, if any. `rights` come from the catalogue; `any` accepts
+ * The authorization error for accessing an available space, if any. `permissions` come from the catalogue; `any` accepts
  * either read or write permission.
  */
 export function authorizeValues(
   auth: Auth,
   user: CommandUser | undefined,
-  { name, rights }: { readonly name: string; readonly rights: UserPermissions },
+  { name, permissions }: { readonly name: string; readonly permissions: UserPermissions },
   wanted: 'read' | 'write' | 'any' | 'root',
 ): Failure | undefined {
   if (!auth.isEnabled) return undefined
   const found = recordOf(auth, user)
   if (!found.ok) return found.error
   if (wanted === 'root' && !isRoot(found.value)) return denied(`only root may link the space ${name} with other sites`)
-  const right = rights.get(found.value.name)
+  const right = permissions.get(found.value.name)
   if (isRoot(found.value) || right === 'readwrite') return undefined
   if (wanted === 'any' ? right !== undefined : right === wanted) return undefined
   return denied(`the user ${found.value.name} may not ${wanted === 'any' ? 'use' : wanted} the space ${name}`)
 }
 
-type Principal = AccessState & { readonly user: UserRecord; readonly rights: RangePermissions }
+type Principal = AccessState & { readonly user: UserRecord; readonly permissions: RangePermissions }
 
 /** Resolves the user and runs the permission check `look`, unless the user is root or auth is disabled. */
 function withPrincipal(
@@ -128,7 +128,7 @@ function withPrincipal(
   if (!found.ok) return found.error
   return isRoot(found.value)
     ? undefined
-    : look({ auth, leases, user: found.value, rights: auth.permissionsOf(found.value) })
+    : look({ auth, leases, user: found.value, permissions: auth.permissionsOf(found.value) })
 }
 
 function recordOf(auth: Auth, user: CommandUser | undefined): Result<UserRecord> {
@@ -146,11 +146,11 @@ function denied(message: string): Failure {
 }
 
 function authorizeKeys(
-  { user, rights }: Principal,
+  { user, permissions }: Principal,
   right: keyof RangePermissions,
   { key, rangeEnd }: Keys,
 ): Failure | undefined {
-  if (covers(rights[right], keyRange(key, rangeEnd))) return undefined
+  if (covers(permissions[right], keyRange(key, rangeEnd))) return undefined
   const which =
     rangeEnd.length === 0
       ? JSON.stringify(text(key))
@@ -225,7 +225,7 @@ function authorizeOp(principal: Principal, op: RequestOp): Failure | undefined {
  * range to the next instead of checking each key.
  */
 function authorizeLease(
-  { user, rights, leases }: Principal,
+  { user, permissions, leases }: Principal,
   lease: bigint,
   right: keyof RangePermissions,
 ): Failure | undefined {
@@ -234,7 +234,7 @@ function authorizeLease(
     let key: Uint8Array | undefined
     leases.visitKeys(lease, after, 1, (next) => (key = next))
     if (key === undefined) return undefined
-    const range = rangeWith(rights[right], key)
+    const range = rangeWith(permissions[right], key)
     if (range === undefined || (range.end !== undefined && leases.isAttached(lease, range.end)))
       return denied(`the user ${user.name} may not ${right} all keys of lease ${lease.toString(16)}`)
     if (range.end === undefined) return undefined

@@ -135,7 +135,7 @@ test('every auth change except enabling bumps the auth revision', () => {
 test('an available space can be used by root, and by others as the catalogue says', () => {
   const engine = openMemory()
   const [auth, change] = [openAuth(engine, HOME), changer(engine)]
-  const rights = new Map<string, SpacePermission>([
+  const permissions = new Map<string, SpacePermission>([
     ['reader', 'read'],
     ['writer', 'write'],
     ['both', 'readwrite'],
@@ -145,7 +145,7 @@ test('an available space can be used by root, and by others as the catalogue say
     (['read', 'write', 'any'] as const)
       .filter((wanted) => {
         const caller = name === undefined ? undefined : { name, revision }
-        return authorizeValues(auth, caller, { name: 'carts', rights }, wanted) === undefined
+        return authorizeValues(auth, caller, { name: 'carts', permissions }, wanted) === undefined
       })
       .join(' ')
   assert.equal(may(undefined), 'read write any')

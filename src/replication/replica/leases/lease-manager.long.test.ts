@@ -29,7 +29,7 @@ type Proposal = {
 /** Makes a lease keeper. The test decides when leadership is confirmed and when proposals are applied. */
 function rig(): {
   readonly store: MvccStore
-  readonly keeper: LeaseManager
+  readonly manager: LeaseManager
   readonly proposals: Proposal[]
   readonly sent: { readonly to: bigint; readonly frame: PeerFrame }[]
   readonly confirms: ((result: Result<void>) => void)[]
@@ -42,7 +42,7 @@ function rig(): {
   readonly ask: (id: bigint, renew: boolean) => { readonly answers: Result<LeaseTimes | undefined>[] }
 } {
   const engine = createOrderedEngine()
-  const store = openStore(engine, spaceId(0), { onLease: (change) => keeper.onLease(change) })
+  const store = openStore(engine, spaceId(0), { onLease: (change) => manager.onLease(change) })
   const proposals: Proposal[] = []
   const confirms: ((result: Result<void>) => void)[] = []
   const sent: { to: bigint; frame: PeerFrame }[] = []
@@ -71,12 +71,12 @@ function rig(): {
     },
     ask(id: bigint, renew: boolean) {
       const answers: Result<LeaseTimes | undefined>[] = []
-      keeper.ask({ lease: id, renew }, self.nowMs + 5_000, (result) => answers.push(result))
-      keeper.handOver(memberId(1n), true)
+      manager.ask({ lease: id, renew }, self.nowMs + 5_000, (result) => answers.push(result))
+      manager.handOver(memberId(1n), true)
       return { answers }
     },
   }
-  const keeper = createLeaseManager({
+  const manager = createLeaseManager({
     group: groupId(1),
     incarnation: 3n,
     extendMs: EXTEND_MS,
@@ -101,7 +101,7 @@ function rig(): {
     confirm: (_deadlineMs, done) => void confirms.push(done),
     wake: () => undefined,
   })
-  return Object.assign(self, { keeper })
+  return Object.assign(self, { manager })
 }
 
 const secondsOf = (answers: readonly Result<LeaseTimes | undefined>[]): unknown =>
@@ -118,7 +118,7 @@ describe('lease keeper', () => {
   test('a keep-alive is answered once leadership is confirmed, and not before', () => {
     const at = rig()
     at.grant(1n, 10)
-    at.keeper.turn(TERM)
+    at.manager.turn(TERM)
     const { answers } = at.ask(1n, true)
     at.nowMs = 4_000
     assert.deepEqual(answers, [])
@@ -131,33 +131,33 @@ describe('lease keeper', () => {
   test('a non-leader answers no lease request, and the request is retried', () => {
     const at = rig()
     at.grant(1n, 10)
-    at.keeper.turn(TERM)
+    at.manager.turn(TERM)
     const { answers } = at.ask(1n, true)
-    at.keeper.onLeadership()
+    at.manager.onLeadership()
     at.confirm()
     assert.deepEqual(answers, [])
-    at.keeper.handOver(OTHER, false)
+    at.manager.handOver(OTHER, false)
     const [first] = at.sent
     assert.ok(first?.frame.type === 'leaseAsks')
     const [ask] = first.frame.asks
     assert.deepEqual([first.to, ask?.lease, ask?.renew], [OTHER, 1n, true])
     const answer: LeaseAnswer = { number: ask?.number ?? 0, knowledge: 'known', grantedTtl: 10, remainingMs: 9_000 }
     const frame = { type: 'leaseAnswers', group: groupId(1), answers: [answer] } as const
-    at.keeper.onAnswers({ ...frame, incarnation: 2n })
+    at.manager.onAnswers({ ...frame, incarnation: 2n })
     assert.deepEqual(answers, [], 'an answer to an earlier run')
-    at.keeper.onAnswers({ ...frame, incarnation: 3n })
-    at.keeper.onAnswers({ ...frame, incarnation: 3n })
+    at.manager.onAnswers({ ...frame, incarnation: 3n })
+    at.manager.onAnswers({ ...frame, incarnation: 3n })
     assert.deepEqual(secondsOf(answers), [9_000])
   })
 
   test('forwarded requests are answered in one frame, or rejected if leadership is not confirmed', () => {
     const at = rig()
     at.grant(1n, 10)
-    at.keeper.turn(TERM)
+    at.manager.turn(TERM)
     const asks = [1n, 2n].map((lease, number) => ({ number, renew: true, lease }))
     const frame = { type: 'leaseAsks', group: groupId(1), incarnation: 9n, asks } as const
-    at.keeper.onAsks(OTHER, frame)
-    at.keeper.onAsks(OTHER, frame)
+    at.manager.onAsks(OTHER, frame)
+    at.manager.onAsks(OTHER, frame)
     at.confirms.shift()?.(ok())
     at.confirms.shift()?.(err(failure('no-leader', 'nobody')))
     assert.deepEqual(
@@ -172,9 +172,9 @@ describe('lease keeper', () => {
   test('an expired lease is revoked by an entry of the term, and a keep-alive that comes too late waits for that', () => {
     const at = rig()
     at.grant(1n, 10, ['a', 'b'])
-    at.keeper.turn(TERM)
+    at.manager.turn(TERM)
     at.nowMs = 11_000
-    at.keeper.turn(TERM)
+    at.manager.turn(TERM)
     const [{ operation } = { operation: undefined }] = at.proposals
     assert.deepEqual(operation, { type: 'leaseExpiry', request: { term: TERM, ids: [1n] } })
     const { answers } = at.ask(1n, true)
@@ -188,12 +188,12 @@ describe('lease keeper', () => {
   test('repeated keep-alives for a lease that cannot be revoked use bounded memory', () => {
     const at = rig()
     at.grant(1n, 10)
-    at.keeper.turn(TERM)
+    at.manager.turn(TERM)
     at.nowMs = 11_000
-    at.keeper.turn(TERM)
+    at.manager.turn(TERM)
     const ask = { number: 1, renew: true, lease: 1n }
     for (let i = 0; i < 1_000; i++)
-      at.keeper.onAsks(OTHER, { type: 'leaseAsks', group: groupId(1), incarnation: 9n, asks: [ask] })
+      at.manager.onAsks(OTHER, { type: 'leaseAsks', group: groupId(1), incarnation: 9n, asks: [ask] })
     at.confirm()
     const told = (): readonly unknown[] =>
       at.sent.splice(0).map(({ frame }) => frame.type === 'leaseAnswers' && frame.answers[0]?.knowledge)
@@ -205,51 +205,51 @@ describe('lease keeper', () => {
   test('a failed revocation is proposed again', () => {
     const at = rig()
     at.grant(1n, 10)
-    at.keeper.turn(TERM)
+    at.manager.turn(TERM)
     at.nowMs = 11_000
-    at.keeper.turn(TERM)
+    at.manager.turn(TERM)
     at.proposals.shift()?.done(err(failure('timed-out', 'late')))
-    at.keeper.turn(TERM)
+    at.manager.turn(TERM)
     assert.deepEqual(at.proposals, [])
-    at.nowMs = at.keeper.nextDeadline()
-    at.keeper.turn(TERM)
+    at.nowMs = at.manager.nextDeadline()
+    at.manager.turn(TERM)
     assert.equal(at.proposals.length, 1)
   })
 
   test('a keep-alive of a checkpointed lease waits until the checkpoint is cleared', () => {
     const at = rig()
     at.grant(1n, 3_600)
-    at.keeper.turn(TERM)
+    at.manager.turn(TERM)
     at.nowMs = CHECKPOINT_INTERVAL_MS
-    at.keeper.turn(TERM)
+    at.manager.turn(TERM)
     assert.deepEqual(at.proposals[0]?.kind, 'leaseCheckpoints')
     at.settle()
     assert.ok((at.store.leases.get(1n)?.remaining ?? 0) <= 3_301)
     const [one, two] = [at.ask(1n, true), at.ask(1n, true)]
     at.confirm()
-    at.keeper.turn(TERM)
+    at.manager.turn(TERM)
     assert.deepEqual([one.answers, two.answers, at.proposals.length], [[], [], 1])
     at.settle()
     assert.equal(at.store.leases.get(1n)?.remaining, 0)
     assert.deepEqual(secondsOf([...one.answers, ...two.answers]), [3_600_000, 3_600_000])
     at.ask(1n, true)
     at.confirm()
-    at.keeper.turn(TERM)
+    at.manager.turn(TERM)
     assert.deepEqual(at.proposals, [])
   })
 
   test('a checkpoint is not cleared while it is in flight, since the two could be reordered', () => {
     const at = rig()
     at.grant(1n, 3_600)
-    at.keeper.turn(TERM)
+    at.manager.turn(TERM)
     at.nowMs = CHECKPOINT_INTERVAL_MS
-    at.keeper.turn(TERM)
+    at.manager.turn(TERM)
     const { answers } = at.ask(1n, true)
     at.confirm()
-    at.keeper.turn(TERM)
+    at.manager.turn(TERM)
     assert.deepEqual([answers.length, at.proposals.length], [0, 1])
     at.settle()
-    at.keeper.turn(TERM)
+    at.manager.turn(TERM)
     at.settle()
     assert.deepEqual([answers.length, at.store.leases.get(1n)?.remaining], [1, 0])
   })
@@ -261,20 +261,20 @@ describe('lease keeper', () => {
     // The replica begins to lead. It loads all leases in several turns, and each lease lasts an election timeout
     // longer.
     let turns = 0
-    while (at.keeper.nextDeadline() > EXTEND_MS + 60_000 || turns < COUNT / 2_000) {
-      at.keeper.turn(TERM)
+    while (at.manager.nextDeadline() > EXTEND_MS + 60_000 || turns < COUNT / 2_000) {
+      at.manager.turn(TERM)
       turns++
     }
     at.nowMs = 60_000
-    at.keeper.turn(TERM)
+    at.manager.turn(TERM)
     assert.deepEqual(at.proposals, [])
     at.nowMs = 61_000 + 1
     let largest = 0
     let entries = 0
     const { revision } = at.store
     while (at.store.leases.count > 0) {
-      at.keeper.turn(TERM)
-      at.keeper.turn(TERM)
+      at.manager.turn(TERM)
+      at.manager.turn(TERM)
       assert.equal(at.proposals.length, 1, 'one is under way at a time')
       largest = Math.max(largest, expiring(at.proposals).length)
       at.settle()
@@ -293,11 +293,11 @@ describe('lease keeper', () => {
         10,
         keys.map((key) => `${id}/${key}`),
       )
-    at.keeper.turn(TERM)
+    at.manager.turn(TERM)
     at.nowMs = 11_000
     const sizes: number[] = []
     while (at.store.leases.count > 0) {
-      at.keeper.turn(TERM)
+      at.manager.turn(TERM)
       sizes.push(expiring(at.proposals).length)
       at.settle()
     }

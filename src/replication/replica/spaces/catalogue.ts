@@ -72,13 +72,13 @@ type ChangeOf<Type extends SpaceChange['type']> = Extract<SpaceChange, { type: T
 /** The large parts of a catalogue, which a data server carries over from one update to the next. */
 export type CatalogueParts = {
   readonly spaces: readonly SpaceRecord[]
-  readonly rights: SpacePermissions
+  readonly permissions: SpacePermissions
   readonly userNumbers: WritableUserNumbers
 }
 
 export const loadCatalogueParts = (engine: EngineReader, space: SpaceId): CatalogueParts => ({
   spaces: load(engine, space),
-  rights: openSpacePermissions(engine, space),
+  permissions: openSpacePermissions(engine, space),
   userNumbers: openUserNumbers(engine, space),
 })
 
@@ -87,7 +87,7 @@ export function openCatalogue(
   space: SpaceId,
   loaded: CatalogueParts = loadCatalogueParts(engine, space),
 ): Catalogue {
-  const { rights, userNumbers } = loaded
+  const { permissions, userNumbers } = loaded
   let { spaces } = loaded
   let drained: ReadonlySet<MemberId> = loadDrained(engine, space)
   let marks = loadMarks(engine, space)
@@ -129,7 +129,7 @@ export function openCatalogue(
     if (found === undefined) return err(failure('space-unknown', `there is no space ${JSON.stringify(name)}`))
     for (const one of gone) removeRecord(one, writer)
     removeCreationRecords(engine, space, found.number, writer)
-    rights.forgetSpace(found.number, writer)
+    permissions.forgetSpace(found.number, writer)
     return ok(encodeSpaceRecord(found))
   }
 
@@ -141,9 +141,9 @@ export function openCatalogue(
   }
 
   const allow = (change: ChangeOf<'allow'>, writer: EngineWriter, users: HomeUsers): Result<Uint8Array> => {
-    const found = spaceFor(spaces, change, { users, rights: rights.of(change.number) })
+    const found = spaceFor(spaces, change, { users, permissions: permissions.of(change.number) })
     if (!found.ok) return found
-    const set = rights.set(change.number, change.user, change.right, writer)
+    const set = permissions.set(change.number, change.user, change.right, writer)
     if (!set.ok) return set
     // Copy the array of spaces: observers detect catalogue changes by its identity.
     spaces = [...spaces]
@@ -181,10 +181,10 @@ export function openCatalogue(
       return stored === undefined ? undefined : text(stored)
     },
     isReserved: (number) => engine.get(numberKey(space, 'spaceReserved', number)) !== undefined,
-    rightsIn: (number) => rights.of(number),
+    rightsIn: (number) => permissions.of(number),
     userNumbers,
     forgetUser(user, writer) {
-      rights.forgetUser(user, writer)
+      permissions.forgetUser(user, writer)
       userNumbers.forget(user, writer)
     },
     apply(change, writer, users, level, members) {
@@ -298,7 +298,7 @@ function checkPlacementChange(
 function spaceFor(
   spaces: readonly SpaceRecord[],
   { number, user, right }: ChangeOf<'allow'>,
-  { users, rights }: { readonly users: HomeUsers; readonly rights: UserPermissions },
+  { users, permissions }: { readonly users: HomeUsers; readonly permissions: UserPermissions },
 ): Result<SpaceRecord> {
   const found = spaces.find((one) => one.number === number)
   if (found === undefined) return err(failure('space-unknown', `there is no space with the number ${number}`))
@@ -306,7 +306,7 @@ function spaceFor(
     return err(failure('space-kind', `the space ${found.name} is strong, and has users and roles of its own`))
   if (right !== undefined && users.user(user) === undefined) return unknownUser(user)
   // Fail rather than no-op: after a mistyped user name, the caller must learn that nothing was revoked.
-  if (right === undefined && !rights.has(user))
+  if (right === undefined && !permissions.has(user))
     return err(
       failure('invalid-request', `the user ${JSON.stringify(user)} has no permission on the space ${found.name}`),
     )

@@ -27,32 +27,32 @@ export interface SpacePermissions {
 }
 
 export function openSpacePermissions(engine: EngineReader, home: SpaceId): SpacePermissions {
-  const rights = load(engine, home)
-  const count = (): number => Array.from(rights.values()).reduce((sum, users) => sum + users.size, 0)
+  const permissions = load(engine, home)
+  const count = (): number => Array.from(permissions.values()).reduce((sum, users) => sum + users.size, 0)
   const take = (number: GroupId, user: string, writer: EngineWriter): void => {
-    const users = rights.get(number)
+    const users = permissions.get(number)
     if (users?.delete(user) !== true) return
     writer.remove(keyOf(home, number, user))
-    if (users.size === 0) rights.delete(number)
+    if (users.size === 0) permissions.delete(number)
   }
   return {
-    of: (number) => rights.get(number) ?? new Map<string, SpacePermission>(),
+    of: (number) => permissions.get(number) ?? new Map<string, SpacePermission>(),
     set(number, user, right, writer) {
       if (right === undefined) return ok(take(number, user, writer))
-      const users = rights.get(number) ?? new Map<string, SpacePermission>()
+      const users = permissions.get(number) ?? new Map<string, SpacePermission>()
       if (!users.has(user) && count() >= MAX_PERMISSIONS)
         return err(
           failure('invalid-request', `the available spaces of a cluster have at most ${MAX_PERMISSIONS} users`),
         )
-      rights.set(number, users.set(user, right))
+      permissions.set(number, users.set(user, right))
       writer.put(keyOf(home, number, user), Uint8Array.of(permissionToNumber(right)))
       return ok()
     },
     forgetSpace(number, writer) {
-      for (const user of Array.from(rights.get(number)?.keys() ?? [])) take(number, user, writer)
+      for (const user of Array.from(permissions.get(number)?.keys() ?? [])) take(number, user, writer)
     },
     forgetUser(user, writer) {
-      for (const number of Array.from(rights.keys())) take(number, user, writer)
+      for (const number of Array.from(permissions.keys())) take(number, user, writer)
     },
   }
 }
@@ -62,7 +62,7 @@ function keyOf(home: SpaceId, number: GroupId, user: string): Uint8Array {
 }
 
 function load(engine: EngineReader, home: SpaceId): Map<GroupId, Map<string, SpacePermission>> {
-  const rights = new Map<GroupId, Map<string, SpacePermission>>()
+  const permissions = new Map<GroupId, Map<string, SpacePermission>>()
   const prefix = recordKey(home, 'spaceRight', EMPTY)
   const cursor = engine.scan(prefix, recordEnd(home, 'spaceRight'))
   while (cursor.next()) {
@@ -70,8 +70,8 @@ function load(engine: EngineReader, home: SpaceId): Map<GroupId, Map<string, Spa
     const user = text(cursor.key.subarray(prefix.length + NUMBER_BYTES))
     const right = permissionFromNumber(cursor.value[0] ?? 0)
     invariant(right !== undefined && right !== 'unknown', 'space-right-record', `the right ${cursor.value[0]}`)
-    rights.set(number, (rights.get(number) ?? new Map<string, SpacePermission>()).set(user, right))
+    permissions.set(number, (permissions.get(number) ?? new Map<string, SpacePermission>()).set(user, right))
   }
   cursor.close()
-  return rights
+  return permissions
 }
