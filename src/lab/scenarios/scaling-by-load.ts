@@ -6,6 +6,7 @@ import { type Client, connectClient } from '../../client/index.ts'
 import { WAITING_MS } from '../../cluster/placement/index.ts'
 import { followSize } from '../../ops/scale/index.ts'
 import type { Hook } from '../../ops/scale/index.ts'
+import { messageOf } from '../../platform/base/index.ts'
 import { createSimCluster, type SimCluster } from '../cluster.ts'
 import { unexpectedCrashes } from '../problems.ts'
 import { meansOf } from '../sim/cpu.ts'
@@ -52,9 +53,15 @@ export async function growAndShrink(
   const { world } = simulation.process('client')
   const client = connectClient(world, { endpoints: cluster.endpoints, timeoutMs: LOAD_TIMEOUT_MS })
   const stopped = new AbortController()
+  // `followSize` retries after any error, which is right for a failed read and would hide a bug in the hook.
+  const hookErrors = new Set<string>()
   const hook: Hook = async (read) => {
     const resize = await read()
-    if (resize !== undefined) applyToSlots(cluster, resize)
+    try {
+      if (resize !== undefined) applyToSlots(cluster, resize)
+    } catch (error) {
+      hookErrors.add(`the hook failed: ${messageOf(error)}`)
+    }
   }
   let growth: Growth = { problems: ['the run did not finish'] }
   const run = async (): Promise<void> => {
@@ -68,7 +75,10 @@ export async function growAndShrink(
     await following
   }
   await simulation.runAsync(run, { untilMs: 120 * MINUTE_MS, maxEvents: Number.MAX_SAFE_INTEGER })
-  return { ...growth, problems: [...growth.problems, ...cluster.problems, ...unexpectedCrashes(simulation)] }
+  return {
+    ...growth,
+    problems: [...hookErrors, ...growth.problems, ...cluster.problems, ...unexpectedCrashes(simulation)],
+  }
 }
 
 async function raiseAndDropLoad(run: GrowthRun): Promise<Growth> {
