@@ -13,7 +13,7 @@ import type { ServerView } from '../../ops/node/supervisor/index.ts'
 
 const SPACES = ['carts', 'mail', 'orders', 'prices', 'stock', 'users'] as const
 const REPLICATION_FACTOR = 3
-/** Timeout for rebalancing replicas and leaders. A move may wait 30 s for the load reports after an earlier one. */
+/** Timeout for rebalancing replicas and leaders. A move to a server waits 30 s if earlier ones have booked much load there. */
 const LIMIT_MS = 120_000
 const POLL_MS = 100
 

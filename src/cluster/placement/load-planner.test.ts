@@ -177,6 +177,21 @@ test('a group may be balanced by count again at once, and each move counts on it
   assert.equal(gate.allows(move(3, 1, 4)), false)
 })
 
+test('balancing by count leaves a busy group alone unless all servers are calm, and weighs a booked leadership', () => {
+  const space = shardOn(2, [1, 2])
+  const gateOf = (...reports: Cluster['reports']) => createLoadPlanner(0).gate(inputOf({ spaces: [space], reports }, 0))
+  const move = { type: 'replica', space, from: id(2), to: id(3) } as const
+  const loaded = { otherLoad: 0.45 }
+  assert.equal(gateOf(report({ 2: 0.3 }), IDLE, IDLE).allows(move), true)
+  assert.equal(gateOf(report({ 2: 0.3 }), IDLE, IDLE, report({}, loaded)).allows(move), false)
+  assert.equal(gateOf(report({ 2: 0.3 }, { ...loaded, isMachineFull: true }), IDLE, IDLE).allows(move), true)
+  assert.equal(gateOf(report({ 2: 0.01 }), IDLE, IDLE, report({}, loaded)).allows(move), true)
+  const gate = gateOf(report({ 2: 0.2 }), report({ 2: 0.1 }), report({}, { otherLoad: 0.1 }))
+  assert.equal(gate.allows(move), true)
+  gate.book({ type: 'leader', space, from: id(1), to: id(2) })
+  assert.equal(gate.allows(move), false)
+})
+
 test('the view names load that no step can spread', () => {
   const { part: _, ...strong } = shardOn(4, [2])
   const hotKey: KeyLoad = { type: 'partition-key', key: utf8('acme/'), share: 0.9 }

@@ -8,7 +8,7 @@ import type { GroupId, MemberId } from '../../platform/base/index.ts'
 import { equalBytes } from '../../platform/base/index.ts'
 import { MAX_CONCURRENT_SPLITS, spaceNumbered, splittingShards } from '../../replication/replica/index.ts'
 import type { LoadReport, SpaceRecord } from '../../protocol/wire/index.ts'
-import { mayAddShard, OVERLOADED, WAITING_MS } from './cluster-load.ts'
+import { mayAddShard, MIN_WEIGHT, OVERLOADED, WAITING_MS } from './cluster-load.ts'
 import type { LoadStep, StepContext } from './load-steps.ts'
 import { chooseLoadStep, TARGET_FACTOR, weightIn } from './load-steps.ts'
 import type { PlacementServer } from './server-selection.ts'
@@ -32,7 +32,7 @@ const MAX_STEPS_PER_SERVER = 2
 const MIN_REPORTED_FRACTION = 0.9
 /** Balancing by count fills a server only up to this load, well below `OVERLOADED`, so the two never undo each other. */
 const CALM = 0.4
-/** A lighter replica may be balanced by count to any server. */
+/** A group whose replicas are all lighter may be balanced by count to any server. */
 const IDLE_WEIGHT = 0.002
 
 export type LoadInput = Pick<StepContext, 'sites' | 'spaces' | 'reportOf' | 'leaderOf'> & { readonly nowMs: number }
@@ -103,13 +103,7 @@ export function createLoadPlanner(startMs: number, timeFactor: number = 1): Load
       findOverloaded(state, input)
     },
     plan: (input, most) => plan(state, input, most),
-    gate: (input) => ({
-      allows: (move) => allows(state, input, move),
-      book(move) {
-        const weight = weightOf(state, input, move) ?? 0
-        if (weight >= IDLE_WEIGHT) book(state, { ...move, weight }, input.nowMs, false)
-      },
-    }),
+    gate: (input) => createGate(state, input),
     lastStepMs(nowMs) {
       const isActing = allBookings(state).some((one) => one.isByLoad && one.endedMs === undefined)
       return isActing || !state.hasReports || nowMs < readyMs ? nowMs : state.lastStepMs
@@ -265,6 +259,17 @@ function isDue(state: PlannerState, server: MemberId, nowMs: number): boolean {
   return underWay < MAX_STEPS_PER_SERVER
 }
 
+function createGate(state: PlannerState, input: LoadInput): CountGate {
+  const isCalm = reportedIn(input).every(({ report }) => report.load < CALM || report.isMachineFull)
+  return {
+    allows: (move) => allows(state, input, move, isCalm),
+    book(move) {
+      const weight = weightOf(state, input, move) ?? 0
+      if (weight >= IDLE_WEIGHT) book(state, { ...move, weight }, input.nowMs, false)
+    },
+  }
+}
+
 /** Undefined if either server has not reported. */
 function weightOf(
   state: PlannerState,
@@ -273,13 +278,21 @@ function weightOf(
 ): number | undefined {
   const [source, target] = [reportOf(from), reportOf(to)]
   if (source === undefined || target === undefined) return undefined
-  const reported = weightIn(source, space.number) - (type === 'leader' ? weightIn(target, space.number) : 0)
+  let weight = weightIn(source, space.number) - (type === 'leader' ? weightIn(target, space.number) : 0)
   // The source's report may not show yet what has just moved there.
-  const arrived = bookingsOf(state, space.number).filter(({ step }) => step.type !== 'split' && step.to === from)
-  return Math.max(reported, ...arrived.map(({ step }) => step.weight))
+  for (const { step } of bookingsOf(state, space.number)) {
+    if (step.type === 'split' || step.to !== from) continue
+    weight = step.type === 'leader' && type === 'replica' ? weight + step.weight : Math.max(weight, step.weight)
+  }
+  return weight
 }
 
-function allows(state: PlannerState, input: LoadInput, move: CountMove): boolean {
+function heaviestReplica({ reportOf }: LoadInput, { number, copies }: SpaceRecord): number {
+  const reports = copies.flatMap(({ server }) => reportOf(server) ?? [])
+  return Math.max(0, ...reports.map((report) => weightIn(report, number)))
+}
+
+function allows(state: PlannerState, input: LoadInput, move: CountMove, isCalm: boolean): boolean {
   const { number } = move.space
   const weight = weightOf(state, input, move)
   const target = input.reportOf(move.to)
@@ -287,7 +300,11 @@ function allows(state: PlannerState, input: LoadInput, move: CountMove): boolean
   // The reports do not show yet what the halves of a split weigh.
   if (bookingsOf(state, number).some(({ isByLoad }) => isByLoad) || isNewChild(state, move.space)) return false
   // Servers that share the cores of one machine measure each other's load, and no step by load helps them.
-  if (weight < IDLE_WEIGHT || (target.isMachineFull && input.reportOf(move.from)?.isMachineFull === true)) return true
+  if (target.isMachineFull && input.reportOf(move.from)?.isMachineFull === true) return true
+  const heaviest = Math.max(weight, heaviestReplica(input, move.space))
+  if (heaviest < IDLE_WEIGHT) return true
+  // Any move of a busy group shifts its reads among all its replicas, which steps by load would then chase.
+  if (heaviest > MIN_WEIGHT && !isCalm) return false
   return loadOn(state, move.to, target) + TARGET_FACTOR * weight < CALM
 }
 
