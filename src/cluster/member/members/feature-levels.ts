@@ -17,7 +17,7 @@ import {
 } from '../../../platform/base/index.ts'
 import type { Links, LinksOptions } from '../../../replication/transport/index.ts'
 import type { IdentityStore } from './identity-store.ts'
-import type { GroupLevels, Membership } from '../../../replication/replica/index.ts'
+import type { GroupLevels, Membership, MemberView } from '../../../replication/replica/index.ts'
 import { memberWithId } from '../../../replication/replica/index.ts'
 import type { Metadata } from '../metadata/metadata.ts'
 import { encodeMemberChange } from '../../../protocol/wire/index.ts'
@@ -64,6 +64,11 @@ export type LevelsContext = {
  */
 export function protocols(level: number): Pick<LinksOptions, 'lowestProtocol' | 'highestProtocol'> {
   return { lowestProtocol: protocolOf(level), highestProtocol: protocolOf(MAX_SUPPORTED_LEVEL) }
+}
+
+function notStarted(level: number, { id, name }: MemberView): Failure {
+  const text = `a new cluster uses ${describeLevel(level)} once every server has started, and ${name || id.toString(16)} has not`
+  return failure('unimplemented', text)
 }
 
 export function createLevels(context: LevelsContext): Levels {
@@ -154,9 +159,12 @@ export function createLevels(context: LevelsContext): Levels {
       const membership = home()?.status().membership
       const old = membership === undefined ? [] : behind(membership, LEVELS[name])
       if (old.length > 0) return needsUpgrade(LEVELS[name], old)
-      // The wait is bounded, because a member may never start.
-      if (isFounder && current() === 0 && nowMs() - newestPeerMs < requestTimeoutMs)
+      const isNew = isFounder && current() === 0
+      // The wait is bounded, because a member may never start. Clients have a fallback for `commands`.
+      if (isNew && name !== 'commands' && nowMs() - newestPeerMs < requestTimeoutMs)
         return failure('too-many-requests', 'the new cluster has not reached its feature level yet')
+      const absent = isNew ? membership?.members.find(({ id }) => id !== self && reported(id) === undefined) : undefined
+      if (absent !== undefined) return notStarted(LEVELS[name], absent)
       const text = `the cluster does not use ${describeLevel(LEVELS[name])} before its upgrade is finished: run \`skein upgrade finish\``
       return failure('unimplemented', text)
     },
