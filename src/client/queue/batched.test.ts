@@ -297,3 +297,22 @@ clusterTest('a producer whose role covers only jobs/ still pushes and counts', a
   assert.equal(await queue.size(), 1)
   await close()
 })
+
+batchedTest('the id of a packed job deduplicates while the job waits or is held', async ({ queue }) => {
+  const [first = '', second = ''] = await pushAll(queue, ['a', 'b'])
+  const job = (await queue.tryTake()) ?? assert.fail()
+  const isNew = async (id: string): Promise<boolean> => (await queue.push('again', { id, withOutcome: true })).isNew
+  assert.deepEqual([job.id, await isNew(first), await isNew(second)], [first, false, false])
+  assert.throws(() => queue.op.push('again', { id: second }), { code: 'invalid-request' })
+  await job.complete()
+  assert.equal(await isNew(first), true)
+  assert.deepEqual(await drain(queue), ['b', 'again'])
+})
+
+batchedTest('a misspelt or malformed configuration changes nothing', async ({ queue }) => {
+  await queue.configure({ keepDone: '1d' })
+  await queue.configure({ batch: true } as never)
+  for (const bad of [true, null, undefined])
+    await assert.rejects(queue.configure(bad as never), { code: 'invalid-request' })
+  assert.deepEqual(await queue.settings(), { paused: false, keepDone: '1d', batched: true })
+})

@@ -19,11 +19,14 @@ export async function configureQueue(
   given: QueueConfiguration,
   options?: CallOptions,
 ): Promise<void> {
+  if (typeof given !== 'object' || (given as unknown) === null)
+    throw new SkeinError(failure('invalid-request', `configure takes an object of settings, not ${String(given)}`))
   const { keepDone, batched } = given
-  if (batched === undefined) return changeSettings(records, { keepDone }, options)
+  // `{}` turns retention off, but a misspelt setting must not.
+  const retention = 'keepDone' in given || Object.keys(given).length === 0 ? { keepDone } : {}
+  if (batched === undefined) return changeSettings(records, retention, options)
   if (typeof batched !== 'boolean')
     throw new SkeinError(failure('invalid-request', `batched is true or false, not ${JSON.stringify(batched)}`))
-  const retention = 'keepDone' in given ? { keepDone } : {}
   // A queue that was never batched has nothing to unpack, so this also works on etcd.
   if (!batched && settingsOf((await records.all.get(SETTINGS, options))?.bytes).batched === undefined)
     return changeSettings(records, retention, options)

@@ -64,6 +64,19 @@ export function segmentOf({ segments }: Records, id: string): Operation<Entry<Ui
   return segments.op.get(locateJob(id)?.segment ?? '')
 }
 
+/** Whether a packed job has this id. A job moves from its segment to a batch and never back, so the order matters. */
+export async function isPacked(
+  client: StoreCalls,
+  records: Records,
+  id: string,
+  options: CallOptions,
+): Promise<boolean> {
+  if (locateJob(id) === undefined) return false
+  const hasId = (job: WaitingPackedJob): boolean => job.id === id
+  const { results } = await commitUnconditionally(client, [segmentOf(records, id), records.all.op.get(CURSOR)], options)
+  return waitingIn(...results).some(hasId) || (await heldJobs(records, options)).some(hasId)
+}
+
 /** Returns the values of those of `ids` that are packed, by id. */
 export async function packedValues(
   records: Records,

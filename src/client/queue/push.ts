@@ -1,7 +1,7 @@
 /** Pushes jobs to a queue: immediately, delayed, or as part of a transaction. */
 import { failure, SkeinError } from '../../platform/base/index.ts'
 import { COMPARE_RESULT, COMPARE_TARGET } from '../../protocol/etcd/index.ts'
-import { isGeneratedId, MAX_PACKED_JOB_BYTES } from '../../protocol/wire/index.ts'
+import { isGeneratedId, locateJob, MAX_PACKED_JOB_BYTES } from '../../protocol/wire/index.ts'
 import { createBatcher } from '../keys/batcher.ts'
 import { merged } from '../keys/coalescing.ts'
 import { checkTypes } from '../option-type-checks.ts'
@@ -16,6 +16,7 @@ import type { JobMetadata, Records } from './key-layout.ts'
 import { keyIn, makeId, MAX_PRIORITY, orderOf, DEFAULT_METADATA, SETTINGS } from './key-layout.ts'
 import type { Batching } from './packed.ts'
 import { lacksBatches, packedOperation } from './packed.ts'
+import { isPacked } from './packed-listing.ts'
 import { settingsOf } from './settings.ts'
 import type { KeepTime } from './settings.ts'
 import { secondsOf } from './settings.ts'
@@ -177,6 +178,8 @@ export function createPusher(
   }, MAX_JOBS_IN_FLIGHT)
 
   const pushAlone = async (value: Uint8Array, options: CallOptions & PushOptions): Promise<PushOutcome> => {
+    if (options.id !== undefined && (await isPackedId(host, options.id, options)))
+      return { id: options.id, isNew: false }
     const kind = isPackable({ value, options }) ? await readKind(options) : undefined
     const enqueued =
       kind?.isBatched === true && (await commitUnconditionally(client, [enqueueOne(value)], options).catch(refused))
@@ -206,10 +209,27 @@ export function createPusher(
     operation(value, options) {
       checkOptions(options)
       if (batching.isOn && isPackable({ value, options })) return enqueueOne(value)
+      if (batching.isOn) rejectPackedId(options)
       const id = options.id ?? makeId(world, heard().revision, options.priority ?? 0)
       return addition(host, id, value, options)
     },
   }
+}
+
+/** Deduplicates against packed jobs, which have no key that a transaction could compare. */
+async function isPackedId({ client, records }: Host, id: string, { signal, timeoutMs }: CallOptions): Promise<boolean> {
+  const options = { ...(signal && { signal }), ...(timeoutMs !== undefined && { timeoutMs }) }
+  return isPacked(client, records, id, options).catch((error: unknown) => {
+    // A producer of an ordinary queue needs no permission for these keys.
+    if (error instanceof SkeinError && error.code === 'permission-denied') return false
+    throw error
+  })
+}
+
+function rejectPackedId({ id }: PushOptions): void {
+  if (id === undefined || locateJob(id) === undefined) return
+  const message = `in a batched queue, op.push cannot deduplicate the generated id ${id}`
+  throw new SkeinError({ ...failure('invalid-request', message), hint: 'Use push, or give the id a prefix.' })
 }
 
 /** Whether a job can share a key with others: it is small, and has no options. */
