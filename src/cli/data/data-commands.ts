@@ -193,7 +193,8 @@ export const DATA_COMMANDS: readonly Command[] = [
     name: 'queue',
     group: 'data',
     summary: 'inspect and pause job queues, and requeue dead-lettered jobs',
-    usage: '[NAME] [--retry ID [--value TEXT] | --forget ID | --pause | --resume]',
+    usage:
+      '[NAME] [--retry ID [--value TEXT] | --forget ID | --cancel ID | --pause | --resume | --batched | --unbatched]',
     options: { ...QUEUE_OPTIONS, ...DATA_OPTIONS },
     details: [
       'NAME is the name in client.queue(NAME). Without it, lists all queues that have jobs. A job that has exhausted its attempts stays in the dead-letter queue until you requeue it with --retry.',

@@ -26,19 +26,19 @@ const LISTED = 20
 /** How long to search the key history for past jobs, to tell an empty queue from a mistyped name. */
 const HISTORY_MS = 1_000
 const ACTIVE: readonly Column[] = [
-  { title: 'AT WORK', leaveOut: 0 },
+  { title: 'ACTIVE', leaveOut: 0 },
   { title: 'WORKER', leaveOut: 2 },
   { title: 'SINCE', leaveOut: 1 },
   { title: 'PROGRESS', leaveOut: 1 },
 ]
 const IDLE: readonly Column[] = [{ title: 'IDLE WORKER', leaveOut: 0 }]
 const DELAYED: readonly Column[] = [
-  { title: 'LATER', leaveOut: 0 },
+  { title: 'DELAYED', leaveOut: 0 },
   { title: 'AT', leaveOut: 0 },
 ]
 const DEAD: readonly Column[] = [
   { title: 'DEAD', leaveOut: 0 },
-  { title: 'TRIED', leaveOut: 2, right: true },
+  { title: 'ATTEMPTS', leaveOut: 2, right: true },
   { title: 'LAST', leaveOut: 1 },
   { title: 'ERROR', leaveOut: 0 },
 ]
@@ -50,9 +50,9 @@ const REPEATED: readonly Column[] = [
 ]
 const QUEUES: readonly Column[] = [
   { title: 'QUEUE', leaveOut: 0 },
-  { title: 'WAIT', leaveOut: 0, right: true },
-  { title: 'AT WORK', leaveOut: 3, right: true },
-  { title: 'LATER', leaveOut: 3, right: true },
+  { title: 'WAITING', leaveOut: 0, right: true },
+  { title: 'ACTIVE', leaveOut: 3, right: true },
+  { title: 'DELAYED', leaveOut: 3, right: true },
   { title: 'DEAD', leaveOut: 2, right: true },
   { title: 'OLDEST', leaveOut: 1 },
   { title: 'PAUSED', leaveOut: 0 },
