@@ -18,7 +18,7 @@ const SCENARIOS = {
   copies: [1, 50],
   application: [1, 50],
   broken: [1, 50],
-  outages: [2, 200],
+  outages: [2, 50],
   notary: [1, 50],
 } as const
 
