@@ -9,7 +9,7 @@ import { inParallel, medianOf, memoryMib } from './operations/row.ts'
 const QUEUE = 'jobs'
 const WORKERS = 10
 /** The backlog to compare with: enough for every worker to prefetch. */
-const SHORT_BACKLOG = 2_000
+const SHORT_BACKLOG = 5_000
 const JOBS_PER_ROUND = 50_000
 const FILL_IN_FLIGHT = 2_000
 
@@ -23,15 +23,20 @@ async function steadyRate(side: Side, jobs: number): Promise<number> {
   const ended = new Promise<number>((resolve) => (reached = resolve))
   const pushes: Promise<unknown>[] = []
   let beganMs = 0
+  let inFlight = 0
+  let mostInFlight = 0
   const stop = await side.work(QUEUE, WORKERS, (value) => {
     if (started++ === 0) beganMs = performance.now()
-    const push = side.push(QUEUE, value)
+    mostInFlight = Math.max(mostInFlight, ++inFlight)
+    const push = side.push(QUEUE, value).finally(() => inFlight--)
     pushes.push(push)
     if (started === jobs) void push.finally(() => reached(performance.now()))
   })
   const tookMs = (await ended) - beganMs
   await stop()
   await Promise.all(pushes)
+  if (mostInFlight > SHORT_BACKLOG / 2)
+    throw new Error(`${mostInFlight} pushes lagged, so the backlog was not constant`)
   return (jobs * 1_000) / tookMs
 }
 

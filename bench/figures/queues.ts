@@ -60,7 +60,7 @@ export const queues: Section = {
       peers: [`RabbitMQ ${rabbit.version}`, `Redis ${redisVersion}`],
       about: `Empty jobs, from push to start, with ${PUSHES_IN_FLIGHT} pushes in flight and one connection per worker. \
 RabbitMQ has equal guarantees: a quorum queue on three nodes, publisher confirms, manual acks (prefetch ${PREFETCH}). \
-BullMQ uses one Redis with \`appendfsync always\`: durable, but not replicated.`,
+BullMQ uses one Redis with \`appendfsync always\`: durable, but not replicated. Its workers take one job at a time, and Skein's up to 64.`,
       table,
     }
   },
