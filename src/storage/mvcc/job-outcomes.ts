@@ -10,11 +10,13 @@ import type { WrittenChange } from './write.ts'
 
 export type JobOutcomes = { readonly queue: string; readonly done: number; readonly failed: number }
 
+const NONE: readonly JobOutcomes[] = []
 const CLAIMS = '/claims/'
 const HELD = /^(.+?)\/held\/[0-9a-f]{16}\//s
 
 /** Counts, per queue, the jobs that one write's `changes` complete or dead-letter. Cheap if there are none. */
 export function jobOutcomesIn(changes: readonly WrittenChange[]): readonly JobOutcomes[] {
+  if (!changes.some(mayEndJob)) return NONE
   let keys: ReadonlyMap<string, boolean> | undefined
   const ends = new Map<string, { done: number; failed: number }>()
   /** Whether a key exists now. Undefined if this write did not change it. */
@@ -25,8 +27,7 @@ export function jobOutcomesIn(changes: readonly WrittenChange[]): readonly JobOu
     ends.set(queue, end)
     end[outcome]++
   }
-  for (const { key, stored, before } of changes) {
-    if (before === undefined || isTombstone(before) || !(isTombstone(stored) || mayBeBatch(key))) continue
+  for (const { key, stored, before } of changes.filter(mayEndJob)) {
     const name = latin1(key)
     const [, batched] = HELD.exec(name) ?? []
     if (batched !== undefined) {
@@ -41,6 +42,11 @@ export function jobOutcomesIn(changes: readonly WrittenChange[]): readonly JobOu
     count(queue, exists(`${queue}/dead/${id}`) === true ? 'failed' : 'done')
   }
   return Array.from(ends, ([queue, end]) => ({ queue: text(fromLatin1(queue)), ...end }))
+}
+
+function mayEndJob(change: WrittenChange): change is WrittenChange & { readonly before: Uint8Array } {
+  const { key, stored, before } = change
+  return before !== undefined && !isTombstone(before) && (isTombstone(stored) || mayBeBatch(key))
 }
 
 /** A quick test for `/h`, which spares most puts the conversion of their key to text. */
