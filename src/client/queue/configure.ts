@@ -20,7 +20,7 @@ export async function configureQueue(
   options?: CallOptions,
 ): Promise<void> {
   if (typeof given !== 'object' || (given as unknown) === null)
-    throw new SkeinError(failure('invalid-request', `configure takes an object of settings, not ${String(given)}`))
+    throw new SkeinError(failure('invalid-request', 'configure takes an object of settings'))
   const { keepDone, batched } = given
   // `{}` turns retention off, but a misspelt setting must not.
   const retention = 'keepDone' in given || Object.keys(given).length === 0 ? { keepDone } : {}

@@ -178,7 +178,7 @@ export function createAvailableReplicas(context: AvailableReplicasContext): Avai
         if (isClosed) return copy.close()
         const traffic = new Traffic(world.cpu)
         context.traffic.groups.set(number, traffic)
-        const replica: AvailableReplica = {
+        const api: AvailableReplica = {
           name,
           clusterId: generationIdOf(cluster, number),
           memberId: self,
@@ -200,18 +200,12 @@ export function createAvailableReplicas(context: AvailableReplicasContext): Avai
           devices: copy.devices,
           deviceTokens,
           attach: copy.attach,
-          isServing: () => replicas.get(number) === replica,
+          isServing: () => replicas.get(number) === api,
           siteMarkers: (done) => readSiteMarkers(copy, done),
           isAt: (server) => listed(number).some((one) => one.server === server),
           distance: (done) => copy.measure((copies) => done(copies.map(distanceOf))),
         }
-        copies.set(number, {
-          copy,
-          api: replica,
-          stopListening: storage.listen(copy),
-          isServing: false,
-          isStuck: false,
-        })
+        copies.set(number, { copy, api, stopListening: storage.listen(copy), isServing: false, isStuck: false })
         return done()
       })
     },
