@@ -194,7 +194,7 @@ export const DATA_COMMANDS: readonly Command[] = [
     group: 'data',
     summary: 'inspect and pause job queues, and requeue dead-lettered jobs',
     usage:
-      '[NAME] [--retry ID [--value TEXT] | --forget ID | --cancel ID | --pause | --resume | --batched | --unbatched]',
+      '[NAME] [--pause | --resume | --batched | --unbatched] | NAME [--retry ID [--value TEXT] | --forget ID | --cancel ID]',
     options: { ...QUEUE_OPTIONS, ...DATA_OPTIONS },
     details: [
       'NAME is the name in client.queue(NAME). Without it, lists all queues that have jobs. A job that has exhausted its attempts stays in the dead-letter queue until you requeue it with --retry.',
