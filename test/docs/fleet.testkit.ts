@@ -13,7 +13,7 @@ const LIBRARY = new URL('../../src/index.js', import.meta.url).href
 type Confirmed = { readonly id: string; readonly by: string }
 
 /** Retries a read, because on a busy machine an election may outlast the call's timeout. */
-async function retryRead<T>(read: () => Promise<T>): Promise<T> {
+export async function retryRead<T>(read: () => Promise<T>): Promise<T> {
   for (;;) {
     try {
       return await read()

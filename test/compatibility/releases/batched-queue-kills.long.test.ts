@@ -1,0 +1,88 @@
+/** Workers of the releases with server-side dispatch share a batched queue with current ones, as real processes. */
+import assert from 'node:assert/strict'
+import { type ChildProcess, fork } from 'node:child_process'
+import { dirname, join } from 'node:path'
+import { test } from 'node:test'
+import { fileURLToPath, pathToFileURL } from 'node:url'
+import { codecs, Skein } from '../../../src/index.ts'
+import { retryRead } from '../../docs/fleet.testkit.ts'
+import { pause, serverProcesses } from '../../support/processes.testkit.ts'
+import { buildOlder, missing, RELEASES } from './older.testkit.ts'
+
+const OLDER = RELEASES.slice(2)
+const WORKER = fileURLToPath(new URL('queue-worker.js', import.meta.url))
+const BACKLOG = 300
+
+test(
+  'workers of 0.3.0, 0.4.0 and this version complete each batched job once, while servers and workers are killed',
+  { skip: OLDER.map(({ commit }) => missing(commit)).find(Boolean) ?? false },
+  async (t) => {
+    const libraries = new Map([
+      ...OLDER.map(({ version, commit }) => {
+        return [version, pathToFileURL(join(dirname(buildOlder(commit)), '..', 'index.js')).href] as const
+      }),
+      ['current', new URL('../../../src/index.js', import.meta.url).href],
+    ])
+    const servers = await serverProcesses(3)
+    t.after(() => servers.close())
+    for (const i of servers.lives.keys()) servers.start(i)
+    for (const i of servers.lives.keys()) await servers.healthy(i)
+    const client = Skein.connect({ endpoints: servers.endpoints, timeoutMs: 60_000 })
+    t.after(() => client.close())
+    await retryRead(async () => client.maintenance.finishUpgrade())
+    const queue = client.queue('mails', codecs.text)
+    await retryRead(async () => queue.configure({ batched: true }))
+
+    const workers = new Map<string, ChildProcess>()
+    t.after(() => workers.forEach((worker) => worker.kill('SIGKILL')))
+    const start = (version: string): void =>
+      void workers.set(version, fork(WORKER, [version, libraries.get(version) ?? '', ...servers.endpoints]))
+    const counts = async () => retryRead(async () => queue.counts())
+    const completions = async () =>
+      retryRead(async () => client.with({ codec: codecs.text, prefix: 'done/' }).scan().all())
+    const acknowledged: string[] = []
+    let pushes = 0
+    const refill = async (): Promise<void> => {
+      const values = Array.from({ length: BACKLOG - (await counts()).waiting }, () => `job-${pushes++}`)
+      // A push that fails in an election may or may not have added its job.
+      const outcomes = await Promise.allSettled(values.map(async (value) => queue.push(value)))
+      acknowledged.push(...values.filter((_, i) => outcomes[i]?.status === 'fulfilled'))
+    }
+    const untilEachHasWorked = async (): Promise<void> => {
+      const before = new Set((await completions()).map(({ key }) => key))
+      for (let busy = new Set<string>(); busy.size < libraries.size; await pause(100)) {
+        for (const [version, { exitCode }] of workers)
+          assert.equal(exitCode, null, `the worker of ${version} has exited`)
+        await refill()
+        busy = new Set((await completions()).flatMap(({ key, value }) => (before.has(key) ? [] : [value])))
+      }
+      await refill()
+    }
+
+    await refill()
+    const segments = await retryRead(async () => client.range({ prefix: 'mails/segments/', countOnly: true }))
+    assert.ok(segments.count > 0, 'the jobs are not packed')
+    for (const version of libraries.keys()) start(version)
+    for (const [i, version] of [...libraries.keys()].entries()) {
+      await untilEachHasWorked()
+      workers.get(version)?.kill('SIGKILL')
+      await servers.kill(i)
+      start(version)
+      servers.start(i)
+      await servers.healthy(i)
+    }
+    await untilEachHasWorked()
+    for (let left = 1; left > 0; await pause(100)) {
+      const { waiting, active, delayed } = await counts()
+      left = waiting + active + delayed
+    }
+
+    const all = (await completions()).map(({ key }) => key.split('/')[0])
+    const once = new Set(all)
+    assert.deepEqual(
+      { lost: acknowledged.filter((value) => !once.has(value)), twice: all.length - once.size },
+      { lost: [], twice: 0 },
+    )
+    t.diagnostic(`${all.length} jobs`)
+  },
+)
