@@ -194,6 +194,9 @@ function afterEnd(call: RunningCall, serverIndex: number, end: AttemptResult): U
   else settle(call, serverIndex, verdict.again === 'never' ? 'answered' : 'refused')
   claim.ended(serverIndex)
   if (verdict.mayHaveEffect) claim.mayHaveEffect(verdict.error)
+  // Every attempt in flight may still be applied, so the write neither gets a new session nor counts as rejected.
+  for (const other of asking.writes ? call.running.keys() : [])
+    claim.isUnderWay(other, failure('outcome-unknown', `${connectionOf(call, other).address} has not answered yet`))
   if (call.isClosed()) return fail(call, CLOSED)
   return call.refused === undefined ? afterFailure(call, serverIndex, verdict) : afterGracePeriod(call)
 }
@@ -270,6 +273,7 @@ function afterSlowness(call: RunningCall, serverIndex: number): undefined {
   if (attempt === undefined || attempt.isSuspect || call.refused !== undefined || isOnlyServer(call, serverIndex))
     return
   if (attempt.withdraw() && asking.writes) claim.mayHaveEffect(failure('outcome-unknown', 'it was withdrawn'))
+  claim.ended(serverIndex)
   settle(call, serverIndex, 'failed')
   if (tried.size >= parts.connections.length) tried.clear()
   if (!isLive(call)) startAnother(call)

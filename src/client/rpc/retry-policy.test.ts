@@ -328,6 +328,17 @@ describe('retry policy', () => {
     assert.deepEqual([always.result, servers(always.seen)], ['session-stale', 'aaaa'])
   })
 
+  test('a session is not replaced, nor a write called rejected, while a later attempt is in flight', async () => {
+    const late = (code: string) => ({ who: SKEIN, answers: [skeinSays(code), ok], tookMs: 1_100 })
+    const applied = await asked(true, { a: late('session-stale'), b: { who: SKEIN, answers: [ok], tookMs: 300 } })
+    assert.deepEqual([applied.result, servers(applied.seen)], ['yes', 'ab'])
+    const stale = { who: SKEIN, answers: [skeinSays('session-stale'), ok], tookMs: 300 }
+    const renewed = await asked(true, { a: late('session-stale'), b: stale }, 10_000)
+    assert.deepEqual([renewed.result, new Set(renewed.seen.map(({ session }) => session)).size], ['yes', 2])
+    const open = await asked(true, { a: late('invalid-request'), b: { who: SKEIN, answers: [ok], tookMs: 4_000 } })
+    assert.equal(open.result, 'outcome-unknown')
+  })
+
   test('a definitive error is not retried', async () => {
     for (const code of ['invalid-request', 'compacted', 'request-too-large', 'space-unknown', 'disk-full']) {
       const { result, seen } = await asked(true, { a: { who: SKEIN, answers: [skeinSays(code), ok] } })

@@ -76,7 +76,7 @@ class SessionWriteTracker implements WriteTracker {
 
   isUnderWay(serverIndex: number, error: Failure): void {
     this.#underWay ??= new Map()
-    this.#underWay.set(serverIndex, error)
+    if (!this.#underWay.has(serverIndex)) this.#underWay.set(serverIndex, error)
   }
 
   ended(serverIndex: number): void {

@@ -37,3 +37,9 @@ test('application: no queue is batched before the upgrade is finished', async ()
   const { problems } = await runScenario(scenario, scenario.draw(32_000_001), { yieldMacrotask })
   assert.deepEqual(problems, [])
 })
+
+test('queue: a push in flight at two servers is applied once although its session is stale', async () => {
+  const scenario = ALL.find(({ name }) => name === 'queue') ?? assert.fail()
+  const { problems } = await runScenario(scenario, scenario.draw(50_000_022), { yieldMacrotask })
+  assert.deepEqual(problems, [])
+})
