@@ -222,7 +222,9 @@ function afterFailure(call: RunningCall, serverIndex: number, { error, again, is
     claim.open === undefined && call.hopeless >= parts.connections.length && call.running.size === 0 && !isPatient
   if (again === 'never' && asking.writes && call.running.size > 0 && !isPastDeadline(call)) {
     call.refused = { place: serverIndex, verdict: { error, again, isHopeless } }
-    retryAfter(call, IN_FLIGHT_GRACE_MS)
+    // A younger attempt needs as long to be rejected as this one did.
+    const tookMs = isLive(call) ? world.clock.monotonicMs() - call.askedMs : 0
+    retryAfter(call, tookMs + IN_FLIGHT_GRACE_MS)
     return undefined
   }
   if (again === 'never' || isPastDeadline(call) || isLost || isClusterDown) return fail(call, reasonOf(call, error))

@@ -335,6 +335,8 @@ describe('retry policy', () => {
     const stale = { who: SKEIN, answers: [skeinSays('session-stale'), ok], tookMs: 300 }
     const renewed = await asked(true, { a: late('session-stale'), b: stale }, 10_000)
     assert.deepEqual([renewed.result, new Set(renewed.seen.map(({ session }) => session)).size], ['yes', 2])
+    const both = await asked(true, { a: late('invalid-request'), b: late('invalid-request') })
+    assert.equal(both.result, 'invalid-request')
     const open = await asked(true, { a: late('invalid-request'), b: { who: SKEIN, answers: [ok], tookMs: 4_000 } })
     assert.equal(open.result, 'outcome-unknown')
   })
