@@ -106,7 +106,7 @@ function addFiles(to: Metrics, { stored, damage, refused, roomBytes, lastBackupM
     to.gauge('skein_files_room_bytes', 'Disk space left for blobs, excluding the reserve for the database.', roomBytes)
   const found = 'Corrupt chunks read from this disk.'
   to.counter('skein_files_damaged_total', found, damage.found)
-  to.counter('skein_files_mended_total', 'Corrupt chunks repaired from other replicas.', damage.mended)
+  to.counter('skein_files_mended_total', 'Corrupt chunks repaired from other replicas.', damage.repaired)
   const help = 'Valid uploads that the server had to reject, by S3 error code.'
   for (const [code, count] of refused) to.counter('skein_files_refused_uploads_total', help, count, { code })
   const last = 'Unix time of the last complete backup.'

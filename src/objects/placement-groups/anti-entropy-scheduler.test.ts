@@ -70,8 +70,8 @@ function begin() {
     isElsewhere: () => false,
     deletions: () => stage.deleted,
     onBegin() {},
-    onCompared: (_shard, { blobs, bytes, late, lost, mended }) =>
-      stage.told.push([blobs, bytes, late, lost, mended].join(' ')),
+    onCompared: (_shard, { blobs, bytes, late, lost, repaired }) =>
+      stage.told.push([blobs, bytes, late, lost, repaired].join(' ')),
   } satisfies SchedulerContext)
   const record = (blob: BlobName, sizeBytes: number): void =>
     around.plant(blobKey(blob), encodeBlobRecord({ sizeBytes }))

@@ -98,7 +98,7 @@ export function createAntiEntropyScheduler(given: SchedulerContext): AntiEntropy
       if (compared.late > 0) later(shard, RETRY_MS)
       // Recheck a newly lost blob soon: disk errors can be transient.
       else if (compared.lost > 0) later(shard, compared.lost > lostBefore ? RETRY_MS : LOST_RETRY_MS)
-      else if (compared.mended > 0 && deletions(shard) !== deleted) later(shard, RETRY_MS)
+      else if (compared.repaired > 0 && deletions(shard) !== deleted) later(shard, RETRY_MS)
     })
   }
 

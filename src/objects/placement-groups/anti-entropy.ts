@@ -37,7 +37,7 @@ export type AntiEntropyResult = {
   /** Blobs with bytes that no server has. */
   readonly lost: number
   /** The number of blobs repaired in this anti-entropy pass. */
-  readonly mended: number
+  readonly repaired: number
 }
 
 export const EMPTY_GROUP: Omit<AntiEntropyResult, 'copies'> = {
@@ -46,7 +46,7 @@ export const EMPTY_GROUP: Omit<AntiEntropyResult, 'copies'> = {
   pages: [],
   late: 0,
   lost: 0,
-  mended: 0,
+  repaired: 0,
 }
 
 export function reconcileGroup(
@@ -72,11 +72,11 @@ export function reconcileGroup(
         if (!removed.ok) return done(removed)
         const { copies } = read.value.shard
         if (!isHere) return done(ok({ copies, ...EMPTY_GROUP }))
-        return repairAll(context, chunks, { shard, read: read.value, listed: listed.value }, (mended) => {
+        return repairAll(context, chunks, { shard, read: read.value, listed: listed.value }, (repaired) => {
           // A blob record of size 0 means that the upload is still in progress.
           const sizes = Array.from(blobs.values(), ({ sizeBytes }) => sizeBytes).filter((sizeBytes) => sizeBytes > 0)
           const bytes = sizes.reduce((sum, sizeBytes) => sum + sizeBytes, 0)
-          done(ok({ copies, blobs: sizes.length, bytes, pages, ...mended }))
+          done(ok({ copies, blobs: sizes.length, bytes, pages, ...repaired }))
         })
       })
     })
@@ -90,7 +90,7 @@ function repairAll(
   context: AntiEntropyContext & RepairLimit,
   chunks: ChunkStore,
   { shard, read, listed }: GroupInventory,
-  done: (mended: Pick<AntiEntropyResult, 'late' | 'lost' | 'mended'>) => void,
+  done: (repaired: Pick<AntiEntropyResult, 'late' | 'lost' | 'repaired'>) => void,
 ): void {
   const here = new Map<string, Set<number>>()
   for (const { blob, number } of listed) here.set(blob.id, (here.get(blob.id) ?? new Set()).add(number))
@@ -103,7 +103,7 @@ function repairAll(
   // this server.
   const possible = chunks.hasRoom() ? incomplete : incomplete.filter(({ asked }) => asked.note.lost !== undefined)
   const counts = { whole: 0, late: incomplete.length - possible.length, lost: 0 }
-  const report = (): void => done({ late: counts.late, lost: counts.lost, mended: counts.whole })
+  const report = (): void => done({ late: counts.late, lost: counts.lost, repaired: counts.whole })
   const repairFrom = (at: number, ended: () => void): void => {
     const one = possible[at]
     if (one === undefined) return ended()

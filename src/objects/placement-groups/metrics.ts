@@ -32,7 +32,7 @@ export type BlobMetricsContext = {
 
 export function collectMetrics(
   map: Pick<PlacementMap, 'all'>,
-  keeper: Pick<Reconciler, 'tallies' | 'damage'> | undefined,
+  reconciler: Pick<Reconciler, 'tallies' | 'damage'> | undefined,
   { self, places, expected }: BlobMetricsContext,
 ): BlobMetrics {
   const stored = { blobs: 0, bytes: 0, late: 0, lost: 0, thin: 0, uncheckedShards: 0 }
@@ -43,7 +43,7 @@ export function collectMetrics(
     const replicas = completeReplicas(shard)
     const margin = failureMargin('one', replicas.length, replicas.filter(({ server }) => reached.has(server)).length)
     if (weakest === undefined || margin < weakest.margin) weakest = { number: shard.number, margin }
-    const tally = keeper?.tallies.get(shard.number)
+    const tally = reconciler?.tallies.get(shard.number)
     if (tally === undefined) {
       if (shard.copies.some(({ server }) => server === self)) stored.uncheckedShards++
       continue
@@ -54,7 +54,7 @@ export function collectMetrics(
     stored.lost += tally.lost
     if (reachableReplicas(shard, reached) < possible) stored.thin += tally.blobs
   }
-  return { stored, weakest, damage: keeper?.damage ?? { found: 0, mended: 0 } }
+  return { stored, weakest, damage: reconciler?.damage ?? { found: 0, repaired: 0 } }
 }
 
 const reachableReplicas = ({ copies }: PlacementGroupRecord, reached: ReadonlySet<MemberId>): number =>

@@ -202,11 +202,11 @@ test('an unfetched chunk does not count as corruption, but a flipped bit does', 
   b.other = Uint8Array.of(1, 2, 3)
   b.reconciler.check(BLOB)
   b.run(5_000)
-  assert.deepEqual([b.files().length, b.reconciler.damage], [1, { found: 0, mended: 0 }])
+  assert.deepEqual([b.files().length, b.reconciler.damage], [1, { found: 0, repaired: 0 }])
   b.flip()
   b.reconciler.check(BLOB)
   b.run(5_000)
-  assert.deepEqual(b.reconciler.damage, { found: 1, mended: 1 })
+  assert.deepEqual(b.reconciler.damage, { found: 1, repaired: 1 })
 })
 
 test('a server with a full disk fetches nothing until it has space', () => {

@@ -35,7 +35,7 @@ import { decodeBlobRecord, BLOB_RECORDS } from '../metadata/index.ts'
 const COLLECT_MS = 5_000
 
 /** Counts of corrupt chunks found and repaired. */
-export type Damage = { readonly found: number; readonly mended: number }
+export type Damage = { readonly found: number; readonly repaired: number }
 
 export interface Reconciler {
   readonly tallies: Pick<GroupStatsTable, 'get'>
@@ -70,7 +70,7 @@ export function createReconciler(given: ReconcilerContext): Reconciler {
   const context = { ...given, inLine: createSemaphore(MAX_CONCURRENT_FETCHES) }
   const { world, self, map, chunks } = context
   const tallies = createGroupStats()
-  const damage = { found: 0, mended: 0 }
+  const damage = { found: 0, repaired: 0 }
   let written = new Map<string, SizedBlob>()
   const deletions = createDeletions(chunks)
   /** Placement groups for which a blob record's watch event arrived before the placement map knew the group. */
@@ -150,7 +150,7 @@ export function createReconciler(given: ReconcilerContext): Reconciler {
         checking.delete(blob.id)
         // Do not count corruption that cannot be repaired yet: it will be found again.
         if (outcome !== 'late') damage.found += damaged
-        if (outcome === 'whole') damage.mended += damaged
+        if (outcome === 'whole') damage.repaired += damaged
         if (damaged > 0) world.diagnostics.log('warn', 'files-damaged', { part: blob.id, chunks: damaged, outcome })
         compare(blob.shard)
         done()

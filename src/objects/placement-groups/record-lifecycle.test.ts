@@ -235,7 +235,7 @@ test('metrics sum over placement groups, and count blobs with unreachable or inc
   const get = (shard: number) => (shard < 3 ? { blobs: 10 ** shard, bytes: 5, late: 2, lost: 1 } : undefined)
   const places = () => Array.from(placesOf(1, 2, 3), (place, at) => ({ ...place, awayMs: at === 2 ? 1 : 0 }))
   const context = { self: SELF, places, expected: () => 2 }
-  const damage = { found: 2, mended: 1 }
+  const damage = { found: 2, repaired: 1 }
   assert.deepEqual(collectMetrics(map, { tallies: { get }, damage }, context), {
     stored: { blobs: 111, bytes: 15, late: 6, lost: 3, thin: 110, uncheckedShards: 1 },
     weakest: { number: 1, margin: 0 },
@@ -244,7 +244,7 @@ test('metrics sum over placement groups, and count blobs with unreachable or inc
   assert.deepEqual(collectMetrics(map, undefined, context), {
     stored: { blobs: 0, bytes: 0, late: 0, lost: 0, thin: 0, uncheckedShards: 4 },
     weakest: { number: 1, margin: 0 },
-    damage: { found: 0, mended: 0 },
+    damage: { found: 0, repaired: 0 },
   })
 })
 
