@@ -65,8 +65,7 @@ test('instances crash, and each order that was acknowledged is confirmed once', 
 test('servers and instances are killed while they work, and each order is confirmed once', async (t) => {
   const servers = await serverProcesses(3)
   t.after(() => servers.close())
-  for (const i of servers.lives.keys()) servers.start(i)
-  for (const i of servers.lives.keys()) await servers.healthy(i)
+  await servers.startAll()
   const client = Skein.connect({ endpoints: servers.endpoints, timeoutMs: 60_000 })
   t.after(() => client.close())
   await client.put('shop/settings/texts', '{}')

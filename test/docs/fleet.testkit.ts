@@ -2,7 +2,7 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import assert from 'node:assert/strict'
 import { fileURLToPath } from 'node:url'
-import { type Client, codecs, SkeinError } from '../../src/index.ts'
+import { type Client, codecs, type JobQueue, SkeinError } from '../../src/index.ts'
 import type { InstanceReport } from './fleet-instance.ts'
 import { pause } from '../support/processes.testkit.ts'
 
@@ -22,6 +22,22 @@ export async function retryRead<T>(read: () => Promise<T>): Promise<T> {
       await pause(100)
     }
   }
+}
+
+export async function untilDrained(queue: Pick<JobQueue<unknown>, 'counts'>): Promise<void> {
+  for (let left = 1; left > 0; await pause(100)) {
+    const { waiting, active, delayed } = await retryRead(async () => queue.counts())
+    left = waiting + active + delayed
+  }
+}
+
+/** Every acknowledged job must be completed, and no job twice. */
+export function assertCompletedOnce(acknowledged: readonly string[], completed: readonly string[]): void {
+  const once = new Set(completed)
+  assert.deepEqual(
+    { lost: acknowledged.filter((id) => !once.has(id)), twice: completed.length - once.size },
+    { lost: [], twice: 0 },
+  )
 }
 
 /** The confirmations so far, including duplicates. */
@@ -78,17 +94,9 @@ export function startFleet(endpoints: readonly string[], client: Client): Fleet 
     },
     async finish() {
       await Promise.all(Array.from(children.values(), closeInstance))
-      const jobs = client.queue('shop/mails', codecs.bytes)
-      for (let left = 1; left > 0; await pause(100)) {
-        const { waiting, active, delayed } = await retryRead(async () => jobs.counts())
-        left = waiting + active + delayed
-      }
-      const all = (await confirmedIn(client)).map(({ id }) => id)
-      const once = new Set(all)
-      assert.deepEqual(
-        { lost: ordered.filter((id) => !once.has(id)), twice: all.length - once.size },
-        { lost: [], twice: 0 },
-      )
+      await untilDrained(client.queue('shop/mails', codecs.bytes))
+      const completed = (await confirmedIn(client)).map(({ id }) => id)
+      assertCompletedOnce(ordered, completed)
     },
     close() {
       for (const child of children.values()) child.kill('SIGKILL')

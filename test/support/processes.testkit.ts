@@ -24,6 +24,8 @@ export interface ServerProcesses {
   readonly directory: string
   /** Starts a server. `how.program` is another build's CLI, and `how.onText` receives its stderr. */
   start(i: number, how?: { readonly program?: string; readonly onText?: (text: string) => void }): void
+  /** Starts every server, and resolves once all are healthy. */
+  startAll(): Promise<void>
   /** Sends SIGTERM and waits for the process to exit. */
   stop(i: number): Promise<void>
   /** Resolves with the exit code. */
@@ -95,6 +97,10 @@ export async function serverProcesses(
       child.stderr?.setEncoding('utf8').on('data', onText ?? (() => undefined))
       ends.set(child, new Promise((resolve) => child.once('close', resolve)))
       children[i] = child
+    },
+    async startAll(this: ServerProcesses) {
+      for (const i of endpoints.keys()) this.start(i)
+      for (const i of endpoints.keys()) await this.healthy(i)
     },
     kill,
     async stop(i) {

@@ -16,8 +16,7 @@ export const UNCACHED_CONFIG_MAPS = '--watch-cache-sizes=configmaps#0'
 export async function startServers(t: TestContext, flags: readonly string[] = []): Promise<ServerProcesses> {
   const servers = await serverProcesses(3, flags)
   t.after(() => servers.close())
-  for (const i of servers.endpoints.keys()) servers.start(i)
-  for (const i of servers.endpoints.keys()) await servers.healthy(i)
+  await servers.startAll()
   return servers
 }
 

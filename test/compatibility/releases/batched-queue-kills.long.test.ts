@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path'
 import { test } from 'node:test'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { codecs, Skein } from '../../../src/index.ts'
-import { retryRead } from '../../docs/fleet.testkit.ts'
+import { assertCompletedOnce, retryRead, untilDrained } from '../../docs/fleet.testkit.ts'
 import { pause, serverProcesses } from '../../support/processes.testkit.ts'
 import { buildOlder, missing, RELEASES } from './older.testkit.ts'
 
@@ -25,8 +25,7 @@ test(
     ])
     const servers = await serverProcesses(3)
     t.after(() => servers.close())
-    for (const i of servers.lives.keys()) servers.start(i)
-    for (const i of servers.lives.keys()) await servers.healthy(i)
+    await servers.startAll()
     const client = Skein.connect({ endpoints: servers.endpoints, timeoutMs: 60_000 })
     t.after(() => client.close())
     await retryRead(async () => client.maintenance.finishUpgrade())
@@ -72,17 +71,10 @@ test(
       await servers.healthy(i)
     }
     await untilEachHasWorked()
-    for (let left = 1; left > 0; await pause(100)) {
-      const { waiting, active, delayed } = await counts()
-      left = waiting + active + delayed
-    }
+    await untilDrained(queue)
 
-    const all = (await completions()).map(({ key }) => key.split('/')[0])
-    const once = new Set(all)
-    assert.deepEqual(
-      { lost: acknowledged.filter((value) => !once.has(value)), twice: all.length - once.size },
-      { lost: [], twice: 0 },
-    )
-    t.diagnostic(`${all.length} jobs`)
+    const completed = (await completions()).map(({ key }) => key.split('/')[0] ?? '')
+    assertCompletedOnce(acknowledged, completed)
+    t.diagnostic(`${completed.length} jobs`)
   },
 )
