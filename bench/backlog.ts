@@ -51,6 +51,7 @@ async function fill({ side, backlog }: Subject): Promise<void> {
 
 /** Each backlog has a cluster of its own, so that neither pays for the other's database. */
 export async function benchBacklog(long: number): Promise<void> {
+  if (!(long >= SHORT_BACKLOG)) throw new Error(`the backlog must be at least ${SHORT_BACKLOG} jobs, not ${long}`)
   const jobs = Math.min(JOBS_PER_ROUND, long)
   const subjects: Subject[] = []
   try {

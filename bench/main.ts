@@ -59,7 +59,7 @@ else if (what === 'operations') await benchOperations(count === undefined ? [] :
 else if (what === 'histogram') benchHistogram()
 else if (what === 'counting') await benchCounting(Number(count ?? 180_000))
 else if (what === 'applications') await benchApplications(Number(count ?? 4_000), isSmoke, more[0])
-else if (what === 'backlog') await benchBacklog(Number(count ?? (isSmoke ? 1_000 : 1_000_000)))
+else if (what === 'backlog') await benchBacklog(Number(count ?? (isSmoke ? 5_000 : 1_000_000)))
 else if (what === 'available') await benchAvailable(Number(count ?? 1_000_000), isSmoke)
 else if (what === 'sites') await benchSites(count === undefined ? [] : [count, ...more], isSmoke)
 else if (what === 'devices') await benchDevices(isSmoke)
