@@ -4,10 +4,8 @@
  */
 import { readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import type { ServerConnection } from '../src/client/index.ts'
-import { createServerConnection } from '../src/client/index.ts'
-import type { Client } from '../src/index.ts'
-import { Skein } from '../src/index.ts'
+import { createServerConnection, type ServerConnection } from '../src/client/index.ts'
+import { Skein, type Client } from '../src/index.ts'
 import { deploy } from '../src/lab/real/index.ts'
 import {
   AVAILABLE_PATHS,

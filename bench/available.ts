@@ -3,14 +3,12 @@
  * one Debian redis-server using `appendfsync always`.
  */
 import { Redis } from 'ioredis'
-import type { Client } from '../src/index.ts'
-import { Skein } from '../src/index.ts'
+import { Skein, type Client } from '../src/index.ts'
 import { measureHealing } from './available-partition.ts'
 import { createSpace } from './create-space.ts'
 import { othersShare } from './cpu-usage.ts'
 import { inParallel, pause, quantile } from './operations/row.ts'
-import type { Cluster } from './cluster.ts'
-import { startSkein } from './cluster.ts'
+import { startSkein, type Cluster } from './cluster.ts'
 import { startRedis } from './redis.ts'
 
 const VALUE = 'v'.repeat(100)

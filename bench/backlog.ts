@@ -1,8 +1,7 @@
 /** `npm run bench -- backlog [JOBS]`: how a backlog changes a batched queue's throughput and the servers' memory. */
 import type { Side } from './applications/side.ts'
 import { skeinSide } from './applications/skein-side.ts'
-import type { Cluster } from './cluster.ts'
-import { startSkein } from './cluster.ts'
+import { startSkein, type Cluster } from './cluster.ts'
 import { inTurns, ROUNDS, shown } from './figures/section.ts'
 import { inParallel, medianOf, memoryMib } from './operations/row.ts'
 

@@ -6,8 +6,7 @@
 import { decodeRangeResponse, encodeRangeRequest, encodeTxnRequest } from '../src/protocol/etcd/index.ts'
 import type { RangeRequest } from '../src/protocol/etcd/index.ts'
 import { PUT_DEFAULTS, RANGE_DEFAULTS } from '../src/protocol/etcd/index.ts'
-import type { Cluster } from './cluster.ts'
-import { cpuMs, startEtcd, startSkein } from './cluster.ts'
+import { cpuMs, startEtcd, startSkein, type Cluster } from './cluster.ts'
 import { unary } from './unary.ts'
 
 const PUTS_PER_TXN = 100

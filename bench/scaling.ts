@@ -8,8 +8,7 @@ import { openNodeWorld } from '../src/platform/world/node/index.ts'
 import { othersShare } from './cpu-usage.ts'
 import { inParallel, pause } from './operations/row.ts'
 import type { Layout } from './layouts.ts'
-import type { Cluster } from './cluster.ts'
-import { startSkein } from './cluster.ts'
+import { startSkein, type Cluster } from './cluster.ts'
 import { simulateWrites } from './scaling-simulated.ts'
 
 export const SIZES: readonly number[] = [3, 6, 9, 12]

@@ -5,15 +5,13 @@
  *
  * node dist/bench/wire.js [REQUESTS]
  */
-import { spawnSync } from 'node:child_process'
-import { fork } from 'node:child_process'
+import { spawnSync, fork } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import http2 from 'node:http2'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { openPort } from '../src/api/listener/index.ts'
-import type { GrpcLimits } from '../src/protocol/http/index.ts'
-import { createGrpcClient, createGrpcServer } from '../src/protocol/http/index.ts'
+import { createGrpcClient, createGrpcServer, type GrpcLimits } from '../src/protocol/http/index.ts'
 import { openNodeWorld } from '../src/platform/world/node/index.ts'
 
 const LIMITS: GrpcLimits = {

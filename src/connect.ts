@@ -1,6 +1,5 @@
 /** `Skein.connect`: wires the client to the Node.js World. */
-import type { Client, ClientOptions } from './client/index.ts'
-import { checkClientOptions, connectClient } from './client/index.ts'
+import { checkClientOptions, connectClient, type Client, type ClientOptions } from './client/index.ts'
 import { guardExitHandler, loadTracing, openNodeWorld, warn } from './platform/world/node/index.ts'
 
 /**

@@ -9,8 +9,7 @@ import { medianOf } from '../operations/row.ts'
 import { startSkein } from '../cluster.ts'
 import { startRedis } from '../redis.ts'
 import { redisSide } from './redis-side.ts'
-import type { Load, Sides } from './rows.ts'
-import { LOCK, requestFlow, rowsOf } from './rows.ts'
+import { LOCK, requestFlow, rowsOf, type Load, type Sides } from './rows.ts'
 import { skeinSide } from './skein-side.ts'
 
 const TURNS = 5

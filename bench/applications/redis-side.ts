@@ -4,8 +4,7 @@
 import { Queue, Worker } from 'bullmq'
 import { Redis } from 'ioredis'
 import { RateLimiterRedis } from 'rate-limiter-flexible'
-import type { Side } from './side.ts'
-import { LIMIT, LOCK_SECONDS, SESSION_SECONDS } from './side.ts'
+import { LIMIT, LOCK_SECONDS, SESSION_SECONDS, type Side } from './side.ts'
 
 /** Only the holder of a lock may release it. */
 const RELEASE = `if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) end return 0`

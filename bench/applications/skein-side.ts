@@ -4,8 +4,7 @@ import session from 'express-session'
 import type { Client } from '../../src/index.ts'
 import * as thisBuild from '../../src/index.ts'
 import type { Cluster } from '../cluster.ts'
-import type { Side } from './side.ts'
-import { LIMIT, LOCK_SECONDS, SESSION_SECONDS } from './side.ts'
+import { LIMIT, LOCK_SECONDS, SESSION_SECONDS, type Side } from './side.ts'
 
 export type Library = typeof thisBuild
 /** `library` is the package whose client to use. */

@@ -1,6 +1,5 @@
 /** Times one turn of the placement planner, in the situations that make it search longest. */
-import type { PlacementServer } from '../../src/cluster/placement/index.ts'
-import { createPlacer, planLeaderTransfer, planMoves } from '../../src/cluster/placement/index.ts'
+import { createPlacer, planLeaderTransfer, planMoves, type PlacementServer } from '../../src/cluster/placement/index.ts'
 import { groupId, memberId } from '../../src/platform/base/index.ts'
 import type { SpaceRecord } from '../../src/protocol/wire/index.ts'
 

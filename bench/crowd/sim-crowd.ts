@@ -1,9 +1,7 @@
 /** A large simulated cluster in three zones. It runs without the lab's invariants, which cost more than the servers. */
-import type { Client } from '../../src/client/index.ts'
-import { connectClient } from '../../src/client/index.ts'
+import { connectClient, type Client } from '../../src/client/index.ts'
 import type { RunningServer, ServerOptions } from '../../src/cluster/member/index.ts'
-import type { Simulation } from '../../src/lab/index.ts'
-import { createSimulation } from '../../src/lab/index.ts'
+import { createSimulation, type Simulation } from '../../src/lab/index.ts'
 import { LEVELS } from '../../src/platform/base/index.ts'
 import { yieldMacrotask } from '../../src/platform/world/node/index.ts'
 import { startServer } from '../../src/server/index.ts'

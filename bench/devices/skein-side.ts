@@ -1,12 +1,10 @@
 /** `skein/edge` devices with three servers. Device storage is in memory, as for the other libraries. */
-import type { Client } from '../../src/index.ts'
-import { Skein } from '../../src/index.ts'
+import { Skein, type Client } from '../../src/index.ts'
 import { createMemoryStore, type Edge, openOn } from '../../src/client/offline/index.ts'
 import { warn } from '../../src/platform/world/node/index.ts'
 import { fetchLines, webClock, webRandom } from '../../src/platform/world/web/index.ts'
 import { startSkein } from '../cluster.ts'
-import type { BenchDevice, Side } from './side.ts'
-import { nameOf, textOf, untilTrue } from './side.ts'
+import { nameOf, textOf, untilTrue, type BenchDevice, type Side } from './side.ts'
 
 const SPACE = 'notes'
 const AT_ONCE = 100

@@ -3,8 +3,7 @@ import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import { WebSocket, WebSocketServer } from 'ws'
 import * as Y from 'yjs'
-import type { BenchDevice, Side } from './side.ts'
-import { nameOf, textOf, untilTrue } from './side.ts'
+import { nameOf, textOf, untilTrue, type BenchDevice, type Side } from './side.ts'
 
 const MAP = 'notes'
 /** A message's first byte: a state vector or an update. */

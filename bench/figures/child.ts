@@ -1,9 +1,7 @@
 /** Measures one section and sends its block to the parent. Arguments: effort, name and, optionally, another build. */
 import { othersShare } from '../cpu-usage.ts'
-import type { Block } from './page.ts'
-import { markdownOf } from './page.ts'
-import type { Effort, Section } from './section.ts'
-import { ROUNDS } from './section.ts'
+import { markdownOf, type Block } from './page.ts'
+import { ROUNDS, type Effort, type Section } from './section.ts'
 import { SECTIONS } from './sections.ts'
 
 const [effort, name, directory] = process.argv.slice(2) as [Effort, string, string?]

@@ -1,13 +1,9 @@
 /** The time without writes after the leader crashes or hangs, against etcd. */
 import { Skein } from '../../src/index.ts'
-import type { Fault } from '../operations/failover.ts'
-import { failLeader } from '../operations/failover.ts'
-import type { Bench } from '../operations/row.ts'
-import { medianOf } from '../operations/row.ts'
-import type { Cluster } from '../cluster.ts'
-import { etcdVersion, startEtcd, startSkein } from '../cluster.ts'
-import type { Section } from './section.ts'
-import { inTurns, shown } from './section.ts'
+import { failLeader, type Fault } from '../operations/failover.ts'
+import { medianOf, type Bench } from '../operations/row.ts'
+import { etcdVersion, startEtcd, startSkein, type Cluster } from '../cluster.ts'
+import { inTurns, shown, type Section } from './section.ts'
 
 const FAULTS = { full: 5, quick: 3, smoke: 1 } as const
 const SPACE = 'other'

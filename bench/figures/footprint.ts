@@ -1,12 +1,9 @@
 /** The memory and CPU time of idle servers, and the restart of a large one, against etcd. */
 import { Skein } from '../../src/index.ts'
 import { restartOnce } from '../operations/restart.ts'
-import type { Bench } from '../operations/row.ts'
-import { load, medianOf, memoryMib, pause } from '../operations/row.ts'
-import type { Cluster } from '../cluster.ts'
-import { cpuMs, etcdVersion, startEtcd, startSkein } from '../cluster.ts'
-import type { Section } from './section.ts'
-import { inTurns, ROUNDS, shown } from './section.ts'
+import { load, medianOf, memoryMib, pause, type Bench } from '../operations/row.ts'
+import { cpuMs, etcdVersion, startEtcd, startSkein, type Cluster } from '../cluster.ts'
+import { inTurns, ROUNDS, shown, type Section } from './section.ts'
 
 const KEYS = 1_000_000
 /** Time for the JIT to compile the idle path. It passes during the restarts. */

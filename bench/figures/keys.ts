@@ -2,11 +2,9 @@
 import { join } from 'node:path'
 import { Skein } from '../../src/index.ts'
 import { encodePutRequest, encodeRangeRequest, PUT_DEFAULTS, RANGE_DEFAULTS } from '../../src/protocol/etcd/index.ts'
-import type { GrpcLoad } from '../grpc-load.ts'
-import { openLoad } from '../grpc-load.ts'
+import { openLoad, type GrpcLoad } from '../grpc-load.ts'
 import { keyOf, leaderOf, load, medianOf, quantile } from '../operations/row.ts'
-import type { Cluster } from '../cluster.ts'
-import { commitIn, cpuMs, etcdVersion, startEtcd, startSkein } from '../cluster.ts'
+import { commitIn, cpuMs, etcdVersion, startEtcd, startSkein, type Cluster } from '../cluster.ts'
 import type { Effort, Result, Sample, Section } from './section.ts'
 import {
   CHECKPOINT_WAIT_MS,

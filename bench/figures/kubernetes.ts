@@ -1,11 +1,9 @@
 /** The CPU time and memory that Skein and etcd need for the same work of a real kube-apiserver. */
 import { Apiserver, CONFIG_MAPS, configMap } from '../../test/compatibility/kubernetes/apiserver.testkit.ts'
 import { adopt, run } from '../cleanup.ts'
-import type { Cluster } from '../cluster.ts'
-import { cpuMs, etcdVersion, startEtcd, startSkein } from '../cluster.ts'
+import { cpuMs, etcdVersion, startEtcd, startSkein, type Cluster } from '../cluster.ts'
 import { medianOf, memoryMib, pause } from '../operations/row.ts'
-import type { Effort, Section } from './section.ts'
-import { CHECKPOINT_WAIT_MS, inTurns, ROUNDS, sample, shown } from './section.ts'
+import { CHECKPOINT_WAIT_MS, inTurns, ROUNDS, sample, shown, type Effort, type Section } from './section.ts'
 
 const SECRETS = '/api/v1/namespaces/default/secrets'
 /** About the size of a pod. */

@@ -9,8 +9,7 @@ import { Skein } from '../../src/index.ts'
 import { rootToken } from '../../src/cluster/member/index.ts'
 import { OBJECT_METADATA_SPACE, SPACE_METADATA } from '../../src/protocol/wire/index.ts'
 import { inParallel } from '../operations/row.ts'
-import { putOp, encodeObjectHead, headKey } from '../../src/objects/metadata/index.ts'
-import type { UnversionedHead } from '../../src/objects/metadata/index.ts'
+import { putOp, encodeObjectHead, headKey, type UnversionedHead } from '../../src/objects/metadata/index.ts'
 
 const PER_TXN = 128
 const WIDTH = 16

@@ -1,6 +1,5 @@
 /** Measures disk usage. */
-import type { Stats } from 'node:fs'
-import { lstatSync, readdirSync } from 'node:fs'
+import { lstatSync, readdirSync, type Stats } from 'node:fs'
 import { join } from 'node:path'
 
 /** The disk usage of the files below a directory. Ignores files deleted during the walk. */

@@ -3,11 +3,9 @@
  * parts run: `listing`, `others` and `loss`. `figures objects` compares puts and gets with Garage and MinIO.
  */
 import { othersShare } from '../cpu-usage.ts'
-import type { Figure } from './loads.ts'
-import { measureListing, measureLoss } from './loads.ts'
+import { measureListing, measureLoss, type Figure } from './loads.ts'
 import { measureOthers } from './interference.ts'
-import type { S3 } from './s3.ts'
-import { connectS3 } from './s3.ts'
+import { connectS3, type S3 } from './s3.ts'
 import type { Side } from './side.ts'
 import { startSkeinSide } from './skein-side.ts'
 

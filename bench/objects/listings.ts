@@ -5,8 +5,7 @@
 import { Skein } from '../../src/index.ts'
 import { othersShare } from '../cpu-usage.ts'
 import { memoryMib, quantile } from '../operations/row.ts'
-import type { Cluster } from '../cluster.ts'
-import { cpuMs, startSkein } from '../cluster.ts'
+import { cpuMs, startSkein, type Cluster } from '../cluster.ts'
 import { fillNames } from './bulk-metadata.ts'
 import { BUCKET, connectS3 } from './s3.ts'
 

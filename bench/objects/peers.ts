@@ -6,8 +6,7 @@ import { freePorts } from '../../src/platform/world/node/index.ts'
 import { makeDirectory, run, startProcess } from '../cleanup.ts'
 import { spentMs } from '../cpu-usage.ts'
 import { untilSuccess } from '../operations/row.ts'
-import type { ObjectStore } from './side.ts'
-import { REPLICAS, SERVERS } from './side.ts'
+import { REPLICAS, SERVERS, type ObjectStore } from './side.ts'
 
 export type Peer = ObjectStore & { readonly version: string }
 

@@ -3,8 +3,7 @@
  * client. The argument is the target as JSON. It prints one byte per object put and read.
  */
 import { inParallel } from '../operations/row.ts'
-import type { S3Target } from './s3.ts'
-import { connectS3 } from './s3.ts'
+import { connectS3, type S3Target } from './s3.ts'
 import { contentOf, TRAFFIC_BYTES } from './content.ts'
 
 const WIDTH = 6

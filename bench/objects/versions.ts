@@ -7,11 +7,9 @@ import { Skein } from '../../src/index.ts'
 import { encodeObjectHead, headKey, markerKey, nextVersionId, versionKey } from '../../src/objects/metadata/index.ts'
 import { othersShare } from '../cpu-usage.ts'
 import { quantile } from '../operations/row.ts'
-import type { Cluster } from '../cluster.ts'
-import { cpuMs, startSkein } from '../cluster.ts'
+import { cpuMs, startSkein, type Cluster } from '../cluster.ts'
 import { fillRecords, HEAD } from './bulk-metadata.ts'
-import type { S3 } from './s3.ts'
-import { BUCKET, connectS3 } from './s3.ts'
+import { BUCKET, connectS3, type S3 } from './s3.ts'
 
 const SERVERS = 3
 const PAGES = 30

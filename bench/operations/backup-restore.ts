@@ -4,8 +4,7 @@ import { statSync } from 'node:fs'
 import { join } from 'node:path'
 import { startProcess } from '../cleanup.ts'
 import { SKEIN } from '../cluster.ts'
-import type { Row } from './row.ts'
-import { load, memoryMib } from './row.ts'
+import { load, memoryMib, type Row } from './row.ts'
 
 const KEYS = 1_000_000
 const LOOK_MS = 20

@@ -1,8 +1,7 @@
 /** Measures read throughput from an embedded server, through the client. */
 import { join } from 'node:path'
 import { freePorts } from '../../src/platform/world/node/index.ts'
-import type { Figure, Row } from './row.ts'
-import { inParallel, VALUE } from './row.ts'
+import { inParallel, VALUE, type Figure, type Row } from './row.ts'
 
 const READS = 200_000
 const IN_FLIGHT = 100

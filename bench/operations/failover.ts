@@ -1,8 +1,7 @@
 /** Measures failover time: kills the leader repeatedly, and times the next acknowledged write. */
 import type { Client } from '../../src/client/index.ts'
 import type { Cluster } from '../cluster.ts'
-import type { Bench, Row } from './row.ts'
-import { leaderOf, pause, quantile, untilSuccess } from './row.ts'
+import { leaderOf, pause, quantile, untilSuccess, type Bench, type Row } from './row.ts'
 
 const FAILOVERS = 20
 const ATTEMPT_INTERVAL_MS = 20

@@ -1,10 +1,8 @@
 /** Measures the memory and CPU use of idle servers. */
 import type { Client } from '../../src/client/index.ts'
-import type { Cluster } from '../cluster.ts'
-import { cpuMs } from '../cluster.ts'
+import { cpuMs, type Cluster } from '../cluster.ts'
 import { busySeconds } from './history-overhead.ts'
-import type { Row } from './row.ts'
-import { inParallel, memoryMib, pause } from './row.ts'
+import { inParallel, memoryMib, pause, type Row } from './row.ts'
 
 const IDLE_MS = 10_000
 const SPACES = 100

@@ -1,8 +1,7 @@
 /** Measures put latency during heavy background work. The load is open-loop, to avoid coordinated omission. */
 import { join } from 'node:path'
 import type { Client } from '../../src/client/index.ts'
-import type { Figure, Row } from './row.ts'
-import { inParallel, load, pause, quantile, VALUE } from './row.ts'
+import { inParallel, load, pause, quantile, VALUE, type Figure, type Row } from './row.ts'
 
 const PUTS_PER_SECOND = 200
 const WINDOW_MS = 10_000

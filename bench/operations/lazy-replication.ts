@@ -3,11 +3,9 @@
  * under load. Rounds alternate, so that noise affects both alike.
  */
 import type { Client } from '../../src/client/index.ts'
-import type { Cluster } from '../cluster.ts'
-import { cpuMs } from '../cluster.ts'
+import { cpuMs, type Cluster } from '../cluster.ts'
 import { loseLeader } from './failover.ts'
-import type { Bench, Figure, Row } from './row.ts'
-import { inParallel, medianOf, pause, quantile, VALUE } from './row.ts'
+import { inParallel, medianOf, pause, quantile, VALUE, type Bench, type Figure, type Row } from './row.ts'
 
 const ROUNDS = 10
 const FAILOVERS = 10

@@ -1,7 +1,6 @@
 /** Measures the servers' CPU use while one client keeps many leases alive. */
 import { cpuMs } from '../cluster.ts'
-import type { Row } from './row.ts'
-import { inParallel, pause } from './row.ts'
+import { inParallel, pause, type Row } from './row.ts'
 
 const LEASES = 10_000
 const TTL_SECONDS = 60

@@ -1,8 +1,6 @@
 /** Measures restart time and memory of a killed server with many keys. */
-import type { Cluster } from '../cluster.ts'
-import { cpuMs } from '../cluster.ts'
-import type { Bench, Row } from './row.ts'
-import { keyOf, load, memoryMib, VALUE } from './row.ts'
+import { cpuMs, type Cluster } from '../cluster.ts'
+import { keyOf, load, memoryMib, VALUE, type Bench, type Row } from './row.ts'
 
 const KEYS = 1_000_000
 const KEYS_PER_COUNT = 50_000

@@ -2,8 +2,7 @@
 import { readFileSync } from 'node:fs'
 import type { Client } from '../../src/client/index.ts'
 import type { EmbeddedServer, StartOptions } from '../../src/index.ts'
-import type { RequestOp } from '../../src/protocol/etcd/index.ts'
-import { PUT_DEFAULTS } from '../../src/protocol/etcd/index.ts'
+import { PUT_DEFAULTS, type RequestOp } from '../../src/protocol/etcd/index.ts'
 import type { Cluster } from '../cluster.ts'
 
 export type Figure = {

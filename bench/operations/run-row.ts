@@ -1,6 +1,5 @@
 /** Runs one benchmark row against one system, and cleans up after it even if it times out. */
-import type { Client } from '../../src/client/index.ts'
-import { connectClient } from '../../src/client/index.ts'
+import { connectClient, type Client } from '../../src/client/index.ts'
 import { Skein } from '../../src/index.ts'
 import { openNodeWorld } from '../../src/platform/world/node/index.ts'
 import { makeDirectory, removeDirectory } from '../cleanup.ts'

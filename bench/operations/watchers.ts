@@ -1,6 +1,5 @@
 /** Measures event throughput to many watchers of one prefix. */
-import type { Row } from './row.ts'
-import { inParallel, VALUE } from './row.ts'
+import { inParallel, VALUE, type Row } from './row.ts'
 
 const WATCHERS = 1_000
 const PUTS = 500

@@ -1,8 +1,7 @@
 /** Runs one load on a sharded space and a Redis Cluster: throughput, the pause during resharding, and failover. */
 import { othersShare, spentMs } from '../cpu-usage.ts'
 import { inParallel, pause, quantile, untilSuccess } from '../operations/row.ts'
-import type { Share, Side } from './side.ts'
-import { keyOf } from './side.ts'
+import { keyOf, type Share, type Side } from './side.ts'
 
 const WRITES = 12_000
 /** The number of keys loaded before resharding. */

@@ -1,7 +1,6 @@
 /** The Redis Cluster side of the sharding benchmark. */
 import { inParallel } from '../operations/row.ts'
-import type { Side } from './side.ts'
-import { VALUE } from './side.ts'
+import { VALUE, type Side } from './side.ts'
 import { NODE_TIMEOUT_MS, startRedisCluster } from './redis-cluster.ts'
 
 export async function startTheirs(): Promise<Side> {

@@ -1,11 +1,9 @@
 /** The Skein side of the sharding benchmark: one sharded space on six servers. */
-import type { Client, SpaceInfo } from '../../src/client/index.ts'
-import { connectClient } from '../../src/client/index.ts'
+import { connectClient, type Client, type SpaceInfo } from '../../src/client/index.ts'
 import { openNodeWorld } from '../../src/platform/world/node/index.ts'
 import { inParallel, pause, untilSuccess } from '../operations/row.ts'
 import { startSkein } from '../cluster.ts'
-import type { Side } from './side.ts'
-import { folderOf, FOLDERS, FOLDERS_PER_PART, MOST_MOVES, PARTS, SERVERS, VALUE } from './side.ts'
+import { folderOf, FOLDERS, FOLDERS_PER_PART, MOST_MOVES, PARTS, SERVERS, VALUE, type Side } from './side.ts'
 
 const PER_TXN = 50
 const LOOK_MS = 500

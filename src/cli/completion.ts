@@ -6,8 +6,7 @@ import { FAILURES } from '../platform/base/index.ts'
 import { ALARM_FORMS } from './cluster/alarm.ts'
 import type { Command } from './command.ts'
 import { EXIT, usage } from './exit.ts'
-import type { OptionSpec, OptionSpecs, Parsed } from './options.ts'
-import { COMMON_OPTIONS } from './options.ts'
+import { COMMON_OPTIONS, type OptionSpec, type OptionSpecs, type Parsed } from './options.ts'
 import type { Output } from './output.ts'
 
 export const SHELLS = ['bash', 'zsh', 'fish'] as const

@@ -8,8 +8,7 @@ import { helpFor, overview } from './help.ts'
 import { levelGuard, terminalConfirm } from './feature-level-guard.ts'
 import { levelNeedOf } from './feature-level-needs.ts'
 import { parseOptions } from './options.ts'
-import type { Output } from './output.ts'
-import { createOutput, toJson } from './output.ts'
+import { createOutput, toJson, type Output } from './output.ts'
 import { printable } from './printable.ts'
 
 /** Runs the command line `args` (without node and the script) and resolves with the exit code; never rejects. */

@@ -7,8 +7,7 @@ import { addressesOf, DEFAULT_PORT, DEFAULT_SERVERS, readClusterFile } from '../
 import { variable } from '../platform/world/node/index.ts'
 import { usage } from './exit.ts'
 import { DEFAULT_DATA } from './command-name.ts'
-import type { OptionSpecs, Parsed } from './options.ts'
-import { option } from './options.ts'
+import { option, type OptionSpecs, type Parsed } from './options.ts'
 
 /** Returns the `--data` directory. Rejects an empty name, which usually comes from an unset shell variable. */
 export function dataDirectory(parsed: Parsed, otherwise: string = DEFAULT_DATA): string {

@@ -1,6 +1,5 @@
 /** The exit codes of `skein`, which are never renumbered, and how errors map to exit codes and messages. */
-import type { FailureCode } from '../platform/base/index.ts'
-import { failure, FAILURES, SkeinError } from '../platform/base/index.ts'
+import { failure, FAILURES, SkeinError, type FailureCode } from '../platform/base/index.ts'
 import { commandName, EXIT_REMOVED } from '../ops/node/index.ts'
 import { withFlags } from './flag-wording.ts'
 

@@ -1,11 +1,9 @@
 /** `skein explain CODE` says what an error means, and what to do about it. */
-import type { FailureCode } from '../platform/base/index.ts'
-import { FAILURES, nearest } from '../platform/base/index.ts'
+import { FAILURES, nearest, type FailureCode } from '../platform/base/index.ts'
 import { exitCodeFor, EXIT, usage } from './exit.ts'
 import { withFlags } from './flag-wording.ts'
 import type { Parsed } from './options.ts'
-import type { Output } from './output.ts'
-import { paint } from './output.ts'
+import { paint, type Output } from './output.ts'
 
 const CODES = Object.keys(FAILURES) as FailureCode[]
 

@@ -7,8 +7,7 @@ import { describeLevel, firstVersionWith, MAX_SUPPORTED_LEVEL, LEVELS, RELEASED 
 import type { CommandSession, SessionGuard } from './client-session.ts'
 import { refuse } from './exit.ts'
 import type { LevelNeed } from './feature-level-needs.ts'
-import type { Output } from './output.ts'
-import { toJson } from './output.ts'
+import { toJson, type Output } from './output.ts'
 
 const STATUS_MS = 3_000
 

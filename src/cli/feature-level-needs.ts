@@ -2,11 +2,9 @@
  * Lists the commands that raise the cluster feature level, and so prevent a downgrade. A test checks this table and the
  * manual against the server's calls of `Levels.need`.
  */
-import type { GatedFeature } from '../platform/base/index.ts'
-import { NEWEST_FEATURE } from '../platform/base/index.ts'
+import { NEWEST_FEATURE, type GatedFeature } from '../platform/base/index.ts'
 import type { Command } from './command.ts'
-import type { Parsed } from './options.ts'
-import { flag } from './options.ts'
+import { flag, type Parsed } from './options.ts'
 
 export type LevelNeed = {
   readonly feature: GatedFeature

@@ -4,8 +4,7 @@ import { COMMANDS } from './commands.ts'
 import { EXIT } from './exit.ts'
 import { commandName } from './command-name.ts'
 import { COMMON_OPTIONS } from './options.ts'
-import type { Output } from './output.ts'
-import { paint } from './output.ts'
+import { paint, type Output } from './output.ts'
 import { wrap } from './wrap.ts'
 
 const GROUPS = [

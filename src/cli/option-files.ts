@@ -1,8 +1,7 @@
 /** Reads the files that options and variables name. Each error names the file and the cause. */
 import { readFileSync } from 'node:fs'
 import { fileText } from '../platform/base/index.ts'
-import type { PemPart } from '../platform/world/node/index.ts'
-import { damagedCertificatesIn, pemOf, pemProblem } from '../platform/world/node/index.ts'
+import { damagedCertificatesIn, pemOf, pemProblem, type PemPart } from '../platform/world/node/index.ts'
 import { refuse } from './exit.ts'
 
 export function readOptionFile(path: string, name: string): string {

@@ -1,8 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SkeinError } from '../platform/base/index.ts'
-import type { OptionSpecs } from './options.ts'
-import { flag, option, parseOptions } from './options.ts'
+import { flag, option, parseOptions, type OptionSpecs } from './options.ts'
 
 const SPECS: OptionSpecs = {
   limit: option('N', 'how many'),

@@ -4,8 +4,7 @@ import { plainText, SkeinError } from '../platform/base/index.ts'
 import { secretVariable } from '../platform/world/node/index.ts'
 import { refuse, usage } from './exit.ts'
 import { readInputText } from './input.ts'
-import type { OptionSpecs, Parsed } from './options.ts'
-import { option } from './options.ts'
+import { option, type OptionSpecs, type Parsed } from './options.ts'
 
 export const USER_OPTION: OptionSpecs = {
   user: option('NAME[:PASSWORD]', 'user to authenticate as; prompts for a missing password (default: SKEIN_USER)'),

@@ -4,11 +4,9 @@ import { MAX_SUPPORTED_LEVEL } from '../platform/base/index.ts'
 import type { StatusResponse } from '../protocol/etcd/index.ts'
 import type { Endpoints } from './endpoints.ts'
 import type { Output } from './output.ts'
-import type { ServerProbe, ClusterState } from '../ops/health/cluster-state.ts'
-import { isWritable, clusterStateOf } from '../ops/health/cluster-state.ts'
+import { isWritable, clusterStateOf, type ServerProbe, type ClusterState } from '../ops/health/cluster-state.ts'
 import { render, summary } from './cluster/status.ts'
-import type { Column, Row } from './table.ts'
-import { table } from './table.ts'
+import { table, type Column, type Row } from './table.ts'
 import { aboutVersions } from './cluster/versions.ts'
 
 const output = (over: Partial<Output> = {}): Output => ({

@@ -1,6 +1,5 @@
 /** Prints tables for people. If the terminal is too narrow, the least important columns are left out. */
-import type { Output, Style } from './output.ts'
-import { paint } from './output.ts'
+import { paint, type Output, type Style } from './output.ts'
 
 export type Column = {
   readonly title: string

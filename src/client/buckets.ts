@@ -1,15 +1,5 @@
 /** Administers buckets and access keys for the S3 API. Objects are read and written with any S3 client. */
 import { EMPTY, failure, isWellFormedText, SkeinError, text, unknownOption, utf8 } from '../platform/base/index.ts'
-import type {
-  BucketCounts,
-  Expiration,
-  FilesEntry,
-  FilesRequest,
-  ServerBlobStats,
-  VersioningRequest,
-  RuleFlaw,
-  RuleSummary,
-} from '../protocol/wire/index.ts'
 import {
   decodeCheckFilesResponse,
   decodeFilesResponse,
@@ -28,10 +18,17 @@ import {
   permissionFromNumber,
   PUBLIC_ACCESS_REQUEST,
   PUBLIC_ACCESS_RESPONSE,
+  type BucketCounts,
+  type Expiration,
+  type FilesEntry,
+  type FilesRequest,
+  type ServerBlobStats,
+  type VersioningRequest,
+  type RuleFlaw,
+  type RuleSummary,
 } from '../protocol/wire/index.ts'
 import type { Call } from './rpc/calls.ts'
-import type { SingleObjectCalls } from './single-objects.ts'
-import { createSingleObjectCalls } from './single-objects.ts'
+import { createSingleObjectCalls, type SingleObjectCalls } from './single-objects.ts'
 import type { CallOptions } from './types.ts'
 
 /** A bucket, as `buckets.list` reports it. */

@@ -2,8 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { asViolation, callback, messageOf } from '../platform/base/index.ts'
-import type { Codec } from './index.ts'
-import { codecs, connectClient, sessionStore } from './index.ts'
+import { codecs, connectClient, sessionStore, type Codec } from './index.ts'
 import { clusterTest } from './simulated.testkit.ts'
 
 const unreadable = (): unknown[] => {

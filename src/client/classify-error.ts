@@ -1,10 +1,8 @@
 /**
  * Classifies a failed attempt: the error to report, whether it may have been applied, and whether and where to retry.
  */
-import type { Failure, FailureCode } from '../platform/base/index.ts'
-import { failure, withTlsHint } from '../platform/base/index.ts'
-import type { GrpcStatus } from '../protocol/http/index.ts'
-import { decodeGrpcMessage, GRPC_STATUS } from '../protocol/http/index.ts'
+import { failure, withTlsHint, type Failure, type FailureCode } from '../platform/base/index.ts'
+import { decodeGrpcMessage, GRPC_STATUS, type GrpcStatus } from '../protocol/http/index.ts'
 import { MOVED_METADATA } from '../protocol/wire/index.ts'
 import type { CallResult } from './rpc/connection.ts'
 import { classifyStatus, TOO_LARGE } from './rpc/error-status.ts'

@@ -2,13 +2,10 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { EMPTY, SkeinError, text, utf8 } from '../platform/base/index.ts'
-import type { SimCluster, Simulation } from '../lab/index.ts'
-import { createSimCluster, createSimulation } from '../lab/index.ts'
+import { createSimCluster, createSimulation, type SimCluster, type Simulation } from '../lab/index.ts'
 import { yieldMacrotask } from '../platform/world/node/index.ts'
-import type { Client } from './index.ts'
-import { connectClient } from './index.ts'
-import type { RequestOp } from '../protocol/etcd/index.ts'
-import { RANGE_DEFAULTS } from '../protocol/etcd/index.ts'
+import { connectClient, type Client } from './index.ts'
+import { RANGE_DEFAULTS, type RequestOp } from '../protocol/etcd/index.ts'
 
 const WRITERS = 6
 const RUN_MS = 6_000

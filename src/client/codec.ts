@@ -17,8 +17,7 @@ import {
   utf8,
 } from '../platform/base/index.ts'
 import { toBytes } from './bytes.ts'
-import type { StandardSchema } from './standard-schema.ts'
-import { validatorOf } from './standard-schema.ts'
+import { validatorOf, type StandardSchema } from './standard-schema.ts'
 
 /**
  * Converts values to and from bytes. Both directions are synchronous and may throw.

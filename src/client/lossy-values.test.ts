@@ -2,8 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { jsonLossIn } from '../platform/base/index.ts'
-import type { Codec } from './index.ts'
-import { codecs, connectClient, sessionStore } from './index.ts'
+import { codecs, connectClient, sessionStore, type Codec } from './index.ts'
 import { clusterTest } from './simulated.testkit.ts'
 
 type Account = { readonly balance: number }

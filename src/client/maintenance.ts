@@ -1,8 +1,6 @@
 /** The client's calls for the maintenance of a cluster: alarms, defragmentation, checksums and backups. */
-import type { Failure } from '../platform/base/index.ts'
-import { EMPTY, failure, ok, refuse, SkeinError } from '../platform/base/index.ts'
+import { EMPTY, failure, ok, refuse, SkeinError, type Failure } from '../platform/base/index.ts'
 import type { AlarmMember, AlarmRequest, AlarmResponse, HashKvResponse } from '../protocol/etcd/index.ts'
-import type { Metadata } from '../protocol/http/index.ts'
 import {
   ALARM_ACTION,
   ALARM_TYPE,
@@ -28,7 +26,7 @@ import {
   IDENTIFY_RESPONSE,
   RESTORE_PATH,
 } from '../protocol/wire/index.ts'
-import { GRPC_STATUS } from '../protocol/http/index.ts'
+import { GRPC_STATUS, type Metadata } from '../protocol/http/index.ts'
 import type { Address } from '../platform/world/index.ts'
 import type { Borrowed, Call, CallAt } from './rpc/calls.ts'
 import type { OpenStream, ServerConnection } from './rpc/connection.ts'

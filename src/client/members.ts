@@ -1,11 +1,5 @@
 /** Cluster membership calls: etcd's, with Skein's extensions. */
 import type { Result } from '../platform/base/index.ts'
-import type {
-  MemberAddRequest,
-  MemberAddResponse,
-  MemberListResponse,
-  MemberUpdateRequest,
-} from '../protocol/etcd/index.ts'
 import {
   decodeMemberAddResponse,
   decodeMemberListResponse,
@@ -13,6 +7,10 @@ import {
   encodeMemberIdRequest,
   encodeMemberListRequest,
   encodeMemberUpdateRequest,
+  type MemberAddRequest,
+  type MemberAddResponse,
+  type MemberListResponse,
+  type MemberUpdateRequest,
 } from '../protocol/etcd/index.ts'
 import type { Call } from './rpc/calls.ts'
 import type { CallOptions } from './types.ts'

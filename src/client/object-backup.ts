@@ -1,17 +1,6 @@
 /** Root-only calls to back up and restore a cluster's S3 objects. Applications use the S3 API instead. */
-import type { Result } from '../platform/base/index.ts'
-import { crc32, EMPTY, failure, ok, readU32, SkeinError } from '../platform/base/index.ts'
-import type { Metadata } from '../protocol/http/index.ts'
-import { GRPC_STATUS } from '../protocol/http/index.ts'
-import type {
-  ObjectBlob,
-  PinAction,
-  BlobRange,
-  RestoreBucketRequest,
-  RestoreObjectRequest,
-  RestoreKeyRequest,
-  RestoreResponse,
-} from '../protocol/wire/index.ts'
+import { crc32, EMPTY, failure, ok, readU32, SkeinError, type Result } from '../platform/base/index.ts'
+import { GRPC_STATUS, type Metadata } from '../protocol/http/index.ts'
 import {
   decodePinResponse,
   decodeRestoreResponse,
@@ -23,14 +12,19 @@ import {
   encodeRestoreKeyRequest,
   NOTE_BACKUP_REQUEST,
   OBJECT_BACKUP_PATHS,
+  type ObjectBlob,
+  type PinAction,
+  type BlobRange,
+  type RestoreBucketRequest,
+  type RestoreObjectRequest,
+  type RestoreKeyRequest,
+  type RestoreResponse,
 } from '../protocol/wire/index.ts'
 import type { Address, World } from '../platform/world/index.ts'
-import type { Calls } from './rpc/calls.ts'
-import { createCalls } from './rpc/calls.ts'
+import { createCalls, type Calls } from './rpc/calls.ts'
 import type { OpenStream } from './rpc/connection.ts'
 import { classifyFailure } from './classify-error.ts'
-import type { SnapshotPart } from './maintenance.ts'
-import { openSnapshot } from './maintenance.ts'
+import { openSnapshot, type SnapshotPart } from './maintenance.ts'
 import { maintenanceHost } from './server-calls.ts'
 import type { ClientOptions } from './types.ts'
 

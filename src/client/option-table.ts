@@ -29,8 +29,7 @@ import type { CallOptions, ClientOptions, Keys, ReadOptions } from './types.ts'
 import type { View, ViewOptions } from './watches/view-types.ts'
 import type { ShardedSpace, ShardedView } from './sharded/sharded-space.ts'
 
-import type { Table } from './unknown-options.ts'
-import { createNameCheck, warnUnknownOptions } from './unknown-options.ts'
+import { createNameCheck, warnUnknownOptions, type Table } from './unknown-options.ts'
 
 const CALL: OptionNames<CallOptions> = { timeoutMs: true, signal: true }
 const READ: OptionNames<ReadOptions> = { ...CALL, trustClocks: true }

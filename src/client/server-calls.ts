@@ -1,13 +1,10 @@
 /** Calls addressed to one specific server: status, maintenance and leader transfer. */
-import type { Failure } from '../platform/base/index.ts'
-import { EMPTY, failure, SkeinError } from '../platform/base/index.ts'
-import type { StatusResponse } from '../protocol/etcd/index.ts'
-import { decodeStatusResponse, encodeMoveLeaderRequest } from '../protocol/etcd/index.ts'
+import { EMPTY, failure, SkeinError, type Failure } from '../platform/base/index.ts'
+import { decodeStatusResponse, encodeMoveLeaderRequest, type StatusResponse } from '../protocol/etcd/index.ts'
 import type { Address } from '../platform/world/index.ts'
 import type { Calls } from './rpc/calls.ts'
 import { checkedEndpoint } from './rpc/endpoints.ts'
-import type { Maintenance, MaintenanceHost } from './maintenance.ts'
-import { createMaintenance } from './maintenance.ts'
+import { createMaintenance, type Maintenance, type MaintenanceHost } from './maintenance.ts'
 import type { CallOptions } from './types.ts'
 
 /** The client's calls that inspect and maintain servers. */

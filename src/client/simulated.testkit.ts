@@ -1,10 +1,8 @@
 /** Test harness: two clients and a simulated cluster in virtual time. */
 import { test } from 'node:test'
-import type { SimCluster, Simulation } from '../lab/index.ts'
-import { createSimCluster, createSimulation } from '../lab/index.ts'
+import { createSimCluster, createSimulation, type SimCluster, type Simulation } from '../lab/index.ts'
 import { yieldMacrotask } from '../platform/world/node/index.ts'
-import type { CallReport, Client } from './index.ts'
-import { connectClient } from './index.ts'
+import { connectClient, type CallReport, type Client } from './index.ts'
 
 export type Scene = {
   readonly simulation: Simulation

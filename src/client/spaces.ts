@@ -17,13 +17,11 @@ import {
   permissionFromNumber,
   SPACE_METADATA,
   SPACE_PATHS,
-} from '../protocol/wire/index.ts'
-import type {
-  AllowRequest,
-  SpaceReplicaView,
-  SpacesResponse,
-  SpaceUserView,
-  SpaceView,
+  type AllowRequest,
+  type SpaceReplicaView,
+  type SpacesResponse,
+  type SpaceUserView,
+  type SpaceView,
 } from '../protocol/wire/index.ts'
 import type { Bytes } from './bytes.ts'
 import type { Call } from './rpc/calls.ts'

@@ -2,8 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { unknownOption } from '../platform/base/index.ts'
-import type { Client } from './index.ts'
-import { checkClientOptions, codecs, sessionStore } from './index.ts'
+import { checkClientOptions, codecs, sessionStore, type Client } from './index.ts'
 import { clusterTest } from './simulated.testkit.ts'
 
 /** Bypasses the type checker, as JavaScript callers do. */

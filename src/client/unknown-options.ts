@@ -2,8 +2,7 @@
  * Warns about unknown options: with `put('a', 'b', { ttl: 5 })`, the key would silently never expire. It is only a
  * warning, because existing programs may pass them. `option-table.ts` lists the valid options.
  */
-import type { OptionNames, Warn } from '../platform/base/index.ts'
-import { unknownOption } from '../platform/base/index.ts'
+import { unknownOption, type OptionNames, type Warn } from '../platform/base/index.ts'
 
 type Function = (...args: never[]) => unknown
 type LastOf<Items extends readonly unknown[]> = Items extends readonly [...infer Before, infer Last]

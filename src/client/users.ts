@@ -1,6 +1,5 @@
 /** User and role calls (etcd's Auth service). On a space's client they manage that space's users. */
-import type { Result } from '../platform/base/index.ts'
-import { EMPTY, ok, toBase64, utf8 } from '../platform/base/index.ts'
+import { EMPTY, ok, toBase64, utf8, type Result } from '../platform/base/index.ts'
 import {
   decodeAuthenticateResponse,
   decodeAuthStatusResponse,

@@ -3,8 +3,7 @@
  * different names would map to one key. Existing data under such names can still be read and deleted.
  */
 import { failure, isWellFormedText, SkeinError } from '../platform/base/index.ts'
-import type { Bytes } from './bytes.ts'
-import { toBytes } from './bytes.ts'
+import { toBytes, type Bytes } from './bytes.ts'
 
 /** Encodes a name for a write. Throws `invalid-request`, labelling the name as `what`, if it has a lone surrogate. */
 export function encodeWritableName(what: string, name: unknown): Uint8Array {

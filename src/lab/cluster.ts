@@ -4,8 +4,7 @@
  */
 import type { ServerEvent, ServerOptions } from '../cluster/member/index.ts'
 import type { ClientOptions } from '../client/index.ts'
-import type { Failure, MemberId } from '../platform/base/index.ts'
-import { LEVELS } from '../platform/base/index.ts'
+import { LEVELS, type Failure, type MemberId } from '../platform/base/index.ts'
 import type { Config } from '../raft/index.ts'
 import type { EngineKind } from '../storage/engine/index.ts'
 import { checkElections } from './checkers/index.ts'

@@ -7,11 +7,9 @@
  * untouched, except that a whole snapshot may be duplicated. Without active faults the layer is transparent.
  */
 import type { RaftMessage } from '../raft/index.ts'
-import type { MemberId } from '../platform/base/index.ts'
-import { concatBytes } from '../platform/base/index.ts'
+import { concatBytes, type MemberId } from '../platform/base/index.ts'
 import { createLinks, type CreateLinks, type LinksHandlers } from '../replication/transport/index.ts'
-import type { PeerFrame } from '../protocol/wire/index.ts'
-import { decodePeerFrame, encodePeerFrame } from '../protocol/wire/index.ts'
+import { decodePeerFrame, encodePeerFrame, type PeerFrame } from '../protocol/wire/index.ts'
 import type { World } from '../platform/world/index.ts'
 import type { Draws } from './sim/keyed-random.ts'
 

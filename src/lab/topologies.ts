@@ -5,8 +5,7 @@
  * away, at 299,792 km/s. The edge profile is invented: 10 to 40 ms, occasionally 500 ms, at 10 Mbit/s.
  */
 import { drawsOf } from './sim/keyed-random.ts'
-import type { LinkProfile } from './sim/link.ts'
-import { LAN } from './sim/link.ts'
+import { LAN, type LinkProfile } from './sim/link.ts'
 import type { Simulation } from './sim/simulation.ts'
 
 export type Topology = {

@@ -2,12 +2,10 @@
  * The leader's append and commit logic. A commit may leave a joint configuration, make the leader step down, or free
  * proposal capacity.
  */
-import type { LogIndex } from '../platform/base/index.ts'
-import { invariant, logIndex } from '../platform/base/index.ts'
+import { invariant, logIndex, type LogIndex } from '../platform/base/index.ts'
 import { isJoint, isVoter, leaveJointConfig } from './config.ts'
 import { encodeConfigEntry } from './config-codec.ts'
-import type { Core } from './core.ts'
-import { send } from './core.ts'
+import { send, type Core } from './core.ts'
 import type { Progress } from './progress.ts'
 import { reachedByQuorum } from './quorum.ts'
 import { broadcastCommit, updatePeers } from './replication.ts'

@@ -1,6 +1,5 @@
 /** Raft configurations and the transitions between them, including joint consensus (dissertation chapter 4). */
-import type { MemberId, Result } from '../platform/base/index.ts'
-import { err, failure, ok } from '../platform/base/index.ts'
+import { err, failure, ok, type MemberId, type Result } from '../platform/base/index.ts'
 import type { Config, ConfigChange } from './types.ts'
 
 const byId = (a: bigint, b: bigint): number => (a < b ? -1 : a > b ? 1 : 0)

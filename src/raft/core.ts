@@ -1,8 +1,6 @@
 /** The state of one Raft node, including the contents of the next Ready. The other files are functions over it. */
-import type { LogIndex, MemberId, Term } from '../platform/base/index.ts'
-import { invariant, logIndex } from '../platform/base/index.ts'
-import type { LogView } from './log-view.ts'
-import { createLogView } from './log-view.ts'
+import { invariant, logIndex, type LogIndex, type MemberId, type Term } from '../platform/base/index.ts'
+import { createLogView, type LogView } from './log-view.ts'
 import type { Progress } from './progress.ts'
 import type { LeaderReads } from './read-index-queue.ts'
 import type { HardState, RaftMessage, RaftOptions, RaftStart, Ready, Role, SnapshotMeta } from './types.ts'

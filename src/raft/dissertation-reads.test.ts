@@ -2,8 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { logIndex, memberId, term as makeTerm } from '../platform/base/index.ts'
-import type { Group } from './group.testkit.ts'
-import { createGroup, diskWith } from './group.testkit.ts'
+import { createGroup, diskWith, type Group } from './group.testkit.ts'
 import { configOf, ids } from './server.testkit.ts'
 
 const id = (name: number): ReturnType<typeof memberId> => memberId(BigInt(name))

@@ -5,8 +5,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { logIndex, memberId, term as makeTerm } from '../platform/base/index.ts'
-import type { Group } from './group.testkit.ts'
-import { createGroup, diskWith, termsOf } from './group.testkit.ts'
+import { createGroup, diskWith, termsOf, type Group } from './group.testkit.ts'
 import { configOf, emptyDisk, ids } from './server.testkit.ts'
 import type { RaftMessage, RaftOptions } from './types.ts'
 

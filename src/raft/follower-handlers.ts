@@ -1,6 +1,5 @@
 /** A follower's handlers of its leader's messages: appends, heartbeats, commits and snapshots. */
-import type { LogIndex, MemberId } from '../platform/base/index.ts'
-import { invariant, logIndex, term as makeTerm } from '../platform/base/index.ts'
+import { invariant, logIndex, term as makeTerm, type LogIndex, type MemberId } from '../platform/base/index.ts'
 import { commitTo } from './commit.ts'
 import type { Core, MessageOf } from './core.ts'
 import { truncateLog, capOutstanding, sendOnceDurable, sendOnceTermIsDurable } from './core.ts'

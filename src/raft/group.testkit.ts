@@ -1,6 +1,5 @@
 /** A small Raft group whose messages and disks advance only on command, for the paper's claims and for transcripts. */
-import type { MemberId, Result, Term } from '../platform/base/index.ts'
-import { logIndex, memberId, term as makeTerm } from '../platform/base/index.ts'
+import { logIndex, memberId, term as makeTerm, type MemberId, type Result, type Term } from '../platform/base/index.ts'
 import type { Proposed } from './raft.ts'
 import type { Disk, Packet, Server } from './server.testkit.ts'
 import {

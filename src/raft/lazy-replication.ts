@@ -9,8 +9,7 @@
  */
 import type { MemberId } from '../platform/base/index.ts'
 import type { Core } from './core.ts'
-import type { Progress } from './progress.ts'
-import { isPaused } from './progress.ts'
+import { isPaused, type Progress } from './progress.ts'
 
 /**
  * A follower counts as late for lazy replication once an append is unacknowledged for this multiple of its usual

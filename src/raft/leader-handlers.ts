@@ -1,10 +1,8 @@
 /** A leader's handlers of its followers' answers. */
-import type { LogIndex } from '../platform/base/index.ts'
-import { invariant, logIndex } from '../platform/base/index.ts'
+import { invariant, logIndex, type LogIndex } from '../platform/base/index.ts'
 import { maybeCommit } from './commit.ts'
 import type { Core, MessageOf } from './core.ts'
-import type { Progress } from './progress.ts'
-import { advance, becomeProbe, becomeReplicate, recordLatency } from './progress.ts'
+import { advance, becomeProbe, becomeReplicate, recordLatency, type Progress } from './progress.ts'
 import { confirmReads } from './read-index.ts'
 import { sendEmptyAppend } from './replication.ts'
 import { continueTransfer } from './leader-transfer.ts'

@@ -1,8 +1,6 @@
 /** Leader transfer (dissertation 3.10): the leader rejects proposals, catches the target up, and sends TimeoutNow. */
-import type { MemberId, Result } from '../platform/base/index.ts'
-import { err, failure, ok } from '../platform/base/index.ts'
-import type { Core } from './core.ts'
-import { send } from './core.ts'
+import { err, failure, ok, type MemberId, type Result } from '../platform/base/index.ts'
+import { send, type Core } from './core.ts'
 import type { Progress } from './progress.ts'
 import { notLeader } from './proposals.ts'
 

@@ -1,9 +1,7 @@
 /** Handles what all messages have in common before their own handlers run: newer and older terms (Raft 5.1). */
-import type { MemberId } from '../platform/base/index.ts'
-import { logIndex } from '../platform/base/index.ts'
+import { logIndex, type MemberId } from '../platform/base/index.ts'
 import { onAppend, onCommit, onHeartbeat, onSnapshot } from './follower-handlers.ts'
-import type { Core, MessageOf } from './core.ts'
-import { sendOnceTermIsDurable } from './core.ts'
+import { sendOnceTermIsDurable, type Core, type MessageOf } from './core.ts'
 import { ignoresVote, onTimeoutNow, onVote, onVoteReply } from './election.ts'
 import { onAppendReply, onHeartbeatReply } from './leader-handlers.ts'
 import { onReadIndex, onReadIndexReply, rejectRead } from './read-index.ts'

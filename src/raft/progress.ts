@@ -3,8 +3,7 @@
  * match. In state `replicate`, appends are pipelined, limited in number and bytes. In state `snapshot`, nothing is sent
  * until the snapshot has arrived. Source: etcd-io/raft tracker/progress; Raft section 5.3.
  */
-import type { LogIndex, MemberId } from '../platform/base/index.ts'
-import { logIndex } from '../platform/base/index.ts'
+import { logIndex, type LogIndex, type MemberId } from '../platform/base/index.ts'
 
 export interface Progress {
   readonly id: MemberId

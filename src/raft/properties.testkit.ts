@@ -3,8 +3,7 @@
  * violation throws with the property's name.
  */
 import type { MemberId } from '../platform/base/index.ts'
-import type { Server } from './server.testkit.ts'
-import { configIn, diskTerm, mirrorTerm, mix } from './server.testkit.ts'
+import { configIn, diskTerm, mirrorTerm, mix, type Server } from './server.testkit.ts'
 import type { Config, Entry, Ready } from './types.ts'
 
 export type Checker = {

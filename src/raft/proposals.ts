@@ -2,8 +2,7 @@
  * Appends proposals to the leader's log. Data is refused if too many bytes are uncommitted, and a membership change if
  * the last one is not committed yet.
  */
-import type { Failure, LogIndex, Result, Term } from '../platform/base/index.ts'
-import { err, failure, ok } from '../platform/base/index.ts'
+import { err, failure, ok, type Failure, type LogIndex, type Result, type Term } from '../platform/base/index.ts'
 import { appendConfig, appendData } from './commit.ts'
 import { enterChange, isJoint, leaveJointConfig } from './config.ts'
 import type { Core } from './core.ts'

@@ -3,10 +3,8 @@
  * confirms its leadership; followers forward to the leader. Reads wait for the term's first commit. No clock is
  * trusted; lease reads are in `leader-lease.ts`.
  */
-import type { LogIndex, MemberId } from '../platform/base/index.ts'
-import { logIndex } from '../platform/base/index.ts'
-import type { Core, MessageOf } from './core.ts'
-import { send } from './core.ts'
+import { logIndex, type LogIndex, type MemberId } from '../platform/base/index.ts'
+import { send, type Core, type MessageOf } from './core.ts'
 import { hasQuorum, reachedByQuorum } from './quorum.ts'
 import type { Progress } from './progress.ts'
 import { broadcastHeartbeat, sendHeartbeats } from './replication.ts'

@@ -1,15 +1,12 @@
 /**
  * Everything that a leader sends to its followers: appends as far as their progress allows, snapshots and heartbeats.
  */
-import type { LogIndex, MemberId, Term } from '../platform/base/index.ts'
-import { logIndex } from '../platform/base/index.ts'
+import { logIndex, type LogIndex, type MemberId, type Term } from '../platform/base/index.ts'
 import { membersOf } from './config.ts'
-import type { Core } from './core.ts'
-import { send } from './core.ts'
+import { send, type Core } from './core.ts'
 import type { LeaderReads } from './read-index-queue.ts'
 import { sizeOf } from './log-tail.ts'
-import type { Progress } from './progress.ts'
-import { becomeProbe, becomeSnapshot, createProgress, isPaused } from './progress.ts'
+import { becomeProbe, becomeSnapshot, createProgress, isPaused, type Progress } from './progress.ts'
 import { leaseToRequestMs } from './leader-lease.ts'
 import { delayAppendsUntil } from './lazy-replication.ts'
 import type { Entry, RaftInput } from './types.ts'

@@ -1,8 +1,6 @@
 /** Transitions to the follower role: stepping down, dropping leader state, and hearing from a leader. */
-import type { MemberId, Term } from '../platform/base/index.ts'
-import { invariant } from '../platform/base/index.ts'
-import type { Core } from './core.ts'
-import { resetElectionDeadline } from './core.ts'
+import { invariant, type MemberId, type Term } from '../platform/base/index.ts'
+import { resetElectionDeadline, type Core } from './core.ts'
 import { reachedByQuorum } from './quorum.ts'
 import { rejectReads, rejectForwarded } from './read-index.ts'
 

@@ -3,8 +3,7 @@
  * changes, compaction and snapshots. Safety is checked throughout. Finally all faults heal, and the group must
  * converge.
  */
-import type { MemberId } from '../platform/base/index.ts'
-import { logIndex, memberId } from '../platform/base/index.ts'
+import { logIndex, memberId, type MemberId } from '../platform/base/index.ts'
 import { membersOf } from './config.ts'
 import { createChecker } from './properties.testkit.ts'
 import type { Hooks, Packet, Server } from './server.testkit.ts'

@@ -11,10 +11,8 @@
  *   pass 100 [only 2 3]       milliseconds; only they look at their clocks
  *   crash 1 | restart 1 | status [1]
  */
-import type { MemberId } from '../platform/base/index.ts'
-import { memberId } from '../platform/base/index.ts'
-import type { Group } from './group.testkit.ts'
-import { bytes, createGroup, readable } from './group.testkit.ts'
+import { memberId, type MemberId } from '../platform/base/index.ts'
+import { bytes, createGroup, readable, type Group } from './group.testkit.ts'
 import type { Packet } from './server.testkit.ts'
 import { apply, compact, configOf, drain, emptyDisk, persist, readWanted, receive, step } from './server.testkit.ts'
 import type { Config, Entry, RaftInput, RaftMessage, RaftOptions, Ready } from './types.ts'

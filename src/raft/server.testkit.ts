@@ -5,8 +5,7 @@
 import type { LogIndex, MemberId, Result } from '../platform/base/index.ts'
 import { logIndex, memberId, term as makeTerm } from '../platform/base/index.ts'
 import { decodeConfig } from './config-codec.ts'
-import type { Proposed, Raft } from './raft.ts'
-import { createRaft } from './raft.ts'
+import { createRaft, type Proposed, type Raft } from './raft.ts'
 import type { Config, Entry, HardState, RaftInput, RaftMessage, RaftOptions, Ready, SnapshotMeta } from './types.ts'
 
 /** The state machine's state. `digest` depends on every applied entry and their order. */

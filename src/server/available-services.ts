@@ -9,8 +9,7 @@ import {
 } from '../api/etcd/index.ts'
 import { AUTHENTICATE_PATH } from '../protocol/etcd/index.ts'
 import type { Services, StreamHandler, UnaryHandler } from '../api/listener/index.ts'
-import type { AvailableReplica, Server } from '../cluster/spaces/index.ts'
-import { createValueUsers } from '../cluster/spaces/index.ts'
+import { createValueUsers, type AvailableReplica, type Server } from '../cluster/spaces/index.ts'
 import { AVAILABLE_PATHS, DEVICE_PATHS } from '../protocol/wire/index.ts'
 import type { World } from '../platform/world/index.ts'
 

@@ -1,7 +1,6 @@
 /** The root-only streaming RPCs for backing up and restoring objects. */
 import { guardedStream } from '../api/etcd/index.ts'
-import type { StreamHandler } from '../api/listener/index.ts'
-import { overrideStream } from '../api/listener/index.ts'
+import { overrideStream, type StreamHandler } from '../api/listener/index.ts'
 import type { Server } from '../cluster/spaces/index.ts'
 import { OBJECT_METADATA_SPACE, FORMAT_METADATA, OBJECT_BACKUP_PATHS, SPACE_METADATA } from '../protocol/wire/index.ts'
 import type { World } from '../platform/world/index.ts'

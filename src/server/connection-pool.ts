@@ -4,11 +4,9 @@
  *
  * Without TLS, connections use checksums once every server supports them. Older connections close when idle.
  */
-import type { ServerConnection } from '../client/index.ts'
-import { createServerConnection } from '../client/index.ts'
+import { createServerConnection, type ServerConnection } from '../client/index.ts'
 import { withChecksummedDials } from '../api/listener/index.ts'
-import type { ServerOptions } from '../cluster/member/index.ts'
-import { peerTlsOf } from '../cluster/member/index.ts'
+import { peerTlsOf, type ServerOptions } from '../cluster/member/index.ts'
 import type { Address, Timer, World } from '../platform/world/index.ts'
 import type { Metadata } from '../protocol/http/index.ts'
 import { MEMBER_METADATA } from '../protocol/wire/index.ts'

@@ -1,10 +1,8 @@
 /** Browser-like requests for the console, same-origin and cross-origin, against a simulated server. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Result } from '../platform/base/index.ts'
-import { latin1, SkeinError, utf8 } from '../platform/base/index.ts'
-import type { Client } from '../client/index.ts'
-import { connectClient } from '../client/index.ts'
+import { latin1, SkeinError, utf8, type Result } from '../platform/base/index.ts'
+import { connectClient, type Client } from '../client/index.ts'
 import { upgradeFields, upgradeRequest } from '../protocol/http/websocket.testkit.ts'
 import { createSimulation } from '../lab/index.ts'
 import type { RunningServer, ServerOptions } from '../cluster/member/index.ts'

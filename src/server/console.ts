@@ -3,11 +3,9 @@
  * RPC like any other client.
  */
 import { crc32, EMPTY, text, utf8 } from '../platform/base/index.ts'
-import type { ConsolePage, HttpResponse } from '../api/listener/index.ts'
-import { NO_SNIFFING } from '../api/listener/index.ts'
+import { NO_SNIFFING, type ConsolePage, type HttpResponse } from '../api/listener/index.ts'
 import type { Requests, ServerOptions } from '../cluster/member/index.ts'
-import type { Address, TlsOptions } from '../platform/world/index.ts'
-import { isLoopback } from '../platform/world/index.ts'
+import { isLoopback, type Address, type TlsOptions } from '../platform/world/index.ts'
 import { memberAddresses } from './known-hosts.ts'
 
 /** A page's static files, by base name. */

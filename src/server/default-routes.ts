@@ -4,8 +4,7 @@
  */
 import { failure } from '../platform/base/index.ts'
 import { toStatus } from '../api/etcd/index.ts'
-import type { Call, StreamHandler, UnaryHandler } from '../api/listener/index.ts'
-import { overrideCall } from '../api/listener/index.ts'
+import { overrideCall, type Call, type StreamHandler, type UnaryHandler } from '../api/listener/index.ts'
 import type { Server } from '../cluster/spaces/index.ts'
 import { AUTHENTICATE_PATH, HEALTH_CHECK_PATH } from '../protocol/etcd/index.ts'
 import type { Metadata } from '../protocol/http/index.ts'
@@ -21,8 +20,7 @@ import {
   SPACE_PATHS,
 } from '../protocol/wire/index.ts'
 import type { World } from '../platform/world/index.ts'
-import type { Forwarder } from './forwarding.ts'
-import { ROUTE_TIMEOUT_MS, vouchedMetadata } from './forwarding.ts'
+import { ROUTE_TIMEOUT_MS, vouchedMetadata, type Forwarder } from './forwarding.ts'
 import type { SpaceServices } from './space-lookup.ts'
 import { PAUSE_MS, routeStream } from './stream-route.ts'
 

@@ -3,16 +3,14 @@
  * there too. A forwarded call is marked and never forwarded again. A server without a replica rejects it with no
  * effect, and the next one is tried.
  */
-import { failure } from '../platform/base/index.ts'
+import { failure, EMPTY } from '../platform/base/index.ts'
 import type { CallResult, OpenStream } from '../client/index.ts'
 import { toStatus } from '../api/etcd/index.ts'
 import type { Call } from '../api/listener/index.ts'
 import type { Traffic } from '../cluster/member/index.ts'
 import type { Spaces } from '../cluster/spaces/index.ts'
-import type { GrpcStatus, Metadata } from '../protocol/http/index.ts'
-import { EMPTY } from '../platform/base/index.ts'
 import { CALL_EFFECTS, FORWARDED_METADATA, RELAY_METADATA } from '../protocol/wire/index.ts'
-import { GRPC_STATUS } from '../protocol/http/index.ts'
+import { GRPC_STATUS, type GrpcStatus, type Metadata } from '../protocol/http/index.ts'
 import type { Address, Clock } from '../platform/world/index.ts'
 import { RANGE_STREAM_PATH } from '../protocol/etcd/index.ts'
 import type { Pool } from './connection-pool.ts'

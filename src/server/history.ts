@@ -4,8 +4,7 @@
  * HTTP/2 only (also inside the console's WebSocket) and without CORS headers. Browsers use HTTP/2 only over TLS, which
  * rules out DNS rebinding. Long responses are built in time slices.
  */
-import type { Result } from '../platform/base/index.ts'
-import { err, failure, ok, utf8, workSlice } from '../platform/base/index.ts'
+import { err, failure, ok, utf8, workSlice, type Result } from '../platform/base/index.ts'
 import type { HttpReply } from '../protocol/http/index.ts'
 import { NO_SNIFFING, type Services } from '../api/listener/index.ts'
 import type { EventHistoryQuery, HistorySection, HistoryMetric } from '../protocol/wire/index.ts'

@@ -1,8 +1,7 @@
 /** Joining a running cluster: which servers are accepted, and with which identity. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Result } from '../platform/base/index.ts'
-import { SkeinError, text, utf8 } from '../platform/base/index.ts'
+import { SkeinError, text, utf8, type Result } from '../platform/base/index.ts'
 import { connectClient } from '../client/index.ts'
 import { createSimulation } from '../lab/index.ts'
 import type { RunningServer, ServerEvent, ServerOptions } from '../cluster/member/index.ts'

@@ -8,8 +8,7 @@ import { clusterId, EMPTY, err, failure, memberId, ok, utf8 } from '../platform/
 import type { CallResult, ServerIdentity, ServerConnection } from '../client/index.ts'
 import { createServerConnection, classifyFailure } from '../client/index.ts'
 import { equalProofs, proveKey } from '../replication/transport/index.ts'
-import type { AskToJoin, BootstrapInfo } from '../cluster/member/index.ts'
-import { rootToken } from '../cluster/member/index.ts'
+import { rootToken, type AskToJoin, type BootstrapInfo } from '../cluster/member/index.ts'
 import type { Member } from '../protocol/etcd/index.ts'
 import {
   decodeMemberAddResponse,
@@ -28,8 +27,7 @@ import {
   SCALING_STATUS,
 } from '../protocol/wire/index.ts'
 import { GRPC_STATUS } from '../protocol/http/index.ts'
-import type { Address, TlsOptions, World } from '../platform/world/index.ts'
-import { addressOfUrl } from '../platform/world/index.ts'
+import { addressOfUrl, type Address, type TlsOptions, type World } from '../platform/world/index.ts'
 
 /** The time limit of a call at first. It grows with each attempt, because the cluster or this machine may be overloaded. */
 const CALL_MS = 3_000

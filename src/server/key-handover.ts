@@ -4,16 +4,13 @@
  * A trusted certificate is not enough, because one CA usually signs those of clients too. The caller must name the peer
  * address of a member that has never started, and show a server certificate for that address's host.
  */
-import type { Failure, Result } from '../platform/base/index.ts'
-import { EMPTY, err, failure, ok } from '../platform/base/index.ts'
+import { EMPTY, err, failure, ok, type Failure, type Result } from '../platform/base/index.ts'
 import { toStatus } from '../api/etcd/index.ts'
 import type { Call, UnaryHandler } from '../api/listener/index.ts'
 import { classifyFailure, createServerConnection } from '../client/index.ts'
-import type { FetchKey, KeyHandover } from '../cluster/member/index.ts'
-import { CLUSTER_KEY_BYTES } from '../cluster/member/index.ts'
+import { CLUSTER_KEY_BYTES, type FetchKey, type KeyHandover } from '../cluster/member/index.ts'
 import type { Server } from '../cluster/spaces/index.ts'
-import type { Address, TlsOptions, World } from '../platform/world/index.ts'
-import { addressOfUrl, parseAddress } from '../platform/world/index.ts'
+import { addressOfUrl, parseAddress, type Address, type TlsOptions, type World } from '../platform/world/index.ts'
 import type { Member } from '../protocol/etcd/index.ts'
 import { GRPC_STATUS } from '../protocol/http/index.ts'
 import {

@@ -1,8 +1,6 @@
 /** The host names and addresses by which clients know the cluster's members. */
-import type { Requests, ServerOptions } from '../cluster/member/index.ts'
-import { advertisedBy } from '../cluster/member/index.ts'
-import type { Address } from '../platform/world/index.ts'
-import { addressOfUrl, parseAddress } from '../platform/world/index.ts'
+import { advertisedBy, type Requests, type ServerOptions } from '../cluster/member/index.ts'
+import { addressOfUrl, parseAddress, type Address } from '../platform/world/index.ts'
 
 /** The members' client addresses. */
 export function memberAddresses(requests: Pick<Requests, 'members'>): readonly Address[] {

@@ -4,14 +4,11 @@
  * feature level. For the same reason the operator's choice is a key in the metadata, not a field in the catalogue.
  */
 import { DEFAULT_REPLICAS, EMPTY, err, METADATA_REPLICAS, ok } from '../platform/base/index.ts'
-import type { MetadataStore } from '../objects/metadata/index.ts'
-import { putOp, range, REPLICAS_PINNED_KEY } from '../objects/metadata/index.ts'
+import { putOp, range, REPLICAS_PINNED_KEY, type MetadataStore } from '../objects/metadata/index.ts'
 import { failureOf } from '../objects/s3/index.ts'
 import type { Server, Spaces } from '../cluster/spaces/index.ts'
-import type { StepDone } from '../platform/tasks/index.ts'
-import { UNTIL_WOKEN } from '../platform/tasks/index.ts'
-import type { SpaceRecord } from '../protocol/wire/index.ts'
-import { OBJECT_METADATA_SPACE } from '../protocol/wire/index.ts'
+import { UNTIL_WOKEN, type StepDone } from '../platform/tasks/index.ts'
+import { OBJECT_METADATA_SPACE, type SpaceRecord } from '../protocol/wire/index.ts'
 import type { World } from '../platform/world/index.ts'
 
 const CHECK_EVERY_MS = 5_000

@@ -2,8 +2,7 @@
  * Samples the server's metrics every five seconds for its metrics history, and also on each history request, so that
  * the response is current.
  */
-import type { HistogramReader } from '../platform/base/index.ts'
-import { ok } from '../platform/base/index.ts'
+import { ok, type HistogramReader } from '../platform/base/index.ts'
 import type { Port } from '../api/listener/index.ts'
 import type { Server } from '../cluster/spaces/index.ts'
 import { HISTORY_METRIC_NAMES, HISTORY_STEPS, LATENCY_BOUNDS_MS, type ScalarMetric } from '../protocol/wire/index.ts'

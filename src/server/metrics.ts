@@ -1,7 +1,6 @@
 /** Adds listener, object storage, process and disk metrics to the cluster member's own metrics for `/metrics`. */
 import type { ServerOptions } from '../cluster/member/index.ts'
-import type { Labels } from '../platform/base/index.ts'
-import { Metrics, VERSION } from '../platform/base/index.ts'
+import { Metrics, VERSION, type Labels } from '../platform/base/index.ts'
 import type { MethodStats, PortStats } from '../api/listener/index.ts'
 import type { Vitals } from '../platform/world/index.ts'
 import type { RequestMetrics } from '../objects/s3/index.ts'

@@ -1,6 +1,5 @@
 /** Assembles one server's object storage: the S3 API and the local blob store. */
-import type { Done, Result } from '../platform/base/index.ts'
-import { memberId, ok } from '../platform/base/index.ts'
+import { memberId, ok, type Done, type Result } from '../platform/base/index.ts'
 import { createChunkStore, SIZES } from '../storage/blobs/index.ts'
 import { createInnerCalls } from '../api/etcd/index.ts'
 import { accessKeySecret } from '../replication/transport/index.ts'
@@ -12,17 +11,14 @@ import {
   readLastBackup,
   createRuleCache,
 } from '../objects/s3/index.ts'
-import type { ServerOptions } from '../cluster/member/index.ts'
-import { clientTlsOf } from '../cluster/member/index.ts'
-import type { BlobStorage, BlobMetrics } from '../objects/placement-groups/index.ts'
-import { createBlobStorage } from '../objects/placement-groups/index.ts'
+import { clientTlsOf, type ServerOptions } from '../cluster/member/index.ts'
+import { createBlobStorage, type BlobStorage, type BlobMetrics } from '../objects/placement-groups/index.ts'
 import type { Server } from '../cluster/spaces/index.ts'
 import { OBJECT_METADATA_SPACE } from '../protocol/wire/index.ts'
 import type { World } from '../platform/world/index.ts'
 import { measureObjectSpace } from './object-disk-space.ts'
 import { knownHosts } from './known-hosts.ts'
-import type { MetadataReplicas } from './metadata-replicas.ts'
-import { manageMetadataReplicas } from './metadata-replicas.ts'
+import { manageMetadataReplicas, type MetadataReplicas } from './metadata-replicas.ts'
 import { createPool } from './connection-pool.ts'
 import { backupStreams } from './backup-streams.ts'
 import type { SpaceServices } from './space-lookup.ts'

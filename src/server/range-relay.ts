@@ -6,8 +6,7 @@ import type { OpenStream } from '../client/index.ts'
 import type { Call, SlicedResponse } from '../api/listener/index.ts'
 import { toStatus } from '../api/etcd/index.ts'
 import { decodeRangeStreamResponse } from '../protocol/etcd/index.ts'
-import type { GrpcStatus } from '../protocol/http/index.ts'
-import { GRPC_STATUS } from '../protocol/http/index.ts'
+import { GRPC_STATUS, type GrpcStatus } from '../protocol/http/index.ts'
 import type { ForwardCallbacks } from './stream-route.ts'
 
 export type RangeRelay = {

@@ -1,6 +1,5 @@
 /** Resolves a space name to the services of the local replica (created lazily) or to servers that have a replica. */
-import type { Failure } from '../platform/base/index.ts'
-import { failure } from '../platform/base/index.ts'
+import { failure, type Failure } from '../platform/base/index.ts'
 import type { Call, Services, StreamHandler } from '../api/listener/index.ts'
 import type { AvailableReplica, Server, ShardAuth } from '../cluster/spaces/index.ts'
 import { unknownSpace, shardedSpaceError } from '../cluster/spaces/index.ts'

@@ -2,8 +2,7 @@
  * Per-space listeners, for clients that cannot send `skein-space` metadata. etcd clients may replace their endpoints
  * from the member list (`Sync` in Go), so MemberList on such a port returns that space's port on each server.
  */
-import type { Failure, Result } from '../platform/base/index.ts'
-import { concatBytes, err, failure, ok, whenAll } from '../platform/base/index.ts'
+import { concatBytes, err, failure, ok, whenAll, type Failure, type Result } from '../platform/base/index.ts'
 import { toStatus } from '../api/etcd/index.ts'
 import type { Port, PortOptions, Services, StreamCall, StreamHandler, UnaryHandler } from '../api/listener/index.ts'
 import { overrideCall, overrideStream, openPort } from '../api/listener/index.ts'
@@ -12,8 +11,7 @@ import type { Server } from '../cluster/spaces/index.ts'
 import { decodeMemberListResponse, encodeMemberListResponse } from '../protocol/etcd/index.ts'
 import { SPACE_METADATA } from '../protocol/wire/index.ts'
 import type { GrpcStatus, Metadata } from '../protocol/http/index.ts'
-import type { Address, Timer, World } from '../platform/world/index.ts'
-import { formatAddress, parseAddress } from '../platform/world/index.ts'
+import { formatAddress, parseAddress, type Address, type Timer, type World } from '../platform/world/index.ts'
 import type { SpaceServices } from './space-lookup.ts'
 
 const MEMBER_LIST = '/etcdserverpb.Cluster/MemberList'

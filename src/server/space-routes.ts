@@ -2,11 +2,9 @@
  * Routes each call to the space named by the metadata `skein-space` (default: `default`). Each space acts as a separate
  * etcd, so each local replica has its own services. Calls for spaces without a local replica are forwarded.
  */
-import type { Failure } from '../platform/base/index.ts'
-import { failure } from '../platform/base/index.ts'
+import { failure, type Failure } from '../platform/base/index.ts'
 import { toStatus } from '../api/etcd/index.ts'
-import type { Call, StreamHandler, UnaryHandler } from '../api/listener/index.ts'
-import { overrideCall } from '../api/listener/index.ts'
+import { overrideCall, type Call, type StreamHandler, type UnaryHandler } from '../api/listener/index.ts'
 import type { Metadata } from '../protocol/http/index.ts'
 import {
   AVAILABLE_PATHS,
@@ -16,11 +14,9 @@ import {
   shardedSpaceNameOf,
 } from '../protocol/wire/index.ts'
 import type { World } from '../platform/world/index.ts'
-import type { Forwarder } from './forwarding.ts'
-import { ROUTE_TIMEOUT_MS, vouchedMetadata } from './forwarding.ts'
+import { ROUTE_TIMEOUT_MS, vouchedMetadata, type Forwarder } from './forwarding.ts'
 import { createLaggingReplicaReads } from './lagging-replica-reads.ts'
-import type { LookupContext, SpaceServices } from './space-lookup.ts'
-import { createSpaceLookup } from './space-lookup.ts'
+import { createSpaceLookup, type LookupContext, type SpaceServices } from './space-lookup.ts'
 import { PAUSE_MS, routeStream } from './stream-route.ts'
 
 export type RoutingContext = LookupContext & {

@@ -1,6 +1,5 @@
 /** Starts a complete server: member, listener and APIs. Used by the CLI, embedding applications and the simulator. */
-import type { Failure, Metric, Result } from '../platform/base/index.ts'
-import { err, LEVELS, Metrics, ok, VERSION } from '../platform/base/index.ts'
+import { err, LEVELS, Metrics, ok, VERSION, type Failure, type Metric, type Result } from '../platform/base/index.ts'
 import {
   clusterVersion,
   ETCD_VERSION,
@@ -13,9 +12,8 @@ import {
 } from '../api/etcd/index.ts'
 import type { Port, Services } from '../api/listener/index.ts'
 import type { Requests, RunningServer, ServerEvent, ServerOptions } from '../cluster/member/index.ts'
-import type { Server, ShardAuth } from '../cluster/spaces/index.ts'
 import { advertisedBy, clientTlsOf, LIMITS } from '../cluster/member/index.ts'
-import { createValueUsers, openServer } from '../cluster/spaces/index.ts'
+import { createValueUsers, openServer, type Server, type ShardAuth } from '../cluster/spaces/index.ts'
 import { AUTHENTICATE_PATH } from '../protocol/etcd/index.ts'
 import { EVENT_HISTORY_PATH } from '../protocol/wire/index.ts'
 import type { Address, Vitals, World } from '../platform/world/index.ts'

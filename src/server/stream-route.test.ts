@@ -5,8 +5,7 @@ import { failure } from '../platform/base/index.ts'
 import type { OpenStream } from '../client/index.ts'
 import { createSimulation, type Simulation } from '../lab/index.ts'
 import type { StreamCall, StreamHandlers } from '../api/listener/index.ts'
-import type { ForwardCallbacks } from './stream-route.ts'
-import { routeStream, type StreamPlace } from './stream-route.ts'
+import { routeStream, type ForwardCallbacks, type StreamPlace } from './stream-route.ts'
 
 type Passed = { readonly ends: ForwardCallbacks; readonly sent: Uint8Array[] }
 

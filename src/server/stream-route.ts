@@ -2,8 +2,7 @@
  * Routes one client stream to the local replica of its space or to a remote one. The first server that responds keeps
  * the stream. Backpressure reaches the client, so this server buffers little.
  */
-import type { Failure } from '../platform/base/index.ts'
-import { failure } from '../platform/base/index.ts'
+import { failure, type Failure } from '../platform/base/index.ts'
 import type { OpenStream } from '../client/index.ts'
 import { toStatus } from '../api/etcd/index.ts'
 import type { StreamCall, StreamHandler, StreamHandlers } from '../api/listener/index.ts'

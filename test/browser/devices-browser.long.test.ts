@@ -2,8 +2,7 @@
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import type { BrowserContext, Page } from 'playwright-core'
-import type { NotePages } from './note-pages.testkit.ts'
-import { startNotePages, until } from './note-pages.testkit.ts'
+import { startNotePages, until, type NotePages } from './note-pages.testkit.ts'
 
 /** The browser treats this host as a remote, insecure origin, without Web Locks. */
 const FAR = 'notes.test'

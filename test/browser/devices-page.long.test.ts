@@ -6,8 +6,7 @@ import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import type { Browser, BrowserContext, Page } from 'playwright-core'
 import type { AvailableSpace } from '../../src/index.ts'
-import type { NotePages } from './note-pages.testkit.ts'
-import { startNotePages, until } from './note-pages.testkit.ts'
+import { startNotePages, until, type NotePages } from './note-pages.testkit.ts'
 
 let pages: NotePages
 let space: AvailableSpace

@@ -5,8 +5,7 @@
 import { randomBytes } from 'node:crypto'
 import type { Socket } from 'node:net'
 import { SkeinError, utf8 } from '../../src/platform/base/index.ts'
-import type { Client } from '../../src/client/index.ts'
-import { connectClient } from '../../src/client/index.ts'
+import { connectClient, type Client } from '../../src/client/index.ts'
 import { type AcknowledgedWrite, checkWatches, problemsOf, type WatchSegment } from '../../src/lab/checkers/index.ts'
 import {
   encodeRangeRequest,

@@ -2,12 +2,10 @@
  * The workload of the kill test: unique-key writers, register clients, readers pinned to one server, prefix watchers
  * and lock holder processes. It records every response for the checkers.
  */
-import type { ChildProcess } from 'node:child_process'
-import { fork } from 'node:child_process'
+import { fork, type ChildProcess } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { SkeinError, strictText, utf8 } from '../../src/platform/base/index.ts'
-import type { Client, Watch } from '../../src/client/index.ts'
-import { connectClient } from '../../src/client/index.ts'
+import { connectClient, type Client, type Watch } from '../../src/client/index.ts'
 import {
   type AcknowledgedWrite,
   createHistory,

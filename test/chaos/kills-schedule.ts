@@ -2,8 +2,7 @@
  * Kills servers with SIGKILL at random times and restarts them. At most two are down at once, not counting servers that
  * are still recovering.
  */
-import type { Draws } from '../../src/lab/index.ts'
-import { drawsOf } from '../../src/lab/index.ts'
+import { drawsOf, type Draws } from '../../src/lab/index.ts'
 import { pause, type ServerProcesses } from '../support/processes.testkit.ts'
 
 export type KillSchedule = {

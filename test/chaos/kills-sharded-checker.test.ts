@@ -1,8 +1,7 @@
 /** The sharded kill test's checker must detect each kind of violation, with no false positives. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { ShardedChecker } from './kills-sharded-checker.ts'
-import { createShardedChecker } from './kills-sharded-checker.ts'
+import { createShardedChecker, type ShardedChecker } from './kills-sharded-checker.ts'
 
 function violationsOf(scenario: (checker: ShardedChecker) => void): readonly string[] {
   const checker = createShardedChecker()

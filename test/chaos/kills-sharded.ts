@@ -4,8 +4,7 @@
  */
 import { SkeinError } from '../../src/platform/base/index.ts'
 import type { Client, SpaceInfo } from '../../src/client/index.ts'
-import type { Draws } from '../../src/lab/index.ts'
-import { drawsOf } from '../../src/lab/index.ts'
+import { drawsOf, type Draws } from '../../src/lab/index.ts'
 import { openNodeWorld } from '../../src/platform/world/node/index.ts'
 import { killRepeatedly } from './kills-schedule.ts'
 import { createShardedChecker } from './kills-sharded-checker.ts'

@@ -4,8 +4,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Cast, Scene } from './alerts.testkit.ts'
-import { firing, record } from './alerts.testkit.ts'
+import { firing, record, type Cast, type Scene } from './alerts.testkit.ts'
 import { missing } from '../compatibility/etcd/etcd.testkit.ts'
 
 /** A typical restart time: the process exits, its image is pulled and it replays its log. */

@@ -3,10 +3,8 @@
  */
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
-import type { AvailableChange, AvailableSpace, Client } from '../../src/index.ts'
-import { codecs, Skein } from '../../src/index.ts'
-import type { TestCluster } from '../support/cluster.testkit.ts'
-import { startCluster } from '../support/cluster.testkit.ts'
+import { codecs, Skein, type AvailableChange, type AvailableSpace, type Client } from '../../src/index.ts'
+import { startCluster, type TestCluster } from '../support/cluster.testkit.ts'
 
 let cluster: TestCluster
 const clients: Client[] = []

@@ -1,7 +1,6 @@
 /** Tests `skein status` against slow servers, using a proxy that delays responses. */
 import assert from 'node:assert/strict'
-import type { AddressInfo, Socket } from 'node:net'
-import { connect, createServer } from 'node:net'
+import { connect, createServer, type AddressInfo, type Socket } from 'node:net'
 import { test, type TestContext } from 'node:test'
 import { skein } from '../../src/cli/cli.testkit.ts'
 import { startCluster } from '../support/cluster.testkit.ts'

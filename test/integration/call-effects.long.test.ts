@@ -2,12 +2,10 @@
 import assert from 'node:assert/strict'
 import { EMPTY, ok, SkeinError, utf8 } from '../../src/platform/base/index.ts'
 import { createCalls } from '../../src/client/rpc/calls.ts'
-import type { Client } from '../../src/client/index.ts'
-import { connectClient } from '../../src/client/index.ts'
+import { connectClient, type Client } from '../../src/client/index.ts'
 import { parseMetrics } from '../../src/ops/health/index.ts'
 import { httpGet } from '../../src/lab/http-get.ts'
-import type { Harness } from '../../src/objects/placement-groups/sim-cluster.testkit.ts'
-import { clusterTest } from '../../src/objects/placement-groups/sim-cluster.testkit.ts'
+import { clusterTest, type Harness } from '../../src/objects/placement-groups/sim-cluster.testkit.ts'
 import {
   alwaysWrites,
   CALL_EFFECTS,

@@ -5,11 +5,9 @@
 import assert from 'node:assert/strict'
 import { after, before, describe } from 'node:test'
 import { SkeinError, text, utf8 } from '../../src/platform/base/index.ts'
-import type { Client, Codec, Comparison, Entry } from '../../src/client/index.ts'
-import { codecs, connectClient } from '../../src/client/index.ts'
+import { codecs, connectClient, type Client, type Codec, type Comparison, type Entry } from '../../src/client/index.ts'
 import { openNodeWorld } from '../../src/platform/world/node/index.ts'
-import type { TestCluster } from '../support/cluster.testkit.ts'
-import { startCluster } from '../support/cluster.testkit.ts'
+import { startCluster, type TestCluster } from '../support/cluster.testkit.ts'
 import { testScenarios, testScenariosOnEtcd } from '../support/scenarios.testkit.ts'
 
 type User = { readonly name: string; readonly balance: number }

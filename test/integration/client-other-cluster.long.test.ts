@@ -4,8 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
-import type { Client, EmbeddedServer } from '../../src/index.ts'
-import { codecs, Skein, SkeinError } from '../../src/index.ts'
+import { codecs, Skein, SkeinError, type Client, type EmbeddedServer } from '../../src/index.ts'
 import { freePorts } from '../../src/platform/world/node/index.ts'
 
 const isOther = { code: 'wrong-cluster' }

@@ -2,11 +2,9 @@
 import assert from 'node:assert/strict'
 import { after, describe, test } from 'node:test'
 import { SkeinError } from '../../src/platform/base/index.ts'
-import type { Client } from '../../src/client/index.ts'
-import { connectClient } from '../../src/client/index.ts'
+import { connectClient, type Client } from '../../src/client/index.ts'
 import { openNodeWorld } from '../../src/platform/world/node/index.ts'
-import type { FakeProxy } from '../support/proxy.testkit.ts'
-import { grpc, openFakeProxy, page, TTL } from '../support/proxy.testkit.ts'
+import { grpc, openFakeProxy, page, TTL, type FakeProxy } from '../support/proxy.testkit.ts'
 import { codeOf } from '../../src/platform/base/error-code.testkit.ts'
 
 const PUT = '/etcdserverpb.KV/Put'

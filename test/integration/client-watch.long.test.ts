@@ -5,12 +5,9 @@
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import { SkeinError, text, utf8 } from '../../src/platform/base/index.ts'
-import type { Client, Watch, WatchBatch, WatchOptions } from '../../src/client/index.ts'
-import { connectClient } from '../../src/client/index.ts'
-import type { NodeWorld } from '../../src/platform/world/node/index.ts'
-import { openNodeWorld } from '../../src/platform/world/node/index.ts'
-import type { TestCluster } from '../support/cluster.testkit.ts'
-import { startCluster } from '../support/cluster.testkit.ts'
+import { connectClient, type Client, type Watch, type WatchBatch, type WatchOptions } from '../../src/client/index.ts'
+import { openNodeWorld, type NodeWorld } from '../../src/platform/world/node/index.ts'
+import { startCluster, type TestCluster } from '../support/cluster.testkit.ts'
 import { testScenarios, testScenariosOnEtcd } from '../support/scenarios.testkit.ts'
 
 const PUT = { lease: 0n, prevKv: false, ignoreValue: false, ignoreLease: false }

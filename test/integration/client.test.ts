@@ -3,19 +3,14 @@
  * gone in the middle of a call.
  */
 import assert from 'node:assert/strict'
-import type { AddressInfo, Server, Socket } from 'node:net'
-import { connect, createServer } from 'node:net'
+import { connect, createServer, type AddressInfo, type Server, type Socket } from 'node:net'
 import { after, before, describe, test } from 'node:test'
 import { SkeinError, text, utf8 } from '../../src/platform/base/index.ts'
-import type { Client, ClientOptions } from '../../src/client/index.ts'
-import { connectClient } from '../../src/client/index.ts'
+import { connectClient, type Client, type ClientOptions } from '../../src/client/index.ts'
 import { COMPARE_RESULT, COMPARE_TARGET } from '../../src/protocol/etcd/index.ts'
-import type { NodeWorld } from '../../src/platform/world/node/index.ts'
-import { freePorts, openNodeWorld } from '../../src/platform/world/node/index.ts'
-import type { TestCluster } from '../support/cluster.testkit.ts'
-import { allListed, startCluster, until } from '../support/cluster.testkit.ts'
-import type { EtcdCluster } from '../compatibility/etcd/etcd.testkit.ts'
-import { ELECTION_TIMEOUT_MS, missing, startEtcd } from '../compatibility/etcd/etcd.testkit.ts'
+import { freePorts, openNodeWorld, type NodeWorld } from '../../src/platform/world/node/index.ts'
+import { allListed, startCluster, until, type TestCluster } from '../support/cluster.testkit.ts'
+import { ELECTION_TIMEOUT_MS, missing, startEtcd, type EtcdCluster } from '../compatibility/etcd/etcd.testkit.ts'
 import { codeOf } from '../../src/platform/base/error-code.testkit.ts'
 
 const EMPTY = new Uint8Array(0)

@@ -4,8 +4,7 @@ import { after, before, describe, test } from 'node:test'
 import { connectClient } from '../../src/client/index.ts'
 import { throughWebSockets } from '../../src/api/listener/websocket-client.testkit.ts'
 import { openNodeWorld } from '../../src/platform/world/node/index.ts'
-import type { TestCluster } from '../support/cluster.testkit.ts'
-import { startCluster } from '../support/cluster.testkit.ts'
+import { startCluster, type TestCluster } from '../support/cluster.testkit.ts'
 
 const world = () =>
   openNodeWorld({

@@ -5,8 +5,7 @@ import { after, before, describe, test } from 'node:test'
 import { promisify } from 'node:util'
 import { freePorts } from '../../src/platform/world/node/index.ts'
 import { createTestCa, textsOf } from '../support/certificates.testkit.ts'
-import type { TestCluster } from '../support/cluster.testkit.ts'
-import { allReady, startCluster } from '../support/cluster.testkit.ts'
+import { allReady, startCluster, type TestCluster } from '../support/cluster.testkit.ts'
 import { missing } from '../compatibility/etcd/etcd.testkit.ts'
 
 async function curl(...args: readonly string[]): Promise<{ code: number; body: string }> {

@@ -1,15 +1,13 @@
 /** The failure margin of simulated clusters, and the replication factor of their object metadata. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Client } from '../../src/client/index.ts'
-import { connectClient } from '../../src/client/index.ts'
+import { connectClient, type Client } from '../../src/client/index.ts'
 import type { Health, MemberResponse, Scrape } from '../../src/ops/health/index.ts'
 import { examineResponses, keepsNoHistory, parseMetrics } from '../../src/ops/health/index.ts'
 import { summary } from '../../src/cli/cluster/status.ts'
 import { httpGet } from '../../src/lab/http-get.ts'
 import type { SimServer } from '../../src/lab/index.ts'
-import type { Harness } from '../../src/objects/placement-groups/sim-cluster.testkit.ts'
-import { contentOf, clusterTest, until } from '../../src/objects/placement-groups/sim-cluster.testkit.ts'
+import { contentOf, clusterTest, until, type Harness } from '../../src/objects/placement-groups/sim-cluster.testkit.ts'
 
 const COMMANDS = { name: 'skein', line: (words: string) => words, place: '', howToReach: () => '' }
 

@@ -9,8 +9,7 @@ import { ALARM_TYPE, encodeMemberListRequest } from '../../src/protocol/etcd/ind
 import { GRPC_STATUS } from '../../src/protocol/http/index.ts'
 import type { EventHistoryResponse } from '../../src/protocol/wire/index.ts'
 import { openNodeWorld } from '../../src/platform/world/node/index.ts'
-import type { TestCluster } from '../support/cluster.testkit.ts'
-import { allReady, startCluster, until } from '../support/cluster.testkit.ts'
+import { allReady, startCluster, until, type TestCluster } from '../support/cluster.testkit.ts'
 import { missing } from '../compatibility/etcd/etcd.testkit.ts'
 import { parseExposition } from '../support/exposition.ts'
 

@@ -15,12 +15,10 @@ import { codecs, Skein } from '../../src/index.ts'
 import { ALARM_TYPE } from '../../src/protocol/etcd/index.ts'
 import { openNodeWorld } from '../../src/platform/world/node/index.ts'
 import { createTestCa } from '../support/certificates.testkit.ts'
-import type { TestCluster } from '../support/cluster.testkit.ts'
-import { startCluster } from '../support/cluster.testkit.ts'
+import { startCluster, type TestCluster } from '../support/cluster.testkit.ts'
 import { missing, startEtcd } from '../compatibility/etcd/etcd.testkit.ts'
 import { METRICS } from '../docs/reference/metrics.ts'
-import type { Family } from '../support/exposition.ts'
-import { parseExposition } from '../support/exposition.ts'
+import { parseExposition, type Family } from '../support/exposition.ts'
 
 const deploy = (path: string): string => fileURLToPath(new URL(`../../../deploy/${path}`, import.meta.url))
 

@@ -6,10 +6,8 @@ import type { AddressInfo } from 'node:net'
 import { after, before, describe, test } from 'node:test'
 import express from 'express'
 import session from 'express-session'
-import type { Client } from '../../src/index.ts'
-import { sessionStore, Skein } from '../../src/index.ts'
-import type { TestCluster } from '../support/cluster.testkit.ts'
-import { startCluster } from '../support/cluster.testkit.ts'
+import { sessionStore, Skein, type Client } from '../../src/index.ts'
+import { startCluster, type TestCluster } from '../support/cluster.testkit.ts'
 
 declare module 'express-session' {
   interface SessionData {

@@ -2,8 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { has, put } from '../../src/replication/crdt/scripted-peers.testkit.ts'
-import type { End, Sites, SitesOptions } from '../support/sites.testkit.ts'
-import { linkedSites, MINUTE_MS } from '../support/sites.testkit.ts'
+import { linkedSites, MINUTE_MS, type End, type Sites, type SitesOptions } from '../support/sites.testkit.ts'
 
 async function twoSites(tuning: SitesOptions['tuning'] = {}, keepEntries = 10): Promise<Sites> {
   const weather = { delayMs: () => 1_000, loss: 0, duplication: 0, damage: 0 }

@@ -2,8 +2,7 @@
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
-import type { Block } from '../../bench/figures/page.ts'
-import { markdownOf, updatePage } from '../../bench/figures/page.ts'
+import { markdownOf, updatePage, type Block } from '../../bench/figures/page.ts'
 
 const PAGE = readFileSync(new URL('../../../docs/performance.md', import.meta.url), 'utf8')
 const ORDER = ['first', 'second'] as const

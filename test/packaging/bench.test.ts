@@ -7,8 +7,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { runRow } from '../../bench/operations/run-row.ts'
-import type { Cluster } from '../../bench/cluster.ts'
-import { startSkein } from '../../bench/cluster.ts'
+import { startSkein, type Cluster } from '../../bench/cluster.ts'
 import { freePorts } from '../../src/platform/world/node/index.ts'
 
 const needsLinux = { skip: process.platform !== 'linux' && 'it reads the proc file system' }

@@ -1,7 +1,6 @@
 /** Writes in the background during a fault, and afterwards checks that every acknowledged write survived. */
 import { SkeinError, text } from '../../src/platform/base/index.ts'
-import type { Client } from '../../src/client/index.ts'
-import { connectClient } from '../../src/client/index.ts'
+import { connectClient, type Client } from '../../src/client/index.ts'
 import type { World } from '../../src/platform/world/index.ts'
 import { checkContents } from '../chaos/kills-checker.ts'
 import { pause } from './processes.testkit.ts'

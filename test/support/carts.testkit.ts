@@ -1,9 +1,7 @@
 /** Three real servers with the available space `carts`, and one client pinned to each. */
 import type { TestContext } from 'node:test'
-import type { AvailableSpace, Client } from '../../src/index.ts'
-import { Skein, SkeinError } from '../../src/index.ts'
-import type { TestCluster } from './cluster.testkit.ts'
-import { startCluster } from './cluster.testkit.ts'
+import { Skein, SkeinError, type AvailableSpace, type Client } from '../../src/index.ts'
+import { startCluster, type TestCluster } from './cluster.testkit.ts'
 
 export type Carts = {
   readonly cluster: TestCluster

@@ -3,11 +3,9 @@ import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { ClientOptions } from '../../src/client/index.ts'
-import { connectClient } from '../../src/client/index.ts'
+import { connectClient, type ClientOptions } from '../../src/client/index.ts'
 import type { RunningServer, ServerOptions } from '../../src/cluster/member/index.ts'
-import type { PageFiles } from '../../src/server/index.ts'
-import { startServer } from '../../src/server/index.ts'
+import { startServer, type PageFiles } from '../../src/server/index.ts'
 import { freePorts, openNodeWorld } from '../../src/platform/world/node/index.ts'
 
 /** A timeout that is long enough even on a busy machine. */

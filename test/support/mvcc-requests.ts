@@ -1,6 +1,5 @@
 /** Test shorthands for building MVCC requests and reading responses. */
-import type { Result } from '../../src/platform/base/index.ts'
-import { EMPTY, spaceId, text, utf8 } from '../../src/platform/base/index.ts'
+import { EMPTY, spaceId, text, utf8, type Result } from '../../src/platform/base/index.ts'
 import type { EngineWriter } from '../../src/storage/engine/index.ts'
 import type { ApplyResponse, MvccOperation, MvccStore, StoreOptions } from '../../src/storage/mvcc/index.ts'
 import {
@@ -11,18 +10,6 @@ import {
   validateRange,
   validateTxn,
 } from '../../src/storage/mvcc/index.ts'
-import type {
-  Compare,
-  DeleteRangeRequest,
-  DeleteRangeResponse,
-  PutRequest,
-  PutResponse,
-  RangeRequest,
-  RangeResponse,
-  RequestOp,
-  TxnRequest,
-  TxnResponse,
-} from '../../src/protocol/etcd/index.ts'
 import {
   decodeDeleteRangeResponse,
   decodePutResponse,
@@ -30,10 +17,19 @@ import {
   decodeTxnResponse,
   PUT_DEFAULTS,
   RANGE_DEFAULTS,
+  type Compare,
+  type DeleteRangeRequest,
+  type DeleteRangeResponse,
+  type PutRequest,
+  type PutResponse,
+  type RangeRequest,
+  type RangeResponse,
+  type RequestOp,
+  type TxnRequest,
+  type TxnResponse,
 } from '../../src/protocol/etcd/index.ts'
 import type { Operation } from './mvcc-operations.testkit.ts'
-import type { SortedEngine } from './sorted-engine.ts'
-import { createSortedEngine } from './sorted-engine.ts'
+import { createSortedEngine, type SortedEngine } from './sorted-engine.ts'
 
 export type Bytes = string | Uint8Array
 export const bytes = (value: Bytes): Uint8Array => (typeof value === 'string' ? utf8(value) : value)

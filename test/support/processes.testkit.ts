@@ -2,8 +2,7 @@
  * Starts servers as real processes on loopback, each with a data directory of its own. Tests can kill, pause and
  * measure them.
  */
-import type { ChildProcess } from 'node:child_process'
-import { spawn } from 'node:child_process'
+import { spawn, type ChildProcess } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -2,8 +2,7 @@
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import type { Client } from '../../src/client/index.ts'
-import type { EtcdCluster } from '../compatibility/etcd/etcd.testkit.ts'
-import { missing, startEtcd } from '../compatibility/etcd/etcd.testkit.ts'
+import { missing, startEtcd, type EtcdCluster } from '../compatibility/etcd/etcd.testkit.ts'
 
 export type ClientScenarios = Readonly<Record<string, (client: Client) => Promise<unknown>>>
 

@@ -2,11 +2,9 @@
  * etcdserverpb.Auth, all 17 RPCs, on the users and roles of the call's space. Root-only changes are authorized at apply
  * time. Reads are linearizable. Source: etcd 3.5 `server/etcdserver/api/v3rpc/auth.go`, `apply_auth.go`.
  */
-import type { Result } from '../../platform/base/index.ts'
-import { err, failure, fromBase64, ok, text } from '../../platform/base/index.ts'
+import { err, failure, fromBase64, ok, text, type Result } from '../../platform/base/index.ts'
 import type { UnaryHandler } from '../listener/index.ts'
-import type { AuthView, Requests } from '../../cluster/member/index.ts'
-import { authorizeRoot, unknownRole, unknownUser } from '../../cluster/member/index.ts'
+import { authorizeRoot, unknownRole, unknownUser, type AuthView, type Requests } from '../../cluster/member/index.ts'
 import type { AuthChange } from '../../protocol/wire/index.ts'
 import type { NamesRequest, UserAddRequest } from '../../protocol/etcd/index.ts'
 import {

@@ -1,8 +1,7 @@
 /** Checks every RPC against an independent authorization table. A new RPC fails here until it is added. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Failure } from '../../platform/base/index.ts'
-import { EMPTY, failure, ok } from '../../platform/base/index.ts'
+import { EMPTY, failure, ok, type Failure } from '../../platform/base/index.ts'
 import type { GrpcStatus } from '../../protocol/http/index.ts'
 import { ALARM_ACTION, encodeAlarmRequest } from '../../protocol/etcd/index.ts'
 import type { Call, StreamCall, UnaryHandler } from '../listener/index.ts'

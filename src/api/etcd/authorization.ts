@@ -8,7 +8,6 @@ import type { Failure } from '../../platform/base/index.ts'
 import type { StreamHandler, StreamHandlers, UnaryHandler } from '../listener/index.ts'
 import type { Credentials, Requests } from '../../cluster/member/index.ts'
 import type { ValueAccess, ValueUsers } from '../../cluster/spaces/index.ts'
-import type { GrpcStatus } from '../../protocol/http/index.ts'
 import { ALARM_ACTION, decodeAlarmRequest, HEALTH_CHECK_PATH } from '../../protocol/etcd/index.ts'
 import {
   AVAILABLE_PATHS,
@@ -24,7 +23,7 @@ import {
   SCALING_PATHS,
   SPACE_PATHS,
 } from '../../protocol/wire/index.ts'
-import { GRPC_STATUS } from '../../protocol/http/index.ts'
+import { GRPC_STATUS, type GrpcStatus } from '../../protocol/http/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { toStatus } from './errors.ts'
 

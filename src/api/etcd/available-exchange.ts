@@ -1,6 +1,5 @@
 /** skein.v1.Available/Exchange: makes a root client an external peer of the local replica, for `skein site`. */
-import type { Failure, Result } from '../../platform/base/index.ts'
-import { EMPTY, failure } from '../../platform/base/index.ts'
+import { EMPTY, failure, type Failure, type Result } from '../../platform/base/index.ts'
 import type { ExternalPeer } from '../../replication/crdt/index.ts'
 import type { StreamCall, StreamHandler, StreamHandlers } from '../listener/index.ts'
 import type { AvailableReplica, ValueUsers } from '../../cluster/spaces/index.ts'

@@ -1,24 +1,21 @@
 /** skein.v1.Available/Watch: streams the changes of an available space from the local replica. */
-import type { Failure, Result } from '../../platform/base/index.ts'
-import { EMPTY, err, failure, ok } from '../../platform/base/index.ts'
+import { EMPTY, err, failure, ok, type Failure, type Result } from '../../platform/base/index.ts'
 import type { Watching, WatchUpdate, WatchSpec } from '../../replication/crdt/index.ts'
 import { MAX_ENTRY_KEY_BYTES, decodeEntryKey, prefixesOf, latestFirst, sumOf } from '../../replication/crdt/index.ts'
 import type { StreamHandler } from '../listener/index.ts'
 import type { AvailableReplica, ValueUsers } from '../../cluster/spaces/index.ts'
-import type {
-  AvailableChange,
-  AvailableWatchRequest,
-  AvailableWatchResponse,
-  CrdtEntry,
-  Dot,
-  DottedValue,
-} from '../../protocol/wire/index.ts'
 import {
   decodeAvailableWatch,
   decodeVector,
   encodeAvailableWatchResponse,
   encodeVector,
   VALUE_TYPE,
+  type AvailableChange,
+  type AvailableWatchRequest,
+  type AvailableWatchResponse,
+  type CrdtEntry,
+  type Dot,
+  type DottedValue,
 } from '../../protocol/wire/index.ts'
 import { MAX_OWN_WRITES, tooManyOwnWrites } from './available.ts'
 import { toStatus } from './errors.ts'

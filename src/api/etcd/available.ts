@@ -1,6 +1,5 @@
 /** skein.v1.Available: reads and writes the CRDTs of an available space on the local replica. */
-import type { Failure, Result } from '../../platform/base/index.ts'
-import { EMPTY, err, failure, ok } from '../../platform/base/index.ts'
+import { EMPTY, err, failure, ok, type Failure, type Result } from '../../platform/base/index.ts'
 import type { CrdtType, Operation, ValueName } from '../../replication/crdt/index.ts'
 import {
   encodeEntryKey,

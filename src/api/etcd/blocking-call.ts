@@ -2,11 +2,9 @@
  * Blocking unary RPCs (lock, campaign, job polling). They are served as streams, because only stream handlers are
  * notified of cancellation.
  */
-import type { Result } from '../../platform/base/index.ts'
-import { failure } from '../../platform/base/index.ts'
+import { failure, type Result } from '../../platform/base/index.ts'
 import type { StreamCall, StreamHandler } from '../listener/index.ts'
-import { GRPC_STATUS } from '../../protocol/http/index.ts'
-import type { GrpcStatus } from '../../protocol/http/index.ts'
+import { GRPC_STATUS, type GrpcStatus } from '../../protocol/http/index.ts'
 import { toStatus } from './errors.ts'
 
 /** Maximum number of lock, campaign and job-polling calls blocked at once. */

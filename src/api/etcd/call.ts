@@ -1,6 +1,5 @@
 /** Helpers for all etcd handlers: session parsing, response headers and errors. */
-import type { Failure, Result } from '../../platform/base/index.ts'
-import { err, failure, ok, utf8 } from '../../platform/base/index.ts'
+import { err, failure, ok, utf8, type Failure, type Result } from '../../platform/base/index.ts'
 import type { Call } from '../listener/index.ts'
 import type { Requests } from '../../cluster/member/index.ts'
 import type { ClientSession } from '../../protocol/wire/index.ts'

@@ -2,8 +2,7 @@
  * etcdserverpb.Cluster: MemberList, MemberAdd, MemberRemove, MemberUpdate and MemberPromote. Any member accepts them,
  * and forwards changes to the leader.
  */
-import type { Result } from '../../platform/base/index.ts'
-import { err, failure, memberId, ok, utf8 } from '../../platform/base/index.ts'
+import { err, failure, memberId, ok, utf8, type Result } from '../../platform/base/index.ts'
 import type { Call, UnaryHandler } from '../listener/index.ts'
 import type { MemberChangeRequest, Requests } from '../../cluster/member/index.ts'
 import {

@@ -3,8 +3,7 @@
  * on the feature level and needs no preparation, so `enable` acts like `validate` and `cancel` never finds a downgrade
  * in progress. Source: etcd 3.5 `server/etcdserver/v3_server.go`.
  */
-import type { Failure, Result } from '../../platform/base/index.ts'
-import { describeLevel, err, failure, ok } from '../../platform/base/index.ts'
+import { describeLevel, err, failure, ok, type Failure, type Result } from '../../platform/base/index.ts'
 import type { UnaryHandler } from '../listener/index.ts'
 import type { Requests } from '../../cluster/member/index.ts'
 import { decodeDowngradeRequest, DOWNGRADE_ACTION, encodeDowngradeResponse } from '../../protocol/etcd/index.ts'

@@ -4,10 +4,9 @@
  */
 import { EMPTY } from '../../platform/base/index.ts'
 import type { StreamHandler } from '../listener/index.ts'
-import type { GrpcStatus } from '../../protocol/http/index.ts'
 import type { KeyValue, ResponseHeader, WatchedEvent } from '../../protocol/etcd/index.ts'
 import { EVENT_TYPE, LEADER_REQUEST, LEADER_RESPONSE } from '../../protocol/etcd/index.ts'
-import { GRPC_STATUS } from '../../protocol/http/index.ts'
+import { GRPC_STATUS, type GrpcStatus } from '../../protocol/http/index.ts'
 import { toStatus } from './errors.ts'
 import type { InnerCalls, CallContext } from './inner-calls.ts'
 import { endOf, prefixOf, readOldest } from './wait-queue.ts'

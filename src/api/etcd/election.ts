@@ -6,7 +6,6 @@
 import { EMPTY, equalBytes } from '../../platform/base/index.ts'
 import type { StreamHandler, UnaryHandler } from '../listener/index.ts'
 import { observeHandler } from './election-observe.ts'
-import type { GrpcStatus } from '../../protocol/http/index.ts'
 import type { LeaderKey, RequestOp, ResponseHeader } from '../../protocol/etcd/index.ts'
 import {
   CAMPAIGN_REQUEST,
@@ -18,12 +17,11 @@ import {
   PUT_DEFAULTS,
   RANGE_DEFAULTS,
 } from '../../protocol/etcd/index.ts'
-import { GRPC_STATUS } from '../../protocol/http/index.ts'
+import { GRPC_STATUS, type GrpcStatus } from '../../protocol/http/index.ts'
 import { createdAt } from '../../protocol/wire/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { rejectCall } from './call.ts'
-import type { Fail, InnerCalls, CallContext } from './inner-calls.ts'
-import { cleanupContext } from './inner-calls.ts'
+import { cleanupContext, type Fail, type InnerCalls, type CallContext } from './inner-calls.ts'
 import { awaitPredecessors, keyOf, prefixOf, readOldest, withLease } from './wait-queue.ts'
 import type { WaitingService } from './blocking-call.ts'
 

@@ -3,8 +3,7 @@
  * (`api/v3rpc/rpctypes/error.go`). Skein's code and message go in trailers, which etcd clients ignore.
  */
 import type { Failure, FailureCode } from '../../platform/base/index.ts'
-import type { GrpcStatus } from '../../protocol/http/index.ts'
-import { encodeGrpcMessage, GRPC_STATUS } from '../../protocol/http/index.ts'
+import { encodeGrpcMessage, GRPC_STATUS, type GrpcStatus } from '../../protocol/http/index.ts'
 import { ETCD_ERRORS } from '../../protocol/etcd/index.ts'
 import { MOVED_METADATA } from '../../protocol/wire/index.ts'
 

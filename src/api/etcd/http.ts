@@ -1,6 +1,5 @@
 /** Answers plain HTTP on the same port, as etcd does: probes, `/version` and `/metrics`. */
-import type { Metric } from '../../platform/base/index.ts'
-import { utf8 } from '../../platform/base/index.ts'
+import { utf8, type Metric } from '../../platform/base/index.ts'
 import type { HttpResponse } from '../listener/index.ts'
 import type { Requests } from '../../cluster/member/index.ts'
 import { exposition } from './prometheus.ts'

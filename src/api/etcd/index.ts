@@ -7,8 +7,7 @@
  * clients ignore. Never: accesses a replica directly, or keeps state beyond open streams. Source: etcd 3.4
  * `etcdserver/api/v3rpc`, `api_grpc.md`.
  */
-import type { Metric } from '../../platform/base/index.ts'
-import { failure } from '../../platform/base/index.ts'
+import { failure, type Metric } from '../../platform/base/index.ts'
 import type { Credentials, Requests } from '../../cluster/member/index.ts'
 import type { Services, StreamHandler, UnaryHandler } from '../listener/index.ts'
 import type { World } from '../../platform/world/index.ts'
@@ -31,10 +30,8 @@ import { createKeepAliveService, leaseHandlers } from './lease.ts'
 import { maintenanceHandlers } from './maintenance.ts'
 import { rangeStreamHandler } from './range.ts'
 import { skeinHandlers } from './skein-server.ts'
-import type { OpenBackups } from './snapshot.ts'
-import { createSnapshotService } from './snapshot.ts'
-import type { WatchOptions } from './watch.ts'
-import { createWatchService } from './watch.ts'
+import { createSnapshotService, type OpenBackups } from './snapshot.ts'
+import { createWatchService, type WatchOptions } from './watch.ts'
 
 export { clusterVersion, ETCD_VERSION } from './version.ts'
 export { toStatus } from './errors.ts'

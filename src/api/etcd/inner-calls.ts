@@ -2,18 +2,8 @@
  * In-process RPCs that one service makes to another on a client's behalf. They carry the client's metadata, so they use
  * the same space and user and pass the same authorization.
  */
-import type { Result } from '../../platform/base/index.ts'
-import { concatBytes } from '../../platform/base/index.ts'
+import { concatBytes, type Result } from '../../platform/base/index.ts'
 import type { Call, StreamCall, StreamHandler, UnaryHandler } from '../listener/index.ts'
-import type { GrpcStatus } from '../../protocol/http/index.ts'
-import type {
-  RangeRequest,
-  RangeResponse,
-  ResponseHeader,
-  TxnRequest,
-  TxnResponse,
-  WatchedEvent,
-} from '../../protocol/etcd/index.ts'
 import {
   decodeRangeResponse,
   decodeTxnResponse,
@@ -21,8 +11,14 @@ import {
   encodeRangeRequest,
   encodeTxnRequest,
   encodeWatchRequest,
+  type RangeRequest,
+  type RangeResponse,
+  type ResponseHeader,
+  type TxnRequest,
+  type TxnResponse,
+  type WatchedEvent,
 } from '../../protocol/etcd/index.ts'
-import { GRPC_STATUS } from '../../protocol/http/index.ts'
+import { GRPC_STATUS, type GrpcStatus } from '../../protocol/http/index.ts'
 import type { World } from '../../platform/world/index.ts'
 
 export type Handlers = {

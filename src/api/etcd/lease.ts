@@ -6,8 +6,7 @@
  * block each other, even if one waits for a revocation; (4) the server stops reading a stream with `MAX_PENDING_KEEP_ALIVES`
  * pending keep-alives. Source: etcd 3.4 `etcdserver/api/v3rpc/lease.go`, `etcdserver/v3_server.go`.
  */
-import type { Failure } from '../../platform/base/index.ts'
-import { concatBytes, failure } from '../../platform/base/index.ts'
+import { concatBytes, failure, type Failure } from '../../platform/base/index.ts'
 import { MAX_LEASE_TTL } from '../../storage/mvcc/index.ts'
 import type { Call, StreamHandler, UnaryHandler } from '../listener/index.ts'
 import type { Requests } from '../../cluster/member/index.ts'

@@ -19,9 +19,8 @@ import { GRPC_STATUS } from '../../protocol/http/index.ts'
 import { createdAt } from '../../protocol/wire/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { rejectCall } from './call.ts'
-import type { Fail, InnerCalls, CallContext } from './inner-calls.ts'
 import { awaitPredecessors, keyOf, oldest, prefixOf, withLease } from './wait-queue.ts'
-import { cleanupContext } from './inner-calls.ts'
+import { cleanupContext, type Fail, type InnerCalls, type CallContext } from './inner-calls.ts'
 import type { WaitingService } from './blocking-call.ts'
 
 export function lockStreams(

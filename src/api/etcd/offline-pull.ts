@@ -1,6 +1,5 @@
 /** skein.v1.Devices/Pull: streams changes under an offline client's permitted prefixes from the local replica. */
-import type { Failure, Result } from '../../platform/base/index.ts'
-import { EMPTY, err, failure, ok, startsWith } from '../../platform/base/index.ts'
+import { EMPTY, err, failure, ok, startsWith, type Failure, type Result } from '../../platform/base/index.ts'
 import type { Watching, WatchUpdate, WatchSpec } from '../../replication/crdt/index.ts'
 import { MAX_ENTRY_KEY_BYTES, decodeEntryKey, prefixesOf, latestFirst } from '../../replication/crdt/index.ts'
 import type { StreamHandler } from '../listener/index.ts'
@@ -8,8 +7,7 @@ import type { AvailableReplica } from '../../cluster/spaces/index.ts'
 import type { CrdtEntry, DeviceEntry, DevicePullResponse, DeviceToken, Dot } from '../../protocol/wire/index.ts'
 import { decodeDevicePull, encodeDevicePullResponse, VALUE_TYPE } from '../../protocol/wire/index.ts'
 import type { Timer, World } from '../../platform/world/index.ts'
-import type { DeviceUsers } from './offline-push.ts'
-import { verifyDeviceToken, refusalOfPerson, refusalOfToken } from './offline-push.ts'
+import { verifyDeviceToken, refusalOfPerson, refusalOfToken, type DeviceUsers } from './offline-push.ts'
 import { toStatus } from './errors.ts'
 import type { TokenClock } from '../../cluster/member/index.ts'
 

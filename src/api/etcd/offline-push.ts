@@ -8,15 +8,8 @@ import { concatBytes, EMPTY, err, failure, memberId, ok, startsWith, utf8 } from
 import type { OfflineBatchResult, OfflineOperation } from '../../replication/crdt/index.ts'
 import type { Metadata } from '../../protocol/http/index.ts'
 import type { Call, UnaryHandler } from '../listener/index.ts'
-import { LIMITS, hasExpired } from '../../cluster/member/index.ts'
+import { LIMITS, hasExpired, type TokenClock } from '../../cluster/member/index.ts'
 import type { AvailableReplica, ValueUsers } from '../../cluster/spaces/index.ts'
-import type {
-  DevicePushRequest,
-  DevicePushResponse,
-  DeviceToken,
-  DeviceTokenRequest,
-  DeviceWrite,
-} from '../../protocol/wire/index.ts'
 import {
   decodeDevicePush,
   decodeDeviceTokenRequest,
@@ -26,10 +19,14 @@ import {
   encodeDeviceWrite,
   PUSH_OUTCOME,
   WRITE_ACTION,
+  type DevicePushRequest,
+  type DevicePushResponse,
+  type DeviceToken,
+  type DeviceTokenRequest,
+  type DeviceWrite,
 } from '../../protocol/wire/index.ts'
 import { operationOf } from './available.ts'
 import { rejectCall } from './call.ts'
-import type { TokenClock } from '../../cluster/member/index.ts'
 
 export const DEVICE_BYTES = 16
 const MAX_WRITES = 128

@@ -2,8 +2,7 @@
  * Health probe metrics, with etcd's names and labels. As in etcd, a check has no series until it has run. Source: etcd
  * 3.5 `server/etcdserver/api/etcdhttp/health.go`.
  */
-import type { Metric } from '../../platform/base/index.ts'
-import { Metrics } from '../../platform/base/index.ts'
+import { Metrics, type Metric } from '../../platform/base/index.ts'
 
 type Counted = { readonly probe: string; readonly name: string; didPass: boolean; passed: number; failed: number }
 

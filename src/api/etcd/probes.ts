@@ -2,8 +2,7 @@
  * HTTP health probes as in etcd 3.5: `/health`, `/livez` (for supervisors; passes without a quorum) and `/readyz` (for
  * load balancers). Source: etcd 3.5 `server/etcdserver/api/etcdhttp/health.go`.
  */
-import type { Metric } from '../../platform/base/index.ts'
-import { utf8 } from '../../platform/base/index.ts'
+import { utf8, type Metric } from '../../platform/base/index.ts'
 import type { HttpResponse } from '../listener/index.ts'
 import type { Requests } from '../../cluster/member/index.ts'
 import { alarmName } from './maintenance.ts'

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
-import type { Metric } from '../../platform/base/index.ts'
-import { Histogram } from '../../platform/base/index.ts'
+import { Histogram, type Metric } from '../../platform/base/index.ts'
 import { exposition } from './prometheus.ts'
 import { parseExposition } from '../../../test/support/exposition.ts'
 

@@ -2,15 +2,12 @@
  * etcdserverpb.KV's Range and RangeStream. A large response is written in slices, as fast as the client reads it: for
  * Range as one message, for RangeStream as a message per slice. Source: etcd 3.7 `rpc.proto`.
  */
-import type { Result } from '../../platform/base/index.ts'
-import { failure } from '../../platform/base/index.ts'
+import { failure, type Result } from '../../platform/base/index.ts'
 import type { RangeSink, Read, Requests } from '../../cluster/member/index.ts'
-import type { RangeRequest } from '../../protocol/etcd/index.ts'
-import { decodeRangeRequest, rangeStreamParts } from '../../protocol/etcd/index.ts'
+import { decodeRangeRequest, rangeStreamParts, type RangeRequest } from '../../protocol/etcd/index.ts'
 import { GRPC_STATUS } from '../../protocol/http/index.ts'
 import { RELAY_METADATA, TRUST_CLOCKS_METADATA } from '../../protocol/wire/index.ts'
-import type { RangeRest, RangeSlice } from '../../storage/mvcc/index.ts'
-import { validateRange } from '../../storage/mvcc/index.ts'
+import { validateRange, type RangeRest, type RangeSlice } from '../../storage/mvcc/index.ts'
 import type { Call, SlicedResponse, StreamCall, StreamHandler } from '../listener/index.ts'
 import { answer, header, rejectCall } from './call.ts'
 import { toStatus } from './errors.ts'

@@ -3,8 +3,7 @@
  * one value. Otherwise a value that a put accepted could never be undone, updated by compare-and-swap, or moved to a
  * dead-letter queue.
  */
-import type { Failure } from '../../platform/base/index.ts'
-import { failure } from '../../platform/base/index.ts'
+import { failure, type Failure } from '../../platform/base/index.ts'
 import { LIMITS } from '../../cluster/member/index.ts'
 import type { TxnRequest } from '../../protocol/etcd/index.ts'
 

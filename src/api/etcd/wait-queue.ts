@@ -3,7 +3,6 @@
  * holds the lock, and the others wait until all older keys are deleted. Source: etcd 3.4 `clientv3/concurrency/key.go`.
  */
 import { concatBytes, EMPTY, utf8 } from '../../platform/base/index.ts'
-import type { GrpcStatus } from '../../protocol/http/index.ts'
 import type { KeyValue, RangeRequest, ResponseHeader } from '../../protocol/etcd/index.ts'
 import {
   decodeLeaseGrantResponse,
@@ -14,7 +13,7 @@ import {
   SORT_TARGET,
 } from '../../protocol/etcd/index.ts'
 import { firstPage, isWaiterKey, predecessorOf, nextPage } from '../../protocol/wire/index.ts'
-import { GRPC_STATUS } from '../../protocol/http/index.ts'
+import { GRPC_STATUS, type GrpcStatus } from '../../protocol/http/index.ts'
 import type { Fail, InnerCalls, CallContext } from './inner-calls.ts'
 
 /** TTL of the lease granted for a Lock or Campaign request that names no lease. */

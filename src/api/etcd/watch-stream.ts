@@ -1,15 +1,12 @@
 /** The state of one watch stream: its watches and unsent events. `watch.ts` lists the guarantees. */
-import type { Failure } from '../../platform/base/index.ts'
-import { failure } from '../../platform/base/index.ts'
+import { failure, type Failure } from '../../platform/base/index.ts'
 import type { WatchCreateRequest } from '../../protocol/etcd/index.ts'
 import { decodeWatchRequest, encodeWatchHead, WATCH_FILTER } from '../../protocol/etcd/index.ts'
-import type { WatchEvent, WatchStream } from '../../storage/mvcc/index.ts'
-import { MAX_RESPONSE_BYTES } from '../../storage/mvcc/index.ts'
+import { MAX_RESPONSE_BYTES, type WatchEvent, type WatchStream } from '../../storage/mvcc/index.ts'
 import type { StreamCall, StreamHandlers } from '../listener/index.ts'
 import type { Requests } from '../../cluster/member/index.ts'
 import { asGoPrints, toStatus } from './errors.ts'
-import type { Fragment } from './watch-fragments.ts'
-import { FRAGMENT_BYTES, isWithin, fragmentsOf } from './watch-fragments.ts'
+import { FRAGMENT_BYTES, isWithin, fragmentsOf, type Fragment } from './watch-fragments.ts'
 
 /** The watch id of responses that apply to the whole stream. */
 const NO_WATCH = -1

@@ -11,8 +11,7 @@
  * unfragmented response would exceed `MAX_RESPONSE_BYTES` is cancelled. Source: etcd 3.4
  * `etcdserver/api/v3rpc/watch.go`, `interceptor.go`.
  */
-import type { Failure } from '../../platform/base/index.ts'
-import { concatBytes, failure } from '../../platform/base/index.ts'
+import { concatBytes, failure, type Failure } from '../../platform/base/index.ts'
 import type { WatchEvent } from '../../storage/mvcc/index.ts'
 import type { StreamCall, StreamHandler } from '../listener/index.ts'
 import type { Requests } from '../../cluster/member/index.ts'

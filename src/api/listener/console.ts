@@ -1,7 +1,6 @@
 /** Serves the web console and accepts its WebSocket. */
 import { utf8 } from '../../platform/base/index.ts'
-import type { HttpReply, HttpRequest } from '../../protocol/http/index.ts'
-import { acceptWebSocket } from '../../protocol/http/index.ts'
+import { acceptWebSocket, type HttpReply, type HttpRequest } from '../../protocol/http/index.ts'
 import { isOwnHost, isOwnOrigin } from './host-check.ts'
 import type { SessionContext } from './session.ts'
 

@@ -1,8 +1,6 @@
 /** Writes JSON gateway responses. A stream is sent as newline-delimited JSON. */
-import type { Result } from '../../platform/base/index.ts'
-import { concatBytes, EMPTY, utf8 } from '../../platform/base/index.ts'
-import type { GrpcStatus } from '../../protocol/http/index.ts'
-import { GRPC_STATUS, httpReason, httpStatusOf } from '../../protocol/http/index.ts'
+import { concatBytes, EMPTY, utf8, type Result } from '../../platform/base/index.ts'
+import { GRPC_STATUS, httpReason, httpStatusOf, type GrpcStatus } from '../../protocol/http/index.ts'
 import { jsonString } from '../../protocol/etcd/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import type { CallOutput } from './open-call.ts'

@@ -1,8 +1,7 @@
 /** Answers plain HTTP requests, for HTTP/1.1 and HTTP/2. */
 import { EMPTY, utf8 } from '../../platform/base/index.ts'
 import type { HttpExchange, HttpReply, HttpRequest } from '../../protocol/http/index.ts'
-import type { HttpContext } from './console.ts'
-import { serveConsole, describeRejectedOrigin, rejectHost } from './console.ts'
+import { serveConsole, describeRejectedOrigin, rejectHost, type HttpContext } from './console.ts'
 import { encodedFor } from './content-encoding.ts'
 import type { HttpOutput } from './types.ts'
 import { openGatewayCall } from './gateway-call.ts'

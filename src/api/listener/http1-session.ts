@@ -1,6 +1,5 @@
 /** An HTTP/1.1 client connection: health probes, Prometheus, S3 and the JSON gateway. */
-import { Http1Server } from '../../protocol/http/index.ts'
-import type { HttpExchange } from '../../protocol/http/index.ts'
+import { Http1Server, type HttpExchange } from '../../protocol/http/index.ts'
 import type { ConnectionHandlers, Timer } from '../../platform/world/index.ts'
 import type { BacklogConnection } from './output-backlog.ts'
 import type { Flushable } from './flusher.ts'

@@ -12,13 +12,10 @@ import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
 import * as grpc from '@grpc/grpc-js'
 import { text, utf8 } from '../../platform/base/index.ts'
-import { createServerConnection } from '../../client/rpc/connection.ts'
-import type { CallResult } from '../../client/rpc/connection.ts'
-import type { NodeWorld } from '../../platform/world/node/index.ts'
-import { openNodeWorld } from '../../platform/world/node/index.ts'
+import { createServerConnection, type CallResult } from '../../client/rpc/connection.ts'
+import { openNodeWorld, type NodeWorld } from '../../platform/world/node/index.ts'
 import type { Port } from './index.ts'
-import type { Kit } from './listener.testkit.ts'
-import { HEALTH, listen, makeKit } from './listener.testkit.ts'
+import { HEALTH, listen, makeKit, type Kit } from './listener.testkit.ts'
 
 const bytes = (value: Buffer): Buffer => value
 const shape = (

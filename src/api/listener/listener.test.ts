@@ -2,15 +2,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { concatBytes, EMPTY, text, utf8 } from '../../platform/base/index.ts'
-import type { Simulation } from '../../lab/index.ts'
-import { createSimulation } from '../../lab/index.ts'
-import type { GrpcClientConnection } from '../../protocol/http/index.ts'
-import { createGrpcClient } from '../../protocol/http/index.ts'
+import { createSimulation, type Simulation } from '../../lab/index.ts'
+import { createGrpcClient, type GrpcClientConnection } from '../../protocol/http/index.ts'
 import type { Connection, World } from '../../platform/world/index.ts'
 import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import type { Call, Port, PortOptions } from './index.ts'
-import type { Kit } from './listener.testkit.ts'
-import { HEALTH, LIMITS, listen, makeKit } from './listener.testkit.ts'
+import { HEALTH, LIMITS, listen, makeKit, type Kit } from './listener.testkit.ts'
 
 /** A client that sends and receives bytes without a protocol. */
 type Raw = { readonly connection: Connection; readonly got: () => string; closed: 'no' | 'in order' | 'lost' }

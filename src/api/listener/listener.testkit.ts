@@ -1,7 +1,6 @@
 /** Test services for the listener, which echo, hang, stream and answer probes in any World. */
 import { utf8 } from '../../platform/base/index.ts'
-import type { GrpcLimits } from '../../protocol/http/index.ts'
-import { GRPC_STATUS } from '../../protocol/http/index.ts'
+import { GRPC_STATUS, type GrpcLimits } from '../../protocol/http/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import type { Call, Port, PortOptions, Services, StreamCall, StreamHandlers } from './index.ts'
 import { openPort } from './index.ts'

@@ -2,8 +2,7 @@
  * The listener. One port serves gRPC, plain HTTP and peer connections: it detects the protocol from a connection's
  * first bytes and hands the connection to the matching session.
  */
-import type { Result } from '../../platform/base/index.ts'
-import { concatBytes, EMPTY, err, ok, utf8 } from '../../platform/base/index.ts'
+import { concatBytes, EMPTY, err, ok, utf8, type Result } from '../../platform/base/index.ts'
 import type { Address, Connection, ConnectionHandlers, Listener, World } from '../../platform/world/index.ts'
 import { isLoopback } from '../../platform/world/index.ts'
 import { type DetectedProtocol, detectProtocol } from '../../protocol/http/index.ts'

@@ -1,7 +1,6 @@
 /** The listener's gRPC methods by path, each with its handler and metrics. */
 import { MethodCounters } from './method-counters.ts'
-import type { CallStats, CallStatsByKind } from './call-stats.ts'
-import { callStatsOf } from './call-stats.ts'
+import { callStatsOf, type CallStats, type CallStatsByKind } from './call-stats.ts'
 import type { Services, StreamHandler, UnaryHandler } from './types.ts'
 
 export type Method =

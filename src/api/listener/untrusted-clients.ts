@@ -3,8 +3,7 @@
  * Health probes are answered normally, since kubelet and load balancers have no certificate.
  */
 import { utf8 } from '../../platform/base/index.ts'
-import type { GrpcStatus, HttpReply } from '../../protocol/http/index.ts'
-import { GRPC_STATUS } from '../../protocol/http/index.ts'
+import { GRPC_STATUS, type GrpcStatus, type HttpReply } from '../../protocol/http/index.ts'
 import { replyAfterBody } from './http-router.ts'
 import type { LogRejection } from './rejection-log.ts'
 import type { ObjectService, Services } from './types.ts'

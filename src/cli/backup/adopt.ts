@@ -1,17 +1,14 @@
 /** `skein backup adopt TARGET`: lets a cluster continue the backups of the one that it replaces. */
-import type { Manifest } from '../../ops/backup/index.ts'
-import { adoptTarget, ownerOf } from '../../ops/backup/index.ts'
+import { adoptTarget, ownerOf, type Manifest } from '../../ops/backup/index.ts'
 import { count } from '../../ops/health/index.ts'
 import { SkeinError } from '../../platform/base/index.ts'
-import type { CommandSession } from '../client-session.ts'
-import { withClient } from '../client-session.ts'
+import { withClient, type CommandSession } from '../client-session.ts'
 import { EXIT, usage } from '../exit.ts'
 import { clusterOptions } from '../follow-up.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 import { adoptCommand, adviseAdoption } from './restore-advice.ts'
-import { withObjectCalls } from './restore-source.ts'
-import type { RestoreSource } from './restore-source.ts'
+import { withObjectCalls, type RestoreSource } from './restore-source.ts'
 import { lockHolder, targetAt } from './targets.ts'
 
 export async function adopt(place: string, parsed: Parsed, output: Output): Promise<number> {

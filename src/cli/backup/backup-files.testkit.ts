@@ -1,8 +1,7 @@
 /** Test helpers that fill a bucket with objects of every kind, and compare buckets. */
 import assert from 'node:assert/strict'
 import { createHash, randomBytes } from 'node:crypto'
-import type { S3Client } from '../../../test/support/s3.testkit.ts'
-import { s3Client } from '../../../test/support/s3.testkit.ts'
+import { s3Client, type S3Client } from '../../../test/support/s3.testkit.ts'
 import { connectClient } from '../../client/index.ts'
 import { openNodeWorld } from '../../platform/world/node/index.ts'
 

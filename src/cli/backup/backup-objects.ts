@@ -1,7 +1,6 @@
 /** `skein backup TARGET --all-spaces --files`: an incremental backup of all spaces and objects. */
 import { count, formatSize } from '../../ops/health/index.ts'
-import type { SaveReport } from '../../ops/backup/index.ts'
-import { clusterSource, describeStale, saveCluster, storedName } from '../../ops/backup/index.ts'
+import { clusterSource, describeStale, saveCluster, storedName, type SaveReport } from '../../ops/backup/index.ts'
 import { connectObjectBackup } from '../../client/index.ts'
 import { withAdoptCommand } from './adopt.ts'
 import { withClient } from '../client-session.ts'

@@ -12,8 +12,7 @@ import { isForEtcd, sourceOptions } from './sources.ts'
 import { DATA_OPTIONS, spaceName } from '../client-session.ts'
 import { EXIT, usage } from '../exit.ts'
 import { commandLine } from '../command-name.ts'
-import type { OptionSpecs, Parsed } from '../options.ts'
-import { flag, option } from '../options.ts'
+import { flag, option, type OptionSpecs, type Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 
 export const BACKUP_OPTIONS: OptionSpecs = {

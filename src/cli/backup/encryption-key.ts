@@ -1,8 +1,7 @@
 /** The option `--encryption-key-file` of `skein backup` and `skein restore`. */
 import type { FileCipher } from '../../ops/node/backup/index.ts'
 import { readOptionBytes } from '../option-files.ts'
-import type { OptionSpecs, Parsed } from '../options.ts'
-import { option } from '../options.ts'
+import { option, type OptionSpecs, type Parsed } from '../options.ts'
 
 export const ENCRYPTION_OPTION: OptionSpecs = {
   'encryption-key-file': option('FILE', 'key of an encrypted backup, as written by skein keygen (default: none)'),

@@ -2,8 +2,7 @@
 import assert from 'node:assert/strict'
 import type { TestContext } from 'node:test'
 import { startCluster } from '../../../test/support/cluster.testkit.ts'
-import type { Client } from '../../client/index.ts'
-import { codecs } from '../../client/index.ts'
+import { codecs, type Client } from '../../client/index.ts'
 import { toHex } from '../../platform/base/index.ts'
 import { ROOT, s3Client, seen, withClient } from './backup-files.testkit.ts'
 

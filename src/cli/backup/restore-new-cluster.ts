@@ -20,8 +20,7 @@ import { parseCluster, readClusterKey } from '../server/server.ts'
 import { printEtcdSummary, printSummary } from './print-summary.ts'
 import { adviseBump, adviseRest, adviseStart } from './restore-advice.ts'
 import { NOTHING_CHANGED } from './restore-plan.ts'
-import type { RestoreSource } from './restore-source.ts'
-import { bumpOf } from './restore-source.ts'
+import { bumpOf, type RestoreSource } from './restore-source.ts'
 
 type Created = {
   readonly directory: string

@@ -1,9 +1,7 @@
 /** `skein restore TARGET --bucket NAME`, and the summary of restored objects. */
-import type { RestoreOptions, SavedObjects } from '../../ops/backup/index.ts'
-import { storedName } from '../../ops/backup/index.ts'
+import { storedName, type RestoreOptions, type SavedObjects } from '../../ops/backup/index.ts'
 import { count, formatSize } from '../../ops/health/index.ts'
-import type { RestoredObjects } from '../../ops/restore/index.ts'
-import { isComplete, previewObjects, restoreBucket } from '../../ops/restore/index.ts'
+import { isComplete, previewObjects, restoreBucket, type RestoredObjects } from '../../ops/restore/index.ts'
 import { withClient } from '../client-session.ts'
 import { publicPatterns } from '../data/bucket-public.ts'
 import { commandLine } from '../command-name.ts'
@@ -12,8 +10,7 @@ import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 import { inOneLine } from '../printable.ts'
 import { printPlan } from './restore-plan.ts'
-import type { Snapshot } from './restore-source.ts'
-import { restoreOptions, withObjectCalls } from './restore-source.ts'
+import { restoreOptions, withObjectCalls, type Snapshot } from './restore-source.ts'
 
 export async function restoreOneBucket(parsed: Parsed, output: Output, { context, moment }: Snapshot): Promise<number> {
   const options = restoreOptionsOf(parsed)

@@ -7,8 +7,7 @@ import type { Output } from '../output.ts'
 import { inOneLine } from '../printable.ts'
 import { printNoObjects, printObjects } from './restore-objects.ts'
 import { printPlan } from './restore-plan.ts'
-import type { RestoreSource } from './restore-source.ts'
-import { lacksObjects, restoreOptions, withRestore } from './restore-source.ts'
+import { lacksObjects, restoreOptions, withRestore, type RestoreSource } from './restore-source.ts'
 
 export async function restoreSpaces(parsed: Parsed, output: Output, source: RestoreSource): Promise<number> {
   const misplaced = ['up-data', 'name', 'cluster', 'cluster-token', 'servers', 'port'].find(

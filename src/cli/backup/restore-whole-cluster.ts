@@ -8,8 +8,7 @@ import { resumeBackups } from './adopt.ts'
 import { printNoObjects, printObjects } from './restore-objects.ts'
 import { printPlan } from './restore-plan.ts'
 import { showProgress } from './restore-progress.ts'
-import type { RestoreSource } from './restore-source.ts'
-import { lacksObjects, openSource, restoreOptions, withRestore } from './restore-source.ts'
+import { lacksObjects, openSource, restoreOptions, withRestore, type RestoreSource } from './restore-source.ts'
 
 const OTHER_MODES = ['space', 'bucket', 'up-data', 'name', 'cluster', 'cluster-token', 'servers', 'port'] as const
 

@@ -3,11 +3,9 @@
  * Secrets are never options, because `ps` shows those.
  */
 import type { Signer } from '../../objects/s3/index.ts'
-import type { Variables } from '../../platform/world/node/index.ts'
-import { variable } from '../../platform/world/node/index.ts'
+import { variable, type Variables } from '../../platform/world/node/index.ts'
 import { usage } from '../exit.ts'
-import type { OptionSpecs, Parsed } from '../options.ts'
-import { option } from '../options.ts'
+import { option, type OptionSpecs, type Parsed } from '../options.ts'
 import { readPemFile } from '../option-files.ts'
 import { accessKeyOf, headerText } from './aws-credentials.ts'
 

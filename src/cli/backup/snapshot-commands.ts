@@ -2,8 +2,7 @@
  * `skein backup list`, `check` and `forget`. They read the backup directory or S3 bucket, and contact no Skein server.
  */
 import { count, formatSize } from '../../ops/health/index.ts'
-import type { BackupContext } from '../../ops/backup/index.ts'
-import { checkTarget, prune, readManifests, requireTarget } from '../../ops/backup/index.ts'
+import { checkTarget, prune, readManifests, requireTarget, type BackupContext } from '../../ops/backup/index.ts'
 import { EXIT, usage } from '../exit.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'

@@ -1,8 +1,7 @@
 /** A backup target among clusters that share a cluster id, after a restore, and with a space or a target that is down. */
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
-import type { TestContext } from 'node:test'
-import { test } from 'node:test'
+import { test, type TestContext } from 'node:test'
 import { startCluster } from '../../../test/support/cluster.testkit.ts'
 import type { ServerOptions } from '../../cluster/member/index.ts'
 import { freePortRange, runHere, skein, temporaryDirectory, untilTrue } from '../cli.testkit.ts'

@@ -2,17 +2,14 @@
 import { existsSync, statSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { SkeinError } from '../../platform/base/index.ts'
-import type { S3Bucket, Target } from '../../ops/backup/index.ts'
-import { openBucket, withDeadlines, withEncryption } from '../../ops/backup/index.ts'
+import { openBucket, withDeadlines, withEncryption, type S3Bucket, type Target } from '../../ops/backup/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { variable } from '../../platform/world/node/index.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
-import type { StorageOptions } from '../../ops/node/backup/index.ts'
-import { openDirectory, s3Sender } from '../../ops/node/backup/index.ts'
+import { openDirectory, s3Sender, type StorageOptions } from '../../ops/node/backup/index.ts'
 import { cipherOf } from './encryption-key.ts'
-import type { S3Settings } from './s3-settings.ts'
-import { isBucket, settingsOf } from './s3-settings.ts'
+import { isBucket, settingsOf, type S3Settings } from './s3-settings.ts'
 
 type OpenTarget = (world: World) => Promise<Target>
 

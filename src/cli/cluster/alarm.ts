@@ -1,8 +1,7 @@
 /** `skein alarm list | disarm`. It prints the same lines as etcdctl. */
 import type { Client } from '../../client/index.ts'
 import { SkeinError } from '../../platform/base/index.ts'
-import type { AlarmMember } from '../../protocol/etcd/index.ts'
-import { ALARM_TYPE } from '../../protocol/etcd/index.ts'
+import { ALARM_TYPE, type AlarmMember } from '../../protocol/etcd/index.ts'
 import { EXIT, exitCodeOf, usage } from '../exit.ts'
 import { commandName } from '../command-name.ts'
 import type { Parsed } from '../options.ts'

@@ -2,8 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { missing, startEtcd } from '../../../test/compatibility/etcd/etcd.testkit.ts'
 import { startCluster } from '../../../test/support/cluster.testkit.ts'
-import type { BenchSummary } from './bench.ts'
-import { summarise } from './bench.ts'
+import { summarise, type BenchSummary } from './bench.ts'
 import { skein, startSkein } from '../cli.testkit.ts'
 
 test('percentiles use the nearest-rank method', () => {

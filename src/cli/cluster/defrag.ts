@@ -1,13 +1,11 @@
 /** `skein defrag`. Defragments one server at a time, because a server is slower while it does so. */
 import { SkeinError } from '../../platform/base/index.ts'
 import { addressesFromHere } from './survey.ts'
-import type { CommandSession } from '../client-session.ts'
 import { shortReason } from '../../ops/doctor/index.ts'
-import { CLIENT_OPTIONS } from '../client-session.ts'
+import { CLIENT_OPTIONS, type CommandSession } from '../client-session.ts'
 import { EXIT, usage } from '../exit.ts'
 import { commandName } from '../command-name.ts'
-import type { OptionSpecs, Parsed } from '../options.ts'
-import { flag } from '../options.ts'
+import { flag, type OptionSpecs, type Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 
 export const DEFRAG_OPTIONS: OptionSpecs = {

@@ -4,11 +4,9 @@ import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, describe, test } from 'node:test'
 import { SkeinError, text, utf8 } from '../../platform/base/index.ts'
-import type { Client } from '../../client/index.ts'
-import { connectClient } from '../../client/index.ts'
+import { connectClient, type Client } from '../../client/index.ts'
 import { openNodeWorld } from '../../platform/world/node/index.ts'
-import type { Running } from '../cli.testkit.ts'
-import { freePortRange, skein, startSkein, temporaryDirectory, untilTrue } from '../cli.testkit.ts'
+import { freePortRange, skein, startSkein, temporaryDirectory, untilTrue, type Running } from '../cli.testkit.ts'
 
 type Listed = { readonly id: string; readonly name: string; readonly isLearner: boolean; readonly joining: boolean }
 

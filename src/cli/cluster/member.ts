@@ -9,15 +9,12 @@ import { addressOfUrl, isLoopback } from '../../platform/world/index.ts'
 import { countReplicasOn } from '../../ops/health/index.ts'
 import { removeMember } from '../../ops/members/index.ts'
 import type { Member } from '../../protocol/etcd/index.ts'
-import type { CommandSession } from '../client-session.ts'
-import { CLIENT_OPTIONS, withClient } from '../client-session.ts'
+import { CLIENT_OPTIONS, withClient, type CommandSession } from '../client-session.ts'
 import { EXIT, refuse, usage } from '../exit.ts'
 import { commandName } from '../command-name.ts'
-import type { OptionSpecs, Parsed } from '../options.ts'
-import { flag } from '../options.ts'
+import { flag, type OptionSpecs, type Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
-import type { Column, Row } from '../table.ts'
-import { table } from '../table.ts'
+import { table, type Column, type Row } from '../table.ts'
 
 export const MEMBER_OPTIONS: OptionSpecs = {
   ...CLIENT_OPTIONS,

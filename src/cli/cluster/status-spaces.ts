@@ -3,11 +3,9 @@ import type { SpaceInfo } from '../../client/index.ts'
 import { SkeinError } from '../../platform/base/index.ts'
 import type { CommandSession } from '../client-session.ts'
 import { shortReason } from '../../ops/doctor/index.ts'
-import type { LagBySpace } from './replication-lag.ts'
-import { describeLag, fetchLag } from './replication-lag.ts'
+import { describeLag, fetchLag, type LagBySpace } from './replication-lag.ts'
 import { canStore, WORST_COUNT } from '../../ops/health/index.ts'
-import type { Output } from '../output.ts'
-import { paint } from '../output.ts'
+import { paint, type Output } from '../output.ts'
 import { allServersIn } from '../../ops/members/index.ts'
 
 const REQUEST_TIMEOUT_MS = 1_000

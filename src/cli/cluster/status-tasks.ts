@@ -3,8 +3,7 @@ import type { ClusterState } from '../../ops/health/index.ts'
 import { spanText } from '../duration.ts'
 import type { Output } from '../output.ts'
 import { inOneLine } from '../printable.ts'
-import type { Cell, Column, Row } from '../table.ts'
-import { table } from '../table.ts'
+import { table, type Cell, type Column, type Row } from '../table.ts'
 
 const COLUMNS: readonly Column[] = [
   { title: 'SERVER', leaveOut: 0 },

@@ -3,8 +3,7 @@
  */
 import assert from 'node:assert/strict'
 import { describeLargeCluster, examineUnexamined } from '../../ops/health/index.ts'
-import type { Server } from 'node:http'
-import { createServer } from 'node:http'
+import { createServer, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { test } from 'node:test'
 import type { Client } from '../../client/index.ts'

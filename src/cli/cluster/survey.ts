@@ -1,14 +1,11 @@
 /** Surveys the cluster of a command from this machine, with what a local supervisor knows of its processes. */
 import type { Client } from '../../client/index.ts'
-import type { Survey, Surveyor } from '../../ops/doctor/index.ts'
-import { memberAddresses, surveyCluster as surveyWith } from '../../ops/doctor/index.ts'
-import type { ServerState } from '../../ops/health/index.ts'
-import { MAX_SMALL_CLUSTER } from '../../ops/health/index.ts'
+import { memberAddresses, surveyCluster as surveyWith, type Survey, type Surveyor } from '../../ops/doctor/index.ts'
+import { MAX_SMALL_CLUSTER, type ServerState } from '../../ops/health/index.ts'
 import { scrape } from '../../ops/node/doctor/index.ts'
 import { sendControlRequest, serverName } from '../../ops/node/supervisor/index.ts'
 import type { CommandSession } from '../client-session.ts'
-import type { OptionSpecs } from '../options.ts'
-import { flag } from '../options.ts'
+import { flag, type OptionSpecs } from '../options.ts'
 
 export const ALL_OPTION: OptionSpecs = {
   all: flag(`ask every server, also in a cluster of more than ${MAX_SMALL_CLUSTER}`),

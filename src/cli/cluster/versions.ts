@@ -1,8 +1,7 @@
 /** The section of `skein status` on server versions. */
 import { compareVersions, describeLevel, firstVersionWith, LEVELS } from '../../platform/base/index.ts'
 import { commandName } from '../command-name.ts'
-import { canFinishUpgrade, levelIn, versionsIn } from '../../ops/health/index.ts'
-import type { ClusterState } from '../../ops/health/index.ts'
+import { canFinishUpgrade, levelIn, versionsIn, type ClusterState } from '../../ops/health/index.ts'
 
 /** During an upgrade, lists the servers on an older version and says whether a rollback is still possible. */
 export function aboutVersions(standing: ClusterState): readonly string[] {

@@ -2,15 +2,12 @@
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
-import type { IncomingMessage, Server, ServerResponse } from 'node:http'
-import { createServer } from 'node:http'
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { TestContext } from 'node:test'
-import { test } from 'node:test'
-import type { Target } from './bucket-copy.ts'
-import { copyFiles } from './bucket-copy.ts'
+import { test, type TestContext } from 'node:test'
+import { copyFiles, type Target } from './bucket-copy.ts'
 
 const notLinux = process.platform === 'linux' ? false : 'other systems have no names that are not Unicode'
 

@@ -1,14 +1,11 @@
 /** `skein bucket copy`: uploads a directory to a bucket concurrently. One failed file does not stop the others. */
 import { createHash } from 'node:crypto'
-import type { FileHandle } from 'node:fs/promises'
-import { open } from 'node:fs/promises'
+import { open, type FileHandle } from 'node:fs/promises'
 import { strictText, utf8 } from '../../platform/base/index.ts'
 import { percentEncoded } from '../../objects/s3/index.ts'
 import { refuse } from '../exit.ts'
-import type { Servers } from './s3-request.ts'
-import { ATTEMPTS, openRequest, PAUSE_MS } from './s3-request.ts'
-import type { Failed, FolderFile } from './walk-directory.ts'
-import { filesBelow, readable, reasonOf } from './walk-directory.ts'
+import { ATTEMPTS, openRequest, PAUSE_MS, type Servers } from './s3-request.ts'
+import { filesBelow, readable, reasonOf, type Failed, type FolderFile } from './walk-directory.ts'
 import { mediaTypeOf } from './media-types.ts'
 
 const CONCURRENCY = 4

@@ -2,8 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { startCluster } from '../../../test/support/cluster.testkit.ts'
-import type { CommandResult } from '../cli.testkit.ts'
-import { skein, startSkein } from '../cli.testkit.ts'
+import { skein, startSkein, type CommandResult } from '../cli.testkit.ts'
 
 test('registers, counters, sets and maps of an available space at the command line', async (t) => {
   const cluster = await startCluster(1)

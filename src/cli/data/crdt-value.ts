@@ -15,8 +15,7 @@ import { EXIT, usage } from '../exit.ts'
 import { readInput } from '../input.ts'
 import { show, STALE_OPTION, WRITTEN_OPTIONS } from './kv.ts'
 import { commandName } from '../command-name.ts'
-import type { OptionSpecs, Parsed } from '../options.ts'
-import { option } from '../options.ts'
+import { option, type OptionSpecs, type Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 
 /** Parses the staleness bound `--at-most-stale-ms`. */

@@ -3,14 +3,12 @@
  * register.
  */
 import { strictText, text, toHex, utf8 } from '../../platform/base/index.ts'
-import type { AvailableChange, AvailableSpace } from '../../client/index.ts'
-import { codecs } from '../../client/index.ts'
+import { codecs, type AvailableChange, type AvailableSpace } from '../../client/index.ts'
 import { EXIT, usage } from '../exit.ts'
 import { show } from './kv.ts'
 import { commandName } from '../command-name.ts'
 import type { Parsed } from '../options.ts'
-import type { Output } from '../output.ts'
-import { onStdoutClosed } from '../output.ts'
+import { onStdoutClosed, type Output } from '../output.ts'
 import { listenForStop } from '../../ops/node/index.ts'
 
 const ONLY_STRONG = { flags: ['from-key', 'hex', 'prev', 'no-put', 'no-delete'], texts: ['rev'] } as const

@@ -1,9 +1,7 @@
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
-import type { TestCluster } from '../../../test/support/cluster.testkit.ts'
-import { startCluster } from '../../../test/support/cluster.testkit.ts'
-import type { Client } from '../../index.ts'
-import { codecs, Skein } from '../../index.ts'
+import { startCluster, type TestCluster } from '../../../test/support/cluster.testkit.ts'
+import { codecs, Skein, type Client } from '../../index.ts'
 import { skein, startSkein, untilTrue } from '../cli.testkit.ts'
 
 describe('skein lock and skein elect', () => {

@@ -6,10 +6,8 @@ import type { Client, Held } from '../../client/index.ts'
 import { EXIT, refuse, usage } from '../exit.ts'
 import { listLocks } from './lock-list.ts'
 import { commandName } from '../command-name.ts'
-import type { OptionSpecs, Parsed } from '../options.ts'
-import { flag, option } from '../options.ts'
-import type { Output } from '../output.ts'
-import { onStdoutClosed } from '../output.ts'
+import { flag, option, type OptionSpecs, type Parsed } from '../options.ts'
+import { onStdoutClosed, type Output } from '../output.ts'
 import { listenForStop, type StopSignals } from '../../ops/node/index.ts'
 
 const HOLD_OPTIONS: OptionSpecs = {

@@ -2,8 +2,7 @@
  * `skein lock list` shows who holds or waits for which lock. It also lists elections, because their keys look the same.
  */
 import { text } from '../../platform/base/index.ts'
-import type { Client, Contender } from '../../client/index.ts'
-import { lockLines } from '../../client/index.ts'
+import { lockLines, type Client, type Contender } from '../../client/index.ts'
 import { spanText } from '../duration.ts'
 import { EXIT, usage } from '../exit.ts'
 import { commandName } from '../command-name.ts'

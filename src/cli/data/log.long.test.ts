@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
-import type { TestCluster } from '../../../test/support/cluster.testkit.ts'
-import { startCluster } from '../../../test/support/cluster.testkit.ts'
+import { startCluster, type TestCluster } from '../../../test/support/cluster.testkit.ts'
 import { skein, untilTrue } from '../cli.testkit.ts'
 
 describe('skein log and skein undo', () => {

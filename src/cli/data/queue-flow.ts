@@ -1,8 +1,7 @@
 /** The options of `skein queue` that change a queue's limits and default options. */
 import type { FlowSettings, StartRate } from '../../client/index.ts'
 import { usage } from '../exit.ts'
-import type { OptionSpecs, Parsed } from '../options.ts'
-import { option } from '../options.ts'
+import { option, type OptionSpecs, type Parsed } from '../options.ts'
 
 export const FLOW_OPTIONS: OptionSpecs = {
   concurrency: option('N', 'the largest number of active jobs of all workers together, or none (default: unchanged)'),

@@ -4,12 +4,10 @@ import type { ActiveJob, Client, DelayedJob, IdleWorker, JobGroup, JobQueue, Rep
 import { codecs, describeFlow, flowStatus, WAIT_REASONS, waitReason } from '../../client/index.ts'
 import { EXIT, refuse, usage } from '../exit.ts'
 import { commandName } from '../command-name.ts'
-import type { OptionSpecs, Parsed } from '../options.ts'
-import { flag, option } from '../options.ts'
+import { flag, option, type OptionSpecs, type Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 import { inOneLine } from '../printable.ts'
-import type { Column } from '../table.ts'
-import { table } from '../table.ts'
+import { table, type Column } from '../table.ts'
 import { FLOW_OPTIONS, flowChangeOf } from './queue-flow.ts'
 
 export const QUEUE_OPTIONS: OptionSpecs = {

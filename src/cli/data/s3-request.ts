@@ -1,6 +1,5 @@
 /** Sends the requests of `skein bucket` to the cluster's S3 API, with retries and failover. */
-import type { ClientRequest, IncomingMessage } from 'node:http'
-import { request as askPlainly } from 'node:http'
+import { request as askPlainly, type ClientRequest, type IncomingMessage } from 'node:http'
 import { request as askSecurely } from 'node:https'
 import { failure, SkeinError, utf8 } from '../../platform/base/index.ts'
 import { percentEncoded, readXml, signedFields, type Signer } from '../../objects/s3/index.ts'

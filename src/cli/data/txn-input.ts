@@ -6,8 +6,7 @@
  *   put key value      get key [end]      del key [end]      each with etcdctl's flags
  */
 import { EMPTY, text, utf8 } from '../../platform/base/index.ts'
-import type { Compare, TxnRequest } from '../../protocol/etcd/index.ts'
-import { COMPARE_RESULT, COMPARE_TARGET } from '../../protocol/etcd/index.ts'
+import { COMPARE_RESULT, COMPARE_TARGET, type Compare, type TxnRequest } from '../../protocol/etcd/index.ts'
 import { usage } from '../exit.ts'
 import { leaseIdOf } from './lease-id.ts'
 import { parseOperation } from './txn-operation.ts'

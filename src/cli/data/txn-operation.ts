@@ -1,7 +1,6 @@
 /** Parses one operation of a transaction, with the flags of etcdctl's `put`, `get` and `del`. */
 import { EMPTY, text } from '../../platform/base/index.ts'
-import type { RequestOp } from '../../protocol/etcd/index.ts'
-import { PUT_DEFAULTS, RANGE_DEFAULTS, SORT_ORDER, SORT_TARGET } from '../../protocol/etcd/index.ts'
+import { PUT_DEFAULTS, RANGE_DEFAULTS, SORT_ORDER, SORT_TARGET, type RequestOp } from '../../protocol/etcd/index.ts'
 import { usage } from '../exit.ts'
 import { leaseIdOf } from './lease-id.ts'
 import { prefixEnd } from '../../client/index.ts'

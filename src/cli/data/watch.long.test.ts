@@ -1,12 +1,9 @@
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
-import type { TestCluster } from '../../../test/support/cluster.testkit.ts'
-import { startCluster } from '../../../test/support/cluster.testkit.ts'
+import { startCluster, type TestCluster } from '../../../test/support/cluster.testkit.ts'
 import { utf8 } from '../../platform/base/index.ts'
-import type { Client } from '../../client/index.ts'
-import { connectClient } from '../../client/index.ts'
-import type { NodeWorld } from '../../platform/world/node/index.ts'
-import { openNodeWorld } from '../../platform/world/node/index.ts'
+import { connectClient, type Client } from '../../client/index.ts'
+import { openNodeWorld, type NodeWorld } from '../../platform/world/node/index.ts'
 import { freePortRange, skein, startSkein, untilTrue } from '../cli.testkit.ts'
 
 describe('skein watch', () => {

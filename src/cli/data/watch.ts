@@ -3,10 +3,8 @@ import type { Client, WatchEvent } from '../../client/index.ts'
 import { EXIT, usage } from '../exit.ts'
 import { plain, RANGE_OPTIONS, rangeOf, show } from './kv.ts'
 import { commandName } from '../command-name.ts'
-import type { OptionSpecs, Parsed } from '../options.ts'
-import { flag, option } from '../options.ts'
-import type { Output } from '../output.ts'
-import { onStdoutClosed } from '../output.ts'
+import { flag, option, type OptionSpecs, type Parsed } from '../options.ts'
+import { onStdoutClosed, type Output } from '../output.ts'
 import { listenForStop } from '../../ops/node/index.ts'
 
 export const WATCH_OPTIONS: OptionSpecs = {

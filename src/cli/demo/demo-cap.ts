@@ -4,12 +4,10 @@
  */
 import { SkeinError, text } from '../../platform/base/index.ts'
 import type { AvailableSpace, Client } from '../../client/index.ts'
-import type { Deployment } from '../../lab/real/index.ts'
-import { deploy } from '../../lab/real/index.ts'
+import { deploy, type Deployment } from '../../lab/real/index.ts'
 import { pause } from '../cluster/wait-for-leader.ts'
 import type { Connect } from '../client-session.ts'
-import type { Narrator } from './demo-failover.ts'
-import { expect } from './demo-failover.ts'
+import { expect, type Narrator } from './demo-failover.ts'
 import { until } from './demo-until.ts'
 import type { Cell } from '../table.ts'
 

@@ -2,11 +2,10 @@
  * The default `skein demo`: kills three of five servers and restarts them. Each claim is verified before it is printed.
  */
 import { FAILURES, SkeinError, text, utf8 } from '../../platform/base/index.ts'
-import type { Client } from '../../client/index.ts'
 import { countCaughtUp, fetchStatuses, pause, waitForLeader } from '../cluster/wait-for-leader.ts'
 import { majorityOf } from '../../ops/health/index.ts'
 import type { Connect } from '../client-session.ts'
-import { prefixEnd } from '../../client/index.ts'
+import { prefixEnd, type Client } from '../../client/index.ts'
 import type { ServerView, Supervisor } from '../../ops/node/supervisor/index.ts'
 import type { Column, Row } from '../table.ts'
 

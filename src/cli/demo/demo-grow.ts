@@ -4,11 +4,9 @@
 import type { Client, SpaceInfo } from '../../client/index.ts'
 import { pause } from '../cluster/wait-for-leader.ts'
 import type { Connect } from '../client-session.ts'
-import type { Load } from './demo-load.ts'
-import { startLoad } from './demo-load.ts'
+import { startLoad, type Load } from './demo-load.ts'
 import type { DemoServers } from './demo-servers.ts'
-import type { Narrator } from './demo-failover.ts'
-import { expect } from './demo-failover.ts'
+import { expect, type Narrator } from './demo-failover.ts'
 import type { ServerView } from '../../ops/node/supervisor/index.ts'
 
 const SPACES = ['carts', 'mail', 'orders', 'prices', 'stock', 'users'] as const

@@ -2,8 +2,7 @@
  * `skein demo mars`: two clusters that never connect share a space, through real agents and a carrier that delays, loses
  * and damages their files. Each claim is verified before it is printed.
  */
-import type { ChildProcess } from 'node:child_process'
-import { execFile, spawn } from 'node:child_process'
+import { execFile, spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -14,8 +13,7 @@ import type { LinkStatus } from '../../ops/sites/index.ts'
 import type { Connect } from '../client-session.ts'
 import { STATUS_FILE } from '../site/status.ts'
 import { SCRIPT } from '../up/up.ts'
-import type { Narrator } from './demo-failover.ts'
-import { expect } from './demo-failover.ts'
+import { expect, type Narrator } from './demo-failover.ts'
 import { until } from './demo-until.ts'
 
 /** Stands for the 20 minutes that light takes. */

@@ -7,8 +7,7 @@ import type { Client, SpaceInfo, ShardedSpace } from '../../client/index.ts'
 import { pause, waitForLeader } from '../cluster/wait-for-leader.ts'
 import type { Connect } from '../client-session.ts'
 import type { DemoServers } from './demo-servers.ts'
-import type { Narrator } from './demo-failover.ts'
-import { expect } from './demo-failover.ts'
+import { expect, type Narrator } from './demo-failover.ts'
 import type { ServerView } from '../../ops/node/supervisor/index.ts'
 
 /** Each server's `--quota-bytes`. */

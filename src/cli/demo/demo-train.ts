@@ -3,16 +3,13 @@
  * page. Otherwise it runs a script with two Node.js clients, and verifies each step.
  */
 import { join } from 'node:path'
-import type { Edge } from '../../edge.ts'
-import { openEdge } from '../../edge.ts'
+import { openEdge, type Edge } from '../../edge.ts'
 import type { AvailableSpace } from '../../client/index.ts'
 import type { Connect } from '../client-session.ts'
 import type { Supervisor } from '../../ops/node/supervisor/index.ts'
-import type { Narrator } from './demo-failover.ts'
-import { expect } from './demo-failover.ts'
+import { expect, type Narrator } from './demo-failover.ts'
 import { until } from './demo-until.ts'
-import type { PhoneName, TrainPage } from './train-page.ts'
-import { openTrainPage } from './train-page.ts'
+import { openTrainPage, type PhoneName, type TrainPage } from './train-page.ts'
 
 const LIMIT_MS = 30_000
 const FOLDER = 'notes/'

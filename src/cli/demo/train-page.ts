@@ -2,8 +2,7 @@
  * Serves the web page of `skein demo train`, and proxies its two simulated phones to the cluster, dropping an offline
  * phone's traffic. Binds to loopback and checks `Host`, against DNS rebinding.
  */
-import type { IncomingMessage, ServerResponse } from 'node:http'
-import { createServer, request as ask } from 'node:http'
+import { createServer, request as ask, type IncomingMessage, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { pageFile } from '../../server/index.ts'
 import { readPageFiles } from '../../platform/world/node/index.ts'

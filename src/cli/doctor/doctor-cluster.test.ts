@@ -2,19 +2,15 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { StatusResponse } from '../../protocol/etcd/index.ts'
-import type { LiveState } from '../../ops/health/cluster.ts'
-import { examineCluster } from '../../ops/health/cluster.ts'
-import type { Finding } from '../../ops/health/findings.ts'
-import { mergeFindings } from '../../ops/health/findings.ts'
+import { examineCluster, type LiveState } from '../../ops/health/cluster.ts'
+import { mergeFindings, type Finding } from '../../ops/health/findings.ts'
 import { CLIENT_OPTIONS } from '../client-session.ts'
 import { clusterOptions } from '../follow-up.ts'
 import { parseOptions } from '../options.ts'
 import { commandsFor } from './doctor-commands.ts'
 import type { Endpoints } from '../endpoints.ts'
-import { quantileOf } from '../../ops/health/prometheus.ts'
-import { parseMetrics } from '../../ops/health/prometheus.ts'
-import type { ServerProbe } from '../../ops/health/cluster-state.ts'
-import { clusterStateOf } from '../../ops/health/cluster-state.ts'
+import { quantileOf, parseMetrics } from '../../ops/health/prometheus.ts'
+import { clusterStateOf, type ServerProbe } from '../../ops/health/cluster-state.ts'
 
 const NOW_MS = 1_800_000_000_000
 

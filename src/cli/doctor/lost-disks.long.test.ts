@@ -3,8 +3,7 @@ import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import type { Finding } from '../../ops/health/index.ts'
-import type { Running } from '../cli.testkit.ts'
-import { freePortRange, skein, startSkein, temporaryDirectory, untilTrue } from '../cli.testkit.ts'
+import { freePortRange, skein, startSkein, temporaryDirectory, untilTrue, type Running } from '../cli.testkit.ts'
 
 test('doctor names the majority that started on empty disks, and its advice brings the data back', async (t) => {
   const directory = temporaryDirectory()

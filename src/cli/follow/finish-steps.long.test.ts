@@ -6,8 +6,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createSimulation } from '../../lab/index.ts'
 import { yieldMacrotask } from '../../platform/world/node/index.ts'
-import { endAt, makeStoppable } from './finish-steps.testkit.ts'
-import type { Victim } from './finish-steps.testkit.ts'
+import { endAt, makeStoppable, type Victim } from './finish-steps.testkit.ts'
 
 const CASES: Readonly<Record<string, readonly Victim[]>> = {
   'finish is killed, and its guard gives the writes back': ['finish'],

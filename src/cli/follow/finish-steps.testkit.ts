@@ -1,15 +1,12 @@
 /** Crashes `skein follow finish`, its watchdog or a server at a chosen step, and checks the resulting state. */
 import assert from 'node:assert/strict'
 import type { Simulation } from '../../lab/index.ts'
-import { codeOf, makePair } from './follow.testkit.ts'
-import type { Pair } from './follow.testkit.ts'
+import { codeOf, makePair, type Pair } from './follow.testkit.ts'
 import { beginToFollow, follow } from '../../ops/follow/follower.ts'
 import { runWatchdog } from '../../ops/follow/watchdog.ts'
-import type { Sides } from '../../ops/follow/phases.ts'
-import { retry, MAX_WRITE_BLOCK_MS } from '../../ops/follow/phases.ts'
+import { retry, MAX_WRITE_BLOCK_MS, type Sides } from '../../ops/follow/phases.ts'
 import { cutOver } from '../../ops/node/follow/cutover.ts'
-import type { Watchdog } from '../../ops/follow/block-writes.ts'
-import { withWritesBlocked } from '../../ops/follow/block-writes.ts'
+import { withWritesBlocked, type Watchdog } from '../../ops/follow/block-writes.ts'
 
 export type Victim = 'finish' | 'guard' | 'etcd' | 'skein'
 const DOWN_MS = 700

@@ -11,12 +11,9 @@ import { EXIT, refuse, usage } from '../exit.ts'
 import { commandLine } from '../command-name.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
-import { beginToFollow, follow, withWritesBlocked } from '../../ops/follow/index.ts'
-import type { WatchdogSettings } from './start-watchdog.ts'
-import { startWatchdog } from './start-watchdog.ts'
-import type { Sides } from '../../ops/follow/index.ts'
-import type { Compared } from '../../ops/node/follow/index.ts'
-import { cutOver } from '../../ops/node/follow/index.ts'
+import { beginToFollow, follow, withWritesBlocked, type Sides } from '../../ops/follow/index.ts'
+import { startWatchdog, type WatchdogSettings } from './start-watchdog.ts'
+import { cutOver, type Compared } from '../../ops/node/follow/index.ts'
 
 const PROBE_MS = 2_000
 

@@ -1,11 +1,9 @@
 /** A simulated etcd and a cluster that follows it. A Skein server plays the etcd, which cannot run in the simulator. */
 import assert from 'node:assert/strict'
 import { concatBytes } from '../../platform/base/index.ts'
-import type { Client } from '../../client/index.ts'
-import { connectClient } from '../../client/index.ts'
+import { connectClient, type Client } from '../../client/index.ts'
 import { startServer } from '../../server/index.ts'
-import type { SimCluster, Simulation } from '../../lab/index.ts'
-import { createSimCluster } from '../../lab/index.ts'
+import { createSimCluster, type SimCluster, type Simulation } from '../../lab/index.ts'
 import { restoreServer } from '../../cluster/member/index.ts'
 import { sidesOf } from '../../ops/node/follow/sides.ts'
 import type { Sides } from '../../ops/follow/phases.ts'

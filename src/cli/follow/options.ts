@@ -1,7 +1,6 @@
 /** The options of `skein follow`, in their own file so that other commands do not load its code. */
 import { CLIENT_OPTIONS } from '../client-session.ts'
-import type { OptionSpecs } from '../options.ts'
-import { flag, option } from '../options.ts'
+import { flag, option, type OptionSpecs } from '../options.ts'
 
 export const FOLLOW_OPTIONS: OptionSpecs = {
   'etcd-ca': option('FILE', 'connect to etcd over TLS, and verify it with this CA certificate (default: no TLS)'),

@@ -3,8 +3,7 @@ import { fork } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import type { ClientOptions } from '../../client/index.ts'
 import { refuse } from '../exit.ts'
-import { MAX_WRITE_BLOCK_MS } from '../../ops/follow/index.ts'
-import type { Watchdog } from '../../ops/follow/index.ts'
+import { MAX_WRITE_BLOCK_MS, type Watchdog } from '../../ops/follow/index.ts'
 
 /** Client options for the source etcd and the destination Skein cluster. */
 export type WatchdogSettings = { readonly etcd: ClientOptions; readonly skein: ClientOptions }

@@ -1,16 +1,13 @@
 /** `skein lab chaos`: injects faults into real processes and checks the client history for linearizability. */
 import { resolve } from 'node:path'
 import { quote } from '../../platform/base/index.ts'
-import { startChaos, TARGETS } from '../../lab/real/index.ts'
-import type { ChaosResult } from '../../lab/real/index.ts'
+import { startChaos, TARGETS, type ChaosResult } from '../../lab/real/index.ts'
 import { usage } from '../exit.ts'
 import { limitOf } from './time-limit.ts'
 import { commandName } from '../command-name.ts'
-import type { OptionSpecs, Parsed } from '../options.ts'
-import { option } from '../options.ts'
-import type { Output } from '../output.ts'
+import { option, type OptionSpecs, type Parsed } from '../options.ts'
 import { makeDirectoryFor, STOP_SIGNALS } from '../../ops/node/index.ts'
-import { paint } from '../output.ts'
+import { paint, type Output } from '../output.ts'
 
 export const LAB_CHAOS_OPTIONS: OptionSpecs = {
   target: option('NAME', `system under test: ${TARGETS.join(', ')} (default skein)`),

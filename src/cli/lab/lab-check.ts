@@ -14,10 +14,8 @@ import {
 import { describe, describeForPrograms, EXIT, usage } from '../exit.ts'
 import { readPieces } from './history-file.ts'
 import { commandName } from '../command-name.ts'
-import type { OptionSpecs, Parsed } from '../options.ts'
-import { flag, option } from '../options.ts'
-import type { Output } from '../output.ts'
-import { paint, toJson } from '../output.ts'
+import { flag, option, type OptionSpecs, type Parsed } from '../options.ts'
+import { paint, toJson, type Output } from '../output.ts'
 import { inOneLine } from '../printable.ts'
 
 const VERDICT_EXIT = { yes: EXIT.ok, no: 1, unknown: 2 } as const

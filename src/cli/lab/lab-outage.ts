@@ -2,10 +2,8 @@
 import { type Outage, OUTAGES } from '../../lab/index.ts'
 import { EXIT, usage } from '../exit.ts'
 import { rerun } from './rerun.ts'
-import type { OptionSpecs, Parsed } from '../options.ts'
-import { option } from '../options.ts'
-import type { Output } from '../output.ts'
-import { paint } from '../output.ts'
+import { option, type OptionSpecs, type Parsed } from '../options.ts'
+import { paint, type Output } from '../output.ts'
 import { wrap } from '../wrap.ts'
 
 export const LAB_OUTAGE_OPTIONS: OptionSpecs = {

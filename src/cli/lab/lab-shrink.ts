@@ -19,10 +19,8 @@ import { type LabThread, openLabThread } from './lab-thread.ts'
 import { createTrial } from './shrink-trial.ts'
 import { commandName } from '../command-name.ts'
 import { pagePath, writeTrace } from './lab-show.ts'
-import type { OptionSpecs, Parsed } from '../options.ts'
-import { option } from '../options.ts'
-import type { Output } from '../output.ts'
-import { paint } from '../output.ts'
+import { option, type OptionSpecs, type Parsed } from '../options.ts'
+import { paint, type Output } from '../output.ts'
 import { readRun, textOf, writeRun } from './reproducer-file.ts'
 
 export const LAB_SHRINK_OPTIONS: OptionSpecs = {

@@ -3,8 +3,7 @@ import { checkOf, type PairCoverage, pairCoverageOf } from '../../lab/index.ts'
 import { type Campaign, type FailedSeed, traceHashOf } from './lab-campaign.ts'
 import type { Outcome } from './lab-worker.ts'
 import { type ProbeName, PROBES } from '../../platform/world/index.ts'
-import type { Output } from '../output.ts'
-import { paint } from '../output.ts'
+import { paint, type Output } from '../output.ts'
 
 export type Summary = {
   readonly runs: number

@@ -1,6 +1,5 @@
 /** The options `--minutes` and `--seconds` of the `skein lab` commands. */
-import type { OptionSpecs, Parsed } from '../options.ts'
-import { option } from '../options.ts'
+import { option, type OptionSpecs, type Parsed } from '../options.ts'
 
 /** `help` is the help text of `--minutes`. */
 export function limitOptions(help: string): OptionSpecs {

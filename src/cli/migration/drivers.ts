@@ -4,8 +4,7 @@
  */
 import { isIP } from 'node:net'
 import { failure, messageOf, SkeinError } from '../../platform/base/index.ts'
-import type { RedisConnection, RedisReply, SqlConnection } from '../../ops/migration/index.ts'
-import { RemoteError } from '../../ops/migration/index.ts'
+import { RemoteError, type RedisConnection, type RedisReply, type SqlConnection } from '../../ops/migration/index.ts'
 import { refuse, usage } from '../exit.ts'
 import { loadDriver } from './load-driver.ts'
 import { cleanPostgresqlVariables, postgresqlTlsOf } from './postgresql-settings.ts'

@@ -1,8 +1,7 @@
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
-import type { Driver } from './load-driver.ts'
-import { loadDriver } from './load-driver.ts'
+import { loadDriver, type Driver } from './load-driver.ts'
 
 const name = 'a-driver-that-is-not-installed'
 const driver: Driver<unknown> = {

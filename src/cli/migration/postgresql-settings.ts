@@ -1,6 +1,5 @@
 /** Reads the variables and TLS files that `pg` would otherwise read itself, without trimming or checking them. */
-import type { PemPart } from '../../platform/world/node/index.ts'
-import { secretVariable, variable } from '../../platform/world/node/index.ts'
+import { secretVariable, variable, type PemPart } from '../../platform/world/node/index.ts'
 import { usage } from '../exit.ts'
 import { readPemFile } from '../option-files.ts'
 

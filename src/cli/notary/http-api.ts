@@ -2,8 +2,7 @@
  * The HTTP API of the notary, a transparency log of a space's changes. Responses are signed or verifiable and contain
  * only hashes, so they need no authentication and allow any origin.
  */
-import type { IncomingMessage, Server, ServerResponse } from 'node:http'
-import { createServer } from 'node:http'
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import { toHex } from '../../platform/base/index.ts'
 import type { Journal } from '../../ops/notary/index.ts'
 

@@ -1,8 +1,7 @@
 /** `skein notary`: signs a space's history into a transparency log, and audits, proves and verifies its entries. */
 import { text, utf8 } from '../../platform/base/index.ts'
 import { audit, openJournal, readTreeMetadata } from '../../ops/notary/index.ts'
-import type { Change } from '../../ops/proof/index.ts'
-import { openNotary, verifyProof } from '../../ops/proof/index.ts'
+import { openNotary, verifyProof, type Change } from '../../ops/proof/index.ts'
 import { openNodeWorld } from '../../platform/world/node/index.ts'
 import { spaceName, withSpace } from '../client-session.ts'
 import { readOptionFile } from '../option-files.ts'

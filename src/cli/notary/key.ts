@@ -1,9 +1,7 @@
 /** The notary's Ed25519 signing key, stored in `key.pem` in its directory. */
-import type { KeyObject } from 'node:crypto'
-import { createPrivateKey, createPublicKey, generateKeyPairSync, sign } from 'node:crypto'
+import { createPrivateKey, createPublicKey, generateKeyPairSync, sign, type KeyObject } from 'node:crypto'
 import { SkeinError, utf8 } from '../../platform/base/index.ts'
-import type { Signer } from '../../ops/notary/index.ts'
-import { promised } from '../../ops/notary/index.ts'
+import { promised, type Signer } from '../../ops/notary/index.ts'
 import { noteKey } from '../../ops/proof/index.ts'
 import type { Disk } from '../../platform/world/index.ts'
 import { pemOf } from '../../platform/world/node/index.ts'

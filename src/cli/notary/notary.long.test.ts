@@ -4,13 +4,11 @@ import { createPublicKey } from 'node:crypto'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
-import type { TestCluster } from '../../../test/support/cluster.testkit.ts'
-import { startCluster } from '../../../test/support/cluster.testkit.ts'
+import { startCluster, type TestCluster } from '../../../test/support/cluster.testkit.ts'
 import type { Client } from '../../client/index.ts'
 import { Skein } from '../../client.ts'
 import { openNotary, readKey, verifyProof } from '../../ops/proof/index.ts'
-import type { Running } from '../cli.testkit.ts'
-import { skein, startSkein, temporaryDirectory, untilTrue } from '../cli.testkit.ts'
+import { skein, startSkein, temporaryDirectory, untilTrue, type Running } from '../cli.testkit.ts'
 
 const require = createRequire(import.meta.url)
 

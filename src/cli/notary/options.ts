@@ -1,6 +1,5 @@
 /** The options of `skein notary`, in their own file so that other commands do not load its code. */
-import type { OptionSpecs } from '../options.ts'
-import { flag, option } from '../options.ts'
+import { flag, option, type OptionSpecs } from '../options.ts'
 
 export const NOTARY_OPTIONS: OptionSpecs = {
   dir: option('DIR', 'directory of the notary’s signing key and Merkle tree (required to run or check)'),

@@ -4,8 +4,7 @@ import { after, test } from 'node:test'
 import { createTestCa } from '../../../test/support/certificates.testkit.ts'
 import type { Identity } from '../../cluster/member/index.ts'
 import { translate } from './etcd-flags.ts'
-import type { Peering, Stored } from './etcd-peers.ts'
-import { peeringOf } from './etcd-peers.ts'
+import { peeringOf, type Peering, type Stored } from './etcd-peers.ts'
 
 const testCa = createTestCa({ after: (remove) => after(remove as () => void) })
 const { cert, key } = testCa.issue('peer')

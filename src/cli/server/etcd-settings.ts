@@ -5,8 +5,7 @@
 import { existsSync } from 'node:fs'
 import { unquoted } from '../../platform/base/index.ts'
 import { usage } from '../exit.ts'
-import type { OptionSpecs } from '../options.ts'
-import { flag, option } from '../options.ts'
+import { flag, option, type OptionSpecs } from '../options.ts'
 import { goBool, goInt } from './go-syntax.ts'
 
 /** The etcd flags that `skein etcd` supports, with the same effect as in etcd. */

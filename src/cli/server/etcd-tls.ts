@@ -1,7 +1,6 @@
 /** Translates etcd's TLS flags, of which it has one set for clients and one for peers. */
 import { usage } from '../exit.ts'
-import type { Values } from './etcd-settings.ts'
-import { invalid, textOf, word } from './etcd-settings.ts'
+import { invalid, textOf, word, type Values } from './etcd-settings.ts'
 
 type TlsFlags = Readonly<Record<'cert' | 'key' | 'ca' | 'auth' | 'crl' | 'hosts' | 'commonNames', string>>
 

@@ -3,8 +3,7 @@ import type { Listeners, ListenUrl } from '../../cluster/member/index.ts'
 import { parseAddress } from '../../platform/world/index.ts'
 import { MAX_MEMBER_URL_BYTES, MAX_MEMBER_URLS } from '../../protocol/wire/index.ts'
 import { usage } from '../exit.ts'
-import type { Values } from './etcd-settings.ts'
-import { invalid } from './etcd-settings.ts'
+import { invalid, type Values } from './etcd-settings.ts'
 
 export function parseUrl(flag: string, url: string): ListenUrl {
   const [, scheme, address = ''] = /^(https?):\/\/([^/]+)\/?$/.exec(url.trim()) ?? []

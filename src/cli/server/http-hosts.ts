@@ -2,8 +2,7 @@
 import type { ServerOptions } from '../../cluster/member/index.ts'
 import { isHostName } from '../../platform/world/index.ts'
 import { usage } from '../exit.ts'
-import type { OptionSpecs, Parsed } from '../options.ts'
-import { option } from '../options.ts'
+import { option, type OptionSpecs, type Parsed } from '../options.ts'
 
 export const HOST_OPTIONS: OptionSpecs = {
   'http-host': option(

@@ -6,8 +6,7 @@
  */
 import { mkdirSync, readdirSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import type { HostedReplicas, Identity } from '../../cluster/member/index.ts'
-import { openHostedReplicas, readIdentity } from '../../cluster/member/index.ts'
+import { openHostedReplicas, readIdentity, type HostedReplicas, type Identity } from '../../cluster/member/index.ts'
 import { completed } from '../../ops/node/supervisor/index.ts'
 import type { DirectoryLock, World } from '../../platform/world/index.ts'
 

@@ -2,8 +2,7 @@
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import type { Running } from '../cli.testkit.ts'
-import { freePortRange, skein, startSkein, statusWith, temporaryDirectory } from '../cli.testkit.ts'
+import { freePortRange, skein, startSkein, statusWith, temporaryDirectory, type Running } from '../cli.testkit.ts'
 
 const temporary = temporaryDirectory()
 after(() => temporary.remove())

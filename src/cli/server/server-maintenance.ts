@@ -3,8 +3,7 @@ import type { ServerOptions } from '../../cluster/member/index.ts'
 import { jwtOf } from './auth-token.ts'
 import { durationMs } from '../duration.ts'
 import { usage } from '../exit.ts'
-import type { OptionSpecs, Parsed } from '../options.ts'
-import { option } from '../options.ts'
+import { option, type OptionSpecs, type Parsed } from '../options.ts'
 
 /** The shortest interval of progress notifications, as in etcd. */
 export const MIN_WATCH_PROGRESS_MS = 100

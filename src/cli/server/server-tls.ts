@@ -5,8 +5,7 @@ import type { ServerOptions } from '../../cluster/member/index.ts'
 import type { TlsOptions } from '../../platform/world/index.ts'
 import { readPemFile } from '../option-files.ts'
 import { refuse, usage } from '../exit.ts'
-import type { OptionSpecs, Parsed } from '../options.ts'
-import { flag, option } from '../options.ts'
+import { flag, option, type OptionSpecs, type Parsed } from '../options.ts'
 import { opensslCipher } from '../../platform/world/node/index.ts'
 
 const CLIENT_NAMES = { hosts: 'client-cert-allowed-hostname', common: 'client-cert-allowed-cn' } as const

@@ -1,9 +1,7 @@
 /** Runs the server of `skein server` until a signal or its supervisor stops it. */
-import type { Failure } from '../../platform/base/index.ts'
-import { SkeinError } from '../../platform/base/index.ts'
+import { SkeinError, type Failure } from '../../platform/base/index.ts'
 import { startServer } from '../../server/index.ts'
-import type { RunningServer, ServerEvent, ServerOptions } from '../../cluster/member/index.ts'
-import { afterLostDisk } from '../../cluster/member/index.ts'
+import { afterLostDisk, type RunningServer, type ServerEvent, type ServerOptions } from '../../cluster/member/index.ts'
 import type { Diagnostics } from '../../platform/world/index.ts'
 import { openNodeWorld, readPageFiles } from '../../platform/world/node/index.ts'
 import { shortReason } from '../../ops/doctor/index.ts'

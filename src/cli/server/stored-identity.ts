@@ -1,8 +1,6 @@
 /** Reads which server a data directory belongs to, before that server starts. */
-import { SkeinError } from '../../platform/base/index.ts'
-import type { Result } from '../../platform/base/index.ts'
-import type { Identity } from '../../cluster/member/index.ts'
-import { readIdentity } from '../../cluster/member/index.ts'
+import { SkeinError, type Result } from '../../platform/base/index.ts'
+import { readIdentity, type Identity } from '../../cluster/member/index.ts'
 import { withWorld } from '../client-session.ts'
 
 /**

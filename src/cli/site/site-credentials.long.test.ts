@@ -2,14 +2,12 @@
 import assert from 'node:assert/strict'
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { TestContext } from 'node:test'
-import { test } from 'node:test'
+import { test, type TestContext } from 'node:test'
 import { createTestCa } from '../../../test/support/certificates.testkit.ts'
 import { startCluster } from '../../../test/support/cluster.testkit.ts'
 import { missing } from '../../../test/compatibility/etcd/etcd.testkit.ts'
 import { Skein } from '../../client.ts'
-import type { Running, RunOptions } from '../cli.testkit.ts'
-import { startSkein, untilTrue } from '../cli.testkit.ts'
+import { startSkein, untilTrue, type Running, type RunOptions } from '../cli.testkit.ts'
 import { scratch, startSite, succeed, syncWords } from './site.testkit.ts'
 
 function start(t: TestContext, words: readonly string[], options?: RunOptions): Running {

@@ -7,10 +7,8 @@ import { test, type TestContext } from 'node:test'
 import { setTimeout } from 'node:timers/promises'
 import { drawsOf, SEED } from '../../replication/crdt/random.testkit.ts'
 import { KEY, lacks, startMinio, variablesOf } from '../backup/targets.testkit.ts'
-import type { Running } from '../cli.testkit.ts'
-import { runHere, startSkein, untilTrue } from '../cli.testkit.ts'
-import type { Site } from './site.testkit.ts'
-import { linkSites, scratch, startSite, succeed, syncWords } from './site.testkit.ts'
+import { runHere, startSkein, untilTrue, type Running } from '../cli.testkit.ts'
+import { linkSites, scratch, startSite, succeed, syncWords, type Site } from './site.testkit.ts'
 
 const KILLS = 16
 

@@ -4,8 +4,7 @@ import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, truncat
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { runHere, startSkein, untilTrue } from '../cli.testkit.ts'
-import type { Site } from './site.testkit.ts'
-import { linkSites, scratch, startSite, succeed, syncWords } from './site.testkit.ts'
+import { linkSites, scratch, startSite, succeed, syncWords, type Site } from './site.testkit.ts'
 
 async function assertRefused(words: readonly string[], why: RegExp, code = 1): Promise<void> {
   const ran = await runHere(words)

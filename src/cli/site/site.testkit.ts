@@ -5,8 +5,7 @@ import { join } from 'node:path'
 import type { TestContext } from 'node:test'
 import type { AvailableSpace } from '../../client/index.ts'
 import { Skein } from '../../client.ts'
-import type { CommandResult } from '../cli.testkit.ts'
-import { freePortRange, runHere, startCluster, temporaryDirectory } from '../cli.testkit.ts'
+import { freePortRange, runHere, startCluster, temporaryDirectory, type CommandResult } from '../cli.testkit.ts'
 
 export type Site = {
   readonly name: string

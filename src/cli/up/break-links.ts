@@ -1,9 +1,7 @@
 /** Proxies the peer connections of `skein up --breakable`, so that links can be partitioned or delayed. */
-import type { Effect, Proxy } from '../../lab/real/index.ts'
-import { openProxy } from '../../lab/real/index.ts'
+import { openProxy, type Effect, type Proxy } from '../../lab/real/index.ts'
 import { refuse } from '../exit.ts'
-import type { BreakState, BreakLink } from '../../protocol/wire/index.ts'
-import { BREAK_SLOW_MS } from '../../protocol/wire/index.ts'
+import { BREAK_SLOW_MS, type BreakState, type BreakLink } from '../../protocol/wire/index.ts'
 
 type LinkState = BreakState['links'][number]['state']
 type LinkedServer = { readonly name: string; readonly address: string }

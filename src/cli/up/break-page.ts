@@ -3,14 +3,11 @@
  * DNS rebinding, and requires a secret for commands.
  */
 import { createHash, randomBytes, timingSafeEqual } from 'node:crypto'
-import type { IncomingMessage, Server, ServerResponse } from 'node:http'
-import { createServer } from 'node:http'
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import type { PageFiles } from '../../server/index.ts'
-import { pageFile } from '../../server/index.ts'
+import { pageFile, type PageFiles } from '../../server/index.ts'
 import { refuse } from '../exit.ts'
-import type { BreakResponse, BreakCommand, BreakState } from '../../protocol/wire/index.ts'
-import { BREAK_PATH } from '../../protocol/wire/index.ts'
+import { BREAK_PATH, type BreakResponse, type BreakCommand, type BreakState } from '../../protocol/wire/index.ts'
 
 const MAX_BODY_BYTES = 65_536
 const TEXT = 'text/plain; charset=utf-8'

@@ -2,8 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { ServerState } from '../../ops/health/index.ts'
-import type { BreakResponse, BreakState } from '../../protocol/wire/index.ts'
-import { BREAK_PATH } from '../../protocol/wire/index.ts'
+import { BREAK_PATH, type BreakResponse, type BreakState } from '../../protocol/wire/index.ts'
 import { openBreakable } from './break.ts'
 import type { Supervisor } from '../../ops/node/supervisor/supervisor.ts'
 

@@ -12,14 +12,6 @@ import { withWorld } from '../client-session.ts'
 import { MAX_REPLICATION_FACTOR, MIN_SCALING_VOTERS } from '../../protocol/wire/index.ts'
 import { followPolicy, setUpPolicy } from './autoscale.ts'
 import type { Breakable } from './break.ts'
-import type {
-  ClusterDirectory,
-  Control,
-  ControlAnswer,
-  ControlRequest,
-  NotStarted,
-  Supervisor,
-} from '../../ops/node/supervisor/index.ts'
 import {
   createSupervisor,
   DEFAULT_PORT,
@@ -32,12 +24,17 @@ import {
   sendControlRequest,
   serverAddress,
   serverName,
+  type ClusterDirectory,
+  type Control,
+  type ControlAnswer,
+  type ControlRequest,
+  type NotStarted,
+  type Supervisor,
 } from '../../ops/node/supervisor/index.ts'
 import { brief, dataDirectory } from '../endpoints.ts'
 import { EXIT, refuse, usage } from '../exit.ts'
 import { commandLine, commandName, DEFAULT_DATA } from '../command-name.ts'
-import type { OptionSpecs, Parsed } from '../options.ts'
-import { flag, option } from '../options.ts'
+import { flag, option, type OptionSpecs, type Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 import { HOST_OPTIONS, httpHostsOf } from '../server/http-hosts.ts'
 import { LOG_LEVELS } from '../server/server.ts'

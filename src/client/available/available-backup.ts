@@ -6,8 +6,7 @@
  * A record only overwrites what the receiving replica has seen. That replica must therefore have all earlier records
  * and all earlier attempts at this one, or both writes would survive the merge.
  */
-import type { Failure, Result } from '../../platform/base/index.ts'
-import { EMPTY, failure, SkeinError, utf8 } from '../../platform/base/index.ts'
+import { EMPTY, failure, SkeinError, utf8, type Failure, type Result } from '../../platform/base/index.ts'
 import type { AvailableOperation, AvailableChange as WireChange, Dot } from '../../protocol/wire/index.ts'
 import {
   AVAILABLE_PATHS,

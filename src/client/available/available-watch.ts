@@ -6,17 +6,13 @@
  * (2) if changes may have been missed, `reset` is reported, followed by all existing values; (3) a slow consumer causes
  * backpressure beyond about `READ_AHEAD_CHANGES` or `READ_AHEAD_BYTES`.
  */
-import type { Failure } from '../../platform/base/index.ts'
-import { EMPTY, failure, fromBase64, SkeinError, toBase64 } from '../../platform/base/index.ts'
+import { EMPTY, failure, fromBase64, SkeinError, toBase64, type Failure } from '../../platform/base/index.ts'
 import type { AvailableWatchResponse, AvailableChange as WireChange } from '../../protocol/wire/index.ts'
 import { AVAILABLE_PATHS, decodeAvailableWatchResponse, encodeAvailableWatch } from '../../protocol/wire/index.ts'
-import type { AvailableChange } from './available-change.ts'
-import { changeOf } from './available-change.ts'
-import type { Bytes } from '../bytes.ts'
-import { toBytes } from '../bytes.ts'
+import { changeOf, type AvailableChange } from './available-change.ts'
+import { toBytes, type Bytes } from '../bytes.ts'
 import { cancelled } from '../rpc/cancellation.ts'
-import type { Codec } from '../codec.ts'
-import { codecs } from '../codec.ts'
+import { codecs, type Codec } from '../codec.ts'
 import type { OwnWrites } from './read-your-writes.ts'
 import { createFailoverStream } from '../rpc/failover-stream.ts'
 import type { Signals } from '../rpc/abort-signals.ts'

@@ -2,8 +2,7 @@
  * The client API of an available space: CRDT registers, counters, sets and maps. Any one reachable replica serves a
  * call, and writes are replicated asynchronously.
  */
-import type { Warn } from '../../platform/base/index.ts'
-import { failure, resolveAlias, assertNotPromise, SkeinError, text } from '../../platform/base/index.ts'
+import { failure, resolveAlias, assertNotPromise, SkeinError, text, type Warn } from '../../platform/base/index.ts'
 import type { AvailableOperation, AvailableReadRequest, AvailableReadResponse } from '../../protocol/wire/index.ts'
 import {
   AVAILABLE_PATHS,
@@ -19,16 +18,13 @@ import {
   WRITE_ACTION,
 } from '../../protocol/wire/index.ts'
 import { isExact } from './available-change.ts'
-import type { AvailableBackup } from './available-backup.ts'
-import { createAvailableBackup } from './available-backup.ts'
+import { createAvailableBackup, type AvailableBackup } from './available-backup.ts'
 import type { DeviceCalls } from './device-calls.ts'
 import type { Exchange } from './exchange.ts'
 import type { AvailableWatch, AvailableWatches, AvailableWatchOptions } from './available-watch.ts'
-import type { Bytes } from '../bytes.ts'
-import { toBytes } from '../bytes.ts'
+import { toBytes, type Bytes } from '../bytes.ts'
 import type { Call } from '../rpc/calls.ts'
-import type { Codec } from '../codec.ts'
-import { codecs, decodeValue, encodeValue, checkedCodec } from '../codec.ts'
+import { codecs, decodeValue, encodeValue, checkedCodec, type Codec } from '../codec.ts'
 import type { OwnWrites } from './read-your-writes.ts'
 import { checkTypes } from '../option-type-checks.ts'
 import type { CallOptions } from '../types.ts'

@@ -2,8 +2,7 @@
  * Proxies the push and pull calls of offline clients (devices) to any server, with the device's token instead of the
  * client's credentials. Stateless, because devices retry lost calls.
  */
-import type { Failure } from '../../platform/base/index.ts'
-import { failure } from '../../platform/base/index.ts'
+import { failure, type Failure } from '../../platform/base/index.ts'
 import type { Metadata } from '../../protocol/http/index.ts'
 import { DEVICE_PATHS } from '../../protocol/wire/index.ts'
 import type { World } from '../../platform/world/index.ts'

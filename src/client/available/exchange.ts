@@ -2,8 +2,7 @@
  * The client side of `Available/Exchange`: a stream of encoded anti-entropy messages with one replica. It fails over
  * only until a replica has answered, because what the caller sends depends on that replica's version vector.
  */
-import type { Failure } from '../../platform/base/index.ts'
-import { failure, SkeinError } from '../../platform/base/index.ts'
+import { failure, SkeinError, type Failure } from '../../platform/base/index.ts'
 import type { Dot } from '../../protocol/wire/index.ts'
 import { AVAILABLE_PATHS, createReassembler, decodeExchangeFrame, toExchangeFrames } from '../../protocol/wire/index.ts'
 import { CLOSED } from '../rpc/cancellation.ts'

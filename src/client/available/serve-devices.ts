@@ -2,8 +2,7 @@
  * HTTP middleware that serves offline clients (devices) from the application's own server: it issues their tokens and
  * proxies their requests, the same ones that a Skein server accepts at `/skein/SPACE/`.
  */
-import type { Failure } from '../../platform/base/index.ts'
-import { failure, messageOf, SkeinError } from '../../platform/base/index.ts'
+import { failure, messageOf, SkeinError, type Failure } from '../../platform/base/index.ts'
 import { jsonString, JsonWriter, messageFromJson, parseJson } from '../../protocol/etcd/index.ts'
 import type { AvailableSpace, DeviceTokenOptions } from './available.ts'
 import type { DeviceStream } from './device-calls.ts'

@@ -2,8 +2,7 @@
 import assert from 'node:assert/strict'
 import { codeOf } from '../../platform/base/error-code.testkit.ts'
 import { codecs, connectClient } from '../index.ts'
-import type { Scene } from '../simulated.testkit.ts'
-import { clusterTest } from '../simulated.testkit.ts'
+import { clusterTest, type Scene } from '../simulated.testkit.ts'
 import { merged } from './coalescing.ts'
 
 /** A client, and how many calls it has made. */

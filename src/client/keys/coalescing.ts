@@ -4,8 +4,7 @@
  *
  * Coalesced calls stay independent: if the transaction is rejected, each call is retried on its own.
  */
-import type { Warn } from '../../platform/base/index.ts'
-import { latin1, SkeinError } from '../../platform/base/index.ts'
+import { latin1, SkeinError, type Warn } from '../../platform/base/index.ts'
 import type { RequestOp } from '../../protocol/etcd/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import type { Timer } from '../../platform/world/index.ts'

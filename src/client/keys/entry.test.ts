@@ -4,10 +4,8 @@ import { describe, test } from 'node:test'
 import { inspect } from 'node:util'
 import { EMPTY, utf8 } from '../../platform/base/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
-import type { Codec } from '../codec.ts'
-import { codecs } from '../codec.ts'
-import type { Entry } from './entry.ts'
-import { entryOf } from './entry.ts'
+import { codecs, type Codec } from '../codec.ts'
+import { entryOf, type Entry } from './entry.ts'
 
 const KV: KeyValue = {
   key: utf8('user/ann'),

@@ -2,8 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { compareBytes, failure, SkeinError, text, utf8 } from '../../platform/base/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
-import type { RangeCall } from './scan.ts'
-import { createScan } from './scan.ts'
+import { createScan, type RangeCall } from './scan.ts'
 
 const MOST_BYTES = 64 * 1024 * 1024
 

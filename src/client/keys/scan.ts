@@ -6,10 +6,8 @@
  * iterator throws `compacted` if the revision is compacted, and `wrong-cluster` if the cluster id changes.
  */
 import { SkeinError } from '../../platform/base/index.ts'
-import type { KeyValue, RangeRequest, RangeResponse } from '../../protocol/etcd/index.ts'
-import { SORT_ORDER } from '../../protocol/etcd/index.ts'
-import type { Interval } from '../bytes.ts'
-import { keyAfter } from '../bytes.ts'
+import { SORT_ORDER, type KeyValue, type RangeRequest, type RangeResponse } from '../../protocol/etcd/index.ts'
+import { keyAfter, type Interval } from '../bytes.ts'
 import { isOtherCluster, otherCluster } from '../rpc/cluster-identity.ts'
 import type { ReadOptions } from '../types.ts'
 

@@ -7,8 +7,7 @@ import type { TtlLeases } from '../leases/ttl-leases.ts'
 import type { CallOptions } from '../types.ts'
 import type { KeyCalls, TouchOptions } from './key-types.ts'
 import { merged } from './coalescing.ts'
-import type { Operation } from './transaction.ts'
-import { expected } from './transaction.ts'
+import { expected, type Operation } from './transaction.ts'
 
 /** The lease caches behind keys with a TTL. */
 export type KeyLeases = { readonly ttlLeases: TtlLeases; readonly othersLeases: ForeignLeases }

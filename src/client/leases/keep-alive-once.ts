@@ -2,8 +2,7 @@
  * One-off lease renewals (etcd's KeepAliveOnce), for any lease. Concurrent calls for a lease share a keep-alive, but
  * only one that was sent after they began.
  */
-import type { Failure } from '../../platform/base/index.ts'
-import { failure, SkeinError } from '../../platform/base/index.ts'
+import { failure, SkeinError, type Failure } from '../../platform/base/index.ts'
 import type { Timer, World } from '../../platform/world/index.ts'
 import { cancelled } from '../rpc/cancellation.ts'
 import type { TrackedLease, LeaseStream } from './keep-alive-stream.ts'

@@ -6,13 +6,11 @@
  * longer here than in the cluster; (2) a lost lease is reported once, when a server says so or it expires locally; (3)
  * one message per renewal, one timer for all leases. Source: etcd 3.4 `clientv3/lease.go`.
  */
-import type { Failure } from '../../platform/base/index.ts'
-import { failure } from '../../platform/base/index.ts'
+import { failure, type Failure } from '../../platform/base/index.ts'
 import type { LeaseKeepAliveResponse } from '../../protocol/etcd/index.ts'
 import { decodeLeaseKeepAliveResponse, encodeLeaseKeepAliveRequest } from '../../protocol/etcd/index.ts'
 import type { Clock, Timer } from '../../platform/world/index.ts'
-import type { FailoverStream, StreamServers } from '../rpc/failover-stream.ts'
-import { createFailoverStream } from '../rpc/failover-stream.ts'
+import { createFailoverStream, type FailoverStream, type StreamServers } from '../rpc/failover-stream.ts'
 import { isOtherCluster, otherCluster } from '../rpc/cluster-identity.ts'
 
 /** The fraction of the TTL used both as keep-alive interval and as response timeout. */

@@ -5,8 +5,7 @@
  */
 import { latin1 } from '../../platform/base/index.ts'
 import type { Lease } from '../lease-types.ts'
-import type { ClientEnvironment } from '../wait-scope.ts'
-import { createScope } from '../wait-scope.ts'
+import { createScope, type ClientEnvironment } from '../wait-scope.ts'
 
 export interface KeyCleanup {
   /**

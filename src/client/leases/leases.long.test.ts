@@ -2,11 +2,9 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { SkeinError, utf8 } from '../../platform/base/index.ts'
-import type { SimCluster, Simulation } from '../../lab/index.ts'
-import { createSimCluster, createSimulation } from '../../lab/index.ts'
+import { createSimCluster, createSimulation, type SimCluster, type Simulation } from '../../lab/index.ts'
 import { yieldMacrotask } from '../../platform/world/node/index.ts'
-import type { Client } from '../index.ts'
-import { connectClient } from '../index.ts'
+import { connectClient, type Client } from '../index.ts'
 import { PUT_DEFAULTS } from '../../protocol/etcd/index.ts'
 
 type Stage = { readonly simulation: Simulation; readonly cluster: SimCluster; readonly client: Client }

@@ -1,6 +1,5 @@
 /** The client's lease calls. Granted leases are kept alive by `keep-alive-stream.ts`. */
-import { EMPTY, failure, SkeinError } from '../../platform/base/index.ts'
-import type { Failure, FailureCode } from '../../platform/base/index.ts'
+import { EMPTY, failure, SkeinError, type Failure, type FailureCode } from '../../platform/base/index.ts'
 import type { LeaseTimeToLiveResponse } from '../../protocol/etcd/index.ts'
 import {
   decodeLeaseGrantResponse,
@@ -11,13 +10,11 @@ import {
   encodeLeaseRevokeRequest,
   encodeLeaseTimeToLiveRequest,
 } from '../../protocol/etcd/index.ts'
-import type { HistoryPin } from '../../protocol/wire/index.ts'
-import { PIN_TTL_SECONDS, pinName } from '../../protocol/wire/index.ts'
+import { PIN_TTL_SECONDS, pinName, type HistoryPin } from '../../protocol/wire/index.ts'
 import type { Call } from '../rpc/calls.ts'
 import type { StreamServers } from '../rpc/failover-stream.ts'
 import { createLeaseRenewals } from './keep-alive-once.ts'
-import type { TrackedLease } from './keep-alive-stream.ts'
-import { createLeaseStream } from './keep-alive-stream.ts'
+import { createLeaseStream, type TrackedLease } from './keep-alive-stream.ts'
 import type { Lease, LeaseCalls } from '../lease-types.ts'
 import type { Signals } from '../rpc/abort-signals.ts'
 import type { CallOptions } from '../types.ts'

@@ -3,18 +3,13 @@
  * value, such as its address.
  */
 import { concatBytes, failure, SkeinError, text, utf8 } from '../../platform/base/index.ts'
-import type { KeyValue } from '../../protocol/etcd/index.ts'
 import { isWaiterKey, waitQueueRange } from '../../protocol/wire/index.ts'
-import { PUT_DEFAULTS, SORT_ORDER, SORT_TARGET } from '../../protocol/etcd/index.ts'
-import type { Bytes } from '../bytes.ts'
-import { toBytes } from '../bytes.ts'
-import type { CoordinationHost } from './wait-queue.ts'
-import { readWaiters, readRanges, stillExists, type WaiterKey } from './wait-queue.ts'
+import { PUT_DEFAULTS, SORT_ORDER, SORT_TARGET, type KeyValue } from '../../protocol/etcd/index.ts'
+import { toBytes, type Bytes } from '../bytes.ts'
+import { readWaiters, readRanges, stillExists, type CoordinationHost, type WaiterKey } from './wait-queue.ts'
 import type { Held } from './lock-handle.ts'
-import type { LockOptions } from './lock.ts'
-import { acquire } from './lock.ts'
-import type { WaitOptions } from '../wait-scope.ts'
-import { createScope, nextChange } from '../wait-scope.ts'
+import { acquire, type LockOptions } from './lock.ts'
+import { createScope, nextChange, type WaitOptions } from '../wait-scope.ts'
 import type { CallOptions } from '../types.ts'
 
 /** A won election, held until this client resigns or loses its lease. */

@@ -3,14 +3,11 @@
  * by ending in their lease id.
  */
 import { EMPTY, fromLatin1, latin1, SkeinError, text } from '../../platform/base/index.ts'
-import { RANGE_DEFAULTS } from '../../protocol/etcd/index.ts'
-import type { KeyValue } from '../../protocol/etcd/index.ts'
+import { RANGE_DEFAULTS, type KeyValue } from '../../protocol/etcd/index.ts'
 import { isWaiterKey } from '../../protocol/wire/index.ts'
-import type { Bytes } from '../bytes.ts'
-import { toBytes } from '../bytes.ts'
+import { toBytes, type Bytes } from '../bytes.ts'
 import { commitUnconditionally } from '../keys/unconditional-txn.ts'
-import type { Operation } from '../keys/transaction.ts'
-import { expected } from '../keys/transaction.ts'
+import { expected, type Operation } from '../keys/transaction.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import type { CallOptions } from '../types.ts'
 

@@ -1,12 +1,9 @@
 /** The handle of an acquired lock or leadership, and its release. */
 import { failure, SkeinError, text, DEFAULT_TTL_SECONDS } from '../../platform/base/index.ts'
-import type { Comparison, Operation, ResultsOf } from '../keys/transaction.ts'
-import { checkOperations } from '../keys/transaction.ts'
-import type { CoordinationHost, WaiterKey } from './wait-queue.ts'
-import type { HolderLease } from '../wait-scope.ts'
-import { isTransient } from '../wait-scope.ts'
+import { checkOperations, type Comparison, type Operation, type ResultsOf } from '../keys/transaction.ts'
+import { isTransient, type HolderLease } from '../wait-scope.ts'
 import type { CallOptions } from '../types.ts'
-import { deletionOf, leave, stillExists } from './wait-queue.ts'
+import { deletionOf, leave, stillExists, type CoordinationHost, type WaiterKey } from './wait-queue.ts'
 
 /** A lock or leadership, held until it is released or its lease is lost. */
 export interface Held {

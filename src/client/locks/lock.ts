@@ -5,16 +5,13 @@
  * fencing tokens older than one it has seen. For data in the same store, add `lock.held` to the transaction's compares.
  */
 import { concatBytes, failure, SkeinError, text, utf8, DEFAULT_TTL_SECONDS } from '../../platform/base/index.ts'
-import { toBytes } from '../bytes.ts'
-import type { Bytes } from '../bytes.ts'
+import { toBytes, type Bytes } from '../bytes.ts'
 import { waiterKey } from '../../protocol/wire/index.ts'
 import type { Lease } from '../lease-types.ts'
 import type { CoordinationHost, BlockingPrefixes, WaiterKey } from './wait-queue.ts'
-import type { Held } from './lock-handle.ts'
-import { heldOf } from './lock-handle.ts'
+import { heldOf, type Held } from './lock-handle.ts'
 import { awaitTurn, enter, isTurn, deleteIfCreatedAfter, revisionNow } from './wait-queue.ts'
-import type { HoldOptions, WaitOptions } from '../wait-scope.ts'
-import { startHold } from '../wait-scope.ts'
+import { startHold, type HoldOptions, type WaitOptions } from '../wait-scope.ts'
 
 /** The lease of a lock or candidacy, and how long to wait for it. */
 export type LockOptions = HoldOptions & WaitOptions

@@ -3,8 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createSimCluster, createSimulation } from '../../lab/index.ts'
 import { yieldMacrotask } from '../../platform/world/node/index.ts'
-import type { Client } from '../index.ts'
-import { codecs, connectClient } from '../index.ts'
+import { codecs, connectClient, type Client } from '../index.ts'
 
 async function tell(body: (client: Client, other: Client) => Promise<void>): Promise<void> {
   const simulation = createSimulation({ seed: 1, yieldMacrotask })

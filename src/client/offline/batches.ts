@@ -1,7 +1,6 @@
 /** Groups pending writes into batches and builds their push requests. */
 import { localName, writeNameOf } from './cache.ts'
-import type { Records } from './records.ts'
-import { stage } from './records.ts'
+import { stage, type Records } from './records.ts'
 import type { DeviceState } from './state.ts'
 import { senderOf, setSender } from './client-ids.ts'
 import type { Batch, Name, LocalWrite, PullUpdate, PushRequest, PushWrite, WriteDot } from './types.ts'

@@ -3,12 +3,10 @@
  * late, and fences old writers.
  */
 import assert from 'node:assert/strict'
-import type { Machines } from '../../replication/crdt/machine.testkit.ts'
-import { createMachines, trackTimers } from '../../replication/crdt/machine.testkit.ts'
+import { createMachines, trackTimers, type Machines } from '../../replication/crdt/machine.testkit.ts'
 import type { Timer } from '../../platform/world/index.ts'
 import type { SharedDevice } from './device.ts'
-import type { Network } from './device.testkit.ts'
-import { remoteOf } from './device.testkit.ts'
+import { remoteOf, type Network } from './device.testkit.ts'
 import { visibleOf } from './invariants.testkit.ts'
 import type { Sharing } from './tabs-platform.ts'
 import type { TabMessage } from './tab-messages.ts'

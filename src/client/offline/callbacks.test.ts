@@ -2,8 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { webClock, webRandom } from '../../platform/world/web/index.ts'
-import type { Edge } from './index.ts'
-import { createMemoryStore, openOn } from './index.ts'
+import { createMemoryStore, openOn, type Edge } from './index.ts'
 
 type Told = { readonly warnings: string[]; readonly asked: string[] }
 

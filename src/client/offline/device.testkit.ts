@@ -1,11 +1,10 @@
 /** Connects offline clients to simulated replicas over a network that drops, duplicates and delays. */
-import { fromBase64, toBase64 } from '../../platform/base/index.ts'
+import { fromBase64, toBase64, utf8 } from '../../platform/base/index.ts'
 import type { OfflineBatchResult, Operation, ValueName } from '../../replication/crdt/index.ts'
 import { encodeEntryKey, decodeEntryKey, prefixesOf, latestFirst } from '../../replication/crdt/index.ts'
 import type { Machines } from '../../replication/crdt/machine.testkit.ts'
 import type { Dot, DottedValue } from '../../protocol/wire/index.ts'
 import { sha256 } from '@noble/hashes/sha2.js'
-import { utf8 } from '../../platform/base/index.ts'
 import { joinKey, splitKey, TYPES } from './keys.ts'
 import { nameOf } from './cache.ts'
 import type { EntryKey, EntryValue, PushResponse, PushRequest, Remote, Store, WriteDot } from './types.ts'

@@ -1,11 +1,9 @@
 /** Tests the file store on a simulated disk that fills up, fails and loses power. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Result } from '../../platform/base/index.ts'
-import { text as textOf, utf8 } from '../../platform/base/index.ts'
+import { text as textOf, utf8, type Result } from '../../platform/base/index.ts'
 import { drawsOf, SEED } from '../../replication/crdt/random.testkit.ts'
-import type { SimProcess, Simulation } from '../../lab/index.ts'
-import { createSimulation } from '../../lab/index.ts'
+import { createSimulation, type SimProcess, type Simulation } from '../../lab/index.ts'
 import { openRecordFile } from './file-store.ts'
 import { createMemoryStore } from './memory-store.ts'
 import type { Store } from './types.ts'

@@ -2,11 +2,9 @@
  * A file-backed store, read whole at startup. Each commit appends one checksummed line, so it is atomic. The file is
  * compacted when most lines are obsolete.
  */
-import type { Failure, Result } from '../../platform/base/index.ts'
-import { ok, text, utf8, concatBytes } from '../../platform/base/index.ts'
-import type { DirectoryLock, DiskFile, World } from '../../platform/world/index.ts'
+import { ok, text, utf8, concatBytes, type Failure, type Result } from '../../platform/base/index.ts'
 import type { Store } from './types.ts'
-import { replaceWithin } from '../../platform/world/index.ts'
+import { replaceWithin, type DirectoryLock, type DiskFile, type World } from '../../platform/world/index.ts'
 
 const FILE = 'records'
 const MAX_FILE_BYTES = 2 ** 31 - 1

@@ -5,8 +5,7 @@
 import type { Device } from './device.ts'
 import { createEntryCache, localName } from './cache.ts'
 import { readRecords } from './records.ts'
-import type { BroadcastChanges, TabMessage, PendingWrite } from './tab-messages.ts'
-import { messageOf, sharedName } from './tab-messages.ts'
+import { messageOf, sharedName, type BroadcastChanges, type TabMessage, type PendingWrite } from './tab-messages.ts'
 import type { Name, LocalWrite, RejectedWrite } from './types.ts'
 
 export type Status = { isOnline: boolean; hasFailed: boolean; trouble: string | undefined }

@@ -1,8 +1,7 @@
 /** Tests the HTTP wire format of push and pull, on which released servers rely. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { RequestLines, HttpRemoteOptions } from './http-remote.ts'
-import { createHttpRemote } from './http-remote.ts'
+import { createHttpRemote, type RequestLines, type HttpRemoteOptions } from './http-remote.ts'
 import type { PushRequest, Remote } from './types.ts'
 
 type Call = Parameters<RequestLines>[0] & Parameters<RequestLines>[1] & { isEnded: boolean }

@@ -2,13 +2,11 @@
  * The leader tab, which holds the lock: it talks to the servers, owns the store and accepts all tabs' writes. Once its
  * term is over, callbacks still in flight have no effect.
  */
-import type { Device } from './device.ts'
-import { openDevice } from './device.ts'
+import { openDevice, type Device } from './device.ts'
 import { localName } from './cache.ts'
 import { readRecords } from './records.ts'
 import type { DeviceSettings } from './state.ts'
-import type { SharedWrite } from './tab-messages.ts'
-import { sharedName } from './tab-messages.ts'
+import { sharedName, type SharedWrite } from './tab-messages.ts'
 import type { TabsOptions } from './tabs-platform.ts'
 import type { Name, Store } from './types.ts'
 

@@ -1,7 +1,6 @@
 /** Loads the offline client's state from its store. */
 import { createEntryCache } from './cache.ts'
-import type { Records } from './records.ts'
-import { stage, readRecords } from './records.ts'
+import { stage, readRecords, type Records } from './records.ts'
 import { newSender, fallbackSenderOf } from './client-ids.ts'
 import type { DeviceSettings, DeviceState } from './state.ts'
 import { commit } from './persistence.ts'

@@ -6,8 +6,7 @@ import { toBase64, utf8 } from '../../platform/base/index.ts'
 import { createMachines } from '../../replication/crdt/machine.testkit.ts'
 import { drawsOf } from '../../replication/crdt/random.testkit.ts'
 import { createTestStore } from './device.testkit.ts'
-import type { RequestLines, DeviceOptions, Edge } from './index.ts'
-import { validateDeviceOptions, openOn } from './index.ts'
+import { validateDeviceOptions, openOn, type RequestLines, type DeviceOptions, type Edge } from './index.ts'
 import type { Platform } from './open.ts'
 
 type Call = Parameters<RequestLines>[0] & Parameters<RequestLines>[1] & { isEnded: boolean }

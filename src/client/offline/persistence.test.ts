@@ -1,8 +1,7 @@
 /** Tests the offline client with a failing, recovering or slow store. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { TestStore } from './device.testkit.ts'
-import { createTestStore } from './device.testkit.ts'
+import { createTestStore, type TestStore } from './device.testkit.ts'
 import { withCommitQueue } from './commit-queue.ts'
 import { keyOf } from './keys.ts'
 import { add, LIKES, play, put, refusals, shown, TITLE } from './scripted-remote.testkit.ts'

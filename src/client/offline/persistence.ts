@@ -4,8 +4,7 @@
  */
 import { dropRetained } from './retained-writes.ts'
 import { markUnstored, withoutBatch } from './push-responses.ts'
-import type { Records } from './records.ts'
-import { stage } from './records.ts'
+import { stage, type Records } from './records.ts'
 import { isFallbackKnown, renewedIdentity, fallbackSenderOf } from './client-ids.ts'
 import type { DeviceState } from './state.ts'
 

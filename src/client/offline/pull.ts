@@ -3,8 +3,7 @@
  */
 import type { Timer } from '../../platform/world/index.ts'
 import { reconcileWrites } from './retained-writes.ts'
-import type { Records } from './records.ts'
-import { stage } from './records.ts'
+import { stage, type Records } from './records.ts'
 import { rejectAll } from './push-responses.ts'
 import { renewedIdentity } from './client-ids.ts'
 import { createBackoff } from './backoff.ts'

@@ -2,14 +2,12 @@
  * The push loop: sends local writes one batch at a time. A batch is persisted with its target server, and retried there
  * until that server responds. Trying another could apply the writes twice.
  */
-import type { Target } from './batches.ts'
-import { nextBatch, requestOf } from './batches.ts'
+import { nextBatch, requestOf, type Target } from './batches.ts'
 import { createDurabilityProbes, hasWritesAtRisk, hasUnconfirmedWrites } from './durability-probes.ts'
 import { resolveEarlierSession, applyPushResponse } from './push-responses.ts'
 import { createTimedPush } from './push-timeout.ts'
 import { createBackoff } from './backoff.ts'
-import type { Records } from './records.ts'
-import { stage } from './records.ts'
+import { stage, type Records } from './records.ts'
 import type { DeviceState, SessionRecovery } from './state.ts'
 import { isFallback, senderOf } from './client-ids.ts'
 import { commit, recover } from './persistence.ts'

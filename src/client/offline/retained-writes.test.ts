@@ -3,8 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createTestStore } from './device.testkit.ts'
 import { keyOf } from './keys.ts'
-import type { Stage } from './scripted-remote.testkit.ts'
-import { add, LIKES, play, put, refusals, shown, TITLE } from './scripted-remote.testkit.ts'
+import { add, LIKES, play, put, refusals, shown, TITLE, type Stage } from './scripted-remote.testkit.ts'
 import type { EntryUpdate, PushResponse } from './types.ts'
 
 const holding = (cell: string, ...names: readonly string[]): EntryUpdate => ({

@@ -4,8 +4,7 @@
  */
 import { fromBase64, startsWith, utf8 } from '../../platform/base/index.ts'
 import { splitKey } from './keys.ts'
-import type { Records } from './records.ts'
-import { stage } from './records.ts'
+import { stage, type Records } from './records.ts'
 import type { DeviceState } from './state.ts'
 import type { EntryKey, Name, LocalWrite } from './types.ts'
 

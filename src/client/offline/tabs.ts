@@ -8,18 +8,14 @@
  * Guarantees: (1) each tab's write is stored exactly once; (2) a tab that lost the lock stores nothing more; (3) a tab
  * closes only after its writes are stored.
  */
-import type { Device, SharedDevice } from './device.ts'
-import { outcomeIn, visibleContext } from './device.ts'
-import type { Follower } from './follower-tab.ts'
-import { createFollower } from './follower-tab.ts'
-import type { Leadership } from './leader-tab.ts'
-import { endLeadership, startLeadership, acceptWrite } from './leader-tab.ts'
+import { outcomeIn, visibleContext, type Device, type SharedDevice } from './device.ts'
+import { createFollower, type Follower } from './follower-tab.ts'
+import { endLeadership, startLeadership, acceptWrite, type Leadership } from './leader-tab.ts'
 import type { TabsOptions } from './tabs-platform.ts'
 import type { DeviceSettings } from './state.ts'
 import type { Changed, LeaderStatus, TabMessage, PendingWrite } from './tab-messages.ts'
 import { messageOf, sharedName } from './tab-messages.ts'
-import type { Tabs } from './tabs-state.ts'
-import { newTabs } from './tabs-state.ts'
+import { newTabs, type Tabs } from './tabs-state.ts'
 import type { Name, LocalWrite } from './types.ts'
 
 /** How often a visible tab checks that the leader tab is alive. */

@@ -1,17 +1,14 @@
 /** Distributed counters: integers that many clients can update concurrently without lost updates. */
 import { failure, assertNotPromise, SkeinError, text } from '../../platform/base/index.ts'
-import type { Bytes } from '../bytes.ts'
-import { toBytes } from '../bytes.ts'
+import { toBytes, type Bytes } from '../bytes.ts'
 import type { CasUpdater, Step } from './cas-updates.ts'
-import type { Codec } from '../codec.ts'
-import { codecs } from '../codec.ts'
+import { codecs, type Codec } from '../codec.ts'
 import { collisionError, unwrapCollision } from './name-collisions.ts'
 import { checkTypes } from '../option-type-checks.ts'
 import { readUsage } from './rate-limit-codec.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import type { CallOptions } from '../types.ts'
-import type { ClientEnvironment } from '../wait-scope.ts'
-import { createScope } from '../wait-scope.ts'
+import { createScope, type ClientEnvironment } from '../wait-scope.ts'
 
 /** The options of a counter's `add`. */
 export type AddOptions = CallOptions & {

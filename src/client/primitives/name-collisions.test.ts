@@ -1,7 +1,6 @@
 /** Tests that colliding names and mistyped options are rejected, and merely similar names are not. */
 import assert from 'node:assert/strict'
-import type { Client, Codec } from '../index.ts'
-import { codecs } from '../index.ts'
+import { codecs, type Client, type Codec } from '../index.ts'
 import { text } from '../../platform/base/index.ts'
 import { clusterTest } from '../simulated.testkit.ts'
 

@@ -1,8 +1,7 @@
 /** Tests counters, rate limits, TTLs, `follow` and bulk operations. */
 import assert from 'node:assert/strict'
 import { SkeinError } from '../../platform/base/index.ts'
-import type { Client, RateLimit } from '../index.ts'
-import { codecs } from '../index.ts'
+import { codecs, type Client, type RateLimit } from '../index.ts'
 import { clusterTest } from '../simulated.testkit.ts'
 
 /** How many transactions a client commits while `work` runs. */

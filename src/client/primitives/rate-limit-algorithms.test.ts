@@ -2,9 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import type { Allowance, RateLimit } from './rate-limit-algorithms.ts'
-import type { Usage } from './rate-limit-algorithms.ts'
-import { ruleOf } from './rate-limit-algorithms.ts'
+import { ruleOf, type Allowance, type RateLimit, type Usage } from './rate-limit-algorithms.ts'
 
 const KINDS = ['fixed', 'sliding', 'bucket'] as const
 const WINDOW_MS = 60_000

@@ -4,15 +4,12 @@
  * exists. Different limits thus never interfere, and older clients, which know only the primary key, share the count.
  */
 import { concatBytes, utf8 } from '../../platform/base/index.ts'
-import type { Codec } from '../codec.ts'
-import { codecs } from '../codec.ts'
+import { codecs, type Codec } from '../codec.ts'
 import type { Entry } from '../keys/entry.ts'
-import type { Comparison } from '../keys/transaction.ts'
-import { when } from '../keys/transaction.ts'
+import { when, type Comparison } from '../keys/transaction.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import type { CallOptions } from '../types.ts'
-import type { Owner } from './rate-limit-codec.ts'
-import { isOwnedBy, readUsage, usageCodec } from './rate-limit-codec.ts'
+import { isOwnedBy, readUsage, usageCodec, type Owner } from './rate-limit-codec.ts'
 import { collisionError } from './name-collisions.ts'
 import type { Usage } from './rate-limit-algorithms.ts'
 

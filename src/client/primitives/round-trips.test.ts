@@ -1,8 +1,7 @@
 /** Tests the calls that save a round trip: `releaseWith`, `takeWith` and session reads. */
 import assert from 'node:assert/strict'
 import { promisify } from 'node:util'
-import type { Client } from '../index.ts'
-import { codecs, sessionStore } from '../index.ts'
+import { codecs, sessionStore, type Client } from '../index.ts'
 import { clusterTest } from '../simulated.testkit.ts'
 
 const textsOf = (client: Client) => client.with({ codec: codecs.text, prefix: 'texts/' })

@@ -1,6 +1,5 @@
 /** A session store for `express-session`. The caller passes the base class, so the client needs no dependency on it. */
-import type { OptionNames } from '../../platform/base/index.ts'
-import { callback } from '../../platform/base/index.ts'
+import { callback, type OptionNames } from '../../platform/base/index.ts'
 import { codecs } from '../codec.ts'
 import type { Entry } from '../keys/entry.ts'
 import { merged } from '../keys/coalescing.ts'

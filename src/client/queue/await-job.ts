@@ -2,8 +2,7 @@
 import { SkeinError } from '../../platform/base/index.ts'
 import { AWAIT_JOB_PATH, encodeAwaitJobRequest } from '../../protocol/wire/index.ts'
 import { CLOSED } from '../rpc/cancellation.ts'
-import type { StreamServers } from '../rpc/failover-stream.ts'
-import { createFailoverStream } from '../rpc/failover-stream.ts'
+import { createFailoverStream, type StreamServers } from '../rpc/failover-stream.ts'
 import type { Signals } from '../rpc/abort-signals.ts'
 
 const OPEN_TIMEOUT_MS = 2_000

@@ -1,10 +1,7 @@
 /** Tests workers that prefetch batches of short jobs. */
 import assert from 'node:assert/strict'
-import type { Client } from '../index.ts'
-import type { PushOptions } from '../index.ts'
-import { codecs, connectClient } from '../index.ts'
-import type { Scene } from '../simulated.testkit.ts'
-import { clusterTest } from '../simulated.testkit.ts'
+import { codecs, connectClient, type Client, type PushOptions } from '../index.ts'
+import { clusterTest, type Scene } from '../simulated.testkit.ts'
 
 /** A client, and its number of `take` requests. */
 function counting(

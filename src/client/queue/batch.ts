@@ -2,9 +2,8 @@
  * Runs a worker's batch of short jobs sequentially, to be completed in one transaction. If the batch runs long,
  * finished jobs are completed at once and unstarted ones are requeued.
  */
-import type { FinishedJob } from './claimed-job.ts'
 import type { ClaimedJob, Session } from './session.ts'
-import { attemptOf, requeue } from './claimed-job.ts'
+import { attemptOf, requeue, type FinishedJob } from './claimed-job.ts'
 
 export type BatchHandlers = {
   /**

@@ -1,9 +1,7 @@
 /** Batched queues through the client: what is stored, and that every feature treats a packed job like any other. */
 import assert from 'node:assert/strict'
-import type { Client, Job, JobQueue } from '../index.ts'
-import { codecs } from '../index.ts'
-import type { Scene } from '../simulated.testkit.ts'
-import { clusterTest } from '../simulated.testkit.ts'
+import { codecs, type Client, type Job, type JobQueue } from '../index.ts'
+import { clusterTest, type Scene } from '../simulated.testkit.ts'
 import { findJob, jobValues, waitingJobs } from './find-job.ts'
 import { queueOf, watched } from './workers.testkit.ts'
 

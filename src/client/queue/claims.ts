@@ -8,10 +8,8 @@ import { COMPARE_RESULT, COMPARE_TARGET, PUT_DEFAULTS, RANGE_DEFAULTS } from '..
 import { codecs } from '../codec.ts'
 import type { Entry } from '../keys/entry.ts'
 import type { Lease } from '../lease-types.ts'
-import type { Operation } from '../keys/transaction.ts'
-import { expected } from '../keys/transaction.ts'
-import type { JobMetadata, Records } from './key-layout.ts'
-import { keyIn, SETTINGS, DEFAULT_METADATA } from './key-layout.ts'
+import { expected, type Operation } from '../keys/transaction.ts'
+import { keyIn, SETTINGS, DEFAULT_METADATA, type JobMetadata, type Records } from './key-layout.ts'
 
 const DEFAULT_METADATA_BYTES = codecs.json<JobMetadata>().encode(DEFAULT_METADATA)
 

@@ -3,12 +3,10 @@
  * themselves, so they rarely collide and jobs still start roughly in order.
  */
 import { text } from '../../platform/base/index.ts'
-import type { ClaimAttempt, Taken } from './claims.ts'
-import { claimFirst, readClaim } from './claims.ts'
+import { claimFirst, readClaim, type ClaimAttempt, type Taken } from './claims.ts'
 import { promoteDueJobs } from './delayed-jobs.ts'
 import { releaseClaim } from './claimed-job.ts'
-import type { SeenClaim, QueueSnapshot } from './read-queue.ts'
-import { readQueue } from './read-queue.ts'
+import { readQueue, type SeenClaim, type QueueSnapshot } from './read-queue.ts'
 import { isAssignedTo } from './rendezvous-hash.ts'
 import type { Session } from './session.ts'
 import { acquireSessionLease } from './session-lease.ts'

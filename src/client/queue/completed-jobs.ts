@@ -4,14 +4,12 @@
  */
 import { concatBytes, SkeinError, text, utf8 } from '../../platform/base/index.ts'
 import type { Codec } from '../codec.ts'
-import type { Entry } from '../keys/entry.ts'
-import { entryOf } from '../keys/entry.ts'
+import { entryOf, type Entry } from '../keys/entry.ts'
 import type { Operation } from '../keys/transaction.ts'
 import { commitUnconditionally } from '../keys/unconditional-txn.ts'
 import type { CallOptions } from '../types.ts'
 import type { ClaimedJob, Session } from './session.ts'
-import type { Records } from './key-layout.ts'
-import { attemptsOf, isKeyTooLong } from './key-layout.ts'
+import { attemptsOf, isKeyTooLong, type Records } from './key-layout.ts'
 import { revisionOf } from './reused-ids.ts'
 import { secondsOf } from './settings.ts'
 

@@ -1,18 +1,14 @@
 /** Changes a queue's settings, and switches it between ordinary and batched. */
 import { failure, SkeinError, text } from '../../platform/base/index.ts'
-import type { FlowSettings } from '../../protocol/wire/index.ts'
-import { flowIn, locateJob } from '../../protocol/wire/index.ts'
+import { flowIn, locateJob, type FlowSettings } from '../../protocol/wire/index.ts'
 import { commitUnconditionally } from '../keys/unconditional-txn.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import type { CallOptions } from '../types.ts'
 import { checkFlowChange, FLOW_NAMES } from './flow-settings.ts'
 import { explainRefusal } from './groups.ts'
-import type { Records } from './key-layout.ts'
-import { CURSOR, SETTINGS } from './key-layout.ts'
-import type { Batching } from './packed.ts'
-import { lacksBatches, packedOperation } from './packed.ts'
-import type { QueueSettings } from './settings.ts'
-import { changeSettings, settingsOf } from './settings.ts'
+import { CURSOR, SETTINGS, type Records } from './key-layout.ts'
+import { lacksBatches, packedOperation, type Batching } from './packed.ts'
+import { changeSettings, settingsOf, type QueueSettings } from './settings.ts'
 
 /** The settings that `JobQueue.configure` changes. */
 export type QueueConfiguration = Partial<Omit<QueueSettings, 'paused'>>

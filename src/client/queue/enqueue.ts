@@ -1,7 +1,6 @@
 /** Pushes plain jobs to a batched queue. The server assigns their ids and their order, so producers never conflict. */
 import { MAX_SEGMENT_BYTES, MAX_SEGMENT_JOBS, siblingId } from '../../protocol/wire/index.ts'
-import type { Operation } from '../keys/transaction.ts'
-import { expected } from '../keys/transaction.ts'
+import { expected, type Operation } from '../keys/transaction.ts'
 import type { Records } from './key-layout.ts'
 import type { Batching } from './packed.ts'
 

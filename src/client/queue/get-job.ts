@@ -1,8 +1,7 @@
 /** Reads one job by its id, in whichever state it is. */
 import { EMPTY } from '../../platform/base/index.ts'
 import { locateJob } from '../../protocol/wire/index.ts'
-import type { Codec } from '../codec.ts'
-import { decodeValue } from '../codec.ts'
+import { decodeValue, type Codec } from '../codec.ts'
 import { commitUnconditionally } from '../keys/unconditional-txn.ts'
 import type { CallOptions } from '../types.ts'
 import { readClaim } from './claims.ts'

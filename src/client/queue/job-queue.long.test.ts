@@ -1,10 +1,8 @@
 /** Tests queues in a simulated cluster: ordering, delays, attempts, and compatibility with 0.1.0 workers. */
 import assert from 'node:assert/strict'
-import type { Client, DeadJob, JobQueue } from '../index.ts'
-import { codecs } from '../index.ts'
+import { codecs, type Client, type DeadJob, type JobQueue } from '../index.ts'
 import { oldPush, oldTake } from './legacy-worker.testkit.ts'
-import type { Scene } from '../simulated.testkit.ts'
-import { clusterTest } from '../simulated.testkit.ts'
+import { clusterTest, type Scene } from '../simulated.testkit.ts'
 
 /** Takes all free jobs with one worker, and returns their values in order. */
 async function drain(client: Client, name: string): Promise<string[]> {

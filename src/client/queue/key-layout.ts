@@ -23,10 +23,8 @@
  */
 import { DEFAULT_ATTEMPTS, concatBytes, EMPTY, SkeinError, text, toHex, utf8 } from '../../platform/base/index.ts'
 import type { JobDefaults } from '../../protocol/wire/index.ts'
-import type { Bytes } from '../bytes.ts'
-import { toBytes } from '../bytes.ts'
-import type { Codec } from '../codec.ts'
-import { codecs } from '../codec.ts'
+import { toBytes, type Bytes } from '../bytes.ts'
+import { codecs, type Codec } from '../codec.ts'
 import type { ClientEnvironment } from '../wait-scope.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import type { View } from '../watches/view-types.ts'

@@ -3,8 +3,7 @@
  * (`jobs/`, say) after its first key, and reads all other keys without their values.
  */
 import { EMPTY, latin1, text } from '../../platform/base/index.ts'
-import type { Bytes } from '../bytes.ts'
-import { keyAfter, prefixEnd, prefixInterval, toBytes } from '../bytes.ts'
+import { keyAfter, prefixEnd, prefixInterval, toBytes, type Bytes } from '../bytes.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import type { CallOptions } from '../types.ts'
 

@@ -6,10 +6,8 @@ import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import { SEED } from '../../platform/base/property-seed.testkit.ts'
 import { codeOf } from '../../platform/base/error-code.testkit.ts'
-import type { FoundJob, Job, JobQueue, PushOptions } from '../index.ts'
-import { codecs, findJob } from '../index.ts'
-import type { Scene } from '../simulated.testkit.ts'
-import { clusterTest } from '../simulated.testkit.ts'
+import { codecs, findJob, type FoundJob, type Job, type JobQueue, type PushOptions } from '../index.ts'
+import { clusterTest, type Scene } from '../simulated.testkit.ts'
 
 type By = 0 | 1
 type Step =

@@ -16,8 +16,7 @@ import { commitUnconditionally } from '../keys/unconditional-txn.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import type { CallOptions } from '../types.ts'
 import { readClaim } from './claims.ts'
-import type { Records } from './key-layout.ts'
-import { CURSOR } from './key-layout.ts'
+import { CURSOR, type Records } from './key-layout.ts'
 import { lacksBatches, packedOperation } from './packed.ts'
 
 export type WaitingPackedJob = { readonly id: string; readonly value: Uint8Array }

@@ -1,9 +1,7 @@
 /** Operations on the packed jobs of a batched queue, which share keys (protocol/wire/packed-jobs.ts). */
 import { SkeinError } from '../../platform/base/index.ts'
-import type { PackedRequest, PackedResponse } from '../../protocol/etcd/index.ts'
-import { PACKED_ACTION } from '../../protocol/etcd/index.ts'
-import type { Operation } from '../keys/transaction.ts'
-import { expected } from '../keys/transaction.ts'
+import { PACKED_ACTION, type PackedRequest, type PackedResponse } from '../../protocol/etcd/index.ts'
+import { expected, type Operation } from '../keys/transaction.ts'
 import type { Records } from './key-layout.ts'
 
 /** What a client knows about whether a queue is batched. Its producer and its workers share this. */

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
-import type { JobQueue } from '../index.ts'
-import { codecs } from '../index.ts'
+import { codecs, type JobQueue } from '../index.ts'
 import { clusterTest } from '../simulated.testkit.ts'
 
 async function drain(queue: JobQueue<string>): Promise<readonly string[]> {

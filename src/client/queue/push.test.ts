@@ -1,8 +1,7 @@
 /** Tests concurrent pushes, push options and cancellation. */
 import assert from 'node:assert/strict'
 import { codeOf } from '../../platform/base/error-code.testkit.ts'
-import type { PushOptions } from '../index.ts'
-import { codecs, connectClient } from '../index.ts'
+import { codecs, connectClient, type PushOptions } from '../index.ts'
 import { clusterTest } from '../simulated.testkit.ts'
 
 const numbers = (length: number): readonly number[] => Array.from({ length }, (_, i) => i)

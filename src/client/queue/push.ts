@@ -31,14 +31,10 @@ import {
   DEFAULT_METADATA,
   SETTINGS,
 } from './key-layout.ts'
-import type { Batching } from './packed.ts'
-import { lacksBatches, packedOperation } from './packed.ts'
+import { lacksBatches, packedOperation, type Batching } from './packed.ts'
 import { isPacked } from './packed-listing.ts'
-import type { PushedInOrder } from './push-many.ts'
-import { pushInOrder } from './push-many.ts'
-import { settingsOf } from './settings.ts'
-import type { KeepTime } from './settings.ts'
-import { secondsOf } from './settings.ts'
+import { pushInOrder, type PushedInOrder } from './push-many.ts'
+import { settingsOf, secondsOf, type KeepTime } from './settings.ts'
 
 /** A job's id, start time, priority and retry policy. */
 export type PushOptions = {

@@ -1,19 +1,14 @@
 /** Reads a queue's free jobs in processing order, its claims, and its next delayed jobs. */
-import type { SkeinError } from '../../platform/base/index.ts'
-import { text } from '../../platform/base/index.ts'
-import type { KeyValue, RangeRequest } from '../../protocol/etcd/index.ts'
-import { SORT_ORDER, SORT_TARGET } from '../../protocol/etcd/index.ts'
+import { text, type SkeinError } from '../../platform/base/index.ts'
+import { SORT_ORDER, SORT_TARGET, type KeyValue, type RangeRequest } from '../../protocol/etcd/index.ts'
 import { collisionError } from '../primitives/name-collisions.ts'
 import type { ViewRange } from '../keys/operations.ts'
 import { commitUnconditionally } from '../keys/unconditional-txn.ts'
-import type { Operation } from '../keys/transaction.ts'
-import { expected } from '../keys/transaction.ts'
+import { expected, type Operation } from '../keys/transaction.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import type { View } from '../watches/view-types.ts'
-import type { Records } from './key-layout.ts'
-import { isUnclaimable, keyIn, priorityOf, readDueKey, SETTINGS } from './key-layout.ts'
-import type { QueueSettings } from './settings.ts'
-import { hasFlowSettings, settingsOf } from './settings.ts'
+import { isUnclaimable, keyIn, priorityOf, readDueKey, SETTINGS, type Records } from './key-layout.ts'
+import { hasFlowSettings, settingsOf, type QueueSettings } from './settings.ts'
 
 export type Due = { readonly atMs: number; readonly id: string }
 

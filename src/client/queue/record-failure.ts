@@ -2,9 +2,8 @@
  * Records a job's failure, retrying until the store accepts it (after an election or a full store, say). The claim's
  * lease is kept alive for other jobs, so without retries the job would stay claimed until the client exits.
  */
-import type { ClaimedJob, Session } from './session.ts'
 import { fail } from './retry-backoff.ts'
-import { backOff } from './session.ts'
+import { backOff, type ClaimedJob, type Session } from './session.ts'
 
 export type FailureCallbacks = {
   /** Called once the job's failure is recorded. `isDead` is true if the job was dead-lettered. */

@@ -2,8 +2,7 @@
 import assert from 'node:assert/strict'
 import type { Client, ClientOptions, RepeatOptions, Repetition, Schedule } from '../index.ts'
 import { codecs, connectClient } from '../index.ts'
-import type { Scene } from '../simulated.testkit.ts'
-import { clusterTest } from '../simulated.testkit.ts'
+import { clusterTest, type Scene } from '../simulated.testkit.ts'
 
 const MINUTE_MS = 60_000
 const HOUR_MS = 60 * MINUTE_MS

@@ -13,10 +13,8 @@ import { commitUnconditionally } from '../keys/unconditional-txn.ts'
 import type { Operation } from '../keys/transaction.ts'
 import type { ErrorReporter } from '../background-errors.ts'
 import type { StoreCalls } from '../store-calls.ts'
-import type { Records } from './key-layout.ts'
-import { beginText, timeText } from './key-layout.ts'
-import type { Schedule, TickAfter } from './schedule.ts'
-import { tickOf } from './schedule.ts'
+import { beginText, timeText, type Records } from './key-layout.ts'
+import { tickOf, type Schedule, type TickAfter } from './schedule.ts'
 
 /** This client's part in pushing a repeated job. */
 export interface Repetition {

@@ -2,8 +2,7 @@
 import assert from 'node:assert/strict'
 import { ALARM_TYPE } from '../../protocol/etcd/index.ts'
 import { MAX_KEY_BYTES } from '../../storage/mvcc/index.ts'
-import type { JobQueue } from '../index.ts'
-import { codecs } from '../index.ts'
+import { codecs, type JobQueue } from '../index.ts'
 import { clusterTest } from '../simulated.testkit.ts'
 import { findJob } from './find-job.ts'
 

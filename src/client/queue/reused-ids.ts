@@ -11,13 +11,11 @@ import { PUT_DEFAULTS } from '../../protocol/etcd/index.ts'
 import { isGeneratedId } from '../../protocol/wire/index.ts'
 import { codecs } from '../codec.ts'
 import type { Entry } from '../keys/entry.ts'
-import type { Comparison, Operation } from '../keys/transaction.ts'
-import { expected } from '../keys/transaction.ts'
+import { expected, type Comparison, type Operation } from '../keys/transaction.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import type { CallOptions } from '../types.ts'
 import type { View } from '../watches/view-types.ts'
-import type { Records } from './key-layout.ts'
-import { keyIn } from './key-layout.ts'
+import { keyIn, type Records } from './key-layout.ts'
 
 type QueueHost = { readonly client: StoreCalls; readonly records: Records }
 

@@ -1,7 +1,6 @@
 /** The lease for a client's job claims. It is granted for the first job and lingers briefly after the last. */
 import { SkeinError, DEFAULT_TTL_SECONDS } from '../../platform/base/index.ts'
-import type { HolderLease } from '../wait-scope.ts'
-import { holderLeaseOf } from '../wait-scope.ts'
+import { holderLeaseOf, type HolderLease } from '../wait-scope.ts'
 import type { Session } from './session.ts'
 
 /** How long the lease for job claims is kept while no job is claimed. */

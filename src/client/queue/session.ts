@@ -2,28 +2,24 @@
  * A client's consumer state for one queue: waiting workers, claimed jobs and their shared lease. The dispatch state is
  * in `dispatch-state.ts`.
  */
-import type { BackoffLimits, Warn } from '../../platform/base/index.ts'
-import { jitteredBackoffMs } from '../../platform/base/index.ts'
+import { jitteredBackoffMs, type BackoffLimits, type Warn } from '../../platform/base/index.ts'
 import type { Timer, World } from '../../platform/world/index.ts'
 import type { JobDefaults } from '../../protocol/wire/index.ts'
 import type { KeyCleanup } from '../leases/key-cleanup.ts'
 import type { TtlLeases } from '../leases/ttl-leases.ts'
 import type { HolderLease, HoldOptions, Scope, ClientEnvironment } from '../wait-scope.ts'
-import type { ErrorReporter } from '../background-errors.ts'
-import { createErrorReporter } from '../background-errors.ts'
+import { createErrorReporter, type ErrorReporter } from '../background-errors.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import type { StoredJob } from './claims.ts'
 import type { Entry } from '../keys/entry.ts'
 import type { Comparison } from '../keys/transaction.ts'
 import type { Lease } from '../lease-types.ts'
 import type { WaiterKey } from '../locks/wait-queue.ts'
-import type { FreeList, ServerDispatchState } from './dispatch-state.ts'
-import { createFreeList, createServerDispatchState } from './dispatch-state.ts'
+import { createFreeList, createServerDispatchState, type FreeList, type ServerDispatchState } from './dispatch-state.ts'
 import type { AwaitJob } from './await-job.ts'
 import type { JobMetadata, Records } from './key-layout.ts'
 import type { Batching } from './packed.ts'
-import type { QueueSettings } from './settings.ts'
-import { settingsOf } from './settings.ts'
+import { settingsOf, type QueueSettings } from './settings.ts'
 
 const DEFAULT_BACKOFF: BackoffLimits = { firstMs: 100, longestMs: 5_000 }
 

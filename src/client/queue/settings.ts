@@ -3,12 +3,10 @@
  * responses; otherwise clients read them with the free jobs.
  */
 import { failure, SkeinError, utf8 } from '../../platform/base/index.ts'
-import type { FlowSettings } from '../../protocol/wire/index.ts'
-import { flowIn, jsonObjectIn, MAX_SETTINGS_BYTES } from '../../protocol/wire/index.ts'
+import { flowIn, jsonObjectIn, MAX_SETTINGS_BYTES, type FlowSettings } from '../../protocol/wire/index.ts'
 import type { CallOptions } from '../types.ts'
 import { changedFlow } from './flow-settings.ts'
-import type { Records } from './key-layout.ts'
-import { SETTINGS } from './key-layout.ts'
+import { SETTINGS, type Records } from './key-layout.ts'
 
 /** A whole number of seconds, minutes, hours or days. */
 export type KeepTime = `${number}${'s' | 'm' | 'h' | 'd'}`

@@ -3,8 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SkeinError } from '../../platform/base/index.ts'
 import { zone } from '../../platform/world/node/index.ts'
-import type { Schedule, TickAfter } from './schedule.ts'
-import { tickOf as tickIn } from './schedule.ts'
+import { tickOf as tickIn, type Schedule, type TickAfter } from './schedule.ts'
 
 const tickOf = (schedule: Schedule): TickAfter => tickIn(schedule, { zone })
 

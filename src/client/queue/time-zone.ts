@@ -6,8 +6,7 @@
  * repeated times fire twice, and skipped times do not fire.
  */
 import type { OffsetAt } from '../../platform/world/index.ts'
-import type { Cron } from './cron.ts'
-import { nextTick } from './cron.ts'
+import { nextTick, type Cron } from './cron.ts'
 
 const DAY_MS = 86_400_000
 /** No UTC offset has ever changed by more than a day. */

@@ -2,8 +2,7 @@
 import { SkeinError } from '../../platform/base/index.ts'
 import type { ViewEvent } from '../watches/view-types.ts'
 import { SETTINGS } from './key-layout.ts'
-import type { Session } from './session.ts'
-import { pause } from './session.ts'
+import { pause, type Session } from './session.ts'
 
 const MAX_JITTER_MS = 32
 /** The longest that a client watches an unchanged queue before reading it again. */

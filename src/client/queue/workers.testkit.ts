@@ -1,7 +1,6 @@
 /** Test helpers: run a test with server-side dispatch, client-side dispatch and a batched queue, and count a client's calls. */
 import assert from 'node:assert/strict'
-import type { Client, ClientOptions, JobQueue } from '../index.ts'
-import { codecs, connectClient } from '../index.ts'
+import { codecs, connectClient, type Client, type ClientOptions, type JobQueue } from '../index.ts'
 import { type Scene, clusterTest } from '../simulated.testkit.ts'
 
 export function inEveryDispatchMode(name: string, tell: (scene: Scene) => Promise<void>): void {

@@ -1,8 +1,6 @@
 /** The state machine of one in-flight call and its attempts. `retry-policy.ts` has the retry policy that it implements. */
-import type { Failure } from '../../platform/base/index.ts'
-import { EMPTY, failure, jitteredBackoffMs, SkeinError } from '../../platform/base/index.ts'
-import type { Metadata } from '../../protocol/http/index.ts'
-import { GRPC_STATUS } from '../../protocol/http/index.ts'
+import { EMPTY, failure, jitteredBackoffMs, SkeinError, type Failure } from '../../platform/base/index.ts'
+import { GRPC_STATUS, type Metadata } from '../../protocol/http/index.ts'
 import { TRUST_CLOCKS_METADATA } from '../../protocol/wire/index.ts'
 import type { Timer, World } from '../../platform/world/index.ts'
 import type { InvokerDependencies, CallRequest, AttemptResult } from './retry-types.ts'
@@ -11,8 +9,7 @@ import { cancelled, CLOSED } from './cancellation.ts'
 import type { WriteTracker } from './write-tracker.ts'
 import type { CallResult, ServerIdentity, ServerConnection } from './connection.ts'
 import type { DirectServer } from './direct-connections.ts'
-import type { Verdict } from '../classify-error.ts'
-import { classifyFailure } from '../classify-error.ts'
+import { classifyFailure, type Verdict } from '../classify-error.ts'
 
 /**
  * A call also tries another server after this long without a response: the first may not know that it lost its leader.

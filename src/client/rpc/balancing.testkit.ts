@@ -1,10 +1,8 @@
 /** A simulated three-server cluster with one client, for load-balancing tests. */
 import assert from 'node:assert/strict'
-import type { SimCluster, Simulation } from '../../lab/index.ts'
-import { createSimCluster, createSimulation } from '../../lab/index.ts'
+import { createSimCluster, createSimulation, type SimCluster, type Simulation } from '../../lab/index.ts'
 import { yieldMacrotask } from '../../platform/world/node/index.ts'
-import type { Client, ClientOptions } from '../index.ts'
-import { connectClient } from '../index.ts'
+import { connectClient, type Client, type ClientOptions } from '../index.ts'
 
 type TestBody = (client: Client, cluster: SimCluster, simulation: Simulation) => Promise<void>
 

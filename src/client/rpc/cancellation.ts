@@ -1,6 +1,5 @@
 /** Errors for calls that the application cancelled, by a signal or by closing the client. */
-import type { Failure } from '../../platform/base/index.ts'
-import { failure, SkeinError } from '../../platform/base/index.ts'
+import { failure, SkeinError, type Failure } from '../../platform/base/index.ts'
 
 /** The error for calls on a closed client. Not retryable, or retry loops would never stop. */
 export const CLOSED: Failure = {

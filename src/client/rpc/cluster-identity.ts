@@ -2,8 +2,7 @@
  * Tracks the cluster id and revision in response headers, to detect that the endpoints now lead to a restored or
  * recreated cluster. Watches and leases of the old one then fail instead of hanging.
  */
-import type { Failure } from '../../platform/base/index.ts'
-import { failure } from '../../platform/base/index.ts'
+import { failure, type Failure } from '../../platform/base/index.ts'
 import type { ResponseHeader } from '../../protocol/etcd/index.ts'
 import type { Clock } from '../../platform/world/index.ts'
 

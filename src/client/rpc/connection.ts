@@ -2,14 +2,11 @@
  * A lazy, shared, reconnecting connection to one server. Each new connection starts with a handshake
  * (`handshake.ts`). If that times out, the server is unreachable and all calls, being unsent, can fail over.
  */
-import type { Failure } from '../../platform/base/index.ts'
-import { failure } from '../../platform/base/index.ts'
-import type { GrpcStatus, Metadata } from '../../protocol/http/index.ts'
-import { GRPC_STATUS } from '../../protocol/http/index.ts'
+import { failure, type Failure } from '../../platform/base/index.ts'
+import { GRPC_STATUS, type GrpcStatus, type Metadata } from '../../protocol/http/index.ts'
 import { SPACE_METADATA } from '../../protocol/wire/index.ts'
 import type { Address, Timer, TlsOptions, World } from '../../platform/world/index.ts'
-import type { ServerIdentity } from './handshake.ts'
-import { isFromSkein, notFound } from './handshake.ts'
+import { isFromSkein, notFound, type ServerIdentity } from './handshake.ts'
 import type { Endpoint } from './dialling.ts'
 import { dial, failWaiting, repeatHandshakeIfNeeded, startHandshake, pump, flagNewSpace } from './dialling.ts'
 import type { CallResult, OpenStream, StreamHandlers, Transport } from './transport.ts'

@@ -5,8 +5,7 @@
  * Never: stores the password elsewhere, or puts it in an error.
  * Source: etcd 3.4 `clientv3/client.go` (getToken), `etcdserver/api/v3rpc/rpctypes`.
  */
-import type { Failure } from '../../platform/base/index.ts'
-import { failure, SkeinError } from '../../platform/base/index.ts'
+import { failure, SkeinError, type Failure } from '../../platform/base/index.ts'
 import type { Metadata } from '../../protocol/http/index.ts'
 import { AUTHENTICATE_PATH, decodeAuthenticateResponse, encodeAuthenticateRequest } from '../../protocol/etcd/index.ts'
 

@@ -1,15 +1,11 @@
 /** Dials an endpoint, runs the handshake, and queues calls until it is ready. `connection.ts` sends the calls. */
-import type { Failure, Result } from '../../platform/base/index.ts'
-import { failure, TLS_CAUSES } from '../../platform/base/index.ts'
-import type { GrpcStatus } from '../../protocol/http/index.ts'
-import { GRPC_STATUS } from '../../protocol/http/index.ts'
+import { failure, TLS_CAUSES, type Failure, type Result } from '../../platform/base/index.ts'
+import { GRPC_STATUS, type GrpcStatus } from '../../protocol/http/index.ts'
 import { SPACE_METADATA } from '../../protocol/wire/index.ts'
 import type { Address, Connection, TlsOptions, World } from '../../platform/world/index.ts'
-import type { ServerIdentity, HandshakeOptions } from './handshake.ts'
-import { handshake } from './handshake.ts'
+import { handshake, type ServerIdentity, type HandshakeOptions } from './handshake.ts'
 import { classifyStatus } from './error-status.ts'
-import type { CallResult, Transport } from './transport.ts'
-import { createTransport } from './transport.ts'
+import { createTransport, type CallResult, type Transport } from './transport.ts'
 
 /** The server counts as unreachable after this many consecutive connections close before any call. */
 const MAX_TURNED_AWAY = 3

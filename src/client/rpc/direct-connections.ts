@@ -6,8 +6,7 @@
  * is used only if its process is the one that answered through an endpoint. Until then it carries no credentials.
  */
 import { jitteredBackoffMs } from '../../platform/base/index.ts'
-import type { Address, Timer, World } from '../../platform/world/index.ts'
-import { addressProblem } from '../../platform/world/index.ts'
+import { addressProblem, type Address, type Timer, type World } from '../../platform/world/index.ts'
 import type { AttemptOutcome } from './balancer.ts'
 import type { DialledConnection, ServerConnection, ServerIdentity } from './connection.ts'
 

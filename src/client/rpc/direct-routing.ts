@@ -5,10 +5,8 @@
 import type { Address, World } from '../../platform/world/index.ts'
 import type { DialledConnection, ServerConnection } from './connection.ts'
 import type { Credentials } from './credentials.ts'
-import type { DirectServer, Introduce } from './direct-connections.ts'
-import { createDirectConnections } from './direct-connections.ts'
-import type { Roles, RolesDependencies } from './server-roles.ts'
-import { describe } from './server-roles.ts'
+import { createDirectConnections, type DirectServer, type Introduce } from './direct-connections.ts'
+import { describe, type Roles, type RolesDependencies } from './server-roles.ts'
 import type { FirstServer } from './sticky-routing.ts'
 
 /** One Raft group, as seen through the endpoints. */

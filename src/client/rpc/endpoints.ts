@@ -1,7 +1,6 @@
 /** Validates endpoints. Surrounding whitespace is allowed, since they often come from a comma-separated variable. */
 import { failure, SkeinError } from '../../platform/base/index.ts'
-import type { Address } from '../../platform/world/index.ts'
-import { addressProblem } from '../../platform/world/index.ts'
+import { addressProblem, type Address } from '../../platform/world/index.ts'
 
 /** Returns the trimmed endpoint. Throws `invalid-request` unless it is `HOST:PORT`. */
 export function checkedEndpoint(given: unknown): Address {

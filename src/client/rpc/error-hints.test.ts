@@ -7,8 +7,7 @@ import { GRPC_STATUS } from '../../protocol/http/index.ts'
 import { PUT_DEFAULTS } from '../../protocol/etcd/index.ts'
 import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import { classifyFailure } from '../classify-error.ts'
-import type { Client } from '../index.ts'
-import { connectClient } from '../index.ts'
+import { connectClient, type Client } from '../index.ts'
 
 const key = new Uint8Array(1)
 const put = { type: 'put', put: { ...PUT_DEFAULTS, key } } as const

@@ -3,10 +3,8 @@
  * proxy sent it. Skein puts its code in a trailer; etcd's errors are matched by text. Proxy errors are transient, and
  * must not close a watch or lease.
  */
-import type { FailureCode } from '../../platform/base/index.ts'
-import { FAILURE_KINDS } from '../../platform/base/index.ts'
-import type { GrpcStatus } from '../../protocol/http/index.ts'
-import { GRPC_STATUS } from '../../protocol/http/index.ts'
+import { FAILURE_KINDS, type FailureCode } from '../../platform/base/index.ts'
+import { GRPC_STATUS, type GrpcStatus } from '../../protocol/http/index.ts'
 
 /** The error text of grpc-go and this client for a message over gRPC's size limit. */
 export const TOO_LARGE = 'message larger than max'

@@ -6,8 +6,7 @@
  * only on a rejection that all servers would share, never on a proxy's error; (3) a rejected auth token is refreshed up
  * to `MAX_NEW_TOKENS` times.
  */
-import type { Failure } from '../../platform/base/index.ts'
-import { jitteredBackoffMs } from '../../platform/base/index.ts'
+import { jitteredBackoffMs, type Failure } from '../../platform/base/index.ts'
 import type { Metadata } from '../../protocol/http/index.ts'
 import type { Timer, World } from '../../platform/world/index.ts'
 import type { CallResult, OpenStream, ServerConnection } from './connection.ts'

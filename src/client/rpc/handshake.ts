@@ -3,12 +3,10 @@
  * After any other response, an invalid `Range` call tells a proxy in front of etcd from one with no backend. A write is
  * thus never sent to a dead proxy, whose error would leave its outcome unknown.
  */
-import type { Failure } from '../../platform/base/index.ts'
-import { EMPTY, failure } from '../../platform/base/index.ts'
+import { EMPTY, failure, type Failure } from '../../platform/base/index.ts'
 import type { DescribeResponse } from '../../protocol/wire/index.ts'
-import type { GrpcStatus, Metadata } from '../../protocol/http/index.ts'
 import { decodeDescribeResponse, DESCRIBE_PATH, SPACE_METADATA } from '../../protocol/wire/index.ts'
-import { GRPC_STATUS } from '../../protocol/http/index.ts'
+import { GRPC_STATUS, type GrpcStatus, type Metadata } from '../../protocol/http/index.ts'
 import type { Address, World } from '../../platform/world/index.ts'
 import type { CallResult, Transport } from './transport.ts'
 import { classifyStatus } from './error-status.ts'

@@ -7,8 +7,7 @@
  */
 import { SPACE_METADATA } from '../../protocol/wire/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import type { RolesDependencies } from './server-roles.ts'
-import { createRoles } from './server-roles.ts'
+import { createRoles, type RolesDependencies } from './server-roles.ts'
 import type { FirstServer } from './sticky-routing.ts'
 
 /** Re-discover the leader only after this many writes, so that rare writers do not probe more than they write. */

@@ -4,8 +4,7 @@ import { test } from 'node:test'
 import { documentText, EMPTY } from '../../platform/base/index.ts'
 import { createSimCluster, createSimulation } from '../../lab/index.ts'
 import { yieldMacrotask } from '../../platform/world/node/index.ts'
-import type { Client } from '../index.ts'
-import { codecs, connectClient } from '../index.ts'
+import { codecs, connectClient, type Client } from '../index.ts'
 
 /** Time for clients to discover the leader, and for it to obtain its lease. */
 const SETTLED_MS = 500

@@ -23,8 +23,7 @@
  * Each retry takes a token from the retry budget. If a whole round finds only unreachable or leaderless servers, the
  * call fails fast, except for a write with an unknown outcome or a new space awaiting its first leader.
  */
-import { failure, SkeinError } from '../../platform/base/index.ts'
-import type { Failure } from '../../platform/base/index.ts'
+import { failure, SkeinError, type Failure } from '../../platform/base/index.ts'
 import type { Metadata } from '../../protocol/http/index.ts'
 import { alwaysWrites, CALL_EFFECTS } from '../../protocol/wire/index.ts'
 import type { World } from '../../platform/world/index.ts'

@@ -4,8 +4,7 @@
  */
 import { EMPTY } from '../../platform/base/index.ts'
 import { decodeDescribeResponse, DESCRIBE_PATH } from '../../protocol/wire/index.ts'
-import { GRPC_STATUS } from '../../protocol/http/index.ts'
-import type { Metadata } from '../../protocol/http/index.ts'
+import { GRPC_STATUS, type Metadata } from '../../protocol/http/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import type { Balancer } from './balancer.ts'
 import type { ServerConnection, ServerIdentity } from './connection.ts'

@@ -2,8 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { createSimulation } from '../../lab/index.ts'
 import { RESULTS_PER_SESSION } from '../../protocol/wire/index.ts'
-import type { Sessions, Slot } from './sessions.ts'
-import { createSessions } from './sessions.ts'
+import { createSessions, type Sessions, type Slot } from './sessions.ts'
 
 const SERVER = { clusterId: 1n, memberId: 1n, appliedIndex: 7 }
 

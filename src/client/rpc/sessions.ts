@@ -7,8 +7,7 @@
  * resent; (3) a session that the cluster may have evicted is not reused.
  */
 import type { World } from '../../platform/world/index.ts'
-import type { DescribeResponse } from '../../protocol/wire/index.ts'
-import { RESULTS_PER_SESSION, sessionIdAfter } from '../../protocol/wire/index.ts'
+import { RESULTS_PER_SESSION, sessionIdAfter, type DescribeResponse } from '../../protocol/wire/index.ts'
 
 const MAX_SESSIONS = 64
 const RANDOM_BYTES = 12

@@ -3,8 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Balancer } from './balancer.ts'
 import type { ReplicaRouting } from './replica-routing.ts'
-import type { FirstServer } from './sticky-routing.ts'
-import { createStickyRouting } from './sticky-routing.ts'
+import { createStickyRouting, type FirstServer } from './sticky-routing.ts'
 
 type Known = { healthy: boolean[]; holders: number[]; others: number[] }
 

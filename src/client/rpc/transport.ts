@@ -1,11 +1,9 @@
 /** One HTTP/2 connection and its open calls. Output is flushed once per turn, and respects socket backpressure. */
-import type { Failure } from '../../platform/base/index.ts'
-import { failure } from '../../platform/base/index.ts'
+import { failure, type Failure } from '../../platform/base/index.ts'
 import type { GrpcClientConnection, GrpcStatus, Metadata } from '../../protocol/http/index.ts'
 import { createGrpcClient, GRPC_STATUS } from '../../protocol/http/index.ts'
 import type { Address, Connection, ConnectionHandlers, World } from '../../platform/world/index.ts'
-import type { PingMonitor } from './keepalive-ping.ts'
-import { createPingMonitor } from './keepalive-ping.ts'
+import { createPingMonitor, type PingMonitor } from './keepalive-ping.ts'
 
 /** `not-processed`: the server never read the call. `unknown`: it may have executed it. */
 export type CallOutcome = 'answered' | 'not-processed' | 'unknown'

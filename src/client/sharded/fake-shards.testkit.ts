@@ -3,8 +3,7 @@
  */
 import assert from 'node:assert/strict'
 import { text, utf8 } from '../../platform/base/index.ts'
-import { createSimulation } from '../../lab/index.ts'
-import type { Simulation } from '../../lab/index.ts'
+import { createSimulation, type Simulation } from '../../lab/index.ts'
 import type { KeyValue, WatchResponse } from '../../protocol/etcd/index.ts'
 import {
   decodePutRequest,
@@ -14,8 +13,7 @@ import {
   encodeRangeResponse,
   encodeWatchResponse,
 } from '../../protocol/etcd/index.ts'
-import type { Call, StreamCall, StreamHandlers } from '../../api/listener/index.ts'
-import { openPort } from '../../api/listener/index.ts'
+import { openPort, type Call, type StreamCall, type StreamHandlers } from '../../api/listener/index.ts'
 import { OPTIONS } from '../../api/listener/listener.testkit.ts'
 import type { SpaceView } from '../../protocol/wire/index.ts'
 import {
@@ -30,8 +28,7 @@ import {
   SPACE_PATHS,
 } from '../../protocol/wire/index.ts'
 import { yieldMacrotask } from '../../platform/world/node/index.ts'
-import type { Client } from '../index.ts'
-import { connectClient } from '../index.ts'
+import { connectClient, type Client } from '../index.ts'
 
 type Handoff = { readonly child: FakeShard; readonly start: string; readonly end: string; readonly revision: number }
 type Watcher = { readonly call: StreamCall; readonly id: number; readonly from: string; readonly to: string }

@@ -1,8 +1,7 @@
 /** Tests a client of a sharded space during shard splits, against a fake server. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Client, ShardedSpace } from '../index.ts'
-import { connectClient } from '../index.ts'
+import { connectClient, type Client, type ShardedSpace } from '../index.ts'
 import { withFakeShards } from './fake-shards.testkit.ts'
 
 const usersOf = (client: Client): ShardedSpace => client.space('users', { kind: 'wide' })

@@ -1,8 +1,7 @@
 /** Redirects: the errors with which a shard rejects a request or watch for keys that it no longer owns. */
 import { SkeinError } from '../../platform/base/index.ts'
 import { decodeShardRedirect } from '../../protocol/wire/index.ts'
-import type { Shard } from './shard-map.ts'
-import { shardOf } from './shard-map.ts'
+import { shardOf, type Shard } from './shard-map.ts'
 
 export type Redirect = {
   /** The child shard that owns the keys now. */

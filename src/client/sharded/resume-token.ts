@@ -12,8 +12,7 @@ import {
   SkeinError,
   toBase64,
 } from '../../platform/base/index.ts'
-import type { ShardBounds } from '../../protocol/wire/index.ts'
-import { covers, intersectBounds } from '../../protocol/wire/index.ts'
+import { covers, intersectBounds, type ShardBounds } from '../../protocol/wire/index.ts'
 import type { Interval } from '../bytes.ts'
 import type { Shard } from './shard-map.ts'
 

@@ -2,10 +2,8 @@
  * Calls to one shard of a sharded space. Shards share the client's connections, auth token and server health, but each
  * has its own sessions, because a shard deduplicates only its own writes.
  */
-import type { Result } from '../../platform/base/index.ts'
-import { EMPTY } from '../../platform/base/index.ts'
-import { GRPC_STATUS } from '../../protocol/http/index.ts'
-import type { Metadata } from '../../protocol/http/index.ts'
+import { EMPTY, type Result } from '../../platform/base/index.ts'
+import { GRPC_STATUS, type Metadata } from '../../protocol/http/index.ts'
 import type { DescribeResponse } from '../../protocol/wire/index.ts'
 import { decodeDescribeResponse, DESCRIBE_PATH, SPACE_METADATA } from '../../protocol/wire/index.ts'
 import type { Calls } from '../rpc/calls.ts'

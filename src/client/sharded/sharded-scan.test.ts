@@ -1,10 +1,8 @@
 /** Tests scans across splits and compactions, without servers. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { compareBytes, EMPTY, failure, SkeinError, text, utf8 } from '../../platform/base/index.ts'
-import type { FailureCode } from '../../platform/base/index.ts'
-import type { KeyValue, RangeRequest, RangeResponse } from '../../protocol/etcd/index.ts'
-import { SORT_ORDER } from '../../protocol/etcd/index.ts'
+import { compareBytes, EMPTY, failure, SkeinError, text, utf8, type FailureCode } from '../../platform/base/index.ts'
+import { SORT_ORDER, type KeyValue, type RangeRequest, type RangeResponse } from '../../protocol/etcd/index.ts'
 import { boundsBetween } from '../../protocol/wire/index.ts'
 import type { Shard, ShardMap } from './shard-map.ts'
 import type { OpenShard } from './routing.ts'

@@ -12,12 +12,10 @@ import type { World } from '../../platform/world/index.ts'
 import type { Interval } from '../bytes.ts'
 import { cancelled } from '../rpc/cancellation.ts'
 import type { Watch, WatchBatch, WatchOptions } from '../types.ts'
-import type { Redirect } from './redirects.ts'
-import { redirectIn } from './redirects.ts'
+import { redirectIn, type Redirect } from './redirects.ts'
 import type { Shard, ShardMap } from './shard-map.ts'
 import type { Routing } from './routing.ts'
-import type { Start } from './resume-token.ts'
-import { areListed, readToken, startsIn, tokenOf } from './resume-token.ts'
+import { areListed, readToken, startsIn, tokenOf, type Start } from './resume-token.ts'
 
 /** The options of a watch in a sharded space. */
 export type ShardedWatchOptions = Pick<WatchOptions, 'prevKv' | 'noPut' | 'noDelete' | 'signal'> & {

@@ -1,12 +1,9 @@
 /** An undo keeps the history that it reads, and checks the quota before it writes. */
 import assert from 'node:assert/strict'
-import type { SkeinError } from '../../platform/base/index.ts'
-import { utf8 } from '../../platform/base/index.ts'
+import { utf8, type SkeinError } from '../../platform/base/index.ts'
 import { PIN_TTL_SECONDS, pinLeaseId } from '../../protocol/wire/index.ts'
-import type { Client } from '../index.ts'
-import { connectClient } from '../index.ts'
-import type { Scene } from '../simulated.testkit.ts'
-import { clusterTest } from '../simulated.testkit.ts'
+import { connectClient, type Client } from '../index.ts'
+import { clusterTest, type Scene } from '../simulated.testkit.ts'
 
 const QUOTA = { quotaBytes: 8_000_000 }
 const VALUE = 'x'.repeat(100_000)

@@ -15,8 +15,7 @@ import {
 } from '../../protocol/wire/index.ts'
 import { prefixInterval } from '../bytes.ts'
 import { CURSOR } from '../queue/key-layout.ts'
-import type { Both, KeyName, Side, Snapshots, Versions } from './snapshots.ts'
-import { hasLease } from './snapshots.ts'
+import { hasLease, type Both, type KeyName, type Side, type Snapshots, type Versions } from './snapshots.ts'
 
 /** The sections with a key for each job, other than claims. */
 export const SECTIONS = ['jobs', 'later', 'dead', 'about', 'why'] as const

@@ -3,10 +3,8 @@ import { fromLatin1, latin1 } from '../../platform/base/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
 import { isWaiterKey, leaseName, waitQueueRange } from '../../protocol/wire/index.ts'
 import { createJobStates, jobsNamedBy } from './job-states.ts'
-import type { QueueReader } from './queue-steps.ts'
-import { queueSteps } from './queue-steps.ts'
-import type { Snapshots, Versions } from './snapshots.ts'
-import { hasCode, hasLease } from './snapshots.ts'
+import { queueSteps, type QueueReader } from './queue-steps.ts'
+import { hasCode, hasLease, type Snapshots, type Versions } from './snapshots.ts'
 import type { UndoStep } from './step.ts'
 
 /** The other keys of jobs are read for this many differences at once. */

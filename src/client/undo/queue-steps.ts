@@ -3,8 +3,7 @@
  * reverted when the first of them in `homesOf` comes up, so that no list of handled jobs is needed.
  */
 import { EMPTY, equalBytes, fromLatin1, latin1, text, utf8 } from '../../platform/base/index.ts'
-import type { Compare, KeyValue, RequestOp } from '../../protocol/etcd/index.ts'
-import { PUT_DEFAULTS } from '../../protocol/etcd/index.ts'
+import { PUT_DEFAULTS, type Compare, type KeyValue, type RequestOp } from '../../protocol/etcd/index.ts'
 import {
   decodeBatch,
   decodeGroupRecord,
@@ -20,8 +19,7 @@ import { CURSOR, SETTINGS } from '../queue/key-layout.ts'
 import type { JobName, JobState, JobStates } from './job-states.ts'
 import { jobsNamedBy, keepsWaiting, SECTIONS, segmentKey } from './job-states.ts'
 import { dueKeysOf, revertJob } from './revert-job.ts'
-import type { KeyName, Snapshots, Versions } from './snapshots.ts'
-import { differs, hasCode } from './snapshots.ts'
+import { differs, hasCode, type KeyName, type Snapshots, type Versions } from './snapshots.ts'
 import type { UndoStep } from './step.ts'
 
 export type QueueReader = { readonly snapshots: Snapshots; readonly jobs: JobStates }

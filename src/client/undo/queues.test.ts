@@ -1,8 +1,7 @@
 /** Undo on queues: it reverts jobs, not keys. */
 import assert from 'node:assert/strict'
 import { text } from '../../platform/base/index.ts'
-import type { Client, Job, JobQueue } from '../index.ts'
-import { codecs } from '../index.ts'
+import { codecs, type Client, type Job, type JobQueue } from '../index.ts'
 import { clusterTest } from '../simulated.testkit.ts'
 
 const now = async (client: Client): Promise<number> => (await client.historyBounds()).newestRevision

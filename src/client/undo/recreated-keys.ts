@@ -9,8 +9,7 @@ import { changedKeys } from '../keys/history.ts'
 import { when } from '../keys/transaction.ts'
 import type { Call } from '../rpc/calls.ts'
 import type { CallOptions } from '../types.ts'
-import type { UndoStep } from './step.ts'
-import { actionOf, MAX_KEPT_PLAN_BYTES, memoryOf } from './step.ts'
+import { actionOf, MAX_KEPT_PLAN_BYTES, memoryOf, type UndoStep } from './step.ts'
 import type { UndoResult } from './types.ts'
 
 type Revisions = Pick<UndoResult, 'untilRevision' | 'revisionBefore'>

@@ -9,12 +9,9 @@ import { equalBytes, fromLatin1, text, utf8 } from '../../platform/base/index.ts
 import type { KeyValue } from '../../protocol/etcd/index.ts'
 import { codecs } from '../codec.ts'
 import { when } from '../keys/transaction.ts'
-import type { JobMetadata } from '../queue/key-layout.ts'
-import { attemptsOf, dueKey } from '../queue/key-layout.ts'
-import type { JobState, Section } from './job-states.ts'
-import { keepsWaiting, SECTIONS } from './job-states.ts'
-import type { KeyName, Side, Snapshots } from './snapshots.ts'
-import { differs, hasLease } from './snapshots.ts'
+import { attemptsOf, dueKey, type JobMetadata } from '../queue/key-layout.ts'
+import { keepsWaiting, SECTIONS, type JobState, type Section } from './job-states.ts'
+import { differs, hasLease, type KeyName, type Side, type Snapshots } from './snapshots.ts'
 import type { KeyChange, UndoStep } from './step.ts'
 
 /** The step that reverts a job, or undefined if the job needs none. */

@@ -8,8 +8,7 @@ import {
   latin1,
   SkeinError,
 } from '../../platform/base/index.ts'
-import type { KeyValue, RequestOp } from '../../protocol/etcd/index.ts'
-import { RANGE_DEFAULTS } from '../../protocol/etcd/index.ts'
+import { RANGE_DEFAULTS, type KeyValue, type RequestOp } from '../../protocol/etcd/index.ts'
 import type { Interval } from '../bytes.ts'
 import type { KeyCalls } from '../keys/key-types.ts'
 import { expected } from '../keys/transaction.ts'

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict'
 import { text } from '../../platform/base/index.ts'
-import type { Client, UndoneKey, UndoOptions } from '../index.ts'
-import { codecs, connectClient } from '../index.ts'
+import { codecs, connectClient, type Client, type UndoneKey, type UndoOptions } from '../index.ts'
 import { clusterTest } from '../simulated.testkit.ts'
 
 async function contents(client: Client, prefix: string, revision?: number): Promise<Record<string, string>> {

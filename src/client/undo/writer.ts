@@ -1,15 +1,12 @@
 /** Applies the steps of an undo with compare-and-swap, many to a transaction, and reports each key's outcome. */
-import { EMPTY, latin1 } from '../../platform/base/index.ts'
-import type { SkeinError } from '../../platform/base/index.ts'
-import type { Compare, RequestOp, ResponseOp } from '../../protocol/etcd/index.ts'
-import { PUT_DEFAULTS } from '../../protocol/etcd/index.ts'
+import { EMPTY, latin1, type SkeinError } from '../../platform/base/index.ts'
+import { PUT_DEFAULTS, type Compare, type RequestOp, type ResponseOp } from '../../protocol/etcd/index.ts'
 import { codecs } from '../codec.ts'
 import { expected, when } from '../keys/transaction.ts'
 import type { StoreCalls } from '../store-calls.ts'
 import type { CallOptions } from '../types.ts'
 import { differs, hasCode, hasLease, readOperation } from './snapshots.ts'
-import type { KeyChange, UndoStep, Write } from './step.ts'
-import { actionOf } from './step.ts'
+import { actionOf, type KeyChange, type UndoStep, type Write } from './step.ts'
 import type { UndoneKey } from './types.ts'
 
 /** Each step is a nested transaction, and etcd's limit of 128 operations counts both levels. */

@@ -1,6 +1,5 @@
 /** Keeps a local cache of keys in sync by list-then-watch. Lists again if the watch hits a compaction. */
-import type { Warn } from '../../platform/base/index.ts'
-import { callback, SkeinError } from '../../platform/base/index.ts'
+import { callback, SkeinError, type Warn } from '../../platform/base/index.ts'
 import type { Bytes } from '../bytes.ts'
 import type { Entry } from '../keys/entry.ts'
 import type { ViewRange } from '../keys/operations.ts'

@@ -1,9 +1,7 @@
 /** The codec and key prefix of a view, which a nested view extends. */
 import { concatBytes, failure, isAwaitable, SkeinError } from '../../platform/base/index.ts'
-import type { Bytes } from '../bytes.ts'
-import { prefixEnd, prefixInterval, toBytes } from '../bytes.ts'
-import type { Codec } from '../codec.ts'
-import { codecs } from '../codec.ts'
+import { prefixEnd, prefixInterval, toBytes, type Bytes } from '../bytes.ts'
+import { codecs, type Codec } from '../codec.ts'
 import type { Naming } from '../keys/operations.ts'
 import { encodeWritableName } from '../well-formed-names.ts'
 import type { ViewOptions } from './view-types.ts'

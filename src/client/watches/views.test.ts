@@ -3,8 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { z } from 'zod'
 import { text, utf8 } from '../../platform/base/index.ts'
-import type { Codec } from '../index.ts'
-import { codecs } from '../index.ts'
+import { codecs, type Codec } from '../index.ts'
 import { clusterTest } from '../simulated.testkit.ts'
 
 const keysOf = (entries: readonly { readonly key: string }[]): string => entries.map(({ key }) => key).join()

@@ -7,8 +7,7 @@
  * once its buffer drains. Never: uses a watch id before the server assigns it. Responses to `create` arrive in request
  * order. Source: etcd 3.4 `clientv3/watch.go`.
  */
-import type { Failure, FailureCode } from '../../platform/base/index.ts'
-import { failure } from '../../platform/base/index.ts'
+import { failure, type Failure, type FailureCode } from '../../platform/base/index.ts'
 import type { WatchCreateRequest, WatchResponse } from '../../protocol/etcd/index.ts'
 import { createWatchDecoder, encodeWatchRequest } from '../../protocol/etcd/index.ts'
 import { GRPC_STATUS } from '../../protocol/http/index.ts'

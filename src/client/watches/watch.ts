@@ -7,8 +7,7 @@
  * had already written or read.
  * Never: treats the header of a response with events as progress, since etcd's headers can be ahead of the events.
  */
-import type { Failure } from '../../platform/base/index.ts'
-import { EMPTY, failure, SkeinError } from '../../platform/base/index.ts'
+import { EMPTY, failure, SkeinError, type Failure } from '../../platform/base/index.ts'
 import type { WatchCreateRequest, WatchedEvent, WatchResponse } from '../../protocol/etcd/index.ts'
 import { EVENT_TYPE, WATCH_FILTER } from '../../protocol/etcd/index.ts'
 import { keysOf } from '../bytes.ts'

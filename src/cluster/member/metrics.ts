@@ -2,8 +2,7 @@
  * The member's metrics for `/metrics`. Those with an etcd equivalent use etcd's names, types and labels (checked by
  * `test/integration/metrics.long.test.ts`).
  */
-import type { Failure, MemberId, Metric } from '../../platform/base/index.ts'
-import { MAX_SUPPORTED_LEVEL, Metrics } from '../../platform/base/index.ts'
+import { MAX_SUPPORTED_LEVEL, Metrics, type Failure, type MemberId, type Metric } from '../../platform/base/index.ts'
 import type { Engine } from '../../storage/engine/index.ts'
 import type { Links } from '../../replication/transport/index.ts'
 import type { WriteAheadLog } from '../../storage/wal/index.ts'

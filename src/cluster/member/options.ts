@@ -1,14 +1,10 @@
 /** Validates server options and applies defaults before anything is opened. */
-import type { Failure, Result } from '../../platform/base/index.ts'
-import { asBytes, DEFAULT_VOTERS, err, failure, ok } from '../../platform/base/index.ts'
-import type { Address, TlsOptions } from '../../platform/world/index.ts'
-import { addressProblem, isHostName, isLoopback } from '../../platform/world/index.ts'
-import type { ServerSite } from '../../protocol/wire/index.ts'
-import { isFailureDomainName, isSpaceName, MAX_SPACE_PORTS } from '../../protocol/wire/index.ts'
+import { asBytes, DEFAULT_VOTERS, err, failure, ok, type Failure, type Result } from '../../platform/base/index.ts'
+import { addressProblem, isHostName, isLoopback, type Address, type TlsOptions } from '../../platform/world/index.ts'
+import { isFailureDomainName, isSpaceName, MAX_SPACE_PORTS, type ServerSite } from '../../protocol/wire/index.ts'
 import { MAX_MEMBERS } from '../../replication/replica/index.ts'
 import { CLUSTER_KEY_BYTES } from './storage/cluster-key.ts'
-import { clusterIdOf, memberIdOf } from './members/identity.ts'
-import type { BootstrapInfo } from './members/identity.ts'
+import { clusterIdOf, memberIdOf, type BootstrapInfo } from './members/identity.ts'
 import { BCRYPT_COST } from './users/passwords.ts'
 import type { ServerOptions, Tuning } from './types.ts'
 

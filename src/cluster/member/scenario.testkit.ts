@@ -4,9 +4,8 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { SkeinError, text, utf8 } from '../../platform/base/index.ts'
-import type { Client } from '../../client/index.ts'
-import { connectClient } from '../../client/index.ts'
+import { SkeinError, text, utf8, type Done, type Result } from '../../platform/base/index.ts'
+import { connectClient, type Client } from '../../client/index.ts'
 import {
   createSimCluster,
   createSimulation,
@@ -17,7 +16,6 @@ import {
 import type { LogFields } from '../../platform/world/index.ts'
 import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import type { ServerOptions } from './index.ts'
-import type { Done, Result } from '../../platform/base/index.ts'
 
 export type Logged = { readonly process: string; readonly event: string; readonly fields: LogFields | undefined }
 

@@ -1,7 +1,6 @@
 /** Names the load that more servers would not help. The texts appear at `GET /scale`, so they contain no key. */
 import type { ScalingNote } from '../../protocol/wire/index.ts'
-import type { ClusterLoad, LoadLimit, ServerLoad } from './cluster-load.ts'
-import { OVERLOADED, WAITING_MS } from './cluster-load.ts'
+import { OVERLOADED, WAITING_MS, type ClusterLoad, type LoadLimit, type ServerLoad } from './cluster-load.ts'
 
 const MAX_GROUPS = 5
 

@@ -1,6 +1,5 @@
 /** The cluster's load as the home leader sees it. The unit is one fully busy thread. */
-import type { GroupId, MemberId } from '../../platform/base/index.ts'
-import { LEVELS } from '../../platform/base/index.ts'
+import { LEVELS, type GroupId, type MemberId } from '../../platform/base/index.ts'
 import { checkShardLimit } from '../../replication/replica/index.ts'
 import type { LoadReport, SpaceRecord } from '../../protocol/wire/index.ts'
 import type { PlacementServer } from './server-selection.ts'

@@ -3,8 +3,7 @@
  * divisible. If they are not, the same conditions would lead to the same mistake for ever, so that size is tried again
  * only once the load or the data has fallen.
  */
-import type { DiskUse } from './disk-sizing.ts'
-import { fillOf, serversForDisks } from './disk-sizing.ts'
+import { fillOf, serversForDisks, type DiskUse } from './disk-sizing.ts'
 
 /** A shrink to `servers`, with the conditions at its start. */
 type Attempt = { readonly servers: number; readonly busy: number; readonly fill: number }

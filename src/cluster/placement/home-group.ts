@@ -1,7 +1,6 @@
 /** Chooses the servers that vote in the home group, so that it keeps its size and spans the failure domains. */
 import type { MemberId } from '../../platform/base/index.ts'
-import type { PlacementServer } from './server-selection.ts'
-import { compareIds, failureDomainOverlap } from './server-selection.ts'
+import { compareIds, failureDomainOverlap, type PlacementServer } from './server-selection.ts'
 
 export type HomeGroupContext = {
   /** The voters that the operator is not already replacing. */

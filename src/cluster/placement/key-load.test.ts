@@ -1,8 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EMPTY, text, utf8 } from '../../platform/base/index.ts'
-import type { KeySamples } from './key-load.ts'
-import { keyLoadOf } from './key-load.ts'
+import { keyLoadOf, type KeySamples } from './key-load.ts'
 
 /** `count` keys that cycle through the partition keys named by the letters. */
 const keys = (letters: string, count = 200): readonly Uint8Array[] =>

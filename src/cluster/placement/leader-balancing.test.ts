@@ -1,10 +1,8 @@
 /** Leader transfer planning, on cluster descriptions without running servers. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { groupId, memberId } from '../../platform/base/index.ts'
-import type { MemberId } from '../../platform/base/index.ts'
-import type { LedSpace } from './leader-balancing.ts'
-import { planLeaderTransfer } from './leader-balancing.ts'
+import { groupId, memberId, type MemberId } from '../../platform/base/index.ts'
+import { planLeaderTransfer, type LedSpace } from './leader-balancing.ts'
 
 const ids = (...servers: readonly number[]): readonly MemberId[] => servers.map((one) => memberId(BigInt(one)))
 

@@ -2,14 +2,11 @@
  * A queueing model of servers, driven by the real planners. A replica pays for each batch and for each write. Batches
  * grow until the thread is no longer saturated, and requests wait meanwhile. So spreading a load raises its sum.
  */
-import type { MemberId } from '../../platform/base/index.ts'
-import { EMPTY, groupId, memberId } from '../../platform/base/index.ts'
+import { EMPTY, groupId, memberId, type MemberId } from '../../platform/base/index.ts'
 import type { LoadReport, SpaceRecord, SpaceReplica } from '../../protocol/wire/index.ts'
 import { loadOf } from './cluster-load.ts'
-import type { LoadInput } from './load-planner.ts'
-import { admittingBy, createLoadPlanner } from './load-planner.ts'
-import type { LoadStep } from './load-steps.ts'
-import { planLoadMove } from './load-steps.ts'
+import { admittingBy, createLoadPlanner, type LoadInput } from './load-planner.ts'
+import { planLoadMove, type LoadStep } from './load-steps.ts'
 import { planLeaderTransfer } from './leader-balancing.ts'
 import { planMoves } from './plan.ts'
 import type { PlacementServer } from './server-selection.ts'

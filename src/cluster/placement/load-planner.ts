@@ -4,15 +4,12 @@
  * Reports lag behind the steps that change them. So a step stays *booked*: its weight counts on the target and not on
  * the source until the reports have caught up. Otherwise every overloaded server would choose the same idle target.
  */
-import type { GroupId, MemberId } from '../../platform/base/index.ts'
-import { equalBytes } from '../../platform/base/index.ts'
+import { equalBytes, type GroupId, type MemberId } from '../../platform/base/index.ts'
 import { MAX_CONCURRENT_SPLITS, spaceNumbered, splittingShards } from '../../replication/replica/index.ts'
 import type { LoadReport, SpaceRecord } from '../../protocol/wire/index.ts'
 import { mayAddShard, MIN_WEIGHT, OVERLOADED, WAITING_MS } from './cluster-load.ts'
-import type { LoadStep, StepContext } from './load-steps.ts'
-import { chooseLoadStep, TARGET_FACTOR, weightIn } from './load-steps.ts'
-import type { PlacementServer } from './server-selection.ts'
-import { compareIds } from './server-selection.ts'
+import { chooseLoadStep, TARGET_FACTOR, weightIn, type LoadStep, type StepContext } from './load-steps.ts'
+import { compareIds, type PlacementServer } from './server-selection.ts'
 
 /** How long a server must be overloaded before the planner acts. */
 const OVERLOADED_MS = 30_000

@@ -2,19 +2,14 @@
  * Chooses one step that relieves an overloaded server, as a pure function. The cheapest kind comes first: a leader
  * transfer, then a replica move, then a split.
  */
-import type { GroupId, MemberId } from '../../platform/base/index.ts'
-import { memoize } from '../../platform/base/index.ts'
+import { memoize, type GroupId, type MemberId } from '../../platform/base/index.ts'
 import { spaceNumbered } from '../../replication/replica/index.ts'
 import type { LoadReport, SpaceRecord } from '../../protocol/wire/index.ts'
 import { MIN_WEIGHT, SPLIT_WEIGHT, WAITING_MS } from './cluster-load.ts'
-import type { MoveLimitsContext } from './move-limits.ts'
-import { createMoveLimits } from './move-limits.ts'
-import type { ReplicaList } from './replica-lifecycle.ts'
-import { addJoining, moveReplica } from './replica-lifecycle.ts'
-import type { Capacity, Loads } from './server-load.ts'
-import { createLoads } from './server-load.ts'
-import type { PlacementServer } from './server-selection.ts'
-import { failureDomainOverlap, siteOf, sitesOf } from './server-selection.ts'
+import { createMoveLimits, type MoveLimitsContext } from './move-limits.ts'
+import { addJoining, moveReplica, type ReplicaList } from './replica-lifecycle.ts'
+import { createLoads, type Capacity, type Loads } from './server-load.ts'
+import { failureDomainOverlap, siteOf, sitesOf, type PlacementServer } from './server-selection.ts'
 
 /** Work costs more at its target, which batches it less. */
 export const TARGET_FACTOR = 1.5

@@ -1,13 +1,10 @@
 /** Replica placement and rebalancing, on cluster descriptions without running servers. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { MemberId } from '../../platform/base/index.ts'
-import { groupId, memberId } from '../../platform/base/index.ts'
+import { groupId, memberId, type MemberId } from '../../platform/base/index.ts'
 import type { SpaceReplica, SpaceRecord } from '../../protocol/wire/index.ts'
-import type { PlacementServer } from './server-selection.ts'
-import { placeNew } from './server-selection.ts'
-import type { PlacementContext, Plan } from './plan.ts'
-import { planMove, planMoves } from './plan.ts'
+import { placeNew, type PlacementServer } from './server-selection.ts'
+import { planMove, planMoves, type PlacementContext, type Plan } from './plan.ts'
 
 const site = (server: number, more: Partial<PlacementServer> = {}): PlacementServer => ({
   server: memberId(BigInt(server)),

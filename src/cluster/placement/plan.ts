@@ -1,6 +1,5 @@
 /** Plans replica repair and rebalancing (moves, additions, removals) as pure functions. */
-import type { MemberId } from '../../platform/base/index.ts'
-import { MIN_SAFE_REPLICAS, memoize } from '../../platform/base/index.ts'
+import { MIN_SAFE_REPLICAS, memoize, type MemberId } from '../../platform/base/index.ts'
 import { splittingShards } from '../../replication/replica/index.ts'
 import type { ReplicaReason, SpaceReplica, SpaceRecord } from '../../protocol/wire/index.ts'
 import { MAX_LISTED_REPLICAS } from '../../protocol/wire/index.ts'
@@ -14,12 +13,9 @@ import {
   siteOf,
   sitesOf,
 } from './server-selection.ts'
-import type { MoveLimits, MoveLimitsContext } from './move-limits.ts'
-import { createMoveLimits, isBraking, isOnItsWay } from './move-limits.ts'
-import type { ReplicaList } from './replica-lifecycle.ts'
-import { addJoining, markLeaving, moveReplica } from './replica-lifecycle.ts'
-import type { Loads, Capacity } from './server-load.ts'
-import { createLoads } from './server-load.ts'
+import { createMoveLimits, isBraking, isOnItsWay, type MoveLimits, type MoveLimitsContext } from './move-limits.ts'
+import { addJoining, markLeaving, moveReplica, type ReplicaList } from './replica-lifecycle.ts'
+import { createLoads, type Loads, type Capacity } from './server-load.ts'
 
 export type PlacementContext = {
   /** All members. A server that is missing here has left the cluster. */

@@ -2,10 +2,8 @@
  * Chooses servers for replicas: prefers a zone and machine that the space's other replicas do not use, then the server
  * with the fewest replicas, among their partners if they have enough.
  */
-import type { MemberId } from '../../platform/base/index.ts'
-import { memberId, memoize } from '../../platform/base/index.ts'
-import type { SpaceRecord } from '../../protocol/wire/index.ts'
-import { MAX_LISTED_REPLICAS } from '../../protocol/wire/index.ts'
+import { memberId, memoize, type MemberId } from '../../platform/base/index.ts'
+import { MAX_LISTED_REPLICAS, type SpaceRecord } from '../../protocol/wire/index.ts'
 import type { Address, World } from '../../platform/world/index.ts'
 import { partnerCost, type Servers } from './partner-preference.ts'
 import type { ReplicaList } from './replica-lifecycle.ts'

@@ -2,8 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { DiskUse } from './disk-sizing.ts'
-import type { Sizing, SizingInput, SizingLoad, SizingMemory } from './sizing.ts'
-import { planSize } from './sizing.ts'
+import { planSize, type Sizing, type SizingInput, type SizingLoad, type SizingMemory } from './sizing.ts'
 
 const MINUTE_MS = 60_000
 const HOUR_MS = 60 * MINUTE_MS

@@ -6,10 +6,8 @@
  */
 import type { ScalingAdvice, ScalingNote } from '../../protocol/wire/index.ts'
 import { WAITING_MS } from './cluster-load.ts'
-import type { DiskUse } from './disk-sizing.ts'
-import { serversForDisks, sharesOf } from './disk-sizing.ts'
-import type { ShrinkMemory } from './failed-shrink.ts'
-import { observeShrink } from './failed-shrink.ts'
+import { serversForDisks, sharesOf, type DiskUse } from './disk-sizing.ts'
+import { observeShrink, type ShrinkMemory } from './failed-shrink.ts'
 
 export type SizingLoad = {
   readonly busyShare: number

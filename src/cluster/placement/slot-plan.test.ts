@@ -2,8 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { groupId, memberId } from '../../platform/base/index.ts'
 import type { Slots, SpaceRecord } from '../../protocol/wire/index.ts'
-import type { SlotContext, SlotPlan, SlotServer } from './slot-plan.ts'
-import { planSlots } from './slot-plan.ts'
+import { planSlots, type SlotContext, type SlotPlan, type SlotServer } from './slot-plan.ts'
 
 const id = (slot: number) => memberId(BigInt(slot))
 const space = (wanted: number, slots: readonly number[]): SpaceRecord => ({

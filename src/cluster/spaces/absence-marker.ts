@@ -2,12 +2,9 @@
  * On the home leader of a cluster with sparse links, marks absent servers and full disks in the catalogue, in at most one
  * entry for each election timeout. Marks freeze without a home majority, so they are hints: failover ignores them.
  */
-import type { MemberId } from '../../platform/base/index.ts'
-import { ok } from '../../platform/base/index.ts'
-import type { StepDone, Task } from '../../platform/tasks/index.ts'
-import { UNTIL_WOKEN } from '../../platform/tasks/index.ts'
-import type { MarkChange, ServerMark } from '../../protocol/wire/index.ts'
-import { encodeSpaceChange } from '../../protocol/wire/index.ts'
+import { ok, type MemberId } from '../../platform/base/index.ts'
+import { UNTIL_WOKEN, type StepDone, type Task } from '../../platform/tasks/index.ts'
+import { encodeSpaceChange, type MarkChange, type ServerMark } from '../../protocol/wire/index.ts'
 import type { SpacesContext } from './context.ts'
 import { createPeerDowntime } from './peer-downtime.ts'
 

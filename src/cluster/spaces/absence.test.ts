@@ -2,8 +2,7 @@
 import assert from 'node:assert/strict'
 import { connectClient } from '../../client/index.ts'
 import type { SimServer } from '../../lab/index.ts'
-import type { ClusterTest } from '../member/scenario.testkit.ts'
-import { clusterTest } from '../member/scenario.testkit.ts'
+import { clusterTest, type ClusterTest } from '../member/scenario.testkit.ts'
 
 const REPLACE_AFTER_MS = 4_000
 const THREE_AND_FIVE = {

@@ -1,10 +1,8 @@
 /** Permissions on available spaces in a simulated cluster, also on a partitioned server. */
 import assert from 'node:assert/strict'
-import type { AvailableSpace, Client, ClientOptions } from '../../client/index.ts'
-import { connectClient } from '../../client/index.ts'
+import { connectClient, type AvailableSpace, type Client, type ClientOptions } from '../../client/index.ts'
 import type { SimServer } from '../../lab/index.ts'
-import type { ClusterTest } from '../member/scenario.testkit.ts'
-import { clusterTest } from '../member/scenario.testkit.ts'
+import { clusterTest, type ClusterTest } from '../member/scenario.testkit.ts'
 import { codeOf } from '../../platform/base/error-code.testkit.ts'
 
 const ROOT = { username: 'root', password: 'secret' }

@@ -2,8 +2,7 @@
  * Authorization for available spaces. The catalogue grants permissions to users of `default`. Every server stores both,
  * so it can authorize from its last known state during a partition.
  */
-import type { Failure, Result } from '../../platform/base/index.ts'
-import { err, failure, ok } from '../../platform/base/index.ts'
+import { err, failure, ok, type Failure, type Result } from '../../platform/base/index.ts'
 import type { CommandUser } from '../../protocol/wire/index.ts'
 import type { Caller, Credentials, Users } from '../member/index.ts'
 

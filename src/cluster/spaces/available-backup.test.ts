@@ -5,8 +5,7 @@ import type { AvailableSpace } from '../../client/index.ts'
 import type { AvailableChange as WireChange } from '../../protocol/wire/index.ts'
 import { encodeAvailableWatchResponse, VALUE_TYPE } from '../../protocol/wire/index.ts'
 import { cartsAt, clientOf, isolate, untilEqual } from './available-replicas.testkit.ts'
-import type { ClusterTest } from '../member/scenario.testkit.ts'
-import { clusterTest } from '../member/scenario.testkit.ts'
+import { clusterTest, type ClusterTest } from '../member/scenario.testkit.ts'
 
 const NAMES = ['S1', 'S2', 'S3']
 const NOTHING = { map: EMPTY, element: EMPTY, removed: false, values: [], sum: 0n, leftMs: 0, endingSum: 0n }

@@ -6,8 +6,7 @@ import assert from 'node:assert/strict'
 import type { Client } from '../../client/index.ts'
 import type { SimServer } from '../../lab/index.ts'
 import { cartsAt, clientOf, isolate, untilEqual } from './available-replicas.testkit.ts'
-import type { ClusterTest } from '../member/scenario.testkit.ts'
-import { clusterTest } from '../member/scenario.testkit.ts'
+import { clusterTest, type ClusterTest } from '../member/scenario.testkit.ts'
 
 const FOUR = { servers: 4 } as const
 

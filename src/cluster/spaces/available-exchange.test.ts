@@ -1,14 +1,11 @@
 /** The exchange stream of `skein site` in a simulated cluster: forwarding, permissions, large messages and moves. */
 import assert from 'node:assert/strict'
-import type { Client, ClientOptions, Exchange } from '../../client/index.ts'
-import { connectClient } from '../../client/index.ts'
+import { connectClient, type Client, type ClientOptions, type Exchange } from '../../client/index.ts'
 import { codeOf } from '../../platform/base/error-code.testkit.ts'
 import { isDataServer } from '../../lab/cluster.ts'
-import type { CrdtMessage } from '../../protocol/wire/index.ts'
-import { decodeCrdtMessage, encodeCrdtMessage } from '../../protocol/wire/index.ts'
+import { decodeCrdtMessage, encodeCrdtMessage, type CrdtMessage } from '../../protocol/wire/index.ts'
 import { changeOf } from '../../replication/crdt/scripted-peers.testkit.ts'
-import type { ClusterTest } from '../member/scenario.testkit.ts'
-import { clusterTest } from '../member/scenario.testkit.ts'
+import { clusterTest, type ClusterTest } from '../member/scenario.testkit.ts'
 
 const ROOT = { username: 'root', password: 'secret' }
 const ANN = { username: 'ann', password: 'pa55' }

@@ -2,8 +2,7 @@
 import assert from 'node:assert/strict'
 import type { AvailableSpace } from '../../client/index.ts'
 import { cartsAt, clientOf, isolate, untilEqual } from './available-replicas.testkit.ts'
-import type { ClusterTest } from '../member/scenario.testkit.ts'
-import { clusterTest } from '../member/scenario.testkit.ts'
+import { clusterTest, type ClusterTest } from '../member/scenario.testkit.ts'
 import { codeOf } from '../../platform/base/error-code.testkit.ts'
 
 const NAMES = ['S1', 'S2', 'S3']

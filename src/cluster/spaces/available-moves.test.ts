@@ -1,8 +1,7 @@
 /** Each server's next step in a replica move of an available space. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { MemberId } from '../../platform/base/index.ts'
-import { memberId } from '../../platform/base/index.ts'
+import { memberId, type MemberId } from '../../platform/base/index.ts'
 import type { SpaceReplica } from '../../protocol/wire/index.ts'
 import { isHandedOver, nextReplicas } from './available-moves.ts'
 import { withoutLost } from './lost-replicas.ts'

@@ -8,13 +8,10 @@
  * it returns or an operator declares its disk lost (lost-replicas.ts). Even an unlisted replica is kept until its writes
  * are replicated (`isHandedOver`).
  */
-import type { MemberId } from '../../platform/base/index.ts'
-import { ok } from '../../platform/base/index.ts'
+import { ok, type MemberId } from '../../platform/base/index.ts'
 import { markCaughtUp } from '../placement/index.ts'
-import type { SpaceReplica, SpaceRecord } from '../../protocol/wire/index.ts'
-import { encodeSpaceChange } from '../../protocol/wire/index.ts'
-import type { StepDone, Task } from '../../platform/tasks/index.ts'
-import { UNTIL_WOKEN } from '../../platform/tasks/index.ts'
+import { encodeSpaceChange, type SpaceReplica, type SpaceRecord } from '../../protocol/wire/index.ts'
+import { UNTIL_WOKEN, type StepDone, type Task } from '../../platform/tasks/index.ts'
 import type { ReplicationState } from './available-replicas.ts'
 import { withoutLost } from './lost-replicas.ts'
 import type { SpacesContext } from './context.ts'

@@ -2,8 +2,7 @@
 import assert from 'node:assert/strict'
 import type { AvailableSpace, Client } from '../../client/index.ts'
 import { clientOf } from './available-replicas.testkit.ts'
-import type { ClusterTest } from '../member/scenario.testkit.ts'
-import { clusterTest } from '../member/scenario.testkit.ts'
+import { clusterTest, type ClusterTest } from '../member/scenario.testkit.ts'
 
 async function open(it: ClusterTest): Promise<{ readonly client: Client; readonly carts: AvailableSpace }> {
   await it.leader()

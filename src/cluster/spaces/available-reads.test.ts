@@ -1,8 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ok, utf8 } from '../../platform/base/index.ts'
-import type { Reader } from './available-reads.ts'
-import { createValueReads } from './available-reads.ts'
+import { createValueReads, type Reader } from './available-reads.ts'
 
 const ASK = { start: utf8('a'), end: utf8('b'), prefixBytes: 0, maxBytes: 1_000 }
 const READY: Reader = { client: {}, cancelled: false, hasRoom: () => true }

@@ -4,8 +4,7 @@
  *
  * Reads are skipped for cancelled calls, and deferred while a client has unread responses.
  */
-import type { Result } from '../../platform/base/index.ts'
-import { err, failure, workSlice } from '../../platform/base/index.ts'
+import { err, failure, workSlice, type Result } from '../../platform/base/index.ts'
 import type { CrdtReplica } from '../../replication/crdt/index.ts'
 import type { World } from '../../platform/world/index.ts'
 

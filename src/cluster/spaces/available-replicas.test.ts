@@ -3,8 +3,7 @@ import assert from 'node:assert/strict'
 import type { SkeinError } from '../../platform/base/index.ts'
 import type { AvailableSpace, Client } from '../../client/index.ts'
 import { cartsAt, clientOf, isolate, untilEqual } from './available-replicas.testkit.ts'
-import type { ClusterTest } from '../member/scenario.testkit.ts'
-import { clusterTest } from '../member/scenario.testkit.ts'
+import { clusterTest, type ClusterTest } from '../member/scenario.testkit.ts'
 
 /** Declares the server's disk lost, once its peers have detected that it is down. */
 async function sayLost({ simulation }: ClusterTest, client: Client, id: bigint): Promise<void> {

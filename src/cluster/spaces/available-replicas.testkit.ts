@@ -1,7 +1,6 @@
 /** Test helpers for available spaces: per-server clients, partitions and convergence. */
 import assert from 'node:assert/strict'
-import type { AvailableSpace, Client } from '../../client/index.ts'
-import { connectClient } from '../../client/index.ts'
+import { connectClient, type AvailableSpace, type Client } from '../../client/index.ts'
 import type { ClusterTest } from '../member/scenario.testkit.ts'
 
 /** Returns a client of these servers, or of all. */

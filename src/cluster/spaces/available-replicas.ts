@@ -4,8 +4,7 @@
  */
 import type { ClusterId, Failure, GroupId, MemberId, Result } from '../../platform/base/index.ts'
 import { err, failure, ok, spaceId } from '../../platform/base/index.ts'
-import type { CrdtReplica, ReplicaLag } from '../../replication/crdt/index.ts'
-import { openCrdtReplica } from '../../replication/crdt/index.ts'
+import { openCrdtReplica, type CrdtReplica, type ReplicaLag } from '../../replication/crdt/index.ts'
 import { authorizeValues, restoredInterval, spaceNumbered } from '../../replication/replica/index.ts'
 import type { Dot, ReplicaLagView, PeerFrame, SpaceRecord } from '../../protocol/wire/index.ts'
 import { SITE_MARKER_KEY } from '../../protocol/wire/index.ts'
@@ -19,10 +18,8 @@ import type {
   Metadata,
 } from '../member/index.ts'
 import { generationIdOf, LIMITS, quotaOf, Traffic } from '../member/index.ts'
-import type { DeviceTokens } from './offline-tokens.ts'
-import { createDeviceTokens } from './offline-tokens.ts'
-import type { ValueReads } from './available-reads.ts'
-import { createValueReads } from './available-reads.ts'
+import { createDeviceTokens, type DeviceTokens } from './offline-tokens.ts'
+import { createValueReads, type ValueReads } from './available-reads.ts'
 import type { RefusalOfValues } from './available-auth.ts'
 
 /** The interface of a local replica of an available space. */

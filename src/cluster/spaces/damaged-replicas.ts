@@ -3,10 +3,8 @@
  * server runs, so the leader would count them for ever. The server therefore marks them as leaving, and the rebalancer
  * builds others. Their files are deleted as after any move: once their group has removed them, which needs a quorum.
  */
-import type { GroupId } from '../../platform/base/index.ts'
-import { ok } from '../../platform/base/index.ts'
-import type { StepDone, Task } from '../../platform/tasks/index.ts'
-import { UNTIL_WOKEN } from '../../platform/tasks/index.ts'
+import { ok, type GroupId } from '../../platform/base/index.ts'
+import { UNTIL_WOKEN, type StepDone, type Task } from '../../platform/tasks/index.ts'
 import { encodeSpaceChange } from '../../protocol/wire/index.ts'
 import { spaceNumbered } from '../../replication/replica/index.ts'
 import { markLeaving } from '../placement/index.ts'

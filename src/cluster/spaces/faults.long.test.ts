@@ -1,12 +1,10 @@
 /** Spaces that lose servers or disks, or are recreated, keep working or fail with a clear error. */
 import assert from 'node:assert/strict'
 import { SkeinError, text } from '../../platform/base/index.ts'
-import type { Client, SpaceInfo } from '../../client/index.ts'
-import { connectClient } from '../../client/index.ts'
+import { connectClient, type Client, type SpaceInfo } from '../../client/index.ts'
 import type { SimServer } from '../../lab/index.ts'
-import type { ClusterTest } from '../member/scenario.testkit.ts'
 import { codeOf } from '../../platform/base/error-code.testkit.ts'
-import { clusterTest } from '../member/scenario.testkit.ts'
+import { clusterTest, type ClusterTest } from '../member/scenario.testkit.ts'
 
 const SIX = { servers: 6 } as const
 

@@ -1,12 +1,10 @@
 /** Forwarded calls: lost responses, backpressure and authentication. */
 import assert from 'node:assert/strict'
 import { EMPTY, SkeinError, text } from '../../platform/base/index.ts'
-import type { Client, OpenStream } from '../../client/index.ts'
-import { connectClient, createServerConnection } from '../../client/index.ts'
+import { connectClient, createServerConnection, type Client, type OpenStream } from '../../client/index.ts'
 import type { SimServer } from '../../lab/index.ts'
 import { createWatchDecoder, encodeWatchRequest } from '../../protocol/etcd/index.ts'
-import type { ClusterTest } from '../member/scenario.testkit.ts'
-import { clusterTest } from '../member/scenario.testkit.ts'
+import { clusterTest, type ClusterTest } from '../member/scenario.testkit.ts'
 import { rootToken } from '../member/users/tokens.ts'
 
 const FOUR = { servers: 4 } as const

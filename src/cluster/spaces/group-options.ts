@@ -2,8 +2,7 @@
 import { spaceId } from '../../platform/base/index.ts'
 import type { Replica, ReplicaOptions } from '../../replication/replica/index.ts'
 import type { SpaceRecord } from '../../protocol/wire/index.ts'
-import type { MemberState, Metadata } from '../member/index.ts'
-import { replicaOptions } from '../member/index.ts'
+import { replicaOptions, type MemberState, type Metadata } from '../member/index.ts'
 
 /** Spaces use longer timeouts than the home group. Timers are aligned to a grid, so that heartbeats share one frame. */
 const TIMEOUT_FACTOR = 2

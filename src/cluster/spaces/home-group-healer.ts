@@ -3,11 +3,9 @@
  * that has been away for `replaceAfterMs` or shares a failure domain needlessly. The leader
  * validates each step like any membership change.
  */
-import type { MemberId } from '../../platform/base/index.ts'
 import { isConnected } from '../member/index.ts'
-import { ok } from '../../platform/base/index.ts'
-import type { StepDone, Task } from '../../platform/tasks/index.ts'
-import { UNTIL_WOKEN } from '../../platform/tasks/index.ts'
+import { ok, type MemberId } from '../../platform/base/index.ts'
+import { UNTIL_WOKEN, type StepDone, type Task } from '../../platform/tasks/index.ts'
 import { encodeMemberChange, MIN_SCALING_VOTERS, slotOf } from '../../protocol/wire/index.ts'
 import { planHomeGroup, spareVoter } from '../placement/index.ts'
 import type { SpacesContext } from './context.ts'

@@ -2,11 +2,9 @@
  * Detects local replicas that lag because the disk is full, so that reads and watches can be routed to other servers
  * instead of returning stale data.
  */
-import type { GroupId } from '../../platform/base/index.ts'
-import { ok } from '../../platform/base/index.ts'
+import { ok, type GroupId } from '../../platform/base/index.ts'
 import { HOME_GROUP } from '../member/index.ts'
-import type { StepDone } from '../../platform/tasks/index.ts'
-import { UNTIL_WOKEN } from '../../platform/tasks/index.ts'
+import { UNTIL_WOKEN, type StepDone } from '../../platform/tasks/index.ts'
 import type { SpacesContext } from './context.ts'
 
 /** Replication lag at which a replica counts as far behind. */

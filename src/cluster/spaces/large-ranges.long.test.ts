@@ -13,8 +13,7 @@ import {
   RANGE_STREAM_PATH,
 } from '../../protocol/etcd/index.ts'
 import { SPACE_METADATA } from '../../protocol/wire/index.ts'
-import type { ClusterTest } from '../member/scenario.testkit.ts'
-import { clusterTest } from '../member/scenario.testkit.ts'
+import { clusterTest, type ClusterTest } from '../member/scenario.testkit.ts'
 
 const RANGE_PATH = '/etcdserverpb.KV/Range'
 const PATHS = [RANGE_PATH, RANGE_STREAM_PATH]

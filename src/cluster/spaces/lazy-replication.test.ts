@@ -2,8 +2,7 @@
 import assert from 'node:assert/strict'
 import { connectClient } from '../../client/index.ts'
 import { httpGet } from '../../lab/http-get.ts'
-import type { ClusterTest } from '../member/scenario.testkit.ts'
-import { clusterTest } from '../member/scenario.testkit.ts'
+import { clusterTest, type ClusterTest } from '../member/scenario.testkit.ts'
 
 const DELAY_MS = 20
 /** Upper bound on an append plus its disk write. */

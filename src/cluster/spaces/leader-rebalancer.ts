@@ -6,16 +6,14 @@
  * To prevent flapping, a target must have been reachable for a while, and is not given the same space again until a
  * cooldown has passed.
  */
-import type { GroupId, MemberId } from '../../platform/base/index.ts'
-import { LEVELS } from '../../platform/base/index.ts'
+import { LEVELS, type GroupId, type MemberId } from '../../platform/base/index.ts'
 import { hasPartialView, isConnected } from '../member/index.ts'
 import { spaceNumbered } from '../../replication/replica/index.ts'
 import type { StepDone } from '../../platform/tasks/index.ts'
 import type { SpacesContext } from './context.ts'
 import type { DueTransfer } from './load/preferred-leaders.ts'
 import { createDueTransfers, createLeaderChoice, serversInLeaderZone } from './load/preferred-leaders.ts'
-import type { CountGate, LedSpace } from '../placement/index.ts'
-import { planLeaderTransfer } from '../placement/index.ts'
+import { planLeaderTransfer, type CountGate, type LedSpace } from '../placement/index.ts'
 
 /** How long a server must have been reachable before leadership is transferred to it, in election timeouts. */
 const STEADY_TIMEOUTS = 5

@@ -1,11 +1,9 @@
 /** Preferred leader zones: after failures, and across regions. */
 import assert from 'node:assert/strict'
 import { SkeinError } from '../../platform/base/index.ts'
-import type { Client } from '../../client/index.ts'
-import { connectClient } from '../../client/index.ts'
+import { connectClient, type Client } from '../../client/index.ts'
 import { settleOn, type SimServer } from '../../lab/index.ts'
-import type { ClusterTest } from '../member/scenario.testkit.ts'
-import { clusterTest } from '../member/scenario.testkit.ts'
+import { clusterTest, type ClusterTest } from '../member/scenario.testkit.ts'
 
 const clientOf = ({ simulation, cluster }: ClusterTest, name = 'operator'): Client =>
   connectClient(simulation.process(name).world, { endpoints: cluster.servers.map(({ address }) => address) })

@@ -1,10 +1,8 @@
 /** Sets a strong space's preferred leader zone. The catalogue stores it, and leader-rebalancer.ts moves the leader. */
-import type { Failure, Result } from '../../platform/base/index.ts'
-import { err, failure, ok } from '../../platform/base/index.ts'
+import { err, failure, ok, type Failure, type Result } from '../../platform/base/index.ts'
 import type { ClientSession, LeadSpaceRequest, SpaceRecord, SpaceView } from '../../protocol/wire/index.ts'
 import type { Levels, Metadata } from '../member/index.ts'
-import type { ChangeCatalogue } from './placement-requests.ts'
-import { shardRequiredError } from './placement-requests.ts'
+import { shardRequiredError, type ChangeCatalogue } from './placement-requests.ts'
 import type { ReplicaLocations } from './replica-locations.ts'
 
 export interface SpaceZones {

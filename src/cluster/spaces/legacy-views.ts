@@ -5,10 +5,8 @@
  * So a sharded space is listed once, as an available space: those also use the users of `default`, and calls on its
  * values fail with an explanation.
  */
-import type { MemberId } from '../../platform/base/index.ts'
-import { EMPTY, memberId } from '../../platform/base/index.ts'
-import type { SpaceReplicaView, SpaceView } from '../../protocol/wire/index.ts'
-import { OBJECT_METADATA_SPACE } from '../../protocol/wire/index.ts'
+import { EMPTY, memberId, type MemberId } from '../../platform/base/index.ts'
+import { OBJECT_METADATA_SPACE, type SpaceReplicaView, type SpaceView } from '../../protocol/wire/index.ts'
 
 /**
  * Converts the space list for old clients. Sharded spaces come last, so that an old backup command saves all others

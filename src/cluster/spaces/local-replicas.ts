@@ -2,31 +2,26 @@
  * The serving local replicas of strong spaces and shards: holds their APIs, announces them to peers, and reacts to
  * leader and configuration changes.
  */
-import type { ClusterId, GroupId, MemberId } from '../../platform/base/index.ts'
-import { spaceId, term } from '../../platform/base/index.ts'
-import type { Replica } from '../../replication/replica/index.ts'
-import { spaceNameOf, spaceNumbered } from '../../replication/replica/index.ts'
+import { spaceId, term, type ClusterId, type GroupId, type MemberId } from '../../platform/base/index.ts'
+import { spaceNameOf, spaceNumbered, type Replica } from '../../replication/replica/index.ts'
 import type { ServedReplica, SpaceRecord } from '../../protocol/wire/index.ts'
 import type { Task } from '../../platform/tasks/index.ts'
-import type {
-  ReplicaAddresses,
-  GroupEnvironment,
-  HostedReplicas,
-  Leaderless,
-  Requests,
-  SpaceApi,
-  ServedSpace,
-} from '../member/index.ts'
 import {
   createReplicaAddresses,
   createLeaderless,
   createSpaceApi,
   generationIdOf,
   recordOlderLeader,
+  type ReplicaAddresses,
+  type GroupEnvironment,
+  type HostedReplicas,
+  type Leaderless,
+  type Requests,
+  type SpaceApi,
+  type ServedSpace,
 } from '../member/index.ts'
 import { reconfigure } from './reconfigure.ts'
-import type { AssignedReplica } from './group-options.ts'
-import { campaignEarly } from './group-options.ts'
+import { campaignEarly, type AssignedReplica } from './group-options.ts'
 import type { SpacesContext } from './context.ts'
 import type { SpaceStatsTracker } from './space-stats.ts'
 import { movedTo } from './views.ts'

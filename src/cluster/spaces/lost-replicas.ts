@@ -2,11 +2,9 @@
  * Removes replicas of available spaces whose disk is lost. Only an operator can declare that: a server that peers
  * cannot reach may still accept client writes.
  */
-import type { MemberId, Result } from '../../platform/base/index.ts'
-import { ok } from '../../platform/base/index.ts'
+import { ok, type MemberId, type Result } from '../../platform/base/index.ts'
 import type { Metadata } from '../member/index.ts'
-import type { SpaceReplica, SpaceRecord } from '../../protocol/wire/index.ts'
-import { encodeSpaceChange } from '../../protocol/wire/index.ts'
+import { encodeSpaceChange, type SpaceReplica, type SpaceRecord } from '../../protocol/wire/index.ts'
 import type { World } from '../../platform/world/index.ts'
 
 /** Delay before replanning after a failed catalogue change. */

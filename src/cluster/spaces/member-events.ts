@@ -2,15 +2,12 @@
  * Dispatches a member's events to the spaces module. It tracks peers' replicas from the first connection on;
  * `SpaceListener.begin` adds the components that need the recovered home group.
  */
-import type { MemberId } from '../../platform/base/index.ts'
-import { LEVELS } from '../../platform/base/index.ts'
+import { LEVELS, type MemberId } from '../../platform/base/index.ts'
 import type { ServedReplica, ServerMark } from '../../protocol/wire/index.ts'
 import { createAvailableReplicas } from './available-replicas.ts'
-import { hasPartialView, HOME_GROUP } from '../member/index.ts'
-import type { MemberListener, MemberState } from '../member/index.ts'
+import { hasPartialView, HOME_GROUP, type MemberListener, type MemberState } from '../member/index.ts'
 import { createReplicaLocations } from './replica-locations.ts'
-import type { ReportCollector } from './reports.ts'
-import { createReports } from './reports.ts'
+import { createReports, type ReportCollector } from './reports.ts'
 import type { SpaceStatsTracker } from './space-stats.ts'
 import type { SpacesContext } from './context.ts'
 

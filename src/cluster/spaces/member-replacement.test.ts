@@ -5,11 +5,9 @@
 import assert from 'node:assert/strict'
 import { text } from '../../platform/base/index.ts'
 import { codeOf } from '../../platform/base/error-code.testkit.ts'
-import type { Client } from '../../client/index.ts'
-import { connectClient } from '../../client/index.ts'
+import { connectClient, type Client } from '../../client/index.ts'
 import type { SimServer } from '../../lab/index.ts'
-import type { ClusterTest } from '../member/scenario.testkit.ts'
-import { clusterTest } from '../member/scenario.testkit.ts'
+import { clusterTest, type ClusterTest } from '../member/scenario.testkit.ts'
 
 const clientOf = ({ simulation, cluster }: ClusterTest): Client =>
   connectClient(simulation.process('operator').world, { endpoints: cluster.servers.map(({ address }) => address) })

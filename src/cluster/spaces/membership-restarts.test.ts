@@ -4,11 +4,9 @@
  */
 import assert from 'node:assert/strict'
 import { SkeinError, text } from '../../platform/base/index.ts'
-import type { Client } from '../../client/index.ts'
-import { connectClient } from '../../client/index.ts'
+import { connectClient, type Client } from '../../client/index.ts'
 import type { SimServer } from '../../lab/index.ts'
-import type { ClusterTest } from '../member/scenario.testkit.ts'
-import { clusterTest } from '../member/scenario.testkit.ts'
+import { clusterTest, type ClusterTest } from '../member/scenario.testkit.ts'
 
 const PATIENCE_MS = 120_000
 const DOWN_MS = 700

@@ -1,6 +1,5 @@
 /** Per-space metrics of the local replicas, including `default`, labelled with the space name. */
-import type { Metric } from '../../platform/base/index.ts'
-import { Metrics } from '../../platform/base/index.ts'
+import { Metrics, type Metric } from '../../platform/base/index.ts'
 import type { Replica, ReplicaStats } from '../../replication/replica/index.ts'
 import type { ReplicaLagView } from '../../protocol/wire/index.ts'
 

@@ -1,11 +1,9 @@
 /** Automatic replica moves: off lost and full servers, and ahead of member removals. */
 import assert from 'node:assert/strict'
 import { SkeinError, text } from '../../platform/base/index.ts'
-import type { Client, SpaceInfo } from '../../client/index.ts'
-import { connectClient } from '../../client/index.ts'
+import { connectClient, type Client, type SpaceInfo } from '../../client/index.ts'
 import type { SimServer } from '../../lab/index.ts'
-import type { ClusterTest } from '../member/scenario.testkit.ts'
-import { clusterTest } from '../member/scenario.testkit.ts'
+import { clusterTest, type ClusterTest } from '../member/scenario.testkit.ts'
 
 function clientOf({ simulation, cluster }: ClusterTest): Client {
   const endpoints = cluster.servers.map(({ address }) => address)

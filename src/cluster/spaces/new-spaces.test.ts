@@ -1,8 +1,7 @@
 /** The first calls to a new space, before its replicas have elected a leader. */
 import assert from 'node:assert/strict'
 import { connectClient } from '../../client/index.ts'
-import type { ClusterTest } from '../member/scenario.testkit.ts'
-import { clusterTest } from '../member/scenario.testkit.ts'
+import { clusterTest, type ClusterTest } from '../member/scenario.testkit.ts'
 
 /** Partitions these servers from each other, but not from clients. */
 function partitionAll(

@@ -6,8 +6,7 @@
  */
 import { concatBytes, fromBase64, toBase64 } from '../../platform/base/index.ts'
 import { equalProofs, signOfflineToken } from '../../replication/transport/index.ts'
-import type { DeviceToken } from '../../protocol/wire/index.ts'
-import { decodeSignedDeviceToken, encodeSignedDeviceToken } from '../../protocol/wire/index.ts'
+import { decodeSignedDeviceToken, encodeSignedDeviceToken, type DeviceToken } from '../../protocol/wire/index.ts'
 
 const SIGNATURE_BYTES = 32
 

@@ -3,10 +3,8 @@
  * server one home server. The leader also dials the members that no home server feeds, because all home servers that
  * such a member knows may have been replaced.
  */
-import type { MemberId } from '../../platform/base/index.ts'
-import { ok } from '../../platform/base/index.ts'
-import type { Task } from '../../platform/tasks/index.ts'
-import { UNTIL_WOKEN } from '../../platform/tasks/index.ts'
+import { ok, type MemberId } from '../../platform/base/index.ts'
+import { UNTIL_WOKEN, type Task } from '../../platform/tasks/index.ts'
 import { spaceNumbered, spacesOn } from '../../replication/replica/index.ts'
 import type { HostedReplicas } from '../member/index.ts'
 import type { SpacesContext } from './context.ts'

@@ -1,12 +1,9 @@
 /** The RPCs that grant and list permissions on a space. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Result } from '../../platform/base/index.ts'
-import { err, failure, ok } from '../../platform/base/index.ts'
-import type { SpacePermission } from '../../protocol/wire/index.ts'
-import { permissionToNumber } from '../../protocol/wire/index.ts'
-import type { SpacePermissionsContext } from './permissions.ts'
-import { createSpacePermissions } from './permissions.ts'
+import { err, failure, ok, type Result } from '../../platform/base/index.ts'
+import { permissionToNumber, type SpacePermission } from '../../protocol/wire/index.ts'
+import { createSpacePermissions, type SpacePermissionsContext } from './permissions.ts'
 
 const SPACES = [
   { name: 'plain', number: 2 },

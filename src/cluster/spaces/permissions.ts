@@ -1,6 +1,5 @@
 /** Grants and lists user permissions on available and sharded spaces. The catalogue stores them. */
-import type { Done, GroupId, Result } from '../../platform/base/index.ts'
-import { err, failure, ok } from '../../platform/base/index.ts'
+import { err, failure, ok, type Done, type GroupId, type Result } from '../../platform/base/index.ts'
 import { spaceNameOf } from '../../replication/replica/index.ts'
 import type { AllowRequest, ClientSession, SpaceUsersRequest, SpaceUserView } from '../../protocol/wire/index.ts'
 import { permissionToNumber, permissionFromNumber } from '../../protocol/wire/index.ts'

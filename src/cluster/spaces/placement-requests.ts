@@ -1,14 +1,12 @@
 /** Operator requests on replica placement: change the replication factor, move a replica, drain a server. */
 import type { Done, Failure, MemberId, Result } from '../../platform/base/index.ts'
-import { isConnected } from '../member/index.ts'
+import { isConnected, type MemberState, type Metadata } from '../member/index.ts'
 import { err, failure, memberId, ok } from '../../platform/base/index.ts'
 import { spaceNameOf } from '../../replication/replica/index.ts'
 import type { ClientSession, SpaceChange, SpaceReplica, SpaceRecord, SpaceView } from '../../protocol/wire/index.ts'
 import { encodeSpaceChange, MAX_REPLICATION_FACTOR } from '../../protocol/wire/index.ts'
-import type { MemberState, Metadata } from '../member/index.ts'
 import { removeLostReplicas } from './lost-replicas.ts'
-import { randomReplicaId, planRequestedMove } from '../placement/index.ts'
-import type { PlacementServer } from '../placement/index.ts'
+import { randomReplicaId, planRequestedMove, type PlacementServer } from '../placement/index.ts'
 
 export interface SpaceMoves {
   /** Sets the replication factor; replicas follow asynchronously. Errors: space-unknown, invalid-request. */

@@ -5,14 +5,12 @@
  * A leaving replica first joins the group's removed ids, which are never re-added. Only then is it dropped from the
  * catalogue, and then deleted. So a delayed proposal cannot resurrect a replica whose data is gone.
  */
-import type { MemberId } from '../../platform/base/index.ts'
-import { ok } from '../../platform/base/index.ts'
+import { ok, type MemberId } from '../../platform/base/index.ts'
 import type { Membership, Replica } from '../../replication/replica/index.ts'
 import type { Metadata } from '../member/index.ts'
 import type { MemberChange, SpaceReplica, SpaceRecord } from '../../protocol/wire/index.ts'
 import { encodeMemberChange, encodeSpaceChange } from '../../protocol/wire/index.ts'
-import type { StepDone, Task, Tasks } from '../../platform/tasks/index.ts'
-import { UNTIL_WOKEN } from '../../platform/tasks/index.ts'
+import { UNTIL_WOKEN, type StepDone, type Task, type Tasks } from '../../platform/tasks/index.ts'
 import type { World } from '../../platform/world/index.ts'
 
 type ReplicaChange = Extract<MemberChange, { type: 'add' | 'remove' }>

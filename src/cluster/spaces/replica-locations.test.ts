@@ -1,11 +1,9 @@
 /** Calls are routed by peers' announcements, so they succeed while the home group has no quorum. */
 import assert from 'node:assert/strict'
 import { SkeinError, text } from '../../platform/base/index.ts'
-import type { Client } from '../../client/index.ts'
-import { connectClient } from '../../client/index.ts'
+import { connectClient, type Client } from '../../client/index.ts'
 import type { SimServer } from '../../lab/index.ts'
-import type { ClusterTest } from '../member/scenario.testkit.ts'
-import { clusterTest } from '../member/scenario.testkit.ts'
+import { clusterTest, type ClusterTest } from '../member/scenario.testkit.ts'
 
 const SIX = { servers: 6 } as const
 

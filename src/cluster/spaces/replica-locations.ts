@@ -4,8 +4,7 @@
  *
  * Each server sends its full list on connect and whenever it differs from the last one sent. A peer's list is dropped on disconnect.
  */
-import type { GroupId, MemberId } from '../../platform/base/index.ts'
-import { EMPTY, equalBytes, concatBytes } from '../../platform/base/index.ts'
+import { EMPTY, equalBytes, concatBytes, type GroupId, type MemberId } from '../../platform/base/index.ts'
 import type {
   Announcement,
   PeerFrame,
@@ -15,8 +14,7 @@ import type {
   SpaceRecord,
 } from '../../protocol/wire/index.ts'
 import { encodePeerFrame } from '../../protocol/wire/index.ts'
-import type { Announcements } from './announcements.ts'
-import { createAnnouncements } from './announcements.ts'
+import { createAnnouncements, type Announcements } from './announcements.ts'
 import type { Timer, World } from '../../platform/world/index.ts'
 import type { PerMember } from '../member/index.ts'
 

@@ -5,15 +5,11 @@
  * Every server tracks peer downtime and replica age itself, so a new leader can continue. A restart resets these
  * timers, which only delays moves.
  */
-import type { MemberId } from '../../platform/base/index.ts'
 import { hasPartialView, isConnected } from '../member/index.ts'
-import { ok, whenAll, memoize } from '../../platform/base/index.ts'
-import type { MemberView } from '../../replication/replica/index.ts'
-import { spaceNumbered } from '../../replication/replica/index.ts'
-import type { SpaceChange, SpaceRecord } from '../../protocol/wire/index.ts'
-import { encodeSpaceChange } from '../../protocol/wire/index.ts'
-import type { StepDone } from '../../platform/tasks/index.ts'
-import { UNTIL_WOKEN } from '../../platform/tasks/index.ts'
+import { ok, whenAll, memoize, type MemberId } from '../../platform/base/index.ts'
+import { spaceNumbered, type MemberView } from '../../replication/replica/index.ts'
+import { encodeSpaceChange, type SpaceChange, type SpaceRecord } from '../../protocol/wire/index.ts'
+import { UNTIL_WOKEN, type StepDone } from '../../platform/tasks/index.ts'
 import { createPeerDowntime } from './peer-downtime.ts'
 import { createReplicaAges } from './replica-ages.ts'
 import type { SpacesContext } from './context.ts'

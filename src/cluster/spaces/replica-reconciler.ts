@@ -8,21 +8,16 @@
  * An unlisted replica of an available space may have unreplicated writes. It stays open, without serving clients, until
  * its peers have them.
  */
-import type { GroupId, Result } from '../../platform/base/index.ts'
-import { spaceNumbered, spacesOn } from '../../replication/replica/index.ts'
-import { spaceId } from '../../platform/base/index.ts'
-import type { Replica } from '../../replication/replica/index.ts'
+import { spaceNumbered, spacesOn, type Replica } from '../../replication/replica/index.ts'
+import { spaceId, type GroupId, type Result } from '../../platform/base/index.ts'
 import type { ServedReplica, SpaceRecord } from '../../protocol/wire/index.ts'
 import type { Timer } from '../../platform/world/index.ts'
 import { isHandedOver } from './available-moves.ts'
 import type { HostedReplica, Requests } from '../member/index.ts'
 import type { SpacesContext } from './context.ts'
-import type { LocalReplicas, LocalReplicasContext } from './local-replicas.ts'
-import { createLocalReplicas } from './local-replicas.ts'
-import type { AssignedReplica } from './group-options.ts'
-import { spaceGroupOptions } from './group-options.ts'
-import { createDamagedReplicas } from './damaged-replicas.ts'
-import type { DamagedReplicas } from './damaged-replicas.ts'
+import { createLocalReplicas, type LocalReplicas, type LocalReplicasContext } from './local-replicas.ts'
+import { spaceGroupOptions, type AssignedReplica } from './group-options.ts'
+import { createDamagedReplicas, type DamagedReplicas } from './damaged-replicas.ts'
 
 /** Retry delay after a failed linearizable read of the catalogue, or a failure to open a replica. */
 const RETRY_MS = 500

@@ -3,8 +3,7 @@ import { LEVELS } from '../../platform/base/index.ts'
 import type { LoadReport, ReplicaReport, Report, ServedReplica } from '../../protocol/wire/index.ts'
 import { hasPartialView, HOME_GROUP, loadTuningOf } from '../member/index.ts'
 import type { SpacesContext } from './context.ts'
-import type { ReportCollector } from './reports.ts'
-import { REPORT_EVERY_MS } from './reports.ts'
+import { REPORT_EVERY_MS, type ReportCollector } from './reports.ts'
 
 export interface Reporter {
   /** Reports early if the links have changed, since the leader takes them as evidence that a server runs. */

@@ -1,12 +1,9 @@
 /** The calls about the cluster's size. Every server answers them from its metadata; `sizer.ts` decides. */
-import type { Done, Failure, Result } from '../../platform/base/index.ts'
-import { err, failure, LEVELS, ok } from '../../platform/base/index.ts'
-import { MAX_SERVERS } from '../../replication/replica/index.ts'
+import { err, failure, LEVELS, ok, type Done, type Failure, type Result } from '../../platform/base/index.ts'
+import { MAX_SERVERS, type MemberView } from '../../replication/replica/index.ts'
 import type { ClientSession, ScalingPolicy, ScalingStatus, Slots } from '../../protocol/wire/index.ts'
 import { DEFAULT_SHRINK_AFTER_MS, encodeSpaceChange, MIN_SCALING_VOTERS, slotName } from '../../protocol/wire/index.ts'
-import type { MemberState, Metadata } from '../member/index.ts'
-import { createSessionCheck } from '../member/index.ts'
-import type { MemberView } from '../../replication/replica/index.ts'
+import { createSessionCheck, type MemberState, type Metadata } from '../member/index.ts'
 
 export interface Scaling {
   /** The status by this server's metadata, which may be stale. Fails below the feature level `scaling`. */

@@ -2,8 +2,7 @@
  * Tokens that authenticate server-to-server RPCs. They expire after minutes by the cluster's median clock, so a server
  * with a skewed clock can still store objects.
  */
-import type { MemberState } from '../member/index.ts'
-import { rootToken, rootTokenCheck } from '../member/index.ts'
+import { rootToken, rootTokenCheck, type MemberState } from '../member/index.ts'
 
 /** A token is reused for this long, so that neither side computes an HMAC for each RPC. */
 const REUSE_MS = 10_000

@@ -1,6 +1,5 @@
 /** Combines a member with its spaces: `default`, the other local replicas, and the replica and leader rebalancers. */
-import type { MemberId, Metric, Result } from '../../platform/base/index.ts'
-import { ok } from '../../platform/base/index.ts'
+import { ok, type MemberId, type Metric, type Result } from '../../platform/base/index.ts'
 import type { Tasks } from '../../platform/tasks/index.ts'
 import type { Address, Connection, ConnectionHandlers, World } from '../../platform/world/index.ts'
 import type { EventHistoryQuery } from '../../protocol/wire/index.ts'
@@ -12,39 +11,34 @@ import {
   historyOf,
   openMember,
   historyViewOf,
+  type AskToJoin,
+  type Closings,
+  type FetchKey,
+  type DailyDowntime,
+  type JobCounts,
+  type HistoryView,
+  type Levels,
+  type OpenedMember,
+  type EventHistory,
+  type Requests,
+  type ServerEvent,
+  type ServerOptions,
+  type ServerStatus,
+  type TokenClock,
+  type Traffic,
 } from '../member/index.ts'
 import { moveAvailableReplicas } from './available-moves.ts'
 import { createReplicaReconciler } from './replica-reconciler.ts'
-import type {
-  AskToJoin,
-  Closings,
-  FetchKey,
-  DailyDowntime,
-  JobCounts,
-  HistoryView,
-  Levels,
-  OpenedMember,
-  EventHistory,
-  Requests,
-  ServerEvent,
-  ServerOptions,
-  ServerStatus,
-  TokenClock,
-  Traffic,
-} from '../member/index.ts'
 import { createLaggingReplicas, type LaggingReplicas } from './lagging-replicas.ts'
 import { createReplicaRebalancer } from './replica-rebalancer.ts'
 import { createSpaceStatsTracker } from './space-stats.ts'
-import type { SpaceListener, BlobLocations } from './member-events.ts'
 import { createServerStats, type ServerStats } from './server-stats.ts'
-import { createSpaceListener } from './member-events.ts'
-import type { Spaces } from './spaces.ts'
-import { createSpaces } from './spaces.ts'
+import { createSpaceListener, type SpaceListener, type BlobLocations } from './member-events.ts'
+import { createSpaces, type Spaces } from './spaces.ts'
 import { healHomeGroup } from './home-group-healer.ts'
 import { markAbsences } from './absence-marker.ts'
 import { startReporter } from './reporter.ts'
-import type { Scaling } from './scaling.ts'
-import { createScaling } from './scaling.ts'
+import { createScaling, type Scaling } from './scaling.ts'
 import { startSizer } from './sizer.ts'
 import { followPartners } from './partners.ts'
 import { rebalanceLeaders } from './leader-rebalancer.ts'

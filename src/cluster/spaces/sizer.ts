@@ -2,8 +2,7 @@
  * On the home group's leader, publishes how many servers are needed, and under a scaling policy acts on it. The leader's
  * view only chooses among steps: whether one is safe is checked when its entry is applied.
  */
-import type { MemberId, Result } from '../../platform/base/index.ts'
-import { LEVELS, MAX_SUPPORTED_LEVEL } from '../../platform/base/index.ts'
+import { LEVELS, MAX_SUPPORTED_LEVEL, type MemberId, type Result } from '../../platform/base/index.ts'
 import type { StepDone } from '../../platform/tasks/index.ts'
 import type { ScalingAdvice, ScalingNote, Slots, SpaceChange, SpaceRecord } from '../../protocol/wire/index.ts'
 import { DEFAULT_SHRINK_AFTER_MS, encodeMemberChange, encodeSpaceChange, slotOf } from '../../protocol/wire/index.ts'
@@ -15,8 +14,7 @@ import type { SpacesContext } from './context.ts'
 import type { ReplicaRebalancer } from './replica-rebalancer.ts'
 import { emptySlotsOf, isUnstarted } from './scaling.ts'
 import type { DiskUse } from '../placement/index.ts'
-import { createPeerDowntime } from './peer-downtime.ts'
-import type { PeerDowntime } from './peer-downtime.ts'
+import { createPeerDowntime, type PeerDowntime } from './peer-downtime.ts'
 
 const EVERY_MS = 5_000
 /** The interval under a policy. */

@@ -5,9 +5,8 @@
  * A space is scanned once, then tracked by bytes written, and rescanned after compaction. Scans are throttled and run
  * one at a time.
  */
-import type { GroupId } from '../../platform/base/index.ts'
 import { spacesOn } from '../../replication/replica/index.ts'
-import { ok, spaceId } from '../../platform/base/index.ts'
+import { ok, spaceId, type GroupId } from '../../platform/base/index.ts'
 import type { SpaceStats } from '../../protocol/wire/index.ts'
 import type { StepDone } from '../../platform/tasks/index.ts'
 import { countStored, HOME_GROUP } from '../member/index.ts'

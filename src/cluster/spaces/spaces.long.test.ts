@@ -1,12 +1,10 @@
 /** Spaces in a simulated cluster: placement, routing, crashes and deletion. */
 import assert from 'node:assert/strict'
 import { text, utf8 } from '../../platform/base/index.ts'
-import type { Client } from '../../client/index.ts'
-import { connectClient, createServerConnection } from '../../client/index.ts'
+import { connectClient, createServerConnection, type Client } from '../../client/index.ts'
 import { encodePutRequest, PUT_DEFAULTS } from '../../protocol/etcd/index.ts'
 import { sessionIdAfter } from '../../protocol/wire/index.ts'
-import type { ClusterTest } from '../member/scenario.testkit.ts'
-import { clusterTest } from '../member/scenario.testkit.ts'
+import { clusterTest, type ClusterTest } from '../member/scenario.testkit.ts'
 import { codeOf } from '../../platform/base/error-code.testkit.ts'
 
 const SIX = { servers: 6 } as const

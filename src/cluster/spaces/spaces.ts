@@ -11,21 +11,19 @@ import {
   METADATA_REPLICAS,
 } from '../../platform/base/index.ts'
 import { spaceNameOf, spaceNamed, shardsOfSpace, spacesOn } from '../../replication/replica/index.ts'
-import type {
-  ClientSession,
-  DrainedView,
-  ListSpacesRequest,
-  SpaceReplica,
-  SpacePort,
-  SpaceRecord,
-  SpaceView,
-} from '../../protocol/wire/index.ts'
 import {
   decodeSpaceRecord,
   encodeSpaceChange,
   OBJECT_METADATA_SPACE,
   isSpaceName,
   shardedSpaceNameOf,
+  type ClientSession,
+  type DrainedView,
+  type ListSpacesRequest,
+  type SpaceReplica,
+  type SpacePort,
+  type SpaceRecord,
+  type SpaceView,
 } from '../../protocol/wire/index.ts'
 import type { Address } from '../../platform/world/index.ts'
 import type { AvailableReplica } from './available-replicas.ts'
@@ -42,28 +40,20 @@ import type { ReplicaRebalancer } from './replica-rebalancer.ts'
 import { randomReplicaId, placeNew, planMoves } from '../placement/index.ts'
 import type { ChangeCatalogue, SpaceMoves } from './placement-requests.ts'
 import { retryPlacement, createSpaceMoves, validateReplicationFactor } from './placement-requests.ts'
-import type { ServerTokens } from './server-tokens.ts'
-import { createServerTokens } from './server-tokens.ts'
-import type { SpacePermissionCalls } from './permissions.ts'
-import { createSpacePermissions } from './permissions.ts'
+import { createServerTokens, type ServerTokens } from './server-tokens.ts'
+import { createSpacePermissions, type SpacePermissionCalls } from './permissions.ts'
 import type { Credentials, Requests, Users } from '../member/index.ts'
-import type { NumberedUsers } from './user-numbers.ts'
-import { createNumberedUsers } from './user-numbers.ts'
+import { createNumberedUsers, type NumberedUsers } from './user-numbers.ts'
 import { availableMetrics, blockedMetrics, objectMetadataMetrics, spaceMetrics } from './metrics.ts'
-import type { SpaceMargin } from './failure-margins.ts'
-import { spaceMargins } from './failure-margins.ts'
-import type { SpaceZones } from './leader-zones.ts'
-import { createSpaceZones } from './leader-zones.ts'
+import { spaceMargins, type SpaceMargin } from './failure-margins.ts'
+import { createSpaceZones, type SpaceZones } from './leader-zones.ts'
 import { legacyViews } from './legacy-views.ts'
 import { allSpaces, viewOf } from './views.ts'
 import type { SpacesContext } from './context.ts'
 import type { Capacity, Plan, AddressedServer } from '../placement/index.ts'
-import type { ShardSplits } from './sharding/split-requests.ts'
-import { createShardSplits } from './sharding/split-requests.ts'
-import type { ShardAuth } from './sharding/shard-auth.ts'
-import { createShardMapAccess, shardAuthOf } from './sharding/shard-auth.ts'
-import type { ShardedSpaces } from './sharding/sharded-spaces.ts'
-import { createShardedSpaces, NO_SERVER } from './sharding/sharded-spaces.ts'
+import { createShardSplits, type ShardSplits } from './sharding/split-requests.ts'
+import { createShardMapAccess, shardAuthOf, type ShardAuth } from './sharding/shard-auth.ts'
+import { createShardedSpaces, NO_SERVER, type ShardedSpaces } from './sharding/sharded-spaces.ts'
 import { strandedOn } from '../member/index.ts'
 
 export type Location =

@@ -1,11 +1,9 @@
 /** Data servers that link only to one home server and their partners. */
 import assert from 'node:assert/strict'
-import type { Client } from '../../client/index.ts'
-import { connectClient, httpGetText } from '../../client/index.ts'
+import { connectClient, httpGetText, type Client } from '../../client/index.ts'
 import type { SimServer } from '../../lab/index.ts'
 import { EVENT_HISTORY_PATH } from '../../protocol/wire/index.ts'
-import type { ClusterTest } from '../member/scenario.testkit.ts'
-import { clusterTest } from '../member/scenario.testkit.ts'
+import { clusterTest, type ClusterTest } from '../member/scenario.testkit.ts'
 
 const ONE_AND_FIVE = {
   servers: 6,

@@ -2,13 +2,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { groupId, memberId, text } from '../../platform/base/index.ts'
-import type { Client, SpaceInfo } from '../../client/index.ts'
-import { connectClient } from '../../client/index.ts'
+import { connectClient, type Client, type SpaceInfo } from '../../client/index.ts'
 import type { SimServer } from '../../lab/index.ts'
 import type { SpaceRecord } from '../../protocol/wire/index.ts'
 import { createReplicaAddresses } from '../member/groups/replica-addresses.ts'
-import type { ClusterTest } from '../member/scenario.testkit.ts'
-import { clusterTest } from '../member/scenario.testkit.ts'
+import { clusterTest, type ClusterTest } from '../member/scenario.testkit.ts'
 
 /** Deadline for electing a leader. The space's election timeout is two seconds. */
 const SOON_MS = 10_000

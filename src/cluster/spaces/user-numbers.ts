@@ -1,6 +1,5 @@
 /** Maps the users of `default` to the numeric ids that access keys and bucket permissions refer to. */
-import type { Result } from '../../platform/base/index.ts'
-import { err, failure, ok } from '../../platform/base/index.ts'
+import { err, failure, ok, type Result } from '../../platform/base/index.ts'
 import { authorizeRoot } from '../../replication/replica/index.ts'
 import type { Levels, Metadata } from '../member/index.ts'
 import { encodeSpaceChange } from '../../protocol/wire/index.ts'

@@ -1,6 +1,5 @@
 /** Builds the client-facing view of each space: its replicas, leader and size. */
-import type { MemberId } from '../../platform/base/index.ts'
-import { EMPTY, memberId } from '../../platform/base/index.ts'
+import { EMPTY, memberId, type MemberId } from '../../platform/base/index.ts'
 import { generationIdOf, isConnected } from '../member/index.ts'
 import { keysOfShard, spaceNumbered } from '../../replication/replica/index.ts'
 import type {

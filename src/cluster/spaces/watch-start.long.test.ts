@@ -1,8 +1,7 @@
 /** A watch from now on never delivers its client's earlier writes, in any kind of space. */
 import assert from 'node:assert/strict'
 import { clientOf } from './available-replicas.testkit.ts'
-import type { ClusterTest } from '../member/scenario.testkit.ts'
-import { clusterTest } from '../member/scenario.testkit.ts'
+import { clusterTest, type ClusterTest } from '../member/scenario.testkit.ts'
 
 const ROUNDS = 40
 

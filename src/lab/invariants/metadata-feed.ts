@@ -4,10 +4,8 @@
  */
 import { compareBytes, crc32, latin1, spaceId } from '../../platform/base/index.ts'
 import type { EngineReader } from '../../storage/engine/index.ts'
-import type { ReplicaObserver } from '../../replication/replica/index.ts'
-import { metadataIn } from '../../replication/replica/index.ts'
-import type { MetadataRecord } from '../../protocol/wire/index.ts'
-import { decodeStoredMetadata } from '../../protocol/wire/index.ts'
+import { metadataIn, type ReplicaObserver } from '../../replication/replica/index.ts'
+import { decodeStoredMetadata, type MetadataRecord } from '../../protocol/wire/index.ts'
 import type { Simulation } from '../sim/simulation.ts'
 
 const HOME = spaceId(1)

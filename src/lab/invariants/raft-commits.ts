@@ -4,8 +4,7 @@
  * configuration (Raft 5.4.2, dissertation 4.3).
  */
 import type { Config } from '../../raft/index.ts'
-import type { RaftModel, ObservedReady, ReportViolation } from './raft-model.ts'
-import { isQuorum } from './raft-model.ts'
+import { isQuorum, type RaftModel, type ObservedReady, type ReportViolation } from './raft-model.ts'
 
 export function checkCommits({ server, ready, now }: ObservedReady, report: ReportViolation): void {
   const { name } = server

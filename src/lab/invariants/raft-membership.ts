@@ -3,8 +3,7 @@
  * the previous one and an entry of its own term. The new one differs by at most one voter, enters joint consensus, or
  * leaves it for the new half.
  */
-import type { Config } from '../../raft/index.ts'
-import { decodeConfigEntry } from '../../raft/index.ts'
+import { decodeConfigEntry, type Config } from '../../raft/index.ts'
 import type { ObservedReady, ReportViolation } from './raft-model.ts'
 
 export function checkMembership({ server, entries, now }: ObservedReady, report: ReportViolation): void {

@@ -7,10 +7,8 @@
  * Never: changes what it observes.
  * Source: Ongaro and Ousterhout 2014, figure 3; the dissertation, chapters 3 and 4.
  */
-import type { SpaceId } from '../../platform/base/index.ts'
-import { crc32, spaceId } from '../../platform/base/index.ts'
-import type { Config, Entry, RaftStart } from '../../raft/index.ts'
-import { decodeConfigEntry } from '../../raft/index.ts'
+import { crc32, spaceId, type SpaceId } from '../../platform/base/index.ts'
+import { decodeConfigEntry, type Config, type Entry, type RaftStart } from '../../raft/index.ts'
 import type { ReplicaObserver } from '../../replication/replica/index.ts'
 import type {
   RaftModel,

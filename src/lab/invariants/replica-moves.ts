@@ -2,12 +2,10 @@
  * Invariant: the catalogue's reason for adding or removing a replica was true when the home group's leader logged the
  * change. A needless move costs time and risks data.
  */
-import type { MemberId, Term } from '../../platform/base/index.ts'
-import { spaceId } from '../../platform/base/index.ts'
+import { spaceId, type MemberId, type Term } from '../../platform/base/index.ts'
 import type { EngineReader } from '../../storage/engine/index.ts'
 import type { RaftBasicStatus } from '../../raft/index.ts'
-import type { ReplicaObserver } from '../../replication/replica/index.ts'
-import { createMembers, openCatalogue } from '../../replication/replica/index.ts'
+import { createMembers, openCatalogue, type ReplicaObserver } from '../../replication/replica/index.ts'
 import type { Command, SpaceChange, SpaceReplica, SpaceRecord } from '../../protocol/wire/index.ts'
 import { decodeCommand, decodeSpaceChange } from '../../protocol/wire/index.ts'
 import { checkSlots } from './slots.ts'

@@ -2,12 +2,10 @@
  * Tracks which replica of a space serves requests on each server: one that is open and, in that server's catalogue,
  * neither joining nor leaving. Otherwise the server forwards requests, and the serving replica is unknown.
  */
-import type { MemberId } from '../../platform/base/index.ts'
-import { memberId, spaceId } from '../../platform/base/index.ts'
+import { memberId, spaceId, type MemberId } from '../../platform/base/index.ts'
 import { readVector } from '../../replication/crdt/index.ts'
 import type { EngineReader } from '../../storage/engine/index.ts'
-import type { ReplicaObserver } from '../../replication/replica/index.ts'
-import { openCatalogue, restoredInterval } from '../../replication/replica/index.ts'
+import { openCatalogue, restoredInterval, type ReplicaObserver } from '../../replication/replica/index.ts'
 import type { World } from '../../platform/world/index.ts'
 
 const HOME = spaceId(1)

@@ -2,8 +2,7 @@
  * Invariant: after a split, the child shard starts with exactly the parent's final key-value pairs in its range,
  * compared at the split revision.
  */
-import type { GroupId } from '../../platform/base/index.ts'
-import { crc32, spaceId } from '../../platform/base/index.ts'
+import { crc32, spaceId, type GroupId } from '../../platform/base/index.ts'
 import type { EngineReader } from '../../storage/engine/index.ts'
 import { RANGE_DEFAULTS } from '../../protocol/etcd/index.ts'
 import type { MvccStore } from '../../storage/mvcc/index.ts'

@@ -3,8 +3,7 @@ import { slotOf } from '../../protocol/wire/index.ts'
 import { spaceId } from '../../platform/base/index.ts'
 import type { Config } from '../../raft/index.ts'
 import type { EngineReader } from '../../storage/engine/index.ts'
-import type { openCatalogue } from '../../replication/replica/index.ts'
-import { createMembers } from '../../replication/replica/index.ts'
+import { createMembers, type openCatalogue } from '../../replication/replica/index.ts'
 
 export function checkSlots(
   { scaling, drained }: ReturnType<typeof openCatalogue>,

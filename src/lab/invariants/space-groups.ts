@@ -3,15 +3,13 @@
  * configuration without it has committed, and never rejoins. Also maps replica ids to servers, because the fault budget
  * counts servers.
  */
-import type { GroupId, MemberId } from '../../platform/base/index.ts'
-import { groupId, memberId, spaceId } from '../../platform/base/index.ts'
+import { groupId, memberId, spaceId, type GroupId, type MemberId } from '../../platform/base/index.ts'
 import type { Config } from '../../raft/index.ts'
 import type { ReplicaObserver } from '../../replication/replica/index.ts'
 import type { SpaceRecord } from '../../protocol/wire/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { createSplitInvariant } from './shard-splits.ts'
-import type { RaftInvariants } from './raft-safety.ts'
-import { createRaftInvariants } from './raft-safety.ts'
+import { createRaftInvariants, type RaftInvariants } from './raft-safety.ts'
 
 export interface SpaceInvariants {
   /** Returns an observer for a replica that this server opens. */

@@ -3,11 +3,9 @@
  * proposals, sessions, members and alarms. The revision is compared at every index, the rest by hash about every 24
  * entries, when two replicas stop at the same index.
  */
-import type { SpaceId } from '../../platform/base/index.ts'
-import { crc32, EMPTY, utf8 } from '../../platform/base/index.ts'
+import { crc32, EMPTY, utf8, type SpaceId } from '../../platform/base/index.ts'
 import type { EngineReader } from '../../storage/engine/index.ts'
-import type { MvccStore } from '../../storage/mvcc/index.ts'
-import { replicaPrefix } from '../../storage/mvcc/index.ts'
+import { replicaPrefix, type MvccStore } from '../../storage/mvcc/index.ts'
 import { loadBounds } from '../../replication/replica/index.ts'
 import type { ReportViolation } from './raft-model.ts'
 

@@ -1,7 +1,6 @@
 /** Short labels for a run's messages, calls and log entries. */
 import { strictText } from '../../platform/base/index.ts'
-import type { RaftMessage } from '../../raft/index.ts'
-import { decodeConfigEntry, type Entry } from '../../raft/index.ts'
+import { decodeConfigEntry, type RaftMessage, type Entry } from '../../raft/index.ts'
 import { type CommandKind, decodeCommand, decodePeerFrame, type PeerFrame } from '../../protocol/wire/index.ts'
 import {
   decodeCompactionRequest,

@@ -1,6 +1,5 @@
 /** Rejects unknown options, since a typo could make a test pass vacuously. */
-import type { OptionNames } from '../../platform/base/index.ts'
-import { unknownOption } from '../../platform/base/index.ts'
+import { unknownOption, type OptionNames } from '../../platform/base/index.ts'
 
 /** Throws a `TypeError` on an unknown option. `whose` names the function that takes the options, for the message. */
 export function rejectUnknownOptions<Options extends object>(

@@ -1,5 +1,5 @@
 /** The API that a scenario receives: it starts simulated processes and Skein clusters, and injects partitions. */
-import { asViolation } from '../../platform/base/index.ts'
+import { asViolation, type OptionNames } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import {
   type CrashOptions,
@@ -10,7 +10,6 @@ import {
   type Simulation,
 } from '../index.ts'
 import type { CheckResult } from './check-results.ts'
-import type { OptionNames } from '../../platform/base/index.ts'
 import { rejectUnknownOptions } from './options.ts'
 
 /** A simulated process's `World`, for code that takes its clock, network and disk as arguments. */

@@ -3,8 +3,7 @@
  * within a second (`job-late`), with no later job to wake another worker.
  */
 import { SkeinError } from '../../platform/base/index.ts'
-import type { Worker } from '../../client/index.ts'
-import { codecs, connectClient } from '../../client/index.ts'
+import { codecs, connectClient, type Worker } from '../../client/index.ts'
 import type { SimServer } from '../cluster.ts'
 import type { Stage } from '../run-case.ts'
 import { isBatchedSeed } from './queue.ts'

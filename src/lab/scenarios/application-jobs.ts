@@ -4,8 +4,7 @@
  * lease expiry rescues no job.
  */
 import { SkeinError } from '../../platform/base/index.ts'
-import type { Job, Operation } from '../../client/index.ts'
-import { codecs, connectClient } from '../../client/index.ts'
+import { codecs, connectClient, type Job, type Operation } from '../../client/index.ts'
 import type { Stage } from '../run-case.ts'
 import { drawsOf } from '../sim/keyed-random.ts'
 import { isBatchedSeed } from './queue.ts'

@@ -10,8 +10,7 @@ import { drawCase, type Scenario } from '../scenario.ts'
 import { checkIdleWorkers } from './application-idle-workers.ts'
 import { checkJobs } from './application-jobs.ts'
 import { checkLocks } from './application-locks.ts'
-import type { ScenarioTemplate, OperationContext } from './scenario-template.ts'
-import { isUnknownOutcome, scenarioFrom } from './scenario-template.ts'
+import { isUnknownOutcome, scenarioFrom, type ScenarioTemplate, type OperationContext } from './scenario-template.ts'
 
 const WORKLOAD = { servers: 3, clients: 4, durationMs: 6_000, planet: 'lan' } as const
 /** Range of intervals between membership changes. */

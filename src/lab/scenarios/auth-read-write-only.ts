@@ -2,8 +2,7 @@
  * Authorization check for read-only and write-only users in every kind of space: a writer must learn no data and a
  * reader must change none, above all through calls that both read and write.
  */
-import { codecs } from '../../client/index.ts'
-import type { AvailableSpace, Client, ShardedSpace } from '../../client/index.ts'
+import { codecs, type AvailableSpace, type Client, type ShardedSpace } from '../../client/index.ts'
 import type { SimServer } from '../cluster.ts'
 import type { OperationContext } from './scenario-template.ts'
 import { createSpaceWithRetries } from './space-plan.ts'

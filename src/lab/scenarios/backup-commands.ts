@@ -1,13 +1,10 @@
 /** What the CLI puts around backup and restore, in a simulated process: a backup directory, scratch files and clients. */
-import type { Client, ClientOptions } from '../../client/index.ts'
-import { connectObjectBackup } from '../../client/index.ts'
+import { connectObjectBackup, type Client, type ClientOptions } from '../../client/index.ts'
 import type { BackupContext, Processes, SaveReport, Target } from '../../ops/backup/index.ts'
 import { chooseSnapshot, clusterSource, saveCluster, sleep } from '../../ops/backup/index.ts'
 import { memberAddresses } from '../../ops/doctor/index.ts'
-import type { Restore, WithScratchFile } from '../../ops/restore/index.ts'
-import { spacesInSnapshot } from '../../ops/restore/index.ts'
-import type { Result } from '../../platform/base/index.ts'
-import { SkeinError } from '../../platform/base/index.ts'
+import { spacesInSnapshot, type Restore, type WithScratchFile } from '../../ops/restore/index.ts'
+import { SkeinError, type Result } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
 
 /** The simulated machine on which a backup command runs. */

@@ -2,8 +2,7 @@
  * An in-memory backup target shared by callers that can be killed or paused between any two steps. A killed caller's
  * requests never execute; a paused one's execute late or time out.
  */
-import type { Target } from '../../ops/backup/index.ts'
-import { withDeadlines } from '../../ops/backup/index.ts'
+import { withDeadlines, type Target } from '../../ops/backup/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import type { Simulation } from '../sim/simulation.ts'
 

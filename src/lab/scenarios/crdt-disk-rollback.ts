@@ -8,12 +8,9 @@
 import { SkeinError } from '../../platform/base/index.ts'
 import type { SimServer } from '../cluster.ts'
 import type { Effect } from '../checkers/index.ts'
-import type { Draws } from '../sim/keyed-random.ts'
-import { drawsOf } from '../sim/keyed-random.ts'
-import type { Route, Value } from './crdt-history.ts'
-import { PRESENT } from './crdt-history.ts'
-import type { PartitionContext } from './crdt-partitions.ts'
-import { awaitConvergence, awaitNoMoves } from './crdt-partitions.ts'
+import { drawsOf, type Draws } from '../sim/keyed-random.ts'
+import { PRESENT, type Route, type Value } from './crdt-history.ts'
+import { awaitConvergence, awaitNoMoves, type PartitionContext } from './crdt-partitions.ts'
 
 const TIMES = 3
 /** Time limit for a restarted server to accept writes. */

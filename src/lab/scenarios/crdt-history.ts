@@ -1,9 +1,7 @@
 /** Reads and writes CRDT values through a chosen server, and records the history for the checker. */
-import type { AvailableSpace, AvailableValues, Client } from '../../client/index.ts'
-import { connectClient } from '../../client/index.ts'
+import { connectClient, type AvailableSpace, type AvailableValues, type Client } from '../../client/index.ts'
 import type { SimServer } from '../cluster.ts'
-import type { Effect, Part, Saw, Wrote } from '../checkers/index.ts'
-import { checkAvailable } from '../checkers/index.ts'
+import { checkAvailable, type Effect, type Part, type Saw, type Wrote } from '../checkers/index.ts'
 import type { Stage } from '../run-case.ts'
 import { isUnknownOutcome } from './scenario-template.ts'
 

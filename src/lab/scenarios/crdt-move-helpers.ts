@@ -5,10 +5,8 @@ import { SkeinError } from '../../platform/base/index.ts'
 import type { SpaceInfo } from '../../client/index.ts'
 import type { SimServer } from '../cluster.ts'
 import type { Draws } from '../sim/keyed-random.ts'
-import type { Value } from './crdt-history.ts'
-import { PRESENT } from './crdt-history.ts'
-import type { PartitionContext } from './crdt-partitions.ts'
-import { awaitConvergence } from './crdt-partitions.ts'
+import { PRESENT, type Value } from './crdt-history.ts'
+import { awaitConvergence, type PartitionContext } from './crdt-partitions.ts'
 
 /** Ample time for a new replica to catch up on a healthy network. */
 const CATCH_UP_MS = 12_000

@@ -1,7 +1,6 @@
 /** Generates random client operations on CRDT registers, counters and sets, often on the same keys. */
 import type { Stage } from '../run-case.ts'
-import type { Ledger, Route, Value } from './crdt-history.ts'
-import { PRESENT } from './crdt-history.ts'
+import { PRESENT, type Ledger, type Route, type Value } from './crdt-history.ts'
 import type { OperationContext } from './scenario-template.ts'
 
 /** Operations per client before switching keys, because long per-key histories are slow to check. */

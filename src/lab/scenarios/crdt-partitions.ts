@@ -8,10 +8,8 @@ import type { Client } from '../../client/index.ts'
 import type { SimServer } from '../cluster.ts'
 import type { Effect, Part } from '../checkers/index.ts'
 import type { Stage } from '../run-case.ts'
-import type { Draws } from '../sim/keyed-random.ts'
-import { drawsOf } from '../sim/keyed-random.ts'
-import type { Ledger, Route, Shown, Value } from './crdt-history.ts'
-import { PRESENT } from './crdt-history.ts'
+import { drawsOf, type Draws } from '../sim/keyed-random.ts'
+import { PRESENT, type Ledger, type Route, type Shown, type Value } from './crdt-history.ts'
 import { awaitStablePlacement } from './stable-placement.ts'
 
 const PARTITION_ROUNDS = 2

@@ -5,13 +5,10 @@
 import type { Client } from '../../client/index.ts'
 import type { Stage } from '../run-case.ts'
 import type { Scenario } from '../scenario.ts'
-import type { Ledger } from './crdt-history.ts'
-import { createLedger } from './crdt-history.ts'
-import type { CrdtWorkload } from './crdt-operations.ts'
-import { createCrdtWorkload } from './crdt-operations.ts'
+import { createLedger, type Ledger } from './crdt-history.ts'
+import { createCrdtWorkload, type CrdtWorkload } from './crdt-operations.ts'
 import { checkReplicaMoves } from './crdt-replica-moves.ts'
-import type { ScenarioTemplate, OperationContext } from './scenario-template.ts'
-import { scenarioFrom } from './scenario-template.ts'
+import { scenarioFrom, type ScenarioTemplate, type OperationContext } from './scenario-template.ts'
 import { createSpaceWithRetries, drawWithSpaces } from './space-plan.ts'
 
 const SERVERS = 5

@@ -6,8 +6,7 @@
  * - a new replica catches up in bounded time (`catches-up`).
  */
 import { drawsOf } from '../sim/keyed-random.ts'
-import type { PartitionContext } from './crdt-partitions.ts'
-import { awaitConvergence, awaitNoMoves } from './crdt-partitions.ts'
+import { awaitConvergence, awaitNoMoves, type PartitionContext } from './crdt-partitions.ts'
 import type { Pair, Trial } from './crdt-move-helpers.ts'
 import {
   awaitReplicas,

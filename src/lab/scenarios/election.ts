@@ -2,8 +2,7 @@
  * Workload for the client's leader election recipe. Each leadership has a unique fencing token and guards its writes
  * with it. Writes must be ordered by token, and no client may observe an earlier leader after a later one was observed.
  */
-import type { Client } from '../../client/index.ts'
-import { codecs } from '../../client/index.ts'
+import { codecs, type Client } from '../../client/index.ts'
 import { type Hold, checkTokens, problemsOf } from '../checkers/index.ts'
 import type { ScenarioTemplate } from './scenario-template.ts'
 

@@ -15,8 +15,7 @@ import {
   problemsOf,
   type Replica,
 } from '../checkers/index.ts'
-import type { Recording } from './kv-calls.ts'
-import { drawCall, perform } from './kv-calls.ts'
+import { drawCall, perform, type Recording } from './kv-calls.ts'
 import { runCase, type ScenarioHooks, several, type Stage } from '../run-case.ts'
 import { drawCase, type Scenario } from '../scenario.ts'
 import type { SimServer } from '../cluster.ts'

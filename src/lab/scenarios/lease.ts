@@ -8,8 +8,7 @@
  * - No key is attached to an expired or revoked lease.
  */
 import { SkeinError, utf8 } from '../../platform/base/index.ts'
-import type { Client, Lease, WatchEvent } from '../../client/index.ts'
-import { connectClient } from '../../client/index.ts'
+import { connectClient, type Client, type Lease, type WatchEvent } from '../../client/index.ts'
 import { type Draws, drawsOf } from '../sim/keyed-random.ts'
 import type { FaultKind } from '../faults/fault.ts'
 import { checkLeaseEnd, checkLeaseKeys, type LeaseRevision, problemsOf } from '../checkers/index.ts'

@@ -9,8 +9,7 @@
  * after healing every worker must get the lock. Source: Kleppmann, "How to do distributed locking" (2016).
  */
 import { SkeinError, strictText } from '../../platform/base/index.ts'
-import type { Client } from '../../client/index.ts'
-import { codecs, connectClient } from '../../client/index.ts'
+import { codecs, connectClient, type Client } from '../../client/index.ts'
 import { type Draws, drawsOf } from '../sim/keyed-random.ts'
 import type { Fault } from '../faults/fault.ts'
 import {

@@ -4,8 +4,7 @@
  */
 import { SkeinError } from '../../platform/base/index.ts'
 import type { ServerOptions } from '../../cluster/member/index.ts'
-import type { Client } from '../../client/index.ts'
-import { codecs, connectClient } from '../../client/index.ts'
+import { codecs, connectClient, type Client } from '../../client/index.ts'
 import type { SimCluster } from '../cluster.ts'
 import { REQUEST_MS } from '../sim/cpu.ts'
 import type { Simulation } from '../sim/simulation.ts'

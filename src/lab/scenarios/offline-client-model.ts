@@ -6,8 +6,7 @@
  * were all lost may be missing.
  */
 import { EMPTY, fromBase64, text } from '../../platform/base/index.ts'
-import type { Device } from '../../client/offline/index.ts'
-import { createHttpRemote, keyOf } from '../../client/offline/index.ts'
+import { createHttpRemote, keyOf, type Device } from '../../client/offline/index.ts'
 import type { SimCluster } from '../cluster.ts'
 
 type Push = ReturnType<typeof createHttpRemote>['push']

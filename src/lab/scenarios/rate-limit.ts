@@ -2,8 +2,7 @@
  * Rate limiter workload with one window that outlasts the run: exactly the limit must be admitted. Half the calls write
  * a key in the same transaction, which must exist if and only if the call was admitted.
  */
-import type { Client, RateLimiter, View } from '../../client/index.ts'
-import { codecs } from '../../client/index.ts'
+import { codecs, type Client, type RateLimiter, type View } from '../../client/index.ts'
 import { isUnknownOutcome, type ScenarioTemplate } from './scenario-template.ts'
 
 /**

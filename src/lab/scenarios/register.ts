@@ -2,8 +2,7 @@
  * Jepsen's register workload: read, write and compare-and-set. Few distinct values, so that the checker must search for
  * the write that each read saw.
  */
-import type { View } from '../../client/index.ts'
-import { codecs } from '../../client/index.ts'
+import { codecs, type View } from '../../client/index.ts'
 import { createRecord, checkRecord, type Record } from './history-recorder.ts'
 import type { ScenarioTemplate, OperationContext } from './scenario-template.ts'
 

@@ -8,8 +8,7 @@ import type { SimServer } from '../cluster.ts'
 import type { SendS3 } from './s3-retries.ts'
 import type { SimS3Request } from './s3-client.ts'
 import type { ClockAccuracy } from './s3-clock-accuracy.ts'
-import type { KeptVersions } from './s3-versions.ts'
-import { listVersions } from './s3-versions.ts'
+import { listVersions, type KeptVersions } from './s3-versions.ts'
 import type { OperationContext } from './scenario-template.ts'
 
 /**

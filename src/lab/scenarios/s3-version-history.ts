@@ -4,8 +4,7 @@
  * new keys.
  */
 import type { Client } from '../../client/index.ts'
-import type { SendS3 } from './s3-retries.ts'
-import { nameOf } from './s3-retries.ts'
+import { nameOf, type SendS3 } from './s3-retries.ts'
 import { type ClockAccuracy, SLACK_MS } from './s3-clock-accuracy.ts'
 import type { SimS3Response } from './s3-client.ts'
 import { contentOf } from './s3-register.ts'

@@ -27,8 +27,7 @@ import { createPublicAccessCheck, type PublicAccessCheck } from './s3-public.ts'
 import { createRegisters, type FileRegisters } from './s3-register.ts'
 import { createVersions, type KeptVersions, setVersioning } from './s3-versions.ts'
 import { checkRecord } from './history-recorder.ts'
-import type { ScenarioTemplate, OperationContext } from './scenario-template.ts'
-import { scenarioFrom } from './scenario-template.ts'
+import { scenarioFrom, type ScenarioTemplate, type OperationContext } from './scenario-template.ts'
 import { drawWithSpaces } from './space-plan.ts'
 
 /** Clients within the same time window race for the same lock object. */

@@ -4,8 +4,7 @@
  */
 import { type Client, connectClient } from '../../client/index.ts'
 import { WAITING_MS } from '../../cluster/placement/index.ts'
-import { followSize } from '../../ops/scale/index.ts'
-import type { Hook } from '../../ops/scale/index.ts'
+import { followSize, type Hook } from '../../ops/scale/index.ts'
 import { messageOf } from '../../platform/base/index.ts'
 import { createSimCluster, type SimCluster } from '../cluster.ts'
 import { unexpectedCrashes } from '../problems.ts'

@@ -4,8 +4,7 @@
  * split while it lags.
  */
 import { SkeinError } from '../../platform/base/index.ts'
-import type { ShardedSpace } from '../../client/index.ts'
-import { codecs, connectClient } from '../../client/index.ts'
+import { codecs, connectClient, type ShardedSpace } from '../../client/index.ts'
 import type { Stage } from '../run-case.ts'
 
 export interface ShardedWatcher {

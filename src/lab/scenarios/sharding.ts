@@ -4,19 +4,15 @@
  * once and in order, also after resuming.
  */
 import { SkeinError } from '../../platform/base/index.ts'
-import type { Client, ShardedSpace } from '../../client/index.ts'
-import { codecs } from '../../client/index.ts'
+import { codecs, type Client, type ShardedSpace } from '../../client/index.ts'
 import type { Stage } from '../run-case.ts'
 import type { Scenario } from '../scenario.ts'
-import type { Record } from './history-recorder.ts'
-import { createRecord, checkRecord } from './history-recorder.ts'
+import { createRecord, checkRecord, type Record } from './history-recorder.ts'
 import { useRegister } from './register.ts'
-import type { ScenarioTemplate, OperationContext } from './scenario-template.ts'
-import { scenarioFrom } from './scenario-template.ts'
+import { scenarioFrom, type ScenarioTemplate, type OperationContext } from './scenario-template.ts'
 import { drawWithSpaces } from './space-plan.ts'
 import { splitRandomShard, awaitSplits } from './sharding-splits.ts'
-import type { ShardedWatcher, WatcherOptions } from './sharding-watcher.ts'
-import { createShardedWatcher } from './sharding-watcher.ts'
+import { createShardedWatcher, type ShardedWatcher, type WatcherOptions } from './sharding-watcher.ts'
 
 const SERVERS = 5
 export const SHARDED_SPACE = 'users'

@@ -5,8 +5,7 @@
  */
 import { SkeinError, text, utf8 } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
-import { isUnknownOutcome } from './scenario-template.ts'
-import type { OperationContext } from './scenario-template.ts'
+import { isUnknownOutcome, type OperationContext } from './scenario-template.ts'
 
 const KEY = 'value'
 const MAX_REPLICAS = 4

@@ -5,10 +5,8 @@
  * Checks etcd's watch guarantees: ordered, unique, reliable, atomic and resumable, with correct previous values.
  */
 import { SkeinError, utf8 } from '../../platform/base/index.ts'
-import type { Client, Watch } from '../../client/index.ts'
-import { connectClient } from '../../client/index.ts'
-import type { TxnRequest } from '../../protocol/etcd/index.ts'
-import { PUT_DEFAULTS } from '../../protocol/etcd/index.ts'
+import { connectClient, type Client, type Watch } from '../../client/index.ts'
+import { PUT_DEFAULTS, type TxnRequest } from '../../protocol/etcd/index.ts'
 import { type Draws, drawsOf } from '../sim/keyed-random.ts'
 import { runCase, type ScenarioHooks, several, type Stage } from '../run-case.ts'
 import { drawCase, type Scenario } from '../scenario.ts'

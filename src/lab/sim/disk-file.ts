@@ -1,6 +1,5 @@
 /** A file that a simulated process has open. */
-import type { Done } from '../../platform/base/index.ts'
-import { concatBytes, type FailureCode, invariant, ok, type Result } from '../../platform/base/index.ts'
+import { concatBytes, invariant, ok, type Done, type FailureCode, type Result } from '../../platform/base/index.ts'
 import type { DiskFile } from '../../platform/world/index.ts'
 import type { DiskOperation } from './disk-effects.ts'
 import { completeLater, type LaterOptions, type AttachedDisk, readWithFaults, diskError } from './disk-operation.ts'

@@ -1,6 +1,5 @@
 /** Schedules simulated disk operations, with latency and injected errors. */
-import { err, failure, type FailureCode, type Result } from '../../platform/base/index.ts'
-import type { Done } from '../../platform/base/index.ts'
+import { err, failure, type FailureCode, type Result, type Done } from '../../platform/base/index.ts'
 import type { DiskOperation } from './disk-effects.ts'
 import type { DiskState } from './disk-state.ts'
 import type { SimHost } from './host.ts'

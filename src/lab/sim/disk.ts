@@ -2,8 +2,7 @@
  * A simulated disk, which outlives its process. A crash preserves what `platform/world/disk.ts` guarantees, and randomly keeps
  * or drops the rest, including unsynced directory entries and a `replace` in progress.
  */
-import type { FailureCode } from '../../platform/base/index.ts'
-import { equalBytes } from '../../platform/base/index.ts'
+import { equalBytes, type FailureCode } from '../../platform/base/index.ts'
 import type { Disk } from '../../platform/world/index.ts'
 import type { DiskEffect, DiskOperation } from './disk-effects.ts'
 import { joinDisk } from './disk-api.ts'

@@ -3,8 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { TrackedLease } from '../../client/leases/keep-alive-stream.ts'
 import { createSimulation } from '../../lab/index.ts'
-import type { LeaseRef } from './blob-lease.ts'
-import { createBlobLeases } from './blob-lease.ts'
+import { createBlobLeases, type LeaseRef } from './blob-lease.ts'
 
 /** `kept` holds the leases being renewed, every 15 seconds while the space is reachable. */
 function begin() {

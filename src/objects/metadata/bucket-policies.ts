@@ -1,7 +1,6 @@
 /** A bucket's policy record: the key prefixes that anonymous clients may read. A private bucket has none. */
 import { EMPTY, fromLatin1 } from '../../platform/base/index.ts'
-import type { MessageCodec } from '../../protocol/etcd/index.ts'
-import { bytesField, message, repeatedField, STRING } from '../../protocol/etcd/index.ts'
+import { bytesField, message, repeatedField, STRING, type MessageCodec } from '../../protocol/etcd/index.ts'
 
 export const POLICIES = 'f/'
 export const policyKey = (bucket: string): Uint8Array => fromLatin1(POLICIES + bucket)

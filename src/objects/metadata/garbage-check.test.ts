@@ -3,8 +3,7 @@ import { test } from 'node:test'
 import { utf8 } from '../../platform/base/index.ts'
 import type { RequestOp } from '../../protocol/etcd/index.ts'
 import { checkFreedBlobs } from './garbage-check.ts'
-import type { StoredBlob } from './records.ts'
-import { encodeBlobList, garbageKey, listKey } from './records.ts'
+import { encodeBlobList, garbageKey, listKey, type StoredBlob } from './records.ts'
 import { putOp } from './transactions.ts'
 
 const blobOf = (digit: string): StoredBlob => ({ shard: 0, id: digit.repeat(32), sizeBytes: 1 })

@@ -1,8 +1,7 @@
 /** Lab check of what a transaction hands to the garbage collector, which deletes blobs without looking for references. */
 import { invariant, latin1 } from '../../platform/base/index.ts'
 import type { RequestOp } from '../../protocol/etcd/index.ts'
-import type { StoredBlob } from './records.ts'
-import { BLOB_LISTS, decodeBlobList, GARBAGE } from './records.ts'
+import { BLOB_LISTS, decodeBlobList, GARBAGE, type StoredBlob } from './records.ts'
 import { VERSION_BLOB_LISTS } from './versions.ts'
 
 /** Asserts that the operations free no blob that they also give to an object. Nested branches are checked apart. */

@@ -3,15 +3,13 @@
  * over to another server.
  */
 import { failure } from '../../platform/base/index.ts'
-import type { LeaseStream, StreamServers } from '../../client/index.ts'
-import { createLeaseStream, createWatchStreams } from '../../client/index.ts'
+import { createLeaseStream, createWatchStreams, type LeaseStream, type StreamServers } from '../../client/index.ts'
 import type { InnerCalls, CallContext } from '../../api/etcd/index.ts'
 import type { Metadata } from '../../protocol/http/index.ts'
 import { decodeLeaseGrantResponse, encodeLeaseGrantRequest } from '../../protocol/etcd/index.ts'
 import { OBJECT_METADATA_SPACE, SPACE_METADATA } from '../../protocol/wire/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import type { PrefixWatcher, PrefixWatchContext } from './prefix-watch.ts'
-import { watchPrefix } from './prefix-watch.ts'
+import { watchPrefix, type PrefixWatcher, type PrefixWatchContext } from './prefix-watch.ts'
 import type { MetadataStore } from './store.ts'
 import { prefixRange } from './transactions.ts'
 

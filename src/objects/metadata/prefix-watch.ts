@@ -2,8 +2,7 @@
 import { err, failure, fromLatin1, ok } from '../../platform/base/index.ts'
 import type { Watcher, WatchStreams } from '../../client/index.ts'
 import type { KeyValue, RangeResponse } from '../../protocol/etcd/index.ts'
-import type { StepDone, Tasks } from '../../platform/tasks/index.ts'
-import { UNTIL_WOKEN } from '../../platform/tasks/index.ts'
+import { UNTIL_WOKEN, type StepDone, type Tasks } from '../../platform/tasks/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { latin1PrefixEnd } from './records.ts'
 

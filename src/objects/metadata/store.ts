@@ -4,13 +4,10 @@
  * Guarantees: (1) reads are linearizable; (2) a transaction takes effect at most once, because retries are deduplicated
  * by session; (3) every request completes by its deadline.
  */
-import type { Done, Err, Result } from '../../platform/base/index.ts'
-import { EMPTY, err, labChecksEnabled, ok } from '../../platform/base/index.ts'
-import type { SessionSlot } from '../../client/index.ts'
-import { createSessions } from '../../client/index.ts'
+import { EMPTY, err, labChecksEnabled, ok, type Done, type Err, type Result } from '../../platform/base/index.ts'
+import { createSessions, type SessionSlot } from '../../client/index.ts'
 import type { InnerCalls } from '../../api/etcd/index.ts'
-import type { GrpcStatus, Metadata } from '../../protocol/http/index.ts'
-import { decodeGrpcMessage } from '../../protocol/http/index.ts'
+import { decodeGrpcMessage, type GrpcStatus, type Metadata } from '../../protocol/http/index.ts'
 import type { RangeRequest, RangeResponse, TxnRequest, TxnResponse } from '../../protocol/etcd/index.ts'
 import type { DescribeResponse } from '../../protocol/wire/index.ts'
 import {

@@ -15,8 +15,7 @@
  * key, and all versions of an object are adjacent.
  */
 import { fromLatin1 } from '../../platform/base/index.ts'
-import type { ObjectHead } from './records.ts'
-import { BLOB_LISTS, INLINE_CONTENT } from './records.ts'
+import { BLOB_LISTS, INLINE_CONTENT, type ObjectHead } from './records.ts'
 
 export const NONCURRENT_VERSIONS = 'v/'
 export const VERSION_CONTENT = 'w/'

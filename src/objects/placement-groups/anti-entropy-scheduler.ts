@@ -2,10 +2,8 @@
  * Schedules anti-entropy passes. Many placement groups are checked at once, because that mostly waits on metadata
  * reads. Only a few are repaired at once, to limit network and disk load.
  */
-import type { ChunkStore } from '../../storage/blobs/index.ts'
-import { createSemaphore } from '../../storage/blobs/index.ts'
-import type { AntiEntropyResult, AntiEntropyContext } from './anti-entropy.ts'
-import { reconcileGroup } from './anti-entropy.ts'
+import { createSemaphore, type ChunkStore } from '../../storage/blobs/index.ts'
+import { reconcileGroup, type AntiEntropyResult, type AntiEntropyContext } from './anti-entropy.ts'
 import { MAX_CONCURRENT_FETCHES } from './fetch-chunks.ts'
 import { batchReads } from '../metadata/index.ts'
 

@@ -5,18 +5,14 @@
  * A record is written before its blob's chunks, and is never recreated. So a chunk is safe to delete if a linearizable
  * read that started after it was listed finds no record. No clock is involved.
  */
-import type { Done } from '../../platform/base/index.ts'
-import { ok } from '../../platform/base/index.ts'
+import { ok, type Done } from '../../platform/base/index.ts'
 import type { ChunkName, ChunkStore, BlobName, Semaphore } from '../../storage/blobs/index.ts'
-import type { MissingChunk } from './fetch-chunks.ts'
-import { missingOf } from './fetch-chunks.ts'
+import { missingOf, type MissingChunk } from './fetch-chunks.ts'
 import type { BlobState, BlobInfo } from './lost-blobs.ts'
-import type { RepairContext } from './repair.ts'
-import { repairBlob } from './repair.ts'
+import { repairBlob, type RepairContext } from './repair.ts'
 import { verifyBlob } from './scrubber.ts'
-import type { GroupScanContext, ReadPages, GroupBlobs } from './group-scan.ts'
 import type { PlacementGroupRecord } from './records.ts'
-import { readGroup } from './group-scan.ts'
+import { readGroup, type GroupScanContext, type ReadPages, type GroupBlobs } from './group-scan.ts'
 import type { World } from '../../platform/world/index.ts'
 
 export type AntiEntropyContext = RepairContext & GroupScanContext & { readonly world: World }

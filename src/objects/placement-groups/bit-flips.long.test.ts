@@ -1,7 +1,6 @@
 /** Tests bit flips between servers without TLS: they may cause delays, but never corrupt content. */
 import assert from 'node:assert/strict'
-import type { FaultPlan } from '../../lab/index.ts'
-import { startNemesis } from '../../lab/index.ts'
+import { startNemesis, type FaultPlan } from '../../lab/index.ts'
 import { areEqual, contentOf, clusterTest, until } from './sim-cluster.testkit.ts'
 
 const NAMES = ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h'] as const

@@ -4,8 +4,7 @@ import { test } from 'node:test'
 import { failure, latin1, ok } from '../../platform/base/index.ts'
 import { createSimulation } from '../../lab/index.ts'
 import type { TxnRequest } from '../../protocol/etcd/index.ts'
-import type { ReservedBlob } from './blob-allocator.ts'
-import { createBlobAllocator } from './blob-allocator.ts'
+import { createBlobAllocator, type ReservedBlob } from './blob-allocator.ts'
 import type { LeaseRef } from '../metadata/index.ts'
 
 const COMMIT_MS = 5

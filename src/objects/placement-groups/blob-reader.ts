@@ -1,6 +1,5 @@
 /** Reads a blob from one replica, and fails over to another at the same offset if it is corrupt or missing. */
-import type { Done, Failure } from '../../platform/base/index.ts'
-import { err, failure } from '../../platform/base/index.ts'
+import { err, failure, type Done, type Failure } from '../../platform/base/index.ts'
 import type { BlobName, BlobReader } from '../../storage/blobs/index.ts'
 
 /** A replica to read from. `onFailure` is called if a read from it fails. */

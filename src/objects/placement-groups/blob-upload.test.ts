@@ -3,8 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { memberId } from '../../platform/base/index.ts'
 import type { BlobEvents, BlobWriter } from '../../storage/blobs/index.ts'
-import type { ReplicatedUpload } from './blob-upload.ts'
-import { createBlobUpload } from './blob-upload.ts'
+import { createBlobUpload, type ReplicatedUpload } from './blob-upload.ts'
 
 const BLOB = { shard: 1, id: '0'.repeat(32) }
 const PIECE_BYTES = 10

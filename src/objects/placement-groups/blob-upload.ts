@@ -2,12 +2,10 @@
  * Streams a blob to all replicas of its placement group in parallel, at the pace of the slowest. A failed or stalled
  * replica is dropped and repairs itself later. The write succeeds once enough replicas have it on disk.
  */
-import type { Failure, MemberId } from '../../platform/base/index.ts'
-import { failure } from '../../platform/base/index.ts'
+import { failure, type Failure, type MemberId } from '../../platform/base/index.ts'
 import type { BlobEvents, BlobName, BlobWriter } from '../../storage/blobs/index.ts'
 import type { Clock, Timer } from '../../platform/world/index.ts'
-import type { Coalescer } from './coalesce.ts'
-import { createCoalescer } from './coalesce.ts'
+import { createCoalescer, type Coalescer } from './coalesce.ts'
 
 /** A replica that stalls this long is dropped from the upload, if enough others remain. */
 const STALL_MS = 5_000

@@ -1,8 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { memberId } from '../../platform/base/index.ts'
-import type { PrefixWatcher } from '../metadata/index.ts'
-import { BLOB_RECORDS, groupBlobPrefix } from '../metadata/index.ts'
+import { BLOB_RECORDS, groupBlobPrefix, type PrefixWatcher } from '../metadata/index.ts'
 import { watchBlobs } from './blob-watches.ts'
 import type { PlacementGroup } from './records.ts'
 

@@ -3,8 +3,7 @@
  * upload would cost the metadata space one event per server in the cluster.
  */
 import type { MemberId } from '../../platform/base/index.ts'
-import type { MetadataSpace } from '../metadata/index.ts'
-import { BLOB_RECORDS, groupBlobPrefix } from '../metadata/index.ts'
+import { BLOB_RECORDS, groupBlobPrefix, type MetadataSpace } from '../metadata/index.ts'
 import type { PlacementMap } from './placement-map.ts'
 import type { Reconciler } from './reconciler.ts'
 import type { PlacementGroup } from './records.ts'

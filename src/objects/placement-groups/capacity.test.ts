@@ -4,8 +4,7 @@ import { test } from 'node:test'
 import { groupId, memberId } from '../../platform/base/index.ts'
 import type { Capacity } from '../../cluster/placement/index.ts'
 import type { BlobStatsResponse } from '../../protocol/wire/index.ts'
-import type { CapacityContext } from './capacity.ts'
-import { createCapacityTracker } from './capacity.ts'
+import { createCapacityTracker, type CapacityContext } from './capacity.ts'
 
 const server = (number: number) => memberId(BigInt(number))
 

@@ -1,10 +1,8 @@
 /** Tracks each server's free space and each placement group's size for the rebalancer, polling on demand. */
-import type { GroupId, MemberId } from '../../platform/base/index.ts'
-import { groupId, deleteWhere } from '../../platform/base/index.ts'
+import { groupId, deleteWhere, type GroupId, type MemberId } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import type { PlacementMap } from './placement-map.ts'
-import type { Survey, SurveyContext } from './poll-servers.ts'
-import { pollAll } from './poll-servers.ts'
+import { pollAll, type Survey, type SurveyContext } from './poll-servers.ts'
 import type { Capacity } from '../../cluster/placement/index.ts'
 
 /** How long the servers' reported free space is cached. */

@@ -1,12 +1,10 @@
 /** The race between a server's removal and a replica that was planned for it from old metadata. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { AnyFailure, MemberId, Result } from '../../platform/base/index.ts'
-import { memberId, ok } from '../../platform/base/index.ts'
+import { memberId, ok, type AnyFailure, type MemberId, type Result } from '../../platform/base/index.ts'
 import { createTasks } from '../../platform/tasks/index.ts'
 import { GROUP_RECORDS } from '../metadata/index.ts'
-import type { FenceContext } from './closing.ts'
-import { noteEmptiedServers, passFence } from './closing.ts'
+import { noteEmptiedServers, passFence, type FenceContext } from './closing.ts'
 import { copyOn, memoryFiles } from './fake-space.testkit.ts'
 import { createChanges } from './replica-set-changes.ts'
 

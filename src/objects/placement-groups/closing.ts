@@ -8,11 +8,9 @@
  */
 import type { AnyFailure, Done, MemberId } from '../../platform/base/index.ts'
 import { err, failure, fromLatin1, latin1, ok, whenAll } from '../../platform/base/index.ts'
-import type { StepDone, Task, Tasks } from '../../platform/tasks/index.ts'
-import { UNTIL_WOKEN } from '../../platform/tasks/index.ts'
+import { UNTIL_WOKEN, type StepDone, type Task, type Tasks } from '../../platform/tasks/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import type { MetadataSpace } from '../metadata/index.ts'
-import { FENCE_KEY, GROUP_RECORDS, putOp, range, unchanged } from '../metadata/index.ts'
+import { FENCE_KEY, GROUP_RECORDS, putOp, range, unchanged, type MetadataSpace } from '../metadata/index.ts'
 import { hasReplicaOn } from './drain-check.ts'
 import { decodePlacementGroup } from './records.ts'
 

@@ -2,13 +2,10 @@
  * Checks whether a server that is leaving the cluster still has blob replicas. The cached placement map may be stale,
  * so the answer is yes until a fresh read says no. From the feature level `dataServers` on, `closing.ts` decides instead.
  */
-import type { MemberId } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import type { PlacementGroupRecord } from './records.ts'
-import { decodePlacementGroup } from './records.ts'
-import type { MetadataSpace } from '../metadata/index.ts'
-import { GROUP_RECORDS } from '../metadata/index.ts'
-import { deleteWhere } from '../../platform/base/index.ts'
+import { decodePlacementGroup, type PlacementGroupRecord } from './records.ts'
+import { GROUP_RECORDS, type MetadataSpace } from '../metadata/index.ts'
+import { deleteWhere, type MemberId } from '../../platform/base/index.ts'
 
 const TIMEOUT_MS = 10_000
 /** How long a read that found no replicas on a server stays valid. A leaving server gets no new replicas. */

@@ -2,8 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EMPTY, err, failure, ok } from '../../platform/base/index.ts'
-import type { BlobReader } from '../../storage/blobs/index.ts'
-import { createChunkStore, createSemaphore } from '../../storage/blobs/index.ts'
+import { createChunkStore, createSemaphore, type BlobReader } from '../../storage/blobs/index.ts'
 import { createSimulation } from '../../lab/index.ts'
 import { fetchAll, MAX_CONCURRENT_FETCHES, missingOf } from './fetch-chunks.ts'
 

@@ -1,6 +1,5 @@
 /** Fetches missing or corrupt chunks from other servers. */
-import type { Result } from '../../platform/base/index.ts'
-import { ok } from '../../platform/base/index.ts'
+import { ok, type Result } from '../../platform/base/index.ts'
 import type { ChunkName, ChunkStore, BlobName, BlobReader, BlobWriter, Semaphore } from '../../storage/blobs/index.ts'
 import { isDataLoss } from './blob-reader.ts'
 

@@ -2,8 +2,7 @@
 import assert from 'node:assert/strict'
 import { connectClient } from '../../client/index.ts'
 import type { SimServer } from '../../lab/index.ts'
-import type { Harness } from './sim-cluster.testkit.ts'
-import { contentOf, filesOf, clusterTest, until } from './sim-cluster.testkit.ts'
+import { contentOf, filesOf, clusterTest, until, type Harness } from './sim-cluster.testkit.ts'
 
 const NAMES = ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h']
 /** Other data on the disk, sized so that the 5% reserved for the database suffices for the test. */

@@ -5,8 +5,7 @@ import { fromLatin1, latin1, ok } from '../../platform/base/index.ts'
 import { createSimulation } from '../../lab/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
 import { createTasks } from '../../platform/tasks/index.ts'
-import { collectGarbage, FREE_AFTER_MS } from './garbage-collector.ts'
-import type { GarbageContext } from './garbage-collector.ts'
+import { collectGarbage, FREE_AFTER_MS, type GarbageContext } from './garbage-collector.ts'
 import { encodeBlobList, GARBAGE } from '../metadata/index.ts'
 
 test('a thousand deleted objects are freed within seconds after the grace period', () => {

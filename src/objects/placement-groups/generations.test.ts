@@ -1,17 +1,14 @@
 /** Tests that recreating the object metadata space preserves the blobs of its earlier generation. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { MemberId } from '../../platform/base/index.ts'
-import { err, failure, memberId, ok } from '../../platform/base/index.ts'
-import type { ChunkStore } from '../../storage/blobs/index.ts'
-import { createChunkStore, PLACEMENT_GROUPS } from '../../storage/blobs/index.ts'
+import { err, failure, memberId, ok, type MemberId } from '../../platform/base/index.ts'
+import { createChunkStore, PLACEMENT_GROUPS, type ChunkStore } from '../../storage/blobs/index.ts'
 import { createSimulation } from '../../lab/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
 import { readingOf, storedAs } from './fake-space.testkit.ts'
 import { encodePlacementGroup } from './records.ts'
-import type { BlobStorageContext } from './blob-storage.ts'
 import { createTasks } from '../../platform/tasks/index.ts'
-import { createBlobStorage } from './blob-storage.ts'
+import { createBlobStorage, type BlobStorageContext } from './blob-storage.ts'
 import { encodeBlobRecord, blobKey, placementGroupKey } from '../metadata/index.ts'
 
 const SELF: MemberId = memberId(1n)

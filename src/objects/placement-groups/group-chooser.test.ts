@@ -4,8 +4,7 @@ import { test } from 'node:test'
 import { memberId } from '../../platform/base/index.ts'
 import { createSimulation } from '../../lab/index.ts'
 import type { PlacementGroup } from './records.ts'
-import type { GroupChooserContext } from './group-chooser.ts'
-import { createGroupChooser } from './group-chooser.ts'
+import { createGroupChooser, type GroupChooserContext } from './group-chooser.ts'
 
 const server = (number: number) => memberId(BigInt(number + 1))
 /** Placement group N has replicas on servers N, N + 1 and N + 2, modulo 5. */

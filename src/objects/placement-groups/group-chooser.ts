@@ -1,12 +1,10 @@
 /** Chooses placement groups for new blobs, preferring those whose servers are all reachable and have free space. */
-import type { MemberId } from '../../platform/base/index.ts'
 import { PLACEMENT_GROUPS } from '../../storage/blobs/index.ts'
 import type { AddressedServer } from '../../cluster/placement/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import type { PlacementGroup } from './records.ts'
-import { isDurable } from './records.ts'
+import { isDurable, type PlacementGroup } from './records.ts'
 import type { PlacementMap } from './placement-map.ts'
-import { deleteWhere } from '../../platform/base/index.ts'
+import { deleteWhere, type MemberId } from '../../platform/base/index.ts'
 
 /** How many random placement groups are sampled to find a fully reachable one. */
 const TRIES = 16

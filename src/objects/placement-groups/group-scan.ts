@@ -1,12 +1,10 @@
 /** Reads the blob records and loss markers of a placement group. */
-import type { Done, MemberId } from '../../platform/base/index.ts'
-import { err, failure, fromLatin1, latin1, ok } from '../../platform/base/index.ts'
+import { err, failure, fromLatin1, latin1, ok, type Done, type MemberId } from '../../platform/base/index.ts'
 import type { BlobName } from '../../storage/blobs/index.ts'
 import type { KeyValue, RangeResponse } from '../../protocol/etcd/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import type { BlobState, BlobInfo } from './lost-blobs.ts'
-import type { PlacementGroupRecord } from './records.ts'
-import { decodePlacementGroup } from './records.ts'
+import { decodePlacementGroup, type PlacementGroupRecord } from './records.ts'
 import type { MetadataSpace } from '../metadata/index.ts'
 import {
   latin1PrefixEnd,

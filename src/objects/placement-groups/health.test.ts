@@ -2,14 +2,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { memberId } from '../../platform/base/index.ts'
-import type { BlobHealth } from '../metadata/index.ts'
-import { placementGroupKey } from '../metadata/index.ts'
+import { placementGroupKey, type BlobHealth } from '../metadata/index.ts'
 import type { ReplicaPhase, BlobStatsResponse, PlacementGroupStats } from '../../protocol/wire/index.ts'
 import { storedAs } from './fake-space.testkit.ts'
-import type { InspectionContext } from './health.ts'
-import { createInspection } from './health.ts'
-import type { GroupReplica } from './records.ts'
-import { encodePlacementGroup } from './records.ts'
+import { createInspection, type InspectionContext } from './health.ts'
+import { encodePlacementGroup, type GroupReplica } from './records.ts'
 
 const NOW_MS = 5_000
 const copyOn = (server: number, state: ReplicaPhase = 'stays'): GroupReplica => {

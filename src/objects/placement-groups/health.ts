@@ -1,18 +1,14 @@
 /**
  * Collects blob statistics from all servers, and finds the placement groups that would be lost without given servers.
  */
-import type { MemberId } from '../../platform/base/index.ts'
-import { latin1, memberId, DEFAULT_REPLICAS } from '../../platform/base/index.ts'
+import { latin1, memberId, DEFAULT_REPLICAS, type MemberId } from '../../platform/base/index.ts'
 import { PLACEMENT_GROUPS } from '../../storage/blobs/index.ts'
 import type { ServerBlobStats, BlobStatsResponse, PlacementGroupStats } from '../../protocol/wire/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import type { PlacementGroupRecord } from './records.ts'
-import { decodePlacementGroup, completeReplicas } from './records.ts'
-import type { Survey, SurveyContext } from './poll-servers.ts'
-import { pollAll } from './poll-servers.ts'
+import { decodePlacementGroup, completeReplicas, type PlacementGroupRecord } from './records.ts'
+import { pollAll, type Survey, type SurveyContext } from './poll-servers.ts'
 import type { GroupStatsTable } from './group-stats.ts'
-import type { BlobHealth, InspectBlobs, MetadataSpace } from '../metadata/index.ts'
-import { GROUP_RECORDS } from '../metadata/index.ts'
+import { GROUP_RECORDS, type BlobHealth, type InspectBlobs, type MetadataSpace } from '../metadata/index.ts'
 
 export type InspectionContext = SurveyContext & {
   readonly world: Pick<World, 'clock'>

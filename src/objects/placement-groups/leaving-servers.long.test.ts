@@ -1,12 +1,10 @@
 /** Servers that are replaced or drained while they hold objects, or while an upload is sent to them. */
 import assert from 'node:assert/strict'
 import { equalBytes, text, utf8 } from '../../platform/base/index.ts'
-import type { Client } from '../../client/index.ts'
-import { connectClient } from '../../client/index.ts'
+import { connectClient, type Client } from '../../client/index.ts'
 import { OBJECT_METADATA_SPACE } from '../../protocol/wire/index.ts'
 import type { SimServer } from '../../lab/index.ts'
-import type { Harness } from './sim-cluster.testkit.ts'
-import { contentOf, filesOf, clusterTest, until } from './sim-cluster.testkit.ts'
+import { contentOf, filesOf, clusterTest, until, type Harness } from './sim-cluster.testkit.ts'
 
 const operatorOf = ({ simulation, cluster }: Harness): Client =>
   connectClient(simulation.process('operator').world, { endpoints: cluster.endpoints, timeoutMs: 30_000 })

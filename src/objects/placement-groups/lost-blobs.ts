@@ -5,8 +5,7 @@
 import type { MemberId } from '../../platform/base/index.ts'
 import type { BlobName } from '../../storage/blobs/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import type { PlacementGroupRecord } from './records.ts'
-import { requiredReplicas, completeReplicas } from './records.ts'
+import { requiredReplicas, completeReplicas, type PlacementGroupRecord } from './records.ts'
 import type { LostBlob, MetadataSpace } from '../metadata/index.ts'
 import { deleteOp, encodeLostBlob, lostKey, blobKey, putOp, placementGroupKey, unchanged } from '../metadata/index.ts'
 

@@ -1,11 +1,9 @@
 /** Aggregates this server's blob metrics. */
-import type { MemberId } from '../../platform/base/index.ts'
-import { DEFAULT_REPLICAS } from '../../platform/base/index.ts'
+import { DEFAULT_REPLICAS, type MemberId } from '../../platform/base/index.ts'
 import type { AddressedServer } from '../../cluster/placement/index.ts'
 import { failureMargin } from '../../protocol/wire/index.ts'
 import type { Damage, Reconciler } from './reconciler.ts'
-import type { PlacementGroupRecord } from './records.ts'
-import { completeReplicas } from './records.ts'
+import { completeReplicas, type PlacementGroupRecord } from './records.ts'
 import type { PlacementMap } from './placement-map.ts'
 import type { GroupStats } from './group-stats.ts'
 

@@ -1,8 +1,7 @@
 /** Tests uploads whose placement group moves before they finish. */
 import assert from 'node:assert/strict'
 import { connectClient } from '../../client/index.ts'
-import type { Harness } from './sim-cluster.testkit.ts'
-import { contentOf, clusterTest, until } from './sim-cluster.testkit.ts'
+import { contentOf, clusterTest, until, type Harness } from './sim-cluster.testkit.ts'
 
 const UPLOADS = 8
 const SIZE_BYTES = 130_000

@@ -1,8 +1,7 @@
 /**
  * The client for blob transfers between servers. It uses dedicated connections, so that blobs never delay Raft traffic.
  */
-import type { Failure } from '../../platform/base/index.ts'
-import { EMPTY, err, failure, ok } from '../../platform/base/index.ts'
+import { EMPTY, err, failure, ok, type Failure } from '../../platform/base/index.ts'
 import type { BlobEvents, BlobName, BlobReader, BlobWriter } from '../../storage/blobs/index.ts'
 import type { CallResult, OpenStream, ServerConnection } from '../../client/index.ts'
 import type { BlobStatsResponse } from '../../protocol/wire/index.ts'

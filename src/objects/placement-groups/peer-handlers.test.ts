@@ -1,8 +1,7 @@
 /** Tests the peer blob RPCs: corruption reports and authorization. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { BlobName } from '../../storage/blobs/index.ts'
-import { createChunkStore } from '../../storage/blobs/index.ts'
+import { createChunkStore, type BlobName } from '../../storage/blobs/index.ts'
 import { createSimulation } from '../../lab/index.ts'
 import type { StreamHandler, UnaryHandler } from '../../api/listener/index.ts'
 import { BLOB_PATHS, encodeBlobRange } from '../../protocol/wire/index.ts'

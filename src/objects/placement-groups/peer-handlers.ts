@@ -1,8 +1,6 @@
 /** The server side of blob transfers: handles chunk reads and writes from peers. */
-import type { Failure, Result } from '../../platform/base/index.ts'
-import { EMPTY, err, failure } from '../../platform/base/index.ts'
-import type { ChunkStore, BlobName, BlobWriter } from '../../storage/blobs/index.ts'
-import { PLACEMENT_GROUPS } from '../../storage/blobs/index.ts'
+import { EMPTY, err, failure, type Failure, type Result } from '../../platform/base/index.ts'
+import { PLACEMENT_GROUPS, type ChunkStore, type BlobName, type BlobWriter } from '../../storage/blobs/index.ts'
 import { toStatus } from '../../api/etcd/index.ts'
 import { GRPC_STATUS } from '../../protocol/http/index.ts'
 import type { StreamHandler, UnaryHandler } from '../../api/listener/index.ts'

@@ -7,8 +7,7 @@ import { createSimulation } from '../../lab/index.ts'
 import type { Compare, KeyValue } from '../../protocol/etcd/index.ts'
 import { createTasks } from '../../platform/tasks/index.ts'
 import { storedAs, readingOf } from './fake-space.testkit.ts'
-import type { PinExpiryContext } from './pin-expiry.ts'
-import { expirePins } from './pin-expiry.ts'
+import { expirePins, type PinExpiryContext } from './pin-expiry.ts'
 
 const MINUTE_MS = 60_000
 const PLENTY_BYTES = 1e12

@@ -6,10 +6,8 @@ import { createSimulation } from '../../lab/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { encodePlacementGroup } from './records.ts'
-import type { PlacementMap } from './placement-map.ts'
-import { createPlacementMap } from './placement-map.ts'
-import type { PrefixWatcher } from '../metadata/index.ts'
-import { placementGroupKey } from '../metadata/index.ts'
+import { createPlacementMap, type PlacementMap } from './placement-map.ts'
+import { placementGroupKey, type PrefixWatcher } from '../metadata/index.ts'
 
 const recordOf = (revision: number, servers: readonly number[]): KeyValue => ({
   key: placementGroupKey(0),

@@ -9,13 +9,10 @@ import type { KeyValue } from '../../protocol/etcd/index.ts'
 import { createDrainCheck, hasReplicaOn } from './drain-check.ts'
 import type { PlacementGroup, PlacementGroupRecord } from './records.ts'
 import { decodePlacementGroup, encodePlacementGroup } from './records.ts'
-import type { ChangeReplicas } from './replica-set-changes.ts'
-import { createChanges } from './replica-set-changes.ts'
-import type { AddressedServer } from '../../cluster/placement/index.ts'
-import { randomReplicaId, placeNew } from '../../cluster/placement/index.ts'
+import { createChanges, type ChangeReplicas } from './replica-set-changes.ts'
+import { randomReplicaId, placeNew, type AddressedServer } from '../../cluster/placement/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import type { MetadataSpace } from '../metadata/index.ts'
-import { FENCE_KEY, putOp, GROUP_RECORDS, placementGroupKey, unchanged } from '../metadata/index.ts'
+import { FENCE_KEY, putOp, GROUP_RECORDS, placementGroupKey, unchanged, type MetadataSpace } from '../metadata/index.ts'
 
 /** A transaction has at most 128 operations. */
 const MAX_BATCH = 64

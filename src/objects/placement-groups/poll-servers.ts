@@ -1,6 +1,5 @@
 /** Polls all servers for their blob statistics and free space. */
-import type { MemberId } from '../../platform/base/index.ts'
-import { whenAll } from '../../platform/base/index.ts'
+import { whenAll, type MemberId } from '../../platform/base/index.ts'
 import type { AddressedServer } from '../../cluster/placement/index.ts'
 import type { BlobStatsResponse } from '../../protocol/wire/index.ts'
 import type { Address } from '../../platform/world/index.ts'

@@ -1,6 +1,5 @@
 /** Chooses the servers to read a blob from, and decides which unreachable ones may still have it. */
-import type { MemberId } from '../../platform/base/index.ts'
-import { err, failure } from '../../platform/base/index.ts'
+import { err, failure, type MemberId } from '../../platform/base/index.ts'
 import type { ChunkStore, BlobName, BlobReader } from '../../storage/blobs/index.ts'
 import type { AddressedServer } from '../../cluster/placement/index.ts'
 import type { World } from '../../platform/world/index.ts'

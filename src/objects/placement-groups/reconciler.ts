@@ -6,16 +6,13 @@
  * removed once enough remaining ones have completed another such pass. Blobs lost on all servers block neither step.
  */
 import { invariant, labChecksEnabled, latin1 } from '../../platform/base/index.ts'
-import type { ChunkStore, BlobName } from '../../storage/blobs/index.ts'
-import { createSemaphore } from '../../storage/blobs/index.ts'
+import { createSemaphore, type ChunkStore, type BlobName } from '../../storage/blobs/index.ts'
 import type { Tasks } from '../../platform/tasks/index.ts'
 import type { Timer } from '../../platform/world/index.ts'
-import type { AntiEntropyContext } from './anti-entropy.ts'
-import { EMPTY_GROUP } from './anti-entropy.ts'
+import { EMPTY_GROUP, type AntiEntropyContext } from './anti-entropy.ts'
 import { createAntiEntropyScheduler } from './anti-entropy-scheduler.ts'
 import { createDeletions } from './deletions.ts'
-import type { SizedBlob } from './fetch-chunks.ts'
-import { fetchAll, MAX_CONCURRENT_FETCHES, missingOf } from './fetch-chunks.ts'
+import { fetchAll, MAX_CONCURRENT_FETCHES, missingOf, type SizedBlob } from './fetch-chunks.ts'
 import type { BlobState } from './lost-blobs.ts'
 import { repairBlob } from './repair.ts'
 import type { PlacementGroup, PlacementGroupRecord } from './records.ts'
@@ -23,10 +20,8 @@ import { needsAntiEntropy, fingerprintOf, afterVerified } from './records.ts'
 import { verifyBlob, scrub } from './scrubber.ts'
 import type { PlacementMap } from './placement-map.ts'
 import { readBlobState } from './group-scan.ts'
-import type { GroupStatsTable } from './group-stats.ts'
-import { createGroupStats } from './group-stats.ts'
-import type { WatchChange } from '../metadata/index.ts'
-import { decodeBlobRecord, BLOB_RECORDS } from '../metadata/index.ts'
+import { createGroupStats, type GroupStatsTable } from './group-stats.ts'
+import { decodeBlobRecord, BLOB_RECORDS, type WatchChange } from '../metadata/index.ts'
 
 /**
  * Watch events for blob records are batched for this long, so that a slightly slow upload can arrive before its blob is

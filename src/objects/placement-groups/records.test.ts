@@ -1,8 +1,7 @@
 /** Tests the durability rule for new blobs. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { MemberId } from '../../platform/base/index.ts'
-import { memberId, toHex } from '../../platform/base/index.ts'
+import { memberId, toHex, type MemberId } from '../../platform/base/index.ts'
 import type { GroupReplica, PlacementGroupRecord } from './records.ts'
 import { decodePlacementGroup, encodePlacementGroup, isDurable } from './records.ts'
 

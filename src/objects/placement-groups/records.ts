@@ -2,8 +2,7 @@
  * The placement group record: `s/GROUP` lists its replicas, which have the same states as those of a space. A joining
  * replica takes new blobs at once and backfills the rest. A leaving one stays complete while another is joining.
  */
-import type { MemberId, Result } from '../../platform/base/index.ts'
-import { memberId, ok, MIN_SAFE_REPLICAS } from '../../platform/base/index.ts'
+import { memberId, ok, MIN_SAFE_REPLICAS, type MemberId, type Result } from '../../platform/base/index.ts'
 import type { MessageCodec } from '../../protocol/etcd/index.ts'
 import { bigUint64Field, boolField, message, repeatedField, stringField } from '../../protocol/etcd/index.ts'
 import { markCaughtUp } from '../../cluster/placement/index.ts'

@@ -2,17 +2,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { concatBytes, EMPTY, latin1, memberId, ok } from '../../platform/base/index.ts'
-import type { BlobName, BlobWriter, WrittenBlob } from '../../storage/blobs/index.ts'
-import { createChunkStore } from '../../storage/blobs/index.ts'
-import type { SpaceStore } from '../metadata/index.ts'
-import { encodeBlobRecord, blobKey, placementGroupKey } from '../metadata/index.ts'
+import { createChunkStore, type BlobName, type BlobWriter, type WrittenBlob } from '../../storage/blobs/index.ts'
+import { encodeBlobRecord, blobKey, placementGroupKey, type SpaceStore } from '../metadata/index.ts'
 import { createSimulation } from '../../lab/index.ts'
 import type { TxnRequest } from '../../protocol/etcd/index.ts'
 import { readingOf, storedAs } from './fake-space.testkit.ts'
-import type { BlobsContext } from './blobs.ts'
-import { createBlobs } from './blobs.ts'
-import type { PlacementGroup } from './records.ts'
-import { encodePlacementGroup } from './records.ts'
+import { createBlobs, type BlobsContext } from './blobs.ts'
+import { encodePlacementGroup, type PlacementGroup } from './records.ts'
 
 const CONTENT = Uint8Array.of(1, 2, 3, 4, 5)
 /** `readingOf` gives this revision to all records. */

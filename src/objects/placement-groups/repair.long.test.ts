@@ -1,10 +1,8 @@
 /** Tests automatic blob repair, and the reporting of data that cannot be repaired. */
 import assert from 'node:assert/strict'
-import type { Client, BucketCheck } from '../../client/index.ts'
-import { connectClient } from '../../client/index.ts'
+import { connectClient, type Client, type BucketCheck } from '../../client/index.ts'
 import type { SimServer } from '../../lab/index.ts'
-import type { Harness } from './sim-cluster.testkit.ts'
-import { areEqual, contentOf, filesOf, clusterTest, until } from './sim-cluster.testkit.ts'
+import { areEqual, contentOf, filesOf, clusterTest, until, type Harness } from './sim-cluster.testkit.ts'
 
 const pathsOf = ({ process }: SimServer): readonly string[] =>
   process.disk.files().flatMap(({ path }) => (path.includes('/files/') ? [path] : []))

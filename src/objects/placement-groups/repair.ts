@@ -1,10 +1,8 @@
 /** Repairs one local blob, or marks it as lost. */
 import type { ChunkStore } from '../../storage/blobs/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import type { FetchingContext, MissingChunk } from './fetch-chunks.ts'
-import { fetchAll } from './fetch-chunks.ts'
-import type { BlobState, LossContext } from './lost-blobs.ts'
-import { recordLoss, recordRecovery } from './lost-blobs.ts'
+import { fetchAll, type FetchingContext, type MissingChunk } from './fetch-chunks.ts'
+import { recordLoss, recordRecovery, type BlobState, type LossContext } from './lost-blobs.ts'
 
 export type RepairContext = FetchingContext & LossContext & { readonly world: Pick<World, 'clock' | 'diagnostics'> }
 

@@ -5,10 +5,8 @@
 import type { AnyFailure, Done } from '../../platform/base/index.ts'
 import type { RequestOp } from '../../protocol/etcd/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import type { PlacementGroup, PlacementGroupRecord } from './records.ts'
-import { encodePlacementGroup } from './records.ts'
-import type { MetadataSpace } from '../metadata/index.ts'
-import { FENCE_KEY, putOp, placementGroupKey, unchanged } from '../metadata/index.ts'
+import { encodePlacementGroup, type PlacementGroup, type PlacementGroupRecord } from './records.ts'
+import { FENCE_KEY, putOp, placementGroupKey, unchanged, type MetadataSpace } from '../metadata/index.ts'
 
 /** Replica set changes per transaction: the limit is 128 operations, and each change is a nested txn with a put. */
 const MAX_BATCH = 64

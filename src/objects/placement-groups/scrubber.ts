@@ -1,14 +1,11 @@
 /** Scrubbing: reads every chunk once a month to find latent corruption, and repairs it from other replicas. */
 import type { Failure } from '../../platform/base/index.ts'
-import type { ChunkStore } from '../../storage/blobs/index.ts'
-import { PLACEMENT_GROUPS } from '../../storage/blobs/index.ts'
+import { PLACEMENT_GROUPS, type ChunkStore } from '../../storage/blobs/index.ts'
 import type { StepDone, Task, Tasks } from '../../platform/tasks/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import type { MissingChunk, SizedBlob } from './fetch-chunks.ts'
-import { missingOf } from './fetch-chunks.ts'
+import { missingOf, type MissingChunk, type SizedBlob } from './fetch-chunks.ts'
 import type { BlobState } from './lost-blobs.ts'
-import type { GroupScanContext } from './group-scan.ts'
-import { readGroup } from './group-scan.ts'
+import { readGroup, type GroupScanContext } from './group-scan.ts'
 
 /** Throttle: after each chunk, the scrubber sleeps this many times as long as the read took. */
 const SLEEP_FACTOR = 9

@@ -5,8 +5,7 @@ import { connectClient } from '../../client/index.ts'
 import type { SimCluster, SimServer, Simulation } from '../../lab/index.ts'
 import { createSimCluster, createSimulation } from '../../lab/index.ts'
 import { yieldMacrotask } from '../../platform/world/node/index.ts'
-import type { SimS3Answer, SimS3Request } from './sim-s3.testkit.ts'
-import { askS3 } from './sim-s3.testkit.ts'
+import { askS3, type SimS3Answer, type SimS3Request } from './sim-s3.testkit.ts'
 
 /** SKEIN_TELL=1 prints what the servers log. */
 const PRINTS_LOGS = process.env['SKEIN_TELL'] !== undefined

@@ -4,8 +4,7 @@ import type { ChunkStore } from '../../storage/blobs/index.ts'
 import type { AddressedServer } from '../../cluster/placement/index.ts'
 import type { Target } from './blob-upload.ts'
 import type { Peers } from './peer-client.ts'
-import type { PlacementGroupRecord } from './records.ts'
-import { writableReplicas } from './records.ts'
+import { writableReplicas, type PlacementGroupRecord } from './records.ts'
 import type { GroupChooser } from './group-chooser.ts'
 
 export type TargetsContext = {

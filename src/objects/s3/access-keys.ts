@@ -8,8 +8,7 @@
  * - `SKEIND` plus the rest of such an id: used in a download or upload URL that a server presigns for a user. Its secret is
  *   never disclosed, it has no record to revoke, and the URL expires: after a minute, or a shared link within a week.
  */
-import type { Done } from '../../platform/base/index.ts'
-import { latin1, ok } from '../../platform/base/index.ts'
+import { latin1, ok, type Done } from '../../platform/base/index.ts'
 import type { S3Error } from './errors.ts'
 import type { OperationContext } from './context.ts'
 import {

@@ -1,8 +1,7 @@
 /** Tests the admin RPCs, and the permissions of the access keys that they create. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { EMPTY, text, utf8 } from '../../platform/base/index.ts'
-import type { Result } from '../../platform/base/index.ts'
+import { EMPTY, text, utf8, type Result } from '../../platform/base/index.ts'
 import * as wire from '../../protocol/wire/index.ts'
 import { HOST, Service, versioningBody, textsIn, valueOf } from './service.testkit.ts'
 

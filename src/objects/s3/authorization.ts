@@ -2,12 +2,10 @@
  * Authorizes access keys against this server's view of the users. Per-bucket permissions are checked inside metadata
  * transactions (`guard.ts`).
  */
-import type { Result } from '../../platform/base/index.ts'
-import { ok } from '../../platform/base/index.ts'
+import { ok, type Result } from '../../platform/base/index.ts'
 import type { Call } from '../../api/listener/index.ts'
 import { ownerOf } from './access-keys.ts'
-import type { S3Error } from './errors.ts'
-import { s3Error } from './errors.ts'
+import { s3Error, type S3Error } from './errors.ts'
 import type { Store } from './store.ts'
 
 /** The cluster's users. Access keys and bucket grants refer to them by user number, because a name can be reused. */

@@ -3,13 +3,10 @@
  * `x-amz-content-sha256`, because some clients omit `content-encoding`. Source: AWS, "Signature Calculations:
  * Transferring Payload in Multiple Chunks" and "… with Trailing Headers".
  */
-import type { Result } from '../../platform/base/index.ts'
-import { latin1, ok, toHex, utf8 } from '../../platform/base/index.ts'
+import { latin1, ok, toHex, utf8, type Result } from '../../platform/base/index.ts'
 import type { Hasher } from '../../platform/world/index.ts'
-import type { S3Error } from './errors.ts'
-import { s3Error } from './errors.ts'
-import type { Signature } from './sigv4.ts'
-import { constantTimeEqual, sign, signingKey } from './sigv4.ts'
+import { s3Error, type S3Error } from './errors.ts'
+import { constantTimeEqual, sign, signingKey, type Signature } from './sigv4.ts'
 
 type Framing = { readonly isSigned: boolean; readonly hasTrailer: boolean }
 

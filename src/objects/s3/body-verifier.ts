@@ -2,19 +2,14 @@
  * Decodes a request body as it streams in, and verifies its length, digests and signatures. The content is valid only
  * if `end` succeeds.
  */
-import type { Result } from '../../platform/base/index.ts'
-import { equalBytes, fromBase64, ok, toBase64, toHex } from '../../platform/base/index.ts'
+import { equalBytes, fromBase64, ok, toBase64, toHex, type Result } from '../../platform/base/index.ts'
 import type { Hasher } from '../../platform/world/index.ts'
 import type { S3Request } from './request.ts'
-import type { ChecksumName } from './checksum-headers.ts'
-import { CHECKSUMS, CHECKSUM_PREFIX, trailersIn } from './checksum-headers.ts'
-import type { BodyDecoder } from './aws-chunked.ts'
-import { checkFraming, isAwsChunked, createChunkedDecoder } from './aws-chunked.ts'
+import { CHECKSUMS, CHECKSUM_PREFIX, trailersIn, type ChecksumName } from './checksum-headers.ts'
+import { checkFraming, isAwsChunked, createChunkedDecoder, type BodyDecoder } from './aws-chunked.ts'
 import type { Digests } from './digests.ts'
-import type { S3Error } from './errors.ts'
-import { s3Error } from './errors.ts'
-import type { Signature } from './sigv4.ts'
-import { UNSIGNED } from './sigv4.ts'
+import { s3Error, type S3Error } from './errors.ts'
+import { UNSIGNED, type Signature } from './sigv4.ts'
 import type { StoredHeader } from '../metadata/index.ts'
 
 const HASH = /^[0-9a-f]{64}$/i

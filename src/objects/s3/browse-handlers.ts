@@ -3,8 +3,7 @@
  * presigned URL. That of a download forces an attachment unless the caller asks otherwise, and that of an upload is
  * bound to the page's origin. Stored HTML is sandboxed either way (`responder.ts`).
  */
-import type { Failure } from '../../platform/base/index.ts'
-import { EMPTY, failure, fromLatin1, latin1 } from '../../platform/base/index.ts'
+import { EMPTY, failure, fromLatin1, latin1, type Failure } from '../../platform/base/index.ts'
 import { toStatus } from '../../api/etcd/index.ts'
 import type { Call, UnaryHandler } from '../../api/listener/index.ts'
 import {

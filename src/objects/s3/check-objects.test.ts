@@ -6,8 +6,7 @@ import { contentKeys, encodeBlobList, encodeLostBlob, lostKey, putOp } from '../
 import type { UnaryHandler } from '../../api/listener/index.ts'
 import type { CheckFilesResponse } from '../../protocol/wire/index.ts'
 import { decodeCheckFilesResponse, encodeCheckFilesRequest } from '../../protocol/wire/index.ts'
-import type { CheckObjectsContext } from './check-objects.ts'
-import { checkHandler } from './check-objects.ts'
+import { checkHandler, type CheckObjectsContext } from './check-objects.ts'
 import { MemorySpace } from './memory-space.testkit.ts'
 
 const OBJECTS = 2_600

@@ -1,11 +1,8 @@
 /** Parses `x-amz-copy-source`: a URL-encoded `BUCKET/KEY`, optionally followed by `?versionId=ID`. */
-import type { Result } from '../../platform/base/index.ts'
-import { latin1, ok } from '../../platform/base/index.ts'
-import type { S3Request } from './request.ts'
-import { parseObjectPath } from './request.ts'
+import { latin1, ok, type Result } from '../../platform/base/index.ts'
+import { parseObjectPath, type S3Request } from './request.ts'
 import { percentDecoded } from './percent-encoding.ts'
-import type { S3Error } from './errors.ts'
-import { s3Error } from './errors.ts'
+import { s3Error, type S3Error } from './errors.ts'
 
 export type CopySource = {
   /** The objects that an ambiguously encoded `x-amz-copy-source` can mean. The first that exists is the source. */

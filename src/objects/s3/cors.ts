@@ -4,8 +4,7 @@
  * everybody. Source: WHATWG, "Fetch", section 3.2.
  */
 import type { HttpReply, HttpRequest } from '../../protocol/http/index.ts'
-import type { HeaderList } from './response.ts'
-import { emptyResponse } from './response.ts'
+import { emptyResponse, type HeaderList } from './response.ts'
 import { isSigned } from './sigv4.ts'
 
 const REQUEST_HEADERS = 'access-control-request-headers'

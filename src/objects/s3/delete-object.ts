@@ -1,11 +1,9 @@
 /** Deletes one object or version. Shared by DeleteObject and DeleteObjects. */
-import type { Result } from '../../platform/base/index.ts'
-import { ok } from '../../platform/base/index.ts'
+import { ok, type Result } from '../../platform/base/index.ts'
 import type { S3Request } from './request.ts'
 import { writeObject } from './write-object.ts'
 import { isConditional } from './preconditions.ts'
-import type { S3Error } from './errors.ts'
-import { s3Error } from './errors.ts'
+import { s3Error, type S3Error } from './errors.ts'
 import type { OperationContext } from './context.ts'
 import { NULL_VERSION } from './versioning/version-ids.ts'
 import { removeVersion } from './versioning/delete-version.ts'

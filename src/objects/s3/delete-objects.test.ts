@@ -7,9 +7,8 @@ import type { S3Request } from './request.ts'
 import { deleteObjects } from './delete-objects.ts'
 import { digestsOf } from './digests.ts'
 import { knowsVersions, MemorySpace } from './memory-space.testkit.ts'
-import type { StoredBlob } from '../metadata/index.ts'
 import type { Store } from './store.ts'
-import { accessKeyKey, bucketKey, encodeBlobList, headKey, listKey, putOp } from '../metadata/index.ts'
+import { accessKeyKey, bucketKey, encodeBlobList, headKey, listKey, putOp, type StoredBlob } from '../metadata/index.ts'
 
 /** The transaction size limit. */
 const MOST_BYTES = 1_572_864

@@ -1,22 +1,17 @@
 /** DeleteObjects deletes up to a thousand objects or versions with one request, in several transactions. */
-import type { Done, Result } from '../../platform/base/index.ts'
-import { err, latin1, ok, utf8 } from '../../platform/base/index.ts'
+import { err, latin1, ok, utf8, type Done, type Result } from '../../platform/base/index.ts'
 import type { RangeResponse, RequestOp } from '../../protocol/etcd/index.ts'
 import { xmlResponse } from './response.ts'
 import type { S3Request } from './request.ts'
 import { isConditional } from './preconditions.ts'
 import { deleteOne, EMPTY_VERSION } from './delete-object.ts'
 import { guardCompares, guardRanges, checkGuards, versioningOf, blobListOf } from './guard.ts'
-import type { S3Error } from './errors.ts'
-import { s3Error, STATUS_OF } from './errors.ts'
+import { s3Error, STATUS_OF, type S3Error } from './errors.ts'
 import type { BodyOperation, OperationContext } from './context.ts'
-import type { XmlSchema } from './xml-schema.ts'
-import { schemaViolation } from './xml-schema.ts'
-import type { Tree } from './xml.ts'
+import { schemaViolation, type XmlSchema } from './xml-schema.ts'
 import { NULL_VERSION } from './versioning/version-ids.ts'
-import type { WriteResult } from './write-unversioned.ts'
-import { revisionFence, CHANGED, VERSIONED, MAX_ATTEMPTS } from './write-unversioned.ts'
-import { childOf, readXml } from './xml.ts'
+import { revisionFence, CHANGED, VERSIONED, MAX_ATTEMPTS, type WriteResult } from './write-unversioned.ts'
+import { childOf, readXml, type Tree } from './xml.ts'
 import {
   contentKey,
   encodeBlobList,

@@ -2,8 +2,7 @@
  * Looks up an object and its content: the current version, or a given one. Only this file,
  * `objects/metadata/versions.ts` and `ops/backup/saved-objects.ts` know under which metadata keys content is stored.
  */
-import type { Done, Result } from '../../platform/base/index.ts'
-import { EMPTY, fromLatin1, latin1, ok } from '../../platform/base/index.ts'
+import { EMPTY, fromLatin1, latin1, ok, type Done, type Result } from '../../platform/base/index.ts'
 import type { ContentKeys, ObjectHead } from '../metadata/index.ts'
 import {
   contentKeys,
@@ -21,11 +20,9 @@ import type { BlobReader, Blobs } from '../../storage/blobs/index.ts'
 import type { HeaderList } from './response.ts'
 import type { S3Request } from './request.ts'
 import type { ByteRange } from './preconditions.ts'
-import type { ObjectState } from './guard.ts'
-import { guardRanges, headOf, checkGuards, versioningOf, blobListOf } from './guard.ts'
+import { guardRanges, headOf, checkGuards, versioningOf, blobListOf, type ObjectState } from './guard.ts'
 import { readBlobs, readInline } from './object-reader.ts'
-import type { S3Error } from './errors.ts'
-import { s3Error } from './errors.ts'
+import { s3Error, type S3Error } from './errors.ts'
 import type { OperationContext } from './context.ts'
 import { httpDate } from './dates.ts'
 import { idOf, NULL_VERSION } from './versioning/version-ids.ts'

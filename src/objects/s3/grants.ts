@@ -1,9 +1,7 @@
 /** Per-bucket user permissions. They are stored in the object metadata space, so that transactions can check them. */
-import type { Done, Result } from '../../platform/base/index.ts'
-import { latin1, ok } from '../../platform/base/index.ts'
+import { latin1, ok, type Done, type Result } from '../../platform/base/index.ts'
 import type { RequestOp } from '../../protocol/etcd/index.ts'
-import type { S3Error } from './errors.ts'
-import { s3Error } from './errors.ts'
+import { s3Error, type S3Error } from './errors.ts'
 import type { OperationContext } from './context.ts'
 import type { Store } from './store.ts'
 import {

@@ -3,14 +3,11 @@
  * and no object can be created in a concurrently deleted bucket. For an anonymous read, the bucket's policy takes the
  * place of the access key.
  */
-import type { Result } from '../../platform/base/index.ts'
-import { latin1, ok, utf8 } from '../../platform/base/index.ts'
+import { latin1, ok, utf8, type Result } from '../../platform/base/index.ts'
 import type { Compare, KeyValue, RangeRequest, RangeResponse } from '../../protocol/etcd/index.ts'
 import { isDownloadKeyId } from './access-keys.ts'
-import type { S3Request } from './request.ts'
-import { ANONYMOUS_ACCESS_KEY, INTERNAL_ACCESS_KEY } from './request.ts'
-import type { S3Error } from './errors.ts'
-import { s3Error } from './errors.ts'
+import { ANONYMOUS_ACCESS_KEY, INTERNAL_ACCESS_KEY, type S3Request } from './request.ts'
+import { s3Error, type S3Error } from './errors.ts'
 import type { VersioningState, ObjectHead, BlobList, StoredBlob } from '../metadata/index.ts'
 import {
   accessKeyKey,

@@ -4,12 +4,10 @@
  * ignoring it would imply a guarantee. Unlisted names are ignored. `docs/reference/s3-compatibility.md` has the same
  * list.
  */
-import type { Result } from '../../platform/base/index.ts'
-import { ok } from '../../platform/base/index.ts'
+import { ok, type Result } from '../../platform/base/index.ts'
 import type { S3Request } from './request.ts'
 import { CHECKSUMS, CHECKSUM_PREFIX, trailersIn } from './checksum-headers.ts'
-import type { S3Error } from './errors.ts'
-import { s3Error } from './errors.ts'
+import { s3Error, type S3Error } from './errors.ts'
 
 /**
  * An unsupported header or parameter. `set` is the hint in the error message. Values in `fits` match Skein's behaviour

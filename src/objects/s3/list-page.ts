@@ -1,9 +1,7 @@
 /** Parses a ListObjectsV2 response, for clients that request `encoding-type=url`. */
-import type { Result } from '../../platform/base/index.ts'
-import { err, failure, latin1, ok, text, utf8 } from '../../platform/base/index.ts'
+import { err, failure, latin1, ok, text, utf8, type Result } from '../../platform/base/index.ts'
 import { percentDecoded } from './percent-encoding.ts'
-import type { Element } from './xml.ts'
-import { readXml } from './xml.ts'
+import { readXml, type Element } from './xml.ts'
 
 /** An object in a ListObjectsV2 response. `modified` is an ISO 8601 timestamp. */
 export type ListedObject = { readonly key: string; readonly sizeBytes: number; readonly modified: string }

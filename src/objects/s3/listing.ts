@@ -2,16 +2,13 @@
  * Lists a bucket's objects in byte order. With a delimiter, keys roll up into common prefixes, and the scan seeks past
  * each. A page that needs too many reads is truncated early.
  */
-import type { Done, Result } from '../../platform/base/index.ts'
-import { fromLatin1, latin1, ok } from '../../platform/base/index.ts'
+import { fromLatin1, latin1, ok, type Done, type Result } from '../../platform/base/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
-import type { S3Request } from './request.ts'
-import { OPERATION_TIMEOUT_MS } from './request.ts'
+import { OPERATION_TIMEOUT_MS, type S3Request } from './request.ts'
 import { guardRanges, headOf, checkGuards } from './guard.ts'
 import type { S3Error } from './errors.ts'
 import type { OperationContext } from './context.ts'
-import type { ObjectHead } from '../metadata/index.ts'
-import { latin1PrefixEnd, headPrefix, range, readAt } from '../metadata/index.ts'
+import { latin1PrefixEnd, headPrefix, range, readAt, type ObjectHead } from '../metadata/index.ts'
 
 const MAX_READS = 1_000
 /**

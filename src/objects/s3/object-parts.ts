@@ -1,13 +1,11 @@
 /** Maps the parts of a multipart object to byte ranges, for parallel downloads by `partNumber`. */
-import type { Result } from '../../platform/base/index.ts'
-import { ok } from '../../platform/base/index.ts'
+import { ok, type Result } from '../../platform/base/index.ts'
 import type { HeaderList } from './response.ts'
 import type { S3Request } from './request.ts'
 import { checksumHeaders, CHECKSUM_PREFIX } from './checksum-headers.ts'
 import type { ByteRange } from './preconditions.ts'
 import type { ObjectState } from './guard.ts'
-import type { S3Error } from './errors.ts'
-import { s3Error } from './errors.ts'
+import { s3Error, type S3Error } from './errors.ts'
 import { partNumberOf } from './multipart/part-numbers.ts'
 import type { ObjectHead, StoredHeader } from '../metadata/index.ts'
 

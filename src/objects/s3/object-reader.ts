@@ -1,10 +1,7 @@
 /** Reads and copies object content, whether inline or in blobs. */
-import type { Result } from '../../platform/base/index.ts'
-import { EMPTY, ok } from '../../platform/base/index.ts'
-import type { BlobReader, Blobs, WrittenBlob } from '../../storage/blobs/index.ts'
-import { copyBlob } from '../../storage/blobs/index.ts'
-import type { S3Error } from './errors.ts'
-import { s3Error } from './errors.ts'
+import { EMPTY, ok, type Result } from '../../platform/base/index.ts'
+import { copyBlob, type BlobReader, type Blobs, type WrittenBlob } from '../../storage/blobs/index.ts'
+import { s3Error, type S3Error } from './errors.ts'
 import type { StoredBlob } from '../metadata/index.ts'
 
 /** Reads a byte range of an object. `blobs` is its complete blob list. */

@@ -2,11 +2,9 @@
  * Evaluates HTTP preconditions (`if-match` etc.) and ranges against an object's metadata. For writes this is only an
  * early check: the transaction repeats it. Source: RFC 9110 sections 13.2.2 and 14.
  */
-import type { Result } from '../../platform/base/index.ts'
-import { ok } from '../../platform/base/index.ts'
+import { ok, type Result } from '../../platform/base/index.ts'
 import type { S3Request } from './request.ts'
-import type { S3Error } from './errors.ts'
-import { s3Error } from './errors.ts'
+import { s3Error, type S3Error } from './errors.ts'
 import { parseHttpDate } from './dates.ts'
 import type { ObjectHead } from '../metadata/index.ts'
 

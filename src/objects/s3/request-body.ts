@@ -2,15 +2,13 @@
  * Receives a request body: small ones in memory, large ones streamed into a blob with backpressure. Size, total memory
  * and minimum transfer rate are bounded, so that a slowloris client cannot hold memory.
  */
-import type { Done, Result } from '../../platform/base/index.ts'
-import { concatBytes, EMPTY, ok } from '../../platform/base/index.ts'
+import { concatBytes, EMPTY, ok, type Done, type Result } from '../../platform/base/index.ts'
 import type { Blobs, BlobUpload, WrittenBlob } from '../../storage/blobs/index.ts'
 import type { HttpExchange } from '../../protocol/http/index.ts'
 import type { HttpOutput } from '../../api/listener/index.ts'
 import type { Clock, Timer } from '../../platform/world/index.ts'
 import type { BodyVerifier, ContentSummary } from './body-verifier.ts'
-import type { S3Error } from './errors.ts'
-import { s3Error } from './errors.ts'
+import { s3Error, type S3Error } from './errors.ts'
 
 /**
  * A client must upload at least `PACE_BYTES` per `PACE_MS`. Intervals in which the server applied backpressure are

@@ -1,11 +1,9 @@
 /** Parses an S3 request into bucket, key, parameters and caller. */
-import type { Result } from '../../platform/base/index.ts'
-import { fromLatin1, latin1, ok, strictText, text } from '../../platform/base/index.ts'
+import { fromLatin1, latin1, ok, strictText, text, type Result } from '../../platform/base/index.ts'
 import type { HttpRequest } from '../../protocol/http/index.ts'
 import type { Clock } from '../../platform/world/index.ts'
 import { percentDecoded } from './percent-encoding.ts'
-import type { S3Error } from './errors.ts'
-import { s3Error } from './errors.ts'
+import { s3Error, type S3Error } from './errors.ts'
 import type { Target } from './sigv4.ts'
 import type { BucketPermission } from '../metadata/index.ts'
 

@@ -3,11 +3,9 @@ import { toHex } from '../../platform/base/index.ts'
 import type { HttpExchange, HttpReply, HttpRequest } from '../../protocol/http/index.ts'
 import type { HttpOutput } from '../../api/listener/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import type { S3Response, Reply } from './response.ts'
-import { errorResponse } from './response.ts'
+import { errorResponse, type S3Response, type Reply } from './response.ts'
 import { corsHeaders } from './cors.ts'
-import type { ContentSender } from './send-content.ts'
-import { sendContent } from './send-content.ts'
+import { sendContent, type ContentSender } from './send-content.ts'
 import { httpDate } from './dates.ts'
 
 export type Responder = ContentSender & { readonly reply: Reply }

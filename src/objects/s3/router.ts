@@ -1,8 +1,7 @@
 /**
  * Routes a request to its S3 operation. Unsupported operations are rejected by name, so users learn what is missing.
  */
-import type { Result } from '../../platform/base/index.ts'
-import { ok } from '../../platform/base/index.ts'
+import { ok, type Result } from '../../platform/base/index.ts'
 import type { S3Request } from './request.ts'
 import { objectAttributes } from './get-object-attributes.ts'
 import {
@@ -24,8 +23,7 @@ import { deleteObjects } from './delete-objects.ts'
 import { listAll } from './list-objects.ts'
 import { copyObject } from './copy-object.ts'
 import { deleteObject, putObject } from './objects.ts'
-import type { S3Error } from './errors.ts'
-import { s3Error } from './errors.ts'
+import { s3Error, type S3Error } from './errors.ts'
 import type { BodyOperation, Operation } from './context.ts'
 import { completeUpload } from './multipart/complete.ts'
 import { listUploads } from './multipart/listing.ts'

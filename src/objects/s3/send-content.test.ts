@@ -1,9 +1,8 @@
 /** Tests streaming content to fast and slow clients. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { EMPTY, ok } from '../../platform/base/index.ts'
+import { EMPTY, ok, type Done } from '../../platform/base/index.ts'
 import { createSimulation } from '../../lab/index.ts'
-import type { Done } from '../../platform/base/index.ts'
 import type { HttpOutput } from '../../api/listener/index.ts'
 import { createResponder } from './responder.ts'
 import { sendContent } from './send-content.ts'

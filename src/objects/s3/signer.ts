@@ -1,10 +1,9 @@
 /** Client-side SigV4 signing of S3 requests, presigned URLs and forms. */
 import type { HttpRequest } from '../../protocol/http/index.ts'
-import type { Signature } from './sigv4.ts'
 import { toBase64, utf8 } from '../../platform/base/index.ts'
 import { isoDate } from './dates.ts'
 import { percentEncoded } from './percent-encoding.ts'
-import { basicDate, sign, signatureFor, signingKey, targetOf, UNSIGNED } from './sigv4.ts'
+import { basicDate, sign, signatureFor, signingKey, targetOf, UNSIGNED, type Signature } from './sigv4.ts'
 
 /** S3 credentials. */
 export type Signer = {

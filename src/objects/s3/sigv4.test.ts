@@ -1,8 +1,7 @@
 // The examples are those of AWS' documentation of Signature Version 4 for S3, with its example key.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Result } from '../../platform/base/index.ts'
-import { ok } from '../../platform/base/index.ts'
+import { ok, type Result } from '../../platform/base/index.ts'
 import type { S3Error } from './errors.ts'
 import { checkSignature, checkTime, isSigned, readSignature, signingKey, targetOf } from './sigv4.ts'
 

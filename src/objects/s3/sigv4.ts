@@ -7,13 +7,10 @@
  */
 import { hmac } from '@noble/hashes/hmac.js'
 import { sha256 } from '@noble/hashes/sha2.js'
-import type { Result } from '../../platform/base/index.ts'
-import { fromLatin1, latin1, ok, toHex, utf8 } from '../../platform/base/index.ts'
+import { fromLatin1, latin1, ok, toHex, utf8, type Result } from '../../platform/base/index.ts'
 import type { HttpRequest } from '../../protocol/http/index.ts'
-import type { Parameter } from './percent-encoding.ts'
-import { parametersOf, percentDecoded, percentEncoded } from './percent-encoding.ts'
-import type { S3Error } from './errors.ts'
-import { s3Error } from './errors.ts'
+import { parametersOf, percentDecoded, percentEncoded, type Parameter } from './percent-encoding.ts'
+import { s3Error, type S3Error } from './errors.ts'
 import { isoDate, parseBasicDate, parseHttpDate } from './dates.ts'
 
 const ALGORITHM = 'AWS4-HMAC-SHA256'

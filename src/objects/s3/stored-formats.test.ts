@@ -1,8 +1,7 @@
 /** Golden tests of the object metadata format, which other releases also read and write. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Result } from '../../platform/base/index.ts'
-import { fromHex, latin1, toHex } from '../../platform/base/index.ts'
+import { fromHex, latin1, toHex, type Result } from '../../platform/base/index.ts'
 import {
   accessKeyKey,
   blobKey,

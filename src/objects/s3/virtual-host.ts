@@ -4,13 +4,10 @@
  * Path-style clients may use any host, so the host names a bucket only if it ends with a cluster host name and the
  * bucket exists. That lookup follows the signature check. For unsigned requests the host name alone decides.
  */
-import type { Result } from '../../platform/base/index.ts'
-import { ok } from '../../platform/base/index.ts'
-import type { S3Request } from './request.ts'
-import { isBucketName } from './request.ts'
+import { ok, type Result } from '../../platform/base/index.ts'
+import { isBucketName, type S3Request } from './request.ts'
 import { NO_KEY } from './guard.ts'
-import type { S3Error } from './errors.ts'
-import { s3Error } from './errors.ts'
+import { s3Error, type S3Error } from './errors.ts'
 import type { Store } from './store.ts'
 import { accessKeyKey, bucketRange, range } from '../metadata/index.ts'
 

@@ -7,8 +7,7 @@ import { withFreshDeadline } from './request.ts'
 import type { S3Error } from './errors.ts'
 import type { OperationContext } from './context.ts'
 import { addVersion, UNVERSIONED } from './versioning/add-version.ts'
-import type { ObjectWrite, WriteResult } from './write-unversioned.ts'
-import { writeUnversioned, VERSIONED, OUTDATED } from './write-unversioned.ts'
+import { writeUnversioned, VERSIONED, OUTDATED, type ObjectWrite, type WriteResult } from './write-unversioned.ts'
 
 /**
  * Writes or deletes an object, re-evaluating preconditions after a conflict. If the new blob's placement group has

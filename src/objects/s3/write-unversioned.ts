@@ -5,8 +5,7 @@
  * A retry after a lost response would fail against its own write, and lock out a client that uses the object as a lock.
  * So the AWS SDK's invocation id is stored in the object's metadata, to recognize retries.
  */
-import type { Done, Result } from '../../platform/base/index.ts'
-import { fromLatin1, ok } from '../../platform/base/index.ts'
+import { fromLatin1, ok, type Done, type Result } from '../../platform/base/index.ts'
 import type { WrittenBlob } from '../../storage/blobs/index.ts'
 import type { Compare, RequestOp } from '../../protocol/etcd/index.ts'
 import type { S3Request } from './request.ts'

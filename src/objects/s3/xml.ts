@@ -2,10 +2,8 @@
  * A minimal XML writer and parser for S3: elements, text, CDATA and comments. Attributes are ignored and DTDs rejected,
  * which rules out entity expansion and XXE attacks. Source: XML 1.0.
  */
-import type { Result } from '../../platform/base/index.ts'
-import { ok, strictText, utf8 } from '../../platform/base/index.ts'
-import type { S3Error } from './errors.ts'
-import { s3Error } from './errors.ts'
+import { ok, strictText, utf8, type Result } from '../../platform/base/index.ts'
+import { s3Error, type S3Error } from './errors.ts'
 
 /** An element's children, as name and value pairs. Undefined values are omitted. A name may include attributes. */
 export type Tree = readonly (readonly [name: string, value: string | number | boolean | Tree | undefined])[]

@@ -3,11 +3,9 @@
  * backup uploads them again if the cluster still has them.
  */
 import { EMPTY, failure, SkeinError } from '../../platform/base/index.ts'
-import type { SavedChunk } from './chunks.ts'
-import { chunksOf, getChunk } from './chunks.ts'
+import { chunksOf, getChunk, type SavedChunk } from './chunks.ts'
 import { mergeObjects, blobsOf, LOST_CONTENT } from './saved-objects.ts'
-import type { BackupContext } from './context.ts'
-import { forEach, isDamage } from './context.ts'
+import { forEach, isDamage, type BackupContext } from './context.ts'
 import { DAMAGED } from './inventory.ts'
 import { listSnapshots, noSuchSnapshot, readManifests } from './manifest.ts'
 import { getPiece, pieceName } from './pieces.ts'

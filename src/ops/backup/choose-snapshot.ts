@@ -1,9 +1,7 @@
 /** Selects the snapshot that a restore reads. */
 import { refuse } from '../../platform/base/index.ts'
-import type { BackupContext } from './context.ts'
-import { isDamage } from './context.ts'
-import type { Manifest } from './manifest.ts'
-import { noSuchSnapshot, readManifests } from './manifest.ts'
+import { isDamage, type BackupContext } from './context.ts'
+import { noSuchSnapshot, readManifests, type Manifest } from './manifest.ts'
 import { describeStale } from './save-spaces.ts'
 
 export type ChosenSnapshot = { readonly name: string; readonly moment: Manifest }

@@ -2,10 +2,9 @@
  * Stores object content (blobs) in a backup, in the servers' chunk format with a checksum per block. Blobs are
  * immutable, so each chunk is uploaded once, unless `skein backup check` finds it damaged.
  */
-import { failure, SkeinError } from '../../platform/base/index.ts'
+import { failure, SkeinError, concatBytes } from '../../platform/base/index.ts'
 import type { ChunkName } from '../../storage/blobs/index.ts'
 import { verifyBlocks, BLOCK_CHECKSUM_BYTES, directoryOf, SIZES, addBlockChecksums } from '../../storage/blobs/index.ts'
-import { concatBytes } from '../../platform/base/index.ts'
 import type { StoredBlob } from '../../objects/metadata/index.ts'
 import type { BackupContext } from './context.ts'
 

@@ -3,8 +3,7 @@ import type { Client } from '../../client/index.ts'
 import { SkeinError } from '../../platform/base/index.ts'
 import type { ScalingPolicy } from '../../protocol/wire/index.ts'
 import type { ClusterSize } from '../../replication/replica/index.ts'
-import type { BackupContext } from './context.ts'
-import { sleep } from './context.ts'
+import { sleep, type BackupContext } from './context.ts'
 
 /** How long the leader may take to reach the number of voters, on which a policy's validity depends. */
 const SETTLE_MS = 30_000

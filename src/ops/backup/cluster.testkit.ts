@@ -1,9 +1,7 @@
 /** A simulated cluster for integration tests of object backup and restore. */
 import assert from 'node:assert/strict'
-import type { Client, ObjectBackupCalls } from '../../client/index.ts'
-import { connectClient, connectObjectBackup } from '../../client/index.ts'
-import type { SimProcess } from '../../lab/index.ts'
-import { BackupStore, createSimCluster, createSimulation, WELL } from '../../lab/index.ts'
+import { connectClient, connectObjectBackup, type Client, type ObjectBackupCalls } from '../../client/index.ts'
+import { BackupStore, createSimCluster, createSimulation, WELL, type SimProcess } from '../../lab/index.ts'
 import { askS3 } from '../../objects/placement-groups/sim-s3.testkit.ts'
 import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import type { BackupSource, BackupContext, RestoreReport, SaveReport } from './index.ts'

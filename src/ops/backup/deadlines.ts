@@ -5,8 +5,7 @@
 import { failure, SkeinError } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { stopwatch } from './context.ts'
-import type { Stored, Target } from './target.ts'
-import { MAX_EFFECT_DELAY_MS } from './target.ts'
+import { MAX_EFFECT_DELAY_MS, type Stored, type Target } from './target.ts'
 
 /** The deadline after which a backend call must not take effect. */
 export type Deadline = {

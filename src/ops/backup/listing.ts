@@ -3,11 +3,9 @@
  * changes one piece, and the others are deduplicated against earlier backups.
  */
 import { EMPTY, fromLatin1, latin1, SkeinError } from '../../platform/base/index.ts'
-import type { MessageCodec } from '../../protocol/etcd/index.ts'
-import { bytesField, message, repeatedField } from '../../protocol/etcd/index.ts'
+import { bytesField, message, repeatedField, type MessageCodec } from '../../protocol/etcd/index.ts'
 import type { BackupContext } from './context.ts'
-import type { Pieces } from './pieces.ts'
-import { getPiece } from './pieces.ts'
+import { getPiece, type Pieces } from './pieces.ts'
 
 /** A key-value record of the object store's metadata. `name` is its key in Latin-1, one character per byte. */
 export type SavedRecord = { readonly name: string; readonly value: Uint8Array }

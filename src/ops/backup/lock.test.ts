@@ -1,8 +1,7 @@
 /** Tests mutual exclusion on a backup target, including suspended machines. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Simulation } from '../../lab/index.ts'
-import { BackupStore, createSimulation, type CallerLife, WELL } from '../../lab/index.ts'
+import { BackupStore, createSimulation, WELL, type Simulation, type CallerLife } from '../../lab/index.ts'
 import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import type { BackupContext } from './context.ts'
 import { takeLock } from './lock.ts'

@@ -6,8 +6,7 @@
  */
 import { failure, SkeinError, text, utf8 } from '../../platform/base/index.ts'
 import type { Timer } from '../../platform/world/index.ts'
-import type { BackupContext } from './context.ts'
-import { randomId, sleep, stopwatch } from './context.ts'
+import { randomId, sleep, stopwatch, type BackupContext } from './context.ts'
 import { isContentName } from './inventory.ts'
 import { isManifestPath } from './manifest.ts'
 import type { Target } from './target.ts'

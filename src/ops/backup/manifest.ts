@@ -2,8 +2,7 @@
 import { failure, SkeinError, text, utf8 } from '../../platform/base/index.ts'
 import { isoDate } from '../../objects/s3/index.ts'
 import { isSpaceName } from '../../protocol/wire/index.ts'
-import type { BackupContext } from './context.ts'
-import { forEach } from './context.ts'
+import { forEach, type BackupContext } from './context.ts'
 import type { Listing } from './listing.ts'
 
 const FORMAT = 1

@@ -1,8 +1,7 @@
 /** An in-memory S3 server, with the faults and quirks of real ones. */
-import { concatBytes, EMPTY, failure, SkeinError, text, utf8 } from '../../platform/base/index.ts'
+import { concatBytes, EMPTY, failure, SkeinError, text, utf8, latin1 } from '../../platform/base/index.ts'
 import { percentDecoded, percentEncoded } from '../../objects/s3/index.ts'
 import { xmlOf } from '../../objects/s3/xml.ts'
-import { latin1 } from '../../platform/base/index.ts'
 import type { S3Response } from './s3-errors.ts'
 import type { S3Bucket, S3Request } from './s3-backend.ts'
 

@@ -7,8 +7,7 @@
 import { compareBytes, EMPTY, latin1, refuse, SkeinError, utf8 } from '../../platform/base/index.ts'
 import type { AvailableChange, Change, Dot } from '../../protocol/wire/index.ts'
 import { decodeAvailableWatchResponse, VALUE_TYPE } from '../../protocol/wire/index.ts'
-import type { CrdtType } from '../../replication/crdt/index.ts'
-import { encodeEntryKey } from '../../replication/crdt/index.ts'
+import { encodeEntryKey, type CrdtType } from '../../replication/crdt/index.ts'
 import { MARKER_KEY } from './formats/index.ts'
 
 /** Reads the records of `AvailableSpace.backup.save` from the start, in order. */

@@ -11,11 +11,9 @@ import type { AvailableSpace, Exchange } from '../../client/index.ts'
 import { failure, SkeinError, utf8 } from '../../platform/base/index.ts'
 import type { Change, CrdtMessage, VersionVector } from '../../protocol/wire/index.ts'
 import { decodeCrdtMessage, encodeCrdtMessage } from '../../protocol/wire/index.ts'
-import type { BackupContext } from './context.ts'
-import { digestOf, isTransient, sleep } from './context.ts'
+import { digestOf, isTransient, sleep, type BackupContext } from './context.ts'
 import { MARKER_KEY } from './formats/index.ts'
-import type { LastRecords, ReadRecords } from './merge-changes.ts'
-import { eachChange, findLastRecords } from './merge-changes.ts'
+import { eachChange, findLastRecords, type LastRecords, type ReadRecords } from './merge-changes.ts'
 
 const BATCH_BYTES = 262_144
 /** What a change takes besides its key and value, roughly. */

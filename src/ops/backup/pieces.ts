@@ -1,7 +1,6 @@
 /** Content-addressed storage: pieces are named by their hash, so unchanged data is deduplicated across backups. */
 import { concatBytes, failure, SkeinError } from '../../platform/base/index.ts'
-import type { BackupContext } from './context.ts'
-import { digestOf } from './context.ts'
+import { digestOf, type BackupContext } from './context.ts'
 import { takeInventory } from './inventory.ts'
 
 const PIECES = 'pieces/'

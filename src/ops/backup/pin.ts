@@ -5,8 +5,7 @@
 import { failure, SkeinError } from '../../platform/base/index.ts'
 import type { ObjectBackupCalls } from '../../client/index.ts'
 import type { Timer } from '../../platform/world/index.ts'
-import type { BackupContext } from './context.ts'
-import { randomId, isTransient, sleep } from './context.ts'
+import { randomId, isTransient, sleep, type BackupContext } from './context.ts'
 
 /** The cluster expires a pin that is not renewed for this long. */
 const PIN_TTL_MS = 180_000

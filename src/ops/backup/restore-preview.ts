@@ -2,13 +2,10 @@
 import type { ObjectBackupCalls } from '../../client/index.ts'
 import { decodeBucket, POLICIES, publicPrefixesIn, VERSIONING } from '../../objects/metadata/index.ts'
 import { EMPTY, fromLatin1 } from '../../platform/base/index.ts'
-import type { BackupContext } from './context.ts'
-import { forEach } from './context.ts'
+import { forEach, type BackupContext } from './context.ts'
 import type { SavedObjects } from './manifest.ts'
-import type { RestoreOptions, RestoreReport } from './restore.ts'
-import { requireInBackup, savedValue } from './restore.ts'
-import type { SavedObject } from './saved-objects.ts'
-import { LOST_CONTENT, mergeBuckets, mergeObjects } from './saved-objects.ts'
+import { requireInBackup, savedValue, type RestoreOptions, type RestoreReport } from './restore.ts'
+import { LOST_CONTENT, mergeBuckets, mergeObjects, type SavedObject } from './saved-objects.ts'
 
 export type ObjectCounts = Pick<RestoreReport, 'files' | 'kept' | 'damaged' | 'wasDeleted'>
 

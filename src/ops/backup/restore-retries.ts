@@ -5,8 +5,7 @@
  */
 import type { ObjectBackupCalls } from '../../client/index.ts'
 import { SkeinError } from '../../platform/base/index.ts'
-import type { BackupContext } from './context.ts'
-import { isTransient, sleep } from './context.ts'
+import { isTransient, sleep, type BackupContext } from './context.ts'
 
 const ATTEMPTS = 10
 const PAUSE_MS = 500

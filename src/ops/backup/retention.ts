@@ -1,14 +1,11 @@
 /**
  * The retention policy: which backup snapshots a prune may delete. All lists of snapshots here are in creation order.
  */
-import type { SavedChunk } from './chunks.ts'
-import { chunksOf, getChunk } from './chunks.ts'
+import { chunksOf, getChunk, type SavedChunk } from './chunks.ts'
 import { blobsIn } from './saved-objects.ts'
-import type { BackupContext } from './context.ts'
-import { isDamage } from './context.ts'
+import { isDamage, type BackupContext } from './context.ts'
 import type { Inventory } from './inventory.ts'
-import type { ListedSnapshot, Manifest } from './manifest.ts'
-import { snapshotName } from './manifest.ts'
+import { snapshotName, type ListedSnapshot, type Manifest } from './manifest.ts'
 import { getPiece } from './pieces.ts'
 
 /** A snapshot dated further in the future than this was made with a wrong clock. */

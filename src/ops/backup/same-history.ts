@@ -1,11 +1,9 @@
 /** Tells a cluster from another with the same id by its data, where the snapshots have no identity. */
 import { equalBytes, SkeinError } from '../../platform/base/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
-import type { BackupPair } from '../../protocol/wire/index.ts'
-import { createBackupDecoder } from '../../protocol/wire/index.ts'
+import { createBackupDecoder, type BackupPair } from '../../protocol/wire/index.ts'
 import { liveRecordOf } from '../../storage/mvcc/index.ts'
-import type { BackupContext } from './context.ts'
-import { isDamage } from './context.ts'
+import { isDamage, type BackupContext } from './context.ts'
 import type { Manifest, SavedSpace } from './manifest.ts'
 import { readSpace } from './spaces.ts'
 

@@ -3,11 +3,9 @@ import { SkeinError } from '../../platform/base/index.ts'
 import type { BackupPair } from '../../protocol/wire/index.ts'
 import type { BackupContext } from './context.ts'
 import { isTargetError } from './deadlines.ts'
-import type { SavedSpace, StaleSpace } from './manifest.ts'
-import { readManifests } from './manifest.ts'
+import { readManifests, type SavedSpace, type StaleSpace } from './manifest.ts'
 import type { Pieces } from './pieces.ts'
-import type { SpaceSource } from './spaces.ts'
-import { saveSpace } from './spaces.ts'
+import { saveSpace, type SpaceSource } from './spaces.ts'
 
 const UNAVAILABLE: ReadonlySet<string> = new Set(['no-leader', 'timed-out', 'space-elsewhere', 'unreachable'])
 

@@ -6,31 +6,24 @@
  * record that refers to it, the backup therefore has an object for every saved record: a deleted one from the first
  * listing, an overwritten one with its newer content.
  */
-import type { Failure } from '../../platform/base/index.ts'
-import { failure, latin1, SkeinError, text } from '../../platform/base/index.ts'
+import { failure, latin1, SkeinError, text, type Failure } from '../../platform/base/index.ts'
 import type { ObjectBackupCalls } from '../../client/index.ts'
 import { liveRecordOf } from '../../storage/mvcc/index.ts'
 import { numberedUserIn } from '../../replication/replica/index.ts'
 import type { BackupPair } from '../../protocol/wire/index.ts'
-import type { SavedChunk } from './chunks.ts'
-import { chunksOf, encodeChunk } from './chunks.ts'
+import { chunksOf, encodeChunk, type SavedChunk } from './chunks.ts'
 import { isSaved, blobsIn, mergeObjects, sizeIn } from './saved-objects.ts'
-import type { BackupContext } from './context.ts'
-import { forEach, isTransient, sleep } from './context.ts'
+import { forEach, isTransient, sleep, type BackupContext } from './context.ts'
 import { pinBlobs, type Pin } from './pin.ts'
 import { takeInventory } from './inventory.ts'
-import type { Listing, SavedRecord } from './listing.ts'
-import { writeListing } from './listing.ts'
+import { writeListing, type Listing, type SavedRecord } from './listing.ts'
 import { removeUnfinished, takeLock, type TargetLock } from './lock.ts'
-import type { Manifest, SavedObjects } from './manifest.ts'
-import { deleteManifest, nextSequence, writeManifest } from './manifest.ts'
+import { deleteManifest, nextSequence, writeManifest, type Manifest, type SavedObjects } from './manifest.ts'
 import { openPieces, type Pieces } from './pieces.ts'
-import type { SpaceSource } from './spaces.ts'
 import { saveSpaces } from './save-spaces.ts'
-import { checkedParts } from './spaces.ts'
+import { checkedParts, type SpaceSource } from './spaces.ts'
 import type { ClusterHistory } from './same-history.ts'
-import type { TargetOwner } from './target-owner.ts'
-import { claimTarget, requireSameData } from './target-owner.ts'
+import { claimTarget, requireSameData, type TargetOwner } from './target-owner.ts'
 
 export type BackupSource = TargetOwner & {
   /** Omitted if the cluster may have no quorum. */

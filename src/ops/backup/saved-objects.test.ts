@@ -17,11 +17,9 @@ import {
 import { BackupStore, createSimulation, WELL } from '../../lab/index.ts'
 import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import { checkTarget } from './check.ts'
-import type { SavedObject } from './saved-objects.ts'
-import { mergeObjects } from './saved-objects.ts'
+import { mergeObjects, type SavedObject } from './saved-objects.ts'
 import type { BackupContext } from './context.ts'
-import type { Listing } from './listing.ts'
-import { writeListing } from './listing.ts'
+import { writeListing, type Listing } from './listing.ts'
 import { writeManifest } from './manifest.ts'
 import { openPieces } from './pieces.ts'
 

@@ -22,8 +22,7 @@ import {
 import type { StoredBlob } from '../../objects/metadata/index.ts'
 import { RULES } from '../../objects/s3/index.ts'
 import type { BackupContext } from './context.ts'
-import type { Listing, OnDamage, SavedRecord } from './listing.ts'
-import { readListing } from './listing.ts'
+import { readListing, type Listing, type OnDamage, type SavedRecord } from './listing.ts'
 
 const HEADS = 'o/'
 const BUCKETS = 'b/'

@@ -20,8 +20,7 @@ import {
 import { fanOut } from './fan-out.ts'
 import { fetchHistory } from './fetch-history.ts'
 import { examineLifecycle } from './lifecycle.ts'
-import type { Surveyor } from './survey.ts'
-import { surveyCluster } from './survey.ts'
+import { surveyCluster, type Surveyor } from './survey.ts'
 
 export type Examiner = Surveyor & {
   readonly world: World

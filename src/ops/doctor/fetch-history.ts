@@ -1,7 +1,6 @@
 /** Fetches the servers' event history and metrics, for `skein status` and `skein doctor`. */
 import { httpGetText } from '../../client/index.ts'
-import type { ServerProbe, ClusterHistory } from '../health/index.ts'
-import { mergeHistories } from '../health/index.ts'
+import { mergeHistories, type ServerProbe, type ClusterHistory } from '../health/index.ts'
 import { EVENT_HISTORY_PATH, type EventHistoryResponse, type HistoryMetric } from '../../protocol/wire/index.ts'
 import type { TlsOptions, World } from '../../platform/world/index.ts'
 import { fanOut } from './fan-out.ts'

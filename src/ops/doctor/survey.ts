@@ -2,8 +2,7 @@
 import { SkeinError } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
 import type { Member, StatusResponse } from '../../protocol/etcd/index.ts'
-import type { Clock } from '../../platform/world/index.ts'
-import { addressOfUrl } from '../../platform/world/index.ts'
+import { addressOfUrl, type Clock } from '../../platform/world/index.ts'
 import type { ClusterState, LargeCluster, Scrape, ServerProbe, ServerState } from '../health/index.ts'
 import {
   aboutMember,

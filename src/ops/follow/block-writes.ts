@@ -5,8 +5,7 @@
 import { failure, SkeinError } from '../../platform/base/index.ts'
 import type { FollowState } from '../../protocol/wire/index.ts'
 import { follow } from './follower.ts'
-import type { Sides } from './phases.ts'
-import { blockWrites, drawAlarm, unblockWrites } from './phases.ts'
+import { blockWrites, drawAlarm, unblockWrites, type Sides } from './phases.ts'
 
 /** A handle to the watchdog process (`watchdog.ts`). */
 export type Watchdog = {

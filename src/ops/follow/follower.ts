@@ -11,8 +11,7 @@ import type {
   FollowEntry,
   FollowState,
 } from '../../protocol/wire/index.ts'
-import type { Sides } from './phases.ts'
-import { MAX_WRITE_BLOCK_MS, retry, transition, unblockWrites } from './phases.ts'
+import { MAX_WRITE_BLOCK_MS, retry, transition, unblockWrites, type Sides } from './phases.ts'
 
 export type Follower = Sides & {
   /** Called with the replication position after each poll of the etcd. */

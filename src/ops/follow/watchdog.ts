@@ -3,8 +3,7 @@
  * s, or `finish` exits. It is a separate process because `finish` may be killed at any time.
  */
 import type { FollowPhase } from '../../protocol/wire/index.ts'
-import type { Sides } from './phases.ts'
-import { MAX_WRITE_BLOCK_MS, unblockWrites } from './phases.ts'
+import { MAX_WRITE_BLOCK_MS, unblockWrites, type Sides } from './phases.ts'
 
 /**
  * Returns the migration's final phase. Unless it is `open` (cutover done), etcd accepts writes again. `gone` resolves

@@ -1,7 +1,6 @@
 /** Warns about stale or missing backups, based on the servers' metrics. */
 import type { Commands } from './commands.ts'
-import type { Scrape } from './prometheus.ts'
-import { singleSample } from './prometheus.ts'
+import { singleSample, type Scrape } from './prometheus.ts'
 import type { Finding } from './findings.ts'
 
 const LAST = 'skein_backup_last_success_timestamp_seconds'

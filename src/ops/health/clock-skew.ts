@@ -1,8 +1,6 @@
 /** Detects clock skew among the servers and this machine. */
-import type { Finding } from './findings.ts'
-import { seconds } from './findings.ts'
-import type { Scrape } from './prometheus.ts'
-import { singleSample } from './prometheus.ts'
+import { seconds, type Finding } from './findings.ts'
+import { singleSample, type Scrape } from './prometheus.ts'
 
 /** A clock's offset from this machine's, with an uncertainty of half the round trip. */
 export type ClockReading = { readonly aheadMs: number; readonly errorMs: number }

@@ -1,6 +1,5 @@
 /** Derives the leader, the participating members and write availability from all members' status. */
-import type { StatusResponse } from '../../protocol/etcd/index.ts'
-import { DISK_FULL_TEXT } from '../../protocol/etcd/index.ts'
+import { DISK_FULL_TEXT, type StatusResponse } from '../../protocol/etcd/index.ts'
 
 /** The state of a server's process, as its supervisor reports it. */
 export type ServerState = 'down' | 'starting' | 'up' | 'paused' | 'stopping'

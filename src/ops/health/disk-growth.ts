@@ -1,7 +1,6 @@
 /** Forecasts when each disk will be full, from the last week's trend. */
 import type { EventHistoryResponse } from '../../protocol/wire/index.ts'
-import type { Finding } from './findings.ts'
-import { gibibytes } from './findings.ts'
+import { gibibytes, type Finding } from './findings.ts'
 
 const HOUR_MS = 3_600_000
 /** The least history of free disk space needed to forecast a full disk: one day is too little. */

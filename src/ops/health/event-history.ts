@@ -3,8 +3,7 @@
  * once, by the server that observed it. Leaders are ordered by term, not by clock.
  */
 import type { EventHistoryResponse, HistoryEvent, HistorySpace } from '../../protocol/wire/index.ts'
-import type { SpaceGroup } from './space-groups.ts'
-import { groupSpaces } from './space-groups.ts'
+import { groupSpaces, type SpaceGroup } from './space-groups.ts'
 
 export type ClusterHistory = {
   readonly fromMs: number

@@ -2,8 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Member, StatusResponse } from '../../protocol/etcd/index.ts'
-import type { ClusterResponses, Health } from './index.ts'
-import { examineResponses, parseMetrics } from './index.ts'
+import { examineResponses, parseMetrics, type ClusterResponses, type Health } from './index.ts'
 
 const MEMBERS = [1, 2, 3].map((i) => ({
   id: BigInt(i),

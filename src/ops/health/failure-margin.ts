@@ -1,11 +1,9 @@
 /** The cluster's failure margin: how many more servers its weakest Raft group or placement group can lose. */
 import type { SpaceInfo } from '../../client/index.ts'
 import { failureMargin, OBJECT_METADATA_SPACE } from '../../protocol/wire/index.ts'
-import type { Sample, Scrape } from './prometheus.ts'
-import { singleSample } from './prometheus.ts'
+import { singleSample, type Sample, type Scrape } from './prometheus.ts'
 import type { Finding } from './findings.ts'
-import type { ClusterState } from './cluster-state.ts'
-import { isFull, isUp, storing, votersIn } from './cluster-state.ts'
+import { isFull, isUp, storing, votersIn, type ClusterState } from './cluster-state.ts'
 
 export type GroupMargin = {
   /** The name of a space, or `placement group N`. */

@@ -2,8 +2,7 @@
 import type { SpaceInfo } from '../../client/index.ts'
 import type { Commands } from './commands.ts'
 import type { Finding } from './findings.ts'
-import type { ServerProbe } from './cluster-state.ts'
-import { isUp } from './cluster-state.ts'
+import { isUp, type ServerProbe } from './cluster-state.ts'
 
 const isOn = (id: bigint, { name, copies }: SpaceInfo): boolean =>
   name !== 'default' && copies.some(({ memberId }) => memberId === id)

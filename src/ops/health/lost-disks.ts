@@ -2,8 +2,7 @@
  * Decides which servers have lost their disks. The evidence is the direction of a rejection: a peer has pinned another
  * instance id for the server. Being outnumbered is no evidence, because servers on empty disks accept each other.
  */
-import type { ClusterState } from './cluster-state.ts'
-import { majorityOf } from './cluster-state.ts'
+import { majorityOf, type ClusterState } from './cluster-state.ts'
 import type { Finding } from './findings.ts'
 import { formatList } from './format.ts'
 

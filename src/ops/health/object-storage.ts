@@ -1,10 +1,8 @@
 /** Object storage health checks: lost data, under-replication, and disks too full for more objects. */
 import type { Commands } from './commands.ts'
-import type { Scrape } from './prometheus.ts'
-import { singleSample } from './prometheus.ts'
+import { singleSample, type Scrape } from './prometheus.ts'
 import type { Finding } from './findings.ts'
-import type { ClusterState } from './cluster-state.ts'
-import { isUp } from './cluster-state.ts'
+import { isUp, type ClusterState } from './cluster-state.ts'
 
 type Read = {
   readonly standing: ClusterState

@@ -1,6 +1,5 @@
 /** Turns the load balancer's steps in the event history into incidents. Steps that follow each other make one. */
-import type { HistoryEvent } from '../../protocol/wire/index.ts'
-import { shardedSpaceNameOf } from '../../protocol/wire/index.ts'
+import { shardedSpaceNameOf, type HistoryEvent } from '../../protocol/wire/index.ts'
 import { formatList } from './format.ts'
 
 /** Longer than the cooldown of a group that has moved. */

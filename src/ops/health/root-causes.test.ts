@@ -2,8 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { rootCausesOf, peerRejection } from './root-causes.ts'
-import type { ClockReading } from './clock-skew.ts'
-import { examineClocks } from './clock-skew.ts'
+import { examineClocks, type ClockReading } from './clock-skew.ts'
 import type { Finding } from './findings.ts'
 
 const found = (code: string, server: string, peer?: string): Finding => ({

@@ -1,6 +1,5 @@
 /** Reduces findings to their root causes, and drops those that are only consequences. */
-import type { FailureCode } from '../../platform/base/index.ts'
-import { FAILURE_KINDS, tlsHintFor } from '../../platform/base/index.ts'
+import { FAILURE_KINDS, tlsHintFor, type FailureCode } from '../../platform/base/index.ts'
 import type { ClusterState } from './cluster-state.ts'
 import type { Finding } from './findings.ts'
 import { formatList } from './format.ts'

@@ -1,6 +1,5 @@
 /** Counts a cluster's servers, voters or not, in the same way for `skein status` and the console. */
-import type { ClusterState } from './cluster-state.ts'
-import { isUp } from './cluster-state.ts'
+import { isUp, type ClusterState } from './cluster-state.ts'
 import type { LargeCluster } from './large-cluster.ts'
 
 export type ServerCount = { readonly total: number; readonly up: number; readonly down: readonly string[] }

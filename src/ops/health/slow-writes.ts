@@ -1,8 +1,7 @@
 /** Explains slow writes by correlating them with disk, event loop and CPU metrics of the same time steps. */
 import type { EventHistoryResponse, HistoryMetric } from '../../protocol/wire/index.ts'
 import type { Finding } from './findings.ts'
-import type { StepRange } from './time-series.ts'
-import { series } from './time-series.ts'
+import { series, type StepRange } from './time-series.ts'
 import { formatList, formatDuration } from './format.ts'
 import type { ClusterHistory } from './event-history.ts'
 import type { IncidentReport, Incident, Span } from './incidents.ts'

@@ -1,8 +1,7 @@
 /**
  * Groups spaces with identical event histories, so that a cluster with a thousand spaces is analysed once per group.
  */
-import type { HistoryEvent, HistorySpace, SpaceRanges } from '../../protocol/wire/index.ts'
-import { numbersIn } from '../../protocol/wire/index.ts'
+import { numbersIn, type HistoryEvent, type HistorySpace, type SpaceRanges } from '../../protocol/wire/index.ts'
 
 /** A non-empty, sorted group of space numbers. */
 export type SpaceGroup = readonly [number, ...number[]]

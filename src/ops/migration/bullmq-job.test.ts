@@ -1,8 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { utf8 } from '../../platform/base/index.ts'
-import type { Translation } from './bullmq-job.ts'
-import { translateJob } from './bullmq-job.ts'
+import { translateJob, type Translation } from './bullmq-job.ts'
 import { configureCallOf } from './bullmq-limits.ts'
 
 function translate(opts: object, more: Readonly<Record<string, string>> = {}, id = '7'): Translation {

@@ -6,8 +6,7 @@
  */
 import { failure, quote, SkeinError, strictText } from '../../platform/base/index.ts'
 import { displayKey, MAX_REQUEST_BYTES, pairsOf, replyBytes, replyList, replyText } from './common.ts'
-import type { RedisConnection, RedisReply } from './types.ts'
-import { RemoteError } from './types.ts'
+import { RemoteError, type RedisConnection, type RedisReply } from './types.ts'
 
 /** The states from which jobs are moved, in the order in which BullMQ would run them. Version 6 has no `paused` list. */
 export const PENDING_STATES = ['paused', 'wait', 'prioritized', 'delayed'] as const

@@ -6,8 +6,7 @@
  * a concurrent one still needs.
  */
 import { failure, latin1, SkeinError } from '../../platform/base/index.ts'
-import type { Client, Comparison, Operation, View } from '../../client/index.ts'
-import { codecs } from '../../client/index.ts'
+import { codecs, type Client, type Comparison, type Operation, type View } from '../../client/index.ts'
 import type { BullmqJob, JobVersion } from './bullmq-queue.ts'
 import { replyText } from './common.ts'
 import type { QuotaForecast } from './quota-forecast.ts'

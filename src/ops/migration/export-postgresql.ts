@@ -3,14 +3,11 @@
  * writes the revision that the table has reached, so a restart resumes there without gaps or duplicates.
  */
 import { failure, latin1, SkeinError, strictText, utf8 } from '../../platform/base/index.ts'
-import type { Client, Entry, View } from '../../client/index.ts'
-import { codecs } from '../../client/index.ts'
+import { codecs, type Client, type Entry, type View } from '../../client/index.ts'
 import { displayKey } from './common.ts'
 import { PostgresqlSession } from './postgresql-session.ts'
-import type { Checkpoint, Row } from './postgresql-table.ts'
-import { PostgresqlTable } from './postgresql-table.ts'
-import type { MigrationClock, Reporter, SqlConnection } from './types.ts'
-import { RemoteError } from './types.ts'
+import { PostgresqlTable, type Checkpoint, type Row } from './postgresql-table.ts'
+import { RemoteError, type MigrationClock, type Reporter, type SqlConnection } from './types.ts'
 
 export type Synced =
   | { readonly type: 'resumed'; readonly revision: number }

@@ -3,13 +3,10 @@
  * pauses the BullMQ queue, and returns when no job is active there and nothing more can be moved.
  */
 import { EMPTY, failure, SkeinError } from '../../platform/base/index.ts'
-import type { Client, JobQueue, PushOptions } from '../../client/index.ts'
-import { codecs } from '../../client/index.ts'
-import type { Translation } from './bullmq-job.ts'
-import { translateJob } from './bullmq-job.ts'
+import { codecs, type Client, type JobQueue, type PushOptions } from '../../client/index.ts'
+import { translateJob, type Translation } from './bullmq-job.ts'
 import { configureCallOf } from './bullmq-limits.ts'
-import type { BullmqJob, BullmqScheduler, BullmqState } from './bullmq-queue.ts'
-import { BullmqQueue, PENDING_STATES } from './bullmq-queue.ts'
+import { BullmqQueue, PENDING_STATES, type BullmqJob, type BullmqScheduler, type BullmqState } from './bullmq-queue.ts'
 import { matchesReceipt, Receipts } from './bullmq-receipts.ts'
 import { rejectionOf } from './common.ts'
 import { QuotaForecast } from './quota-forecast.ts'

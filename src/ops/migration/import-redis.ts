@@ -3,15 +3,12 @@
  * Skein, so it can be repeated and never overwrites what the application has written since.
  */
 import { concatBytes, equalBytes, failure, SkeinError, text, utf8 } from '../../platform/base/index.ts'
-import type { Client, Entry, View } from '../../client/index.ts'
-import { codecs } from '../../client/index.ts'
+import { codecs, type Client, type Entry, type View } from '../../client/index.ts'
 import { displayKey, rejectionOf, replyBytes, replyList, replyText } from './common.ts'
 import { ExpiryLeases } from './expiry-leases.ts'
 import { QuotaForecast } from './quota-forecast.ts'
-import type { RedisEncoding, RedisValue } from './redis-value.ts'
-import { readRedisValue } from './redis-value.ts'
-import type { MigrationClock, RedisConnection, Reporter } from './types.ts'
-import { RemoteError } from './types.ts'
+import { readRedisValue, type RedisEncoding, type RedisValue } from './redis-value.ts'
+import { RemoteError, type MigrationClock, type RedisConnection, type Reporter } from './types.ts'
 
 export type RedisImport = {
   readonly client: Client

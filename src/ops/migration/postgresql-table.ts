@@ -3,8 +3,7 @@
  * Values reach PostgreSQL as the JSON text that Skein stores, so numbers keep all their digits.
  */
 import { failure, SkeinError, utf8 } from '../../platform/base/index.ts'
-import type { SqlConnection } from './types.ts'
-import { RemoteError } from './types.ts'
+import { RemoteError, type SqlConnection } from './types.ts'
 
 export type Row = { readonly key: string; readonly json: string | null; readonly revision: number }
 type OnKept = (key: string, reason: string) => void

@@ -3,8 +3,7 @@
  * block Redis, fill its output buffer, and exhaust this process's memory.
  */
 import { MAX_REQUEST_BYTES, replyBytes, replyList, replyText } from './common.ts'
-import type { RedisConnection, RedisReply } from './types.ts'
-import { RemoteError } from './types.ts'
+import { RemoteError, type RedisConnection, type RedisReply } from './types.ts'
 
 export type RedisType = 'string' | 'hash' | 'list' | 'set' | 'zset'
 

@@ -1,10 +1,8 @@
 /** Reads a Redis key of any type, and encodes it as one Skein value. */
 import { strictText, text, toBase64, utf8 } from '../../platform/base/index.ts'
 import { MAX_REQUEST_BYTES, pairsOf, replyBytes, replyList, replyText, tooLarge } from './common.ts'
-import type { RedisType } from './redis-size.ts'
-import { excessOf } from './redis-size.ts'
-import type { RedisConnection, RedisReply } from './types.ts'
-import { RemoteError } from './types.ts'
+import { excessOf, type RedisType } from './redis-size.ts'
+import { RemoteError, type RedisConnection, type RedisReply } from './types.ts'
 
 /**
  * `text` and `base64` store a Redis value as JSON, with its strings in UTF-8 or base64. `raw` is `text`, but stores a

@@ -3,8 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { utf8 } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
-import type { Journal } from './index.ts'
-import { follow } from './index.ts'
+import { follow, type Journal } from './index.ts'
 
 const batchOf = (revision: number) => ({
   revision,

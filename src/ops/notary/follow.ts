@@ -10,8 +10,7 @@ import { hashOfChange } from '../proof/index.ts'
 import type { Clock } from '../../platform/world/index.ts'
 import { audit } from './audit.ts'
 import type { Journal } from './tree-store.ts'
-import type { Leaf } from './leaves.ts'
-import { areEqual } from './leaves.ts'
+import { areEqual, type Leaf } from './leaves.ts'
 
 /** Backpressure: stop reading the space's watch while this many changes are waiting to be signed. */
 const MAX_UNSIGNED = 10_000

@@ -1,6 +1,5 @@
 /** Promisifies a callback-style disk operation. A failure rejects with a `SkeinError`. */
-import { SkeinError } from '../../platform/base/index.ts'
-import type { Done } from '../../platform/base/index.ts'
+import { SkeinError, type Done } from '../../platform/base/index.ts'
 
 export async function promised<T>(begin: (done: Done<T>) => void): Promise<T> {
   return new Promise((resolve, reject) => {

@@ -16,11 +16,9 @@ import {
   inclusionText,
   signedNote,
 } from '../proof/index.ts'
-import type { Disk, DiskFile } from '../../platform/world/index.ts'
-import type { Leaf, Leaves } from './leaves.ts'
-import { openLeaves } from './leaves.ts'
+import { openLeaves, type Leaf, type Leaves } from './leaves.ts'
 import { ifFound, promised } from './promisify.ts'
-import { replaceWithin } from '../../platform/world/index.ts'
+import { replaceWithin, type Disk, type DiskFile } from '../../platform/world/index.ts'
 
 const MAX_FILE_BYTES = 64 * 1024
 

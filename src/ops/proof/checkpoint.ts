@@ -2,8 +2,7 @@
 import { toBase64 } from '../../platform/base/index.ts'
 import { HASH_BYTES } from './merkle.ts'
 import { decodeCanonicalBase64, invalid } from './invalid.ts'
-import type { NoteKey } from './signed-note.ts'
-import { readNote } from './signed-note.ts'
+import { readNote, type NoteKey } from './signed-note.ts'
 
 /** The state of a Merkle tree that a notary signs. */
 export type Checkpoint = {

@@ -2,8 +2,7 @@
  * An append-only Merkle tree that keeps one hash per 256 leaves in memory, plus the last block: about 50 MB for 100
  * million leaves. Callers supply other leaves for proofs.
  */
-import type { Subtrees } from './merkle.ts'
-import { consistencyPath, inclusionPath, nodeHash, rootOf } from './merkle.ts'
+import { consistencyPath, inclusionPath, nodeHash, rootOf, type Subtrees } from './merkle.ts'
 
 /** Merkle leaves are stored and read in blocks of this many. */
 export const BLOCK_LEAVES = 256

@@ -1,11 +1,9 @@
 /** Verifies inclusion and consistency proofs offline, given the notary's key. */
 import { equalBytes, toBase64 } from '../../platform/base/index.ts'
-import type { Checkpoint } from './checkpoint.ts'
-import { readCheckpoint } from './checkpoint.ts'
+import { readCheckpoint, type Checkpoint } from './checkpoint.ts'
 import { rootByInclusion, rootsByConsistency } from './merkle.ts'
 import { invalid } from './invalid.ts'
-import type { Change } from './leaf.ts'
-import { hashOfChange } from './leaf.ts'
+import { hashOfChange, type Change } from './leaf.ts'
 import { readKey } from './signed-note.ts'
 import { readExtension, readInclusion } from './proof-format.ts'
 

@@ -1,18 +1,14 @@
 /** Finds out what a cluster has where a backup is to go, for the planner (`plan.ts`). It changes nothing. */
-import type { AvailableSpace, Client, SpaceInfo } from '../../client/index.ts'
-import { codecs } from '../../client/index.ts'
-import type { Failure } from '../../platform/base/index.ts'
-import { LEVELS, SkeinError, text } from '../../platform/base/index.ts'
+import { codecs, type AvailableSpace, type Client, type SpaceInfo } from '../../client/index.ts'
+import { LEVELS, SkeinError, text, type Failure } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import type { StatusResponse } from '../../protocol/etcd/index.ts'
 import { isShardedKey, MARKER_KEY } from '../backup/formats/index.ts'
-import type { SavedValues } from '../backup/index.ts'
-import { findMerge } from '../backup/index.ts'
+import { findMerge, type SavedValues } from '../backup/index.ts'
 import { count } from '../health/index.ts'
 import type { ClusterLevel, Destination, OpenSpace } from './plan.ts'
 import { probeRestore } from './revisions.ts'
-import type { SpaceBackup } from './space-backup.ts'
-import { readPairs } from './space-backup.ts'
+import { readPairs, type SpaceBackup } from './space-backup.ts'
 import { isAccessDenied, requiresAuth } from './users.ts'
 
 export type Cluster = {

@@ -1,15 +1,12 @@
 /** Plans and restores the objects of a snapshot: some of one bucket, or all with their settings and access keys. */
 import type { ObjectBackupCalls } from '../../client/index.ts'
-import type { Failure } from '../../platform/base/index.ts'
-import { LEVELS, SkeinError } from '../../platform/base/index.ts'
+import { LEVELS, SkeinError, type Failure } from '../../platform/base/index.ts'
 import { OBJECT_METADATA_SPACE } from '../../protocol/wire/index.ts'
 import type { BackupContext, ObjectCounts, RestoreOptions, RestoreReport, SavedObjects } from '../backup/index.ts'
 import { bucketsToRestore, countObjects, mayRestoreAccessKeys, restoreObjects } from '../backup/index.ts'
-import type { Cluster } from './destination.ts'
-import { anyStatus } from './destination.ts'
+import { anyStatus, type Cluster } from './destination.ts'
 import { refusal } from './plan.ts'
-import type { CommandLine, Reporter } from './settings.ts'
-import { withMetadataSettings } from './settings.ts'
+import { withMetadataSettings, type CommandLine, type Reporter } from './settings.ts'
 import type { Catalogue, OnProgress } from './space-backup.ts'
 
 export type ObjectsSource = {

@@ -9,8 +9,7 @@
  * | sharded   | `values`, with put-if-absent         |                            |
  */
 import type { SpaceInfo } from '../../client/index.ts'
-import type { Failure, FailureCode } from '../../platform/base/index.ts'
-import { describeLevel, failure, LEVELS } from '../../platform/base/index.ts'
+import { describeLevel, failure, LEVELS, type Failure, type FailureCode } from '../../platform/base/index.ts'
 import { isSpaceName } from '../../protocol/wire/index.ts'
 import type { CommandLine } from './settings.ts'
 

@@ -1,18 +1,15 @@
 /** Restores strong spaces in simulated clusters. Invariant: every replica ends with the state of the backup. */
 import assert from 'node:assert/strict'
 import { concatBytes, EMPTY, SkeinError, spaceId, text, utf8 } from '../../platform/base/index.ts'
-import type { Client } from '../../client/index.ts'
-import { codecs, connectClient } from '../../client/index.ts'
+import { codecs, connectClient, type Client } from '../../client/index.ts'
 import { recordToRestore } from '../../replication/replica/index.ts'
-import type { ClusterTest } from '../../cluster/member/scenario.testkit.ts'
-import { SMALL, clusterTest } from '../../cluster/member/scenario.testkit.ts'
+import { SMALL, clusterTest, type ClusterTest } from '../../cluster/member/scenario.testkit.ts'
 import { clientOf, isolate } from '../../cluster/spaces/available-replicas.testkit.ts'
 import type { BackupPair, RestoreEntry, RestoreProgress } from '../../protocol/wire/index.ts'
 import type { Output } from '../../cli/output.ts'
 import { beginRestore } from './revisions.ts'
 import { restoreSpace } from './space.ts'
-import type { SpaceBackup } from './space-backup.ts'
-import { describeBackup, readPairs } from './space-backup.ts'
+import { describeBackup, readPairs, type SpaceBackup } from './space-backup.ts'
 
 const worldOf = (it: ClusterTest) => it.simulation.process('operator').world
 

@@ -2,12 +2,10 @@
 import { compareBytes, SkeinError, spaceId } from '../../platform/base/index.ts'
 import type { Client } from '../../client/index.ts'
 import { recordToRestore, withLastTimestamp } from '../../replication/replica/index.ts'
-import type { BackupPair, RestoreProgress } from '../../protocol/wire/index.ts'
-import { MAX_RESTORE_RECORDS } from '../../protocol/wire/index.ts'
+import { MAX_RESTORE_RECORDS, type BackupPair, type RestoreProgress } from '../../protocol/wire/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { hasAuthEnabled, isAccessDenied, requiresAuth } from './users.ts'
-import type { OnProgress, SpaceBackup } from './space-backup.ts'
-import { rejectIfReplaced, restorePairs } from './space-backup.ts'
+import { rejectIfReplaced, restorePairs, type OnProgress, type SpaceBackup } from './space-backup.ts'
 
 /** The size limit of one batch of backup records. A larger record is sent alone, and still fits in one message. */
 const BATCH_BYTES = 256 * 1024

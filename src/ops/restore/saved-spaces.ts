@@ -1,8 +1,7 @@
 /** How a restore reads a backup: one interface to a file, a directory of files, and a snapshot of a target. */
 import { refuse } from '../../platform/base/index.ts'
 import type { EtcdSummary } from '../../replication/replica/index.ts'
-import type { BackupContext, ChosenSnapshot } from '../backup/index.ts'
-import { readSpace } from '../backup/index.ts'
+import { readSpace, type BackupContext, type ChosenSnapshot } from '../backup/index.ts'
 import type { OnProgress } from './space-backup.ts'
 
 /** The summary of an etcd snapshot or data directory. */

@@ -1,8 +1,7 @@
 /** Restores the replication factors and leader zones of a space and its shards. */
 import { compareBytes, DEFAULT_REPLICAS, EMPTY, quote, SkeinError } from '../../platform/base/index.ts'
 import type { Client, SpaceInfo } from '../../client/index.ts'
-import type { SpaceSettings } from '../../protocol/wire/index.ts'
-import { OBJECT_METADATA_SPACE } from '../../protocol/wire/index.ts'
+import { OBJECT_METADATA_SPACE, type SpaceSettings } from '../../protocol/wire/index.ts'
 
 /** Receives the results and warnings of a restore. */
 export type Reporter = {

@@ -1,6 +1,5 @@
 /** Reads the backup of one space, and collects what a restore needs before its first write. */
-import type { Result } from '../../platform/base/index.ts'
-import { equalBytes, refuse, SkeinError } from '../../platform/base/index.ts'
+import { equalBytes, refuse, SkeinError, type Result } from '../../platform/base/index.ts'
 import type { SpaceInfo } from '../../client/index.ts'
 import { liveRecordOf } from '../../storage/mvcc/index.ts'
 import type { ClusterSize, UserOrRole } from '../../replication/replica/index.ts'
@@ -13,8 +12,7 @@ import {
   userOrRoleOf,
   withSizeIn,
 } from '../../replication/replica/index.ts'
-import type { BackupSummary } from '../../cluster/member/index.ts'
-import { isBackupOfDefault, readBackup } from '../../cluster/member/index.ts'
+import { isBackupOfDefault, readBackup, type BackupSummary } from '../../cluster/member/index.ts'
 import type { BackupHeader, BackupPair, SpaceSettings } from '../../protocol/wire/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import type { SavedShards } from '../backup/formats/index.ts'

@@ -1,10 +1,8 @@
 /** Restores one space into a running cluster: observes the destination, asks the planner, and carries out its plan. */
-import type { AvailableSpace, Client, SpaceInfo } from '../../client/index.ts'
-import { codecs } from '../../client/index.ts'
+import { codecs, type AvailableSpace, type Client, type SpaceInfo } from '../../client/index.ts'
 import { EMPTY, refuse, SkeinError, toHex } from '../../platform/base/index.ts'
 import type { SpaceSettings } from '../../protocol/wire/index.ts'
-import type { Lease } from '../../storage/mvcc/index.ts'
-import { liveRecordOf } from '../../storage/mvcc/index.ts'
+import { liveRecordOf, type Lease } from '../../storage/mvcc/index.ts'
 import {
   isValuesRecord,
   missingValuesOf,
@@ -12,20 +10,14 @@ import {
   restoreSavedPermissions,
   restoreShardedPairs,
 } from '../backup/formats/index.ts'
-import type { ReadRecords, SavedValues } from '../backup/index.ts'
-import { mergeValues, planMerge } from '../backup/index.ts'
+import { mergeValues, planMerge, type ReadRecords, type SavedValues } from '../backup/index.ts'
 import { count } from '../health/index.ts'
-import type { Cluster } from './destination.ts'
-import { observeSpace } from './destination.ts'
-import type { RestoreMarker } from './marker.ts'
-import { restoreMarker, strongSpace } from './marker.ts'
-import type { Destination, SpacePlan, SpaceRequest } from './plan.ts'
-import { planSpace } from './plan.ts'
+import { observeSpace, type Cluster } from './destination.ts'
+import { restoreMarker, strongSpace, type RestoreMarker } from './marker.ts'
+import { planSpace, type Destination, type SpacePlan, type SpaceRequest } from './plan.ts'
 import { beginRestore, completeRestore } from './revisions.ts'
-import type { CommandLine, Reporter } from './settings.ts'
-import { restoreSettings, settingsAt } from './settings.ts'
-import type { OnProgress, SpaceBackup } from './space-backup.ts'
-import { readPairs, rejectIfReplaced, restorePairs } from './space-backup.ts'
+import { restoreSettings, settingsAt, type CommandLine, type Reporter } from './settings.ts'
+import { readPairs, rejectIfReplaced, restorePairs, type OnProgress, type SpaceBackup } from './space-backup.ts'
 import { hasAuthEnabled, requiresAuth, restoreUsers } from './users.ts'
 
 export type SpaceRestore = Cluster & {

@@ -1,6 +1,5 @@
 /** Restores one space of a backup, or all but `default` and then the objects, into a running cluster. */
-import type { Failure } from '../../platform/base/index.ts'
-import { refuse, SkeinError } from '../../platform/base/index.ts'
+import { refuse, SkeinError, type Failure } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { isDamage } from '../backup/index.ts'
 import type { Cluster } from './destination.ts'
@@ -9,10 +8,8 @@ import { checkObjects, previewObjects, restoreAllObjects } from './objects.ts'
 import type { SpaceKind, SpacePlan } from './plan.ts'
 import type { SavedSpaces } from './saved-spaces.ts'
 import type { CommandLine, Reporter } from './settings.ts'
-import type { Catalogue, OnProgress } from './space-backup.ts'
-import { describeBackup } from './space-backup.ts'
-import type { SpaceRestore } from './space.ts'
-import { previewSpace, replicasOf, restoreSpace, warnOf } from './space.ts'
+import { describeBackup, type Catalogue, type OnProgress } from './space-backup.ts'
+import { previewSpace, replicasOf, restoreSpace, warnOf, type SpaceRestore } from './space.ts'
 
 export type Restore = Cluster & {
   readonly output: Reporter

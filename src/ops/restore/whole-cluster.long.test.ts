@@ -1,20 +1,16 @@
 /** Restores one simulated cluster into another. Invariant: the new one ends with the state of the backup, or says so. */
 import assert from 'node:assert/strict'
 import type { Output } from '../../cli/output.ts'
-import type { Client } from '../../client/index.ts'
-import { connectClient } from '../../client/index.ts'
-import type { ClusterTest } from '../../cluster/member/scenario.testkit.ts'
-import { clusterTest, SMALL } from '../../cluster/member/scenario.testkit.ts'
-import type { SimCluster } from '../../lab/index.ts'
-import { createSimCluster } from '../../lab/index.ts'
+import { connectClient, type Client } from '../../client/index.ts'
+import { clusterTest, SMALL, type ClusterTest } from '../../cluster/member/scenario.testkit.ts'
+import { createSimCluster, type SimCluster } from '../../lab/index.ts'
 import { ownerOf } from '../../objects/s3/index.ts'
 import { concatBytes, EMPTY } from '../../platform/base/index.ts'
 import type { RestoreEntry, RestoreProgress } from '../../protocol/wire/index.ts'
 import { underLock } from '../scale/index.ts'
 import { BEYOND_ALL_RECORDS } from './revisions.ts'
 import type { SavedSpaces } from './saved-spaces.ts'
-import type { WholeClusterRestore } from './whole-cluster.ts'
-import { inspectCluster, restoreWholeCluster } from './whole-cluster.ts'
+import { inspectCluster, restoreWholeCluster, type WholeClusterRestore } from './whole-cluster.ts'
 
 const ROOT = { username: 'root', password: 'secret' }
 const SPACES = ['orders', 'stock']

@@ -12,8 +12,7 @@ import { restoreSize, sleep } from '../backup/index.ts'
 import { count } from '../health/index.ts'
 import { HOOK_LEASE } from '../scale/index.ts'
 import type { Cluster } from './destination.ts'
-import type { RestoredObjects } from './objects.ts'
-import { isComplete, previewObjects, restoreAllObjects } from './objects.ts'
+import { isComplete, previewObjects, restoreAllObjects, type RestoredObjects } from './objects.ts'
 import {
   notEmpty,
   otherRestore,
@@ -22,13 +21,10 @@ import {
   refusalOfOtherBump,
   RESTORED_BEFORE,
 } from './plan-cluster.ts'
-import type { SpacePlan } from './plan.ts'
-import { planSpace } from './plan.ts'
+import { planSpace, type SpacePlan } from './plan.ts'
 import { completeRestore, probeRestore } from './revisions.ts'
-import type { SpaceBackup } from './space-backup.ts'
-import { describeBackup } from './space-backup.ts'
-import type { SpaceRestore } from './space.ts'
-import { previewSpace, requestOf } from './space.ts'
+import { describeBackup, type SpaceBackup } from './space-backup.ts'
+import { previewSpace, requestOf, type SpaceRestore } from './space.ts'
 import type { PlannedSpace, Restore, RestorePlan, SpacesRestore } from './spaces.ts'
 import { firstRefusal, planSpaces, tryRestoreSpace } from './spaces.ts'
 import { hasAuthEnabled } from './users.ts'

@@ -5,16 +5,12 @@
 import { messageOf, SkeinError } from '../../platform/base/index.ts'
 import type { Bundle, BundleReport } from '../../protocol/wire/index.ts'
 import { covers } from '../../replication/crdt/index.ts'
-import type { Refusal } from './carrier-reader.ts'
-import { createCarrierReader } from './carrier-reader.ts'
+import { createCarrierReader, type Refusal } from './carrier-reader.ts'
 import { createCarrierWriter } from './carrier-writer.ts'
-import type { AgentContext } from './context.ts'
-import { tuningOf } from './context.ts'
+import { tuningOf, type AgentContext } from './context.ts'
 import { openInbox } from './inbox.ts'
-import type { Outbox } from './outbox.ts'
-import { openOutbox } from './outbox.ts'
-import type { ReplicaConnection } from './replica-stream.ts'
-import { awaitVector, connectReplica } from './replica-stream.ts'
+import { openOutbox, type Outbox } from './outbox.ts'
+import { awaitVector, connectReplica, type ReplicaConnection } from './replica-stream.ts'
 
 const MAX_REFUSALS_SHOWN = 5
 

@@ -1,12 +1,10 @@
 /** Reads the other site's files at the carrier. Nothing in them is trusted before it is authenticated. */
-import type { Result } from '../../platform/base/index.ts'
-import { err, failure, ok, SkeinError } from '../../platform/base/index.ts'
+import { err, failure, ok, SkeinError, type Result } from '../../platform/base/index.ts'
 import type { Bundle, Payload, VersionVector } from '../../protocol/wire/index.ts'
 import { BUNDLE, decodeCrdtMessage, MAX_EXCHANGE_MESSAGE_BYTES } from '../../protocol/wire/index.ts'
 import { covers, newestOf } from '../../replication/crdt/index.ts'
 import type { Stored } from '../backup/index.ts'
-import type { AgentContext } from './context.ts'
-import { MAX_BUNDLE_BYTES, vectorOf } from './context.ts'
+import { MAX_BUNDLE_BYTES, vectorOf, type AgentContext } from './context.ts'
 import { SUFFIX } from './file-names.ts'
 
 /** A refused file is read again when its size changes, or after this time: a repair may keep the size. */

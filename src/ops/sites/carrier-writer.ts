@@ -1,12 +1,10 @@
 /** Writes this site's files at the carrier: the bundles that are due, or else a heartbeat with only a report. */
 import { refuse } from '../../platform/base/index.ts'
-import type { Payload, BundleReport } from '../../protocol/wire/index.ts'
-import { BUNDLE } from '../../protocol/wire/index.ts'
+import { BUNDLE, type Payload, type BundleReport } from '../../protocol/wire/index.ts'
 import type { AgentContext } from './context.ts'
 import { fileNameOf, isOwnFile } from './file-names.ts'
 import type { Outbox } from './outbox.ts'
-import type { WriterIdentity } from './writer-identity.ts'
-import { openWriterIdentity } from './writer-identity.ts'
+import { openWriterIdentity, type WriterIdentity } from './writer-identity.ts'
 
 /** Heartbeats reveal that the last bundle was lost. They come every ten visits, but at least this often. */
 const MAX_HEARTBEAT_MS = 600_000

@@ -2,8 +2,7 @@
  * The names of bundles at the carrier: `TICK-INCARNATION-TAG.bundle`. The tick comes first, so carriers that sort keep
  * the order. The tag authenticates the name, so the sender never deletes a file that another program has written.
  */
-import type { LinkCipher } from './context.ts'
-import { hex } from './context.ts'
+import { hex, type LinkCipher } from './context.ts'
 
 export const SUFFIX = '.bundle'
 const TICK_DIGITS = 12

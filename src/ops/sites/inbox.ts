@@ -3,13 +3,10 @@
  * replica covers its base, and a snapshot until all its pieces are here, so the replica stays causally closed.
  */
 import { refuse, SkeinError } from '../../platform/base/index.ts'
-import type { HeldRange, Payload, VersionVector } from '../../protocol/wire/index.ts'
-import { MAX_HELD_RANGES } from '../../protocol/wire/index.ts'
+import { MAX_HELD_RANGES, type HeldRange, type Payload, type VersionVector } from '../../protocol/wire/index.ts'
 import { covers } from '../../replication/crdt/index.ts'
-import type { AgentContext } from './context.ts'
-import { nameOf } from './context.ts'
-import type { Header } from './records.ts'
-import { completeSnapshots, headerOf, openShelf } from './records.ts'
+import { nameOf, type AgentContext } from './context.ts'
+import { completeSnapshots, headerOf, openShelf, type Header } from './records.ts'
 import type { ReplicaConnection, ReplicaStream } from './replica-stream.ts'
 
 export interface Inbox {

@@ -4,13 +4,11 @@
  */
 import { EMPTY, refuse } from '../../platform/base/index.ts'
 import type { Exchange } from '../../client/index.ts'
-import type { Dot } from '../../protocol/wire/index.ts'
-import { encodeCrdtMessage, SITE_MARKER_KEY } from '../../protocol/wire/index.ts'
+import { encodeCrdtMessage, SITE_MARKER_KEY, type Dot } from '../../protocol/wire/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { covers } from '../../replication/crdt/index.ts'
 import { drawId, tuningOf, vectorOf } from './context.ts'
-import type { ReplicaStream } from './replica-stream.ts'
-import { streamOn } from './replica-stream.ts'
+import { streamOn, type ReplicaStream } from './replica-stream.ts'
 
 /** Returns the space's marker, and writes one if it has none. Closes the stream. */
 export async function markSpace(world: Pick<World, 'random'>, exchange: Exchange): Promise<Dot> {

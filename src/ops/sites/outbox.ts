@@ -10,13 +10,10 @@ import type { Writable } from '../../platform/base/index.ts'
 import type { Change, CrdtMessage, Ledger, Payload, BundleReport, VersionVector } from '../../protocol/wire/index.ts'
 import { encodeChanges, encodeCrdtMessage } from '../../protocol/wire/index.ts'
 import { covers, newestOf, union } from '../../replication/crdt/index.ts'
-import type { AgentContext } from './context.ts'
-import { createMutex, drawId, nameOf, tuningOf, vectorOf } from './context.ts'
+import { createMutex, drawId, nameOf, tuningOf, vectorOf, type AgentContext } from './context.ts'
 import { tickOf } from './file-names.ts'
-import type { Header, Shelf } from './records.ts'
-import { completeSnapshots, headerOf, openShelf, readLedger, writeLedger } from './records.ts'
-import type { ReplicaStream } from './replica-stream.ts'
-import { connectReplica } from './replica-stream.ts'
+import { completeSnapshots, headerOf, openShelf, readLedger, writeLedger, type Header, type Shelf } from './records.ts'
+import { connectReplica, type ReplicaStream } from './replica-stream.ts'
 
 const SAVE_EVERY_MS = 1_000
 

@@ -3,10 +3,8 @@
  * because the other site would trust damage that the agent has sealed. A damaged file counts as missing.
  */
 import { concatBytes, readU32, SkeinError, writeU32 } from '../../platform/base/index.ts'
-import type { Ledger, Payload } from '../../protocol/wire/index.ts'
-import { LEDGER, PAYLOAD } from '../../protocol/wire/index.ts'
-import type { AgentContext } from './context.ts'
-import { nameOf } from './context.ts'
+import { LEDGER, PAYLOAD, type Ledger, type Payload } from '../../protocol/wire/index.ts'
+import { nameOf, type AgentContext } from './context.ts'
 
 const PAYLOAD_NAME = /^(?:in|out)\/[0-9a-f]{12}-[0-9a-f]{16}$/
 

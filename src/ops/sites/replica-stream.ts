@@ -5,8 +5,7 @@ import type { CrdtMessage, VersionVector } from '../../protocol/wire/index.ts'
 import { decodeCrdtMessage, encodeCrdtMessage, EXCHANGE_WINDOW } from '../../protocol/wire/index.ts'
 import { covers } from '../../replication/crdt/index.ts'
 import { sleep } from '../backup/index.ts'
-import type { AgentContext } from './context.ts'
-import { tuningOf, vectorOf } from './context.ts'
+import { tuningOf, vectorOf, type AgentContext } from './context.ts'
 
 /** One message of a snapshot can take as long as merging all local entries. */
 const MERGE_TIMEOUTS = 60

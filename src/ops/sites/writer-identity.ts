@@ -6,8 +6,7 @@
  * that are at the carrier, as it must after losing the old one. A rival is known by writing later ones.
  */
 import { text, utf8 } from '../../platform/base/index.ts'
-import type { AgentContext } from './context.ts'
-import { drawId } from './context.ts'
+import { drawId, type AgentContext } from './context.ts'
 import { incarnationOf, tickOf } from './file-names.ts'
 import { readChecked, writeChecked } from './records.ts'
 

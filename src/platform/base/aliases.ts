@@ -1,6 +1,5 @@
 /** Renamed options. The old name keeps working without a warning, but must not contradict the new one. */
-import type { FailureCode } from './failure.ts'
-import { failure, SkeinError } from './failure.ts'
+import { failure, SkeinError, type FailureCode } from './failure.ts'
 
 type Named<T> = readonly [name: string, value: T | undefined]
 

@@ -4,8 +4,7 @@
  */
 import { handleRejection } from './thenables.ts'
 import { messageOf } from './thrown.ts'
-import type { Warn } from './warnings.ts'
-import { throttleWarnings } from './warnings.ts'
+import { throttleWarnings, type Warn } from './warnings.ts'
 
 /** Returns a function that reports exceptions of the application callback named `what` as warnings. */
 export function exceptionReporter(warn: Warn | undefined, what: string): (thrown: unknown) => void {

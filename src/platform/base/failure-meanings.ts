@@ -1,6 +1,5 @@
 /** The meaning of each error code. Separate from `failure.ts` so that browser bundles can leave it out. */
-import type { FailureCode, FailureKind } from './failure.ts'
-import { KINDS } from './failure.ts'
+import { KINDS, type FailureCode, type FailureKind } from './failure.ts'
 
 const MEANINGS: Readonly<Record<FailureCode, string>> = {
   'not-leader': 'This server is not the leader of the Raft group.',

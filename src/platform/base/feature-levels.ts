@@ -5,8 +5,7 @@
  *
  * A new feature gets the next number. Numbers are never changed or reused.
  */
-import type { Failure } from './failure.ts'
-import { failure } from './failure.ts'
+import { failure, type Failure } from './failure.ts'
 import { firstVersionWith, versionAtLevel } from './releases.ts'
 import { VERSION } from './version.ts'
 

@@ -1,7 +1,6 @@
 /** Joins concurrent callback-style operations. */
 import type { AnyFailure } from './failure.ts'
-import type { Result } from './result.ts'
-import { ok } from './result.ts'
+import { ok, type Result } from './result.ts'
 
 /** Returns a callback to be called `count` times. After the last call, `done` gets the first error, if any. */
 export function whenAll(

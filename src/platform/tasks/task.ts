@@ -3,8 +3,7 @@
  *
  *     const task = tasks.begin({ name: 'free-parts', everyMs: 60_000, step: (ended) => freeSome(ended) })
  */
-import type { AnyFailure, BackoffLimits, Result } from '../base/index.ts'
-import { jitteredBackoffMs, ok } from '../base/index.ts'
+import { jitteredBackoffMs, ok, type AnyFailure, type BackoffLimits, type Result } from '../base/index.ts'
 import type { Timer, World } from '../world/index.ts'
 
 /** A task interval that means: run only when `wake` is called. */

@@ -3,10 +3,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { err, failure, ok } from '../base/index.ts'
 import { createSimulation } from '../../lab/index.ts'
-import type { StepDone } from './task.ts'
-import { UNTIL_WOKEN } from './task.ts'
-import type { Tasks } from './tasks.ts'
-import { createTasks } from './tasks.ts'
+import { UNTIL_WOKEN, type StepDone } from './task.ts'
+import { createTasks, type Tasks } from './tasks.ts'
 
 const FULL = err(failure('disk-full', 'no room'))
 

@@ -1,8 +1,7 @@
 /** The registry of a server's background tasks, and their status. */
 import type { AnyFailure } from '../base/index.ts'
 import type { World } from '../world/index.ts'
-import type { Task, TaskCounts, TaskSpec } from './task.ts'
-import { beginTask } from './task.ts'
+import { beginTask, type Task, type TaskCounts, type TaskSpec } from './task.ts'
 
 /** The status of all tasks with one name. */
 export type TaskStatus = {

@@ -1,6 +1,5 @@
 /** Writes a file under the limit with which it is read, so that a process never stores what it cannot open again. */
-import type { Done } from '../base/index.ts'
-import { err, failure } from '../base/index.ts'
+import { err, failure, type Done } from '../base/index.ts'
 import type { Disk } from './disk.ts'
 
 /** Like `Disk.replace`, but fails with `disk-full` and leaves the file as it is if the content exceeds `limitBytes`. */

@@ -2,8 +2,7 @@
  * The messages of etcd's Auth service. Responses are encoded without their header, which `api/etcd/call.ts` prepends.
  * Source: etcd 3.5 `etcdserverpb/rpc.proto`, `authpb/auth.proto`.
  */
-import type { Result } from '../../platform/base/index.ts'
-import { EMPTY } from '../../platform/base/index.ts'
+import { EMPTY, type Result } from '../../platform/base/index.ts'
 import { RESPONSE_HEADER } from './etcd-kv.ts'
 import type { ResponseHeader } from './etcd-types.ts'
 import type { MessageCodec } from './protobuf-message.ts'

@@ -2,8 +2,7 @@
 import { EMPTY } from '../../platform/base/index.ts'
 import { KEY_VALUE, RESPONSE_HEADER } from './etcd-kv.ts'
 import type { KeyValue, ResponseHeader } from './etcd-types.ts'
-import type { MessageCodec } from './protobuf-message.ts'
-import { bigInt64Field, bytesField, int64Field, message, messageField } from './protobuf-message.ts'
+import { bigInt64Field, bytesField, int64Field, message, messageField, type MessageCodec } from './protobuf-message.ts'
 
 /** The request of Lock. Without a lease, the server grants a 60-second one that is never renewed. */
 export type LockRequest = { readonly name: Uint8Array; readonly lease: bigint }

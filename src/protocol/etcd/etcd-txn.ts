@@ -44,8 +44,7 @@ import {
   unknownField,
   wrongType,
 } from './protobuf-message.ts'
-import type { ProtobufReader } from './protobuf-reader.ts'
-import { WIRE_TYPE } from './protobuf-reader.ts'
+import { WIRE_TYPE, type ProtobufReader } from './protobuf-reader.ts'
 import type { ProtobufWriter } from './protobuf-writer.ts'
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] }

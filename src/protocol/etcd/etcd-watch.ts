@@ -27,8 +27,7 @@ import {
   stringField,
   wrongType,
 } from './protobuf-message.ts'
-import type { ProtobufReader } from './protobuf-reader.ts'
-import { WIRE_TYPE } from './protobuf-reader.ts'
+import { WIRE_TYPE, type ProtobufReader } from './protobuf-reader.ts'
 import { ProtobufWriter, varintSize, writeVarint } from './protobuf-writer.ts'
 
 const CREATE: MessageCodec<WatchCreateRequest> = message<WatchCreateRequest>(

@@ -1,6 +1,5 @@
 /** gRPC's standard health check. Source: grpc.health.v1, `health.proto`. */
-import type { MessageCodec } from './protobuf-message.ts'
-import { enumField, message, stringField } from './protobuf-message.ts'
+import { enumField, message, stringField, type MessageCodec } from './protobuf-message.ts'
 
 export const HEALTH_CHECK_PATH = '/grpc.health.v1.Health/Check'
 

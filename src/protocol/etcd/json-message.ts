@@ -4,10 +4,8 @@
  * case, and may write numbers as numbers. Unknown fields are ignored.
  * Source: protobuf.dev, "ProtoJSON Format"; golang/protobuf `jsonpb`.
  */
-import type { Result } from '../../platform/base/index.ts'
-import { err, failure, fromBase64, ok, toBase64 } from '../../platform/base/index.ts'
-import type { JsonField } from './json-schema.ts'
-import { jsonFieldOf, jsonFieldsOf } from './json-schema.ts'
+import { err, failure, fromBase64, ok, toBase64, type Result } from '../../platform/base/index.ts'
+import { jsonFieldOf, jsonFieldsOf, type JsonField } from './json-schema.ts'
 import { ProtobufReader, WIRE_TYPE } from './protobuf-reader.ts'
 import { ProtobufWriter } from './protobuf-writer.ts'
 

@@ -3,8 +3,7 @@
  * occurrences of a message merge, and repeated scalars may be packed or not. A known field with the wrong wire type is
  * rejected. Encoding omits zero values and writes fields in order.
  */
-import type { Result } from '../../platform/base/index.ts'
-import { err, ok } from '../../platform/base/index.ts'
+import { err, ok, type Result } from '../../platform/base/index.ts'
 import { ProtobufReader, WIRE_TYPE } from './protobuf-reader.ts'
 import { ProtobufWriter } from './protobuf-writer.ts'
 

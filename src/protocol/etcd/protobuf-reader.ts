@@ -5,8 +5,7 @@
  * It is stricter than the format demands: groups, field number 0 and varints above 64 bits are refused.
  * Source: protobuf.dev, "Encoding".
  */
-import type { Failure } from '../../platform/base/index.ts'
-import { EMPTY, failure, strictText } from '../../platform/base/index.ts'
+import { EMPTY, failure, strictText, type Failure } from '../../platform/base/index.ts'
 
 export const WIRE_TYPE = { varint: 0, fixed64: 1, bytes: 2, fixed32: 5 } as const
 

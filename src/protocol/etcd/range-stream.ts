@@ -1,7 +1,6 @@
 /** The messages of KV.RangeStream. Source: etcd 3.7 `rpc.proto`. */
 import { EMPTY } from '../../platform/base/index.ts'
-import type { Decode } from './protobuf-message.ts'
-import { bytesField, int64Field, message } from './protobuf-message.ts'
+import { bytesField, int64Field, message, type Decode } from './protobuf-message.ts'
 import { WIRE_TYPE } from './protobuf-reader.ts'
 import { ProtobufWriter } from './protobuf-writer.ts'
 

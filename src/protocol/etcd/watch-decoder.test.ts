@@ -3,8 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { concatBytes, EMPTY, utf8 } from '../../platform/base/index.ts'
-import { createWatchDecoder, decodeWatchResponse, encodeWatchResponse } from './index.ts'
-import type { WatchResponse } from './index.ts'
+import { createWatchDecoder, decodeWatchResponse, encodeWatchResponse, type WatchResponse } from './index.ts'
 import { SEED } from '../../platform/base/property-seed.testkit.ts'
 
 const kv = (key: string): NonNullable<WatchResponse['events'][number]['kv']> => ({

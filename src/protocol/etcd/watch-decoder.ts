@@ -3,8 +3,7 @@
  * are decoded only if they differ from the previous response's. Equivalent to `decodeWatchResponse`, but results may
  * share objects.
  */
-import type { Result } from '../../platform/base/index.ts'
-import { EMPTY, equalBytes, ok } from '../../platform/base/index.ts'
+import { EMPTY, equalBytes, ok, type Result } from '../../platform/base/index.ts'
 import { WATCH_RESPONSE } from './etcd-watch.ts'
 import type { WatchResponse } from './etcd-watch-types.ts'
 

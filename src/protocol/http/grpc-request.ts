@@ -4,8 +4,7 @@
  */
 import { utf8 } from '../../platform/base/index.ts'
 import { parseTimeout } from './grpc-message.ts'
-import type { GrpcStatus, HttpReply, HttpRequest, Metadata } from './grpc-types.ts'
-import { GRPC_STATUS } from './grpc-types.ts'
+import { GRPC_STATUS, type GrpcStatus, type HttpReply, type HttpRequest, type Metadata } from './grpc-types.ts'
 import type { Header } from './hpack.ts'
 import type { RequestHead } from './http2-headers.ts'
 

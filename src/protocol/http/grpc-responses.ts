@@ -3,8 +3,7 @@
  * Small responses are written directly into the connection's buffer.
  */
 import { concatBytes } from '../../platform/base/index.ts'
-import type { MessageReader } from './grpc-message.ts'
-import { encodeGrpcMessage, PREFIX_BYTES, prefixOf } from './grpc-message.ts'
+import { encodeGrpcMessage, PREFIX_BYTES, prefixOf, type MessageReader } from './grpc-message.ts'
 import type { RequestKind } from './grpc-request.ts'
 import type { GrpcLimits, GrpcServerHandlers, GrpcStatus, HttpExchange, HttpReply } from './grpc-types.ts'
 import { GRPC_STATUS } from './grpc-types.ts'

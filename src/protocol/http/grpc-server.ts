@@ -2,8 +2,7 @@
  * gRPC's server side over one HTTP/2 connection. The contract is in grpc-types.ts, and grpc-responses.ts sends the
  * answers.
  */
-import type { Failure } from '../../platform/base/index.ts'
-import { utf8 } from '../../platform/base/index.ts'
+import { utf8, type Failure } from '../../platform/base/index.ts'
 import type { ResponseContext } from './grpc-responses.ts'
 import {
   abortHttp,
@@ -23,15 +22,13 @@ import {
 } from './grpc-responses.ts'
 import { http2LimitsOf, reassemblyBudgetOf } from './grpc-limits.ts'
 import { MessageReader } from './grpc-message.ts'
-import type { RequestKind } from './grpc-request.ts'
-import { readRequest } from './grpc-request.ts'
+import { readRequest, type RequestKind } from './grpc-request.ts'
 import type { GrpcLimits, GrpcServerConnection, GrpcServerHandlers, GrpcStatus, HttpReply } from './grpc-types.ts'
 import { GRPC_STATUS } from './grpc-types.ts'
 import type { HeaderBlock } from './hpack.ts'
 import type { RequestHead } from './http2-headers.ts'
 import type { Stream } from './http2-stream.ts'
-import type { Http2Handlers } from './http2.ts'
-import { Http2Connection } from './http2.ts'
+import { Http2Connection, type Http2Handlers } from './http2.ts'
 
 const TOO_LARGE: HttpReply = {
   status: 431,

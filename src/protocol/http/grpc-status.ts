@@ -1,7 +1,6 @@
 /** Derives a call's gRPC status from the response of a server or proxy. */
 import { decodeGrpcMessage } from './grpc-message.ts'
-import type { GrpcStatus } from './grpc-types.ts'
-import { GRPC_STATUS } from './grpc-types.ts'
+import { GRPC_STATUS, type GrpcStatus } from './grpc-types.ts'
 import type { Header } from './hpack.ts'
 import { ERROR } from './http2-constants.ts'
 

@@ -4,8 +4,7 @@ import fc from 'fast-check'
 import { encodeHeaders } from './hpack-encode.ts'
 import { decodeHuffman } from './hpack-huffman.ts'
 import { HUFFMAN_LENGTHS, STATIC_TABLE } from './hpack-tables.ts'
-import type { Header } from './hpack.ts'
-import { CompressionError, HpackDecoder } from './hpack.ts'
+import { CompressionError, HpackDecoder, type Header } from './hpack.ts'
 import { SEED } from '../../platform/base/property-seed.testkit.ts'
 
 function bytes(hex: string): Uint8Array {

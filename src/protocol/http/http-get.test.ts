@@ -3,8 +3,7 @@ import assert from 'node:assert/strict'
 import { createServer, type ServerHttp2Stream } from 'node:http2'
 import { type AddressInfo, connect } from 'node:net'
 import { after, before, test } from 'node:test'
-import type { Result } from '../../platform/base/index.ts'
-import { text } from '../../platform/base/index.ts'
+import { text, type Result } from '../../platform/base/index.ts'
 import { createHttpGetConnection } from './http-get.ts'
 
 const LONG = 'x'.repeat(300_000)

@@ -2,8 +2,7 @@
  * A minimal HTTP/2 GET client for bounded responses such as metrics. For programs that have only a byte stream to a
  * server, such as a browser page.
  */
-import type { Result } from '../../platform/base/index.ts'
-import { concatBytes, err, failure, ok } from '../../platform/base/index.ts'
+import { concatBytes, err, failure, ok, type Result } from '../../platform/base/index.ts'
 import { encodeHeaders } from './hpack-encode.ts'
 import { Http2Connection } from './http2.ts'
 import { ERROR } from './http2-constants.ts'

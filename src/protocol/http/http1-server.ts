@@ -3,12 +3,10 @@
  * its body and an asynchronous, possibly streamed response. Others are answered immediately: a short GET or HEAD body
  * is discarded; any other body is rejected and closes the connection, which prevents request smuggling.
  */
-import type { Failure } from '../../platform/base/index.ts'
-import { concatBytes, failure, fromLatin1, utf8 } from '../../platform/base/index.ts'
+import { concatBytes, failure, fromLatin1, utf8, type Failure } from '../../platform/base/index.ts'
 import type { HttpExchange, HttpReply, HttpRequest } from './grpc-types.ts'
 import { Http1Body } from './http1-body.ts'
-import type { Head } from './http1-head.ts'
-import { HeadReader, readHead } from './http1-head.ts'
+import { HeadReader, readHead, type Head } from './http1-head.ts'
 import { httpReason, isBodiless } from './http-status.ts'
 
 /**

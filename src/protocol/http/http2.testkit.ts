@@ -1,8 +1,7 @@
 /** Makes frames by hand and prints output as readable lines, for tests of HTTP/2. */
 import { concatBytes } from '../../platform/base/index.ts'
 import { encodeHeaders } from './hpack-encode.ts'
-import type { Header } from './hpack.ts'
-import { HpackDecoder } from './hpack.ts'
+import { HpackDecoder, type Header } from './hpack.ts'
 import { ERROR, FLAG, FRAME, PREFACE } from './http2-constants.ts'
 import { u32 } from './http2-frames.ts'
 

@@ -7,18 +7,14 @@
  * the RFC's code and never throws; the memory and work that a peer can cause are bounded.
  * Source: RFC 9113.
  */
-import type { Failure } from '../../platform/base/index.ts'
-import { concatBytes, failure } from '../../platform/base/index.ts'
-import type { HeaderBlock } from './hpack.ts'
-import { CompressionError, HpackDecoder } from './hpack.ts'
+import { concatBytes, failure, type Failure } from '../../platform/base/index.ts'
+import { CompressionError, HpackDecoder, type HeaderBlock } from './hpack.ts'
 import { ConnectionError, DEFAULT_WINDOW_BYTES, ERROR, FLAG, FRAME, FRAME_HEADER_BYTES } from './http2-constants.ts'
 import { MAX_31_BIT, MAX_FRAME_BYTES, PREFACE } from './http2-constants.ts'
-import type { Http2Limits, Role } from './http2-control.ts'
-import { Http2Control, TABLE_BYTES } from './http2-control.ts'
+import { Http2Control, TABLE_BYTES, type Http2Limits, type Role } from './http2-control.ts'
 import { FloodGuard } from './http2-floods.ts'
 import { FrameReader, u32 } from './http2-frames.ts'
-import type { RequestHead, ResponseHead } from './http2-headers.ts'
-import { checkRequest, checkResponse, checkTrailers } from './http2-headers.ts'
+import { checkRequest, checkResponse, checkTrailers, type RequestHead, type ResponseHead } from './http2-headers.ts'
 import { Http2Sender } from './http2-sender.ts'
 import { Stream } from './http2-stream.ts'
 

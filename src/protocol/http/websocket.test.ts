@@ -4,8 +4,7 @@ import { test } from 'node:test'
 import fc from 'fast-check'
 import { concatBytes, toHex, utf8 } from '../../platform/base/index.ts'
 import { SEED } from '../../platform/base/property-seed.testkit.ts'
-import type { HttpReply } from './index.ts'
-import { acceptWebSocket, closeFrame, messageHeader, pongFrame, WebSocketReader } from './index.ts'
+import { acceptWebSocket, closeFrame, messageHeader, pongFrame, WebSocketReader, type HttpReply } from './index.ts'
 import { clientFrame, serverFrames, upgradeFields } from './websocket.testkit.ts'
 
 const RUNS = Number(process.env['SKEIN_SEEDS'] ?? 300)

@@ -2,8 +2,7 @@
  * Auth commands in the Raft log, and user and role records in the engine. Both are persisted, so fields may only be
  * added. The receiving server hashes the password, so only the hash is ever stored.
  */
-import type { Result } from '../../platform/base/index.ts'
-import { err, failure, ok } from '../../platform/base/index.ts'
+import { err, failure, ok, type Result } from '../../platform/base/index.ts'
 import type { MessageCodec, Permission } from '../etcd/index.ts'
 import {
   boolField,

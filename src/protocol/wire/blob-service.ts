@@ -2,8 +2,7 @@
  * `skein.v1.Chunks`: server-only calls that transfer the blobs of large objects. Field numbers never change; fields may
  * be added.
  */
-import type { MessageCodec } from '../etcd/index.ts'
-import { message, stringField, uint64Field } from '../etcd/index.ts'
+import { message, stringField, uint64Field, type MessageCodec } from '../etcd/index.ts'
 
 export const BLOB_PATHS = {
   /**

@@ -6,8 +6,7 @@ import fc from 'fast-check'
 import { compareBytes, concatBytes, SkeinError } from '../../platform/base/index.ts'
 import { SEED } from '../../platform/base/property-seed.testkit.ts'
 import type { BackupPair } from './backup-file.ts'
-import type { BoltSource } from './bolt-reader.ts'
-import { openBolt } from './bolt-reader.ts'
+import { openBolt, type BoltSource } from './bolt-reader.ts'
 import { writeBolt } from './bolt-writer.ts'
 
 type Content = Readonly<Record<string, readonly BackupPair[]>>

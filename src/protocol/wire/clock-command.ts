@@ -3,8 +3,7 @@
  * header. The body is the leader's term (u64, little-endian); in any other term the command is a no-op. The format is
  * persisted and frozen.
  */
-import type { Result, Term } from '../../platform/base/index.ts'
-import { EMPTY } from '../../platform/base/index.ts'
+import { EMPTY, type Result, type Term } from '../../platform/base/index.ts'
 import { finishReader, finishWriter, getTerm, putCount, startReader, startWriter } from './reader-writer.ts'
 
 export type ClockNote = { readonly term: Term }

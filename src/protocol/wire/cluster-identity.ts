@@ -4,8 +4,7 @@
  * frozen; a change needs a new version number.
  */
 import type { GroupId, Result } from '../../platform/base/index.ts'
-import type { MessageCodec } from '../etcd/index.ts'
-import { bigUint64Field, message } from '../etcd/index.ts'
+import { bigUint64Field, message, type MessageCodec } from '../etcd/index.ts'
 import { format, group, record, u64 } from './codec.ts'
 
 export type ClusterIdentity = {

@@ -4,8 +4,7 @@
  * key.
  */
 import { EMPTY } from '../../platform/base/index.ts'
-import type { MessageCodec } from '../etcd/index.ts'
-import { bytesField, message } from '../etcd/index.ts'
+import { bytesField, message, type MessageCodec } from '../etcd/index.ts'
 
 export const PROVE_KEY_PATH = '/skein.v1.Server/ProveKey'
 

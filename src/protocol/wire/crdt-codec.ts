@@ -26,8 +26,7 @@ import {
   putU64,
   putU8,
 } from './reader-writer.ts'
-import type { Codec, Fields } from './codec.ts'
-import { bytes, count, flag, format, list, oneOf, optional, record } from './codec.ts'
+import { bytes, count, flag, format, list, oneOf, optional, record, type Codec, type Fields } from './codec.ts'
 
 const VERSION = 1
 /** The format version of CRDT entries in which each value has an optional expiry. */

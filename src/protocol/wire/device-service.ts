@@ -2,7 +2,6 @@
  * Messages of `skein.v1.Devices`, with which offline clients sync with an available space without being replicas.
  * Browsers send them as JSON, with the names in docs/skein.proto. Field numbers never change; fields may be added.
  */
-import type { ValueAddress } from './available-service.ts'
 import type { Dot } from './crdt-types.ts'
 import type { MessageCodec } from '../etcd/index.ts'
 import {
@@ -18,7 +17,7 @@ import {
   stringField,
   uint64Field,
 } from '../etcd/index.ts'
-import { DOT } from './available-service.ts'
+import { DOT, type ValueAddress } from './available-service.ts'
 
 export const DEVICE_PATHS = {
   push: '/skein.v1.Devices/Push',

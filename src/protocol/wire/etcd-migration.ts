@@ -6,8 +6,7 @@
  * a u32 length prefix.
  */
 import type { Result } from '../../platform/base/index.ts'
-import type { Codec } from './codec.ts'
-import { bytes, count, format, i64, list, oneOf, optional, record, u64, word } from './codec.ts'
+import { bytes, count, format, i64, list, oneOf, optional, record, u64, word, type Codec } from './codec.ts'
 
 /** The RPC that applies an etcd migration entry (`FollowEntry`) and returns the migration's state (`FollowState`). */
 export const FOLLOW_PATH = '/skein.v1.Server/Follow'

@@ -11,8 +11,7 @@
  *
  * Source: etcd 3.4 `mvcc/revision.go`, `lease/leasepb`, `auth/store.go`; etcd 3.6 `server/storage/schema`.
  */
-import type { Result } from '../../platform/base/index.ts'
-import { EMPTY, readU53, writeU53 } from '../../platform/base/index.ts'
+import { EMPTY, readU53, writeU53, type Result } from '../../platform/base/index.ts'
 import type { MessageCodec } from '../etcd/index.ts'
 import {
   bigInt64Field,

@@ -2,10 +2,8 @@
  * Frames of `skein.v1.Available/Exchange`, a bidirectional stream of anti-entropy messages between a client and one
  * replica. Messages are fragmented, because a log entry can exceed gRPC's message size limit.
  */
-import type { Result } from '../../platform/base/index.ts'
-import { concatBytes, EMPTY, err, failure, ok } from '../../platform/base/index.ts'
-import type { MessageCodec } from '../etcd/index.ts'
-import { boolField, bytesField, message, repeatedField } from '../etcd/index.ts'
+import { concatBytes, EMPTY, err, failure, ok, type Result } from '../../platform/base/index.ts'
+import { boolField, bytesField, message, repeatedField, type MessageCodec } from '../etcd/index.ts'
 import { DOT } from './available-service.ts'
 import type { Dot } from './crdt-types.ts'
 

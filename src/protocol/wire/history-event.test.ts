@@ -1,8 +1,7 @@
 /** The event history decoder validates everything, because events come from files and peers. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { HistoryEvent } from './history-event.ts'
-import { decodeHistoryEvent, encodeHistoryEvent, numbersIn, rangesOf } from './history-event.ts'
+import { decodeHistoryEvent, encodeHistoryEvent, numbersIn, rangesOf, type HistoryEvent } from './history-event.ts'
 
 const about = { by: 'S1', run: 'a.1', number: 3, atMs: 1_767_225_600_000 } as const
 const EVENTS: readonly HistoryEvent[] = [

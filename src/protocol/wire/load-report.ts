@@ -3,8 +3,7 @@
  * `otherLoad` add up to `load`.
  */
 import type { GroupId } from '../../platform/base/index.ts'
-import type { Codec } from './codec.ts'
-import { flag, group, list, oneOf, optional, ownBytes, record, u32 } from './codec.ts'
+import { flag, group, list, oneOf, optional, ownBytes, record, u32, type Codec } from './codec.ts'
 
 export type LoadReport = {
   readonly busyShare: number

@@ -2,8 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import type { MemberId } from '../../platform/base/index.ts'
-import { memberId, toHex } from '../../platform/base/index.ts'
+import { memberId, toHex, type MemberId } from '../../platform/base/index.ts'
 import type { MemberChange, MemberRecord } from './member-change.ts'
 import {
   decodeMemberChange,

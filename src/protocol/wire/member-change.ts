@@ -6,8 +6,7 @@
  * length prefix, an instance id a presence flag. A record's version (1 to 12) encodes `leaves`, `kind`, and
  * whether the fields for data servers follow.
  */
-import type { MemberId, Result } from '../../platform/base/index.ts'
-import { ok } from '../../platform/base/index.ts'
+import { ok, type MemberId, type Result } from '../../platform/base/index.ts'
 import { getRaw, getU64, putRaw, putU64 } from './reader-writer.ts'
 import type { Codec, Fields } from './codec.ts'
 import {

@@ -20,8 +20,7 @@ import {
   u64,
   word,
 } from './codec.ts'
-import type { ClientSession } from './command.ts'
-import { MAX_SESSION_ID_BYTES } from './command.ts'
+import { MAX_SESSION_ID_BYTES, type ClientSession } from './command.ts'
 
 /** An engine record of the home group. In a delta, an undefined value deletes the key. */
 export type MetadataRecord = { readonly key: Uint8Array; readonly value: Uint8Array | undefined }

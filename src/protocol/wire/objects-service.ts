@@ -2,8 +2,7 @@
  * `skein.v1.Files`: administration of buckets and access keys, which needs no access key itself. Objects go through the
  * S3 API. Field numbers never change; fields may be added.
  */
-import type { MessageCodec } from '../etcd/index.ts'
-import { message, repeatedField, STRING, stringField, uint64Field } from '../etcd/index.ts'
+import { message, repeatedField, STRING, stringField, uint64Field, type MessageCodec } from '../etcd/index.ts'
 
 /**
  * RPCs for buckets and access keys: `FilesRequest` → `FilesResponse`, except `check` (`objects-check.ts`) and where

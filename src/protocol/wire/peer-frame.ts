@@ -6,8 +6,7 @@
  * Guarantees: (1) decode(encode(frame)) equals the frame; (2) for any input, decoding returns a frame or a
  * protocol-error, never throws, and allocates memory linear in the input size.
  */
-import type { FailureCode, Result } from '../../platform/base/index.ts'
-import { FAILURE_KINDS } from '../../platform/base/index.ts'
+import { FAILURE_KINDS, type FailureCode, type Result } from '../../platform/base/index.ts'
 import { crdtMessage } from './crdt-codec.ts'
 import { METADATA_RECORDS_FIELDS, METADATA_REQUEST_FIELDS, metadataReplyFields } from './metadata-feed.ts'
 import type { Writer } from './reader-writer.ts'

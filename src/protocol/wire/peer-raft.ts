@@ -3,8 +3,7 @@
  * bytes. Entries omit their index, because they are consecutive from prevIndex + 1.
  */
 import type { Config, Entry, RaftMessage } from '../../raft/index.ts'
-import type { GroupId, LogIndex, MemberId } from '../../platform/base/index.ts'
-import { invariant } from '../../platform/base/index.ts'
+import { invariant, type GroupId, type LogIndex, type MemberId } from '../../platform/base/index.ts'
 import type { Reader, Writer } from './reader-writer.ts'
 import {
   fault,

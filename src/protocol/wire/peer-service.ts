@@ -1,7 +1,6 @@
 /** What only the peer URLs of `skein etcd` know: the handover of the cluster key, and the members' credential. */
 import { EMPTY } from '../../platform/base/index.ts'
-import type { MessageCodec } from '../etcd/index.ts'
-import { bytesField, message, stringField } from '../etcd/index.ts'
+import { bytesField, message, stringField, type MessageCodec } from '../etcd/index.ts'
 
 export const GET_KEY_PATH = '/skein.v1.Peer/GetClusterKey'
 

@@ -2,8 +2,7 @@
  * Reports: what each server tells the home servers about itself every few seconds, and the frames that carry them. All
  * need the feature level `dataServers`.
  */
-import type { Codec, Fields } from './codec.ts'
-import { count, flag, group, list, member, optional, record, term } from './codec.ts'
+import { count, flag, group, list, member, optional, record, term, type Codec, type Fields } from './codec.ts'
 import { LOAD_REPORT } from './load-report.ts'
 import { ANNOUNCEMENT } from './peer-space.ts'
 import type { RelayedReport, ReplicaReport, Report } from './peer-types.ts'

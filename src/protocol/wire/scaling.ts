@@ -3,8 +3,7 @@
  * the changes are persisted and frozen; a change needs a new version number.
  */
 import type { MemberId, Result } from '../../platform/base/index.ts'
-import type { Codec, Fields } from './codec.ts'
-import { count, format, list, member, optional, record, text, u16, u32, u8 } from './codec.ts'
+import { count, format, list, member, optional, record, text, u16, u32, u8, type Codec, type Fields } from './codec.ts'
 
 /** The operator's bounds. With a policy the cluster acts on its advice. */
 export type ScalingPolicy = {

@@ -4,8 +4,7 @@
  * embeds that index, so a cluster that has evicted old sessions can tell them from new ones.
  */
 import { latin1 } from '../../platform/base/index.ts'
-import type { MessageCodec } from '../etcd/index.ts'
-import { bigUint64Field, boolField, message, stringField, uint64Field } from '../etcd/index.ts'
+import { bigUint64Field, boolField, message, stringField, uint64Field, type MessageCodec } from '../etcd/index.ts'
 
 export const DESCRIBE_PATH = '/skein.v1.Server/Describe'
 

@@ -2,10 +2,8 @@
  * Shard bounds. Each shard is a Raft group that owns one key range and records its bounds in its own log. The format is
  * persisted and frozen: version u8 (1), then start and end, each with a u32 length prefix.
  */
-import type { GroupId, Result } from '../../platform/base/index.ts'
-import { compareBytes, EMPTY } from '../../platform/base/index.ts'
-import type { Codec, Fields } from './codec.ts'
-import { checked, format, ownBytes, record } from './codec.ts'
+import { compareBytes, EMPTY, type GroupId, type Result } from '../../platform/base/index.ts'
+import { checked, format, ownBytes, record, type Codec, type Fields } from './codec.ts'
 
 /** The key range [start, end). An empty `end` means unbounded. */
 export type ShardBounds = { readonly start: Uint8Array; readonly end: Uint8Array }

@@ -4,10 +4,8 @@
  * other field for it.
  */
 import { fromBase64, toBase64 } from '../../platform/base/index.ts'
-import type { MessageCodec } from '../etcd/index.ts'
-import { message, messageField, uint64Field } from '../etcd/index.ts'
-import type { SpaceView } from './space-service.ts'
-import { SPACE } from './space-service.ts'
+import { message, messageField, uint64Field, type MessageCodec } from '../etcd/index.ts'
+import { SPACE, type SpaceView } from './space-service.ts'
 
 export const MOVED_METADATA = 'skein-moved'
 

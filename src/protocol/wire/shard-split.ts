@@ -6,11 +6,9 @@
  * a u32 length prefix.
  */
 import type { GroupId, Result } from '../../platform/base/index.ts'
-import { BOUNDS, withBounds } from './shard-bounds.ts'
-import type { ShardBounds } from './shard-bounds.ts'
+import { BOUNDS, withBounds, type ShardBounds } from './shard-bounds.ts'
 import { getU8 } from './reader-writer.ts'
-import type { Codec } from './codec.ts'
-import { bytes, count, format, group, leftOut, list, oneOf, ownBytes, record, u32, word } from './codec.ts'
+import { bytes, count, format, group, leftOut, list, oneOf, ownBytes, record, u32, word, type Codec } from './codec.ts'
 
 /**
  * The child shard's progress: first the next `key` of the bulk copy of newest versions, then the revision and

@@ -6,17 +6,13 @@
  * plus 128 for a record that ends with `preferredLeader`),
  * for a change its kind u8, then the fields in table order. Strings and lists have a u32 length prefix.
  */
-import type { GroupId, MemberId, Result } from '../../platform/base/index.ts'
-import { concatBytes, strictText } from '../../platform/base/index.ts'
+import { concatBytes, strictText, type GroupId, type MemberId, type Result } from '../../platform/base/index.ts'
 import type { Reader } from './reader-writer.ts'
 import { fault, finishReader, finishWriter, getBytes, getU8, putU8, startReader, startWriter } from './reader-writer.ts'
-import type { ShardBounds, SpaceShard } from './shard-bounds.ts'
-import { BOUNDS, withBounds } from './shard-bounds.ts'
+import { BOUNDS, withBounds, type ShardBounds, type SpaceShard } from './shard-bounds.ts'
 import { isFailureDomainName, isStoredSpaceName, MAX_LISTED_REPLICAS, MAX_REPLICATION_FACTOR } from './space-rules.ts'
-import type { ScalingChange } from './scaling.ts'
-import { SCALING_CHANGES } from './scaling.ts'
-import type { SpacePermission } from './space-permission.ts'
-import { PERMISSIONS } from './space-permission.ts'
+import { SCALING_CHANGES, type ScalingChange } from './scaling.ts'
+import { PERMISSIONS, type SpacePermission } from './space-permission.ts'
 import type { Codec, Fields } from './codec.ts'
 import {
   checked,

@@ -1,7 +1,6 @@
 /** Skein's extensions to the etcd API. etcd itself returns `unimplemented` for them. */
 import { EMPTY } from '../../platform/base/index.ts'
-import type { MessageCodec } from '../etcd/index.ts'
-import { bytesField, message, uint64Field } from '../etcd/index.ts'
+import { bytesField, message, uint64Field, type MessageCodec } from '../etcd/index.ts'
 
 /** Like Txn, but the TxnRequest and TxnResponse may also contain Skein's own operations. */
 export const DO_PATH = '/skein.v1.Store/Do'

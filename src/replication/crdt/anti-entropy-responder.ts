@@ -3,15 +3,12 @@
  * if the log lacks some. A request is held until there is something to send (long polling), so each peer has at most
  * one response in flight and a slow peer is not overrun.
  */
-import type { LogIndex, MemberId } from '../../platform/base/index.ts'
-import { invariant, logIndex } from '../../platform/base/index.ts'
+import { invariant, logIndex, type LogIndex, type MemberId } from '../../platform/base/index.ts'
 import type { LogEntry } from '../../storage/wal/index.ts'
-import type { Change, VersionVector } from '../../protocol/wire/index.ts'
-import { decodeChanges } from '../../protocol/wire/index.ts'
+import { decodeChanges, type Change, type VersionVector } from '../../protocol/wire/index.ts'
 import type { FullSyncSender } from './full-sync-sender.ts'
 import type { RoundTrips } from './round-trips.ts'
-import type { CrdtState } from './state.ts'
-import { scheduleOnce } from './state.ts'
+import { scheduleOnce, type CrdtState } from './state.ts'
 import { covers, includes } from './version-vector.ts'
 
 const RESPONSE_BYTES = 262_144

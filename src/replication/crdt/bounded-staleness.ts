@@ -5,12 +5,11 @@
  * Guarantees: (1) `within` succeeds only if this replica has every write that any peer had at the given time; (2) only
  * the local clock is used; (3) at most one probe per peer is in flight, however many reads wait.
  */
-import type { MemberId } from '../../platform/base/index.ts'
 import type { VersionVector } from '../../protocol/wire/index.ts'
 import type { Timer } from '../../platform/world/index.ts'
 import type { CrdtState } from './state.ts'
 import { covers } from './version-vector.ts'
-import { deleteWhere } from '../../platform/base/index.ts'
+import { deleteWhere, type MemberId } from '../../platform/base/index.ts'
 
 /** How long a read waits for peers' version vectors and the writes they cover. */
 const PROBE_TIMEOUT_MS = 1_000

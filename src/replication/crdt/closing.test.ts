@@ -2,8 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EMPTY } from '../../platform/base/index.ts'
-import type { Machine } from './machine.testkit.ts'
-import { assertIdle } from './machine.testkit.ts'
+import { assertIdle, type Machine } from './machine.testkit.ts'
 import { begin, put, putOf, register } from './scripted-peers.testkit.ts'
 import type { CrdtReplica } from './types.ts'
 

@@ -2,8 +2,7 @@
  * CRDT semantics of one entry: applying a change (operation-based) and joining two states (state-based). A property
  * test checks that both give the same result for the same writes.
  */
-import type { Failure } from '../../platform/base/index.ts'
-import { failure } from '../../platform/base/index.ts'
+import { failure, type Failure } from '../../platform/base/index.ts'
 import type { Change, Dot, DottedValue, CounterShare, VersionVector } from '../../protocol/wire/index.ts'
 import { compareDots, includes, isSameDot } from './version-vector.ts'
 

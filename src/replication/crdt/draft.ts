@@ -2,8 +2,7 @@
  * An in-memory overlay of uncommitted changes on the replica's state. A draft is built before its changes are logged,
  * and stored once they are durable. Recovery rebuilds the same draft from the log.
  */
-import type { Failure } from '../../platform/base/index.ts'
-import { latin1 } from '../../platform/base/index.ts'
+import { latin1, type Failure } from '../../platform/base/index.ts'
 import type { CrdtEntry, Change, Dot, DottedValue, VersionVector } from '../../protocol/wire/index.ts'
 import { applyChange, checkCounterOverflow } from './crdt-values.ts'
 import { compareDots, includes, isSameDot } from './version-vector.ts'

@@ -5,8 +5,7 @@ import fc from 'fast-check'
 import { utf8 } from '../../platform/base/index.ts'
 import { encodeEntryKey } from './entry-keys.ts'
 import { sumOf } from './crdt-values.ts'
-import type { Machine } from './machine.testkit.ts'
-import { assertIdle, createMachines } from './machine.testkit.ts'
+import { assertIdle, createMachines, type Machine } from './machine.testkit.ts'
 import { drawsOf, SEED } from './random.testkit.ts'
 
 const numRuns = Number(process.env['SKEIN_SEEDS'] ?? 300)

@@ -3,8 +3,7 @@ import { concatBytes, EMPTY, workSlice } from '../../platform/base/index.ts'
 import type { Timer } from '../../platform/world/index.ts'
 import type { Draft } from './draft.ts'
 import { updateExpiryIndex, hasTtl, isExpiryIndexComplete, nextExpirations, writeTime } from './ttl.ts'
-import type { CrdtState } from './state.ts'
-import { entryRange, entryPrefixBytes, decodeValues, recordKey } from './state.ts'
+import { entryRange, entryPrefixBytes, decodeValues, recordKey, type CrdtState } from './state.ts'
 import type { Writes } from './writes.ts'
 
 /** Maximum expirations per log entry. */

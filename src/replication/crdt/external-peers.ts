@@ -5,10 +5,8 @@
  * A peer exports with `ask` and reads the version vector with `what`. It imports by sending `changes` or `cells`, which
  * the replica applies whole or not at all, and acknowledges with `have` once they are durable.
  */
-import type { Failure, MemberId, Result } from '../../platform/base/index.ts'
-import { compareBytes, err, failure, ok } from '../../platform/base/index.ts'
-import type { Change, CrdtMessage, VersionVector } from '../../protocol/wire/index.ts'
-import { EXCHANGE_WINDOW } from '../../protocol/wire/index.ts'
+import { compareBytes, err, failure, ok, type Failure, type MemberId, type Result } from '../../platform/base/index.ts'
+import { EXCHANGE_WINDOW, type Change, type CrdtMessage, type VersionVector } from '../../protocol/wire/index.ts'
 import type { Timer } from '../../platform/world/index.ts'
 import { newestOf, sizeOfChanges } from './anti-entropy.ts'
 import type { SyncResponder } from './anti-entropy-responder.ts'

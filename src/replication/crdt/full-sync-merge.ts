@@ -2,8 +2,7 @@
  * Merge-joins a peer's key-ordered stream of CRDT entries with a local snapshot. The result is staged in the engine and
  * leaves the live state untouched.
  */
-import type { LogIndex, MemberId } from '../../platform/base/index.ts'
-import { compareBytes } from '../../platform/base/index.ts'
+import { compareBytes, type LogIndex, type MemberId } from '../../platform/base/index.ts'
 import type { EngineCursor, EngineRestore, EngineSnapshot } from '../../storage/engine/index.ts'
 import type { CrdtMessage, CrdtEntry, DottedValue, VersionVector } from '../../protocol/wire/index.ts'
 import { encodeDottedValues, encodeVector } from '../../protocol/wire/index.ts'

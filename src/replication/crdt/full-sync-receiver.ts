@@ -6,15 +6,12 @@
  * The replica keeps serving during the merge. Writes pause only while the result is installed and the log entries since
  * the snapshot are replayed onto it.
  */
-import type { MemberId } from '../../platform/base/index.ts'
-import { workSlice } from '../../platform/base/index.ts'
+import { workSlice, type MemberId } from '../../platform/base/index.ts'
 import type { Timer } from '../../platform/world/index.ts'
 import { encodeTime } from './ttl.ts'
-import type { CellsMessage, Merge } from './full-sync-merge.ts'
-import { beginMerge, endMerge, floorWith, mergeOne } from './full-sync-merge.ts'
+import { beginMerge, endMerge, floorWith, mergeOne, type CellsMessage, type Merge } from './full-sync-merge.ts'
 import { replay } from './recovery.ts'
-import type { CrdtState } from './state.ts'
-import { recordKey } from './state.ts'
+import { recordKey, type CrdtState } from './state.ts'
 import { covers, union } from './version-vector.ts'
 import type { Writes } from './writes.ts'
 

@@ -1,8 +1,7 @@
 /** Sending the full state to peers that cannot catch up from the log. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { ScriptedReplica } from './scripted-peers.testkit.ts'
-import { names, putOf, register, scriptedReplica, upTo } from './scripted-peers.testkit.ts'
+import { names, putOf, register, scriptedReplica, upTo, type ScriptedReplica } from './scripted-peers.testkit.ts'
 
 const NOTHING = { type: 'ask', vector: new Map<bigint, number>() } as const
 

@@ -1,8 +1,7 @@
 /** Full-state anti-entropy with a failing source, expiring values, and early or absent log compaction. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Machine, Machines } from './machine.testkit.ts'
-import { createMachines } from './machine.testkit.ts'
+import { createMachines, type Machine, type Machines } from './machine.testkit.ts'
 import { drawsOf } from './random.testkit.ts'
 import { begin, has, put, writesOf } from './scripted-peers.testkit.ts'
 

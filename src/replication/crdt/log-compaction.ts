@@ -1,8 +1,7 @@
 /** Log compaction for CRDT replicas. The log serves slightly lagging peers; others need a full-state transfer. */
 import { EMPTY } from '../../platform/base/index.ts'
 import type { VersionVector } from '../../protocol/wire/index.ts'
-import type { CrdtState, LogMark } from './state.ts'
-import { encodeFloor, recordKey } from './state.ts'
+import { encodeFloor, recordKey, type CrdtState, type LogMark } from './state.ts'
 import { TERM } from './writes.ts'
 
 /** Size limit of the retained log, regardless of `keepEntries`. */

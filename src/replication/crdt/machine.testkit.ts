@@ -5,14 +5,12 @@
 import assert from 'node:assert/strict'
 import type { GroupId, LogIndex, MemberId, Result } from '../../platform/base/index.ts'
 import { EMPTY, err, failure, groupId, logIndex, memberId, ok, term } from '../../platform/base/index.ts'
-import type { Engine } from '../../storage/engine/index.ts'
-import { openMemoryEngine } from '../../storage/engine/index.ts'
+import { openMemoryEngine, type Engine } from '../../storage/engine/index.ts'
 import type { LogEntry, RecoveredGroup, WriteAheadLog } from '../../storage/wal/index.ts'
 import type { CrdtMessage } from '../../protocol/wire/index.ts'
 import type { Timer, World } from '../../platform/world/index.ts'
 import { openCrdtReplica } from './replica.ts'
-import type { Strain } from './strained-engine.testkit.ts'
-import { noStrain, strained } from './strained-engine.testkit.ts'
+import { noStrain, strained, type Strain } from './strained-engine.testkit.ts'
 import type { CrdtReplica, CrdtReplicaOptions } from './types.ts'
 
 const GROUP: GroupId = groupId(9)

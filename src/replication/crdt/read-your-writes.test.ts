@@ -4,8 +4,7 @@ import { test } from 'node:test'
 import { utf8 } from '../../platform/base/index.ts'
 import type { Dot } from '../../protocol/wire/index.ts'
 import { encodeEntryKey } from './entry-keys.ts'
-import type { Machines } from './machine.testkit.ts'
-import { createMachines } from './machine.testkit.ts'
+import { createMachines, type Machines } from './machine.testkit.ts'
 import { drawsOf } from './random.testkit.ts'
 
 const CELL = encodeEntryKey({ type: 'counter', name: utf8('views'), map: utf8('') })

@@ -1,12 +1,10 @@
 /** Replays a CRDT replica's log into the engine, at startup and after a full-state merge. */
-import type { LogIndex, Result } from '../../platform/base/index.ts'
-import { EMPTY, invariant, logIndex } from '../../platform/base/index.ts'
+import { EMPTY, invariant, logIndex, type LogIndex, type Result } from '../../platform/base/index.ts'
 import type { LogEntry } from '../../storage/wal/index.ts'
 import { decodeChanges } from '../../protocol/wire/index.ts'
 import { createDraft } from './draft.ts'
 import { toRemainingTtls, readTime } from './ttl.ts'
-import type { CrdtState, Mark } from './state.ts'
-import { readEntry, readFloor, readVector } from './state.ts'
+import { readEntry, readFloor, readVector, type CrdtState, type Mark } from './state.ts'
 import { store, TERM } from './writes.ts'
 import type { CrdtEnvironment, CrdtReplicaOptions } from './types.ts'
 

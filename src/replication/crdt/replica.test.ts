@@ -1,8 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EMPTY, utf8 } from '../../platform/base/index.ts'
-import type { ValueName } from './entry-keys.ts'
-import { encodeEntryKey, setElementRange } from './entry-keys.ts'
+import { encodeEntryKey, setElementRange, type ValueName } from './entry-keys.ts'
 import { createMachines } from './machine.testkit.ts'
 import { drawsOf } from './random.testkit.ts'
 

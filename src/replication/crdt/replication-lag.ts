@@ -1,12 +1,11 @@
 /** Replication lag as seen from this replica: how many changes each replica lacks, and for how long. */
-import type { MemberId } from '../../platform/base/index.ts'
 import type { Change, VersionVector } from '../../protocol/wire/index.ts'
 import { newestOf } from './anti-entropy.ts'
 import type { Freshness } from './bounded-staleness.ts'
 import type { CrdtState } from './state.ts'
 import type { ReplicaLag } from './types.ts'
 import { covers, countMissing, union } from './version-vector.ts'
-import { deleteWhere } from '../../platform/base/index.ts'
+import { deleteWhere, type MemberId } from '../../platform/base/index.ts'
 
 /**
  * Limit on remembered peer version vectors that this replica has yet to reach. Beyond it, every second one is dropped.

@@ -2,8 +2,7 @@
  * A CRDT replica's in-memory state and its layout in the engine. The space's key range holds the version vector, the
  * log floor (from where the log is complete) and one record per non-empty CRDT entry.
  */
-import type { LogIndex } from '../../platform/base/index.ts'
-import { concatBytes, EMPTY, invariant, logIndex, readU53, writeU53 } from '../../platform/base/index.ts'
+import { concatBytes, EMPTY, invariant, logIndex, readU53, writeU53, type LogIndex } from '../../platform/base/index.ts'
 import type { EngineReader } from '../../storage/engine/index.ts'
 import type { DottedValue, VersionVector } from '../../protocol/wire/index.ts'
 import { decodeDottedValues, decodeVector, encodeVector } from '../../protocol/wire/index.ts'

@@ -3,8 +3,7 @@ import { concatBytes, latin1, logIndex, startsWith } from '../../platform/base/i
 import type { CrdtEntry } from '../../protocol/wire/index.ts'
 import type { Timer } from '../../platform/world/index.ts'
 import { changesOf } from './anti-entropy-responder.ts'
-import type { CrdtState, Mark } from './state.ts'
-import { entryRange, entryPrefixBytes, readEntry, recordKey } from './state.ts'
+import { entryRange, entryPrefixBytes, readEntry, recordKey, type CrdtState, type Mark } from './state.ts'
 import { includes } from './version-vector.ts'
 import type { WatchSink, WatchSpec } from './watch-types.ts'
 

@@ -7,15 +7,13 @@
  * ones; (3) for a blocked watcher at most `MAX_DIRTY` keys are buffered, and beyond that only its log position.
  * Never: calls a watcher before `open` has returned.
  */
-import type { LogIndex, Result } from '../../platform/base/index.ts'
-import { err, failure, ok } from '../../platform/base/index.ts'
+import { err, failure, ok, type LogIndex, type Result } from '../../platform/base/index.ts'
 import type { CrdtEntry, VersionVector } from '../../protocol/wire/index.ts'
 import type { Draft } from './draft.ts'
 import type { CrdtState, Mark } from './state.ts'
 import { covers } from './version-vector.ts'
 import { createWatchedPrefixes } from './watched-prefixes.ts'
-import type { Watcher } from './watch-catch-up.ts'
-import { createWatchCatchUp, isIdle } from './watch-catch-up.ts'
+import { createWatchCatchUp, isIdle, type Watcher } from './watch-catch-up.ts'
 import type { Watching, WatchSink, WatchSpec } from './watch-types.ts'
 
 const MAX_WATCHERS = 10_000

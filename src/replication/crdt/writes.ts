@@ -3,17 +3,14 @@
  * log entry (group commit). One entry is in flight at a time, because what a change overwrites depends on the preceding
  * changes.
  */
-import type { LogIndex, Result } from '../../platform/base/index.ts'
-import { err, failure, logIndex, ok, term } from '../../platform/base/index.ts'
+import { err, failure, logIndex, ok, term, type LogIndex, type Result } from '../../platform/base/index.ts'
 import type { EngineWriter } from '../../storage/engine/index.ts'
 import type { Change, DottedValue } from '../../protocol/wire/index.ts'
 import { encodeChanges, encodeDottedValues, encodeVector } from '../../protocol/wire/index.ts'
-import type { Draft } from './draft.ts'
-import { createDraft } from './draft.ts'
+import { createDraft, type Draft } from './draft.ts'
 import { updateExpiryIndex, isExpiryIndexComplete, writeTime } from './ttl.ts'
 import { createStalls } from './write-stalls.ts'
-import type { CrdtState } from './state.ts'
-import { readEntry, recordKey } from './state.ts'
+import { readEntry, recordKey, type CrdtState } from './state.ts'
 
 /** A CRDT replica's log has no elections, so all entries have the same term. */
 export const TERM: ReturnType<typeof term> = term(1)

@@ -7,8 +7,7 @@ import { neededByFollowers, onClientsWait, onFrame, onPeerDown, onPeerUp, succes
 import { confirmRead, propose, checkReadable, STOPPING, transferLeadership } from './requests.ts'
 import { closeReceiver, openSnapshots } from './snapshots/snapshot-receiver.ts'
 import { closeSender, resumeSending } from './snapshots/snapshot-sender.ts'
-import type { ReplicaState } from './state.ts'
-import { step } from './state.ts'
+import { step, type ReplicaState } from './state.ts'
 import { restoreRefusal } from './spaces/restoring.ts'
 import type { Replica, ReplicaStats, ReplicaStatus, SnapshotStats } from './types.ts'
 

@@ -2,12 +2,10 @@
  * The part of the home group's state that data servers follow: configuration, members, catalogue, users, and the
  * progress of a migration or restore. The journal remembers which of these records recent entries wrote, so that a data server gets a delta instead of a snapshot.
  */
-import type { SpaceId } from '../../platform/base/index.ts'
-import { EMPTY, invariant, labChecksEnabled, latin1 } from '../../platform/base/index.ts'
+import { EMPTY, invariant, labChecksEnabled, latin1, type SpaceId } from '../../platform/base/index.ts'
 import type { EngineReader, EngineWriter } from '../../storage/engine/index.ts'
 import type { MetadataRecord } from '../../protocol/wire/index.ts'
-import type { RecordKind } from './metadata-records.ts'
-import { kindOfRecord, recordEnd, recordKey } from './metadata-records.ts'
+import { kindOfRecord, recordEnd, recordKey, type RecordKind } from './metadata-records.ts'
 import type { MetadataUpdate } from './types.ts'
 
 /** Writes that the journal remembers at least. A data server that has missed more gets a snapshot. */

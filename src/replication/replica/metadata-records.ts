@@ -18,8 +18,7 @@ import {
 } from '../../platform/base/index.ts'
 import type { EngineReader, EngineWriter } from '../../storage/engine/index.ts'
 import { replicaPrefix } from '../../storage/mvcc/index.ts'
-import type { Config } from '../../raft/index.ts'
-import { decodeConfig, encodeConfig } from '../../raft/index.ts'
+import { decodeConfig, encodeConfig, type Config } from '../../raft/index.ts'
 
 const KIND = {
   position: 0,

@@ -5,8 +5,7 @@ import type { PeerFrame } from '../../protocol/wire/index.ts'
 import { checkForwardedWrite } from './requests.ts'
 import { receiveSnapshot, senderDown, senderUp } from './snapshots/snapshot-receiver.ts'
 import { neededForSnapshots, onSnapshotAck, onSnapshotProgress, receiverDown } from './snapshots/snapshot-sender.ts'
-import type { ReplicaState } from './state.ts'
-import { step } from './state.ts'
+import { step, type ReplicaState } from './state.ts'
 
 /** How long a follower is assumed to have waiting clients after it forwards a request. */
 const CLIENTS_WAIT_MS = 1_000

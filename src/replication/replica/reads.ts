@@ -7,9 +7,7 @@
  * than itself; (3) at most `maxReads` reads and two contexts are pending; (4) reads are released in batches, to keep
  * turns short.
  */
-import type { LogIndex, Result } from '../../platform/base/index.ts'
-import { err, failure, ok } from '../../platform/base/index.ts'
-import type { Failure } from '../../platform/base/index.ts'
+import { err, failure, ok, type LogIndex, type Result, type Failure } from '../../platform/base/index.ts'
 import type { PendingRequests } from './proposals/pending-requests.ts'
 
 type PendingRead = { readonly deadlineMs: number; readonly done: (result: Result<void>) => void }

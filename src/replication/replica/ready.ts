@@ -2,16 +2,13 @@
  * Processes the Raft core's Ready batches in the required order: `messages` are sent at once, `messagesAfterPersist`
  * only after the WAL write is durable.
  */
-import type { LogIndex, Term, Writable } from '../../platform/base/index.ts'
-import { invariant, labChecksEnabled } from '../../platform/base/index.ts'
+import { invariant, labChecksEnabled, type LogIndex, type Term, type Writable } from '../../platform/base/index.ts'
 import type { LogWrite } from '../../storage/wal/index.ts'
-import type { Entry, RaftMessage, Ready } from '../../raft/index.ts'
-import { encodeConfig } from '../../raft/index.ts'
+import { encodeConfig, type Entry, type RaftMessage, type Ready } from '../../raft/index.ts'
 import { answerLost } from './apply/apply-command.ts'
 import { onInstalled, takeSnapshot } from './snapshots/snapshot-receiver.ts'
 import { sendSnapshot, stopSending } from './snapshots/snapshot-sender.ts'
-import type { ReplicaState } from './state.ts'
-import { step } from './state.ts'
+import { step, type ReplicaState } from './state.ts'
 
 export function processReady(replica: ReplicaState, ready: Ready): void {
   const { reads, applier } = replica

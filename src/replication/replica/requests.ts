@@ -2,13 +2,10 @@
  * Entry point for client requests on this replica. Requests that cannot succeed are rejected at once; the rest are
  * queued until the end of the turn.
  */
-import type { Failure, MemberId, Result } from '../../platform/base/index.ts'
-import { err, failure, invariant, ok } from '../../platform/base/index.ts'
-import type { CommandKind } from '../../protocol/wire/index.ts'
-import { COMMAND_LEVELS, encodeCommand } from '../../protocol/wire/index.ts'
+import { err, failure, invariant, ok, type Failure, type MemberId, type Result } from '../../platform/base/index.ts'
+import { COMMAND_LEVELS, encodeCommand, type CommandKind } from '../../protocol/wire/index.ts'
 import { operationOf } from './apply/operations.ts'
-import type { ReplicaState } from './state.ts'
-import { step } from './state.ts'
+import { step, type ReplicaState } from './state.ts'
 import type { Answer, ProposalRequest } from './types.ts'
 
 /** Engine backpressure lasting longer than this means a full or hung disk, not just load. */

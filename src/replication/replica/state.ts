@@ -2,8 +2,7 @@
  * A replica's in-memory state. `turn.ts` runs the loop and its timer, `ready.ts` processes the Raft core's output,
  * `requests.ts` takes client requests, and `peers.ts` handles messages from other replicas.
  */
-import type { MemberId, Result, Term } from '../../platform/base/index.ts'
-import { ok } from '../../platform/base/index.ts'
+import { ok, type MemberId, type Result, type Term } from '../../platform/base/index.ts'
 import type { Proposed, Raft, RaftInput, Role } from '../../raft/index.ts'
 import type { Timer, World } from '../../platform/world/index.ts'
 import type { Applier } from './apply/applier.ts'

@@ -3,14 +3,12 @@
  * turn, queued requests go to the leader, Ready batches are processed, and one time slice of committed entries is
  * applied.
  */
-import type { MemberId } from '../../platform/base/index.ts'
-import { failure } from '../../platform/base/index.ts'
+import { failure, type MemberId } from '../../platform/base/index.ts'
 import { processReady } from './ready.ts'
 import { isLeaderless, noLeader } from './requests.ts'
 import { ALARM_TYPE } from '../../protocol/etcd/index.ts'
-import type { ReplicaState } from './state.ts'
 import type { WriteBlockReason } from './maintenance/write-availability.ts'
-import { step } from './state.ts'
+import { step, type ReplicaState } from './state.ts'
 
 /** Minimum interval between deadline checks, and the pause before retrying a rejected request. */
 const CHECK_INTERVAL_MS = 20

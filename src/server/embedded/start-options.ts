@@ -2,8 +2,7 @@
  * Warns about unknown options of `Skein.start`: a misspelt `quotaBytes` would silently have no effect. It is only a
  * warning, because existing programs may pass them.
  */
-import type { OptionNames, Warn } from '../../platform/base/index.ts'
-import { unknownOption } from '../../platform/base/index.ts'
+import { unknownOption, type OptionNames, type Warn } from '../../platform/base/index.ts'
 import { checkTlsOptions } from '../../client/index.ts'
 import type { StartOptions } from './embedded.ts'
 

@@ -1,9 +1,7 @@
 /** Reads a blob from its chunk files, verifying each block's checksum before returning any of it. */
-import type { Done, Result } from '../../platform/base/index.ts'
-import { EMPTY, ok } from '../../platform/base/index.ts'
+import { EMPTY, ok, type Done, type Result } from '../../platform/base/index.ts'
 import type { DiskFile } from '../../platform/world/index.ts'
-import type { ChunkContext } from './layout.ts'
-import { BLOCK_CHECKSUM_BYTES, verifyBlocks, damaged, pathOf, BLOCKS_PER_READ } from './layout.ts'
+import { BLOCK_CHECKSUM_BYTES, verifyBlocks, damaged, pathOf, BLOCKS_PER_READ, type ChunkContext } from './layout.ts'
 import type { ChunkName, BlobName, BlobReader } from './types.ts'
 
 export function readBlob(context: ChunkContext, blob: BlobName, from: number, to: number): BlobReader {

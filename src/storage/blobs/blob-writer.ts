@@ -1,9 +1,7 @@
 /** Writes a blob chunk by chunk, buffering only a few blocks. */
 import type { Done, Failure, Result } from '../../platform/base/index.ts'
-import type { ChunkFile } from './chunk-file.ts'
-import { openChunkFile } from './chunk-file.ts'
-import type { ChunkContext } from './layout.ts'
-import { directoryOf, BLOCKS_PER_WRITE } from './layout.ts'
+import { openChunkFile, type ChunkFile } from './chunk-file.ts'
+import { directoryOf, BLOCKS_PER_WRITE, type ChunkContext } from './layout.ts'
 import type { BlobEvents, BlobName, BlobWriter } from './types.ts'
 
 /** Backpressure starts when this many writes of `BLOCKS_PER_WRITE` blocks are buffered. */

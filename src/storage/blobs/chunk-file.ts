@@ -1,11 +1,9 @@
 /**
  * Writes one chunk file. It is renamed into place only when complete and synced, so a crash leaves no partial chunk.
  */
-import type { Done, Result } from '../../platform/base/index.ts'
-import { err, failure, ok } from '../../platform/base/index.ts'
+import { err, failure, ok, type Done, type Result } from '../../platform/base/index.ts'
 import type { DiskFile } from '../../platform/world/index.ts'
-import type { ChunkContext } from './layout.ts'
-import { BLOCK_CHECKSUM_BYTES, pathOf, TEMP_SUFFIX, addBlockChecksums } from './layout.ts'
+import { BLOCK_CHECKSUM_BYTES, pathOf, TEMP_SUFFIX, addBlockChecksums, type ChunkContext } from './layout.ts'
 import type { ChunkName } from './types.ts'
 
 export interface ChunkFile {

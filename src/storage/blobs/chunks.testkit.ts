@@ -1,11 +1,8 @@
 /** Test helpers for the blob store: a simulated machine with small chunks, and whole-blob reads and writes. */
 import assert from 'node:assert/strict'
-import type { Result } from '../../platform/base/index.ts'
-import { concatBytes, toHex } from '../../platform/base/index.ts'
-import type { SimProcess, Simulation } from '../../lab/index.ts'
-import { createSimulation } from '../../lab/index.ts'
-import type { ChunkStore, BlobName, BlobReader } from './index.ts'
-import { createChunkStore } from './index.ts'
+import { concatBytes, toHex, type Result } from '../../platform/base/index.ts'
+import { createSimulation, type SimProcess, type Simulation } from '../../lab/index.ts'
+import { createChunkStore, type ChunkStore, type BlobName, type BlobReader } from './index.ts'
 import type { Sizes } from './layout.ts'
 
 /** Small sizes, so that short blobs span several chunks and blocks. */

@@ -1,6 +1,5 @@
 /** Copies a blob, e.g. to keep only a byte range of it or to store it elsewhere. */
-import type { Result } from '../../platform/base/index.ts'
-import { err, ok } from '../../platform/base/index.ts'
+import { err, ok, type Result } from '../../platform/base/index.ts'
 import type { BlobReader, Blobs, WrittenBlob } from './types.ts'
 
 /** Streams `reading` into a new blob, also passing the bytes to `onBytes`. */

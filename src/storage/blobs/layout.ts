@@ -5,8 +5,7 @@
  *     DIRECTORY/3f/ID-0       first chunk of a blob in placement group 63
  *     DIRECTORY/3f/ID-0.new   a chunk being written, or left by a crash
  */
-import type { Result } from '../../platform/base/index.ts'
-import { err, failure, readU32, utf8, writeU32 } from '../../platform/base/index.ts'
+import { err, failure, readU32, utf8, writeU32, type Result } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import type { Semaphore } from './semaphore.ts'
 import type { ChunkName } from './types.ts'

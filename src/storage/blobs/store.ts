@@ -1,9 +1,7 @@
 /** The local blob store: writes, reads, repairs and removes the chunk files on one server's disk. */
-import type { Done, Failure } from '../../platform/base/index.ts'
-import { failure, ok } from '../../platform/base/index.ts'
+import { failure, ok, type Done, type Failure } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import type { ChunkContext, Sizes } from './layout.ts'
-import { chunkOf, directoryOf, pathOf, SIZES, TEMP_SUFFIX } from './layout.ts'
+import { chunkOf, directoryOf, pathOf, SIZES, TEMP_SUFFIX, type ChunkContext, type Sizes } from './layout.ts'
 import { readBlob } from './blob-reader.ts'
 import { createBlobWriter } from './blob-writer.ts'
 import { createSemaphore } from './semaphore.ts'

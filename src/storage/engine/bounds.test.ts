@@ -1,8 +1,7 @@
 /** The engine's resource bounds: commit and read sizes, memory accounting, and reclaimed space. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Result } from '../../platform/base/index.ts'
-import { groupId, logIndex, utf8 } from '../../platform/base/index.ts'
+import { groupId, logIndex, utf8, type Result } from '../../platform/base/index.ts'
 import { createSimulation } from '../../lab/index.ts'
 import { layeredBench, memoryBench } from './bench.testkit.ts'
 import type { Bench } from './engine.testkit.ts'

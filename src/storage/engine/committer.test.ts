@@ -1,8 +1,7 @@
 /** The committer against a slow, full or failing store. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Done } from '../../platform/base/index.ts'
-import { err, failure, ok } from '../../platform/base/index.ts'
+import { err, failure, ok, type Done } from '../../platform/base/index.ts'
 import { createSimulation } from '../../lab/index.ts'
 import type { Store, StoreTransaction } from '../../platform/world/index.ts'
 import { createCommitter } from './committer.ts'

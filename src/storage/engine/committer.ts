@@ -2,8 +2,7 @@
  * Submits pipelined commits to the store in order, one per turn. Commits that fail on a full disk are retried in order
  * before any later one. Any other failure leaves the disk state unknown and stops the server (architecture rule 6).
  */
-import type { Failure } from '../../platform/base/index.ts'
-import { exponentialBounds, Histogram, invariant } from '../../platform/base/index.ts'
+import { exponentialBounds, Histogram, invariant, type Failure } from '../../platform/base/index.ts'
 import type { Store, StoreTransaction, Timer, World } from '../../platform/world/index.ts'
 
 export type Commit = {

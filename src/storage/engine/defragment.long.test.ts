@@ -7,11 +7,9 @@ import { mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import type { Result } from '../../platform/base/index.ts'
-import { groupId, logIndex, toHex, utf8 } from '../../platform/base/index.ts'
+import { groupId, logIndex, toHex, utf8, type Result } from '../../platform/base/index.ts'
 import { openNodeWorld } from '../../platform/world/node/index.ts'
-import type { Engine } from './index.ts'
-import { openEngine } from './index.ts'
+import { openEngine, type Engine } from './index.ts'
 
 const GROUP = groupId(1)
 const PAIRS = 3_000

@@ -2,8 +2,7 @@
  * Erases a Raft group from the store: its keys over several commits, then its applied index. The index goes last, so
  * that keys left by a crash still belong to a group.
  */
-import type { GroupId } from '../../platform/base/index.ts'
-import { compareBytes } from '../../platform/base/index.ts'
+import { compareBytes, type GroupId } from '../../platform/base/index.ts'
 import { FIRST_DATA_SLOT, type Store } from '../../platform/world/index.ts'
 import type { Committer } from './committer.ts'
 import { removeIndex } from './metadata.ts'

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Result } from '../../platform/base/index.ts'
-import { logIndex, text, utf8 } from '../../platform/base/index.ts'
+import { logIndex, text, utf8, type Result } from '../../platform/base/index.ts'
 import { createSimulation } from '../../lab/index.ts'
 import { layeredBench } from './bench.testkit.ts'
 import { openMemoryEngine } from './index.ts'

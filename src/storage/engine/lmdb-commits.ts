@@ -2,8 +2,7 @@
  * The ordered queue of LMDB commits. Each is conditional on the sequence number written by its predecessor (see
  * `lmdb.ts`). Commits wait here while the disk may be full and during defragmentation.
  */
-import type { Failure, Result } from '../../platform/base/index.ts'
-import { err, invariant, ok } from '../../platform/base/index.ts'
+import { err, invariant, ok, type Failure, type Result } from '../../platform/base/index.ts'
 import type { Store, World } from '../../platform/world/index.ts'
 import { CHAIN_KEY, CHAIN_START, type Databases } from './lmdb-databases.ts'
 import { causeOf, classifyFailure, probeSpace, commitFailure } from './lmdb-failure.ts'

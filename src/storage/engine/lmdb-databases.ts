@@ -1,6 +1,5 @@
 /** Opens an LMDB file and its named databases (trees). `lmdb.ts` explains the design. */
-import { open as openLibrary } from 'lmdb'
-import type { Database, RootDatabase } from 'lmdb'
+import { open as openLibrary, type Database, type RootDatabase } from 'lmdb'
 import { META_SLOT, type StoreTransaction, type World } from '../../platform/world/index.ts'
 import type { TreeContent } from './lmdb-check-pages.ts'
 import { PAGE_BYTES } from './lmdb-pages.ts'

@@ -1,6 +1,5 @@
 /** Defragmentation: copies the LMDB file without its free pages, since the file never shrinks by itself. */
-import type { Failure, Result } from '../../platform/base/index.ts'
-import { err, invariant, ok } from '../../platform/base/index.ts'
+import { err, invariant, ok, type Failure, type Result } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { CHAIN_KEY, type Databases, LOCK, openDatabases, TREES } from './lmdb-databases.ts'
 import { causeOf, classifyFailure, commitFailure } from './lmdb-failure.ts'

@@ -1,6 +1,5 @@
 /** Diagnoses failed LMDB commits. Only a full disk may be retried, and LMDB's own error can be wrong or missing. */
-import type { Failure, Result } from '../../platform/base/index.ts'
-import { failure, messageOf } from '../../platform/base/index.ts'
+import { failure, messageOf, type Failure, type Result } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import type { WhenReported } from './lmdb-writer.ts'
 

@@ -2,8 +2,7 @@
  * Finds the current LMDB data file and verifies it (`lmdb-check.ts`) before LMDB opens it. Source: LMDB `mdb.c`,
  * mdb_env_read_header, mdb_pick_meta.
  */
-import type { Failure, Result } from '../../platform/base/index.ts'
-import { err, failure, ok, text, utf8 } from '../../platform/base/index.ts'
+import { err, failure, ok, text, utf8, type Failure, type Result } from '../../platform/base/index.ts'
 import type { DiskFile, World } from '../../platform/world/index.ts'
 import { createLmdbCheck, type LmdbCheck } from './lmdb-check.ts'
 import type { TreeContent, Problem } from './lmdb-check-pages.ts'

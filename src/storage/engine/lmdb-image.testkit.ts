@@ -2,13 +2,11 @@
  * Makes a small file in lmdb's format from a plan, so that a test can damage exactly one thing in it. The file has every
  * kind of page and node. `lmdb-pages.ts` describes the format.
  */
-import type { Result } from '../../platform/base/index.ts'
-import { crc32, err, failure, ok, utf8 } from '../../platform/base/index.ts'
+import { crc32, err, failure, ok, utf8, type Result } from '../../platform/base/index.ts'
 import type { DiskFile, World } from '../../platform/world/index.ts'
 import type { TreeContent } from './lmdb-check-pages.ts'
 import { checkFile } from './lmdb-file.ts'
-import type { Tree } from './lmdb-pages.ts'
-import { BIG, BRANCH, LEAF, OVERFLOW, PAGE_BYTES, TREE } from './lmdb-pages.ts'
+import { BIG, BRANCH, LEAF, OVERFLOW, PAGE_BYTES, TREE, type Tree } from './lmdb-pages.ts'
 
 const HEAD = 24
 

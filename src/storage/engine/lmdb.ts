@@ -12,8 +12,7 @@
  * its predecessor. Synchronous transactions could split a running batch, and are used only while opening.
  */
 import type { Transaction } from 'lmdb'
-import type { Result } from '../../platform/base/index.ts'
-import { err, failure, invariant, ok } from '../../platform/base/index.ts'
+import { err, failure, invariant, ok, type Result } from '../../platform/base/index.ts'
 import { MAX_STORE_KEY_BYTES, META_SLOT, type Store, type StoreView, type World } from '../../platform/world/index.ts'
 import { commit, commitsInto, pauseCommits, resumeCommits } from './lmdb-commits.ts'
 import { copyFile } from './lmdb-defragment.ts'

@@ -1,8 +1,7 @@
 /** The size limit of the in-memory engine's checkpoint. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Done, Result } from '../../platform/base/index.ts'
-import { groupId, logIndex, utf8 } from '../../platform/base/index.ts'
+import { groupId, logIndex, utf8, type Done, type Result } from '../../platform/base/index.ts'
 import { createSimulation } from '../../lab/index.ts'
 import { openMemoryEngine } from './memory.ts'
 import type { Engine } from './types.ts'

@@ -2,8 +2,7 @@
 import assert from 'node:assert/strict'
 import type { Result } from '../../platform/base/index.ts'
 import { createSimulation } from '../../lab/index.ts'
-import type { Engine } from './index.ts'
-import { openEngine } from './index.ts'
+import { openEngine, type Engine } from './index.ts'
 
 export function openMemory(): Engine {
   const simulation = createSimulation({ seed: 1 })

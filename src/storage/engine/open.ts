@@ -2,8 +2,7 @@
  * Opens an engine of the chosen kind. lmdb is loaded only when it is needed, so that bundles work where it is not
  * installed.
  */
-import type { Done, Result } from '../../platform/base/index.ts'
-import { err, failure } from '../../platform/base/index.ts'
+import { err, failure, type Done, type Result } from '../../platform/base/index.ts'
 import type { Store, World } from '../../platform/world/index.ts'
 import { openLayeredEngine } from './layered.ts'
 import { openMemoryEngine } from './memory.ts'

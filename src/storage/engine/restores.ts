@@ -3,8 +3,7 @@
  * (`staging.ts`). One small commit then routes the range to that slot and sets the applied index; a crash before it
  * keeps the old state. `cleaner.ts` deletes the old data afterwards.
  */
-import type { GroupId, LogIndex } from '../../platform/base/index.ts'
-import { compareBytes, err, invariant, ok } from '../../platform/base/index.ts'
+import { compareBytes, err, invariant, ok, type GroupId, type LogIndex } from '../../platform/base/index.ts'
 import type { Store, World } from '../../platform/world/index.ts'
 import { type Cleaner, createCleaner } from './cleaner.ts'
 import type { Committer } from './committer.ts'

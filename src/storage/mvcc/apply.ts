@@ -2,8 +2,7 @@
  * Applies write requests to the MVCC store of one space. A large request runs in time slices, and `StoreState` holds
  * its progress between turns.
  */
-import type { Result } from '../../platform/base/index.ts'
-import { EMPTY, err, failure, invariant, labChecksEnabled, ok } from '../../platform/base/index.ts'
+import { EMPTY, err, failure, invariant, labChecksEnabled, ok, type Result } from '../../platform/base/index.ts'
 import type {
   CompactionRequest,
   DeleteRangeRequest,
@@ -15,8 +14,7 @@ import type {
 import { encodeLeaseGrantResponse } from '../../protocol/etcd/index.ts'
 import type { ClockNote, FollowEntry, LeaseCheckpoints, LeaseExpiry } from '../../protocol/wire/index.ts'
 import { describePin, leaseName } from '../../protocol/wire/index.ts'
-import type { CompactionState } from './compaction.ts'
-import { readCompaction, writeCompaction } from './compaction.ts'
+import { readCompaction, writeCompaction, type CompactionState } from './compaction.ts'
 import { applyMirroredRevision } from './etcd-mirror.ts'
 import { oldestPin } from './history-pins.ts'
 import type { LeaseChange, StoredLeases } from './leases.ts'
@@ -24,16 +22,14 @@ import { MAX_PAIRS_PER_WRITE } from './limits.ts'
 import type { IndexedQueue } from './indexed-queue.ts'
 import type { RevisionMetadata } from './revision-metadata.ts'
 import { revisionCompacted, revisionInFuture } from './revision-errors.ts'
-import type { Slice, Work } from './time-slice.ts'
-import { CHANGE_STEPS } from './time-slice.ts'
+import { CHANGE_STEPS, type Slice, type Work } from './time-slice.ts'
 import { countLostAttempt } from './dequeue.ts'
 import { queuesToControl } from './flow-ops.ts'
 import { unpackBatchesOf } from './held-batches.ts'
 import { queueOps, queueToIndex } from './queue-ops.ts'
 import { checkLease, runTransaction } from './transaction.ts'
 import type { StoreContext } from './rollback.ts'
-import type { WrittenChange } from './write.ts'
-import { Write } from './write.ts'
+import { Write, type WrittenChange } from './write.ts'
 
 /** A validated request that changes the store. */
 export type MvccOperation =

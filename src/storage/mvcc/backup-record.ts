@@ -4,8 +4,7 @@
  */
 import type { KeyValue } from '../../protocol/etcd/index.ts'
 import { isNewestKey, leaseIdOf, recordKindOf } from './key-layout.ts'
-import type { Lease } from './leases.ts'
-import { decodeLease } from './leases.ts'
+import { decodeLease, type Lease } from './leases.ts'
 import { isTombstone, storedKeyValue } from './version-encoding.ts'
 
 export type LiveRecord =

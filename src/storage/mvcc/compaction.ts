@@ -3,8 +3,7 @@
  * unreadable, then removes obsolete versions in time slices (`version-gc.ts`). After a restart the removal resumes
  * from `CompactionState`.
  */
-import type { SpaceId } from '../../platform/base/index.ts'
-import { invariant } from '../../platform/base/index.ts'
+import { invariant, type SpaceId } from '../../platform/base/index.ts'
 import type { EngineReader, EngineWriter } from '../engine/index.ts'
 import { metaKey } from './key-layout.ts'
 

@@ -4,8 +4,7 @@
  * `applyCompare`, `etcdserver/apply.go`.
  */
 import { compareBytes, EMPTY } from '../../platform/base/index.ts'
-import type { Compare, KeyValue } from '../../protocol/etcd/index.ts'
-import { COMPARE_RESULT, COMPARE_TARGET } from '../../protocol/etcd/index.ts'
+import { COMPARE_RESULT, COMPARE_TARGET, type Compare, type KeyValue } from '../../protocol/etcd/index.ts'
 
 const ABSENT: KeyValue = { key: EMPTY, createRevision: 0, modRevision: 0, version: 0, value: EMPTY, lease: 0n }
 

@@ -13,8 +13,7 @@ import type { RequestOp, TakeResponse } from '../../protocol/etcd/index.ts'
 import { decodeRangeResponse, decodeTxnResponse, RANGE_DEFAULTS } from '../../protocol/etcd/index.ts'
 import { spaceInterval } from './key-layout.ts'
 import type { MvccOperation } from './apply.ts'
-import type { MvccStore } from './store.ts'
-import { openStore } from './store.ts'
+import { openStore, type MvccStore } from './store.ts'
 
 const SPACE = spaceId(3)
 const QUEUE = 'a/jobs/b'

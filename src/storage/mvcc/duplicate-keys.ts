@@ -5,11 +5,9 @@
  * without upper bound ("\0") is compared with nothing. The order of checks is etcd's too. Source: etcd 3.4
  * `checkIntervals` in `etcdserver/api/v3rpc/key.go`.
  */
-import type { Failure } from '../../platform/base/index.ts'
-import { concatBytes, failure, toHex } from '../../platform/base/index.ts'
+import { concatBytes, failure, toHex, type Failure } from '../../platform/base/index.ts'
 import type { RequestOp, TxnRequest } from '../../protocol/etcd/index.ts'
-import type { Deletions } from './interval-set.ts'
-import { createDeletions } from './interval-set.ts'
+import { createDeletions, type Deletions } from './interval-set.ts'
 
 const ZERO = new Uint8Array(1)
 

@@ -6,8 +6,7 @@
  * are live at the requested revision count. If no key is live there, etcd counts all versions that survived compaction.
  * Source: etcd 3.5 `server/storage/mvcc/hash.go`.
  */
-import type { Failure, SpaceId } from '../../platform/base/index.ts'
-import { crc32c, err, invariant, ok, utf8 } from '../../platform/base/index.ts'
+import { crc32c, err, invariant, ok, utf8, type Failure, type SpaceId } from '../../platform/base/index.ts'
 import type { EngineReader } from '../engine/index.ts'
 import { etcdRecord } from './etcd-export.ts'
 import type { HashCursor } from './hash.ts'

@@ -2,8 +2,7 @@
  * Builds a space's records from an etcd's history, preserving revisions, versions and lease ids. etcd orders changes by
  * revision and a space also by key, so the caller supplies an external sort.
  */
-import type { SpaceId } from '../../platform/base/index.ts'
-import { compareBytes, EMPTY, equalBytes, writeU32 } from '../../platform/base/index.ts'
+import { compareBytes, EMPTY, equalBytes, writeU32, type SpaceId } from '../../platform/base/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
 import type { BackupPair } from '../../protocol/wire/index.ts'
 import { compactionRecord } from './compaction.ts'
@@ -19,8 +18,7 @@ import {
   supersededKey,
   userKeyOf,
 } from './key-layout.ts'
-import type { Lease } from './leases.ts'
-import { leaseRecord } from './leases.ts'
+import { leaseRecord, type Lease } from './leases.ts'
 import { encodeStored, encodeTombstone, isTombstone, storedLease } from './version-encoding.ts'
 
 /** External sort of key-value pairs by key. */

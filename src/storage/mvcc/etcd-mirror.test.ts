@@ -6,12 +6,10 @@ import { decodeKeyValue } from '../../protocol/etcd/index.ts'
 import type { FollowedRevision } from '../../protocol/wire/index.ts'
 import { spaceId, toHex, utf8 } from '../../platform/base/index.ts'
 import { SEED } from '../../platform/base/property-seed.testkit.ts'
-import type { Operation } from '../../../test/support/mvcc-operations.testkit.ts'
-import { LEASES, operation, placed } from '../../../test/support/mvcc-operations.testkit.ts'
+import { LEASES, operation, placed, type Operation } from '../../../test/support/mvcc-operations.testkit.ts'
 import { execute, nameOf, testStore } from '../../../test/support/mvcc-requests.ts'
 import type { SortedEngine } from '../../../test/support/sorted-engine.ts'
-import type { LeaseChange, MvccOperation, MvccStore } from './index.ts'
-import { openStore } from './index.ts'
+import { openStore, type LeaseChange, type MvccOperation, type MvccStore } from './index.ts'
 
 type News = Extract<MvccOperation, { type: 'followed' }>['request']
 

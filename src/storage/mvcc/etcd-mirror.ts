@@ -2,8 +2,7 @@
  * Applies changes mirrored from an upstream etcd. Revision numbers are preserved, so clients can switch over and
  * resume. Leases never expire here: the upstream etcd decides that.
  */
-import type { Result } from '../../platform/base/index.ts'
-import { EMPTY, err, failure, ok } from '../../platform/base/index.ts'
+import { EMPTY, err, failure, ok, type Result } from '../../platform/base/index.ts'
 import type { FollowedChange, FollowedRevision } from '../../protocol/wire/index.ts'
 import type { Work } from './time-slice.ts'
 import { isTombstone } from './version-encoding.ts'

@@ -1,8 +1,6 @@
 /** The operations of flow control other than `take`: the guard of a grouped push, and the listing of groups. */
-import type { Result } from '../../platform/base/index.ts'
-import { EMPTY, err, failure, ok, text } from '../../platform/base/index.ts'
-import type { PackedResponse, TxnRequest } from '../../protocol/etcd/index.ts'
-import { PACKED_ACTION } from '../../protocol/etcd/index.ts'
+import { EMPTY, err, failure, ok, text, type Result } from '../../platform/base/index.ts'
+import { PACKED_ACTION, type PackedResponse, type TxnRequest } from '../../protocol/etcd/index.ts'
 import { decodeGroupRecord, unescapeGroup } from '../../protocol/wire/index.ts'
 import type { GroupCounts } from './group-index.ts'
 import type { QueueIndex } from './queue-index.ts'

@@ -2,14 +2,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { spaceId, utf8 } from '../../platform/base/index.ts'
-import { crc32 } from '../../platform/base/index.ts'
+import { spaceId, utf8, crc32 } from '../../platform/base/index.ts'
 import { execute, nameOf, testStore } from '../../../test/support/mvcc-requests.ts'
-import type { Operation } from '../../../test/support/mvcc-operations.testkit.ts'
-import { KNOWN_LEASE, operation, placed } from '../../../test/support/mvcc-operations.testkit.ts'
+import { KNOWN_LEASE, operation, placed, type Operation } from '../../../test/support/mvcc-operations.testkit.ts'
 import { createSortedEngine } from '../../../test/support/sorted-engine.ts'
-import type { HashCursor, HashKind, KeysHash, MvccStore } from './index.ts'
-import { openStore } from './index.ts'
+import { openStore, type HashCursor, type HashKind, type KeysHash, type MvccStore } from './index.ts'
 
 const SEED = Number(process.env['SKEIN_SEED'] ?? 1)
 const RUNS = Number(process.env['SKEIN_SEEDS'] ?? 200)

@@ -9,8 +9,7 @@
  * The result differs from etcd's, which depends on etcd's file format. Source: etcd 3.4 `mvcc/hash.go`,
  * `mvcc/kvstore.go`.
  */
-import type { Failure, Result, SpaceId } from '../../platform/base/index.ts'
-import { EMPTY, err, invariant, ok } from '../../platform/base/index.ts'
+import { EMPTY, err, invariant, ok, type Failure, type Result, type SpaceId } from '../../platform/base/index.ts'
 import type { EngineReader } from '../engine/index.ts'
 import { isSuperseded, supersededFrom, supersededKey, versionsAfter, versionsEnd, versionsStart } from './key-layout.ts'
 import type { RevisionView } from './range-cursor.ts'

@@ -3,8 +3,7 @@
  * their fencing token. That key has no lease, because it is the only copy of the jobs. The leased key `workers/LEASE`
  * stands in for it: when that is gone, the jobs are unpacked and free again.
  */
-import type { Result } from '../../platform/base/index.ts'
-import { EMPTY, err, latin1, ok, text, utf8 } from '../../platform/base/index.ts'
+import { EMPTY, err, latin1, ok, text, utf8, type Result } from '../../platform/base/index.ts'
 import type { Compare, PackedRequest, TakeRequest } from '../../protocol/etcd/index.ts'
 import { PACKED_ACTION, PUT_DEFAULTS } from '../../protocol/etcd/index.ts'
 import type { Batch, PackedJob } from '../../protocol/wire/index.ts'
@@ -12,8 +11,7 @@ import { batchName, decodeBatch, encodeBatch, leaseName, parseBatchName } from '
 import { holds } from './compare.ts'
 import { keyFits } from './key-layout.ts'
 import type { QueueIndex } from './queue-index.ts'
-import type { Queue, QueueWrite } from './queue-keys.ts'
-import { changedTwice, keyOf, live, recordLostAttempt, unpackJob } from './queue-keys.ts'
+import { changedTwice, keyOf, live, recordLostAttempt, unpackJob, type Queue, type QueueWrite } from './queue-keys.ts'
 import type { Work } from './time-slice.ts'
 import { storedKey, storedLayout, storedLease, storedValue } from './version-encoding.ts'
 import type { Write } from './write.ts'

@@ -4,11 +4,9 @@ import { test } from 'node:test'
 import { EMPTY, spaceId, term, text, utf8 } from '../../platform/base/index.ts'
 import { deleteRequest, putRequest } from '../../../test/support/mvcc-requests.ts'
 import { createSortedEngine } from '../../../test/support/sorted-engine.ts'
-import type { HistoryResponse } from '../../protocol/wire/index.ts'
-import { decodeHistoryResponse } from '../../protocol/wire/index.ts'
+import { decodeHistoryResponse, type HistoryResponse } from '../../protocol/wire/index.ts'
 import type { HistoryQuery } from './history-cursor.ts'
-import type { MvccStore } from './index.ts'
-import { openStore } from './index.ts'
+import { openStore, type MvccStore } from './index.ts'
 
 const ALL = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) }
 const QUERY: HistoryQuery = {

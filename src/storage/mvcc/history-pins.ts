@@ -1,6 +1,5 @@
 /** Finds the history pins among a space's leases (protocol/wire/history-pins.ts). */
-import type { HistoryPin } from '../../protocol/wire/index.ts'
-import { isPinLeaseId, pinLeaseId, pinnedRevision } from '../../protocol/wire/index.ts'
+import { isPinLeaseId, pinLeaseId, pinnedRevision, type HistoryPin } from '../../protocol/wire/index.ts'
 import type { Leases } from './leases.ts'
 
 /** Further pins are ignored. It must be equal on all replicas. */

@@ -23,8 +23,7 @@
  * follow, newest first, because their revisions are inverted. 0x00 in a user key is escaped as 0x00 0xff; with the
  * terminator 0x00 0x01 this preserves key order. Numbers are big-endian.
  */
-import type { SpaceId } from '../../platform/base/index.ts'
-import { readU32, readU53, writeU32, writeU53 } from '../../platform/base/index.ts'
+import { readU32, readU53, writeU32, writeU53, type SpaceId } from '../../platform/base/index.ts'
 
 /** Maximum key length after escaping (a zero byte takes two): lmdb's key limit minus the record overhead. */
 export const MAX_KEY_BYTES: number = 1900

@@ -3,8 +3,7 @@
  * counts are derived here instead of trusted. The store stays at revision 1, which hides them, until it is reopened
  * after `finish`. The queue index is rebuilt by the first `take`.
  */
-import type { SpaceId } from '../../platform/base/index.ts'
-import { EMPTY, equalBytes, startsWith, writeU32 } from '../../platform/base/index.ts'
+import { EMPTY, equalBytes, startsWith, writeU32, type SpaceId } from '../../platform/base/index.ts'
 import type { EngineReader, EngineWriter } from '../engine/index.ts'
 import { decodeKeyValue, encodeKeyValue } from '../../protocol/etcd/index.ts'
 import type { BackupPair } from '../../protocol/wire/index.ts'

@@ -11,10 +11,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import type { Result } from '../../platform/base/index.ts'
-import { groupId, logIndex, spaceId, toHex } from '../../platform/base/index.ts'
-import type { Engine, EngineReader, EngineSnapshot } from '../engine/index.ts'
-import { openEngine } from '../engine/index.ts'
+import { groupId, logIndex, spaceId, toHex, type Result } from '../../platform/base/index.ts'
+import { openEngine, type Engine, type EngineReader, type EngineSnapshot } from '../engine/index.ts'
 import { openNodeWorld } from '../../platform/world/node/index.ts'
 import { Model } from '../../../test/support/mvcc-model.ts'
 import type { Operation, Revisions } from '../../../test/support/mvcc-operations.testkit.ts'
@@ -26,8 +24,7 @@ import {
   placed,
   rangeRead,
 } from '../../../test/support/mvcc-operations.testkit.ts'
-import type { Batch } from '../../../test/support/mvcc-requests.ts'
-import { execute, nameOf, readRange } from '../../../test/support/mvcc-requests.ts'
+import { execute, nameOf, readRange, type Batch } from '../../../test/support/mvcc-requests.ts'
 import { createSortedEngine } from '../../../test/support/sorted-engine.ts'
 import {
   decodeCompactionResponse,

@@ -51,17 +51,14 @@ import {
   parseBatchName,
 } from '../../protocol/wire/index.ts'
 import { GroupIndex } from './group-index.ts'
-import type { IndexedQueue, Section } from './indexed-queue.ts'
-import { sectionAt, SECTIONS } from './indexed-queue.ts'
+import { sectionAt, SECTIONS, type IndexedQueue, type Section } from './indexed-queue.ts'
 import { IndexLists } from './index-lists.ts'
 import { NO_PRIORITY, rankInId, rankInMetadata } from './job-priority.ts'
 import { groupIn } from './job-record.ts'
 import { keyFits, newestKey, queueKey, READY_BYTES, readyKey } from './key-layout.ts'
-import type { QueueSettings } from './queue-settings.ts'
-import { NO_SETTINGS, readSettings } from './queue-settings.ts'
+import { NO_SETTINGS, readSettings, type QueueSettings } from './queue-settings.ts'
 import { isTombstone, storedKey, storedLayout, storedLease, storedSub, storedValue } from './version-encoding.ts'
-import type { Slice, Work } from './time-slice.ts'
-import { CHANGE_STEPS } from './time-slice.ts'
+import { CHANGE_STEPS, type Slice, type Work } from './time-slice.ts'
 import { versionInterval, visitLive } from './versions.ts'
 
 /** Maximum number of existing keys that one command backfills into a newly registered queue's index. */

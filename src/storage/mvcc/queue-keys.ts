@@ -1,6 +1,5 @@
 /** Reads and writes a queue's keys inside a transaction. The layout is in client/queue/key-layout.ts. */
-import type { Failure } from '../../platform/base/index.ts'
-import { concatBytes, failure, text, utf8 } from '../../platform/base/index.ts'
+import { concatBytes, failure, text, utf8, type Failure } from '../../platform/base/index.ts'
 import { PUT_DEFAULTS } from '../../protocol/etcd/index.ts'
 import type { PackedJob } from '../../protocol/wire/index.ts'
 import { firstRecord } from './job-record.ts'

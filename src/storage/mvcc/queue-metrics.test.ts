@@ -5,8 +5,7 @@ import { spaceId, term, utf8 } from '../../platform/base/index.ts'
 import { putRequest } from '../../../test/support/mvcc-requests.ts'
 import { createSortedEngine } from '../../../test/support/sorted-engine.ts'
 import type { EngineReader } from '../engine/index.ts'
-import type { QueueMetrics } from './index.ts'
-import { openStore, readQueueMetrics } from './index.ts'
+import { openStore, readQueueMetrics, type QueueMetrics } from './index.ts'
 
 const SPACE = spaceId(0)
 

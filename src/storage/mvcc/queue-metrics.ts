@@ -2,8 +2,7 @@
  * Queue metrics: how long the next job has waited, and when repeating jobs are due. Reads only the head of each queue
  * and the schedule keys, so the cost does not depend on the backlog.
  */
-import type { SpaceId } from '../../platform/base/index.ts'
-import { concatBytes, text, utf8 } from '../../platform/base/index.ts'
+import { concatBytes, text, utf8, type SpaceId } from '../../platform/base/index.ts'
 import type { EngineReader } from '../engine/index.ts'
 import { queueKey, queuePrefix, queuesEnd } from './key-layout.ts'
 import { QueueIndex } from './queue-index.ts'

@@ -1,11 +1,9 @@
 /** Runs the queue operations of a transaction: `take` (`dequeue.ts`), `enqueue`, and the actions on packed jobs. */
-import type { Result } from '../../platform/base/index.ts'
-import { ok } from '../../platform/base/index.ts'
+import { ok, type Result } from '../../platform/base/index.ts'
 import type { PackedRequest, PackedResponse, TxnRequest } from '../../protocol/etcd/index.ts'
 import { PACKED_ACTION, PACKED_RESPONSE } from '../../protocol/etcd/index.ts'
 import { MAX_SEGMENT_JOBS } from '../../protocol/wire/index.ts'
-import type { TakeCommand } from './dequeue.ts'
-import { takeJobs } from './dequeue.ts'
+import { takeJobs, type TakeCommand } from './dequeue.ts'
 import { checkGroupKeys, listGroups } from './flow-ops.ts'
 import { changeBatch, countHeld, createHeldCompare, unpackBatchesOf } from './held-batches.ts'
 import type { QueueIndex } from './queue-index.ts'

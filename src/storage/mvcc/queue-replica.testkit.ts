@@ -1,11 +1,9 @@
 /** A store for tests of queues. With a small budget it applies in time slices, and crashes in every third. */
 import { createSortedEngine } from '../../../test/support/sorted-engine.ts'
-import type { Result } from '../../platform/base/index.ts'
-import { crc32, spaceId } from '../../platform/base/index.ts'
+import { crc32, spaceId, type Result } from '../../platform/base/index.ts'
 import type { ApplyResponse, MvccOperation } from './apply.ts'
 import type { KeysHash } from './hash.ts'
-import type { MvccStore } from './store.ts'
-import { openStore } from './store.ts'
+import { openStore, type MvccStore } from './store.ts'
 
 export class Replica {
   readonly #engine = createSortedEngine()

@@ -4,8 +4,7 @@
  * be older application data.
  */
 import { documentText, EMPTY } from '../../platform/base/index.ts'
-import type { FlowSettings } from '../../protocol/wire/index.ts'
-import { flowIn, MAX_SETTINGS_BYTES } from '../../protocol/wire/index.ts'
+import { flowIn, MAX_SETTINGS_BYTES, type FlowSettings } from '../../protocol/wire/index.ts'
 
 export type QueueSettings = {
   readonly isPaused: boolean

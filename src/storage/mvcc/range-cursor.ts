@@ -3,13 +3,10 @@
  * If compaction passes the revision, a read at an explicit revision fails and a read of the latest restarts. No engine
  * cursor stays open between slices, so the caller can simply drop the read.
  */
-import type { Failure, Result, SpaceId } from '../../platform/base/index.ts'
-import { concatBytes, err, invariant, ok } from '../../platform/base/index.ts'
+import { concatBytes, err, invariant, ok, type Failure, type Result, type SpaceId } from '../../platform/base/index.ts'
 import type { EngineReader } from '../engine/index.ts'
-import type { RangeBody, RangeRequest } from '../../protocol/etcd/index.ts'
-import { SORT_ORDER, SORT_TARGET } from '../../protocol/etcd/index.ts'
-import type { Interval } from './key-layout.ts'
-import { newestKey, versionsAfter } from './key-layout.ts'
+import { SORT_ORDER, SORT_TARGET, type RangeBody, type RangeRequest } from '../../protocol/etcd/index.ts'
+import { newestKey, versionsAfter, type Interval } from './key-layout.ts'
 import type { RangeCountCache } from './range-count-cache.ts'
 import { pointResponse, createCollector } from './range.ts'
 import { revisionCompacted, revisionInFuture } from './revision-errors.ts'

@@ -8,13 +8,11 @@
  * of pairs, and MAX_SORTED_PAIRS while sorting. A range above them fails. With a limit, sorting holds no more pairs
  * than the limit. Source: etcd 3.4 `applierV3backend.Range` in `etcdserver/apply.go`.
  */
-import type { Failure, Result } from '../../platform/base/index.ts'
-import { compareBytes, EMPTY, err, failure, ok } from '../../platform/base/index.ts'
+import { compareBytes, EMPTY, err, failure, ok, type Failure, type Result } from '../../platform/base/index.ts'
 import type { KeyValueLayout, RangeRequest } from '../../protocol/etcd/index.ts'
 import { KEY_VALUE, RangeBody, SORT_ORDER, SORT_TARGET } from '../../protocol/etcd/index.ts'
 import { MAX_RESPONSE_BYTES, MAX_SORTED_PAIRS } from './limits.ts'
-import type { Sorter } from './sort.ts'
-import { createSorter } from './sort.ts'
+import { createSorter, type Sorter } from './sort.ts'
 import { STORED_HEADER_BYTES, storedKeyValue, storedLayout, storedValue } from './version-encoding.ts'
 
 /** A stored pair, the value by which it is sorted, and its position in key order. */

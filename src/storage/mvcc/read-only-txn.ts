@@ -2,15 +2,13 @@
  * Runs a transaction that only reads, without the log. Like a range it shows one revision and is read in slices. If the
  * store is compacted in the meantime, it starts again at the newest revision.
  */
-import type { Result, SpaceId } from '../../platform/base/index.ts'
-import { err, invariant, ok } from '../../platform/base/index.ts'
+import { err, invariant, ok, type Result, type SpaceId } from '../../platform/base/index.ts'
 import type { EngineReader, EngineWriter } from '../engine/index.ts'
 import type { TxnRequest } from '../../protocol/etcd/index.ts'
 import { MAX_PAIRS_PER_WRITE } from './limits.ts'
 import { QueueIndex } from './queue-index.ts'
 import { queueOps } from './queue-ops.ts'
-import type { RangeCursor, RevisionView } from './range-cursor.ts'
-import { MAX_RESTARTS } from './range-cursor.ts'
+import { MAX_RESTARTS, type RangeCursor, type RevisionView } from './range-cursor.ts'
 import { revisionCompacted } from './revision-errors.ts'
 import { runTransaction } from './transaction.ts'
 import type { Work } from './time-slice.ts'

@@ -11,10 +11,8 @@ import {
   testStore,
   txnRequest,
 } from '../../../test/support/mvcc-requests.ts'
-import type { RangeRequest } from '../../protocol/etcd/index.ts'
-import { SORT_ORDER, SORT_TARGET } from '../../protocol/etcd/index.ts'
-import type { RangeCursor } from './index.ts'
-import { MAX_RESPONSE_BYTES, MAX_SORTED_PAIRS } from './index.ts'
+import { SORT_ORDER, SORT_TARGET, type RangeRequest } from '../../protocol/etcd/index.ts'
+import { MAX_RESPONSE_BYTES, MAX_SORTED_PAIRS, type RangeCursor } from './index.ts'
 import { createRangeCountCache } from './range-count-cache.ts'
 import { createCollector } from './range.ts'
 import { encodeStored } from './version-encoding.ts'

@@ -1,6 +1,5 @@
 /** Errors for revisions that cannot be read: those above the store's revision and those below the compacted one. */
-import type { Failure } from '../../platform/base/index.ts'
-import { failure } from '../../platform/base/index.ts'
+import { failure, type Failure } from '../../platform/base/index.ts'
 
 export function revisionInFuture(requested: number, current: number): Failure {
   const text = `revision ${requested} was asked for, the store is at ${current}`

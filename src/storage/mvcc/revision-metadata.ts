@@ -9,8 +9,7 @@
  * Time note: flag u8 (1: first), Unix milliseconds u64. User note: the name, empty for internal or unauthenticated
  * writes.
  */
-import type { SpaceId } from '../../platform/base/index.ts'
-import { readU53, spaceId, text, utf8, writeU53 } from '../../platform/base/index.ts'
+import { readU53, spaceId, text, utf8, writeU53, type SpaceId } from '../../platform/base/index.ts'
 import type { EngineReader, EngineWriter } from '../engine/index.ts'
 import { noteKey, noteMain, recordKindOf } from './key-layout.ts'
 import type { Slice } from './time-slice.ts'

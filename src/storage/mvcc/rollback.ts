@@ -7,8 +7,7 @@
  * Rollback needs only the engine: the revision index lists the changed keys, and each key's newest superseded version
  * is its prior state.
  */
-import type { SpaceId } from '../../platform/base/index.ts'
-import { EMPTY, invariant } from '../../platform/base/index.ts'
+import { EMPTY, invariant, type SpaceId } from '../../platform/base/index.ts'
 import type { EngineReader, EngineWriter } from '../engine/index.ts'
 import {
   attachedKey,
@@ -20,8 +19,7 @@ import {
   unfinishedKey,
 } from './key-layout.ts'
 import type { QueueIndex } from './queue-index.ts'
-import type { Slice } from './time-slice.ts'
-import { CHANGE_STEPS } from './time-slice.ts'
+import { CHANGE_STEPS, type Slice } from './time-slice.ts'
 import { storedLease, storedMain, storedSub } from './version-encoding.ts'
 import { supersededAt } from './versions.ts'
 

@@ -2,10 +2,8 @@
  * The waiting jobs of a batched queue. The jobs of one `enqueue` share a key, their segment. Taking some of them only
  * moves the queue's cursor, and the segment is deleted with its last job (protocol/wire/packed-jobs.ts).
  */
-import type { Result } from '../../platform/base/index.ts'
-import { compareBytes, EMPTY, err, failure, latin1, ok, text, utf8 } from '../../platform/base/index.ts'
-import type { EnqueueRequest } from '../../protocol/etcd/index.ts'
-import { ENQUEUE_RESPONSE, PUT_DEFAULTS } from '../../protocol/etcd/index.ts'
+import { compareBytes, EMPTY, err, failure, latin1, ok, text, utf8, type Result } from '../../platform/base/index.ts'
+import { ENQUEUE_RESPONSE, PUT_DEFAULTS, type EnqueueRequest } from '../../protocol/etcd/index.ts'
 import type { PackedJob, Segment } from '../../protocol/wire/index.ts'
 import {
   decodeSegment,
@@ -17,10 +15,8 @@ import {
   segmentName,
 } from '../../protocol/wire/index.ts'
 import { MAX_PACKED_COUNTED } from './limits.ts'
-import type { QueueIndex, WaitingSegment } from './queue-index.ts'
-import { packedOrder } from './queue-index.ts'
-import type { Queue, QueueWrite } from './queue-keys.ts'
-import { changedTwice, cursorKey, keyOf, live, queueNamed } from './queue-keys.ts'
+import { packedOrder, type QueueIndex, type WaitingSegment } from './queue-index.ts'
+import { changedTwice, cursorKey, keyOf, live, queueNamed, type Queue, type QueueWrite } from './queue-keys.ts'
 import type { Work } from './time-slice.ts'
 import { storedKey, storedLayout, storedValue } from './version-encoding.ts'
 import type { Write } from './write.ts'

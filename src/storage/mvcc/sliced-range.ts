@@ -5,15 +5,12 @@
  * Slices that were sent cannot be taken back, so the read cannot restart after a compaction. It pins its revision
  * instead, and fails only if garbage collection stops waiting for it.
  */
-import type { Failure, Result } from '../../platform/base/index.ts'
-import { err, failure, invariant, ok } from '../../platform/base/index.ts'
-import type { RangeRequest } from '../../protocol/etcd/index.ts'
-import { RangeBody } from '../../protocol/etcd/index.ts'
+import { err, failure, invariant, ok, type Failure, type Result } from '../../platform/base/index.ts'
+import { RangeBody, type RangeRequest } from '../../protocol/etcd/index.ts'
 import type { StoreState } from './apply.ts'
 import { MAX_RANGE_BYTES } from './limits.ts'
 import type { RangeCountCache } from './range-count-cache.ts'
-import type { RangeCursor, RevisionView } from './range-cursor.ts'
-import { openRange } from './range-cursor.ts'
+import { openRange, type RangeCursor, type RevisionView } from './range-cursor.ts'
 import { revisionCompacted } from './revision-errors.ts'
 
 /** A slice is ready at this size. It can exceed it by what one step reads. */

@@ -1,7 +1,7 @@
 /** etcd's documented behaviour of keys, revisions and compaction, one claim per test. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { crc32, text, utf8 } from '../../platform/base/index.ts'
+import { crc32, text, utf8, spaceId } from '../../platform/base/index.ts'
 import {
   deleteOp,
   putOp,
@@ -23,7 +23,6 @@ import {
 } from '../../protocol/etcd/index.ts'
 import { MAX_KEY_BYTES, openStore, validatePut } from './index.ts'
 import { putRequest } from '../../../test/support/mvcc-requests.ts'
-import { spaceId } from '../../platform/base/index.ts'
 
 const ALL = new Uint8Array([0])
 

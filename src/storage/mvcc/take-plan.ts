@@ -3,10 +3,8 @@
  * group. It only reads, so the server also uses it to decide when to wake idle workers.
  */
 import { compareBytes, utf8 } from '../../platform/base/index.ts'
-import type { FlowSettings, QueueLimits } from '../../protocol/wire/index.ts'
-import { hasLimits, QUEUE_RATE, UNGROUPED } from '../../protocol/wire/index.ts'
-import type { Group } from './group-index.ts'
-import { turnAt } from './group-index.ts'
+import { hasLimits, QUEUE_RATE, UNGROUPED, type FlowSettings, type QueueLimits } from '../../protocol/wire/index.ts'
+import { turnAt, type Group } from './group-index.ts'
 import type { IndexedQueue } from './indexed-queue.ts'
 import type { QueueIndex } from './queue-index.ts'
 import { expiryMs, nextStartMs, startsLeft } from './start-rate.ts'

@@ -1,16 +1,13 @@
 /** Carries out a `TakePlan`: selects the jobs of the groups whose turn it is, and records the turns and the starts. */
 import { invariant, latin1 } from '../../platform/base/index.ts'
 import { PUT_DEFAULTS } from '../../protocol/etcd/index.ts'
-import type { FlowSettings, GroupRecord } from '../../protocol/wire/index.ts'
-import { encodeGroupRecord } from '../../protocol/wire/index.ts'
+import { encodeGroupRecord, type FlowSettings, type GroupRecord } from '../../protocol/wire/index.ts'
 import type { Group } from './group-index.ts'
 import { notBefore } from './job-record.ts'
 import { MAX_TAKEN_BYTES } from './limits.ts'
-import type { EarlyJob, ReadyJob, TakeContext } from './queue-keys.ts'
-import { keyOf, live } from './queue-keys.ts'
+import { keyOf, live, type EarlyJob, type ReadyJob, type TakeContext } from './queue-keys.ts'
 import { withStarts } from './start-rate.ts'
-import type { TakePlan } from './take-plan.ts'
-import { QUEUE_RATE_NAME, UNGROUPED_NAME } from './take-plan.ts'
+import { QUEUE_RATE_NAME, UNGROUPED_NAME, type TakePlan } from './take-plan.ts'
 
 /** The jobs that got a turn, in order, and the group of each. */
 export type Turns<Job> = {

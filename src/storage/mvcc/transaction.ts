@@ -4,8 +4,7 @@
  * then these branches run. Reading ranges takes as many slices as it needs. Source: etcd 3.4 `applierV3backend.Txn` in
  * `etcdserver/apply.go`.
  */
-import type { Failure, Result } from '../../platform/base/index.ts'
-import { err, failure, ok } from '../../platform/base/index.ts'
+import { err, failure, ok, type Failure, type Result } from '../../platform/base/index.ts'
 import type {
   Compare,
   EncodedResponseOp,
@@ -21,8 +20,7 @@ import type { Leases } from './leases.ts'
 import { revisionCompacted, revisionInFuture } from './revision-errors.ts'
 import { storedKeyValue } from './version-encoding.ts'
 import type { Work } from './time-slice.ts'
-import { keyNotFound } from './write.ts'
-import type { Write } from './write.ts'
+import { keyNotFound, type Write } from './write.ts'
 
 type KnownLeases = Pick<Leases, 'has'>
 

@@ -3,8 +3,7 @@
  * etcd's error. Two limits are stricter: `MAX_KEY_BYTES` for a put, and `MAX_TOTAL_TXN_OPS` for a transaction with its
  * nested ones. Source: etcd 3.4 `etcdserver/api/v3rpc/key.go`.
  */
-import type { Failure, Result } from '../../platform/base/index.ts'
-import { concatBytes, err, failure, ok, utf8 } from '../../platform/base/index.ts'
+import { concatBytes, err, failure, ok, utf8, type Failure, type Result } from '../../platform/base/index.ts'
 import type {
   CompactionRequest,
   DeleteRangeRequest,

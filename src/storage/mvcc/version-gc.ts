@@ -9,11 +9,9 @@
  * key if an earlier pass kept them; never ahead of the scan, which would then have to skip them. Source: etcd 3.4
  * `mvcc/kvstore_compaction.go`, `mvcc/key_index.go`.
  */
-import type { SpaceId } from '../../platform/base/index.ts'
-import { invariant, labChecksEnabled, latin1 } from '../../platform/base/index.ts'
+import { invariant, labChecksEnabled, latin1, type SpaceId } from '../../platform/base/index.ts'
 import type { EngineCursor, EngineReader, EngineWriter } from '../engine/index.ts'
-import type { CompactionState } from './compaction.ts'
-import { noteCompaction } from './compaction.ts'
+import { noteCompaction, type CompactionState } from './compaction.ts'
 import {
   newestKey,
   revisionKey,

@@ -9,8 +9,7 @@
  * changes or `MAX_SLICE_BYTES`, finishing the last revision. Never: drops an event for a slow client; reads a clock.
  * Source: etcd 3.4 `mvcc/watchable_store.go`, `mvcc/watcher.go`.
  */
-import type { Result } from '../../platform/base/index.ts'
-import { compareBytes, err, failure, ok } from '../../platform/base/index.ts'
+import { compareBytes, err, failure, ok, type Result } from '../../platform/base/index.ts'
 import { CompactionNotices } from './compaction-notices.ts'
 import { MAX_CHANGES_PER_SLICE, MAX_SLICE_BYTES, MAX_WATCHERS } from './limits.ts'
 import type { MvccStore } from './store.ts'

@@ -10,8 +10,7 @@ import type { DeleteRangeRequest, KeyValue, PutRequest, RangeRequest } from '../
 import { encodeDeleteRangeBody, encodePrevKvs, encodePutBody } from '../../protocol/etcd/index.ts'
 import { newestKey, revisionKey, revisionValue, supersededKey } from './key-layout.ts'
 import { MAX_RESPONSE_BYTES } from './limits.ts'
-import type { RangeCollector } from './range.ts'
-import { pointResponse, createCollector } from './range.ts'
+import { pointResponse, createCollector, type RangeCollector } from './range.ts'
 import {
   encodedKeyValue,
   encodeStored,
@@ -25,10 +24,8 @@ import {
   storedMain,
   storedSub,
 } from './version-encoding.ts'
-import type { StoreContext } from './rollback.ts'
-import type { Slice, Work } from './time-slice.ts'
-import { moveLease, rollBack, writeUnfinished } from './rollback.ts'
-import { CHANGE_STEPS } from './time-slice.ts'
+import { moveLease, rollBack, writeUnfinished, type StoreContext } from './rollback.ts'
+import { CHANGE_STEPS, type Slice, type Work } from './time-slice.ts'
 import { checkKeyLength } from './validate.ts'
 import { liveVersion, versionInterval, visitLive } from './versions.ts'
 

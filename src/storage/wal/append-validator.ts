@@ -2,8 +2,7 @@
  * Tracks where each group's log will end after all queued writes, and validates appends synchronously, so that a
  * violation points at the caller and never reaches the disk.
  */
-import type { GroupId } from '../../platform/base/index.ts'
-import { invariant } from '../../platform/base/index.ts'
+import { invariant, type GroupId } from '../../platform/base/index.ts'
 import type { GroupLog } from './group-log.ts'
 import type { LogBase, LogWrite } from './types.ts'
 

@@ -1,6 +1,5 @@
 /** The error for a damaged log, with file and offset. */
-import type { Failure } from '../../platform/base/index.ts'
-import { failure } from '../../platform/base/index.ts'
+import { failure, type Failure } from '../../platform/base/index.ts'
 
 export function damaged(file: string, offset: number, why: string): Failure {
   return failure(

@@ -1,8 +1,7 @@
 /** The WAL's behaviour when any single disk operation fails during open, read or write. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Result } from '../../platform/base/index.ts'
-import { logIndex } from '../../platform/base/index.ts'
+import { logIndex, type Result } from '../../platform/base/index.ts'
 import type { LogEntry } from './index.ts'
 import { base, entries, G1, hardState, recoveredOf, Rig } from './log.testkit.ts'
 

@@ -1,8 +1,7 @@
 /**
  * The WAL's in-memory index for one Raft group: its first and last entry, its terms, and where its entries are on disk.
  */
-import type { GroupId, LogIndex, Term } from '../../platform/base/index.ts'
-import { logIndex, term } from '../../platform/base/index.ts'
+import { logIndex, term, type GroupId, type LogIndex, type Term } from '../../platform/base/index.ts'
 import { recordBytes, type LogRecord } from './records.ts'
 import type { LogBase, LogEntry, LogHardState, RecoveredGroup } from './types.ts'
 

@@ -4,8 +4,7 @@
  */
 import type { GroupId, LogIndex, Result } from '../../platform/base/index.ts'
 import { err, exponentialBounds, failure, Histogram, invariant, labChecksEnabled } from '../../platform/base/index.ts'
-import type { DiskFile, Timer, World } from '../../platform/world/index.ts'
-import { SECTOR_BYTES } from '../../platform/world/index.ts'
+import { SECTOR_BYTES, type DiskFile, type Timer, type World } from '../../platform/world/index.ts'
 import { applyRecord } from './apply.ts'
 import { Cleaner } from './cleaner.ts'
 import { AppendValidator } from './append-validator.ts'

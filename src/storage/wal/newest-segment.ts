@@ -2,8 +2,7 @@
  * A file that records the newest WAL segment. Without it, a WAL that lost its newest segment would look intact, and the
  * server would rejoin without acknowledged entries. Older versions do not update it, so it may lag but is never ahead.
  */
-import type { Done, Result } from '../../platform/base/index.ts'
-import { ok, strictText, utf8 } from '../../platform/base/index.ts'
+import { ok, strictText, utf8, type Done, type Result } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { damaged } from './corruption-error.ts'
 import { segmentName, segmentNumber } from './format.ts'

@@ -1,8 +1,7 @@
 /** The WAL's open file handles stay bounded, and deleted segments release their space. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Result } from '../../platform/base/index.ts'
-import { logIndex } from '../../platform/base/index.ts'
+import { logIndex, type Result } from '../../platform/base/index.ts'
 import type { DiskFile, World } from '../../platform/world/index.ts'
 import type { LogEntry } from './index.ts'
 import { base, entries, G1, Rig } from './log.testkit.ts'

@@ -1,8 +1,6 @@
 /** Opens a log. Everything that recovery reports is made durable before the caller gets it. */
-import type { Done, Result } from '../../platform/base/index.ts'
-import { err, ok } from '../../platform/base/index.ts'
-import type { DiskFile, World } from '../../platform/world/index.ts'
-import { SECTOR_BYTES } from '../../platform/world/index.ts'
+import { err, ok, type Done, type Result } from '../../platform/base/index.ts'
+import { SECTOR_BYTES, type DiskFile, type World } from '../../platform/world/index.ts'
 import { damaged } from './corruption-error.ts'
 import { segmentName } from './format.ts'
 import { Log } from './log.ts'

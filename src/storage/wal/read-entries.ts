@@ -2,8 +2,7 @@
  * Reads log entries from WAL segments. Each batch's checksum is verified again, because the disk may have been
  * corrupted since.
  */
-import type { Done, GroupId, LogIndex } from '../../platform/base/index.ts'
-import { err, failure, logIndex, ok } from '../../platform/base/index.ts'
+import { err, failure, logIndex, ok, type Done, type GroupId, type LogIndex } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { damaged } from './corruption-error.ts'
 import { batchBytes, BATCH_HEADER_BYTES, decodeBatchHeader } from './format.ts'

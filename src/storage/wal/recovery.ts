@@ -9,14 +9,11 @@
  * Known gap: the sync marker follows the last batch only after `markerDelayMs`. Corruption of a synced batch that has
  * no marker yet is mistaken for a torn tail.
  */
-import type { Done, Failure, GroupId } from '../../platform/base/index.ts'
-import { err, failure, ok } from '../../platform/base/index.ts'
-import type { World } from '../../platform/world/index.ts'
-import { SECTOR_BYTES } from '../../platform/world/index.ts'
+import { err, failure, ok, type Done, type Failure, type GroupId } from '../../platform/base/index.ts'
+import { SECTOR_BYTES, type World } from '../../platform/world/index.ts'
 import { applyRecord } from './apply.ts'
 import { damaged } from './corruption-error.ts'
-import type { BatchHeader, SegmentHeader } from './format.ts'
-import { batchBytes, FORMAT, segmentName, segmentNumber } from './format.ts'
+import { batchBytes, FORMAT, segmentName, segmentNumber, type BatchHeader, type SegmentHeader } from './format.ts'
 import type { GroupLog, Segment, BatchPosition } from './group-log.ts'
 import { readNewest } from './newest-segment.ts'
 import { decodeRecords, type LogRecord } from './records.ts'

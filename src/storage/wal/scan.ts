@@ -4,8 +4,7 @@
  * torn tail.
  */
 import type { Result } from '../../platform/base/index.ts'
-import type { DiskFile, World } from '../../platform/world/index.ts'
-import { SECTOR_BYTES } from '../../platform/world/index.ts'
+import { SECTOR_BYTES, type DiskFile, type World } from '../../platform/world/index.ts'
 import type { BatchHeader, SegmentHeader } from './format.ts'
 import { BATCH_HEADER_BYTES, batchBytes, decodeBatchHeader, decodeSegmentHeader } from './format.ts'
 

@@ -2,8 +2,7 @@
  * Manages WAL segment files: the list, open read handles, and deletion. Segments are deleted oldest first, each durably
  * before the next, so a crash leaves no gaps. A deleted file stays open until its last reader finishes.
  */
-import type { Result } from '../../platform/base/index.ts'
-import { ok } from '../../platform/base/index.ts'
+import { ok, type Result } from '../../platform/base/index.ts'
 import type { DiskFile, World } from '../../platform/world/index.ts'
 import { segmentName } from './format.ts'
 import type { Segment } from './group-log.ts'

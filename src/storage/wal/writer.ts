@@ -3,8 +3,7 @@
  * not change its size, which halves latency on ext4. The last zeros are reserved for compaction records on a full disk.
  * A write that hits a full disk is rolled back; any other failure stops the server.
  */
-import type { Done } from '../../platform/base/index.ts'
-import { InvariantViolation } from '../../platform/base/index.ts'
+import { InvariantViolation, type Done } from '../../platform/base/index.ts'
 import type { DiskFile, World } from '../../platform/world/index.ts'
 import { sectors } from './format.ts'
 import type { Segment } from './group-log.ts'

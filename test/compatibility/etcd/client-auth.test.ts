@@ -2,11 +2,9 @@
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import { SkeinError, text } from '../../../src/platform/base/index.ts'
-import type { Client, ClientOptions } from '../../../src/client/index.ts'
-import { connectClient } from '../../../src/client/index.ts'
+import { connectClient, type Client, type ClientOptions } from '../../../src/client/index.ts'
 import { openNodeWorld } from '../../../src/platform/world/node/index.ts'
-import type { EtcdCluster } from './etcd.testkit.ts'
-import { missing, startEtcd } from './etcd.testkit.ts'
+import { missing, startEtcd, type EtcdCluster } from './etcd.testkit.ts'
 import { etcdctl } from './etcdctl.testkit.ts'
 
 const skip = missing('etcd') || missing('etcdctl')

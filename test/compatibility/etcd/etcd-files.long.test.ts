@@ -8,8 +8,7 @@ import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
 import { freePortRange, skein, startCluster, temporaryDirectory } from '../../../src/cli/cli.testkit.ts'
 import { withWorld } from '../../../src/cli/client-session.ts'
-import type { EtcdCluster } from './etcd.testkit.ts'
-import { missing, startEtcd } from './etcd.testkit.ts'
+import { missing, startEtcd, type EtcdCluster } from './etcd.testkit.ts'
 import { etcdctl } from './etcdctl.testkit.ts'
 
 const skip = missing('etcdctl') || missing('etcd')

@@ -4,14 +4,10 @@
  */
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
-import type { ServiceError } from '@grpc/grpc-js'
-import { Client, credentials, Metadata } from '@grpc/grpc-js'
-import type { TestCluster } from '../../support/cluster.testkit.ts'
-import { allListed, startCluster, until } from '../../support/cluster.testkit.ts'
-import type { Plain } from './etcd-proto.ts'
-import { etcdService } from './etcd-proto.ts'
-import type { EtcdCluster } from './etcd.testkit.ts'
-import { ELECTION_TIMEOUT_MS, missing, startEtcd } from './etcd.testkit.ts'
+import { Client, credentials, Metadata, type ServiceError } from '@grpc/grpc-js'
+import { allListed, startCluster, until, type TestCluster } from '../../support/cluster.testkit.ts'
+import { etcdService, type Plain } from './etcd-proto.ts'
+import { ELECTION_TIMEOUT_MS, missing, startEtcd, type EtcdCluster } from './etcd.testkit.ts'
 
 type Service = 'KV' | 'Cluster' | 'Maintenance'
 type Answer = { readonly code: number; readonly details: string; readonly response: Plain | undefined }

@@ -1,10 +1,8 @@
 /** Loads etcd's .proto files with protobufjs, as an oracle for Skein's codec and to talk to a real etcd. */
 import { createRequire } from 'node:module'
 import { dirname, join } from 'node:path'
-import type { ServiceClientConstructor } from '@grpc/grpc-js'
-import { loadPackageDefinition } from '@grpc/grpc-js'
-import type { MethodDefinition, ServiceDefinition } from '@grpc/proto-loader'
-import { loadSync } from '@grpc/proto-loader'
+import { loadPackageDefinition, type ServiceClientConstructor } from '@grpc/grpc-js'
+import { loadSync, type MethodDefinition, type ServiceDefinition } from '@grpc/proto-loader'
 import type { Compare, RequestOp, ResponseOp, WatchRequest } from '../../../src/protocol/etcd/index.ts'
 
 export type Plain = { readonly [field: string]: unknown }

@@ -11,8 +11,7 @@ import { DIFFERENCES } from './etcd-differences.ts'
 import { Pair } from './etcd-pair.testkit.ts'
 import { etcdVersion } from './etcd-server.testkit.ts'
 import { compare } from './etcd-sequence.testkit.ts'
-import type { Sequence } from './etcd-steps.testkit.ts'
-import { RARE, sequences } from './etcd-steps.testkit.ts'
+import { RARE, sequences, type Sequence } from './etcd-steps.testkit.ts'
 
 const RUNS = Number(process.env['SKEIN_SEEDS'] ?? 30)
 const SEED = Number(process.env['SKEIN_SEED'] ?? 1)

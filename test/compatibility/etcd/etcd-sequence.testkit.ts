@@ -1,10 +1,8 @@
 /** Sends one random call sequence to Skein and etcd, and compares all responses. */
 import { compareBytes } from '../../../src/platform/base/index.ts'
 import type { RangeRequest, TxnRequest } from '../../../src/protocol/etcd/index.ts'
-import type { Pair } from './etcd-pair.testkit.ts'
-import { questionOf } from './etcd-pair.testkit.ts'
-import type { Sequence, Step } from './etcd-steps.testkit.ts'
-import { AUTH_SETUP } from './etcd-steps.testkit.ts'
+import { questionOf, type Pair } from './etcd-pair.testkit.ts'
+import { AUTH_SETUP, type Sequence, type Step } from './etcd-steps.testkit.ts'
 import { Watches } from './etcd-watches.testkit.ts'
 import { placed, placedRevision } from '../../support/mvcc-operations.testkit.ts'
 

@@ -3,10 +3,8 @@
  * in responses.
  */
 import assert from 'node:assert/strict'
-import type { ServiceError } from '@grpc/grpc-js'
-import { Client, credentials, Metadata, status } from '@grpc/grpc-js'
-import type { Plain, ServiceName } from './etcd-proto.ts'
-import { etcdService } from './etcd-proto.ts'
+import { Client, credentials, Metadata, status, type ServiceError } from '@grpc/grpc-js'
+import { etcdService, type Plain, type ServiceName } from './etcd-proto.ts'
 import type { EtcdAnswer } from './etcd-server.testkit.ts'
 
 /**

@@ -5,14 +5,10 @@
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import { Client, credentials } from '@grpc/grpc-js'
-import type { TestCluster } from '../../support/cluster.testkit.ts'
-import { startCluster, until } from '../../support/cluster.testkit.ts'
-import type { Plain } from './etcd-proto.ts'
-import { etcdService } from './etcd-proto.ts'
-import type { WatchAnswer } from './etcd-watch.testkit.ts'
-import { plainAnswers, WatchClient } from './etcd-watch.testkit.ts'
-import type { EtcdCluster } from './etcd.testkit.ts'
-import { ELECTION_TIMEOUT_MS, missing, startEtcd } from './etcd.testkit.ts'
+import { startCluster, until, type TestCluster } from '../../support/cluster.testkit.ts'
+import { etcdService, type Plain } from './etcd-proto.ts'
+import { plainAnswers, WatchClient, type WatchAnswer } from './etcd-watch.testkit.ts'
+import { ELECTION_TIMEOUT_MS, missing, startEtcd, type EtcdCluster } from './etcd.testkit.ts'
 
 const bytes = (text: string): Buffer => Buffer.from(text, 'latin1')
 const range = (key: string, end?: string): Plain => ({

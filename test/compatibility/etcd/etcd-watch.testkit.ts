@@ -1,9 +1,7 @@
 /** A grpc-js Watch stream to any server, which records responses in order for comparison without ids and terms. */
 import assert from 'node:assert/strict'
-import type { ClientDuplexStream, ServiceError } from '@grpc/grpc-js'
-import { Client, credentials, Metadata } from '@grpc/grpc-js'
-import type { Plain } from './etcd-proto.ts'
-import { etcdService } from './etcd-proto.ts'
+import { Client, credentials, Metadata, type ClientDuplexStream, type ServiceError } from '@grpc/grpc-js'
+import { etcdService, type Plain } from './etcd-proto.ts'
 
 export type WatchAnswer = {
   readonly header: Plain

@@ -2,11 +2,9 @@
 import assert from 'node:assert/strict'
 import type { Plain } from './etcd-proto.ts'
 import type { Pair } from './etcd-pair.testkit.ts'
-import type { Caller } from './etcd-side.testkit.ts'
-import { plainHeader } from './etcd-side.testkit.ts'
+import { plainHeader, type Caller } from './etcd-side.testkit.ts'
 import type { WatchStep } from './etcd-steps.testkit.ts'
-import type { WatchAnswer } from './etcd-watch.testkit.ts'
-import { WatchClient } from './etcd-watch.testkit.ts'
+import { WatchClient, type WatchAnswer } from './etcd-watch.testkit.ts'
 
 type Streams = { readonly ours: WatchClient; readonly theirs: WatchClient }
 type Watch = Streams & {

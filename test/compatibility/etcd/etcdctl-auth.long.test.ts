@@ -4,10 +4,8 @@
  */
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
-import type { TestCluster } from '../../support/cluster.testkit.ts'
-import { startCluster } from '../../support/cluster.testkit.ts'
-import type { EtcdCluster } from './etcd.testkit.ts'
-import { missing, startEtcd } from './etcd.testkit.ts'
+import { startCluster, type TestCluster } from '../../support/cluster.testkit.ts'
+import { missing, startEtcd, type EtcdCluster } from './etcd.testkit.ts'
 import { AUTH_ROWS, RESTRICTED_AFTER_3_4 } from './etcdctl-auth-table.ts'
 import { etcdctl, normalised } from './etcdctl.testkit.ts'
 

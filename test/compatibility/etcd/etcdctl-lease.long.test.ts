@@ -6,12 +6,9 @@
 import assert from 'node:assert/strict'
 import { type ChildProcess, spawn } from 'node:child_process'
 import { after, before, describe, test } from 'node:test'
-import type { TestCluster } from '../../support/cluster.testkit.ts'
-import { startCluster } from '../../support/cluster.testkit.ts'
-import type { EtcdCluster } from './etcd.testkit.ts'
-import { ELECTION_TIMEOUT_MS, missing, startEtcd } from './etcd.testkit.ts'
-import type { Outcome } from './etcdctl.testkit.ts'
-import { argv, etcdctl, normalised, LONG_TIMEOUTS } from './etcdctl.testkit.ts'
+import { startCluster, type TestCluster } from '../../support/cluster.testkit.ts'
+import { ELECTION_TIMEOUT_MS, missing, startEtcd, type EtcdCluster } from './etcd.testkit.ts'
+import { argv, etcdctl, normalised, LONG_TIMEOUTS, type Outcome } from './etcdctl.testkit.ts'
 
 const PATIENCE_MS = 60_000
 

@@ -6,12 +6,9 @@
  */
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
-import type { TestCluster } from '../../support/cluster.testkit.ts'
-import { allListed, startCluster } from '../../support/cluster.testkit.ts'
-import type { EtcdCluster } from './etcd.testkit.ts'
-import { ELECTION_TIMEOUT_MS, missing, startEtcd } from './etcd.testkit.ts'
-import type { Outcome } from './etcdctl.testkit.ts'
-import { etcdctl, normalisedSet } from './etcdctl.testkit.ts'
+import { allListed, startCluster, type TestCluster } from '../../support/cluster.testkit.ts'
+import { ELECTION_TIMEOUT_MS, missing, startEtcd, type EtcdCluster } from './etcd.testkit.ts'
+import { etcdctl, normalisedSet, type Outcome } from './etcdctl.testkit.ts'
 
 const skip = missing('etcdctl') || missing('etcd')
 const LIMIT_MS = 60_000

@@ -16,12 +16,9 @@ import { after, before, describe, test } from 'node:test'
 import { connectClient } from '../../../src/client/index.ts'
 import { ALARM_TYPE } from '../../../src/protocol/etcd/index.ts'
 import { openNodeWorld } from '../../../src/platform/world/node/index.ts'
-import type { TestCluster } from '../../support/cluster.testkit.ts'
-import { allListed, startCluster } from '../../support/cluster.testkit.ts'
-import type { EtcdCluster } from './etcd.testkit.ts'
-import { ELECTION_TIMEOUT_MS, missing, startEtcd } from './etcd.testkit.ts'
-import type { Outcome } from './etcdctl.testkit.ts'
-import { etcdctl, normalised, normalisedSet, LONG_TIMEOUTS } from './etcdctl.testkit.ts'
+import { allListed, startCluster, type TestCluster } from '../../support/cluster.testkit.ts'
+import { ELECTION_TIMEOUT_MS, missing, startEtcd, type EtcdCluster } from './etcd.testkit.ts'
+import { etcdctl, normalised, normalisedSet, LONG_TIMEOUTS, type Outcome } from './etcdctl.testkit.ts'
 
 const PATIENCE_MS = 60_000
 /** A check works for a minute. The rest is for what comes before and after it, and for a busy machine. */

@@ -4,10 +4,8 @@
  */
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
-import type { TestCluster } from '../../support/cluster.testkit.ts'
-import { allListed, startCluster, until } from '../../support/cluster.testkit.ts'
-import type { EtcdCluster } from './etcd.testkit.ts'
-import { ELECTION_TIMEOUT_MS, missing, startEtcd } from './etcd.testkit.ts'
+import { allListed, startCluster, until, type TestCluster } from '../../support/cluster.testkit.ts'
+import { ELECTION_TIMEOUT_MS, missing, startEtcd, type EtcdCluster } from './etcd.testkit.ts'
 import { SAME, SAME_OF_ALL } from './etcdctl-table.ts'
 import { etcdctl, normalised, normalisedSet } from './etcdctl.testkit.ts'
 

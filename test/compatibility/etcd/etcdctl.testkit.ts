@@ -1,7 +1,6 @@
 /** Runs etcdctl, and masks cluster-specific output: ids, addresses, terms, indexes, sizes and times. */
 import { spawn } from 'node:child_process'
-import { etcdService } from './etcd-proto.ts'
-import type { Plain } from './etcd-proto.ts'
+import { etcdService, type Plain } from './etcd-proto.ts'
 
 export type Outcome = { readonly status: number | null; readonly stdout: string; readonly stderr: string }
 

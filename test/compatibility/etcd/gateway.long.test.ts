@@ -4,10 +4,8 @@ import { once } from 'node:events'
 import { request, type IncomingMessage } from 'node:http'
 import { createInterface } from 'node:readline'
 import { after, before, describe, test } from 'node:test'
-import type { TestCluster } from '../../support/cluster.testkit.ts'
-import { allReady, startCluster } from '../../support/cluster.testkit.ts'
-import type { EtcdCluster } from './etcd.testkit.ts'
-import { missing, startEtcd } from './etcd.testkit.ts'
+import { allReady, startCluster, type TestCluster } from '../../support/cluster.testkit.ts'
+import { missing, startEtcd, type EtcdCluster } from './etcd.testkit.ts'
 
 type Answer = { readonly status: number; readonly type: string; readonly body: unknown }
 

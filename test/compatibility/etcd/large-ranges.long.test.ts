@@ -13,8 +13,7 @@ import {
   RANGE_STREAM_PATH,
   SORT_ORDER,
 } from '../../../src/protocol/etcd/index.ts'
-import type { TestCluster } from '../../support/cluster.testkit.ts'
-import { startCluster } from '../../support/cluster.testkit.ts'
+import { startCluster, type TestCluster } from '../../support/cluster.testkit.ts'
 
 const KEYS = 70
 const VALUE_BYTES = 1_000_000

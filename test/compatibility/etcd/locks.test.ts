@@ -4,10 +4,8 @@ import { after, before, describe, test } from 'node:test'
 import type { Client, ClientReadableStream, ServiceError } from '@grpc/grpc-js'
 import { credentials, loadPackageDefinition, type ServiceClientConstructor } from '@grpc/grpc-js'
 import { fromJSON } from '@grpc/proto-loader'
-import type { TestCluster } from '../../support/cluster.testkit.ts'
-import { startCluster } from '../../support/cluster.testkit.ts'
-import type { EtcdCluster } from './etcd.testkit.ts'
-import { missing, startEtcd } from './etcd.testkit.ts'
+import { startCluster, type TestCluster } from '../../support/cluster.testkit.ts'
+import { missing, startEtcd, type EtcdCluster } from './etcd.testkit.ts'
 
 type Plain = Readonly<Record<string, unknown>>
 

@@ -10,8 +10,7 @@ import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
 import { Skein } from '../../../src/index.ts'
 import { freePorts } from '../../../src/platform/world/node/index.ts'
-import type { TestCluster } from '../../support/cluster.testkit.ts'
-import { startCluster } from '../../support/cluster.testkit.ts'
+import { startCluster, type TestCluster } from '../../support/cluster.testkit.ts'
 import { Database, missingDatabases } from './patroni.testkit.ts'
 
 /** The lock of a primary that died lasts for 20 s. On a busy machine each database takes a while to be made. */

@@ -6,8 +6,7 @@ import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
-import type { KubeObject } from './apiserver.testkit.ts'
-import { Apiserver, CONFIG_MAPS, configMap, missingKubernetes } from './apiserver.testkit.ts'
+import { Apiserver, CONFIG_MAPS, configMap, missingKubernetes, type KubeObject } from './apiserver.testkit.ts'
 import {
   countOf,
   create,

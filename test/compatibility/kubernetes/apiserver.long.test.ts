@@ -3,8 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Skein, SkeinError } from '../../../src/index.ts'
 import { utf8 } from '../../../src/platform/base/index.ts'
-import type { KubeObject } from './apiserver.testkit.ts'
-import { Apiserver, CONFIG_MAPS, configMap, missingKubernetes } from './apiserver.testkit.ts'
+import { Apiserver, CONFIG_MAPS, configMap, missingKubernetes, type KubeObject } from './apiserver.testkit.ts'
 import {
   countOf,
   create,

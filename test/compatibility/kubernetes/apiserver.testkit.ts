@@ -5,8 +5,7 @@
  * await using apiserver = await Apiserver.start({ endpoints: cluster.endpoints })
  * await apiserver.call('POST', CONFIG_MAPS, configMap('a', 'text'))
  */
-import type { ChildProcess } from 'node:child_process'
-import { execFile, execFileSync, spawn } from 'node:child_process'
+import { execFile, execFileSync, spawn, type ChildProcess } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'

@@ -1,10 +1,8 @@
 /** What the tests of kube-apiserver on real server processes share: failovers, and clients that survive them. */
 import type { TestContext } from 'node:test'
 import { Skein } from '../../../src/index.ts'
-import type { ServerProcesses } from '../../support/processes.testkit.ts'
-import { pause, serverProcesses } from '../../support/processes.testkit.ts'
-import type { Apiserver, KubeList, KubeObject, WatchEvent } from './apiserver.testkit.ts'
-import { ApiError } from './apiserver.testkit.ts'
+import { pause, serverProcesses, type ServerProcesses } from '../../support/processes.testkit.ts'
+import { ApiError, type Apiserver, type KubeList, type KubeObject, type WatchEvent } from './apiserver.testkit.ts'
 
 const TIMEOUT_MS = 120_000
 const RETRY_MS = 100

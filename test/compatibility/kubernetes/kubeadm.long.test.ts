@@ -2,11 +2,9 @@
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import type { Running } from '../../../src/cli/cli.testkit.ts'
-import { startSkein, temporaryDirectory, untilTrue } from '../../../src/cli/cli.testkit.ts'
+import { startSkein, temporaryDirectory, untilTrue, type Running } from '../../../src/cli/cli.testkit.ts'
 import { missing } from '../etcd/etcd.testkit.ts'
-import type { ControlPlane, Node } from './kubeadm.testkit.ts'
-import { controlPlaneIn, joining, passesProbes } from './kubeadm.testkit.ts'
+import { controlPlaneIn, joining, passesProbes, type ControlPlane, type Node } from './kubeadm.testkit.ts'
 
 const skip = missing('kubeadm') || missing('etcdctl')
 const temporary = temporaryDirectory()

@@ -11,8 +11,7 @@ import { after, test } from 'node:test'
 import { freePortRange, skein, startSkein, temporaryDirectory, untilTrue } from '../../../src/cli/cli.testkit.ts'
 import { pause } from '../../support/processes.testkit.ts'
 import { missing } from '../etcd/etcd.testkit.ts'
-import type { KubeList } from './apiserver.testkit.ts'
-import { ApiError, Apiserver, CONFIG_MAPS, configMap, missingKubernetes } from './apiserver.testkit.ts'
+import { ApiError, Apiserver, CONFIG_MAPS, configMap, missingKubernetes, type KubeList } from './apiserver.testkit.ts'
 import { controlPlaneIn } from './kubeadm.testkit.ts'
 
 const skip = missingKubernetes() || missing('kubeadm') || missing('etcd') || missing('etcdctl')

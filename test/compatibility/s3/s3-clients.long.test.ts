@@ -23,8 +23,7 @@ import { getSignedUrl } from '@aws-sdk/s3-request-presigner'
 import { Client as Minio } from 'minio'
 import { Skein } from '../../../src/index.ts'
 import { missing } from '../etcd/etcd.testkit.ts'
-import type { ServerProcesses } from '../../support/processes.testkit.ts'
-import { pause, serverProcesses } from '../../support/processes.testkit.ts'
+import { pause, serverProcesses, type ServerProcesses } from '../../support/processes.testkit.ts'
 
 const run = promisify(execFile)
 

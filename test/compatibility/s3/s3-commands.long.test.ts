@@ -7,8 +7,7 @@ import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { promisify } from 'node:util'
 import { Skein } from '../../../src/index.ts'
-import type { TestCluster } from '../../support/cluster.testkit.ts'
-import { startCluster } from '../../support/cluster.testkit.ts'
+import { startCluster, type TestCluster } from '../../support/cluster.testkit.ts'
 import { missing } from '../etcd/etcd.testkit.ts'
 
 const NAMES = [

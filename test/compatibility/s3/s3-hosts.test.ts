@@ -17,12 +17,9 @@ import {
   UploadPartCommand,
 } from '@aws-sdk/client-s3'
 import { getSignedUrl } from '@aws-sdk/s3-request-presigner'
-import type { Client } from '../../../src/index.ts'
-import { Skein } from '../../../src/index.ts'
-import type { TestCluster } from '../../support/cluster.testkit.ts'
-import { startCluster } from '../../support/cluster.testkit.ts'
-import type { S3Response, S3Client } from '../../support/s3.testkit.ts'
-import { s3Client } from '../../support/s3.testkit.ts'
+import { Skein, type Client } from '../../../src/index.ts'
+import { startCluster, type TestCluster } from '../../support/cluster.testkit.ts'
+import { s3Client, type S3Response, type S3Client } from '../../support/s3.testkit.ts'
 
 /** The buckets `member` and `member.s3` collide with prefixes of the server's host names. */
 const BUCKETS = ['a.b', 'films', 'member', 'member.s3', 'photos']

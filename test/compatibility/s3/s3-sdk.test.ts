@@ -20,8 +20,7 @@ import {
 } from '@aws-sdk/client-s3'
 import { getSignedUrl } from '@aws-sdk/s3-request-presigner'
 import { Skein } from '../../../src/index.ts'
-import type { TestCluster } from '../../support/cluster.testkit.ts'
-import { startCluster } from '../../support/cluster.testkit.ts'
+import { startCluster, type TestCluster } from '../../support/cluster.testkit.ts'
 
 const FULL_BYTES = 5_242_880
 const FILM = randomBytes(FULL_BYTES + 70_000)

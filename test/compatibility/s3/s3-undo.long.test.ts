@@ -6,10 +6,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { promisify } from 'node:util'
-import type { Client } from '../../../src/index.ts'
-import { Skein } from '../../../src/index.ts'
-import type { TestCluster } from '../../support/cluster.testkit.ts'
-import { startCluster } from '../../support/cluster.testkit.ts'
+import { Skein, type Client } from '../../../src/index.ts'
+import { startCluster, type TestCluster } from '../../support/cluster.testkit.ts'
 import { missing } from '../etcd/etcd.testkit.ts'
 
 let cluster: TestCluster

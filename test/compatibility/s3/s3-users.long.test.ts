@@ -2,12 +2,9 @@
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import { skein } from '../../../src/cli/cli.testkit.ts'
-import type { Client } from '../../../src/index.ts'
-import { Skein } from '../../../src/index.ts'
-import type { TestCluster } from '../../support/cluster.testkit.ts'
-import { startCluster } from '../../support/cluster.testkit.ts'
-import type { S3Client } from '../../support/s3.testkit.ts'
-import { s3Client } from '../../support/s3.testkit.ts'
+import { Skein, type Client } from '../../../src/index.ts'
+import { startCluster, type TestCluster } from '../../support/cluster.testkit.ts'
+import { s3Client, type S3Client } from '../../support/s3.testkit.ts'
 
 let cluster: TestCluster
 let root: Client

@@ -7,8 +7,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { repository } from '../../architecture/sources.ts'
 import { functionBehind } from './api.ts'
-import type { Declaration } from './declarations.ts'
-import { apiMembersOf, docBefore, exportsOf, flatten, isType, reachableFrom } from './declarations.ts'
+import { apiMembersOf, docBefore, exportsOf, flatten, isType, reachableFrom, type Declaration } from './declarations.ts'
 
 /** `skein/lab` is left out: its low-level exports reach most of the server's internal types. */
 const ENTRY_POINTS = ['index', 'client', 'edge', 'edge-web', 'proof'].map((name) => `src/${name}.ts`)

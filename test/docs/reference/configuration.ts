@@ -2,8 +2,7 @@
 import { SERVER_OPTIONS } from '../../../src/cli/server/server.ts'
 import { optionTable } from './cli.ts'
 import { code, page, table } from './markdown.ts'
-import type { Member } from './source.ts'
-import { membersOf } from './source.ts'
+import { membersOf, type Member } from './source.ts'
 
 /** Options of `Skein.start` that only tests and the lab set. */
 const INTERNAL = new Set([

@@ -4,8 +4,7 @@
  */
 import assert from 'node:assert/strict'
 import { dirname, join } from 'node:path'
-import type { Comment, Node } from 'oxc-parser'
-import { parseSync } from 'oxc-parser'
+import { parseSync, type Comment, type Node } from 'oxc-parser'
 import { nameOf, SOURCES } from './source.ts'
 
 export type Declaration = {

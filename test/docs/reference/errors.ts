@@ -1,7 +1,6 @@
 /** docs/reference/errors.md, from the table of error codes. */
 import { exitCodeFor } from '../../../src/cli/exit.ts'
-import type { FailureCode } from '../../../src/platform/base/index.ts'
-import { FAILURES } from '../../../src/platform/base/index.ts'
+import { FAILURES, type FailureCode } from '../../../src/platform/base/index.ts'
 import { code, page, prose, table } from './markdown.ts'
 
 const WARNINGS = [

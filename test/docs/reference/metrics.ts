@@ -5,8 +5,7 @@
 import assert from 'node:assert/strict'
 import type { CallExpression, Node } from 'oxc-parser'
 import { code, page, prose, table } from './markdown.ts'
-import type { SourceFile } from './source.ts'
-import { descendants, nameOf, nodesOf, SOURCES } from './source.ts'
+import { descendants, nameOf, nodesOf, SOURCES, type SourceFile } from './source.ts'
 
 export type MetricFamily = {
   readonly name: string

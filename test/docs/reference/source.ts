@@ -2,8 +2,7 @@
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Node } from 'oxc-parser'
-import { parseSync } from 'oxc-parser'
+import { parseSync, type Node } from 'oxc-parser'
 import { isTest, repository } from '../../architecture/sources.ts'
 
 export type SourceFile = { readonly path: string; readonly text: string }

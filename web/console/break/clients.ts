@@ -2,8 +2,7 @@
  * Clients and credentials of the fault injection page. Each client is pinned to one server, so it never fails over. The
  * strong space has its own users and the available space uses the cluster's, so credentials are kept per space.
  */
-import type { Client, ClientOptions, UserOptions } from '../../../src/client/index.ts'
-import { connectClient } from '../../../src/client/index.ts'
+import { connectClient, type Client, type ClientOptions, type UserOptions } from '../../../src/client/index.ts'
 import { BREAK_SPACES } from '../../../src/protocol/wire/index.ts'
 import type { World } from '../../../src/platform/world/index.ts'
 

@@ -2,13 +2,11 @@
  * The fault injection page of `skein up --breakable`: partition links, stop servers, and compare a strong space with an
  * available one. The supervisor serves it, so it works with all servers down.
  */
-import type { JSX } from 'preact'
-import { render } from 'preact'
+import { render, type JSX } from 'preact'
 import { useState } from 'preact/hooks'
-import type { BreakCommand, BreakServer, BreakState } from '../../../src/protocol/wire/index.ts'
 import { Login } from '../login.tsx'
 import { usePolledRequest } from '../poll.ts'
-import { BREAK_SPACES } from '../../../src/protocol/wire/index.ts'
+import { BREAK_SPACES, type BreakCommand, type BreakServer, type BreakState } from '../../../src/protocol/wire/index.ts'
 import { openBrowserWorld } from '../world.ts'
 import { createClients, type Kind } from './clients.ts'
 import { Diagram } from './diagram.tsx'

@@ -1,10 +1,8 @@
 /**
  * The page of `skein demo train`: two simulated phones sync notes, each with its own local store and offline switch.
  */
-import type { JSX } from 'preact'
-import { render } from 'preact'
-import type { Edge } from '../../../src/edge-web.ts'
-import { openEdge } from '../../../src/edge-web.ts'
+import { render, type JSX } from 'preact'
+import { openEdge, type Edge } from '../../../src/edge-web.ts'
 import { Phone } from './phone.tsx'
 
 type OpenPhone = { readonly path: string; readonly edge: Edge; readonly isInside: boolean }

@@ -2,8 +2,7 @@
  * The Raft groups with a replica on this server. They share one WAL, engine and set of peer connections; this file
  * dispatches frames, connection events and disk events to each.
  */
-import type { GroupId, MemberId, Result, SpaceId } from '../../../platform/base/index.ts'
-import { invariant } from '../../../platform/base/index.ts'
+import { invariant, type GroupId, type MemberId, type Result, type SpaceId } from '../../../platform/base/index.ts'
 import type { Lane } from '../../../replication/transport/index.ts'
 import type { RecoveredGroup } from '../../../storage/wal/index.ts'
 import type {
@@ -17,11 +16,9 @@ import type {
 import { openReplica, restoredInterval } from '../../../replication/replica/index.ts'
 import type { PeerFrame } from '../../../protocol/wire/index.ts'
 import type { World } from '../../../platform/world/index.ts'
-import type { ReplicaAddresses } from './replica-addresses.ts'
-import { throughServers } from './replica-addresses.ts'
+import { throughServers, type ReplicaAddresses } from './replica-addresses.ts'
 import type { Storage } from '../storage/storage.ts'
-import type { ServerTransport } from './transport.ts'
-import { namesAnother } from './transport.ts'
+import { namesAnother, type ServerTransport } from './transport.ts'
 
 export type GroupEnvironment = Omit<
   ReplicaEnvironment,

@@ -3,8 +3,7 @@
  * computed from.
  */
 import type { World } from '../../../platform/world/index.ts'
-import type { RowsFile } from './rows-file.ts'
-import { openRowsFile } from './rows-file.ts'
+import { openRowsFile, type RowsFile } from './rows-file.ts'
 
 const FILE = 'past.days'
 const DAY_MS = 86_400_000

@@ -1,15 +1,12 @@
 /** Event histories converge after restarts and file corruption. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { MemberId } from '../../../platform/base/index.ts'
-import { LEVELS, memberId, protocolOf } from '../../../platform/base/index.ts'
+import { LEVELS, memberId, protocolOf, type MemberId } from '../../../platform/base/index.ts'
 import { createSimulation, type SimProcess } from '../../../lab/index.ts'
 import { createTasks } from '../../../platform/tasks/index.ts'
 import { yieldMacrotask } from '../../../platform/world/node/index.ts'
-import type { EventExchange } from './event-exchange.ts'
-import { createEventExchange } from './event-exchange.ts'
-import type { EventHistory } from './event-history.ts'
-import { createEventHistory } from './event-history.ts'
+import { createEventExchange, type EventExchange } from './event-exchange.ts'
+import { createEventHistory, type EventHistory } from './event-history.ts'
 
 /** Well below the one-minute anti-entropy interval. */
 const SOON_MS = 1_000

@@ -5,8 +5,7 @@
  * With sparse links only the home servers know all events. A data server sends its own to its home server, which passes
  * them on to the others.
  */
-import type { MemberId } from '../../../platform/base/index.ts'
-import { LEVELS, protocolOf } from '../../../platform/base/index.ts'
+import { LEVELS, protocolOf, type MemberId } from '../../../platform/base/index.ts'
 import type { Tasks } from '../../../platform/tasks/index.ts'
 import type { HistoryEvent, PeerFrame } from '../../../protocol/wire/index.ts'
 import { decodeHistoryEvent, encodeHistoryEvent } from '../../../protocol/wire/index.ts'

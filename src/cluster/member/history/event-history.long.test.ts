@@ -5,10 +5,8 @@ import { groupId, term, utf8 } from '../../../platform/base/index.ts'
 import { createSimulation, type SimProcess } from '../../../lab/index.ts'
 import type { HistoryEvent } from '../../../protocol/wire/index.ts'
 import { yieldMacrotask } from '../../../platform/world/node/index.ts'
-import type { StoredEvents } from './events-file.ts'
-import { openEventsFile } from './events-file.ts'
-import type { EventHistory } from './event-history.ts'
-import { createEventHistory } from './event-history.ts'
+import { openEventsFile, type StoredEvents } from './events-file.ts'
+import { createEventHistory, type EventHistory } from './event-history.ts'
 
 const FILE = 'data/past.events'
 

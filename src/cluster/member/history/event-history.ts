@@ -8,13 +8,10 @@
  */
 import type { GroupId, Term } from '../../../platform/base/index.ts'
 import type { WriteAvailabilityEvent } from '../../../replication/replica/index.ts'
-import type { HistoryEvent, HistoryEventBody } from '../../../protocol/wire/index.ts'
-import { rangesOf } from '../../../protocol/wire/index.ts'
+import { rangesOf, type HistoryEvent, type HistoryEventBody } from '../../../protocol/wire/index.ts'
 import type { Timer, World } from '../../../platform/world/index.ts'
-import type { EventsFile } from './events-file.ts'
-import { openEventsFile } from './events-file.ts'
-import type { EventSummary } from './event-buffer.ts'
-import { createEventBuffer } from './event-buffer.ts'
+import { openEventsFile, type EventsFile } from './events-file.ts'
+import { createEventBuffer, type EventSummary } from './event-buffer.ts'
 
 /** Batching window for events: a server may become leader of hundreds of spaces at once. */
 const GATHER_MS = 50

@@ -5,8 +5,7 @@
  * seconds. Lines with a bad checksum are skipped. After a write error the server continues and retries later.
  */
 import { strictText, utf8 } from '../../../platform/base/index.ts'
-import type { HistoryEvent } from '../../../protocol/wire/index.ts'
-import { decodeHistoryEvent, encodeHistoryEvent } from '../../../protocol/wire/index.ts'
+import { decodeHistoryEvent, encodeHistoryEvent, type HistoryEvent } from '../../../protocol/wire/index.ts'
 import type { DiskFile, World } from '../../../platform/world/index.ts'
 
 const FILE = 'past.events'

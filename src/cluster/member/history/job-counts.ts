@@ -2,13 +2,11 @@
  * Counts of completed and dead-lettered jobs per queue: the last week by the hour, and the last hour by the minute. Only
  * a space's leader counts, so the sum over all servers is the total. Tracks the 50 busiest queues.
  */
-import type { GroupId } from '../../../platform/base/index.ts'
-import { strictText, utf8 } from '../../../platform/base/index.ts'
+import { strictText, utf8, type GroupId } from '../../../platform/base/index.ts'
 import type { JobSeries } from '../../../protocol/wire/index.ts'
 import type { JobOutcomes } from '../../../replication/replica/index.ts'
 import type { World } from '../../../platform/world/index.ts'
-import type { RowsFile } from './rows-file.ts'
-import { openRowsFile } from './rows-file.ts'
+import { openRowsFile, type RowsFile } from './rows-file.ts'
 
 /** The ring buffers of one file, `past.NAME`: `steps` intervals of `stepMs`. */
 type Resolution = { readonly name: string; readonly stepMs: number; readonly steps: number }

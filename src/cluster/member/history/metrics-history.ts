@@ -13,8 +13,7 @@ import {
   LATENCY_BUCKETS,
 } from '../../../protocol/wire/index.ts'
 import type { World } from '../../../platform/world/index.ts'
-import type { RowsFile } from './rows-file.ts'
-import { openRowsFile } from './rows-file.ts'
+import { openRowsFile, type RowsFile } from './rows-file.ts'
 
 /** The metrics of one file, `past.NAME`. The first is always `ranMs`. */
 type Layout = { readonly name: string; readonly metrics: readonly HistoryMetric[] }

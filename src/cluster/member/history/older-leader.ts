@@ -2,8 +2,7 @@
  * Records leadership on behalf of an older server that keeps no event history. Otherwise its term would be reported as
  * an outage. Needed only during upgrades.
  */
-import type { GroupId, MemberId, Term } from '../../../platform/base/index.ts'
-import { LEVELS } from '../../../platform/base/index.ts'
+import { LEVELS, type GroupId, type MemberId, type Term } from '../../../platform/base/index.ts'
 import { HOME_GROUP } from '../groups/home-group.ts'
 import type { MemberState } from '../member.ts'
 

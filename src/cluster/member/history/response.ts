@@ -1,12 +1,10 @@
 /** Builds the response to `/history`. */
-import type { MemberId } from '../../../platform/base/index.ts'
-import { memberId } from '../../../platform/base/index.ts'
+import { memberId, type MemberId } from '../../../platform/base/index.ts'
 import { spaceNameOf } from '../../../replication/replica/index.ts'
 import type { EventHistoryQuery, HistoryShard, HistoryEvent, HistorySpace } from '../../../protocol/wire/index.ts'
 import { LATENCY_BOUNDS_MS } from '../../../protocol/wire/index.ts'
 import { HOME_GROUP } from '../groups/home-group.ts'
-import type { MemberState } from '../member.ts'
-import { isConnected } from '../member.ts'
+import { isConnected, type MemberState } from '../member.ts'
 import { queuesOf } from './queues.ts'
 import type { HistoryView } from './history-view.ts'
 

@@ -3,10 +3,8 @@
  * clock, so stepping the local wall clock changes only this server's entry. With sparse links, a home server
  * relays the voters' clocks to the data servers that it is linked to.
  */
-import type { MemberId } from '../../../platform/base/index.ts'
-import { LEVELS } from '../../../platform/base/index.ts'
-import type { Clocks } from '../../../replication/replica/index.ts'
-import { isClockSet, medianOf, middleClocks } from '../../../replication/replica/index.ts'
+import { LEVELS, type MemberId } from '../../../platform/base/index.ts'
+import { isClockSet, medianOf, middleClocks, type Clocks } from '../../../replication/replica/index.ts'
 import type { StepDone, Tasks } from '../../../platform/tasks/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import type { Metadata } from '../metadata/metadata.ts'

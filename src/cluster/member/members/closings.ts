@@ -2,8 +2,7 @@
  * The members that are closed to new replicas, and cannot be removed before their records note that they hold no blobs.
  * Blob placement is outside the catalogue: `objects/placement-groups/closing.ts` makes the check.
  */
-import type { Done, MemberId } from '../../../platform/base/index.ts'
-import { LEVELS } from '../../../platform/base/index.ts'
+import { LEVELS, type Done, type MemberId } from '../../../platform/base/index.ts'
 import { encodeMemberChange } from '../../../protocol/wire/index.ts'
 import type { MemberState } from '../member.ts'
 import type { Metadata } from '../metadata/metadata.ts'

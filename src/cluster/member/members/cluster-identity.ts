@@ -1,8 +1,6 @@
 /** Draws the cluster's random identity, once its feature level allows that. The first proposal in the log wins. */
-import type { Done } from '../../../platform/base/index.ts'
-import { err, failure, LEVELS, ok } from '../../../platform/base/index.ts'
-import type { StepDone, Task } from '../../../platform/tasks/index.ts'
-import { UNTIL_WOKEN } from '../../../platform/tasks/index.ts'
+import { err, failure, LEVELS, ok, type Done } from '../../../platform/base/index.ts'
+import { UNTIL_WOKEN, type StepDone, type Task } from '../../../platform/tasks/index.ts'
 import { encodeSpaceChange } from '../../../protocol/wire/index.ts'
 import type { MemberState } from '../member.ts'
 import type { Metadata } from '../metadata/metadata.ts'

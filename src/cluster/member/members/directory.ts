@@ -8,15 +8,11 @@
 import type { Failure, MemberId, Keyed } from '../../../platform/base/index.ts'
 import { failure, memberId, memoize, deleteWhere } from '../../../platform/base/index.ts'
 import type { Links, Peer } from '../../../replication/transport/index.ts'
-import type { Membership, MemberView } from '../../../replication/replica/index.ts'
-import { memberMessage, memberWithId } from '../../../replication/replica/index.ts'
+import { memberMessage, memberWithId, type Membership, type MemberView } from '../../../replication/replica/index.ts'
 import type { Member } from '../../../protocol/etcd/index.ts'
-import type { Address, Timer, World } from '../../../platform/world/index.ts'
-import { addressOfUrl } from '../../../platform/world/index.ts'
-import type { BootstrapMember, InitialMember, Identity } from './identity.ts'
-import { replaceMemberHint } from './identity.ts'
-import type { SparseLinks } from './sparse-links.ts'
-import { createSparseLinks } from './sparse-links.ts'
+import { addressOfUrl, type Address, type Timer, type World } from '../../../platform/world/index.ts'
+import { replaceMemberHint, type BootstrapMember, type InitialMember, type Identity } from './identity.ts'
+import { createSparseLinks, type SparseLinks } from './sparse-links.ts'
 
 /** Maximum guests (authenticated peers missing from the local membership). Admitting another evicts the oldest. */
 const MAX_GUESTS = 8

@@ -2,14 +2,11 @@
  * Drains a member of space replicas and blobs before any command removes it. Otherwise successive removals could lose
  * all replicas of a space or object.
  */
-import type { MemberId, Result, Failure } from '../../../platform/base/index.ts'
-import { err, failure, LEVELS, ok } from '../../../platform/base/index.ts'
+import { err, failure, LEVELS, ok, type MemberId, type Result, type Failure } from '../../../platform/base/index.ts'
 import { isRemovalRejected, mayHoldBlobs, memberWithId, spacesOn } from '../../../replication/replica/index.ts'
-import { encodeSpaceChange, OBJECT_METADATA_SPACE } from '../../../protocol/wire/index.ts'
+import { encodeSpaceChange, OBJECT_METADATA_SPACE, type SpaceRecord } from '../../../protocol/wire/index.ts'
 import type { Metadata } from '../metadata/metadata.ts'
-import type { MemberState } from '../member.ts'
-import { isConnected } from '../member.ts'
-import type { SpaceRecord } from '../../../protocol/wire/index.ts'
+import { isConnected, type MemberState } from '../member.ts'
 
 /** Interval for checking whether a draining member still has replicas. */
 const POLL_MS = 50

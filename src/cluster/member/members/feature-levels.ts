@@ -18,8 +18,7 @@ import {
 import type { Links, LinksOptions } from '../../../replication/transport/index.ts'
 import type { Directory } from './directory.ts'
 import type { IdentityStore } from './identity-store.ts'
-import type { GroupLevels, Membership, MemberView } from '../../../replication/replica/index.ts'
-import { memberWithId } from '../../../replication/replica/index.ts'
+import { memberWithId, type GroupLevels, type Membership, type MemberView } from '../../../replication/replica/index.ts'
 import type { Metadata } from '../metadata/metadata.ts'
 import { encodeMemberChange } from '../../../protocol/wire/index.ts'
 

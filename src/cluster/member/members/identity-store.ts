@@ -1,10 +1,8 @@
 /** Holds the server's identity in memory and persists each change. */
 import type { Result } from '../../../platform/base/index.ts'
 import type { World } from '../../../platform/world/index.ts'
-import type { Identity } from './identity.ts'
-import { saveIdentity } from './identity.ts'
-import type { Saver } from '../storage/file-saver.ts'
-import { createSaver } from '../storage/file-saver.ts'
+import { saveIdentity, type Identity } from './identity.ts'
+import { createSaver, type Saver } from '../storage/file-saver.ts'
 
 export interface IdentityStore extends Pick<Saver, 'whenIdle'> {
   readonly current: Identity

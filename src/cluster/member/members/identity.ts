@@ -19,9 +19,8 @@ import {
   toHex,
   utf8,
 } from '../../../platform/base/index.ts'
-import type { Address, World } from '../../../platform/world/index.ts'
 import { sha256 } from '@noble/hashes/sha2.js'
-import { replaceWithin } from '../../../platform/world/index.ts'
+import { replaceWithin, type Address, type World } from '../../../platform/world/index.ts'
 
 /** A member of a new cluster, as in `s1=127.0.0.1:7701`. */
 export type BootstrapMember = {

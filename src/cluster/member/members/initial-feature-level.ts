@@ -3,8 +3,7 @@
  * the level rules out a downgrade.
  */
 import { NEWEST_FEATURE } from '../../../platform/base/index.ts'
-import type { StepDone } from '../../../platform/tasks/index.ts'
-import { UNTIL_WOKEN } from '../../../platform/tasks/index.ts'
+import { UNTIL_WOKEN, type StepDone } from '../../../platform/tasks/index.ts'
 import { HOME_GROUP } from '../groups/home-group.ts'
 import type { MemberState } from '../member.ts'
 

@@ -1,8 +1,7 @@
 /** An operator adds a server with a wrong address, and corrects it before the server votes. */
 import assert from 'node:assert/strict'
 import { codeOf } from '../../../platform/base/error-code.testkit.ts'
-import type { Client } from '../../../client/index.ts'
-import { connectClient } from '../../../client/index.ts'
+import { connectClient, type Client } from '../../../client/index.ts'
 import type { SimServer } from '../../../lab/index.ts'
 import { type ClusterTest, clusterTest } from '../scenario.testkit.ts'
 

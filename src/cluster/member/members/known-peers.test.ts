@@ -5,8 +5,7 @@ import { connectClient } from '../../../client/index.ts'
 import type { SimServer } from '../../../lab/index.ts'
 import { MAX_SERVERS } from '../../../replication/replica/index.ts'
 import { type ClusterTest, clusterTest } from '../scenario.testkit.ts'
-import type { Identity } from './identity.ts'
-import { readIdentity, saveIdentity } from './identity.ts'
+import { readIdentity, saveIdentity, type Identity } from './identity.ts'
 
 const OPTIONS = { server: { voterCount: 3, electionTimeoutMs: 300 } } as const
 

@@ -1,7 +1,6 @@
 /** Keeps the peers in the identity file in step with the membership, so that the file does not grow with its history. */
 import type { MemberId } from '../../../platform/base/index.ts'
-import type { Membership } from '../../../replication/replica/index.ts'
-import { MAX_SERVERS, memberWithId } from '../../../replication/replica/index.ts'
+import { MAX_SERVERS, memberWithId, type Membership } from '../../../replication/replica/index.ts'
 import type { IdentityStore } from './identity-store.ts'
 
 /**

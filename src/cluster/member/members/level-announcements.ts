@@ -5,13 +5,11 @@
  *
  * Only an applied level is announced, because one that is merely in a log may be overwritten.
  */
-import type { MemberId } from '../../../platform/base/index.ts'
-import { groupId, MAX_SUPPORTED_LEVEL, ok } from '../../../platform/base/index.ts'
+import { groupId, MAX_SUPPORTED_LEVEL, ok, type MemberId } from '../../../platform/base/index.ts'
 import type { Membership } from '../../../replication/replica/index.ts'
 import type { Lane, Links } from '../../../replication/transport/index.ts'
 import { encodePeerFrame } from '../../../protocol/wire/index.ts'
-import type { Tasks } from '../../../platform/tasks/index.ts'
-import { UNTIL_WOKEN } from '../../../platform/tasks/index.ts'
+import { UNTIL_WOKEN, type Tasks } from '../../../platform/tasks/index.ts'
 import type { Levels } from './feature-levels.ts'
 import type { IdentityStore } from './identity-store.ts'
 

@@ -1,8 +1,7 @@
 /** Membership changes under load. Each test ends with all acknowledged writes on every member. */
 import assert from 'node:assert/strict'
 import { text } from '../../../platform/base/index.ts'
-import type { Client } from '../../../client/index.ts'
-import { connectClient } from '../../../client/index.ts'
+import { connectClient, type Client } from '../../../client/index.ts'
 import type { SimServer } from '../../../lab/index.ts'
 import type { Member } from '../../../protocol/etcd/index.ts'
 import { codeOf } from '../../../platform/base/error-code.testkit.ts'

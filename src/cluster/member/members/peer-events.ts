@@ -1,6 +1,5 @@
 /** Handles the events of peer connections. */
-import type { Failure, MemberId } from '../../../platform/base/index.ts'
-import { LEVELS, protocolOf, VERSION } from '../../../platform/base/index.ts'
+import { LEVELS, protocolOf, VERSION, type Failure, type MemberId } from '../../../platform/base/index.ts'
 import type { LinksHandlers } from '../../../replication/transport/index.ts'
 import type { MemberState } from '../member.ts'
 import { leave } from './removal.ts'

@@ -3,13 +3,10 @@
  * changed them. Addresses set by an operator are kept. An address change stays flagged on disk until published, so it
  * survives a crash. In a cluster with data servers, zone, machine and supported feature level are published too.
  */
-import type { MemberId } from '../../../platform/base/index.ts'
-import { equalBytes, MAX_SUPPORTED_LEVEL, ok } from '../../../platform/base/index.ts'
+import { equalBytes, MAX_SUPPORTED_LEVEL, ok, type MemberId } from '../../../platform/base/index.ts'
 import type { MemberView } from '../../../replication/replica/index.ts'
-import type { ServerSite } from '../../../protocol/wire/index.ts'
-import { encodeMemberChange } from '../../../protocol/wire/index.ts'
-import type { StepDone, Task, Tasks } from '../../../platform/tasks/index.ts'
-import { UNTIL_WOKEN } from '../../../platform/tasks/index.ts'
+import { encodeMemberChange, type ServerSite } from '../../../protocol/wire/index.ts'
+import { UNTIL_WOKEN, type StepDone, type Task, type Tasks } from '../../../platform/tasks/index.ts'
 import type { Metadata } from '../metadata/metadata.ts'
 import type { World } from '../../../platform/world/index.ts'
 

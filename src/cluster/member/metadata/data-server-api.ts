@@ -2,11 +2,9 @@
  * The API of the space `default` on a data server. It answers what concerns the server or the metadata; calls that need
  * the space's keys are forwarded before they get here. Once the server has a home replica, that replica's API takes over.
  */
-import type { Done, Result } from '../../../platform/base/index.ts'
-import { err, failure, InvariantViolation } from '../../../platform/base/index.ts'
+import { err, failure, InvariantViolation, type Done, type Result } from '../../../platform/base/index.ts'
 import { proveKey } from '../../../replication/transport/index.ts'
-import type { SpaceApi } from '../api.ts'
-import { createApi, openUsers } from '../api.ts'
+import { createApi, openUsers, type SpaceApi } from '../api.ts'
 import type { MemberState } from '../member.ts'
 import { createMemberRequests } from '../members/member-requests.ts'
 import { createReadiness } from '../members/readiness.ts'

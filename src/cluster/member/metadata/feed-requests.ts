@@ -1,6 +1,5 @@
 /** A data server's requests to home servers: matches each with its reply, and assembles the reply's records. */
-import type { Done, MemberId } from '../../../platform/base/index.ts'
-import { err, failure, ok } from '../../../platform/base/index.ts'
+import { err, failure, ok, type Done, type MemberId } from '../../../platform/base/index.ts'
 import type { MetadataFrame, MetadataQuery, MetadataRecord, MetadataReply } from '../../../protocol/wire/index.ts'
 import type { Timer, World } from '../../../platform/world/index.ts'
 import type { ServerTransport } from '../groups/transport.ts'

@@ -4,8 +4,7 @@
  *
  * A poll is held for an election timeout, so changes are batched, unless one concerns the data server.
  */
-import type { Failure, MemberId, Result } from '../../../platform/base/index.ts'
-import { EMPTY, failure, LEVELS, ok } from '../../../platform/base/index.ts'
+import { EMPTY, failure, LEVELS, ok, type Failure, type MemberId, type Result } from '../../../platform/base/index.ts'
 import type { Answer, MetadataUpdate, Replica } from '../../../replication/replica/index.ts'
 import { MAX_SERVERS, serversConcerned } from '../../../replication/replica/index.ts'
 import type { MetadataRecord, MetadataRequest } from '../../../protocol/wire/index.ts'

@@ -1,6 +1,5 @@
 /** Opens the local replica of the home group, and passes changes of the metadata on to the rest of the member. */
-import type { Done } from '../../../platform/base/index.ts'
-import { ok } from '../../../platform/base/index.ts'
+import { ok, type Done } from '../../../platform/base/index.ts'
 import type { Replica } from '../../../replication/replica/index.ts'
 import type { GroupEnvironment } from '../groups/groups.ts'
 import { HOME_GROUP, HOME_SPACE } from '../groups/home-group.ts'

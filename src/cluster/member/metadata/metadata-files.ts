@@ -2,13 +2,11 @@
  * A data server's metadata on disk: a snapshot, and the delta since. Both files are checksummed and replaced atomically,
  * so damage is never mistaken for a torn write. The snapshot is renewed once the delta's rewrites have cost as much.
  */
-import type { Done, Result } from '../../../platform/base/index.ts'
-import { err, failure, latin1, ok, writeU32 } from '../../../platform/base/index.ts'
+import { err, failure, latin1, ok, writeU32, type Done, type Result } from '../../../platform/base/index.ts'
 import type { MetadataUpdate } from '../../../replication/replica/index.ts'
 import type { MetadataRecord, StoredMetadata } from '../../../protocol/wire/index.ts'
 import { decodeStoredMetadata, encodeStoredMetadata } from '../../../protocol/wire/index.ts'
-import type { World } from '../../../platform/world/index.ts'
-import { replaceWithin } from '../../../platform/world/index.ts'
+import { replaceWithin, type World } from '../../../platform/world/index.ts'
 
 /** Several times the largest metadata that the limits on users, permissions and spaces allow. */
 const MAX_FILE_BYTES = 134_217_728

@@ -1,11 +1,9 @@
 /** The metadata file of a data server, on a simulated disk. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Result } from '../../../platform/base/index.ts'
-import { memberId, spaceId, term } from '../../../platform/base/index.ts'
+import { memberId, spaceId, term, type Result } from '../../../platform/base/index.ts'
 import { createSimulation } from '../../../lab/index.ts'
-import type { MetadataUpdate } from '../../../replication/replica/index.ts'
-import { encodePosition, positionKey } from '../../../replication/replica/index.ts'
+import { encodePosition, positionKey, type MetadataUpdate } from '../../../replication/replica/index.ts'
 import { yieldMacrotask } from '../../../platform/world/node/index.ts'
 import { createMetadataStore } from './metadata-store.ts'
 

@@ -4,10 +4,8 @@
  * Guarantees: (1) the metadata equals the home group's at `index`; (2) it never goes back, not even after a crash, which
  * could otherwise revive a deleted user: a change is durable before it is visible.
  */
-import type { Done } from '../../../platform/base/index.ts'
-import { err, failure, invariant, ok } from '../../../platform/base/index.ts'
-import type { MetadataUpdate, MetadataView } from '../../../replication/replica/index.ts'
-import { createMetadataDecoder } from '../../../replication/replica/index.ts'
+import { err, failure, invariant, ok, type Done } from '../../../platform/base/index.ts'
+import { createMetadataDecoder, type MetadataUpdate, type MetadataView } from '../../../replication/replica/index.ts'
 import type { EngineReader } from '../../../storage/engine/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import { HOME_SPACE } from '../groups/home-group.ts'

@@ -1,16 +1,12 @@
 /** Server-side job dispatch with a full quota, with auth, and after a snapshot or restore. */
 import assert from 'node:assert/strict'
-import type { Result } from '../../../platform/base/index.ts'
-import { concatBytes, LEVELS, SkeinError } from '../../../platform/base/index.ts'
+import { concatBytes, LEVELS, SkeinError, type Result } from '../../../platform/base/index.ts'
 import { codeOf } from '../../../platform/base/error-code.testkit.ts'
-import type { Client, ClientOptions } from '../../../client/index.ts'
-import { codecs, connectClient } from '../../../client/index.ts'
+import { codecs, connectClient, type Client, type ClientOptions } from '../../../client/index.ts'
 import { startServer } from '../../../server/index.ts'
 import type { SimServer } from '../../../lab/index.ts'
-import type { RunningServer } from '../index.ts'
-import { restoreServer } from '../index.ts'
-import type { ClusterTest } from '../scenario.testkit.ts'
-import { SMALL, clusterTest } from '../scenario.testkit.ts'
+import { restoreServer, type RunningServer } from '../index.ts'
+import { SMALL, clusterTest, type ClusterTest } from '../scenario.testkit.ts'
 
 type Called = { readonly client: Client; readonly calls: Map<string, number> }
 

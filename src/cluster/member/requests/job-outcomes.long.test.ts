@@ -1,7 +1,6 @@
 /** Queue behaviour is the same whether servers dispatch the jobs or, as on etcd, clients claim them. */
 import assert from 'node:assert/strict'
-import type { Client, JobQueue } from '../../../client/index.ts'
-import { codecs, connectClient } from '../../../client/index.ts'
+import { codecs, connectClient, type Client, type JobQueue } from '../../../client/index.ts'
 import { type ClusterTest, clusterTest } from '../scenario.testkit.ts'
 
 type Told = (it: ClusterTest, queue: JobQueue<string>, client: Client) => Promise<void>

@@ -2,8 +2,7 @@
  * Read-only lease requests. Only the leader tracks expiry, so keep-alives and TTL queries go to it. Lists of leases and
  * attached keys are linearizable local reads, done in time slices.
  */
-import type { Failure, Result } from '../../../platform/base/index.ts'
-import { err, failure, ok } from '../../../platform/base/index.ts'
+import { err, failure, ok, type Failure, type Result } from '../../../platform/base/index.ts'
 import type { Replica } from '../../../replication/replica/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import type { Credentials, Users } from '../users/users.ts'

@@ -1,8 +1,7 @@
 /** A large range delete is applied over many turns, yet is atomic for reads, snapshots and backups. */
 import assert from 'node:assert/strict'
 import { crc32, spaceId, utf8 } from '../../../platform/base/index.ts'
-import { connectClient } from '../../../client/index.ts'
-import type { Client } from '../../../client/index.ts'
+import { connectClient, type Client } from '../../../client/index.ts'
 import type { SimServer } from '../../../lab/index.ts'
 import { openStore } from '../../../storage/mvcc/index.ts'
 import { createBackupDecoder } from '../../../protocol/wire/index.ts'

@@ -6,10 +6,8 @@
  * results grow too large, only the largest proceeds. A read with a sink holds one slice of its response at a time, and
  * waits until the client has read it.
  */
-import type { Result } from '../../../platform/base/index.ts'
-import { err, failure } from '../../../platform/base/index.ts'
-import type { Answer, Replica, SlicedRange } from '../../../replication/replica/index.ts'
-import { checkReadInShard } from '../../../replication/replica/index.ts'
+import { err, failure, type Result } from '../../../platform/base/index.ts'
+import { checkReadInShard, type Answer, type Replica, type SlicedRange } from '../../../replication/replica/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import type { RangeSink, Read } from '../requests.ts'
 import type { Users } from '../users/users.ts'

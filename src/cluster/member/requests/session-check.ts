@@ -3,11 +3,9 @@
  * a log index. With another generation, a deleted space of the same name may already have applied the write. An index
  * that the log never reached means that the space was restored from a backup.
  */
-import type { ClusterId, Failure } from '../../../platform/base/index.ts'
-import { failure } from '../../../platform/base/index.ts'
+import { failure, type ClusterId, type Failure } from '../../../platform/base/index.ts'
 import type { Replica } from '../../../replication/replica/index.ts'
-import { generationInSessionId, positionInSessionId } from '../../../protocol/wire/index.ts'
-import type { ClientSession } from '../../../protocol/wire/index.ts'
+import { generationInSessionId, positionInSessionId, type ClientSession } from '../../../protocol/wire/index.ts'
 
 export type SessionCheck = (
   session: ClientSession | undefined,

@@ -5,8 +5,7 @@ import { codeOf } from '../../../platform/base/error-code.testkit.ts'
 import type { Client, ClientOptions, HistoryOptions, PastChange } from '../../../client/index.ts'
 import { connectClient } from '../../../client/index.ts'
 import type { SimServer } from '../../../lab/index.ts'
-import type { ClusterTest } from '../scenario.testkit.ts'
-import { clusterTest } from '../scenario.testkit.ts'
+import { clusterTest, type ClusterTest } from '../scenario.testkit.ts'
 
 const OLDER = { server: { beginsAsOlder: true } }
 

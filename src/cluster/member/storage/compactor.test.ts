@@ -4,8 +4,7 @@ import { test } from 'node:test'
 import { failure } from '../../../platform/base/index.ts'
 import { createSimulation } from '../../../lab/index.ts'
 import { yieldMacrotask } from '../../../platform/world/node/index.ts'
-import type { AutoCompaction } from './compactor.ts'
-import { startCompactor } from './compactor.ts'
+import { startCompactor, type AutoCompaction } from './compactor.ts'
 
 const MINUTE_MS = 60_000
 

@@ -1,8 +1,7 @@
 /** Tests that the file that keeps etcd out appears only once no earlier release can open the directory. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { LEVELS, ok } from '../../../platform/base/index.ts'
-import type { Done } from '../../../platform/base/index.ts'
+import { LEVELS, ok, type Done } from '../../../platform/base/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import { createEtcdGuard } from './etcd-guard.ts'
 

@@ -4,10 +4,8 @@
  */
 import type { GroupId, MemberId, Result } from '../../../platform/base/index.ts'
 import { err, failure, groupId, memberId, ok, text, utf8 } from '../../../platform/base/index.ts'
-import type { World } from '../../../platform/world/index.ts'
-import type { Saver } from './file-saver.ts'
-import { createSaver } from './file-saver.ts'
-import { replaceWithin } from '../../../platform/world/index.ts'
+import { createSaver, type Saver } from './file-saver.ts'
+import { replaceWithin, type World } from '../../../platform/world/index.ts'
 
 export type HostedReplica = {
   readonly space: GroupId

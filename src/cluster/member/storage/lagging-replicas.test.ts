@@ -1,10 +1,8 @@
 /** A replica on a full disk lags, so other servers serve its reads. */
 import assert from 'node:assert/strict'
-import type { Client, Register } from '../../../client/index.ts'
-import { codecs, connectClient } from '../../../client/index.ts'
+import { codecs, connectClient, type Client, type Register } from '../../../client/index.ts'
 import type { SimServer } from '../../../lab/index.ts'
-import type { ClusterTest } from '../scenario.testkit.ts'
-import { clusterTest } from '../scenario.testkit.ts'
+import { clusterTest, type ClusterTest } from '../scenario.testkit.ts'
 
 /** Longer than the lag at which a replica counts as far behind. */
 const LONG_MS = 13_000

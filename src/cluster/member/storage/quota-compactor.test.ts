@@ -2,11 +2,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { codeOf } from '../../../platform/base/error-code.testkit.ts'
-import type { Client } from '../../../client/index.ts'
-import { connectClient } from '../../../client/index.ts'
+import { connectClient, type Client } from '../../../client/index.ts'
 import { createQuotaCompactor } from './quota-compactor.ts'
-import type { ClusterTest } from '../scenario.testkit.ts'
-import { SMALL, clusterTest } from '../scenario.testkit.ts'
+import { SMALL, clusterTest, type ClusterTest } from '../scenario.testkit.ts'
 
 const LIMIT_BYTES = 1_000_000
 const MINUTE_MS = 60_000

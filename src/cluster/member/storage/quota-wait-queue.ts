@@ -2,8 +2,7 @@
  * A FIFO queue of writes that wait for compaction to free quota. A write that still fits is admitted after a second
  * regardless.
  */
-import type { Failure } from '../../../platform/base/index.ts'
-import { failure } from '../../../platform/base/index.ts'
+import { failure, type Failure } from '../../../platform/base/index.ts'
 import type { Timer, World } from '../../../platform/world/index.ts'
 
 /** Polling interval for free quota. */

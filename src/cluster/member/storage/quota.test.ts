@@ -2,12 +2,10 @@
 import assert from 'node:assert/strict'
 import { utf8 } from '../../../platform/base/index.ts'
 import { EMPTY_STORE_BYTES } from '../../../platform/world/index.ts'
-import type { Client } from '../../../client/index.ts'
-import { connectClient } from '../../../client/index.ts'
+import { connectClient, type Client } from '../../../client/index.ts'
 import type { SimServer } from '../../../lab/index.ts'
 import { ALARM_TYPE, PUT_DEFAULTS } from '../../../protocol/etcd/index.ts'
-import type { ClusterTest } from '../scenario.testkit.ts'
-import { SMALL, clusterTest } from '../scenario.testkit.ts'
+import { SMALL, clusterTest, type ClusterTest } from '../scenario.testkit.ts'
 import { codeOf } from '../../../platform/base/error-code.testkit.ts'
 
 const QUOTA_BYTES = 200_000

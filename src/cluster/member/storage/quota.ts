@@ -16,17 +16,13 @@
  * In-flight writes are not counted and may overshoot the quota. Source: etcd 3.4 `etcdserver/quota.go`,
  * `etcdserver/api/v3rpc/quota.go`.
  */
-import type { Failure, MemberId } from '../../../platform/base/index.ts'
-import { failure } from '../../../platform/base/index.ts'
+import { failure, type Failure, type MemberId } from '../../../platform/base/index.ts'
 import type { QuotaCompactor } from './quota-compactor.ts'
 import type { StoredBytes } from './stored-bytes.ts'
-import type { Admitted, Fit, WaitingHost } from './quota-wait-queue.ts'
-import { createWaitingWrites } from './quota-wait-queue.ts'
-import type { AlarmMember } from '../../../protocol/etcd/index.ts'
-import type { HistoryPin } from '../../../protocol/wire/index.ts'
-import { describePin } from '../../../protocol/wire/index.ts'
+import { createWaitingWrites, type Admitted, type Fit, type WaitingHost } from './quota-wait-queue.ts'
+import { describePin, type HistoryPin } from '../../../protocol/wire/index.ts'
 import type { World } from '../../../platform/world/index.ts'
-import { ALARM_ACTION, ALARM_TYPE, encodeAlarmRequest } from '../../../protocol/etcd/index.ts'
+import { ALARM_ACTION, ALARM_TYPE, encodeAlarmRequest, type AlarmMember } from '../../../protocol/etcd/index.ts'
 
 /** The default of etcd's `--quota-backend-bytes`. */
 export const DEFAULT_QUOTA_BYTES: number = 2 * 1024 * 1024 * 1024

@@ -1,16 +1,13 @@
 /** An interrupted restore must not leave a directory that starts as an empty server. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Result } from '../../../platform/base/index.ts'
-import { concatBytes, crc32, MAX_SUPPORTED_LEVEL, LEVELS } from '../../../platform/base/index.ts'
-import type { Client } from '../../../client/index.ts'
-import { connectClient } from '../../../client/index.ts'
+import { concatBytes, crc32, MAX_SUPPORTED_LEVEL, LEVELS, type Result } from '../../../platform/base/index.ts'
+import { connectClient, type Client } from '../../../client/index.ts'
 import { startServer } from '../../../server/index.ts'
 import { createSimCluster, createSimulation } from '../../../lab/index.ts'
 import { createBackupDecoder, createBackupEncoder } from '../../../protocol/wire/index.ts'
 import { yieldMacrotask } from '../../../platform/world/node/index.ts'
-import type { RunningServer } from '../index.ts'
-import { restoreServer } from '../index.ts'
+import { restoreServer, type RunningServer } from '../index.ts'
 
 test('a server does not start from an interrupted restore', async () => {
   const simulation = createSimulation({ seed: 1, yieldMacrotask })

@@ -6,11 +6,9 @@
  * Writes are checked before proposal, never at apply time, because sizes differ between replicas.
  */
 import type { Failure } from '../../../platform/base/index.ts'
-import type { Quota, QuotaHost } from './quota.ts'
-import { quotaOf } from './quota.ts'
+import { quotaOf, type Quota, type QuotaHost } from './quota.ts'
 import type { StoredBytes } from './stored-bytes.ts'
-import type { Admitted, WaitingWrites } from './quota-wait-queue.ts'
-import { createWaitingWrites } from './quota-wait-queue.ts'
+import { createWaitingWrites, type Admitted, type WaitingWrites } from './quota-wait-queue.ts'
 
 /** Quota fraction from which growing writes are rejected. */
 const GROWTH_FRACTION = 9 / 10

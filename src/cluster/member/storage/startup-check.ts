@@ -5,8 +5,7 @@
  * A home server notices a lost log or engine when it recovers the home group. A data server has no such group, so the
  * replicas that it hosts take its place. Damage to only some of them is repaired: see `spaces/damaged-replicas.ts`.
  */
-import type { Failure, GroupId } from '../../../platform/base/index.ts'
-import { failure } from '../../../platform/base/index.ts'
+import { failure, type Failure, type GroupId } from '../../../platform/base/index.ts'
 import { HOME_GROUP } from '../groups/home-group.ts'
 import type { Identity } from '../members/identity.ts'
 import type { HostedReplicas } from './hosted-replicas.ts'

@@ -2,12 +2,9 @@
  * Opens the WAL and the storage engine, shared by all groups, and broadcasts their disk events to listeners such as
  * replicas.
  */
-import type { Result } from '../../../platform/base/index.ts'
-import { ok } from '../../../platform/base/index.ts'
-import type { Engine } from '../../../storage/engine/index.ts'
-import { openEngine } from '../../../storage/engine/index.ts'
-import type { WriteAheadLog } from '../../../storage/wal/index.ts'
-import { openLog } from '../../../storage/wal/index.ts'
+import { ok, type Result } from '../../../platform/base/index.ts'
+import { openEngine, type Engine } from '../../../storage/engine/index.ts'
+import { openLog, type WriteAheadLog } from '../../../storage/wal/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import { LIMITS } from '../limits.ts'
 import type { ServerOptions } from '../types.ts'

@@ -2,8 +2,7 @@
  * Measures a space's stored bytes, including history, by a time-sliced scan. The quota needs this only once the whole
  * database exceeds one space's quota.
  */
-import type { SpaceId } from '../../../platform/base/index.ts'
-import { compareBytes, concatBytes } from '../../../platform/base/index.ts'
+import { compareBytes, concatBytes, type SpaceId } from '../../../platform/base/index.ts'
 import type { EngineReader } from '../../../storage/engine/index.ts'
 import { restoredInterval } from '../../../replication/replica/index.ts'
 import type { Timer, World } from '../../../platform/world/index.ts'

@@ -10,8 +10,7 @@ import { err, failure, fromBase64, ok, strictText, toBase64, utf8 } from '../../
 import type { Signer, World } from '../../../platform/world/index.ts'
 import type { Holder, Tokens } from './tokens.ts'
 import type { JwtOptions } from '../types.ts'
-import type { TokenClock } from './token-time.ts'
-import { hasExpired } from './token-time.ts'
+import { hasExpired, type TokenClock } from './token-time.ts'
 
 /** The default lifetime of a JWT, as in etcd. */
 const TTL_MS = 300_000

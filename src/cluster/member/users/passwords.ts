@@ -2,8 +2,7 @@
  * Hashes and verifies passwords with bounded concurrency and a bounded queue. bcrypt is deliberately slow, so a burst
  * of logins would otherwise delay all other requests.
  */
-import type { Result } from '../../../platform/base/index.ts'
-import { err, failure, ok } from '../../../platform/base/index.ts'
+import { err, failure, ok, type Result } from '../../../platform/base/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 
 const MAX_CONCURRENT = 2

@@ -1,15 +1,11 @@
 /** Users and roles in a simulated cluster: every path to the data is authorized, also under faults. */
 import assert from 'node:assert/strict'
-import { concatBytes, text, utf8 } from '../../../platform/base/index.ts'
-import type { Result } from '../../../platform/base/index.ts'
-import type { Client, ClientOptions } from '../../../client/index.ts'
-import { connectClient } from '../../../client/index.ts'
+import { concatBytes, text, utf8, type Result } from '../../../platform/base/index.ts'
+import { connectClient, type Client, type ClientOptions } from '../../../client/index.ts'
 import { startServer } from '../../../server/index.ts'
-import type { RunningServer } from '../index.ts'
-import { restoreServer } from '../index.ts'
-import type { ClusterTest } from '../scenario.testkit.ts'
+import { restoreServer, type RunningServer } from '../index.ts'
 import { codeOf } from '../../../platform/base/error-code.testkit.ts'
-import { clusterTest } from '../scenario.testkit.ts'
+import { clusterTest, type ClusterTest } from '../scenario.testkit.ts'
 
 const ROOT = { username: 'root', password: 'secret' }
 const ANN = { username: 'ann', password: 'pa55' }

@@ -1,8 +1,7 @@
 /**
  * Authentication and authorization for one space. Every request carries credentials, and only `callerOf` reads them.
  */
-import type { Failure, Result } from '../../../platform/base/index.ts'
-import { err, failure, invariant, ok, utf8 } from '../../../platform/base/index.ts'
+import { err, failure, invariant, ok, utf8, type Failure, type Result } from '../../../platform/base/index.ts'
 import type { Answer, Auth, Replica } from '../../../replication/replica/index.ts'
 import { NO_USER_NAMED, authorizeLeaseUse, authorizeRead, authorizeRoot } from '../../../replication/replica/index.ts'
 import type { AuthChange, ClientSession, CommandUser } from '../../../protocol/wire/index.ts'

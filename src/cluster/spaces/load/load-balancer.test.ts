@@ -3,8 +3,7 @@ import assert from 'node:assert/strict'
 import type { MemberId } from '../../../platform/base/index.ts'
 import { connectClient } from '../../../client/index.ts'
 import { LOAD_TIMEOUT_MS, loadServerOptions, offerLoad } from '../../../lab/index.ts'
-import type { ClusterTest } from '../../member/scenario.testkit.ts'
-import { clusterTest } from '../../member/scenario.testkit.ts'
+import { clusterTest, type ClusterTest } from '../../member/scenario.testkit.ts'
 import { clientOf } from '../available-replicas.testkit.ts'
 
 clusterTest('a leader that an operator has chosen replaces the preferred one', { servers: 3 }, async (it) => {

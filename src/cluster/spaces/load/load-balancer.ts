@@ -4,12 +4,10 @@
  *
  * All its state is advice, and is lost with the leadership. A wrong view causes needless steps, never unsafe ones.
  */
-import type { Done, MemberId, Metric } from '../../../platform/base/index.ts'
-import { LEVELS, Metrics, whenAll } from '../../../platform/base/index.ts'
+import { LEVELS, Metrics, whenAll, type Done, type MemberId, type Metric } from '../../../platform/base/index.ts'
 import type { StepDone } from '../../../platform/tasks/index.ts'
 import { spaceNameOf } from '../../../replication/replica/index.ts'
-import type { SpaceChange } from '../../../protocol/wire/index.ts'
-import { encodeSpaceChange } from '../../../protocol/wire/index.ts'
+import { encodeSpaceChange, type SpaceChange } from '../../../protocol/wire/index.ts'
 import { loadTuningOf } from '../../member/index.ts'
 import type { ClusterLoad, CountGate, LoadInput, LoadPlanner, LoadStep } from '../../placement/index.ts'
 import {

@@ -2,13 +2,11 @@
  * Measures this server's load, and divides it among its replicas and forwarded calls by their reads, writes and bytes.
  * Timing each request instead would cost more than some requests do.
  */
-import type { GroupId, Metric } from '../../../platform/base/index.ts'
-import { Metrics } from '../../../platform/base/index.ts'
+import { Metrics, type GroupId, type Metric } from '../../../platform/base/index.ts'
 import type { CpuSample } from '../../../platform/world/index.ts'
 import { isOpenShard, spaceNumbered } from '../../../replication/replica/index.ts'
 import type { KeyLoad, LoadReport } from '../../../protocol/wire/index.ts'
-import type { TrafficCounts } from '../../member/index.ts'
-import { HOME_GROUP, loadTuningOf } from '../../member/index.ts'
+import { HOME_GROUP, loadTuningOf, type TrafficCounts } from '../../member/index.ts'
 import { keyLoadOf, loadOf, SPLIT_WEIGHT } from '../../placement/index.ts'
 import type { SpacesContext } from '../context.ts'
 

@@ -6,10 +6,8 @@
 import type { GroupId, MemberId } from '../../../platform/base/index.ts'
 import type { StepDone } from '../../../platform/tasks/index.ts'
 import { spaceNumbered, spacesOn } from '../../../replication/replica/index.ts'
-import type { SpaceRecord } from '../../../protocol/wire/index.ts'
-import { encodeSpaceChange } from '../../../protocol/wire/index.ts'
-import type { LeaderTransfer, LedSpace } from '../../placement/index.ts'
-import { planLeaderTransfer } from '../../placement/index.ts'
+import { encodeSpaceChange, type SpaceRecord } from '../../../protocol/wire/index.ts'
+import { planLeaderTransfer, type LeaderTransfer, type LedSpace } from '../../placement/index.ts'
 import type { SpacesContext } from '../context.ts'
 import type { LoadBalancer } from './load-balancer.ts'
 

@@ -1,12 +1,10 @@
 /** Automatic splits of growing shards, in a simulated cluster. */
 import assert from 'node:assert/strict'
 import { utf8 } from '../../../platform/base/index.ts'
-import type { SpaceInfo, ShardedSpace } from '../../../client/index.ts'
-import { connectClient } from '../../../client/index.ts'
+import { connectClient, type SpaceInfo, type ShardedSpace } from '../../../client/index.ts'
 import { codeOf } from '../../../platform/base/error-code.testkit.ts'
 import { clientOf } from '../available-replicas.testkit.ts'
-import type { ClusterTest } from '../../member/scenario.testkit.ts'
-import { SMALL, clusterTest } from '../../member/scenario.testkit.ts'
+import { SMALL, clusterTest, type ClusterTest } from '../../member/scenario.testkit.ts'
 
 const CUT_BYTES = 20_000
 const VALUE = 'v'.repeat(400)

@@ -5,8 +5,7 @@
  * A shard is checked after it grows and after each split. One that has stopped growing, e.g. because new keys go to its
  * child, is split only if far over the limit.
  */
-import type { GroupId } from '../../../platform/base/index.ts'
-import { jitteredBackoffMs, LEVELS } from '../../../platform/base/index.ts'
+import { jitteredBackoffMs, LEVELS, type GroupId } from '../../../platform/base/index.ts'
 import type { Replica } from '../../../replication/replica/index.ts'
 import {
   bytesOf,

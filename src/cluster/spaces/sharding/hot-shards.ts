@@ -5,8 +5,7 @@
  */
 import type { GroupId, MemberId } from '../../../platform/base/index.ts'
 import { isConnected } from '../../member/index.ts'
-import type { Replica } from '../../../replication/replica/index.ts'
-import { chooseLoadSplitPoint } from '../../../replication/replica/index.ts'
+import { chooseLoadSplitPoint, type Replica } from '../../../replication/replica/index.ts'
 import type { SpaceRecord } from '../../../protocol/wire/index.ts'
 import type { SpacesContext } from '../context.ts'
 

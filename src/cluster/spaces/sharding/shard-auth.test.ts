@@ -1,11 +1,9 @@
 /** Who may see shard boundaries, and how soon a new permission takes effect, in a simulated cluster. */
 import assert from 'node:assert/strict'
 import { codeOf } from '../../../platform/base/error-code.testkit.ts'
-import type { Client } from '../../../client/index.ts'
-import { connectClient } from '../../../client/index.ts'
+import { connectClient, type Client } from '../../../client/index.ts'
 import { EMPTY, text } from '../../../platform/base/index.ts'
-import type { ClusterTest } from '../../member/scenario.testkit.ts'
-import { clusterTest } from '../../member/scenario.testkit.ts'
+import { clusterTest, type ClusterTest } from '../../member/scenario.testkit.ts'
 import { decodeSpacesResponse, encodeShardsRequest, SPACE_PATHS } from '../../../protocol/wire/index.ts'
 import { clientOf } from '../available-replicas.testkit.ts'
 import { createCalls } from '../../../client/rpc/calls.ts'

@@ -2,13 +2,11 @@
  * Authorization for sharded spaces. As in an available space, the catalogue grants permissions to users of `default`.
  * Shard boundaries can reveal keys, so only permitted users see them.
  */
-import type { Failure, GroupId } from '../../../platform/base/index.ts'
-import { EMPTY, failure } from '../../../platform/base/index.ts'
+import { EMPTY, failure, type Failure, type GroupId } from '../../../platform/base/index.ts'
 import { authorizeValues, spaceNameOf, shardsOfSpace } from '../../../replication/replica/index.ts'
 import type { Credentials, Users, Metadata } from '../../member/index.ts'
 import type { SpaceRecord, SpaceView } from '../../../protocol/wire/index.ts'
-import type { RefusalOfValues } from '../available-auth.ts'
-import { createValueUsers } from '../available-auth.ts'
+import { createValueUsers, type RefusalOfValues } from '../available-auth.ts'
 
 /** The sharded space's name and permission check, which a shard's gRPC services need. */
 export type ShardAuth = { readonly space: string; readonly refusalOf: RefusalOfValues }

@@ -2,10 +2,8 @@
  * Wraps a shard's `Requests` for splits: errors name the child shard that now has the keys, and watches on moved keys
  * close once they have caught up.
  */
-import type { Failure, Result } from '../../../platform/base/index.ts'
-import { err, failure, ok } from '../../../platform/base/index.ts'
-import type { Replica, WatchStream } from '../../../replication/replica/index.ts'
-import { checkShardOpen } from '../../../replication/replica/index.ts'
+import { err, failure, ok, type Failure, type Result } from '../../../platform/base/index.ts'
+import { checkShardOpen, type Replica, type WatchStream } from '../../../replication/replica/index.ts'
 import type { Requests, Watching } from '../../member/index.ts'
 import type { Handoff, KeyInterval, ShardRedirect } from '../../../protocol/wire/index.ts'
 import { encodeShardRedirect, redirectToCancelReason, intersectBounds } from '../../../protocol/wire/index.ts'

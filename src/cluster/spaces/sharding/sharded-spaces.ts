@@ -14,28 +14,24 @@ import {
 } from '../../../platform/base/index.ts'
 import { isOpenShard, shardsOfSpace } from '../../../replication/replica/index.ts'
 import type { Credentials, Levels, Metadata } from '../../member/index.ts'
-import type {
-  ClientSession,
-  CreateShardedRequest,
-  NewShard,
-  ShardsRequest,
-  SpaceReplica,
-  SpaceRecord,
-  SpacesResponse,
-  SpaceView,
-} from '../../../protocol/wire/index.ts'
 import {
   boundsBetween,
   partitionKeyOf,
   isValidSplitKey,
   MAX_SPLIT_KEY_BYTES,
   MAX_INITIAL_SHARDS,
+  type ClientSession,
+  type CreateShardedRequest,
+  type NewShard,
+  type ShardsRequest,
+  type SpaceReplica,
+  type SpaceRecord,
+  type SpacesResponse,
+  type SpaceView,
 } from '../../../protocol/wire/index.ts'
 import type { World } from '../../../platform/world/index.ts'
-import type { ChangeCatalogue } from '../placement-requests.ts'
-import { retryPlacement } from '../placement-requests.ts'
-import type { PlacementServer } from '../../placement/index.ts'
-import { createPlacer } from '../../placement/index.ts'
+import { retryPlacement, type ChangeCatalogue } from '../placement-requests.ts'
+import { createPlacer, type PlacementServer } from '../../placement/index.ts'
 import type { ReplicaLocations } from '../replica-locations.ts'
 import { notShardedError } from './split-requests.ts'
 import type { ShardMapAccess } from './shard-auth.ts'

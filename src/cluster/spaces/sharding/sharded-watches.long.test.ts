@@ -1,11 +1,9 @@
 /** Watches, users and quotas of sharded spaces, in a simulated cluster. */
 import assert from 'node:assert/strict'
-import type { Client, ShardedSpace } from '../../../client/index.ts'
-import { connectClient } from '../../../client/index.ts'
+import { connectClient, type Client, type ShardedSpace } from '../../../client/index.ts'
 import { createSimCluster } from '../../../lab/index.ts'
 import { clientOf } from '../available-replicas.testkit.ts'
-import type { ClusterTest } from '../../member/scenario.testkit.ts'
-import { clusterTest } from '../../member/scenario.testkit.ts'
+import { clusterTest, type ClusterTest } from '../../member/scenario.testkit.ts'
 
 const FOUR = { servers: 4 } as const
 

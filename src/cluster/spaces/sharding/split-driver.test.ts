@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Result } from '../../../platform/base/index.ts'
-import { EMPTY, err, failure, groupId, memberId, utf8 } from '../../../platform/base/index.ts'
+import { EMPTY, err, failure, groupId, memberId, utf8, type Result } from '../../../platform/base/index.ts'
 import { createSimulation } from '../../../lab/index.ts'
 import type { Replica } from '../../../replication/replica/index.ts'
 import type { Handoff, SpaceRecord } from '../../../protocol/wire/index.ts'

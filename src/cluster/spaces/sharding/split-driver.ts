@@ -2,15 +2,11 @@
  * Carries out a shard's splits, on its leader. Each step is derived from the replicated state of parent and child, so
  * any later leader can resume. Entries for the child are proposed through its local replica.
  */
-import type { GroupId } from '../../../platform/base/index.ts'
-import { equalBytes, ok, whenAll, deleteWhere } from '../../../platform/base/index.ts'
-import type { SplitStep, Replica } from '../../../replication/replica/index.ts'
+import { equalBytes, ok, whenAll, deleteWhere, type GroupId } from '../../../platform/base/index.ts'
 import type { Metadata } from '../../member/index.ts'
-import { nextSplitSteps, splittingShards } from '../../../replication/replica/index.ts'
-import type { SplitPosition } from '../../../protocol/wire/index.ts'
-import { encodeSplitEntry, encodeSpaceChange } from '../../../protocol/wire/index.ts'
-import type { StepDone, Task, Tasks } from '../../../platform/tasks/index.ts'
-import { UNTIL_WOKEN } from '../../../platform/tasks/index.ts'
+import { nextSplitSteps, splittingShards, type SplitStep, type Replica } from '../../../replication/replica/index.ts'
+import { encodeSplitEntry, encodeSpaceChange, type SplitPosition } from '../../../protocol/wire/index.ts'
+import { UNTIL_WOKEN, type StepDone, type Task, type Tasks } from '../../../platform/tasks/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 
 /** A split is aborted after this long without progress. */

@@ -1,6 +1,5 @@
 /** Handles shard split requests. The shard's leader carries out the split (split-driver.ts). */
-import type { MemberId } from '../../../platform/base/index.ts'
-import { compareBytes, err, failure } from '../../../platform/base/index.ts'
+import { compareBytes, err, failure, type MemberId } from '../../../platform/base/index.ts'
 import { isOpenShard, spaceNameOf } from '../../../replication/replica/index.ts'
 import type { Levels, Metadata } from '../../member/index.ts'
 import type {
@@ -11,8 +10,7 @@ import type {
   SpaceRecord,
 } from '../../../protocol/wire/index.ts'
 import { MAX_SPLIT_KEY_BYTES } from '../../../protocol/wire/index.ts'
-import type { ChangeCatalogue } from '../placement-requests.ts'
-import { retryPlacement } from '../placement-requests.ts'
+import { retryPlacement, type ChangeCatalogue } from '../placement-requests.ts'
 
 export interface ShardSplits {
   /**

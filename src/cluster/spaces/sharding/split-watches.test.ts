@@ -3,8 +3,7 @@ import assert from 'node:assert/strict'
 import { codeOf } from '../../../platform/base/error-code.testkit.ts'
 import type { ShardedSpace } from '../../../client/index.ts'
 import { clientOf } from '../available-replicas.testkit.ts'
-import type { ClusterTest } from '../../member/scenario.testkit.ts'
-import { clusterTest } from '../../member/scenario.testkit.ts'
+import { clusterTest, type ClusterTest } from '../../member/scenario.testkit.ts'
 
 const FOUR = { servers: 4 } as const
 const FOLDERS = ['a/', 'h/', 'n/', 'y/'] as const

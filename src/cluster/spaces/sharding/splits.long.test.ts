@@ -1,13 +1,11 @@
 /** Shard splits in a simulated cluster, under load and server failures. */
 import assert from 'node:assert/strict'
 import { text, utf8 } from '../../../platform/base/index.ts'
-import type { SpaceInfo } from '../../../client/index.ts'
-import { createServerConnection } from '../../../client/index.ts'
+import { createServerConnection, type SpaceInfo } from '../../../client/index.ts'
 import { encodePutRequest, PUT_DEFAULTS } from '../../../protocol/etcd/index.ts'
 import { sessionIdAfter } from '../../../protocol/wire/index.ts'
 import { clientOf } from '../available-replicas.testkit.ts'
-import type { ClusterTest } from '../../member/scenario.testkit.ts'
-import { SMALL, clusterTest } from '../../member/scenario.testkit.ts'
+import { SMALL, clusterTest, type ClusterTest } from '../../member/scenario.testkit.ts'
 
 const FOUR = { servers: 4 } as const
 const KEPT_MS = 3_000

@@ -1,8 +1,7 @@
 /** Tests the checker of available (CRDT) spaces on hand-written histories. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Effect, Part, Saw, Wrote } from './eventual-consistency.ts'
-import { checkAvailable } from './eventual-consistency.ts'
+import { checkAvailable, type Effect, type Part, type Saw, type Wrote } from './eventual-consistency.ts'
 
 const put = (value: string): Effect => ({ type: 'put', value })
 const add = (amount: number): Effect => ({ type: 'add', amount })

@@ -2,8 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { checkOf } from '../../problems.ts'
-import type { FlowHistory, ObservedClaim } from './queue-flow.ts'
-import { checkQueueFlow } from './queue-flow.ts'
+import { checkQueueFlow, type FlowHistory, type ObservedClaim } from './queue-flow.ts'
 
 const claim = (job: string, token: number, heldAt: number, atMs?: number): ObservedClaim => ({
   job,

@@ -1,8 +1,7 @@
 /** Tests the rate limit checker on hand-written calls. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { LimitedCall, LimitKind } from './rate-limit.ts'
-import { checkLimit } from './rate-limit.ts'
+import { checkLimit, type LimitedCall, type LimitKind } from './rate-limit.ts'
 
 /** Each call takes 10 ms. `+`: admitted, `-`: denied, `?`: unknown. */
 function problemsOf(kind: LimitKind, calls: readonly (readonly [atMs: number, answer: '+' | '-' | '?'])[]): string {

@@ -1,6 +1,5 @@
 /** Pairs a history's invocation and completion events into operations. A process runs one operation at a time. */
-import { validateResponse } from './validate-responses.ts'
-import type { ModelName } from './validate-responses.ts'
+import { validateResponse, type ModelName } from './validate-responses.ts'
 import { type Edn, NIL, printEdn } from './edn.ts'
 import type { Event, EventType } from './events.ts'
 import { HistoryParseError } from './parse-error.ts'

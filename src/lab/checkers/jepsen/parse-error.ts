@@ -1,6 +1,5 @@
 /** A parse error in a history. The streaming readers throw it, and `catchParseError` converts it to a `Result`. */
-import type { Result } from '../../../platform/base/index.ts'
-import { err, failure, ok } from '../../../platform/base/index.ts'
+import { err, failure, ok, type Result } from '../../../platform/base/index.ts'
 
 export class HistoryParseError extends Error {
   /** The 1-based line of the error in the history file. */

@@ -11,8 +11,7 @@
  * The workloads' own checkers cover the other two properties: bystanders and live writers.
  */
 import type { SkeinError } from '../../../platform/base/index.ts'
-import type { CommandProcess, CommandSite, ProcessExit } from './command-process.ts'
-import { runProcess } from './command-process.ts'
+import { runProcess, type CommandProcess, type CommandSite, type ProcessExit } from './command-process.ts'
 import { isTransient } from './retry.ts'
 
 /** What a check found, without the check's name. */

@@ -1,8 +1,7 @@
 /** `skein restore --space`: restores a space of any kind under a new name, beside a live writer. */
 import { type Client, codecs, connectClient } from '../../../client/index.ts'
 import type { SaveReport } from '../../../ops/backup/index.ts'
-import type { Restore } from '../../../ops/restore/index.ts'
-import { previewOneSpace, restoreOneSpace } from '../../../ops/restore/index.ts'
+import { previewOneSpace, restoreOneSpace, type Restore } from '../../../ops/restore/index.ts'
 import { SkeinError } from '../../../platform/base/index.ts'
 import { openRestore } from '../backup-commands.ts'
 import type { OperatorBackups, SavedKind, SpaceContents } from './backup-model.ts'

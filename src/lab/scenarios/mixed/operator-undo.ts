@@ -2,8 +2,7 @@
  * `skein undo`: the operator damages keys by mistake, and reverts them together with those of a running workload. The
  * model predicts the operator's own keys exactly, and the workload's checker allows for the undo.
  */
-import type { CallReport, Client, UndoneKey } from '../../../client/index.ts'
-import { connectClient } from '../../../client/index.ts'
+import { connectClient, type CallReport, type Client, type UndoneKey } from '../../../client/index.ts'
 import { LEVELS, text } from '../../../platform/base/index.ts'
 import type { CommandProcess } from './command-process.ts'
 import type { Command } from './command.ts'

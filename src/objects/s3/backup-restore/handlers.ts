@@ -1,6 +1,5 @@
 /** The unary RPCs behind `skein backup --files` and `skein restore`. */
-import type { Done, Failure, Result } from '../../../platform/base/index.ts'
-import { EMPTY, failure, latin1, writeU32 } from '../../../platform/base/index.ts'
+import { EMPTY, failure, latin1, writeU32, type Done, type Failure, type Result } from '../../../platform/base/index.ts'
 import { PLACEMENT_GROUPS } from '../../../storage/blobs/index.ts'
 import { toStatus } from '../../../api/etcd/index.ts'
 import type { Call, UnaryHandler } from '../../../api/listener/index.ts'

@@ -2,8 +2,7 @@
  * The time of the last full backup. `skein backup --files` records it in the object metadata space, and every server
  * polls it, even one without a replica of that space.
  */
-import type { Result } from '../../../platform/base/index.ts'
-import { err, ok } from '../../../platform/base/index.ts'
+import { err, ok, type Result } from '../../../platform/base/index.ts'
 import { decodeCreation, encodeCreation, LAST_BACKUP_KEY, putOp, range } from '../../metadata/index.ts'
 import type { MetadataStore } from '../../metadata/index.ts'
 import type { StepDone, Tasks } from '../../../platform/tasks/index.ts'

@@ -3,8 +3,7 @@
  * backup renews its pin, and stale pins are expired (`placement-groups/pin-expiry.ts`). So a crashed backup pins
  * nothing for long, and a paused one learns that it lost its pin.
  */
-import type { Done, Failure } from '../../../platform/base/index.ts'
-import { EMPTY, err, failure, ok } from '../../../platform/base/index.ts'
+import { EMPTY, err, failure, ok, type Done, type Failure } from '../../../platform/base/index.ts'
 import { deleteOp, exists, pinKey, putOp, range, rangesOf, rangeOp, unchanged } from '../../metadata/index.ts'
 import type { PinResponse } from '../../../protocol/wire/index.ts'
 import { failureOf } from '../admin-handlers.ts'

@@ -2,15 +2,13 @@
  * Receives a restored object's content as one blob. The blob is listed as garbage at once, and the restore's pin
  * protects it until the object references it (`restore-object.ts`).
  */
-import type { Failure } from '../../../platform/base/index.ts'
-import { EMPTY, failure, fromLatin1 } from '../../../platform/base/index.ts'
+import { EMPTY, failure, fromLatin1, type Failure } from '../../../platform/base/index.ts'
 import { encodeBlobList, exists, pinKey, putOp } from '../../metadata/index.ts'
 import type { BlobUpload, WrittenBlob } from '../../../storage/blobs/index.ts'
 import { toStatus } from '../../../api/etcd/index.ts'
 import { GRPC_STATUS } from '../../../protocol/http/index.ts'
 import type { StreamHandler } from '../../../api/listener/index.ts'
-import type { ObjectBlob } from '../../../protocol/wire/index.ts'
-import { decodeObjectBlob } from '../../../protocol/wire/index.ts'
+import { decodeObjectBlob, type ObjectBlob } from '../../../protocol/wire/index.ts'
 import { failureOf } from '../admin-handlers.ts'
 import { commitBlobOps } from '../write-unversioned.ts'
 import type { BackupRpcContext } from './context.ts'

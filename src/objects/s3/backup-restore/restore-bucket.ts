@@ -1,6 +1,5 @@
 /** Restores buckets, with their grants, policies and lifecycle rules, and access keys. */
-import type { Done } from '../../../platform/base/index.ts'
-import { EMPTY, equalBytes, err, failure, ok } from '../../../platform/base/index.ts'
+import { EMPTY, equalBytes, err, failure, ok, type Done } from '../../../platform/base/index.ts'
 import {
   accessKeyKey,
   bucketIsMissing,
@@ -21,8 +20,7 @@ import {
 import type { RestoreBucketRequest, RestoreKeyRequest, RestoreResponse } from '../../../protocol/wire/index.ts'
 import { isKeyId, ownerOf } from '../access-keys.ts'
 import { isBucketName } from '../request.ts'
-import type { Grant } from '../grants.ts'
-import { grantOps } from '../grants.ts'
+import { grantOps, type Grant } from '../grants.ts'
 import { failureOf } from '../admin-handlers.ts'
 import { rulesKey } from '../lifecycle/keys.ts'
 import { openBucket } from './restoring-bucket.ts'

@@ -1,8 +1,7 @@
 /** Tests restoring objects and buckets into a cluster that has changed since the backup. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Result } from '../../../platform/base/index.ts'
-import { EMPTY, err, failure, latin1, ok, utf8 } from '../../../platform/base/index.ts'
+import { EMPTY, err, failure, latin1, ok, utf8, type Result } from '../../../platform/base/index.ts'
 import {
   bucketKey,
   contentKey,

@@ -2,8 +2,7 @@
  * Restores an object with its original date, ETag and headers. Its blobs were uploaded earlier and listed as garbage
  * under a backup pin, so an interrupted restore leaks nothing.
  */
-import type { Done } from '../../../platform/base/index.ts'
-import { equalBytes, err, failure, ok } from '../../../platform/base/index.ts'
+import { equalBytes, err, failure, ok, type Done } from '../../../platform/base/index.ts'
 import {
   bucketExists,
   bucketRange,
@@ -30,8 +29,7 @@ import { failureOf } from '../admin-handlers.ts'
 import { operationsOf } from '../write-unversioned.ts'
 import type { BackupRpcContext } from './context.ts'
 import { PIN_EXPIRED, isRandomId } from './pins.ts'
-import type { RestoreOutcome } from './restore-version.ts'
-import { restoreVersion } from './restore-version.ts'
+import { restoreVersion, type RestoreOutcome } from './restore-version.ts'
 
 /** The key prefix, in the garbage collection queue, that lists the blobs uploaded for a restored object. */
 export const writtenPrefix = ({ hold, file }: ObjectBlob): string => `${GARBAGE}${hold}/${file}/`

@@ -2,8 +2,7 @@
  * Restores an object version into a versioned bucket, under its original id. If the object has since been deleted or
  * overwritten, the restored version is added as the newest, so that no version is lost.
  */
-import type { Done, Result } from '../../../platform/base/index.ts'
-import { err, failure, fromLatin1, ok, toHex } from '../../../platform/base/index.ts'
+import { err, failure, fromLatin1, ok, toHex, type Done, type Result } from '../../../platform/base/index.ts'
 import type { ObjectHead, StoredBlob } from '../../metadata/index.ts'
 import {
   bucketRange,

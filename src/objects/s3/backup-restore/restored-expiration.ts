@@ -2,8 +2,7 @@
  * Computes when lifecycle rules will expire a restored version. It keeps its original date, so a rule that expired it
  * before does so again at the next midnight.
  */
-import type { Done } from '../../../platform/base/index.ts'
-import { err, fromLatin1, ok } from '../../../platform/base/index.ts'
+import { err, fromLatin1, ok, type Done } from '../../../platform/base/index.ts'
 import type { ObjectHead } from '../../metadata/index.ts'
 import {
   decodeObjectHead,

@@ -2,8 +2,7 @@
  * Hides a bucket during a restore by storing its record under another key. Otherwise clients would take objects not yet
  * restored for deleted ones. One transaction makes the bucket visible when the restore completes.
  */
-import type { Done, Result } from '../../../platform/base/index.ts'
-import { err, ok } from '../../../platform/base/index.ts'
+import { err, ok, type Done, type Result } from '../../../platform/base/index.ts'
 import {
   bucketIsMissing,
   bucketKey,
@@ -21,8 +20,7 @@ import type { RequestOp } from '../../../protocol/etcd/index.ts'
 import type { RestoreResponse } from '../../../protocol/wire/index.ts'
 import type { S3Request } from '../request.ts'
 import { failureOf } from '../admin-handlers.ts'
-import type { S3Error } from '../errors.ts'
-import { s3Error } from '../errors.ts'
+import { s3Error, type S3Error } from '../errors.ts'
 import { recordRunDayOp } from '../lifecycle/daily-task.ts'
 import type { LifecycleTime } from '../lifecycle/rules.ts'
 import type { Store } from '../store.ts'

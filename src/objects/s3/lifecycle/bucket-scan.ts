@@ -2,23 +2,18 @@
  * Scans one bucket and applies its lifecycle rules. Each deletion is conditional on the version that was read, so it is
  * idempotent and spares newer writes.
  */
-import type { Done, Result } from '../../../platform/base/index.ts'
-import { ok, whenAll } from '../../../platform/base/index.ts'
+import { ok, whenAll, type Done, type Result } from '../../../platform/base/index.ts'
 import { FIRST_VERSION_ID, headKey, unchanged, versionSortKey } from '../../metadata/index.ts'
-import type { S3Request } from '../request.ts'
-import { internalRequest } from '../request.ts'
+import { internalRequest, type S3Request } from '../request.ts'
 import { writeObject } from '../write-object.ts'
 import type { S3Error } from '../errors.ts'
 import type { OperationContext } from '../context.ts'
-import type { ListedVersion, VersionsPage } from '../versioning/listing.ts'
-import { listVersions } from '../versioning/listing.ts'
+import { listVersions, type ListedVersion, type VersionsPage } from '../versioning/listing.ts'
 import { removeVersion } from '../versioning/delete-version.ts'
 import { CHANGED, OUTDATED } from '../write-unversioned.ts'
-import type { BucketCounts } from '../../../protocol/wire/index.ts'
-import { NO_COUNTS } from '../../../protocol/wire/index.ts'
+import { NO_COUNTS, type BucketCounts } from '../../../protocol/wire/index.ts'
 import { withVersion } from './bucket-usage.ts'
-import type { LifecycleTime, LifecycleRule } from './rules.ts'
-import { hasExpired, hasMarkerExpired, hasNoncurrentExpired } from './rules.ts'
+import { hasExpired, hasMarkerExpired, hasNoncurrentExpired, type LifecycleTime, type LifecycleRule } from './rules.ts'
 
 const PAGE = 500
 const TIMEOUT_MS = 15_000

@@ -2,14 +2,10 @@
  * Validates and serializes a bucket's lifecycle configuration. `r/BUCKET` keeps the submitted structure, because
  * clients diff what they read against what they wrote. A new rule is applied exactly or rejected.
  */
-import type { Result } from '../../../platform/base/index.ts'
-import { err, ok } from '../../../platform/base/index.ts'
-import type { S3Error } from '../errors.ts'
-import { s3Error } from '../errors.ts'
-import type { XmlSchema } from '../xml-schema.ts'
-import { schemaViolation } from '../xml-schema.ts'
-import type { Element, Tree } from '../xml.ts'
-import { childOf, isWritable, readXml, xmlOf } from '../xml.ts'
+import { err, ok, type Result } from '../../../platform/base/index.ts'
+import { s3Error, type S3Error } from '../errors.ts'
+import { schemaViolation, type XmlSchema } from '../xml-schema.ts'
+import { childOf, isWritable, readXml, xmlOf, type Element, type Tree } from '../xml.ts'
 import { CONDITIONS, conditionsOf, hasOuterConditions, isUnreadable, prefixesOf, withOneFilter } from './filter.ts'
 import { hasSizeFilter, ruleOf, textOf } from './rules.ts'
 

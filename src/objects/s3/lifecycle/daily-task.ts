@@ -2,8 +2,7 @@
  * The daily lifecycle task: the leader of the object metadata space applies each bucket's rules and counts its usage,
  * by cluster time. `q/BUCKET` records the last run. A new rule first applies at the next midnight UTC.
  */
-import type { Done } from '../../../platform/base/index.ts'
-import { latin1, ok } from '../../../platform/base/index.ts'
+import { latin1, ok, type Done } from '../../../platform/base/index.ts'
 import {
   bucketExists,
   bucketNameOf,
@@ -24,8 +23,7 @@ import { removeUploads } from '../multipart/cleanup.ts'
 import { uploadPrefix } from '../multipart/records.ts'
 import { countsKey, encodeCounts } from './bucket-usage.ts'
 import { dayKey, DAYS, RULES } from './keys.ts'
-import type { LifecycleTime, LifecycleRule } from './rules.ts'
-import { abortDaysOf, expiryMs, storedRules } from './rules.ts'
+import { abortDaysOf, expiryMs, storedRules, type LifecycleTime, type LifecycleRule } from './rules.ts'
 import { scanBucket } from './bucket-scan.ts'
 
 const TIMEOUT_MS = 15_000

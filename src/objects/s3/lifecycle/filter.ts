@@ -2,8 +2,7 @@
  * Parses a lifecycle rule's filter. Conditions may appear in the rule, its `Filter` and the filter's `And`. Some
  * clients (older minio-go) use several at once, and all apply.
  */
-import type { Element } from '../xml.ts'
-import { childOf } from '../xml.ts'
+import { childOf, type Element } from '../xml.ts'
 
 export const CONDITIONS = ['Prefix', 'ObjectSizeGreaterThan', 'ObjectSizeLessThan'] as const
 const CONTAINERS: ReadonlySet<string> = new Set(['Filter', 'And'])

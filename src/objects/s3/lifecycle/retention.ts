@@ -2,8 +2,7 @@
 import { fromLatin1, text } from '../../../platform/base/index.ts'
 import type { VersioningResponse, RuleSummary } from '../../../protocol/wire/index.ts'
 import { VERSIONS_RULE_ID, storedFlaws } from './configuration.ts'
-import type { LifecycleRule } from './rules.ts'
-import { hasSizeFilter, storedRules } from './rules.ts'
+import { hasSizeFilter, storedRules, type LifecycleRule } from './rules.ts'
 
 const coversAllVersions = (rule: LifecycleRule): boolean =>
   rule.prefix === '' && !hasSizeFilter(rule) && rule.newerNoncurrentVersions === 0

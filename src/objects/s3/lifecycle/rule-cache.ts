@@ -6,8 +6,7 @@ import type { S3Request } from '../request.ts'
 import { percentEncoded } from '../percent-encoding.ts'
 import { httpDate } from '../dates.ts'
 import { DAY_MS, RULES } from './keys.ts'
-import type { LifecycleRule } from './rules.ts'
-import { expiryOf, storedRules } from './rules.ts'
+import { expiryOf, storedRules, type LifecycleRule } from './rules.ts'
 
 export type RuleCache = {
   readonly follower: PrefixWatcher

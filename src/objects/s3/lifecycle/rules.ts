@@ -2,14 +2,11 @@
  * Reads the stored lifecycle rules of a bucket, and says when an object expires by them. `configuration.ts` validates new rules.
  * Source: AWS, "Elements to describe lifecycle actions".
  */
-import type { Result } from '../../../platform/base/index.ts'
-import { latin1, ok, utf8 } from '../../../platform/base/index.ts'
+import { latin1, ok, utf8, type Result } from '../../../platform/base/index.ts'
 import type { ObjectHead } from '../../metadata/index.ts'
-import type { S3Error } from '../errors.ts'
-import { s3Error } from '../errors.ts'
+import { s3Error, type S3Error } from '../errors.ts'
 import { parseBasicDate } from '../dates.ts'
-import type { Element } from '../xml.ts'
-import { childOf, readXml } from '../xml.ts'
+import { childOf, readXml, type Element } from '../xml.ts'
 import { conditionsOf, isUnreadable, prefixesOf } from './filter.ts'
 
 export type LifecycleRule = {

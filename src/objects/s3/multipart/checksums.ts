@@ -2,8 +2,7 @@
  * Computes and verifies a multipart object's checksum from those of its parts. `FULL_OBJECT` combines the parts' CRCs.
  * `COMPOSITE` hashes the parts' checksums and appends the part count.
  */
-import type { Result } from '../../../platform/base/index.ts'
-import { concatBytes, fromBase64, ok, toBase64 } from '../../../platform/base/index.ts'
+import { concatBytes, fromBase64, ok, toBase64, type Result } from '../../../platform/base/index.ts'
 import type { HeaderList } from '../response.ts'
 import type { S3Request } from '../request.ts'
 import { CHECKSUMS, type ChecksumName, CHECKSUM_PREFIX, CHECKSUM_TYPE } from '../checksum-headers.ts'

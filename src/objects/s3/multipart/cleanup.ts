@@ -2,16 +2,14 @@
  * Aborts multipart uploads that are abandoned or whose bucket is being deleted, and removes old records of completed
  * ones.
  */
-import type { Done } from '../../../platform/base/index.ts'
-import { fromLatin1, latin1, ok } from '../../../platform/base/index.ts'
+import { fromLatin1, latin1, ok, type Done } from '../../../platform/base/index.ts'
 import type { KeyValue } from '../../../protocol/etcd/index.ts'
 import type { Task, Tasks } from '../../../platform/tasks/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import type { S3Error } from '../errors.ts'
 import { RULES } from '../lifecycle/keys.ts'
 import { abortDaysOf, storedRules } from '../lifecycle/rules.ts'
-import type { UploadRecord } from './records.ts'
-import { ALL_UPLOADS, decodeUpload, idIn, partsPrefix, uploadPrefix } from './records.ts'
+import { ALL_UPLOADS, decodeUpload, idIn, partsPrefix, uploadPrefix, type UploadRecord } from './records.ts'
 import { partsIn } from './read-upload.ts'
 import { freeBlobsOps } from '../write-unversioned.ts'
 import type { Store } from '../store.ts'

@@ -1,6 +1,5 @@
 /** ListMultipartUploads: a bucket's incomplete uploads, ordered by object key. */
-import type { Result } from '../../../platform/base/index.ts'
-import { fromLatin1, latin1, ok, utf8 } from '../../../platform/base/index.ts'
+import { fromLatin1, latin1, ok, utf8, type Result } from '../../../platform/base/index.ts'
 import type { KeyValue } from '../../../protocol/etcd/index.ts'
 import { xmlResponse } from '../response.ts'
 import type { S3Request } from '../request.ts'

@@ -1,9 +1,7 @@
 /** Validates multipart part numbers. */
-import type { Result } from '../../../platform/base/index.ts'
-import { ok } from '../../../platform/base/index.ts'
+import { ok, type Result } from '../../../platform/base/index.ts'
 import type { S3Request } from '../request.ts'
-import type { S3Error } from '../errors.ts'
-import { s3Error } from '../errors.ts'
+import { s3Error, type S3Error } from '../errors.ts'
 
 export const MAX_PARTS = 10_000
 

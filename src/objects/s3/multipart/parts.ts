@@ -1,6 +1,5 @@
 /** UploadPart, UploadPartCopy and ListParts. */
-import type { Result } from '../../../platform/base/index.ts'
-import { ok, toBase64, toHex } from '../../../platform/base/index.ts'
+import { ok, toBase64, toHex, type Result } from '../../../platform/base/index.ts'
 import type { WrittenBlob } from '../../../storage/blobs/index.ts'
 import { emptyResponse, type HeaderList, type Reply, xmlResponse } from '../response.ts'
 import { type S3Request, withFreshDeadline } from '../request.ts'

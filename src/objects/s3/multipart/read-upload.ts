@@ -1,11 +1,9 @@
 /** Reads a multipart upload and its parts at one revision. */
-import type { Result } from '../../../platform/base/index.ts'
-import { ok } from '../../../platform/base/index.ts'
+import { ok, type Result } from '../../../platform/base/index.ts'
 import type { Compare, RangeResponse } from '../../../protocol/etcd/index.ts'
 import type { S3Request } from '../request.ts'
 import { guardRanges, checkGuards } from '../guard.ts'
-import type { S3Error } from '../errors.ts'
-import { s3Error } from '../errors.ts'
+import { s3Error, type S3Error } from '../errors.ts'
 import type { OperationContext } from '../context.ts'
 import type { UploadedPart, UploadRecord } from './records.ts'
 import {

@@ -6,11 +6,9 @@
  * - `p/UPLOAD/NUMBER`: a part.
  */
 import { fromLatin1, latin1 } from '../../../platform/base/index.ts'
-import type { MessageCodec } from '../../../protocol/etcd/index.ts'
-import { message, repeatedField, stringField, uint64Field } from '../../../protocol/etcd/index.ts'
+import { message, repeatedField, stringField, uint64Field, type MessageCodec } from '../../../protocol/etcd/index.ts'
 import type { S3Request } from '../request.ts'
-import type { ChecksumName } from '../checksum-headers.ts'
-import { CHECKSUMS } from '../checksum-headers.ts'
+import { CHECKSUMS, type ChecksumName } from '../checksum-headers.ts'
 import { STORED_HEADER, STORED_BLOB, type StoredHeader, type StoredBlob } from '../../metadata/index.ts'
 
 export type UploadRecord = {

@@ -1,17 +1,12 @@
 /** Translates the fields of a POST upload into a PutObject request, and its result into the response that they ask for. */
-import type { Result } from '../../../platform/base/index.ts'
-import { fromLatin1, ok } from '../../../platform/base/index.ts'
-import type { S3Error } from '../errors.ts'
-import { s3Error } from '../errors.ts'
+import { fromLatin1, ok, type Result } from '../../../platform/base/index.ts'
+import { s3Error, type S3Error } from '../errors.ts'
 import { checkSupported } from '../header-support.ts'
 import { METADATA_TOO_LARGE } from '../objects.ts'
 import { percentEncoded } from '../percent-encoding.ts'
-import type { S3Request } from '../request.ts'
-import { decodeKey, isHeader, keyOf } from '../request.ts'
-import type { HeaderList, S3Response } from '../response.ts'
-import { emptyResponse, headersToStore, xmlResponse } from '../response.ts'
-import type { Form } from './form-parser.ts'
-import { MAX_FORM_BYTES } from './form-parser.ts'
+import { decodeKey, isHeader, keyOf, type S3Request } from '../request.ts'
+import { emptyResponse, headersToStore, xmlResponse, type HeaderList, type S3Response } from '../response.ts'
+import { MAX_FORM_BYTES, type Form } from './form-parser.ts'
 
 export type FormFields = Form['fields']
 

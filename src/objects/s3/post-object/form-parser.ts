@@ -6,10 +6,8 @@
  * arrives, and everything else fits one buffer of `MAX_FORM_BYTES`; (3) time is linear; (4) a truncated body is an
  * error. Source: RFC 7578; RFC 2046 section 5.1.1.
  */
-import type { Result } from '../../../platform/base/index.ts'
-import { fromLatin1, latin1, ok } from '../../../platform/base/index.ts'
-import type { S3Error } from '../errors.ts'
-import { s3Error } from '../errors.ts'
+import { fromLatin1, latin1, ok, type Result } from '../../../platform/base/index.ts'
+import { s3Error, type S3Error } from '../errors.ts'
 
 /** The limit on a form without its file's content, including boundaries and part headers. */
 export const MAX_FORM_BYTES = 32_768

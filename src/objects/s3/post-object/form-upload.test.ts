@@ -2,11 +2,9 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { failure, toBase64, utf8 } from '../../../platform/base/index.ts'
 import { NOON_MS } from '../fake-environment.testkit.ts'
-import type { TestRequest, TestResponse } from '../service.testkit.ts'
-import { HOST, Service, textsIn, versioningBody } from '../service.testkit.ts'
+import { HOST, Service, textsIn, versioningBody, type TestRequest, type TestResponse } from '../service.testkit.ts'
 import { signedFormFields } from '../signer.ts'
-import type { Part } from './form.testkit.ts'
-import { formBody } from './form.testkit.ts'
+import { formBody, type Part } from './form.testkit.ts'
 import { parsePostPolicy } from './post-policy.ts'
 
 const TYPE = { 'content-type': 'multipart/form-data; boundary=b0' }

@@ -2,11 +2,9 @@
  * The POST policy: the signed document that limits what a form may upload. A condition that cannot be understood makes
  * the whole policy invalid. Source: AWS, "Creating a POST Policy".
  */
-import type { Result } from '../../../platform/base/index.ts'
-import { EMPTY, fromBase64, latin1, ok, utf8 } from '../../../platform/base/index.ts'
+import { EMPTY, fromBase64, latin1, ok, utf8, type Result } from '../../../platform/base/index.ts'
 import { parseBasicDate } from '../dates.ts'
-import type { S3Error } from '../errors.ts'
-import { s3Error } from '../errors.ts'
+import { s3Error, type S3Error } from '../errors.ts'
 import { isJsonObject, readJsonObject, unknownMember } from '../json.ts'
 import { decodeKey } from '../request.ts'
 

@@ -6,8 +6,7 @@ import { FILES_PATHS, PUBLIC_ACCESS_REQUEST, PUBLIC_ACCESS_RESPONSE } from '../.
 import { failureOf } from '../admin-handlers.ts'
 import type { OperationContext } from '../context.ts'
 import { internalRequest, isBucketName } from '../request.ts'
-import type { PolicyChange } from './bucket-policy.ts'
-import { addPublicPrefix, changePolicy, removePublicPrefix } from './bucket-policy.ts'
+import { addPublicPrefix, changePolicy, removePublicPrefix, type PolicyChange } from './bucket-policy.ts'
 
 const TIMEOUT_MS = 10_000
 const NO_BUCKET = failure('invalid-request', 'there is no such bucket')

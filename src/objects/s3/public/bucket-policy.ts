@@ -1,6 +1,5 @@
 /** Reads and changes which prefixes of a bucket are public: the S3 operations on bucket policies, and Skein's calls. */
-import type { Done, Result } from '../../../platform/base/index.ts'
-import { EMPTY, ok } from '../../../platform/base/index.ts'
+import { EMPTY, ok, type Done, type Result } from '../../../platform/base/index.ts'
 import type { BucketPolicy } from '../../metadata/index.ts'
 import {
   decodeBucketPolicy,
@@ -13,8 +12,7 @@ import {
   unchanged,
 } from '../../metadata/index.ts'
 import type { BodyOperation, Operation, OperationContext } from '../context.ts'
-import type { S3Error } from '../errors.ts'
-import { s3Error } from '../errors.ts'
+import { s3Error, type S3Error } from '../errors.ts'
 import { checkGuards, guardCompares, guardRanges } from '../guard.ts'
 import type { S3Request } from '../request.ts'
 import { emptyResponse } from '../response.ts'

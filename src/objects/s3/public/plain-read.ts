@@ -1,8 +1,7 @@
 /** The reads that a bucket policy allows: the current version of an object, with its stored headers. */
 import type { Operation } from '../context.ts'
 import { getObject } from '../objects.ts'
-import type { S3Request } from '../request.ts'
-import { ANONYMOUS_ACCESS_KEY } from '../request.ts'
+import { ANONYMOUS_ACCESS_KEY, type S3Request } from '../request.ts'
 
 /** Parameters that ask for a version, a header override, or a subresource of an object. */
 const PRIVILEGED =

@@ -3,11 +3,9 @@
  * listed prefixes. Any other policy is rejected whole, because applying a part of it would narrow or widen access.
  * Source: AWS, "IAM JSON policy element reference".
  */
-import type { Result } from '../../../platform/base/index.ts'
-import { isWellFormedText, ok, utf8 } from '../../../platform/base/index.ts'
+import { isWellFormedText, ok, utf8, type Result } from '../../../platform/base/index.ts'
 import type { BucketPolicy } from '../../metadata/index.ts'
-import type { S3Error } from '../errors.ts'
-import { s3Error } from '../errors.ts'
+import { s3Error, type S3Error } from '../errors.ts'
 import { isJsonObject, readJsonObject, unknownMember } from '../json.ts'
 import { MAX_KEY_BYTES } from '../request.ts'
 

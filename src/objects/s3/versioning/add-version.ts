@@ -2,23 +2,18 @@
  * Writes a new version or delete marker with optimistic concurrency control. Of concurrent writers one succeeds per
  * round and the rest retry, so every acknowledged write gets its own version.
  */
-import type { Done, Result } from '../../../platform/base/index.ts'
-import { ok, toHex } from '../../../platform/base/index.ts'
-import type { ObjectHead } from '../../metadata/index.ts'
-import { rangesOf, rangeOp } from '../../metadata/index.ts'
+import { ok, toHex, type Done, type Result } from '../../../platform/base/index.ts'
+import { rangesOf, rangeOp, type ObjectHead } from '../../metadata/index.ts'
 import type { RangeResponse } from '../../../protocol/etcd/index.ts'
 import type { S3Request } from '../request.ts'
 import { checkWritePreconditions } from '../preconditions.ts'
-import type { ObjectState } from '../guard.ts'
-import { guardCompares, guardRanges, checkGuards, versioningOf } from '../guard.ts'
-import type { S3Error } from '../errors.ts'
-import { s3Error } from '../errors.ts'
+import { guardCompares, guardRanges, checkGuards, versioningOf, type ObjectState } from '../guard.ts'
+import { s3Error, type S3Error } from '../errors.ts'
 import type { OperationContext } from '../context.ts'
 import type { ObjectWrite, WriteResult } from '../write-unversioned.ts'
 import { extrasOf, CHANGED, invocationOf, NO_OBJECT, OUTDATED } from '../write-unversioned.ts'
 import { idOf } from './version-ids.ts'
-import type { VersionState } from './state.ts'
-import { stateUnchanged, isSameState, stateIn, stateRanges } from './state.ts'
+import { stateUnchanged, isSameState, stateIn, stateRanges, type VersionState } from './state.ts'
 import { addVersionOps } from './version-ops.ts'
 
 /** Sentinel: versioning was never enabled, so use the unversioned write path. */

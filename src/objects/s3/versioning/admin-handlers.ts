@@ -1,6 +1,5 @@
 /** The RPCs behind `skein bucket versions` (versioning plus its lifecycle rule) and `undelete`. */
-import type { Failure } from '../../../platform/base/index.ts'
-import { EMPTY, failure, fromLatin1, latin1 } from '../../../platform/base/index.ts'
+import { EMPTY, failure, fromLatin1, latin1, type Failure } from '../../../platform/base/index.ts'
 import { toStatus } from '../../../api/etcd/index.ts'
 import { bucketRange, parseVersioning, putOp, range, unchanged } from '../../metadata/index.ts'
 import type { Call, UnaryHandler } from '../../../api/listener/index.ts'

@@ -1,6 +1,5 @@
 /** GetBucketVersioning and PutBucketVersioning. */
-import type { Done } from '../../../platform/base/index.ts'
-import { err, ok } from '../../../platform/base/index.ts'
+import { err, ok, type Done } from '../../../platform/base/index.ts'
 import {
   bucketKey,
   bucketRange,
@@ -17,12 +16,10 @@ import { emptyResponse, xmlResponse } from '../response.ts'
 import type { S3Request } from '../request.ts'
 import { NO_BUCKET } from '../grants.ts'
 import { guardRanges, checkGuards, versioningOf } from '../guard.ts'
-import type { S3Error } from '../errors.ts'
-import { s3Error } from '../errors.ts'
+import { s3Error, type S3Error } from '../errors.ts'
 import type { BodyOperation, OperationContext, Operation } from '../context.ts'
 import type { Store } from '../store.ts'
-import type { XmlSchema } from '../xml-schema.ts'
-import { schemaViolation } from '../xml-schema.ts'
+import { schemaViolation, type XmlSchema } from '../xml-schema.ts'
 import { readXml } from '../xml.ts'
 
 /** In S3, a response without `Status` means that versioning was never enabled. */

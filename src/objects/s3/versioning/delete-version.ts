@@ -1,6 +1,5 @@
 /** Permanently deletes one version. Deleting the current version promotes the newest noncurrent one. */
-import type { Done, Result } from '../../../platform/base/index.ts'
-import { fromLatin1, ok } from '../../../platform/base/index.ts'
+import { fromLatin1, ok, type Done, type Result } from '../../../platform/base/index.ts'
 import {
   contentKeys,
   isNullVersion,
@@ -16,11 +15,9 @@ import {
 import type { Compare, RangeRequest, RangeResponse, RequestOp } from '../../../protocol/etcd/index.ts'
 import type { S3Request } from '../request.ts'
 import { guardCompares, guardRanges, headOf, checkGuards, versioningOf, blobListOf } from '../guard.ts'
-import type { S3Error } from '../errors.ts'
-import { s3Error } from '../errors.ts'
+import { s3Error, type S3Error } from '../errors.ts'
 import type { OperationContext } from '../context.ts'
-import type { WriteResult } from '../write-unversioned.ts'
-import { CHANGED } from '../write-unversioned.ts'
+import { CHANGED, type WriteResult } from '../write-unversioned.ts'
 import { idOf, NULL_VERSION } from './version-ids.ts'
 import { stateUnchanged, STATE_RANGES, stateIn, stateRanges } from './state.ts'
 import { deleteCurrentOps, deleteNoncurrentOps } from './version-ops.ts'

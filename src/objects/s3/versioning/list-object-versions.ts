@@ -1,17 +1,14 @@
 /** ListObjectVersions. Clients also use it to empty unversioned buckets. */
-import type { Result } from '../../../platform/base/index.ts'
-import { latin1, ok, utf8 } from '../../../platform/base/index.ts'
+import { latin1, ok, utf8, type Result } from '../../../platform/base/index.ts'
 import { MAX_VERSION_ID, FIRST_VERSION_ID, isVersionId, versionSortKey } from '../../metadata/index.ts'
 import { xmlResponse } from '../response.ts'
 import type { S3Request } from '../request.ts'
 import { parseMarker, formatMarker, parseMaxKeys, OWNER, keyFormatter } from '../list-objects.ts'
-import type { S3Error } from '../errors.ts'
-import { s3Error } from '../errors.ts'
+import { s3Error, type S3Error } from '../errors.ts'
 import type { Operation } from '../context.ts'
 import { isoDate } from '../dates.ts'
 import type { Tree } from '../xml.ts'
-import type { VersionEntry, VersionListingRequest } from './listing.ts'
-import { listVersions } from './listing.ts'
+import { listVersions, type VersionEntry, type VersionListingRequest } from './listing.ts'
 import { idOf, NULL_VERSION } from './version-ids.ts'
 
 export const listAllVersions: Operation = (context, req, reply) => {

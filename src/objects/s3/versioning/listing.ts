@@ -2,8 +2,7 @@
  * Lists object versions by key, newest first. Merges three ranges (current versions, delete markers, noncurrent
  * versions), so a page's cost does not depend on how many versions an object has.
  */
-import type { Done, Result } from '../../../platform/base/index.ts'
-import { fromLatin1, latin1, ok } from '../../../platform/base/index.ts'
+import { fromLatin1, latin1, ok, type Done, type Result } from '../../../platform/base/index.ts'
 import type { ObjectHead } from '../../metadata/index.ts'
 import {
   latin1PrefixEnd,
@@ -20,8 +19,7 @@ import {
 import type { RangeRequest, RangeResponse } from '../../../protocol/etcd/index.ts'
 import type { S3Request } from '../request.ts'
 import { guardRanges, headOf, checkGuards } from '../guard.ts'
-import type { ListingContext, ListingRequest } from '../listing.ts'
-import { commonPrefixOf, isOverBudget, MIN_SPAN } from '../listing.ts'
+import { commonPrefixOf, isOverBudget, MIN_SPAN, type ListingContext, type ListingRequest } from '../listing.ts'
 import type { S3Error } from '../errors.ts'
 
 export type ListedVersion = {

@@ -1,6 +1,5 @@
 /** Reads an object's records in a versioned bucket, at one revision. */
-import type { Result } from '../../../platform/base/index.ts'
-import { latin1, ok } from '../../../platform/base/index.ts'
+import { latin1, ok, type Result } from '../../../platform/base/index.ts'
 import type { VersioningState, ObjectHead, StoredBlob } from '../../metadata/index.ts'
 import {
   headKey,

@@ -2,8 +2,7 @@
  * Undeletes objects that were deleted since a given time. The first delete marker after an object's newest version
  * gives its deletion time, so deleting it again does not make it eligible.
  */
-import type { Done } from '../../../platform/base/index.ts'
-import { fromLatin1, latin1, ok } from '../../../platform/base/index.ts'
+import { fromLatin1, latin1, ok, type Done } from '../../../platform/base/index.ts'
 import type { ObjectHead } from '../../metadata/index.ts'
 import {
   latin1PrefixEnd,
@@ -16,14 +15,11 @@ import {
 } from '../../metadata/index.ts'
 import type { KeyValue } from '../../../protocol/etcd/index.ts'
 import type { Expiration } from '../../../protocol/wire/index.ts'
-import type { S3Request } from '../request.ts'
-import { decodeKey } from '../request.ts'
+import { decodeKey, type S3Request } from '../request.ts'
 import { guardCompares, guardRanges, headOf, checkGuards, versioningOf } from '../guard.ts'
-import type { S3Error } from '../errors.ts'
-import { s3Error } from '../errors.ts'
+import { s3Error, type S3Error } from '../errors.ts'
 import { rulesKey } from '../lifecycle/keys.ts'
-import type { LifecycleRule } from '../lifecycle/rules.ts'
-import { expiryMs as dayEndMs, expiryOf, storedRules } from '../lifecycle/rules.ts'
+import { expiryMs as dayEndMs, expiryOf, storedRules, type LifecycleRule } from '../lifecycle/rules.ts'
 import type { OperationContext } from '../context.ts'
 import { deleteCurrentOps } from './version-ops.ts'
 

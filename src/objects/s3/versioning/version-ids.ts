@@ -1,6 +1,5 @@
 /** Version ids in S3 requests and responses. */
-import type { ObjectHead } from '../../metadata/index.ts'
-import { isNullVersion } from '../../metadata/index.ts'
+import { isNullVersion, type ObjectHead } from '../../metadata/index.ts'
 import type { HeaderList } from '../response.ts'
 import type { S3Request } from '../request.ts'
 

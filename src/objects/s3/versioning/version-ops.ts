@@ -18,8 +18,7 @@ import {
   versionKey,
 } from '../../metadata/index.ts'
 import type { RequestOp } from '../../../protocol/etcd/index.ts'
-import type { ObjectContent } from '../write-unversioned.ts'
-import { freeBlobsOps, contentOps } from '../write-unversioned.ts'
+import { freeBlobsOps, contentOps, type ObjectContent } from '../write-unversioned.ts'
 import type { VersionState, ObjectName } from './state.ts'
 
 /** A version before it is assigned an id. A delete marker has no content or headers. */

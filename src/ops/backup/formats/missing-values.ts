@@ -1,7 +1,6 @@
 /** Filters the backup of an available space, so that a restore with ordinary writes keeps what clients have written. */
 import { EMPTY, SkeinError, toHex } from '../../../platform/base/index.ts'
-import type { AvailableSpace } from '../../../client/index.ts'
-import { codecs } from '../../../client/index.ts'
+import { codecs, type AvailableSpace } from '../../../client/index.ts'
 import type { AvailableChange } from '../../../protocol/wire/index.ts'
 import { decodeAvailableWatchResponse, encodeAvailableWatchResponse, VALUE_TYPE } from '../../../protocol/wire/index.ts'
 

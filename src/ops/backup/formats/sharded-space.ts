@@ -4,8 +4,7 @@
  */
 import type { Result } from '../../../platform/base/index.ts'
 import { compareBytes, concatBytes, EMPTY, equalBytes, LEVELS, SkeinError } from '../../../platform/base/index.ts'
-import type { Client, SpaceInfo, ShardedSpace } from '../../../client/index.ts'
-import { codecs } from '../../../client/index.ts'
+import { codecs, type Client, type SpaceInfo, type ShardedSpace } from '../../../client/index.ts'
 import type { BackupPair, HashFunctions, SpaceSettings } from '../../../protocol/wire/index.ts'
 import {
   createBackupEncoder,

@@ -1,7 +1,6 @@
 /** Stores backups in a directory, which may be on a network file system. */
 import { randomBytes } from 'node:crypto'
-import type { Dirent } from 'node:fs'
-import { createReadStream } from 'node:fs'
+import { createReadStream, type Dirent } from 'node:fs'
 import { link, mkdir, open, readdir, readFile, rename, rm, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { buffer } from 'node:stream/consumers'

@@ -2,8 +2,7 @@
 import type { StatsFs } from 'node:fs'
 import { networkFileSystem } from '../../../platform/world/node/index.ts'
 import type { DiskSpace } from '../../../platform/world/index.ts'
-import type { Finding } from '../../health/index.ts'
-import { gibibytes, percent } from '../../health/index.ts'
+import { gibibytes, percent, type Finding } from '../../health/index.ts'
 
 const DISK_LOW = 0.1
 

@@ -1,6 +1,5 @@
 /** Pure functions that diagnose server logs: failed starts, rejected peers, slow disks and more. */
-import type { FailureCode } from '../../../platform/base/index.ts'
-import { FAILURES } from '../../../platform/base/index.ts'
+import { FAILURES, type FailureCode } from '../../../platform/base/index.ts'
 import { isPeerRejection, peerRejection, seconds, WALL_CLOCK_METRIC } from '../../health/index.ts'
 import type { Finding, Scrape } from '../../health/index.ts'
 import type { LogLine, ServerLog } from './read-logs.ts'

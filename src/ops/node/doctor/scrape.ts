@@ -2,8 +2,7 @@
 import http from 'node:http'
 import https from 'node:https'
 import type { TlsOptions } from '../../../platform/world/index.ts'
-import type { Scrape } from '../../health/index.ts'
-import { parseMetrics } from '../../health/index.ts'
+import { parseMetrics, type Scrape } from '../../health/index.ts'
 
 const MAX_BYTES = 16 * 1024 * 1024
 

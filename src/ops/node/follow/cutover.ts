@@ -2,12 +2,10 @@
  * The cutover from etcd: compares it with Skein while it receives no writes, then lets Skein serve clients. Leases may
  * still expire in etcd and delete keys, in which case the comparison is repeated.
  */
-import type { Side } from './comparison.ts'
-import { compareKeys, compareLeases, compareUsers } from './comparison.ts'
-import { follow, retry, transition } from '../../follow/index.ts'
+import { compareKeys, compareLeases, compareUsers, type Side } from './comparison.ts'
+import { follow, retry, transition, type Sides } from '../../follow/index.ts'
 import { refuse } from '../../../platform/base/index.ts'
 import type { FollowState } from '../../../protocol/wire/index.ts'
-import type { Sides } from '../../follow/index.ts'
 
 export type Compared = {
   readonly revision: number

@@ -4,12 +4,9 @@
  */
 import { createCipheriv, createDecipheriv, createHmac, hkdfSync, randomBytes } from 'node:crypto'
 import { deflateRawSync, inflateRawSync } from 'node:zlib'
-import type { Result } from '../../../platform/base/index.ts'
-import { err, failure, ok, startsWith, utf8 } from '../../../platform/base/index.ts'
-import type { LinkCipher } from '../../sites/index.ts'
-import { MAX_BUNDLE_BYTES } from '../../sites/index.ts'
-import type { Link, LinkKey } from './link-file.ts'
-import { peerOf } from './link-file.ts'
+import { err, failure, ok, startsWith, utf8, type Result } from '../../../platform/base/index.ts'
+import { MAX_BUNDLE_BYTES, type LinkCipher } from '../../sites/index.ts'
+import { peerOf, type Link, type LinkKey } from './link-file.ts'
 
 const MAGIC = utf8('SKEINBDL')
 const VERSION = 1

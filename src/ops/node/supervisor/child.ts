@@ -2,10 +2,8 @@
  * Runs one server as a child process (`skein server … --supervised`). Its stdin is an idle pipe, whose closing stops
  * the server if the supervisor dies. The server reports readiness and stop requests on stdout.
  */
-import type { ChildProcess } from 'node:child_process'
-import { spawn } from 'node:child_process'
-import type { FailureCode } from '../../../platform/base/index.ts'
-import { failure, FAILURES, SkeinError } from '../../../platform/base/index.ts'
+import { spawn, type ChildProcess } from 'node:child_process'
+import { failure, FAILURES, SkeinError, type FailureCode } from '../../../platform/base/index.ts'
 import { hangupEnvironment } from '../index.ts'
 
 export type ChildEvents = {

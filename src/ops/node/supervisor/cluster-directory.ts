@@ -9,8 +9,7 @@ import { existsSync, readdirSync, readFileSync, rmdirSync, rmSync } from 'node:f
 import { join } from 'node:path'
 import type { Done, Result } from '../../../platform/base/index.ts'
 import { jsonOfFile, quote, refuse, SkeinError, toHex, utf8 } from '../../../platform/base/index.ts'
-import type { World } from '../../../platform/world/index.ts'
-import { LOST_AND_FOUND } from '../../../platform/world/index.ts'
+import { LOST_AND_FOUND, type World } from '../../../platform/world/index.ts'
 import { isLockFile } from '../../../platform/world/node/index.ts'
 
 export const DEFAULT_PORT = 7701

@@ -6,8 +6,7 @@
 import { rmSync, symlinkSync } from 'node:fs'
 import { createConnection, createServer } from 'node:net'
 import { join, resolve } from 'node:path'
-import type { FailureCode } from '../../../platform/base/index.ts'
-import { failure, FAILURES, refuse, SkeinError } from '../../../platform/base/index.ts'
+import { failure, FAILURES, refuse, SkeinError, type FailureCode } from '../../../platform/base/index.ts'
 import { commandLine, withTemporaryDirectory } from '../index.ts'
 import type { ServerView } from './supervisor.ts'
 

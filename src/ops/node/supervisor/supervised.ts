@@ -1,8 +1,7 @@
 /** The process lifecycle of one server under `skein up`. */
 import { failure, SkeinError } from '../../../platform/base/index.ts'
 import type { ServerState } from '../../health/index.ts'
-import type { Child, ChildEnd } from './child.ts'
-import { startChild } from './child.ts'
+import { startChild, type Child, type ChildEnd } from './child.ts'
 
 const START_MS = 60_000
 

@@ -6,13 +6,11 @@
  * or SIGKILL does not. (4) Commands for one server are serialised.
  */
 import { join } from 'node:path'
-import type { SkeinError } from '../../../platform/base/index.ts'
 import type { Child } from './child.ts'
-import { refuse } from '../../../platform/base/index.ts'
+import { refuse, type SkeinError } from '../../../platform/base/index.ts'
 import { commandLine, EXIT_REMOVED } from '../index.ts'
 import type { ServerState } from '../../health/index.ts'
-import type { Supervised } from './supervised.ts'
-import { startServer, stopServer, supervised } from './supervised.ts'
+import { startServer, stopServer, supervised, type Supervised } from './supervised.ts'
 
 export type ServerView = {
   readonly name: string

@@ -3,8 +3,7 @@ import { performance } from 'node:perf_hooks'
 import { test } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
 import { Histogram } from '../../base/index.ts'
-import type { CpuTimes } from './cpu-contention.ts'
-import { isMachineFull, readCounters } from './cpu-contention.ts'
+import { isMachineFull, readCounters, type CpuTimes } from './cpu-contention.ts'
 import { createCpu } from './cpu.ts'
 
 test('a sample covers the period since the previous one', async () => {

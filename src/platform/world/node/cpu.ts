@@ -2,8 +2,7 @@
 import { performance } from 'node:perf_hooks'
 import type { HistogramReader } from '../../base/index.ts'
 import type { Cpu } from '../index.ts'
-import type { CpuTimes } from './cpu-contention.ts'
-import { isMachineFull, readCounters } from './cpu-contention.ts'
+import { isMachineFull, readCounters, type CpuTimes } from './cpu-contention.ts'
 import { time } from './time.ts'
 
 /** Below this busy share the cores are not checked. Waiting can triple it, so it must be under a third of a calm load. */

@@ -4,11 +4,9 @@
  */
 import fs from 'node:fs'
 import { dirname, isAbsolute, join, resolve } from 'node:path'
-import type { Done } from '../../base/index.ts'
-import { err, failure, ok, type Result } from '../../base/index.ts'
+import { err, failure, ok, type Done, type Result } from '../../base/index.ts'
 import type { Disk } from '../index.ts'
-import type { Settled } from './disk-file.ts'
-import { createDiskFile, readAll, writeAll } from './disk-file.ts'
+import { createDiskFile, readAll, writeAll, type Settled } from './disk-file.ts'
 import { diskFailure, syncFailure } from './failures.ts'
 import { isLockFile, takeLock } from './lock.ts'
 import { platformProblem } from './platform.ts'

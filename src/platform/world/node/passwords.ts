@@ -3,8 +3,7 @@
  * threads, which exit when idle.
  */
 import type { PasswordHashes } from '../index.ts'
-import type { Thread } from './threads.ts'
-import { startThread } from './threads.ts'
+import { startThread, type Thread } from './threads.ts'
 import { time } from './time.ts'
 import type { Turns } from './turns.ts'
 

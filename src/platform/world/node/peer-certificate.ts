@@ -3,8 +3,7 @@ import type { X509Certificate } from 'node:crypto'
 import { isIP, type Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
 import type { CertificateRules } from '../index.ts'
-import type { Revocations } from './crl.ts'
-import { isRevoked } from './crl.ts'
+import { isRevoked, type Revocations } from './crl.ts'
 
 /** Explanations of OpenSSL's certificate verification codes. Other codes are shown verbatim. */
 const REASONS: Readonly<Record<string, string>> = {

@@ -6,8 +6,7 @@ import fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import type { Result } from '../../base/index.ts'
-import { text, utf8 } from '../../base/index.ts'
+import { text, utf8, type Result } from '../../base/index.ts'
 import { openNodeWorld } from './index.ts'
 
 test('a full disk on the directory sync after replace is reported as an unknown outcome', async (t) => {

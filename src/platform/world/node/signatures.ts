@@ -1,8 +1,7 @@
 /** JWT signature algorithms on `node:crypto`. Source: RFC 7518 section 3. */
 import type { KeyObject } from 'node:crypto'
 import { constants, createHmac, createPrivateKey, createPublicKey, sign, timingSafeEqual, verify } from 'node:crypto'
-import type { Result } from '../../base/index.ts'
-import { err, failure, ok } from '../../base/index.ts'
+import { err, failure, ok, type Result } from '../../base/index.ts'
 import type { SignatureKeys, Signer } from '../index.ts'
 import { pemOf } from './pem.ts'
 

@@ -10,8 +10,7 @@ import tls from 'node:tls'
 import { createTestCa, type Pair } from '../../../../test/support/certificates.testkit.ts'
 import { missing } from '../../../../test/compatibility/etcd/etcd.testkit.ts'
 import type { Result } from '../../base/index.ts'
-import type { Connection, Diagnostics, Listener, TlsOptions } from '../index.ts'
-import { parseAddress } from '../index.ts'
+import { parseAddress, type Connection, type Diagnostics, type Listener, type TlsOptions } from '../index.ts'
 import { type NodeWorld, openNodeWorld } from './index.ts'
 
 const needs = { skip: missing('openssl') }

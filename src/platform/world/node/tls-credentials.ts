@@ -8,8 +8,7 @@ import tls from 'node:tls'
 import type { Diagnostics, TlsOptions, Validity } from '../index.ts'
 import { cipherList } from './ciphers.ts'
 import { pemOf, pemProblem, readableCertificates, tidyPem } from './pem.ts'
-import type { Revocations } from './crl.ts'
-import { NO_REVOCATIONS, readRevocations } from './crl.ts'
+import { NO_REVOCATIONS, readRevocations, type Revocations } from './crl.ts'
 
 type Texts = Pick<TlsOptions, 'cert' | 'key' | 'ca' | 'crl'>
 const PARTS = ['cert', 'key', 'ca', 'crl'] as const satisfies readonly (keyof Texts)[]

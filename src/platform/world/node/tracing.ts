@@ -6,8 +6,7 @@
  */
 import { createRequire } from 'node:module'
 import { exceptionReporter } from '../../base/index.ts'
-import type { Span, Tracing } from '../index.ts'
-import { parseAddress } from '../index.ts'
+import { parseAddress, type Span, type Tracing } from '../index.ts'
 import { warn } from './warnings.ts'
 
 /**

@@ -4,8 +4,7 @@
  * pending I/O callbacks.
  */
 import { asViolation, type Histogram, type InvariantViolation } from '../../base/index.ts'
-import type { ReadBudget } from './read-budget.ts'
-import { createReadBudget } from './read-budget.ts'
+import { createReadBudget, type ReadBudget } from './read-budget.ts'
 import { time } from './time.ts'
 
 /**

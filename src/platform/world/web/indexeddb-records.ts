@@ -2,8 +2,7 @@
  * String records in IndexedDB, fenced by a term: only the page that called `begin` last may write, so a page that was
  * frozen cannot overwrite newer data.
  */
-import type { IndexedConnection, ObjectStore } from './indexeddb-connection.ts'
-import { connectIndexed } from './indexeddb-connection.ts'
+import { connectIndexed, type IndexedConnection, type ObjectStore } from './indexeddb-connection.ts'
 
 const TERM = 'term'
 

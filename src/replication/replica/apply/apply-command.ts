@@ -2,12 +2,10 @@
  * Applies one committed entry: deduplicates its command, executes it, and collects the response if this server proposed
  * it. Must be deterministic across replicas.
  */
-import type { LogIndex, Result } from '../../../platform/base/index.ts'
-import { EMPTY, err, failure, invariant, ok } from '../../../platform/base/index.ts'
+import { EMPTY, err, failure, invariant, ok, type LogIndex, type Result } from '../../../platform/base/index.ts'
 import type { EngineWriter } from '../../../storage/engine/index.ts'
 import type { MvccStore, Slice } from '../../../storage/mvcc/index.ts'
-import type { Config, Entry } from '../../../raft/index.ts'
-import { decodeConfigEntry } from '../../../raft/index.ts'
+import { decodeConfigEntry, type Config, type Entry } from '../../../raft/index.ts'
 import type {
   Command,
   CommandUser,
@@ -24,8 +22,7 @@ import type { Auth } from '../auth/auth.ts'
 import type { Catalogue } from '../spaces/catalogue.ts'
 import { checkMemberEntry } from '../members/member-entries.ts'
 import type { Members } from '../members/members.ts'
-import type { Operation } from './operations.ts'
-import { operationOf, termOf } from './operations.ts'
+import { operationOf, termOf, type Operation } from './operations.ts'
 import { earlierResult, fingerprintOf, cacheResult } from '../proposals/sessions.ts'
 import { checkWriteInShard, writeBounds } from '../spaces/shard-bounds.ts'
 import { applySplit } from '../spaces/splits.ts'

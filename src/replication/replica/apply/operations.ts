@@ -1,17 +1,7 @@
 /** Decodes a command's body into the operation that the store, or the replica itself, carries out. */
-import type { Result, Term } from '../../../platform/base/index.ts'
-import { err, failure, ok } from '../../../platform/base/index.ts'
+import { err, failure, ok, type Result, type Term } from '../../../platform/base/index.ts'
 import type { MvccOperation } from '../../../storage/mvcc/index.ts'
 import type { AlarmRequest } from '../../../protocol/etcd/index.ts'
-import type {
-  AuthChange,
-  Command,
-  SplitEntry,
-  FollowEntry,
-  ShardBounds,
-  RestoreEntry,
-  SpaceChange,
-} from '../../../protocol/wire/index.ts'
 import {
   ALARM_TYPE,
   decodeAlarmRequest,
@@ -33,6 +23,13 @@ import {
   decodeShardBounds,
   decodeRestoreEntry,
   decodeSpaceChange,
+  type AuthChange,
+  type Command,
+  type SplitEntry,
+  type FollowEntry,
+  type ShardBounds,
+  type RestoreEntry,
+  type SpaceChange,
 } from '../../../protocol/wire/index.ts'
 
 export type Operation =

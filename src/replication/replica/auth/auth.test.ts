@@ -2,15 +2,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import type { Result } from '../../../platform/base/index.ts'
-import { compareBytes, EMPTY, groupId, logIndex, spaceId, utf8 } from '../../../platform/base/index.ts'
+import { compareBytes, EMPTY, groupId, logIndex, spaceId, utf8, type Result } from '../../../platform/base/index.ts'
 import { SEED } from '../../../platform/base/property-seed.testkit.ts'
-import type { Permission, RequestOp, TxnRequest } from '../../../protocol/etcd/index.ts'
-import { PERMISSION_TYPE } from '../../../protocol/etcd/index.ts'
+import { PERMISSION_TYPE, type Permission, type RequestOp, type TxnRequest } from '../../../protocol/etcd/index.ts'
 import type { AuthChange } from '../../../protocol/wire/index.ts'
 import { authorizeLeaseUse, authorizeRead, authorizeRoot, authorizeWrite } from './authorization.ts'
-import type { Auth } from './auth.ts'
-import { openAuth } from './auth.ts'
+import { openAuth, type Auth } from './auth.ts'
 import { openMemory } from '../../../storage/engine/memory.testkit.ts'
 
 const NAMES = ['a', 'aa', 'ab', 'b', 'ba', 'c']

@@ -5,8 +5,7 @@
  *
  * Source: etcd 3.4 and 3.5 `auth/store.go`. The errors are the same.
  */
-import type { Result, SpaceId } from '../../../platform/base/index.ts'
-import { EMPTY, invariant } from '../../../platform/base/index.ts'
+import { EMPTY, invariant, type Result, type SpaceId } from '../../../platform/base/index.ts'
 import type { EngineReader, EngineWriter } from '../../../storage/engine/index.ts'
 import type { AuthChange, RoleRecord, UserRecord } from '../../../protocol/wire/index.ts'
 import {
@@ -17,10 +16,8 @@ import {
   encodeUserRecord,
 } from '../../../protocol/wire/index.ts'
 import { recordEnd, recordKey } from '../metadata-records.ts'
-import type { AuthState } from './auth-changes.ts'
-import { AUTH_CHANGES, byBytes, ROOT } from './auth-changes.ts'
-import type { RangePermissions } from './permissions.ts'
-import { mergePermissions } from './permissions.ts'
+import { AUTH_CHANGES, byBytes, ROOT, type AuthState } from './auth-changes.ts'
+import { mergePermissions, type RangePermissions } from './permissions.ts'
 
 export interface Auth {
   readonly isEnabled: boolean

@@ -3,18 +3,15 @@
  * against the state it reads. Follows etcd 3.5, which unlike 3.4 also checks nested transactions and lease keys.
  * Source: etcd 3.5 `server/etcdserver/apply_auth.go`.
  */
-import type { Failure, Result } from '../../../platform/base/index.ts'
-import { concatBytes, err, failure, ok, text, utf8 } from '../../../platform/base/index.ts'
+import { concatBytes, err, failure, ok, text, utf8, type Failure, type Result } from '../../../platform/base/index.ts'
 import type { Leases } from '../../../storage/mvcc/index.ts'
-import type { CommandUser, UserRecord } from '../../../protocol/wire/index.ts'
-import { isPinLeaseId } from '../../../protocol/wire/index.ts'
+import { isPinLeaseId, type CommandUser, type UserRecord } from '../../../protocol/wire/index.ts'
 import { isReadOnlyAction } from '../../../protocol/etcd/index.ts'
 import type { PutRequest, RequestOp, TakeRequest, TxnRequest } from '../../../protocol/etcd/index.ts'
 import type { Auth } from './auth.ts'
 import { isRoot, NO_USER_NAMED } from './auth-changes.ts'
 import type { Operation } from '../apply/operations.ts'
-import type { RangePermissions } from './permissions.ts'
-import { covers, keyRange, rangeWith } from './permissions.ts'
+import { covers, keyRange, rangeWith, type RangePermissions } from './permissions.ts'
 import type { UserPermissions } from '../spaces/space-permissions.ts'
 
 export type AccessState = { readonly auth: Auth; readonly leases: Pick<Leases, 'visitKeys' | 'isAttached'> }

@@ -1,17 +1,14 @@
 /** Limits on users and roles, the auth revision, and access to available spaces. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Result } from '../../../platform/base/index.ts'
-import { groupId, logIndex, spaceId, utf8 } from '../../../platform/base/index.ts'
+import { groupId, logIndex, spaceId, utf8, type Result } from '../../../platform/base/index.ts'
 import type { Engine } from '../../../storage/engine/index.ts'
 import { openMemory } from '../../../storage/engine/memory.testkit.ts'
-import type { Permission } from '../../../protocol/etcd/index.ts'
-import { PERMISSION_TYPE } from '../../../protocol/etcd/index.ts'
+import { PERMISSION_TYPE, type Permission } from '../../../protocol/etcd/index.ts'
 import { MAX_KEY_BYTES } from '../../../storage/mvcc/index.ts'
 import type { AuthChange, SpacePermission } from '../../../protocol/wire/index.ts'
 import { authorizeRoot, authorizeValues } from './authorization.ts'
-import type { Auth } from './auth.ts'
-import { openAuth } from './auth.ts'
+import { openAuth, type Auth } from './auth.ts'
 
 const HOME = spaceId(1)
 

@@ -3,8 +3,7 @@
  * allowed if one merged range covers it. Source: etcd 3.5 `server/auth/range_perm_cache.go`.
  */
 import { compareBytes, concatBytes } from '../../../platform/base/index.ts'
-import type { Permission } from '../../../protocol/etcd/index.ts'
-import { PERMISSION_TYPE } from '../../../protocol/etcd/index.ts'
+import { PERMISSION_TYPE, type Permission } from '../../../protocol/etcd/index.ts'
 
 /** The key range `[start, end)`; unbounded if `end` is undefined. */
 type KeyRange = { readonly start: Uint8Array; readonly end: Uint8Array | undefined }

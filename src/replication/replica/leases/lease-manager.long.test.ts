@@ -4,10 +4,8 @@
  */
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
-import type { Result } from '../../../platform/base/index.ts'
-import { err, failure, groupId, memberId, ok, spaceId, term } from '../../../platform/base/index.ts'
-import type { MvccOperation, MvccStore } from '../../../storage/mvcc/index.ts'
-import { openStore } from '../../../storage/mvcc/index.ts'
+import { err, failure, groupId, memberId, ok, spaceId, term, type Result } from '../../../platform/base/index.ts'
+import { openStore, type MvccOperation, type MvccStore } from '../../../storage/mvcc/index.ts'
 import type { CommandKind, LeaseAnswer, PeerFrame } from '../../../protocol/wire/index.ts'
 import { createOrderedEngine } from '../../../../test/support/ordered-engine.ts'
 import { putRequest } from '../../../../test/support/mvcc-requests.ts'

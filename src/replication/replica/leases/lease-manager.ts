@@ -13,10 +13,8 @@ import type { Failure, MemberId, Result, Term } from '../../../platform/base/ind
 import type { LeaseChange, MvccStore } from '../../../storage/mvcc/index.ts'
 import type { CommandKind, LeaseAnswer, LeaseQuery, PeerFrame } from '../../../protocol/wire/index.ts'
 import { encodeLeaseCheckpoints, encodeLeaseExpiry } from '../../../protocol/wire/index.ts'
-import type { LeaseTimes } from './lease-requests.ts'
-import { createLeaseRequests } from './lease-requests.ts'
-import type { Lessor } from './lessor.ts'
-import { createLessor } from './lessor.ts'
+import { createLeaseRequests, type LeaseTimes } from './lease-requests.ts'
+import { createLessor, type Lessor } from './lessor.ts'
 import type { Transport } from '../types.ts'
 import type { PendingRequests } from '../proposals/pending-requests.ts'
 

@@ -5,10 +5,8 @@
  * Guarantees: (1) each request is answered exactly once; (2) at most `MAX_PENDING_REQUESTS` are pending; (3) a rejected request is
  * retried only after a pause.
  */
-import type { Failure, Result } from '../../../platform/base/index.ts'
-import { err, failure, ok } from '../../../platform/base/index.ts'
-import type { LeaseAnswer, LeaseQuery } from '../../../protocol/wire/index.ts'
-import { MAX_LEASE_QUERIES } from '../../../protocol/wire/index.ts'
+import { err, failure, ok, type Failure, type Result } from '../../../platform/base/index.ts'
+import { MAX_LEASE_QUERIES, type LeaseAnswer, type LeaseQuery } from '../../../protocol/wire/index.ts'
 import type { PendingRequests } from '../proposals/pending-requests.ts'
 
 const MAX_PENDING_REQUESTS = 65_536

@@ -5,8 +5,7 @@ import { groupId, memberId, type Result, spaceId, term } from '../../../platform
 import { type Engine, openMemoryEngine } from '../../../storage/engine/index.ts'
 import { createSimulation } from '../../../lab/index.ts'
 import { openLog, type WriteAheadLog } from '../../../storage/wal/index.ts'
-import type { CommandKind } from '../../../protocol/wire/index.ts'
-import { encodeLeaseCheckpoints, encodeLeaseExpiry } from '../../../protocol/wire/index.ts'
+import { encodeLeaseCheckpoints, encodeLeaseExpiry, type CommandKind } from '../../../protocol/wire/index.ts'
 import { encodeLeaseGrantRequest } from '../../../protocol/etcd/index.ts'
 import { openReplica, type Replica } from '../index.ts'
 

@@ -3,8 +3,7 @@ import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import fc from 'fast-check'
 import { createDeadlines } from '../maintenance/deadline-heap.ts'
-import type { Lessor } from './lessor.ts'
-import { CHECKPOINT_INTERVAL_MS, createLessor } from './lessor.ts'
+import { CHECKPOINT_INTERVAL_MS, createLessor, type Lessor } from './lessor.ts'
 import { SEED } from '../../../platform/base/property-seed.testkit.ts'
 
 const EXTEND_MS = 1_000

@@ -3,8 +3,7 @@
  * replicas agree. Source: etcd 3.4 `etcdserver/api/v3alarm/alarms.go`, `etcdserver/apply.go` (applierV3Capped),
  * `etcdserver/corrupt.go`.
  */
-import type { Failure, SpaceId } from '../../../platform/base/index.ts'
-import { concatBytes, EMPTY, failure } from '../../../platform/base/index.ts'
+import { concatBytes, EMPTY, failure, type Failure, type SpaceId } from '../../../platform/base/index.ts'
 import type { EngineReader, EngineWriter } from '../../../storage/engine/index.ts'
 import type { AlarmMember, AlarmRequest, RequestOp, TxnRequest } from '../../../protocol/etcd/index.ts'
 import { ALARM_ACTION, ALARM_TYPE, encodeAlarmResponse } from '../../../protocol/etcd/index.ts'

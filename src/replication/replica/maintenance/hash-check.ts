@@ -6,8 +6,7 @@
  * Only hashes with equal revision and compacted revision are compared; lagging or silent members are skipped. Source:
  * etcd 3.4 `etcdserver/corrupt.go`, and etcd 3.5 for the majority rule.
  */
-import type { GroupId, MemberId, Result } from '../../../platform/base/index.ts'
-import { failure } from '../../../platform/base/index.ts'
+import { failure, type GroupId, type MemberId, type Result } from '../../../platform/base/index.ts'
 import type { KeysHash } from '../../../storage/mvcc/index.ts'
 import type { StepDone, Tasks } from '../../../platform/tasks/index.ts'
 import type { PeerFrame } from '../../../protocol/wire/index.ts'

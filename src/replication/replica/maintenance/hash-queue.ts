@@ -2,8 +2,7 @@
  * Computes key hashes in the background, one request at a time and one time slice per turn. A snapshot install restarts
  * the current hash.
  */
-import type { Result } from '../../../platform/base/index.ts'
-import { err, failure, workSlice } from '../../../platform/base/index.ts'
+import { err, failure, workSlice, type Result } from '../../../platform/base/index.ts'
 import type { HashCursor, HashKind, HashScope, KeysHash, MvccStore } from '../../../storage/mvcc/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 

@@ -4,8 +4,7 @@
  */
 import type { LogIndex } from '../../../platform/base/index.ts'
 import type { LogBase } from '../../../storage/wal/index.ts'
-import type { Config, Entry } from '../../../raft/index.ts'
-import { encodeConfig } from '../../../raft/index.ts'
+import { encodeConfig, type Config, type Entry } from '../../../raft/index.ts'
 import type { ReplicaOptions } from '../types.ts'
 
 /** Spacing of compaction candidates, as a fraction of the log's retention in entries or bytes. */

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { VersionGcContext } from './version-gc-scheduler.ts'
-import { createVersionGcScheduler } from './version-gc-scheduler.ts'
+import { createVersionGcScheduler, type VersionGcContext } from './version-gc-scheduler.ts'
 
 /** Returns when old versions are removed, if a range pins them until `pinnedUntilMs`. */
 function removedAtMs(pinnedUntilMs: number): number | undefined {

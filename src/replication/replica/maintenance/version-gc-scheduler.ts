@@ -4,8 +4,7 @@
  * Guarantees: (1) a slice takes a few milliseconds; (2) while clients write, removal pauses after each slice to keep
  * write latency low; (3) removal finishes however busy the server is.
  */
-import type { LogIndex } from '../../../platform/base/index.ts'
-import { workSlice } from '../../../platform/base/index.ts'
+import { workSlice, type LogIndex } from '../../../platform/base/index.ts'
 import type { Engine } from '../../../storage/engine/index.ts'
 import type { MvccStore } from '../../../storage/mvcc/index.ts'
 import type { Timer, World } from '../../../platform/world/index.ts'

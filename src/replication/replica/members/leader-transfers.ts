@@ -1,6 +1,5 @@
 /** Pending leader transfers requested through this server. Each waits until its target is leader. */
-import type { MemberId, Result } from '../../../platform/base/index.ts'
-import { err, failure, ok } from '../../../platform/base/index.ts'
+import { err, failure, ok, type MemberId, type Result } from '../../../platform/base/index.ts'
 import type { PendingRequests } from '../proposals/pending-requests.ts'
 
 export interface Transfers extends PendingRequests {

@@ -18,8 +18,7 @@ import {
   encodeMemberChange,
 } from '../../../protocol/wire/index.ts'
 import type { Applier } from '../apply/applier.ts'
-import type { Health } from './member-rules.ts'
-import { countVoting, MAX_MEMBERS, nextMemberStep, planChange, serversOf } from './member-rules.ts'
+import { countVoting, MAX_MEMBERS, nextMemberStep, planChange, serversOf, type Health } from './member-rules.ts'
 import { isMemberEntry, mayHoldBlobs } from './member-entries.ts'
 import type { Membership } from './members.ts'
 import { spacesOn } from '../spaces/space-records.ts'

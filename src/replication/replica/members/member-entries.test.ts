@@ -1,11 +1,9 @@
 /** Changes of data servers, validated in the state at their place in the log. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { MemberId } from '../../../platform/base/index.ts'
-import { groupId, LEVELS, memberId, spaceId } from '../../../platform/base/index.ts'
+import { groupId, LEVELS, memberId, spaceId, type MemberId } from '../../../platform/base/index.ts'
 import type { EngineWriter } from '../../../storage/engine/index.ts'
-import type { MemberChange, SpaceRecord } from '../../../protocol/wire/index.ts'
-import { NO_SCALING, OBJECT_METADATA_SPACE } from '../../../protocol/wire/index.ts'
+import { NO_SCALING, OBJECT_METADATA_SPACE, type MemberChange, type SpaceRecord } from '../../../protocol/wire/index.ts'
 import { checkMemberEntry } from './member-entries.ts'
 import { MAX_SERVERS } from './member-rules.ts'
 import { createMembers, memberWithId } from './members.ts'

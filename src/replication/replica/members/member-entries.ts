@@ -2,10 +2,8 @@
  * Membership changes that leave the Raft configuration as it is: those of data servers. They are ordinary log entries,
  * so any number may be in flight, and they are validated when applied. Must be deterministic across replicas.
  */
-import type { Failure, MemberId } from '../../../platform/base/index.ts'
-import { equalBytes, failure, LEVELS } from '../../../platform/base/index.ts'
-import type { MemberChange, MemberRecord } from '../../../protocol/wire/index.ts'
-import { OBJECT_METADATA_SPACE } from '../../../protocol/wire/index.ts'
+import { equalBytes, failure, LEVELS, type Failure, type MemberId } from '../../../platform/base/index.ts'
+import { OBJECT_METADATA_SPACE, type MemberChange, type MemberRecord } from '../../../protocol/wire/index.ts'
 import type { Catalogue } from '../spaces/catalogue.ts'
 import { checkSlot } from '../spaces/slots.ts'
 import { spaceNamed, spacesOn } from '../spaces/space-records.ts'

@@ -8,8 +8,7 @@
  */
 import type { Failure, MemberId, Result } from '../../../platform/base/index.ts'
 import { equalBytes, err, failure, LEVELS, needsUpgrade, ok } from '../../../platform/base/index.ts'
-import type { Config, ConfigChange, PeerProgress } from '../../../raft/index.ts'
-import { membersOf } from '../../../raft/index.ts'
+import { membersOf, type Config, type ConfigChange, type PeerProgress } from '../../../raft/index.ts'
 import type { MemberChange, MemberRecord } from '../../../protocol/wire/index.ts'
 
 /** Limits on permanent learners (as in etcd 3.4), concurrently joining members, and home servers. */

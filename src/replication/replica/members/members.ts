@@ -3,15 +3,12 @@
  * state, stored in the engine and included in snapshots. A home server has a record while the configuration
  * contains it, a data server until it is removed.
  */
-import type { MemberId, SpaceId } from '../../../platform/base/index.ts'
-import { invariant, LEVELS, memberId, memoize } from '../../../platform/base/index.ts'
+import { invariant, LEVELS, memberId, memoize, type MemberId, type SpaceId } from '../../../platform/base/index.ts'
 import type { EngineReader, EngineWriter } from '../../../storage/engine/index.ts'
-import type { Config } from '../../../raft/index.ts'
-import { membersOf } from '../../../raft/index.ts'
-import type { Member } from '../../../protocol/etcd/index.ts'
+import { membersOf, type Config } from '../../../raft/index.ts'
 import type { MemberChange, MemberRecord } from '../../../protocol/wire/index.ts'
 import { decodeMemberRecord, encodeMemberRecord } from '../../../protocol/wire/index.ts'
-import { encodeMemberAddResponse, encodeMemberListResponse } from '../../../protocol/etcd/index.ts'
+import { encodeMemberAddResponse, encodeMemberListResponse, type Member } from '../../../protocol/etcd/index.ts'
 import type { KnownMembers } from './member-rules.ts'
 import { readU64, recordEnd, recordKey, u64 } from '../metadata-records.ts'
 

@@ -9,8 +9,7 @@
  * A home group entry takes effect at any time after validation, and a joint configuration completes at any time after
  * that. A state is bad if a group has permanently lost its quorum.
  */
-import type { MemberId } from '../../../platform/base/index.ts'
-import { groupId, logIndex, memberId, spaceId, term } from '../../../platform/base/index.ts'
+import { groupId, logIndex, memberId, spaceId, term, type MemberId } from '../../../platform/base/index.ts'
 import type { EngineWriter } from '../../../storage/engine/index.ts'
 import { enterChange, leaveJointConfig } from '../../../raft/config.ts'
 import type { Config, ConfigChange, RaftStatus } from '../../../raft/index.ts'
@@ -22,10 +21,8 @@ import {
   encodeMemberChange,
   encodeSpaceChange,
 } from '../../../protocol/wire/index.ts'
-import type { MemberChanges } from './member-changes.ts'
-import { createMemberChanges } from './member-changes.ts'
-import type { Members, MemberView } from './members.ts'
-import { createMembers } from './members.ts'
+import { createMemberChanges, type MemberChanges } from './member-changes.ts'
+import { createMembers, type Members, type MemberView } from './members.ts'
 
 const SERVERS = [1, 2, 3, 4, 5] as const
 const NEXT = 5

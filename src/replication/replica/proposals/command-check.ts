@@ -2,10 +2,8 @@
  * Validates a forwarded command before it enters the log. Every replica must apply every entry, so one bad entry from a
  * faulty member could crash the whole group.
  */
-import type { Failure, MemberId, SpaceId } from '../../../platform/base/index.ts'
-import { failure } from '../../../platform/base/index.ts'
-import type { PeerFrame } from '../../../protocol/wire/index.ts'
-import { decodeCommand, decodeMemberChange } from '../../../protocol/wire/index.ts'
+import { failure, type Failure, type MemberId, type SpaceId } from '../../../platform/base/index.ts'
+import { decodeCommand, decodeMemberChange, type PeerFrame } from '../../../protocol/wire/index.ts'
 import { operationOf, termOf } from '../apply/operations.ts'
 
 /** Returns why a forwarded proposal is invalid, or undefined if its sender may propose it. */

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { logIndex } from '../../../platform/base/index.ts'
-import type { MemberId, Term } from '../../../platform/base/index.ts'
+import { logIndex, type MemberId, type Term } from '../../../platform/base/index.ts'
 import { createSimulation } from '../../../lab/index.ts'
 import { createCommitNotices, NOTICE_DELAY_MS, type CommitNotices } from './commit-notices.ts'
 

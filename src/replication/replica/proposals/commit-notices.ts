@@ -3,10 +3,9 @@
  * often makes it redundant, saving each follower a message and a turn per write. Followers that recently forwarded
  * client requests are notified at once.
  */
-import type { MemberId } from '../../../platform/base/index.ts'
 import type { RaftMessage } from '../../../raft/index.ts'
 import type { Clock } from '../../../platform/world/index.ts'
-import { deleteWhere } from '../../../platform/base/index.ts'
+import { deleteWhere, type MemberId } from '../../../platform/base/index.ts'
 
 /** Maximum delay of a commit notice to a follower without waiting clients. */
 export const NOTICE_DELAY_MS = 2

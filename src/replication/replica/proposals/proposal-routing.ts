@@ -2,8 +2,7 @@
  * Routes proposals to the log: a leader passes its own and forwarded proposals to its Raft core, a follower forwards
  * its own to the leader. Membership and catalogue changes are validated by `member-changes.ts`.
  */
-import type { Failure, MemberId, Result } from '../../../platform/base/index.ts'
-import { err, failure } from '../../../platform/base/index.ts'
+import { err, failure, type Failure, type MemberId, type Result } from '../../../platform/base/index.ts'
 import type { Proposed, RaftInput } from '../../../raft/index.ts'
 import type { PeerFrame } from '../../../protocol/wire/index.ts'
 import {
@@ -16,8 +15,7 @@ import {
 } from '../../../protocol/wire/index.ts'
 import { checkCommand } from './command-check.ts'
 import type { MemberChanges } from '../members/member-changes.ts'
-import type { Pending, Proposals } from './proposals.ts'
-import { isTransient } from './proposals.ts'
+import { isTransient, type Pending, type Proposals } from './proposals.ts'
 import type { ReplicaOptions, Transport } from '../types.ts'
 
 type Frame<Type extends PeerFrame['type']> = Extract<PeerFrame, { type: Type }>

@@ -7,8 +7,7 @@
  * `WINDOW_SIZE`; (4) a rejected proposal is retried only after a pause, so that servers that disagree about the leader
  * do not spin.
  */
-import type { Failure, Result } from '../../../platform/base/index.ts'
-import { err, failure } from '../../../platform/base/index.ts'
+import { err, failure, type Failure, type Result } from '../../../platform/base/index.ts'
 import { WINDOW_SIZE } from './dedup-window.ts'
 import type { Answer } from '../types.ts'
 import type { PendingRequests } from './pending-requests.ts'

@@ -5,8 +5,7 @@
  * Format (big-endian): last use (u64), then per result: sequence (u64), revision (u64), request checksum (u32), length
  * (u32, or `NOT_KEPT` or `STORED_SEPARATELY`), body.
  */
-import type { LogIndex } from '../../../platform/base/index.ts'
-import { invariant, readU32, readU53, writeU32, writeU53 } from '../../../platform/base/index.ts'
+import { invariant, readU32, readU53, writeU32, writeU53, type LogIndex } from '../../../platform/base/index.ts'
 import { RESULTS_PER_SESSION } from '../../../protocol/wire/index.ts'
 
 /** A cached session result. `body` is undefined if too large to keep, or 'apart' if stored in its own record. */

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
-import { logIndex, utf8 } from '../../../platform/base/index.ts'
-import type { SpaceId } from '../../../platform/base/index.ts'
+import { logIndex, utf8, type SpaceId } from '../../../platform/base/index.ts'
 import { RESULTS_PER_SESSION, sessionIdAfter } from '../../../protocol/wire/index.ts'
 import { createSortedEngine } from '../../../../test/support/sorted-engine.ts'
 import { earlierResult, MAX_RESULT_BYTES, MAX_SESSIONS, fingerprintOf, cacheResult } from './sessions.ts'

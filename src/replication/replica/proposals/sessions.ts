@@ -20,8 +20,7 @@ import type { EngineReader, EngineWriter } from '../../../storage/engine/index.t
 import type { ClientSession, Command, CommandKind } from '../../../protocol/wire/index.ts'
 import { positionInSessionId, RESULTS_PER_SESSION } from '../../../protocol/wire/index.ts'
 import { numberKey, readU64, recordEnd, recordKey, u64 } from '../metadata-records.ts'
-import type { SessionResult } from './session-record.ts'
-import { allResults, findResult, lastUseOf, withResult } from './session-record.ts'
+import { allResults, findResult, lastUseOf, withResult, type SessionResult } from './session-record.ts'
 import type { Answer } from '../types.ts'
 
 export const MAX_SESSIONS = 10_000

@@ -5,10 +5,8 @@
  *
  * The queue index is omitted: a queue's first use rebuilds it.
  */
-import type { SpaceId } from '../../../platform/base/index.ts'
-import { concatBytes, EMPTY } from '../../../platform/base/index.ts'
-import type { Interval } from '../../../storage/mvcc/index.ts'
-import { kindInterval, replicaPrefix } from '../../../storage/mvcc/index.ts'
+import { concatBytes, EMPTY, type SpaceId } from '../../../platform/base/index.ts'
+import { kindInterval, replicaPrefix, type Interval } from '../../../storage/mvcc/index.ts'
 import type { BackupPair } from '../../../protocol/wire/index.ts'
 import { recordKey } from '../metadata-records.ts'
 

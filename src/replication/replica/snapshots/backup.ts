@@ -2,8 +2,7 @@
  * Streams a point-in-time backup of a space from an engine snapshot. Each chunk is produced on demand. Source: etcd 3.4
  * `Maintenance.Snapshot`.
  */
-import type { Result, SpaceId } from '../../../platform/base/index.ts'
-import { EMPTY, err, LEVELS, ok } from '../../../platform/base/index.ts'
+import { EMPTY, err, LEVELS, ok, type Result, type SpaceId } from '../../../platform/base/index.ts'
 import type { Engine, EngineReader } from '../../../storage/engine/index.ts'
 import { revisionsOf } from '../../../storage/mvcc/index.ts'
 import type { BackupPair, SpaceSettings } from '../../../protocol/wire/index.ts'

@@ -4,10 +4,8 @@ import { test } from 'node:test'
 import fc from 'fast-check'
 import { compareBytes, concatBytes, crc32, text, utf8 } from '../../../platform/base/index.ts'
 import { SEED } from '../../../platform/base/property-seed.testkit.ts'
-import type { KeyValue } from '../../../protocol/etcd/index.ts'
-import { KEY_VALUE } from '../../../protocol/etcd/index.ts'
-import type { PairSorter } from '../../../storage/mvcc/index.ts'
-import { liveRecordOf } from '../../../storage/mvcc/index.ts'
+import { KEY_VALUE, type KeyValue } from '../../../protocol/etcd/index.ts'
+import { liveRecordOf, type PairSorter } from '../../../storage/mvcc/index.ts'
 import type { BackupHeader, BackupPair, BoltFile, EtcdBucket } from '../../../protocol/wire/index.ts'
 import {
   createBackupDecoder,
@@ -18,8 +16,7 @@ import {
   openBolt,
   writeBolt,
 } from '../../../protocol/wire/index.ts'
-import type { EtcdSummary } from './from-etcd.ts'
-import { backupOfEtcd } from './from-etcd.ts'
+import { backupOfEtcd, type EtcdSummary } from './from-etcd.ts'
 import { userOrRoleOf } from './user-records.ts'
 
 type Content = Partial<Record<EtcdBucket | 'novel', readonly BackupPair[]>>

@@ -2,8 +2,7 @@
  * A space's settings (shard start, replication factor, leader zone) in backups: in its own, and in the catalogue that
  * `default` holds.
  */
-import type { Result } from '../../../platform/base/index.ts'
-import { EMPTY } from '../../../platform/base/index.ts'
+import { EMPTY, type Result } from '../../../platform/base/index.ts'
 import type { BackupPair, SpaceRecord, SpaceSettings } from '../../../protocol/wire/index.ts'
 import { decodeSpaceRecord, decodeSpaceSettings } from '../../../protocol/wire/index.ts'
 import { kindOfRecord } from '../metadata-records.ts'

@@ -6,12 +6,10 @@
  * releases its engine snapshot: acknowledged, rejected, replaced, on loss of connection or leadership, or after
  * stalling for `snapshotTimeoutMs`; (5) a turn spends at most one time slice on chunks.
  */
-import type { LogIndex, MemberId } from '../../../platform/base/index.ts'
-import { equalBytes, invariant, workSlice } from '../../../platform/base/index.ts'
+import { equalBytes, invariant, workSlice, type LogIndex, type MemberId } from '../../../platform/base/index.ts'
 import type { EngineCursor, EngineSnapshot } from '../../../storage/engine/index.ts'
 import { spaceInterval } from '../../../storage/mvcc/index.ts'
-import type { RaftMessage } from '../../../raft/index.ts'
-import { encodeConfig } from '../../../raft/index.ts'
+import { encodeConfig, type RaftMessage } from '../../../raft/index.ts'
 import type { PeerFrame, SnapshotPair } from '../../../protocol/wire/index.ts'
 import type { Timer, World } from '../../../platform/world/index.ts'
 import { decodePosition, encodePosition, positionKey } from '../metadata-records.ts'

@@ -2,11 +2,9 @@
  * A backup's last revisions may have no timestamp yet. The restored space would give them the time of the restore, and
  * an undo of "since the restore" would revert them. So a restore dates them with the last time that their space logged.
  */
-import type { SpaceId } from '../../../platform/base/index.ts'
-import { EMPTY, equalBytes, readU53 } from '../../../platform/base/index.ts'
+import { EMPTY, equalBytes, readU53, type SpaceId } from '../../../platform/base/index.ts'
 import type { BackupPair } from '../../../protocol/wire/index.ts'
-import type { TimeNote } from '../../../storage/mvcc/index.ts'
-import { timeNoteIn, timeNoteRecord } from '../../../storage/mvcc/index.ts'
+import { timeNoteIn, timeNoteRecord, type TimeNote } from '../../../storage/mvcc/index.ts'
 import { recordKey } from '../metadata-records.ts'
 import { laterKey, laterRecord } from './backup-compat.ts'
 

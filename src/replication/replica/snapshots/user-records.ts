@@ -1,6 +1,5 @@
 /** Reads users and roles from a backup's records, to restore them into a space of another cluster. */
-import type { Result } from '../../../platform/base/index.ts'
-import { SkeinError, text } from '../../../platform/base/index.ts'
+import { SkeinError, text, type Result } from '../../../platform/base/index.ts'
 import type { AuthRecord, BackupPair, RoleRecord, UserRecord } from '../../../protocol/wire/index.ts'
 import { decodeAuthRecord, decodeRoleRecord, decodeUserRecord } from '../../../protocol/wire/index.ts'
 import { kindOfRecord, readU64, recordKeySuffix } from '../metadata-records.ts'

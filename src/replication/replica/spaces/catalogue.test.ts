@@ -5,8 +5,7 @@ import { groupId, logIndex, type MemberId, memberId, type Result, spaceId, utf8 
 import type { Engine } from '../../../storage/engine/index.ts'
 import type { SpaceChange, SpaceReplica, SpacePermission, UserRecord } from '../../../protocol/wire/index.ts'
 import { decodeSpaceChange, decodeSpaceRecord, encodeSpaceChange } from '../../../protocol/wire/index.ts'
-import type { Catalogue, HomeUsers } from './catalogue.ts'
-import { openCatalogue } from './catalogue.ts'
+import { openCatalogue, type Catalogue, type HomeUsers } from './catalogue.ts'
 import { openMemory } from '../../../storage/engine/memory.testkit.ts'
 
 const HOME = spaceId(1)

@@ -1,6 +1,5 @@
 /** Validates replica placement when a catalogue change is applied. Must be deterministic across replicas. */
-import type { Failure } from '../../../platform/base/index.ts'
-import { failure } from '../../../platform/base/index.ts'
+import { failure, type Failure } from '../../../platform/base/index.ts'
 import type { SpaceChange, SpaceReplica } from '../../../protocol/wire/index.ts'
 import type { Catalogue } from './catalogue.ts'
 import type { Members } from '../members/members.ts'

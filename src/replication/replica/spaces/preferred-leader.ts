@@ -1,6 +1,5 @@
 /** The catalogue's rule for a preferred leader: it always has a replica that is not leaving. */
-import type { GroupId, MemberId, Result } from '../../../platform/base/index.ts'
-import { err, failure, ok } from '../../../platform/base/index.ts'
+import { err, failure, ok, type GroupId, type MemberId, type Result } from '../../../platform/base/index.ts'
 import type { SpaceRecord } from '../../../protocol/wire/index.ts'
 import { spaceNumbered } from './space-records.ts'
 

@@ -23,14 +23,6 @@ import {
 import type { EngineReader, EngineWriter } from '../../../storage/engine/index.ts'
 import type { MvccStore, Slice } from '../../../storage/mvcc/index.ts'
 import { isLoadedRecord, kindInterval, MAX_KEY_BYTES, MAX_LEASES, spaceInterval } from '../../../storage/mvcc/index.ts'
-import type {
-  BackupPair,
-  FollowRecord,
-  ShardBounds,
-  RestoreEntry,
-  RestoreProgress,
-  RestoreRecord,
-} from '../../../protocol/wire/index.ts'
 import {
   decodeAuthRecord,
   decodeRestoreRecord,
@@ -40,16 +32,20 @@ import {
   encodeRestoreProgress,
   encodeRestoreRecord,
   OBJECT_METADATA_SPACE,
+  type BackupPair,
+  type FollowRecord,
+  type ShardBounds,
+  type RestoreEntry,
+  type RestoreProgress,
+  type RestoreRecord,
 } from '../../../protocol/wire/index.ts'
 import type { Operation } from '../apply/operations.ts'
 import { kindOfRecord, readU64, recordKey } from '../metadata-records.ts'
 import { laterRecord, SPACE_BYTES } from '../snapshots/backup-compat.ts'
 import type { Answer, ReplicaEnvironment, ReplicaOptions } from '../types.ts'
 import { isRoot, ROOT } from '../auth/auth-changes.ts'
-import type { Auth } from '../auth/auth.ts'
-import { openAuth } from '../auth/auth.ts'
-import type { Catalogue } from './catalogue.ts'
-import { openCatalogue } from './catalogue.ts'
+import { openAuth, type Auth } from '../auth/auth.ts'
+import { openCatalogue, type Catalogue } from './catalogue.ts'
 
 const RESERVED: RestoreRecord = {
   phase: 'reserved',

@@ -1,12 +1,10 @@
 /** Stores the scaling record with the catalogue, and keeps the catalogue's drains in step with the sizer's marks. */
-import type { MemberId, Result, SpaceId } from '../../../platform/base/index.ts'
-import { EMPTY, invariant, ok } from '../../../platform/base/index.ts'
+import { EMPTY, invariant, ok, type MemberId, type Result, type SpaceId } from '../../../platform/base/index.ts'
 import type { EngineReader, EngineWriter } from '../../../storage/engine/index.ts'
 import type { ScalingChange, ScalingRecord } from '../../../protocol/wire/index.ts'
 import { decodeScalingRecord, encodeScalingRecord, NO_SCALING } from '../../../protocol/wire/index.ts'
 import { recordKey } from '../metadata-records.ts'
-import type { SlotMember } from './slots.ts'
-import { afterMemberChange, afterOperatorDrain, applyScalingChange } from './slots.ts'
+import { afterMemberChange, afterOperatorDrain, applyScalingChange, type SlotMember } from './slots.ts'
 
 export type KnownSlots = { readonly membership: { readonly members: readonly SlotMember[] } }
 

@@ -3,11 +3,9 @@
  * link to. A mark has no time: each server measures how long it has seen it, so a night with all servers stopped starts
  * no repair.
  */
-import type { MemberId, SpaceId } from '../../../platform/base/index.ts'
-import { EMPTY, invariant, memberId } from '../../../platform/base/index.ts'
+import { EMPTY, invariant, memberId, type MemberId, type SpaceId } from '../../../platform/base/index.ts'
 import type { EngineReader, EngineWriter } from '../../../storage/engine/index.ts'
-import type { MarkChange, ServerMark } from '../../../protocol/wire/index.ts'
-import { SERVER_MARKS } from '../../../protocol/wire/index.ts'
+import { SERVER_MARKS, type MarkChange, type ServerMark } from '../../../protocol/wire/index.ts'
 import { readU64, recordEnd, recordKey, u64 } from '../metadata-records.ts'
 
 export type ServerMarks = ReadonlyMap<MemberId, ServerMark>

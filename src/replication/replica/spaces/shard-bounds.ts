@@ -2,8 +2,7 @@
  * A shard's key range, and the checks that reject requests outside it. The range comes from the shard's own log and is
  * authoritative, because clients and other servers may have a stale catalogue.
  */
-import type { Failure, SpaceId } from '../../../platform/base/index.ts'
-import { EMPTY, failure, invariant, text } from '../../../platform/base/index.ts'
+import { EMPTY, failure, invariant, text, type Failure, type SpaceId } from '../../../platform/base/index.ts'
 import type { EngineReader, EngineWriter } from '../../../storage/engine/index.ts'
 import type { ReadRequest } from '../../../storage/mvcc/index.ts'
 import type { Command, KeyInterval, ShardBounds, ShardSplits } from '../../../protocol/wire/index.ts'
@@ -15,8 +14,7 @@ import {
   rejectCrossPartition,
   intersectBounds,
 } from '../../../protocol/wire/index.ts'
-import type { Operation } from '../apply/operations.ts'
-import { operationOf } from '../apply/operations.ts'
+import { operationOf, type Operation } from '../apply/operations.ts'
 import { recordKey } from '../metadata-records.ts'
 
 /** A shard's current key range and its split history. */

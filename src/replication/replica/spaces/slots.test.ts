@@ -1,10 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { memberId } from '../../../platform/base/index.ts'
-import type { ScalingChange, ScalingRecord } from '../../../protocol/wire/index.ts'
-import { NO_SCALING } from '../../../protocol/wire/index.ts'
-import type { SlotMember } from './slots.ts'
-import { afterMemberChange, afterOperatorDrain, applyScalingChange, checkSlot } from './slots.ts'
+import { NO_SCALING, type ScalingChange, type ScalingRecord } from '../../../protocol/wire/index.ts'
+import { afterMemberChange, afterOperatorDrain, applyScalingChange, checkSlot, type SlotMember } from './slots.ts'
 
 const id = (number: number) => memberId(BigInt(number))
 const named = (names: string): SlotMember[] =>

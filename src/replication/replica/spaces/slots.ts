@@ -4,8 +4,7 @@
  * Guarantees: (1) no member's slot is beyond the number of servers, so a hook that runs that many stops none that has
  * data; (2) the sizer cancels only its own drains.
  */
-import type { Failure, MemberId, Result } from '../../../platform/base/index.ts'
-import { err, failure, ok } from '../../../platform/base/index.ts'
+import { err, failure, ok, type Failure, type MemberId, type Result } from '../../../platform/base/index.ts'
 import type { ScalingChange, ScalingPolicy, ScalingRecord, SlotNames, Slots } from '../../../protocol/wire/index.ts'
 import { MIN_SCALING_VOTERS, slotName, slotOf, splitSlotName } from '../../../protocol/wire/index.ts'
 

@@ -5,8 +5,7 @@
 import type { GroupId, Result, SpaceId } from '../../../platform/base/index.ts'
 import { concatBytes, EMPTY, err, failure, groupId, invariant, ok, text, utf8 } from '../../../platform/base/index.ts'
 import type { EngineReader, EngineWriter } from '../../../storage/engine/index.ts'
-import type { SpacePermission } from '../../../protocol/wire/index.ts'
-import { permissionToNumber, permissionFromNumber } from '../../../protocol/wire/index.ts'
+import { permissionToNumber, permissionFromNumber, type SpacePermission } from '../../../protocol/wire/index.ts'
 import { readU64, recordEnd, recordKey, u64 } from '../metadata-records.ts'
 
 /** Maximum permissions across all spaces, because they are held in memory. */

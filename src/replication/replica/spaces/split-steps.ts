@@ -2,8 +2,7 @@
  * The next steps of a shard split, as a pure function of the parent's and child's replicated state, so that any leader
  * can resume it.
  */
-import type { GroupId } from '../../../platform/base/index.ts'
-import { invariant, labChecksEnabled } from '../../../platform/base/index.ts'
+import { invariant, labChecksEnabled, type GroupId } from '../../../platform/base/index.ts'
 import type { MvccStore } from '../../../storage/mvcc/index.ts'
 import type { SplitEntry, SplitPosition, ShardBounds, ShardSplits } from '../../../protocol/wire/index.ts'
 

@@ -2,8 +2,7 @@
  * Numeric ids for users of `default`, assigned on demand, by which records in other spaces refer to them. An id is
  * never reused, because a later user of the same name may be someone else.
  */
-import type { SpaceId } from '../../../platform/base/index.ts'
-import { EMPTY, text, utf8 } from '../../../platform/base/index.ts'
+import { EMPTY, text, utf8, type SpaceId } from '../../../platform/base/index.ts'
 import type { EngineReader, EngineWriter } from '../../../storage/engine/index.ts'
 import { readU64, recordEnd, recordKey, u64 } from '../metadata-records.ts'
 
