@@ -27,15 +27,15 @@ const changesAuth: Rule = ({ positionals: [form = 'list'] }) =>
 const RULES: Readonly<Record<string, Rule>> = {
   space: (parsed) =>
     byForm({
-      create: parsed.flag('sharded') ? 'wide' : parsed.flag('available') ? 'available' : 'spaces',
+      create: parsed.flag('sharded') ? 'sharding' : parsed.flag('available') ? 'available' : 'spaces',
       delete: 'spaces',
       resize: 'spaces',
       move: 'spaces',
-      split: 'cuts',
-      cut: 'cuts',
+      split: 'shardSplits',
+      cut: 'shardSplits',
       lead: 'zones',
-      allow: 'rights',
-      disallow: 'rights',
+      allow: 'spacePermissions',
+      disallow: 'spacePermissions',
     })(parsed),
   drain: ({ positionals }) => (positionals.length > 0 ? { feature: 'spaces' } : undefined),
   auth: changesAuth,
@@ -44,14 +44,14 @@ const RULES: Readonly<Record<string, Rule>> = {
   // `bucket put` and `bucket copy` need no entry: creating the bucket already excluded every release that lacks them.
   bucket: (parsed) =>
     byForm({
-      create: 'files',
-      open: 'files',
+      create: 'objects',
+      open: 'objects',
       allow: 'grants',
       disallow: 'grants',
       public: 'publicAccess',
-      ...(parsed.positionals.length > 2 && { versions: 'kept' }),
+      ...(parsed.positionals.length > 2 && { versions: 'bucketVersioning' }),
     })(parsed),
-  'access-key': byForm({ create: 'files' }),
+  'access-key': byForm({ create: 'objects' }),
   restore: (parsed) =>
     parsed.flag('dry-run')
       ? undefined

@@ -173,10 +173,10 @@ const clusterContextOf = (
   secretOf: (accessKey) => accessKeySecret(server.clusterKey, accessKey),
   prepare: server.spaces.createObjectMetadataSpace,
   users: fileUsers(world, server),
-  needVersions: (untilMs, done) => server.need('kept', untilMs, done),
+  needVersions: (untilMs, done) => server.need('bucketVersioning', untilMs, done),
   needPublicAccess: (untilMs, done) => server.need('publicAccess', untilMs, done),
   lacksPublicAccess: () => server.requests.lacks('publicAccess'),
-  lacksHolds: () => server.requests.lacks('holds'),
+  lacksHolds: () => server.requests.lacks('backupPins'),
   hosts: knownHosts(options, server.requests),
   hasTls: clientTlsOf(options) !== undefined,
 })

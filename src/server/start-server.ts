@@ -81,7 +81,7 @@ export function startServer(
     const available = createAvailableServices(world, server)
     // Whether connections between servers may use checksums. They stay off until the cluster feature level allows them;
     // read-only calls never raise it.
-    const knowsSums = (): boolean => server.requests.status().level >= LEVELS.sums
+    const knowsSums = (): boolean => server.requests.status().level >= LEVELS.checksums
     const pool = createPool(world, options, server.clusterKey, knowsSums)
     const passOn = createForwarder(world.clock, pool, server.relayed)
     const home = routeDefault({ world, server, passOn }, local)

@@ -96,8 +96,11 @@ test('a command runs only if the operator agrees', async (t) => {
     return events.join('\n')
   }
   assert.match(await run({ feature: 'auth' }, false), /rollback to 0\.1\.0\.\nnothing was changed$/)
-  assert.match(await run({ feature: 'kept', isUncertain: true }, true), /may need .* 0\.1\.0, 0\.2\.0, 0\.3\.0\.\nran$/)
-  assert.equal(await run({ feature: 'kept', isUncertain: true }, undefined), 'ran')
+  assert.match(
+    await run({ feature: 'bucketVersioning', isUncertain: true }, true),
+    /may need .* 0\.1\.0, 0\.2\.0, 0\.3\.0\.\nran$/,
+  )
+  assert.equal(await run({ feature: 'bucketVersioning', isUncertain: true }, undefined), 'ran')
 })
 
 test('the manual lists exactly the levels that callers of Levels.need ask for', () => {

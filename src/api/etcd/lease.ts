@@ -66,7 +66,7 @@ export function leaseHandlers(world: World, requests: Requests): ReadonlyMap<str
       )
     // Store the lease holder's name only if all members support it: an older one would ignore it at apply time and
     // diverge.
-    const named = requests.lacks('times') === undefined ? { name } : {}
+    const named = requests.lacks('revisionTimes') === undefined ? { name } : {}
     const least = BigInt(requests.minLeaseTtl)
     const ttl = asked.ttl < least ? least : asked.ttl
     // The quota check may start a compaction, which would remove the very revision that a pin is for.

@@ -126,7 +126,7 @@ const metadataOf = ({ dataServer, groups, isClosed }: MemberState): Metadata | u
  */
 function distanceTo(context: MemberContext, level: number, server: MemberId): number | undefined {
   // Servers below this feature level would fail over more slowly from a leader that replicates lazily.
-  if (level < LEVELS.promises) return undefined
+  if (level < LEVELS.leaderLeases) return undefined
   const here = context.settings.site
   const there = context.listener().siteOf(server)
   if (there === undefined) return undefined
@@ -152,8 +152,8 @@ const dialling = ({ options, settings }: MemberContext) => ({
 
 /** Leader features that need a minimum cluster feature level: timestamps of changes, and leader leases. */
 const allowedBy = (levels: MemberState['levels']) => ({
-  mayNoteTime: () => levels.current >= LEVELS.times,
-  mayAskPromises: () => levels.current >= LEVELS.promises,
+  mayNoteTime: () => levels.current >= LEVELS.revisionTimes,
+  mayAskPromises: () => levels.current >= LEVELS.leaderLeases,
 })
 
 /** Callbacks by which the groups that this server leads feed its event and job history. */

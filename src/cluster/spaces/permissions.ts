@@ -53,7 +53,7 @@ export function createSpacePermissions({ home, levels, limit, change }: SpacePer
         const space = fresh.ok ? find(name) : fresh
         if (!space.ok) return done(space)
         const { value: number } = space
-        return levels.need('rights', deadlineMs, (allowed) => {
+        return levels.need('spacePermissions', deadlineMs, (allowed) => {
           if (!allowed.ok) return done(allowed)
           return change({ type: 'allow', number, user, right }, session, deadlineMs, (changed) =>
             done(changed.ok ? ok(usersOf(number)) : changed),

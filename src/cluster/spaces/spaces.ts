@@ -276,7 +276,7 @@ export function createSpaces(
     },
     createObjectMetadataSpace(deadlineMs, done) {
       if (spaceOf(OBJECT_METADATA_SPACE) !== undefined) return done(ok())
-      return member.levels.need('files', deadlineMs, (allowed) => {
+      return member.levels.need('objects', deadlineMs, (allowed) => {
         if (!allowed.ok) return done(allowed)
         const replicas =
           Math.min(rebalancer.expected(), assuredBy(home)) >= METADATA_REPLICAS ? METADATA_REPLICAS : DEFAULT_REPLICAS

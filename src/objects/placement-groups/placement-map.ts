@@ -126,7 +126,7 @@ export function createPlacementMap({
       // The fence may have failed a transaction, and then no watch event follows.
       else if (waiting.length > 0) world.clock.setTimer(RETRY_MS, settle)
     }
-    need('chunks', untilMs(), (allowed) => {
+    need('blobs', untilMs(), (allowed) => {
       if (!allowed.ok) return ended(allowed)
       const missing = Array.from({ length: PLACEMENT_GROUPS }, (_, shard) => shard).filter(
         (shard) => !shards.has(shard),

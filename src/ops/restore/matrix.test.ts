@@ -154,7 +154,7 @@ async function checkObjects({ client, old, new: newer }: Bench, level: number): 
   ] as const) {
     const objects = restore.objects ?? assert.fail('the snapshot has no objects')
     const plan = await previewObjects(restore, objects, options)
-    if (level < LEVELS.holds) {
+    if (level < LEVELS.backupPins) {
       assert.equal(plan.refusal?.code, 'unimplemented')
       await assert.rejects(restoreBucket(restore, objects, options), { code: 'unimplemented' })
       return assert.deepEqual(await namesIn(client), ['default'])
@@ -184,8 +184,10 @@ async function checkLevel(it: ClusterTest, feature: GatedFeature): Promise<void>
 
 const ONE_SERVER = { servers: 1, server: { beginsAsOlder: true } }
 
-clusterTest('a restore follows its plan at the level of 0.3.0', ONE_SERVER, async (it) => checkLevel(it, 'sums'))
-clusterTest('a restore follows its plan at the level of 0.4.0', ONE_SERVER, async (it) => checkLevel(it, 'promises'))
+clusterTest('a restore follows its plan at the level of 0.3.0', ONE_SERVER, async (it) => checkLevel(it, 'checksums'))
+clusterTest('a restore follows its plan at the level of 0.4.0', ONE_SERVER, async (it) =>
+  checkLevel(it, 'leaderLeases'),
+)
 clusterTest('a restore follows its plan at the newest level', ONE_SERVER, async (it) => checkLevel(it, NEWEST_FEATURE))
 
 const wholeOf = async (restore: Restore): Promise<WholeClusterRestore> => ({

@@ -50,7 +50,7 @@ export async function checkObjects(
   const { level = 0, knownLevel = 0 } = await anyStatus(operator)
   const createsVersioned = to === undefined && buckets.some(({ isVersioned }) => isVersioned)
   // Creating a versioned bucket raises the cluster above the feature level of pins.
-  const canPin = level >= LEVELS.holds || (createsVersioned && knownLevel >= LEVELS.kept)
+  const canPin = level >= LEVELS.backupPins || (createsVersioned && knownLevel >= LEVELS.bucketVersioning)
   if (canPin || saved.listings.length === 0) return undefined
   // Without a pin the restore would stop after it has created its buckets, closed. The server knows the remedy.
   return calls.hold(NO_PIN, 'end').then(

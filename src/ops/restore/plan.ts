@@ -130,7 +130,7 @@ export const KIND_NAMES: Readonly<Record<SpaceKind, string>> = {
 const LEVEL_OF_KIND: Readonly<Record<SpaceKind, number>> = {
   strong: LEVELS.spaces,
   available: LEVELS.available,
-  wide: LEVELS.wide,
+  wide: LEVELS.sharding,
 }
 
 function planNew(request: SpaceRequest, { keepsRevisions, supported }: ClusterLevel): SpacePlan {

@@ -9,47 +9,13 @@ import { failure, type Failure } from './failure.ts'
 import { firstVersionWith, versionAtLevel } from './releases.ts'
 import { VERSION } from './version.ts'
 
-export type GatedFeature =
-  | 'spaces'
-  | 'available'
-  | 'auth'
-  | 'rights'
-  | 'versions'
-  | 'commands'
-  | 'zones'
-  | 'files'
-  | 'times'
-  | 'wide'
-  | 'chunks'
-  | 'cuts'
-  | 'grants'
-  | 'sums'
-  | 'leaves'
-  | 'snapshots'
-  | 'holds'
-  | 'follow'
-  | 'events'
-  | 'kept'
-  | 'promises'
-  | 'restores'
-  | 'batches'
-  | 'dataServers'
-  | 'loads'
-  | 'scaling'
-  | 'etcdGuard'
-  | 'identity'
-  | 'replacements'
-  | 'historyPins'
-  | 'publicAccess'
-  | 'flowControl'
-
-export const LEVELS: Readonly<Record<GatedFeature, number>> = {
+const FEATURES = {
   spaces: 1,
   /** Available spaces: their catalogue entries and replication frames. */
   available: 2,
   auth: 3,
   /** Per-user permissions on available spaces, in the catalogue. */
-  rights: 4,
+  spacePermissions: 4,
   /** Servers exchange their versions after connecting, whatever the cluster's feature level. */
   versions: 5,
   /**
@@ -60,27 +26,27 @@ export const LEVELS: Readonly<Record<GatedFeature, number>> = {
   /** Preferred leader zones of spaces, in the catalogue. */
   zones: 7,
   /** The object metadata space, whose name older versions reject in the catalogue. */
-  files: 8,
+  objects: 8,
   /** `clock` log commands, which timestamp revisions, and client names on leases. New clusters start at this level. */
-  times: 9,
+  revisionTimes: 9,
   /** Sharded spaces: shards in the catalogue, and the command that sets a shard's key range. */
-  wide: 10,
+  sharding: 10,
   /** Blob placement records, and the calls that transfer blobs. */
-  chunks: 11,
+  blobs: 11,
   /** Shard splits: their log entries, and child shards in the catalogue. */
-  cuts: 12,
+  shardSplits: 12,
   /** User ids in the catalogue, referenced by access keys and bucket permissions. */
   grants: 13,
   /**
    * Checksums on plaintext traffic between servers' client ports. No call requires this feature level; servers use it
    * once the cluster has it.
    */
-  sums: 14,
+  checksums: 14,
   /**
    * Marks a replaced member in its record, so that its successor can itself be replaced before it has left. No call
    * requires this feature level; servers use it once the cluster has it.
    */
-  leaves: 15,
+  replacedMembers: 15,
   /**
    * Snapshots in etcd's format for etcd clients (older servers send Skein's). Gated so that all servers switch together
    * when the upgrade is finished.
@@ -90,7 +56,7 @@ export const LEVELS: Readonly<Record<GatedFeature, number>> = {
    * Backup pins, which keep the blobs of objects deleted during a backup; an older leader would free them. No call
    * raises the cluster to this feature level, or a nightly backup would rule out a downgrade.
    */
-  holds: 17,
+  backupPins: 17,
   /** Log entries for replicating from an etcd. Only used by a cluster created from an etcd snapshot. */
   follow: 18,
   /**
@@ -100,9 +66,9 @@ export const LEVELS: Readonly<Record<GatedFeature, number>> = {
   /**
    * Versioned buckets. Older servers would not find them: their records have other keys and their data lies elsewhere.
    */
-  kept: 20,
+  bucketVersioning: 20,
   /** Heartbeats that request a leader lease. Below this feature level a lease read falls back to ReadIndex. */
-  promises: 21,
+  leaderLeases: 21,
   /**
    * Log entries that restore a strong space with its revisions, or a whole cluster, and spaces reserved for a restore.
    * A restore raises only an empty cluster to this feature level: below it, only keys and values are restored.
@@ -137,7 +103,10 @@ export const LEVELS: Readonly<Record<GatedFeature, number>> = {
   publicAccess: 31,
   /** Default options, groups and limits of queues: `doControlled` commands. No call raises the cluster to this level. */
   flowControl: 32,
-}
+} as const
+
+export type GatedFeature = keyof typeof FEATURES
+export const LEVELS: Readonly<Record<GatedFeature, number>> = FEATURES
 
 /** The highest feature level that this version supports. Every version supports level 0. */
 export const MAX_SUPPORTED_LEVEL: number = Math.max(...Object.values(LEVELS))

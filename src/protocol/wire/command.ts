@@ -95,9 +95,9 @@ export const COMMAND_LEVELS: Partial<Readonly<Record<CommandKind, number>>> = {
   doBatched: LEVELS.batches,
   doControlled: LEVELS.flowControl,
   autoCompact: LEVELS.historyPins,
-  clock: LEVELS.times,
-  bounds: LEVELS.wide,
-  cut: LEVELS.cuts,
+  clock: LEVELS.revisionTimes,
+  bounds: LEVELS.sharding,
+  cut: LEVELS.shardSplits,
   follow: LEVELS.follow,
   restore: LEVELS.restores,
 }

@@ -81,7 +81,9 @@ export function createMaintenanceRequests(
     clusterRestore: () => replica.clusterRestore(),
     following: () => followingOf(replica.following(), () => replica.timeMs()),
     timeOfChanges: () =>
-      levels.current >= LEVELS.times ? ok({ nowMs: replica.timeMs(), undatedMs }) : err(levels.lacking('times')),
+      levels.current >= LEVELS.revisionTimes
+        ? ok({ nowMs: replica.timeMs(), undatedMs })
+        : err(levels.lacking('revisionTimes')),
     backup(format, done) {
       // Wait for partly applied writes to finish, or the backup would restore them half done.
       const open = (): void =>

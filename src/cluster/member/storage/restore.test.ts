@@ -191,7 +191,7 @@ test('a sharded space’s backup cannot restore a server, although it has the ho
   const simulation = createSimulation({ seed: 1, yieldMacrotask })
   const { world } = simulation.process('S1')
   const encoder = createBackupEncoder({ checksum: crc32 })
-  const position = { index: 0, term: 0, revision: 0, compactedRevision: -1, level: LEVELS.wide }
+  const position = { index: 0, term: 0, revision: 0, compactedRevision: -1, level: LEVELS.sharding }
   const header = encoder.header({ clusterId: 7n, memberId: 0n, group: 1, space: 0xffff, ...position })
   const record = encoder.block([{ key: Uint8Array.of(1, 97), value: Uint8Array.of(1) }])
   const bytes = concatBytes([header, record, encoder.end()])

@@ -99,7 +99,7 @@ export function createShardedSpaces(context: ShardedSpacesContext): ShardedSpace
     createWide({ name, copies, cuts }, session, deadlineMs, done) {
       const refusal = context.refuseNew(name, copies) ?? validateSplitKeys(cuts)
       if (refusal !== undefined) return done(refusal)
-      return levels.need('wide', deadlineMs, (allowed) => {
+      return levels.need('sharding', deadlineMs, (allowed) => {
         if (!allowed.ok) return done(allowed)
         const attempt = (told: typeof done): void =>
           home.linearizable(limit(deadlineMs), (fresh) => {
@@ -137,7 +137,7 @@ export function shardedSpaceError(name: string): Failure {
   const way = `client.space(${JSON.stringify(name)}, { kind: 'wide' })`
   return failure(
     'space-kind',
-    `the space ${name} is sharded, which this call does not support; ${firstVersionWith(LEVELS.wide)} and newer use it as ${way}, and their skein backup saves it`,
+    `the space ${name} is sharded, which this call does not support; ${firstVersionWith(LEVELS.sharding)} and newer use it as ${way}, and their skein backup saves it`,
   )
 }
 

@@ -39,7 +39,7 @@ export function createShardSplits({ home, levels, limit, change, drawCopyId }: S
     cut({ name, at, why }, session, deadlineMs, done) {
       if (at.length === 0 || at.length > MAX_SPLIT_KEY_BYTES)
         return done(err(failure('invalid-request', `a shard cannot begin at a key of ${at.length} bytes`)))
-      return levels.need('cuts', deadlineMs, (allowed) => {
+      return levels.need('shardSplits', deadlineMs, (allowed) => {
         if (!allowed.ok) return done(allowed)
         const attempt = (told: typeof done): void =>
           home.linearizable(limit(deadlineMs), (fresh) => {

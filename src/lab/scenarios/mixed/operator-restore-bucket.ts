@@ -23,7 +23,7 @@ export const SMALL_CHUNKS = {
 /** Objects are backed up only from the feature level of pins. */
 export function withObjectBackups(drawn: ClusterShape): ClusterShape {
   const { release: _release, ...newest } = drawn
-  return levelOfMix(drawn) >= LEVELS.holds ? drawn : newest
+  return levelOfMix(drawn) >= LEVELS.backupPins ? drawn : newest
 }
 
 type Objects = (request: SimS3Request) => Promise<SimS3Response>

@@ -105,7 +105,7 @@ function undoCommand({ mix, shared }: OperatorStage, mistake: Mistake): Command<
     allows(error) {
       const mayBeCompacted =
         mix.retentionMs !== undefined || mix.operators.includes('quota') || shared.compactedRevision > revision
-      if (error.code === 'unimplemented') return levelOfMix(mix) < LEVELS.times && 'race'
+      if (error.code === 'unimplemented') return levelOfMix(mix) < LEVELS.revisionTimes && 'race'
       if (error.code === 'compacted') return mayBeCompacted && 'race'
       return error.code === 'quota-exceeded' && mix.operators.includes('quota') && 'race'
     },

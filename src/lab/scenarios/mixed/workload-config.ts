@@ -90,7 +90,7 @@ const TEMPLATE: ScenarioTemplate<State, readonly [stage: Stage]> = {
   },
   async settle(client, state) {
     for (const key of state.latest.keys()) await read(client, key, state)
-    const hasTimes = (state.stage.cluster.leader()?.running?.status().level ?? 0) >= LEVELS.times
+    const hasTimes = (state.stage.cluster.leader()?.running?.status().level ?? 0) >= LEVELS.revisionTimes
     if (hasTimes && state.clocks.isRight()) await checkTimestamps(client, state)
     state.clocks.stop()
   },

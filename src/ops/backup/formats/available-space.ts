@@ -47,7 +47,7 @@ export async function* saveAvailableSpace(
   const users = await usersOf(client, name)
   // A backup with users declares a higher feature level, so that older versions reject it instead of dropping the
   // users.
-  const level = users.length === 0 ? LEVELS.available : LEVELS.rights
+  const level = users.length === 0 ? LEVELS.available : LEVELS.spacePermissions
   const position = { index: 0, term: 0, revision: 0, compactedRevision: -1 }
   yield encoder.header({ clusterId, memberId: 0n, group: 0, space: SPACE, ...position, level })
   let number = 0

@@ -50,7 +50,7 @@ export async function* saveShardedSpace(
     key: concatBytes([Uint8Array.of(kind), key]),
     value,
   })
-  const position = { index: 0, term: 0, revision: 0, compactedRevision: -1, level: LEVELS.wide }
+  const position = { index: 0, term: 0, revision: 0, compactedRevision: -1, level: LEVELS.sharding }
   yield encoder.header({ clusterId: parts[0]?.clusterId ?? 0n, memberId: 0n, group: GROUP, space: SPACE, ...position })
   const cuts = parts.flatMap(({ part }) => part?.from ?? [])
   const made = encodeCreateShardedRequest({ name, copies: parts[0]?.wanted ?? 0, cuts })

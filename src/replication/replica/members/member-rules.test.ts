@@ -68,7 +68,7 @@ function replacementInProgress(more: {
   readonly isHeld?: boolean
   readonly records?: ReadonlyMap<MemberId, MemberRecord>
 }): readonly [{ readonly records: ReadonlyMap<MemberId, MemberRecord>; readonly removed: Set<MemberId> }, Health] {
-  const { voters = IDS, learners = [SUCCESSOR], level = LEVELS.leaves, isHeld = true } = more
+  const { voters = IDS, learners = [SUCCESSOR], level = LEVELS.replacedMembers, isHeld = true } = more
   const records =
     more.records ??
     new Map([
@@ -88,10 +88,10 @@ function replacementInProgress(more: {
   }
   return [{ records, removed: new Set() }, health]
 }
-const OLDER = LEVELS.leaves - 1
+const OLDER = LEVELS.replacedMembers - 1
 
 test('a replaced member without replicas leaves in the step that promotes its successor', () => {
-  for (const level of [OLDER, LEVELS.leaves]) {
+  for (const level of [OLDER, LEVELS.replacedMembers]) {
     const state = replacementInProgress({ isHeld: false, level })
     assert.deepEqual(nextMemberStep(...state), { type: 'propose', change: { type: 'promote', id: SUCCESSOR } })
     assert.deepEqual(planChange({ type: 'promote', id: SUCCESSOR }, ...state), {
@@ -124,7 +124,7 @@ test('before the upgrade is finished, the successor stays joining until the repl
   const promote = { type: 'propose', change: { type: 'promote', id: SUCCESSOR } }
   assert.deepEqual(nextMemberStep(...replacementInProgress({ ...after, isHeld: false })), promote)
   // After the feature level is raised, the leaving member gets its own `leaves` mark.
-  const raised = replacementInProgress({ ...after, level: LEVELS.leaves })
+  const raised = replacementInProgress({ ...after, level: LEVELS.replacedMembers })
   assert.deepEqual(nextMemberStep(...raised), promote)
   assert.deepEqual(planChange({ type: 'promote', id: SUCCESSOR }, ...raised), {
     ok: true,
@@ -167,7 +167,7 @@ test('a sole voter keeps its vote until its replicas have moved', () => {
   const alone = { voters: [THREE], records }
   const [known, health] = replacementInProgress(alone)
   const active: Health = { ...health, isActive: () => true }
-  for (const level of [OLDER, LEVELS.leaves]) {
+  for (const level of [OLDER, LEVELS.replacedMembers]) {
     const held = { ...active, config: { ...active.config, level } }
     assert.equal(nextMemberStep(known, held), undefined)
     assert.deepEqual(nextMemberStep(known, { ...held, holdsData: () => false }), {

@@ -366,7 +366,7 @@ function takeVote(id: MemberId, record: MemberRecord, health: Health): ConfigCha
   return { voters, learners: [...learners, replaces] }
 }
 
-const knowsLeaves = ({ level = 0 }: Config): boolean => level >= LEVELS.leaves
+const knowsLeaves = ({ level = 0 }: Config): boolean => level >= LEVELS.replacedMembers
 
 /**
  * A sole voter that is being replaced keeps its vote until drained: otherwise the cluster would depend on two servers

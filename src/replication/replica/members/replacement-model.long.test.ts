@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { LEVELS } from '../../../platform/base/index.ts'
 import { searchModel } from './replacement-model.testkit.ts'
 
-const NEWEST = LEVELS.leaves
+const NEWEST = LEVELS.replacedMembers
 
 for (const [level, mayLose, mayMake] of [
   [NEWEST, false, false],

@@ -8,12 +8,12 @@ import { searchModel } from './replacement-model.testkit.ts'
 const MAX_STATES = 20_000
 
 test('a space whose replicas move during a server replacement keeps its quorum', () => {
-  const { bad } = searchModel({ level: LEVELS.leaves, mayLose: false, mayMake: false, most: MAX_STATES })
+  const { bad } = searchModel({ level: LEVELS.replacedMembers, mayLose: false, mayMake: false, most: MAX_STATES })
   assert.deepEqual(bad, undefined)
 })
 
 test('a space created during a server replacement keeps its quorum', () => {
-  for (const level of [LEVELS.leaves - 1, LEVELS.leaves]) {
+  for (const level of [LEVELS.replacedMembers - 1, LEVELS.replacedMembers]) {
     const { bad } = searchModel({ level, mayLose: false, mayMake: true, most: MAX_STATES })
     assert.deepEqual(bad, undefined, `level ${level}`)
   }
