@@ -4,7 +4,7 @@
  */
 import { readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import { createServerConnection, type ServerConnection } from '../src/client/index.ts'
+import { createServerConnection, type ServerConnection } from '../src/client/rpc/index.ts'
 import { Skein, type Client } from '../src/index.ts'
 import { deploy } from '../src/lab/real/index.ts'
 import {

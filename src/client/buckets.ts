@@ -27,9 +27,8 @@ import {
   type RuleFlaw,
   type RuleSummary,
 } from '../protocol/wire/index.ts'
-import type { Call } from './rpc/calls.ts'
+import type { Call, CallOptions } from './rpc/index.ts'
 import { createSingleObjectCalls, type SingleObjectCalls } from './single-objects.ts'
-import type { CallOptions } from './types.ts'
 
 /** A bucket, as `buckets.list` reports it. */
 export type BucketInfo = {

@@ -1,7 +1,6 @@
 /** Validates a client's options, so that misconfiguration fails fast with a clear cause. */
 import { failure, SkeinError } from '../platform/base/index.ts'
-import { checkTypes } from './option-type-checks.ts'
-import type { ClientOptions } from './types.ts'
+import { checkTypes, type ClientOptions } from './rpc/index.ts'
 
 const MAX_NAME_LENGTH = 100
 

@@ -6,7 +6,16 @@ import { createAvailableWatches } from './available/available-watch.ts'
 import { createDeviceCalls } from './available/device-calls.ts'
 import { createExchanges } from './available/exchange.ts'
 import { createOwnWrites } from './available/read-your-writes.ts'
-import { createCalls, streamServersOf, type Calls } from './rpc/calls.ts'
+import {
+  createCalls,
+  streamServersOf,
+  checkTypes,
+  observed,
+  createStreamPool,
+  createWatchStreams,
+  type Calls,
+  type ClientOptions,
+} from './rpc/index.ts'
 import { checkOptions } from './client-options.ts'
 import { createConflictBackoff } from './conflict-backoff.ts'
 import { createClusterTime } from './primitives/cluster-time.ts'
@@ -17,25 +26,20 @@ import { mergeCalls } from './keys/coalescing.ts'
 import { createLeases } from './leases/leases.ts'
 import { createMemberCalls } from './members.ts'
 import { availableWithNameChecks, shardedWithNameChecks, withNameChecks } from './option-table.ts'
-import { checkTypes } from './option-type-checks.ts'
 import { createWarnOnce } from './pitfalls.ts'
-import { observed } from './rpc/call-reporting.ts'
 import { createScalingCalls } from './scaling.ts'
 import { createServerCalls } from './server-calls.ts'
 import { createBucketCalls } from './buckets.ts'
 import { createSpaceCalls, inSpace } from './spaces.ts'
 import { createForeignLeases } from './leases/foreign-leases.ts'
 import { createTtlLeases } from './leases/ttl-leases.ts'
-import { createStreamPool } from './rpc/stream-pool.ts'
 import type { Client } from './interface.ts'
-import type { ClientOptions } from './types.ts'
 import { undo } from './undo/undo.ts'
 import { createUserCalls } from './users.ts'
 import { scopeOf } from './watches/view-scope.ts'
 import { createView } from './watches/views.ts'
 import { openShardedSpace, type ShardedSpace } from './sharded/sharded-space.ts'
 import { openWatch, type WatchHost } from './watches/watch.ts'
-import { createWatchStreams } from './watches/watch-streams.ts'
 
 /**
  * Creates a client, which connects on first use. Throws `invalid-request` for invalid options.

@@ -66,8 +66,7 @@ export type { Lock, LockOptions } from './locks/lock.ts'
 export type { HoldOptions, WaitOptions } from './wait-scope.ts'
 export type { Codec } from './codec.ts'
 export { codecs } from './codec.ts'
-export type { UserOptions } from './rpc/credentials.ts'
-export type { HedgeOptions } from './rpc/hedging.ts'
+export type { UserOptions, HedgeOptions, CallOptions, CallReport, ClientOptions, ReadOptions } from './rpc/index.ts'
 export type { Entry } from './keys/entry.ts'
 export type { DeleteOptions, Deletion, Operations, PutOptions, ViewRange } from './keys/operations.ts'
 export type { PermissionType, RolePermission, UserCalls } from './users.ts'
@@ -193,19 +192,7 @@ export type { ShardedWatch, ShardedWatchOptions } from './sharded/sharded-watch.
 export type { ShardedScan, ShardedScanOptions } from './sharded/sharded-scan.ts'
 export type { PresignOptions } from './single-objects.ts'
 export type { Client } from './interface.ts'
-export type {
-  CallOptions,
-  CallReport,
-  ClientOptions,
-  Keys,
-  ReadOptions,
-  Watch,
-  WatchBatch,
-  WatchCalls,
-  WatchEvent,
-  WatchOptions,
-  WriteResponse,
-} from './types.ts'
+export type { Keys, Watch, WatchBatch, WatchCalls, WatchEvent, WatchOptions, WriteResponse } from './types.ts'
 export type {
   Following,
   FollowOptions,
@@ -218,18 +205,7 @@ export type {
 } from './watches/view-types.ts'
 export type { PartitionView } from './watches/views.ts'
 export type { GrantOptions, Lease, LeaseCalls, LeaseName, LeaseTimes } from './lease-types.ts'
-// Callback-based internals that servers use to join clusters, forward calls and write on behalf of clients.
-export type { CallResult, ServerIdentity, OpenStream, ServerConnection } from './rpc/connection.ts'
-export { createServerConnection } from './rpc/connection.ts'
-export type { StreamServers } from './rpc/failover-stream.ts'
-export type { Slot as SessionSlot } from './rpc/sessions.ts'
-export { createSessions } from './rpc/sessions.ts'
-export { classifyFailure } from './classify-error.ts'
-export type { LeaseStream } from './leases/keep-alive-stream.ts'
 export type { TtlOptions } from './leases/ttl-leases.ts'
-export { createLeaseStream } from './leases/keep-alive-stream.ts'
-export type { Watcher, WatchStreams } from './watches/watch-streams.ts'
-export { createWatchStreams } from './watches/watch-streams.ts'
 // Job and lock inspection, for operator tools.
 export type { Contender, LockQueue } from './locks/list-locks.ts'
 export { lockLines } from './locks/list-locks.ts'

@@ -28,10 +28,15 @@ import {
 } from '../protocol/wire/index.ts'
 import { GRPC_STATUS, type Metadata } from '../protocol/http/index.ts'
 import type { Address } from '../platform/world/index.ts'
-import type { Borrowed, Call, CallAt } from './rpc/calls.ts'
-import type { OpenStream, ServerConnection } from './rpc/connection.ts'
-import { classifyFailure } from './classify-error.ts'
-import type { CallOptions } from './types.ts'
+import {
+  classifyFailure,
+  type Borrowed,
+  type Call,
+  type CallAt,
+  type OpenStream,
+  type ServerConnection,
+  type CallOptions,
+} from './rpc/index.ts'
 
 /** A chunk of a snapshot, and roughly how many bytes follow. That is 0 only for the last chunk. */
 export type SnapshotPart = {

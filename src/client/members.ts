@@ -12,8 +12,7 @@ import {
   type MemberListResponse,
   type MemberUpdateRequest,
 } from '../protocol/etcd/index.ts'
-import type { Call } from './rpc/calls.ts'
-import type { CallOptions } from './types.ts'
+import type { Call, CallOptions } from './rpc/index.ts'
 
 /**
  * Cluster membership calls. Each change resolves with the new member list. Errors: `member-not-found`, `member-exists`,

@@ -21,12 +21,9 @@ import {
   type RestoreResponse,
 } from '../protocol/wire/index.ts'
 import type { Address, World } from '../platform/world/index.ts'
-import { createCalls, type Calls } from './rpc/calls.ts'
-import type { OpenStream } from './rpc/connection.ts'
-import { classifyFailure } from './classify-error.ts'
+import { createCalls, classifyFailure, type Calls, type OpenStream, type ClientOptions } from './rpc/index.ts'
 import { openSnapshot, type SnapshotPart } from './maintenance.ts'
 import { maintenanceHost } from './server-calls.ts'
-import type { ClientOptions } from './types.ts'
 
 /** The RPCs that back up and restore S3 objects. Every method rejects with `SkeinError`. */
 export interface ObjectBackupCalls {

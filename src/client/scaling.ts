@@ -2,8 +2,7 @@
 import { failure, SkeinError } from '../platform/base/index.ts'
 import type { ScalingStatus, SetPolicyRequest } from '../protocol/wire/index.ts'
 import { SCALING_PATHS, SCALING_STATUS, SCALING_STATUS_REQUEST, SET_POLICY_REQUEST } from '../protocol/wire/index.ts'
-import type { Call } from './rpc/calls.ts'
-import type { CallOptions } from './types.ts'
+import type { Call, CallOptions } from './rpc/index.ts'
 
 /** The client's calls for autoscaling. */
 export interface ScalingCalls {

@@ -2,10 +2,8 @@
 import { EMPTY, failure, SkeinError, type Failure } from '../platform/base/index.ts'
 import { decodeStatusResponse, encodeMoveLeaderRequest, type StatusResponse } from '../protocol/etcd/index.ts'
 import type { Address } from '../platform/world/index.ts'
-import type { Calls } from './rpc/calls.ts'
-import { checkedEndpoint } from './rpc/endpoints.ts'
+import { checkedEndpoint, type Calls, type CallOptions } from './rpc/index.ts'
 import { createMaintenance, type Maintenance, type MaintenanceHost } from './maintenance.ts'
-import type { CallOptions } from './types.ts'
 
 /** The client's calls that inspect and maintain servers. */
 export interface ServerCalls {

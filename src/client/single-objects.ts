@@ -8,8 +8,7 @@ import {
   encodePresignRequest,
   FILES_PATHS,
 } from '../protocol/wire/index.ts'
-import type { Call } from './rpc/calls.ts'
-import type { CallOptions } from './types.ts'
+import type { Call, CallOptions } from './rpc/index.ts'
 import { encodeWritableName } from './well-formed-names.ts'
 
 /** One version of an object, or a delete marker. */

@@ -24,8 +24,7 @@ import {
   type SpaceView,
 } from '../protocol/wire/index.ts'
 import type { Bytes } from './bytes.ts'
-import type { Call } from './rpc/calls.ts'
-import type { CallOptions } from './types.ts'
+import type { Call, CallOptions } from './rpc/index.ts'
 import { encodeWritableName } from './well-formed-names.ts'
 import type { PermissionType } from './users.ts'
 

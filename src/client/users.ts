@@ -13,8 +13,8 @@ import {
   PERMISSION_TYPE,
 } from '../protocol/etcd/index.ts'
 import { keysOf } from './bytes.ts'
-import type { Call } from './rpc/calls.ts'
-import type { CallOptions, Keys } from './types.ts'
+import type { Call, CallOptions } from './rpc/index.ts'
+import type { Keys } from './types.ts'
 import { encodeWritableName } from './well-formed-names.ts'
 
 /** The kind of access that a role's permission grants on a key range. */

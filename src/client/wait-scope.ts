@@ -5,8 +5,7 @@
 import { failure, jitteredBackoffMs, SkeinError, DEFAULT_TTL_SECONDS } from '../platform/base/index.ts'
 import type { World } from '../platform/world/index.ts'
 import type { Lease, LeaseCalls } from './lease-types.ts'
-import { checkTypes } from './option-type-checks.ts'
-import type { Signals } from './rpc/abort-signals.ts'
+import { checkTypes, type Signals } from './rpc/index.ts'
 import type { WatchCalls } from './types.ts'
 
 /** The lease behind a lock, candidacy or job claim. `ttlSeconds` is ignored if there is a `lease`. */

@@ -4,7 +4,7 @@
  *
  * Without TLS, connections use checksums once every server supports them. Older connections close when idle.
  */
-import { createServerConnection, type ServerConnection } from '../client/index.ts'
+import { createServerConnection, type ServerConnection } from '../client/rpc/index.ts'
 import { withChecksummedDials } from '../api/listener/index.ts'
 import { peerTlsOf, type ServerOptions } from '../cluster/member/index.ts'
 import type { Address, Timer, World } from '../platform/world/index.ts'

@@ -4,7 +4,7 @@
  * effect, and the next one is tried.
  */
 import { failure, EMPTY } from '../platform/base/index.ts'
-import type { CallResult, OpenStream } from '../client/index.ts'
+import type { CallResult, OpenStream } from '../client/rpc/index.ts'
 import { toStatus } from '../api/etcd/index.ts'
 import type { Call } from '../api/listener/index.ts'
 import type { Traffic } from '../cluster/member/index.ts'

@@ -5,8 +5,13 @@
  */
 import type { Failure, FailureCode, Result } from '../platform/base/index.ts'
 import { clusterId, EMPTY, err, failure, memberId, ok, utf8 } from '../platform/base/index.ts'
-import type { CallResult, ServerIdentity, ServerConnection } from '../client/index.ts'
-import { createServerConnection, classifyFailure } from '../client/index.ts'
+import {
+  createServerConnection,
+  classifyFailure,
+  type CallResult,
+  type ServerIdentity,
+  type ServerConnection,
+} from '../client/rpc/index.ts'
 import { equalProofs, proveKey } from '../replication/transport/index.ts'
 import { rootToken, type AskToJoin, type BootstrapInfo } from '../cluster/member/index.ts'
 import type { Member } from '../protocol/etcd/index.ts'

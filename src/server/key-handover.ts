@@ -7,7 +7,7 @@
 import { EMPTY, err, failure, ok, type Failure, type Result } from '../platform/base/index.ts'
 import { toStatus } from '../api/etcd/index.ts'
 import type { Call, UnaryHandler } from '../api/listener/index.ts'
-import { classifyFailure, createServerConnection } from '../client/index.ts'
+import { classifyFailure, createServerConnection } from '../client/rpc/index.ts'
 import { CLUSTER_KEY_BYTES, type FetchKey, type KeyHandover } from '../cluster/member/index.ts'
 import type { Server } from '../cluster/spaces/index.ts'
 import { addressOfUrl, parseAddress, type Address, type TlsOptions, type World } from '../platform/world/index.ts'

@@ -2,7 +2,7 @@
  * Forwards a large Range without buffering it: asks the replica for a RangeStream, and writes its messages to the
  * client as the slices of one response. The client's backpressure reaches the replica.
  */
-import type { OpenStream } from '../client/index.ts'
+import type { OpenStream } from '../client/rpc/index.ts'
 import type { Call, SlicedResponse } from '../api/listener/index.ts'
 import { toStatus } from '../api/etcd/index.ts'
 import { decodeRangeStreamResponse } from '../protocol/etcd/index.ts'

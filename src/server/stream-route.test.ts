@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { failure } from '../platform/base/index.ts'
-import type { OpenStream } from '../client/index.ts'
+import type { OpenStream } from '../client/rpc/index.ts'
 import { createSimulation, type Simulation } from '../lab/index.ts'
 import type { StreamCall, StreamHandlers } from '../api/listener/index.ts'
 import { routeStream, type ForwardCallbacks, type StreamPlace } from './stream-route.ts'

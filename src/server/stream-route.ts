@@ -3,7 +3,7 @@
  * the stream. Backpressure reaches the client, so this server buffers little.
  */
 import { failure, type Failure } from '../platform/base/index.ts'
-import type { OpenStream } from '../client/index.ts'
+import type { OpenStream } from '../client/rpc/index.ts'
 import { toStatus } from '../api/etcd/index.ts'
 import type { StreamCall, StreamHandler, StreamHandlers } from '../api/listener/index.ts'
 import type { Address, World } from '../platform/world/index.ts'

@@ -19,6 +19,7 @@ export const LAYERS: readonly string[] = [
 ]
 
 const PROTOCOL = ['protocol/http', 'protocol/etcd', 'protocol/wire'] as const
+const RPC = 'client/rpc'
 const TASKS = 'platform/tasks'
 const LOG_AND_ENGINE = ['storage/wal', 'storage/engine'] as const
 const REPLICATION = ['replication/replica', 'replication/crdt', 'replication/transport'] as const
@@ -50,18 +51,19 @@ export const MODULES: Readonly<Record<string, readonly string[] | 'any'>> = {
   'cluster/spaces': [TASKS, 'cluster/placement', 'cluster/member', ...REPLICATION, ...LOG_AND_ENGINE, ...PROTOCOL],
   'api/listener': PROTOCOL,
   'api/etcd': [TASKS, ...API, 'cluster/member', 'cluster/spaces', 'storage/mvcc', 'replication/crdt', ...PROTOCOL],
-  client: PROTOCOL,
+  [RPC]: PROTOCOL,
+  client: [RPC, ...PROTOCOL],
   // Browsers and phones load as little as possible.
   'client/offline': [],
-  'objects/metadata': [TASKS, 'storage/blobs', 'api/etcd', 'client', ...PROTOCOL],
-  'objects/s3': [TASKS, 'storage/blobs', ...API, 'client', 'objects/metadata', ...PROTOCOL],
+  'objects/metadata': [TASKS, 'storage/blobs', 'api/etcd', RPC, ...PROTOCOL],
+  'objects/s3': [TASKS, 'storage/blobs', ...API, RPC, 'objects/metadata', ...PROTOCOL],
   'objects/placement-groups': [
     TASKS,
     'cluster/placement',
     'storage/blobs',
     'objects/metadata',
     ...API,
-    'client',
+    RPC,
     ...PROTOCOL,
   ],
   // The console bundles this module for browsers.
@@ -123,7 +125,7 @@ export const MODULES: Readonly<Record<string, readonly string[] | 'any'>> = {
     'cluster/spaces',
     'replication/transport',
     ...API,
-    'client',
+    RPC,
     'storage/blobs',
     'objects/metadata',
     'objects/s3',

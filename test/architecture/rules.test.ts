@@ -48,6 +48,8 @@ const EXAMPLES: readonly {
       ['src/cluster/member/a.ts', "import { openNodeWorld } from '../../platform/world/node/index.ts'"],
       ['src/lab/sim-a.ts', "import { openNodeWorld } from '../platform/world/node/index.ts'"],
       ['src/lab/a.ts', "import { x } from '../cli/main.ts'"],
+      ['src/client/rpc/a.ts', "import type { x } from '../queue/b.ts'"],
+      ['src/server/a.ts', "import { x } from '../client/index.ts'"],
       ['src/client/a.ts', "const x = import('../cluster/member/index.ts')"],
       ['src/raft/a.ts', "import '../../test/a.ts'"],
       ['src/unheard/a.ts', "import { x } from '../raft/index.ts'"],
@@ -112,7 +114,6 @@ const EXAMPLES: readonly {
   {
     rule: 'depend on its core',
     bad: [
-      ['src/client/rpc/a.ts', "import type { x } from '../queue/b.ts'"],
       ['src/client/bytes.ts', "import { x } from './leases/b.ts'"],
       ['src/client/keys/a.ts', "import { x } from '../watches/b.ts'"],
       ['src/client/queue/a.ts', "import type { Client } from '../interface.ts'"],

@@ -16,7 +16,7 @@ export type Rule = {
 
 /**
  * The features of the client, and which others each may import. All stand on the client's core, which knows none of
- * them: the folder `calls`, and the files beside it that are not named here.
+ * them: the module `rpc`, and the files beside it that are not named here.
  */
 const FEATURES: Readonly<Record<string, readonly string[]>> = {
   leases: [],

@@ -1,7 +1,8 @@
 /** The Lock service waits with an internal watch, whose revision is compacted when the server installs a snapshot. */
 import assert from 'node:assert/strict'
 import { utf8 } from '../../platform/base/index.ts'
-import { connectClient, createServerConnection } from '../../client/index.ts'
+import { connectClient } from '../../client/index.ts'
+import { createServerConnection } from '../../client/rpc/index.ts'
 import { GRPC_STATUS } from '../../protocol/http/index.ts'
 import type { SimServer } from '../../lab/index.ts'
 import { LOCK_REQUEST } from '../../protocol/etcd/index.ts'

@@ -21,7 +21,7 @@ import {
   WRITE_ACTION,
 } from '../../protocol/wire/index.ts'
 import type { AvailableWatches } from './available-watch.ts'
-import type { Call } from '../rpc/calls.ts'
+import type { Call } from '../rpc/index.ts'
 
 /** Values per backup record. Restoring a counter takes two operations, and a request allows at most 128. */
 const RECORD_CHANGES = 60

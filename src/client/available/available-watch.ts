@@ -11,12 +11,9 @@ import type { AvailableWatchResponse, AvailableChange as WireChange } from '../.
 import { AVAILABLE_PATHS, decodeAvailableWatchResponse, encodeAvailableWatch } from '../../protocol/wire/index.ts'
 import { changeOf, type AvailableChange } from './available-change.ts'
 import { toBytes, type Bytes } from '../bytes.ts'
-import { cancelled } from '../rpc/cancellation.ts'
+import { cancelled, createFailoverStream, type Signals, type StreamPool } from '../rpc/index.ts'
 import { codecs, type Codec } from '../codec.ts'
 import type { OwnWrites } from './read-your-writes.ts'
-import { createFailoverStream } from '../rpc/failover-stream.ts'
-import type { Signals } from '../rpc/abort-signals.ts'
-import type { StreamPool } from '../rpc/stream-pool.ts'
 
 const READ_AHEAD_CHANGES = 1_000
 const READ_AHEAD_BYTES = 1024 * 1024

@@ -23,11 +23,9 @@ import type { DeviceCalls } from './device-calls.ts'
 import type { Exchange } from './exchange.ts'
 import type { AvailableWatch, AvailableWatches, AvailableWatchOptions } from './available-watch.ts'
 import { toBytes, type Bytes } from '../bytes.ts'
-import type { Call } from '../rpc/calls.ts'
+import { checkTypes, type Call, type CallOptions } from '../rpc/index.ts'
 import { codecs, decodeValue, encodeValue, checkedCodec, type Codec } from '../codec.ts'
 import type { OwnWrites } from './read-your-writes.ts'
-import { checkTypes } from '../option-type-checks.ts'
-import type { CallOptions } from '../types.ts'
 import { encodeWritableName, rejectWritesIfMalformed } from '../well-formed-names.ts'
 
 /** The options of a read in an available space. */

@@ -6,10 +6,7 @@ import { failure, type Failure } from '../../platform/base/index.ts'
 import type { Metadata } from '../../protocol/http/index.ts'
 import { DEVICE_PATHS } from '../../protocol/wire/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import type { Calls } from '../rpc/calls.ts'
-import { CLOSED } from '../rpc/cancellation.ts'
-import { createFailoverStream } from '../rpc/failover-stream.ts'
-import type { StreamPool } from '../rpc/stream-pool.ts'
+import { CLOSED, createFailoverStream, type Calls, type StreamPool } from '../rpc/index.ts'
 
 /** Timeout of a proxied call. It is below the ten seconds after which an offline client retries. */
 const TIMEOUT_MS = 8_000

@@ -5,9 +5,7 @@
 import { failure, SkeinError, type Failure } from '../../platform/base/index.ts'
 import type { Dot } from '../../protocol/wire/index.ts'
 import { AVAILABLE_PATHS, createReassembler, decodeExchangeFrame, toExchangeFrames } from '../../protocol/wire/index.ts'
-import { CLOSED } from '../rpc/cancellation.ts'
-import { createFailoverStream, MAX_NEW_TOKENS } from '../rpc/failover-stream.ts'
-import type { StreamPool } from '../rpc/stream-pool.ts'
+import { CLOSED, createFailoverStream, MAX_NEW_TOKENS, type StreamPool } from '../rpc/index.ts'
 
 /** Longer than a server searches for a replica, so that the client gets its error. */
 const OPEN_TIMEOUT_MS = 8_000

@@ -5,7 +5,7 @@ import type { Bytes } from '../bytes.ts'
 import type { Entry } from './entry.ts'
 import type { Operation } from './transaction.ts'
 import type { KeyCalls } from './key-types.ts'
-import type { CallOptions } from '../types.ts'
+import type { CallOptions } from '../rpc/index.ts'
 
 /** Operations per transaction; etcd's default limit is 128. */
 const MAX_OPERATIONS = 100

@@ -2,9 +2,8 @@
 import { SkeinError } from '../../platform/base/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { forecastQuota, readBounds } from './history.ts'
-import { createCalls } from '../rpc/calls.ts'
+import { createCalls, type ClientOptions } from '../rpc/index.ts'
 import { inSpace } from '../spaces.ts'
-import type { ClientOptions } from '../types.ts'
 
 /** More than any quota: only for writes that do not fit does a server work out what compaction would free. */
 const UNFITTING_BYTES = 2 ** 48

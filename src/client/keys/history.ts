@@ -4,9 +4,8 @@ import type { KeyValue } from '../../protocol/etcd/index.ts'
 import type { HistoryChange, HistoryRequest, HistoryResponse } from '../../protocol/wire/index.ts'
 import { decodeHistoryResponse, encodeHistoryRequest, HISTORY_PATH } from '../../protocol/wire/index.ts'
 import { keysOf, type Interval } from '../bytes.ts'
-import type { Call } from '../rpc/calls.ts'
-import { checkTypes } from '../option-type-checks.ts'
-import type { CallOptions, Keys } from '../types.ts'
+import { checkTypes, type Call, type CallOptions } from '../rpc/index.ts'
+import type { Keys } from '../types.ts'
 
 /** The keys and the period that `history` reads. */
 export type HistoryOptions = Keys &

@@ -18,7 +18,7 @@ import {
 } from '../../protocol/etcd/index.ts'
 import { DO_PATH } from '../../protocol/wire/index.ts'
 import { keysOf, toBytes, withBytes } from '../bytes.ts'
-import type { Call } from '../rpc/calls.ts'
+import type { Call, CallOptions } from '../rpc/index.ts'
 import { leaseId } from '../lease-types.ts'
 import { checkDeletedRange } from './deleted-range.ts'
 import { writeMany } from './bulk.ts'
@@ -30,7 +30,7 @@ import { createScan } from './scan.ts'
 import { touch, type KeyLeases } from './touch.ts'
 import { createTransaction } from './transaction.ts'
 import type { KeyCalls } from './key-types.ts'
-import type { CallOptions, WriteResponse } from '../types.ts'
+import type { WriteResponse } from '../types.ts'
 import { encodeWritableName } from '../well-formed-names.ts'
 
 export function createKeyCalls(call: Call, leases: KeyLeases, warnOnce: WarnOnce, clientOf: () => KeyCalls): KeyCalls {

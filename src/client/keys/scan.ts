@@ -8,8 +8,7 @@
 import { SkeinError } from '../../platform/base/index.ts'
 import { SORT_ORDER, type KeyValue, type RangeRequest, type RangeResponse } from '../../protocol/etcd/index.ts'
 import { keyAfter, type Interval } from '../bytes.ts'
-import { isOtherCluster, otherCluster } from '../rpc/cluster-identity.ts'
-import type { ReadOptions } from '../types.ts'
+import { isOtherCluster, otherCluster, type ReadOptions } from '../rpc/index.ts'
 
 const FIRST_PAGE_ENTRIES = 100
 const MAX_PAGE_ENTRIES = 10_000

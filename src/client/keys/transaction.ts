@@ -11,7 +11,7 @@ import { COMPARE_RESULT, COMPARE_TARGET } from '../../protocol/etcd/index.ts'
 import { encodeValue, type Codec } from '../codec.ts'
 import type { Entry } from './entry.ts'
 import type { WarnOnce } from '../pitfalls.ts'
-import type { CallOptions } from '../types.ts'
+import type { CallOptions } from '../rpc/index.ts'
 
 /** A transaction compare, built by `view.when(key)`. */
 export type Comparison = {

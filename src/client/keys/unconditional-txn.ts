@@ -2,7 +2,7 @@
 import { failure, SkeinError } from '../../platform/base/index.ts'
 import type { Operation, ResultsOf } from './transaction.ts'
 import type { KeyCalls } from './key-types.ts'
-import type { CallOptions } from '../types.ts'
+import type { CallOptions } from '../rpc/index.ts'
 
 export async function commitUnconditionally<const Operations extends readonly Operation<unknown>[]>(
   client: KeyCalls,

@@ -4,10 +4,7 @@
  */
 import { failure, SkeinError, type Failure } from '../../platform/base/index.ts'
 import type { Timer, World } from '../../platform/world/index.ts'
-import { cancelled } from '../rpc/cancellation.ts'
-import type { TrackedLease, LeaseStream } from './keep-alive-stream.ts'
-import type { Signals } from '../rpc/abort-signals.ts'
-import type { CallOptions } from '../types.ts'
+import { cancelled, type TrackedLease, type LeaseStream, type Signals, type CallOptions } from '../rpc/index.ts'
 
 const TIMEOUT_MS = 10_000
 /** The lease TTL assumed until the first keep-alive response. A third of it without a response triggers a failover. */

@@ -11,13 +11,16 @@ import {
   encodeLeaseTimeToLiveRequest,
 } from '../../protocol/etcd/index.ts'
 import { PIN_TTL_SECONDS, pinName, type HistoryPin } from '../../protocol/wire/index.ts'
-import type { Call } from '../rpc/calls.ts'
-import type { StreamServers } from '../rpc/failover-stream.ts'
+import {
+  createLeaseStream,
+  type Call,
+  type StreamServers,
+  type TrackedLease,
+  type Signals,
+  type CallOptions,
+} from '../rpc/index.ts'
 import { createLeaseRenewals } from './keep-alive-once.ts'
-import { createLeaseStream, type TrackedLease } from './keep-alive-stream.ts'
 import type { Lease, LeaseCalls } from '../lease-types.ts'
-import type { Signals } from '../rpc/abort-signals.ts'
-import type { CallOptions } from '../types.ts'
 
 /** A one-off renewal that fails with one of these codes also aborts the holder's `Lease`. */
 const LEASE_LOST_CODES: ReadonlySet<FailureCode> = new Set<FailureCode>(['lease-not-found', 'wrong-cluster'])

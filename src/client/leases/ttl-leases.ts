@@ -4,7 +4,7 @@
  */
 import { failure, SkeinError } from '../../platform/base/index.ts'
 import type { Lease, LeaseCalls } from '../lease-types.ts'
-import { checkTypes } from '../option-type-checks.ts'
+import { checkTypes } from '../rpc/index.ts'
 
 /** When a written key expires. Without these options, a write removes the key's TTL. */
 export type TtlOptions = {

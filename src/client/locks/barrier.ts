@@ -12,7 +12,7 @@ import { enter, readWaiters, readRanges, stillExists, type CoordinationHost, typ
 import type { HoldOptions, ClientEnvironment, WaitOptions } from '../wait-scope.ts'
 import { createScope, nextChange, startHold } from '../wait-scope.ts'
 import type { StoreCalls } from '../store-calls.ts'
-import type { CallOptions } from '../types.ts'
+import type { CallOptions } from '../rpc/index.ts'
 
 /** A gate that blocks waiting clients while it is raised. */
 export interface Barrier {

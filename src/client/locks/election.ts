@@ -10,7 +10,7 @@ import { readWaiters, readRanges, stillExists, type CoordinationHost, type Waite
 import type { Held } from './lock-handle.ts'
 import { acquire, type LockOptions } from './lock.ts'
 import { createScope, nextChange, type WaitOptions } from '../wait-scope.ts'
-import type { CallOptions } from '../types.ts'
+import type { CallOptions } from '../rpc/index.ts'
 
 /** A won election, held until this client resigns or loses its lease. */
 export interface Leadership extends Held {

@@ -9,7 +9,7 @@ import { toBytes, type Bytes } from '../bytes.ts'
 import { commitUnconditionally } from '../keys/unconditional-txn.ts'
 import { expected, type Operation } from '../keys/transaction.ts'
 import type { StoreCalls } from '../store-calls.ts'
-import type { CallOptions } from '../types.ts'
+import type { CallOptions } from '../rpc/index.ts'
 
 /** A holder or waiter of a lock or election. */
 export type Contender = {

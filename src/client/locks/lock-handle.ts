@@ -2,7 +2,7 @@
 import { failure, SkeinError, text, DEFAULT_TTL_SECONDS } from '../../platform/base/index.ts'
 import { checkOperations, type Comparison, type Operation, type ResultsOf } from '../keys/transaction.ts'
 import { isTransient, type HolderLease } from '../wait-scope.ts'
-import type { CallOptions } from '../types.ts'
+import type { CallOptions } from '../rpc/index.ts'
 import { deletionOf, leave, stillExists, type CoordinationHost, type WaiterKey } from './wait-queue.ts'
 
 /** A lock or leadership, held until it is released or its lease is lost. */

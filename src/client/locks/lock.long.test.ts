@@ -10,7 +10,7 @@ import { connectClient, type Client } from '../index.ts'
 import { createKeyCleanup } from '../leases/key-cleanup.ts'
 import { createLeasePool } from '../leases/lease-pool.ts'
 import { createSignals } from '../rpc/abort-signals.ts'
-import type { CallOptions } from '../types.ts'
+import type { CallOptions } from '../rpc/options.ts'
 
 test('cancelling a lock during key creation leaves no key on the caller’s lease', async () => {
   const simulation = createSimulation({ seed: 1, yieldMacrotask })

@@ -17,7 +17,7 @@ import type { LeasePool } from '../leases/lease-pool.ts'
 import { nextChange, type HolderLease, type Scope, type ClientEnvironment } from '../wait-scope.ts'
 import type { Comparison } from '../keys/transaction.ts'
 import type { StoreCalls } from '../store-calls.ts'
-import type { CallOptions } from '../types.ts'
+import type { CallOptions } from '../rpc/index.ts'
 
 /** The dependencies of locks, elections and barriers. */
 export type CoordinationHost = {

@@ -9,7 +9,7 @@ import { EMPTY } from '../../platform/base/index.ts'
 import { decodeDescribeResponse, DESCRIBE_PATH } from '../../protocol/wire/index.ts'
 import { GRPC_STATUS } from '../../protocol/http/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import type { CallResult, ServerConnection } from '../rpc/connection.ts'
+import type { CallResult, ServerConnection } from '../rpc/index.ts'
 
 export interface ClusterTime {
   /** The cluster's current time, in Unix milliseconds. */

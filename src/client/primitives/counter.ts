@@ -4,10 +4,9 @@ import { toBytes, type Bytes } from '../bytes.ts'
 import type { CasUpdater, Step } from './cas-updates.ts'
 import { codecs, type Codec } from '../codec.ts'
 import { collisionError, unwrapCollision } from './name-collisions.ts'
-import { checkTypes } from '../option-type-checks.ts'
+import { checkTypes, type CallOptions } from '../rpc/index.ts'
 import { readUsage } from './rate-limit-codec.ts'
 import type { StoreCalls } from '../store-calls.ts'
-import type { CallOptions } from '../types.ts'
 import { createScope, type ClientEnvironment } from '../wait-scope.ts'
 
 /** The options of a counter's `add`. */

@@ -10,10 +10,9 @@ import type { ClusterTime } from './cluster-time.ts'
 import { primaryKey, deleteUsage, resolveKey, type LimitKey } from './rate-limit-keys.ts'
 import { unwrapCollision, type Names } from './name-collisions.ts'
 import { networkOf } from './ip-network.ts'
-import { checkTypes } from '../option-type-checks.ts'
+import { checkTypes, type CallOptions } from '../rpc/index.ts'
 import { ruleOf, type Allowance, type RateLimit, type Usage } from './rate-limit-algorithms.ts'
 import type { StoreCalls } from '../store-calls.ts'
-import type { CallOptions } from '../types.ts'
 import { encodeWritableName } from '../well-formed-names.ts'
 
 /** The result of `takeWith`. `results` is present only if the call was allowed and the operations ran. */

@@ -1,9 +1,7 @@
 /** Long-polls a server until a queue may have a job. The server wakes one client per job. */
 import { SkeinError } from '../../platform/base/index.ts'
 import { AWAIT_JOB_PATH, encodeAwaitJobRequest } from '../../protocol/wire/index.ts'
-import { CLOSED } from '../rpc/cancellation.ts'
-import { createFailoverStream, type StreamServers } from '../rpc/failover-stream.ts'
-import type { Signals } from '../rpc/abort-signals.ts'
+import { CLOSED, createFailoverStream, type StreamServers, type Signals } from '../rpc/index.ts'
 
 const OPEN_TIMEOUT_MS = 2_000
 

@@ -5,7 +5,7 @@
  * single-attempt job never starts twice, and a poison job that stops its machines cannot move on for ever.
  */
 import { failure, SkeinError } from '../../platform/base/index.ts'
-import type { Signals } from '../rpc/abort-signals.ts'
+import type { Signals } from '../rpc/index.ts'
 import { metadataOf, requeue } from './claimed-job.ts'
 import type { ClaimedJob, Session } from './session.ts'
 

@@ -17,7 +17,7 @@ import type { KeyCleanup } from '../leases/key-cleanup.ts'
 import type { TtlLeases } from '../leases/ttl-leases.ts'
 import type { Names } from '../primitives/name-collisions.ts'
 import { warnUnknownOptions } from '../unknown-options.ts'
-import { checkTypes } from '../option-type-checks.ts'
+import { checkTypes, type CallOptions } from '../rpc/index.ts'
 import { doneJob, doneJobs } from './completed-jobs.ts'
 import { cancelJob } from './cancel.ts'
 import { markOf } from './claims.ts'
@@ -54,7 +54,6 @@ import { checkHold, type HoldOptions, type ClientEnvironment, type WaitOptions }
 import type { Operation } from '../keys/transaction.ts'
 import { createErrorReporter } from '../background-errors.ts'
 import type { StoreCalls } from '../store-calls.ts'
-import type { CallOptions } from '../types.ts'
 import { encodeWritableName } from '../well-formed-names.ts'
 
 /** The dependencies shared by all of a client's queues. */

@@ -5,7 +5,7 @@
 import { EMPTY, latin1, text } from '../../platform/base/index.ts'
 import { keyAfter, prefixEnd, prefixInterval, toBytes, type Bytes } from '../bytes.ts'
 import type { StoreCalls } from '../store-calls.ts'
-import type { CallOptions } from '../types.ts'
+import type { CallOptions } from '../rpc/index.ts'
 
 /** The options of `queues`. */
 export type QueuesOptions = CallOptions & {

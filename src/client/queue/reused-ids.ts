@@ -13,7 +13,7 @@ import { codecs } from '../codec.ts'
 import type { Entry } from '../keys/entry.ts'
 import { expected, type Comparison, type Operation } from '../keys/transaction.ts'
 import type { StoreCalls } from '../store-calls.ts'
-import type { CallOptions } from '../types.ts'
+import type { CallOptions } from '../rpc/index.ts'
 import type { View } from '../watches/view-types.ts'
 import { keyIn, type Records } from './key-layout.ts'
 

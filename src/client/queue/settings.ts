@@ -4,7 +4,7 @@
  */
 import { failure, SkeinError, utf8 } from '../../platform/base/index.ts'
 import { flowIn, jsonObjectIn, MAX_SETTINGS_BYTES, type FlowSettings } from '../../protocol/wire/index.ts'
-import type { CallOptions } from '../types.ts'
+import type { CallOptions } from '../rpc/index.ts'
 import { changedFlow } from './flow-settings.ts'
 import { SETTINGS, type Records } from './key-layout.ts'
 

@@ -1,7 +1,7 @@
 /** The public types of queues and jobs. */
 import type { HoldOptions, WaitOptions } from '../wait-scope.ts'
 import type { Comparison, Operation } from '../keys/transaction.ts'
-import type { CallOptions } from '../types.ts'
+import type { CallOptions } from '../rpc/index.ts'
 import type { QueueConfiguration } from './configure.ts'
 import type { DoneJob } from './completed-jobs.ts'
 import type { JobGroup } from './groups.ts'

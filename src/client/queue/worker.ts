@@ -3,7 +3,7 @@ import { callback, failure, messageOf, SkeinError, type OptionNames } from '../.
 import type { Timer } from '../../platform/world/index.ts'
 import { MAX_BATCH_JOBS } from '../../protocol/wire/index.ts'
 import { warnUnknownOptions } from '../unknown-options.ts'
-import { checkTypes } from '../option-type-checks.ts'
+import { checkTypes } from '../rpc/index.ts'
 import { isTransient, type HoldOptions } from '../wait-scope.ts'
 import { isOperation, type Operation } from '../keys/transaction.ts'
 import { createErrorReporter, type ErrorReporter } from '../background-errors.ts'

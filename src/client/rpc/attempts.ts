@@ -9,7 +9,7 @@ import { cancelled, CLOSED } from './cancellation.ts'
 import type { WriteTracker } from './write-tracker.ts'
 import type { CallResult, ServerIdentity, ServerConnection } from './connection.ts'
 import type { DirectServer } from './direct-connections.ts'
-import { classifyFailure, type Verdict } from '../classify-error.ts'
+import { classifyFailure, type Verdict } from './classify-error.ts'
 
 /**
  * A call also tries another server after this long without a response: the first may not know that it lost its leader.

@@ -1,6 +1,6 @@
 /** Reports each call to the `onCall` hook, for metrics and logs. */
 import { callback, SkeinError } from '../../platform/base/index.ts'
-import type { CallReport } from '../types.ts'
+import type { CallReport } from './options.ts'
 import type { Call, Calls } from './calls.ts'
 
 export function observed(calls: Calls, onCall: ((report: CallReport) => void) | undefined): Calls {

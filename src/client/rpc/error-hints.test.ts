@@ -6,7 +6,7 @@ import { createSimCluster, createSimulation } from '../../lab/index.ts'
 import { GRPC_STATUS } from '../../protocol/http/index.ts'
 import { PUT_DEFAULTS } from '../../protocol/etcd/index.ts'
 import { yieldMacrotask } from '../../platform/world/node/index.ts'
-import { classifyFailure } from '../classify-error.ts'
+import { classifyFailure } from './classify-error.ts'
 import { connectClient, type Client } from '../index.ts'
 
 const key = new Uint8Array(1)

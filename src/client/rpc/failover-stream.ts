@@ -10,7 +10,7 @@ import { jitteredBackoffMs, type Failure } from '../../platform/base/index.ts'
 import type { Metadata } from '../../protocol/http/index.ts'
 import type { Timer, World } from '../../platform/world/index.ts'
 import type { CallResult, OpenStream, ServerConnection } from './connection.ts'
-import { endsStreams, classifyFailure } from '../classify-error.ts'
+import { endsStreams, classifyFailure } from './classify-error.ts'
 
 /** Auth token refreshes before an auth error is final. Each change of users or roles can invalidate a fresh token. */
 export const MAX_NEW_TOKENS = 5

@@ -1,6 +1,6 @@
 /** Types shared by the retry logic: a request, an attempt's result, and the dependencies. */
 import type { Metadata } from '../../protocol/http/index.ts'
-import type { Verdict } from '../classify-error.ts'
+import type { Verdict } from './classify-error.ts'
 import type { Balancer } from './balancer.ts'
 import type { Budget } from './retry-budget.ts'
 import type { ServerConnection } from './connection.ts'

@@ -6,16 +6,22 @@
 import { failure, SkeinError } from '../../platform/base/index.ts'
 import { keysOfTransaction, rejectCrossPartition, type KeyInterval } from '../../protocol/wire/index.ts'
 import { keysOf, toBytes, withBytes } from '../bytes.ts'
-import { streamServersOf, type Calls } from '../rpc/calls.ts'
-import { observed } from '../rpc/call-reporting.ts'
+import {
+  streamServersOf,
+  observed,
+  createWatchStreams,
+  type Calls,
+  type CallOptions,
+  type ClientOptions,
+  type WatchStreams,
+} from '../rpc/index.ts'
 import { createKeyCalls } from '../keys/key-calls.ts'
 import type { KeyCalls } from '../keys/key-types.ts'
 import { createTransaction } from '../keys/transaction.ts'
 import { leaseId } from '../lease-types.ts'
 import type { WarnOnce } from '../pitfalls.ts'
-import type { CallOptions, ClientOptions, Watch, WatchOptions } from '../types.ts'
+import type { Watch, WatchOptions } from '../types.ts'
 import { openWatch } from '../watches/watch.ts'
-import { createWatchStreams, type WatchStreams } from '../watches/watch-streams.ts'
 import { isWrongShard, redirectIn } from './redirects.ts'
 import { callsOfShard } from './shard-calls.ts'
 import type { Shard, ShardMap } from './shard-map.ts'

@@ -6,11 +6,15 @@ import { EMPTY, type Result } from '../../platform/base/index.ts'
 import { GRPC_STATUS, type Metadata } from '../../protocol/http/index.ts'
 import type { DescribeResponse } from '../../protocol/wire/index.ts'
 import { decodeDescribeResponse, DESCRIBE_PATH, SPACE_METADATA } from '../../protocol/wire/index.ts'
-import type { Calls } from '../rpc/calls.ts'
-import type { UnaryRequest, CallResult, ServerConnection } from '../rpc/connection.ts'
-import { createReplicaRouting } from '../rpc/replica-routing.ts'
-import { classifyStatus } from '../rpc/error-status.ts'
-import type { Roles } from '../rpc/server-roles.ts'
+import {
+  createReplicaRouting,
+  classifyStatus,
+  type Calls,
+  type UnaryRequest,
+  type CallResult,
+  type ServerConnection,
+  type Roles,
+} from '../rpc/index.ts'
 
 /** The shard's cached `Describe` response, which is the same from every server except for the log position. */
 type KnownShard = { server: DescribeResponse | undefined }

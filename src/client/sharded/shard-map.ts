@@ -5,9 +5,7 @@
 import { compareBytes, EMPTY, failure, SkeinError, memoize } from '../../platform/base/index.ts'
 import type { ShardBounds, SpaceView } from '../../protocol/wire/index.ts'
 import { decodeSpacesResponse, encodeShardsRequest, SPACE_PATHS } from '../../protocol/wire/index.ts'
-import type { Calls } from '../rpc/calls.ts'
-import type { Role, Roles } from '../rpc/server-roles.ts'
-import type { CallOptions } from '../types.ts'
+import type { Calls, Role, Roles, CallOptions } from '../rpc/index.ts'
 
 export type Shard = ShardBounds & {
   /** The shard's name on the servers, which is never reused. */

@@ -1,7 +1,7 @@
 /** Validates the options of an undo, and finds the revisions that they name. */
 import { failure, SkeinError } from '../../platform/base/index.ts'
 import { readBounds } from '../keys/history.ts'
-import type { Call } from '../rpc/calls.ts'
+import type { Call } from '../rpc/index.ts'
 import type { UndoOptions, UndoResult } from './types.ts'
 
 /** The type of each option. Undefined for those that every call checks. */

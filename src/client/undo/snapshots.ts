@@ -12,7 +12,7 @@ import { RANGE_DEFAULTS, type KeyValue, type RequestOp } from '../../protocol/et
 import type { Interval } from '../bytes.ts'
 import type { KeyCalls } from '../keys/key-types.ts'
 import { expected } from '../keys/transaction.ts'
-import type { CallOptions } from '../types.ts'
+import type { CallOptions } from '../rpc/index.ts'
 
 export type Side = 'old' | 'now'
 export type Both<T> = Readonly<Record<Side, T>>

@@ -4,7 +4,7 @@ import { PUT_DEFAULTS, type Compare, type RequestOp, type ResponseOp } from '../
 import { codecs } from '../codec.ts'
 import { expected, when } from '../keys/transaction.ts'
 import type { StoreCalls } from '../store-calls.ts'
-import type { CallOptions } from '../types.ts'
+import type { CallOptions } from '../rpc/index.ts'
 import { differs, hasCode, hasLease, readOperation } from './snapshots.ts'
 import { actionOf, type KeyChange, type UndoStep, type Write } from './step.ts'
 import type { UndoneKey } from './types.ts'

@@ -3,7 +3,7 @@ import { callback, SkeinError, type Warn } from '../../platform/base/index.ts'
 import type { Bytes } from '../bytes.ts'
 import type { Entry } from '../keys/entry.ts'
 import type { ViewRange } from '../keys/operations.ts'
-import { checkTypes } from '../option-type-checks.ts'
+import { checkTypes } from '../rpc/index.ts'
 import { isTransient } from '../wait-scope.ts'
 import type { Following, FollowOptions, View, ViewEvent } from './view-types.ts'
 

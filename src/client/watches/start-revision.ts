@@ -2,7 +2,7 @@
  * Picks the start revision of a watch without `startRevision`. A lagging server would report the client's own earlier
  * writes as new events, so the watch starts after the highest revision that the client had seen.
  */
-import { isOtherCluster, type KnownCluster } from '../rpc/cluster-identity.ts'
+import { isOtherCluster, type KnownCluster } from '../rpc/index.ts'
 
 export interface StartRevision {
   /** Returns the first revision to deliver, given the server's revision when it created the watch. */

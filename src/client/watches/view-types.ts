@@ -6,7 +6,8 @@ import type { Operations, PutOptions, ViewRange } from '../keys/operations.ts'
 import type { Scan, ScanOptions } from '../keys/scan.ts'
 import type { Transaction, When } from '../keys/transaction.ts'
 import type { TouchOptions } from '../keys/key-types.ts'
-import type { CallOptions, ReadOptions, WatchOptions } from '../types.ts'
+import type { CallOptions, ReadOptions } from '../rpc/index.ts'
+import type { WatchOptions } from '../types.ts'
 
 /** The options of `with`, where both are optional. */
 export type ViewOptions<T> = {

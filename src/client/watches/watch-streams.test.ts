@@ -11,7 +11,7 @@ import { createKnownCluster, type KnownCluster } from '../rpc/cluster-identity.t
 import type { Watch } from '../types.ts'
 import { createSignals } from '../rpc/abort-signals.ts'
 import { openWatch } from './watch.ts'
-import { createWatchStreams } from './watch-streams.ts'
+import { createWatchStreams } from '../rpc/watch-streams.ts'
 
 /** One stream, as its server sees it. */
 type Served = {

@@ -11,14 +11,20 @@ import { EMPTY, failure, SkeinError, type Failure } from '../../platform/base/in
 import type { WatchCreateRequest, WatchedEvent, WatchResponse } from '../../protocol/etcd/index.ts'
 import { EVENT_TYPE, WATCH_FILTER } from '../../protocol/etcd/index.ts'
 import { keysOf } from '../bytes.ts'
-import { cancelled } from '../rpc/cancellation.ts'
-import type { KnownCluster } from '../rpc/cluster-identity.ts'
-import { earlierRevision, isOtherCluster, otherCluster, otherIdentity } from '../rpc/cluster-identity.ts'
-import type { Signals } from '../rpc/abort-signals.ts'
+import {
+  cancelled,
+  earlierRevision,
+  isOtherCluster,
+  otherCluster,
+  otherIdentity,
+  type KnownCluster,
+  type Signals,
+  type Subscription,
+  type WatchStreams,
+} from '../rpc/index.ts'
 import type { Watch, WatchEvent, WatchOptions } from '../types.ts'
 import { createStartRevision } from './start-revision.ts'
 import { createReadAhead } from './read-ahead.ts'
-import type { Subscription, WatchStreams } from './watch-streams.ts'
 
 export type WatchHost = {
   readonly signals: Signals

@@ -1,7 +1,8 @@
 /** Forwarded calls: lost responses, backpressure and authentication. */
 import assert from 'node:assert/strict'
 import { EMPTY, SkeinError, text } from '../../platform/base/index.ts'
-import { connectClient, createServerConnection, type Client, type OpenStream } from '../../client/index.ts'
+import { connectClient, type Client } from '../../client/index.ts'
+import { createServerConnection, type OpenStream } from '../../client/rpc/index.ts'
 import type { SimServer } from '../../lab/index.ts'
 import { createWatchDecoder, encodeWatchRequest } from '../../protocol/etcd/index.ts'
 import { clusterTest, type ClusterTest } from '../member/scenario.testkit.ts'

@@ -1,8 +1,8 @@
 /** Ranges that exceed the flow-control window: at a replica, and through a server that forwards the space. */
 import assert from 'node:assert/strict'
 import { concatBytes, text, utf8 } from '../../platform/base/index.ts'
-import type { Client, OpenStream, ServerConnection } from '../../client/index.ts'
-import { connectClient, createServerConnection } from '../../client/index.ts'
+import { connectClient, type Client } from '../../client/index.ts'
+import { createServerConnection, type OpenStream, type ServerConnection } from '../../client/rpc/index.ts'
 import type { SimServer } from '../../lab/index.ts'
 import type { RangeRequest, RangeResponse } from '../../protocol/etcd/index.ts'
 import {

@@ -1,7 +1,8 @@
 /** Spaces in a simulated cluster: placement, routing, crashes and deletion. */
 import assert from 'node:assert/strict'
 import { text, utf8 } from '../../platform/base/index.ts'
-import { connectClient, createServerConnection, type Client } from '../../client/index.ts'
+import { connectClient, type Client } from '../../client/index.ts'
+import { createServerConnection } from '../../client/rpc/index.ts'
 import { encodePutRequest, PUT_DEFAULTS } from '../../protocol/etcd/index.ts'
 import { sessionIdAfter } from '../../protocol/wire/index.ts'
 import { clusterTest, type ClusterTest } from '../member/scenario.testkit.ts'

@@ -2,7 +2,8 @@
  * A raw etcd watch client: one stream to one server, without deduplication. Skein's client drops duplicate events,
  * which would hide a server that repeats them.
  */
-import { createServerConnection, type OpenStream, type WatchEvent } from '../../client/index.ts'
+import { createServerConnection, type OpenStream } from '../../client/rpc/index.ts'
+import type { WatchEvent } from '../../client/index.ts'
 import { utf8 } from '../../platform/base/index.ts'
 import { createWatchDecoder, encodeWatchRequest, type WatchResponse } from '../../protocol/etcd/index.ts'
 import type { World } from '../../platform/world/index.ts'

@@ -1,7 +1,7 @@
 /** Tests the lifetime of blob upload leases. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { TrackedLease } from '../../client/leases/keep-alive-stream.ts'
+import type { TrackedLease } from '../../client/rpc/keep-alive-stream.ts'
 import { createSimulation } from '../../lab/index.ts'
 import { createBlobLeases, type LeaseRef } from './blob-lease.ts'
 

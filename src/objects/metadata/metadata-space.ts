@@ -3,7 +3,7 @@
  * over to another server.
  */
 import { failure } from '../../platform/base/index.ts'
-import { createLeaseStream, createWatchStreams, type LeaseStream, type StreamServers } from '../../client/index.ts'
+import { createLeaseStream, createWatchStreams, type LeaseStream, type StreamServers } from '../../client/rpc/index.ts'
 import type { InnerCalls, CallContext } from '../../api/etcd/index.ts'
 import type { Metadata } from '../../protocol/http/index.ts'
 import { decodeLeaseGrantResponse, encodeLeaseGrantRequest } from '../../protocol/etcd/index.ts'

@@ -1,6 +1,6 @@
 /** List-then-watch on a key prefix of the object metadata space. */
 import { err, failure, fromLatin1, ok } from '../../platform/base/index.ts'
-import type { Watcher, WatchStreams } from '../../client/index.ts'
+import type { Watcher, WatchStreams } from '../../client/rpc/index.ts'
 import type { KeyValue, RangeResponse } from '../../protocol/etcd/index.ts'
 import { UNTIL_WOKEN, type StepDone, type Tasks } from '../../platform/tasks/index.ts'
 import type { World } from '../../platform/world/index.ts'

@@ -5,7 +5,7 @@
  * by session; (3) every request completes by its deadline.
  */
 import { EMPTY, err, labChecksEnabled, ok, type Done, type Err, type Result } from '../../platform/base/index.ts'
-import { createSessions, type SessionSlot } from '../../client/index.ts'
+import { createSessions, type SessionSlot } from '../../client/rpc/index.ts'
 import type { InnerCalls } from '../../api/etcd/index.ts'
 import { decodeGrpcMessage, type GrpcStatus, type Metadata } from '../../protocol/http/index.ts'
 import type { RangeRequest, RangeResponse, TxnRequest, TxnResponse } from '../../protocol/etcd/index.ts'

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EMPTY } from '../../platform/base/index.ts'
-import { createServerConnection } from '../../client/index.ts'
+import { createServerConnection } from '../../client/rpc/index.ts'
 import { createSimulation } from '../../lab/index.ts'
 import { createPeers } from './peer-client.ts'
 

@@ -3,7 +3,7 @@
  */
 import { EMPTY, err, failure, ok, type Failure } from '../../platform/base/index.ts'
 import type { BlobEvents, BlobName, BlobReader, BlobWriter } from '../../storage/blobs/index.ts'
-import type { CallResult, OpenStream, ServerConnection } from '../../client/index.ts'
+import type { CallResult, OpenStream, ServerConnection } from '../../client/rpc/index.ts'
 import type { BlobStatsResponse } from '../../protocol/wire/index.ts'
 import { BLOB_PATHS, decodeBlobStatsResponse, encodeBlobRange } from '../../protocol/wire/index.ts'
 import type { Address, World } from '../../platform/world/index.ts'

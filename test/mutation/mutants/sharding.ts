@@ -294,7 +294,7 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
   {
     name: 'growth-fails-writers',
     bug: 'writes to a shard that is being split fail instead of waiting for space',
-    edits: [{ file: 'src/client/classify-error.ts', text: "  'part-full',\n", replacement: '' }],
+    edits: [{ file: 'src/client/rpc/classify-error.ts', text: "  'part-full',\n", replacement: '' }],
     test: {
       file: 'src/cluster/spaces/sharding/auto-split.long.test.ts',
       name: 'writes that outpace a split wait for it',

@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { utf8 } from '../../../platform/base/index.ts'
-import { type Client, type ClientOptions, connectClient, createServerConnection } from '../../../client/index.ts'
+import { connectClient, type Client, type ClientOptions } from '../../../client/index.ts'
+import { createServerConnection } from '../../../client/rpc/index.ts'
 import type { SimServer } from '../../../lab/index.ts'
 import type { TlsOptions } from '../../../platform/world/index.ts'
 import {

@@ -1,7 +1,8 @@
 /** Shard splits in a simulated cluster, under load and server failures. */
 import assert from 'node:assert/strict'
 import { text, utf8 } from '../../../platform/base/index.ts'
-import { createServerConnection, type SpaceInfo } from '../../../client/index.ts'
+import { createServerConnection } from '../../../client/rpc/index.ts'
+import type { SpaceInfo } from '../../../client/index.ts'
 import { encodePutRequest, PUT_DEFAULTS } from '../../../protocol/etcd/index.ts'
 import { sessionIdAfter } from '../../../protocol/wire/index.ts'
 import { clientOf } from '../available-replicas.testkit.ts'

@@ -1,12 +1,12 @@
 /**
  * Classifies a failed attempt: the error to report, whether it may have been applied, and whether and where to retry.
  */
-import { failure, withTlsHint, type Failure, type FailureCode } from '../platform/base/index.ts'
-import { decodeGrpcMessage, GRPC_STATUS, type GrpcStatus } from '../protocol/http/index.ts'
-import { MOVED_METADATA } from '../protocol/wire/index.ts'
-import type { CallResult } from './rpc/connection.ts'
-import { classifyStatus, TOO_LARGE } from './rpc/error-status.ts'
-import { FEWER_KEYS, hintFor } from './rpc/error-hints.ts'
+import { failure, withTlsHint, type Failure, type FailureCode } from '../../platform/base/index.ts'
+import { decodeGrpcMessage, GRPC_STATUS, type GrpcStatus } from '../../protocol/http/index.ts'
+import { MOVED_METADATA } from '../../protocol/wire/index.ts'
+import type { CallResult } from './connection.ts'
+import { classifyStatus, TOO_LARGE } from './error-status.ts'
+import { FEWER_KEYS, hintFor } from './error-hints.ts'
 
 /** The error code for a read that got no response, by gRPC status. Default: `connection-lost`. */
 const LOST: Readonly<Record<number, FailureCode>> = {

@@ -12,9 +12,9 @@ import type { WatchCreateRequest, WatchResponse } from '../../protocol/etcd/inde
 import { createWatchDecoder, encodeWatchRequest } from '../../protocol/etcd/index.ts'
 import { GRPC_STATUS } from '../../protocol/http/index.ts'
 import { encodeShardRedirect, redirectFromCancelReason } from '../../protocol/wire/index.ts'
-import type { FailoverStream, StreamServers } from '../rpc/failover-stream.ts'
-import { createFailoverStream, MAX_NEW_TOKENS } from '../rpc/failover-stream.ts'
-import { classifyStatus } from '../rpc/error-status.ts'
+import type { FailoverStream, StreamServers } from './failover-stream.ts'
+import { createFailoverStream, MAX_NEW_TOKENS } from './failover-stream.ts'
+import { classifyStatus } from './error-status.ts'
 
 /** Timeout for opening the watch stream, and for the response to each request that creates a watch. */
 const CREATE_TIMEOUT_MS = 4_000

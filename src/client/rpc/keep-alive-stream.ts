@@ -10,8 +10,8 @@ import { failure, type Failure } from '../../platform/base/index.ts'
 import type { LeaseKeepAliveResponse } from '../../protocol/etcd/index.ts'
 import { decodeLeaseKeepAliveResponse, encodeLeaseKeepAliveRequest } from '../../protocol/etcd/index.ts'
 import type { Clock, Timer } from '../../platform/world/index.ts'
-import { createFailoverStream, type FailoverStream, type StreamServers } from '../rpc/failover-stream.ts'
-import { isOtherCluster, otherCluster } from '../rpc/cluster-identity.ts'
+import { createFailoverStream, type FailoverStream, type StreamServers } from './failover-stream.ts'
+import { isOtherCluster, otherCluster } from './cluster-identity.ts'
 
 /** The fraction of the TTL used both as keep-alive interval and as response timeout. */
 const RENEWAL_FRACTION = 1 / 3

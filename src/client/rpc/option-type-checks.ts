@@ -3,7 +3,7 @@
  *
  * An option name has the same type in every method. Null counts as absent, and unknown options are ignored.
  */
-import { failure, SkeinError } from '../platform/base/index.ts'
+import { failure, SkeinError } from '../../platform/base/index.ts'
 
 const isNumber = (value: unknown): boolean => typeof value === 'number' && !Number.isNaN(value)
 const isFunction = (value: unknown): boolean => typeof value === 'function'
