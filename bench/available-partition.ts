@@ -9,7 +9,7 @@ import { Skein, type Client } from '../src/index.ts'
 import { deploy } from '../src/lab/real/index.ts'
 import {
   AVAILABLE_PATHS,
-  encodeAvailableWrite,
+  AVAILABLE_WRITE,
   SPACE_METADATA,
   VALUE_TYPE,
   WRITE_ACTION,
@@ -102,7 +102,7 @@ async function count(world: World, connections: readonly ServerConnection[], fro
       amount: 1n,
       ttlMs: 0,
     }))
-    const message = encodeAvailableWrite({ operations, copies: 1 })
+    const message = AVAILABLE_WRITE.encode({ operations, copies: 1 })
     const metadata = new Map([[SPACE_METADATA, 'counters']])
     const connection = connections[batch % connections.length] as ServerConnection
     const deadlineMs = world.clock.monotonicMs() + 60_000

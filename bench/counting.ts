@@ -3,7 +3,7 @@
  * so for each page that an etcd client reads, the server counts all remaining keys. Skein's client opts out of the
  * count. Results are server CPU time, which is less noisy than wall time.
  */
-import { decodeRangeResponse, encodeRangeRequest, encodeTxnRequest } from '../src/protocol/etcd/index.ts'
+import { RANGE_RESPONSE, RANGE_REQUEST, TXN_REQUEST } from '../src/protocol/etcd/index.ts'
 import type { RangeRequest } from '../src/protocol/etcd/index.ts'
 import { PUT_DEFAULTS, RANGE_DEFAULTS } from '../src/protocol/etcd/index.ts'
 import { cpuMs, startEtcd, startSkein, type Cluster } from './cluster.ts'
@@ -26,7 +26,7 @@ async function load(cluster: Cluster, keys: number): Promise<void> {
       const key = encoder.encode(PREFIX + String(from + i).padStart(9, '0'))
       return { type: 'put', put: { ...PUT_DEFAULTS, key, value: VALUE } } as const
     })
-    await unary(endpointOf(cluster), '/etcdserverpb.KV/Txn', encodeTxnRequest({ compare: [], success, failure: [] }))
+    await unary(endpointOf(cluster), '/etcdserverpb.KV/Txn', TXN_REQUEST.encode({ compare: [], success, failure: [] }))
   }
 }
 
@@ -36,8 +36,8 @@ function endpointOf({ endpoints: [endpoint] }: Cluster): string {
 }
 
 async function range(cluster: Cluster, request: Partial<RangeRequest>): Promise<{ count: number; last: Uint8Array }> {
-  const message = encodeRangeRequest({ ...RANGE_DEFAULTS, ...ALL, ...request })
-  const answer = decodeRangeResponse(await unary(endpointOf(cluster), '/etcdserverpb.KV/Range', message))
+  const message = RANGE_REQUEST.encode({ ...RANGE_DEFAULTS, ...ALL, ...request })
+  const answer = RANGE_RESPONSE.decode(await unary(endpointOf(cluster), '/etcdserverpb.KV/Range', message))
   if (!answer.ok) throw new Error(answer.error.message)
   return { count: answer.value.count, last: answer.value.kvs.at(-1)?.key ?? ALL.key }
 }

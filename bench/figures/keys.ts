@@ -1,7 +1,7 @@
 /** Puts and linearizable gets of random keys, against etcd or another build of Skein. */
 import { join } from 'node:path'
 import { Skein } from '../../src/index.ts'
-import { encodePutRequest, encodeRangeRequest, PUT_DEFAULTS, RANGE_DEFAULTS } from '../../src/protocol/etcd/index.ts'
+import { PUT_REQUEST, RANGE_REQUEST, PUT_DEFAULTS, RANGE_DEFAULTS } from '../../src/protocol/etcd/index.ts'
 import { openLoad, type GrpcLoad } from '../grpc-load.ts'
 import { keyOf, leaderOf, load, medianOf, quantile } from '../operations/row.ts'
 import { commitIn, cpuMs, etcdVersion, startEtcd, startSkein, type Cluster } from '../cluster.ts'
@@ -100,12 +100,12 @@ function callsOf(count: number): Readonly<Record<Kind, Calls>> {
   return {
     puts: {
       path: '/etcdserverpb.KV/Put',
-      message: random(KEYS, (key) => encodePutRequest({ ...PUT_DEFAULTS, key, value })),
+      message: random(KEYS, (key) => PUT_REQUEST.encode({ ...PUT_DEFAULTS, key, value })),
       minResponseBytes: 1,
     },
     gets: {
       path: '/etcdserverpb.KV/Range',
-      message: random(count, (key) => encodeRangeRequest({ ...RANGE_DEFAULTS, key })),
+      message: random(count, (key) => RANGE_REQUEST.encode({ ...RANGE_DEFAULTS, key })),
       minResponseBytes: value.length,
     },
   }

@@ -1,18 +1,18 @@
 /** Administers buckets and access keys for the S3 API. Objects are read and written with any S3 client. */
 import { EMPTY, failure, isWellFormedText, SkeinError, text, unknownOption, utf8 } from '../platform/base/index.ts'
 import {
-  decodeCheckFilesResponse,
-  decodeFilesResponse,
-  decodeVersioningResponse,
-  decodeListFilesResponse,
-  decodeMeasureResponse,
-  decodeUndeleteResponse,
-  encodeCheckFilesRequest,
-  encodeFilesRequest,
-  encodeVersioningRequest,
-  encodeListFilesRequest,
-  encodeMeasureRequest,
-  encodeUndeleteRequest,
+  CHECK_FILES_RESPONSE,
+  FILES_RESPONSE,
+  VERSIONING_RESPONSE,
+  LIST_FILES_RESPONSE,
+  MEASURE_RESPONSE,
+  UNDELETE_RESPONSE,
+  CHECK_FILES_REQUEST,
+  FILES_REQUEST,
+  VERSIONING_REQUEST,
+  LIST_FILES_REQUEST,
+  MEASURE_REQUEST,
+  UNDELETE_REQUEST,
   FILES_PATHS,
   permissionToNumber,
   permissionFromNumber,
@@ -259,8 +259,8 @@ async function check(
 ): Promise<BucketCheck> {
   const files: UnreadableObject[] = []
   for (let after: Uint8Array = EMPTY; ;) {
-    const message = encodeCheckFilesRequest({ bucket, without, after })
-    const rpc = { path: FILES_PATHS.check, message, writes: false, decode: decodeCheckFilesResponse }
+    const message = CHECK_FILES_REQUEST.encode({ bucket, without, after })
+    const rpc = { path: FILES_PATHS.check, message, writes: false, decode: CHECK_FILES_RESPONSE.decode }
     const { files: found, next, ...rest } = await call(rpc, options)
     for (const { version, key, ...file } of found)
       files.push({ ...file, key: text(key), ...(version !== '' && { version }) })
@@ -273,8 +273,8 @@ async function check(
 async function keep(call: Call, request: VersioningRequest, options: CallOptions | undefined): Promise<BucketVersions> {
   if (!Number.isSafeInteger(request.days) || request.days < 0)
     throw new SkeinError(failure('invalid-request', `versions are kept for whole days, not ${request.days}`))
-  const message = encodeVersioningRequest(request)
-  const rpc = { path: FILES_PATHS.keep, message, writes: request.act !== 'show', decode: decodeVersioningResponse }
+  const message = VERSIONING_REQUEST.encode(request)
+  const rpc = { path: FILES_PATHS.keep, message, writes: request.act !== 'show', decode: VERSIONING_RESPONSE.decode }
   const { state, days, rules, flaws } = await call(rpc, options)
   return {
     state: state === 'on' || state === 'off' ? state : 'never',
@@ -324,9 +324,9 @@ async function undelete(
     }
     const rpc = {
       path: FILES_PATHS.undelete,
-      message: encodeUndeleteRequest(request),
+      message: UNDELETE_REQUEST.encode(request),
       writes: !dryRun,
-      decode: decodeUndeleteResponse,
+      decode: UNDELETE_RESPONSE.decode,
     }
     const answer = await call(rpc, options)
     keys.push(...answer.keys.map(text))
@@ -341,8 +341,8 @@ async function listObjects(
   bucket: string,
   { prefix = '', after = '', limit = 0, ...options }: ListObjectsOptions,
 ): Promise<ObjectList> {
-  const message = encodeListFilesRequest({ bucket, prefix: utf8(prefix), after: utf8(after), most: limit })
-  const rpc = { path: FILES_PATHS.list, message, writes: false, decode: decodeListFilesResponse }
+  const message = LIST_FILES_REQUEST.encode({ bucket, prefix: utf8(prefix), after: utf8(after), most: limit })
+  const rpc = { path: FILES_PATHS.list, message, writes: false, decode: LIST_FILES_RESPONSE.decode }
   const { entries, next } = await call(rpc, options)
   const infos = entries.map(({ name, sizeBytes, modifiedMs }) =>
     modifiedMs === 0 ? { key: text(name) } : { key: text(name), sizeBytes, modifiedMs },
@@ -357,8 +357,8 @@ async function measure(
 ): Promise<BucketSize> {
   let [files, sizeBytes] = [0, 0]
   for (let after: Uint8Array = EMPTY; ;) {
-    const message = encodeMeasureRequest({ bucket, prefix: utf8(prefix), after })
-    const rpc = { path: FILES_PATHS.measure, message, writes: false, decode: decodeMeasureResponse }
+    const message = MEASURE_REQUEST.encode({ bucket, prefix: utf8(prefix), after })
+    const rpc = { path: FILES_PATHS.measure, message, writes: false, decode: MEASURE_RESPONSE.decode }
     const answer = await call(rpc, options)
     files += answer.files
     sizeBytes += answer.sizeBytes
@@ -375,7 +375,7 @@ export function createBucketCalls(call: Call): BucketCalls {
     options: CallOptions | undefined,
   ): Promise<readonly FilesEntry[]> => {
     const request = { name: '', user: '', right: 0, ...(typeof asked === 'string' ? { name: asked } : asked) }
-    const rpc = { path, message: encodeFilesRequest(request), writes, decode: decodeFilesResponse }
+    const rpc = { path, message: FILES_REQUEST.encode(request), writes, decode: FILES_RESPONSE.decode }
     return (await call(rpc, options)).entries
   }
   return {

@@ -4,12 +4,12 @@ import type { AlarmMember, AlarmRequest, AlarmResponse, HashKvResponse } from '.
 import {
   ALARM_ACTION,
   ALARM_TYPE,
-  decodeAlarmResponse,
-  decodeDefragmentResponse,
-  decodeHashKvResponse,
-  decodeSnapshotResponse,
-  encodeAlarmRequest,
-  encodeHashKvRequest,
+  ALARM_RESPONSE,
+  DEFRAGMENT_RESPONSE,
+  HASH_KV_RESPONSE,
+  SNAPSHOT_RESPONSE,
+  ALARM_REQUEST,
+  HASH_KV_REQUEST,
 } from '../protocol/etcd/index.ts'
 import type { BackupFormat, FollowEntry, FollowState, RestoreEntry, RestoreProgress } from '../protocol/wire/index.ts'
 import {
@@ -19,7 +19,7 @@ import {
   encodeRestoreEntry,
   FINISH_UPGRADE_PATH,
   SET_VOTERS_PATH,
-  encodeSetVotersRequest,
+  SET_VOTERS_REQUEST,
   FOLLOW_PATH,
   FORMAT_METADATA,
   IDENTIFY_PATH,
@@ -119,7 +119,7 @@ const MAX_NEW_TOKENS = 5
 export function createMaintenance(host: MaintenanceHost): Maintenance {
   const alarm = (request: AlarmRequest, options: CallOptions | undefined): Promise<AlarmResponse> =>
     host.call(
-      { path: `${PATH}/Alarm`, message: encodeAlarmRequest(request), writes: true, decode: decodeAlarmResponse },
+      { path: `${PATH}/Alarm`, message: ALARM_REQUEST.encode(request), writes: true, decode: ALARM_RESPONSE.decode },
       options,
     )
 
@@ -144,7 +144,7 @@ export function createMaintenance(host: MaintenanceHost): Maintenance {
     },
     async setVoters(count, options) {
       if (!Number.isSafeInteger(count) || count < 1) refuse('invalid-request', `a cluster cannot have ${count} voters`)
-      const message = encodeSetVotersRequest({ count })
+      const message = SET_VOTERS_REQUEST.encode({ count })
       await host.call({ path: SET_VOTERS_PATH, message, writes: true, decode: () => ok({}) }, options)
     },
     async identity(options) {
@@ -165,12 +165,12 @@ export function createMaintenance(host: MaintenanceHost): Maintenance {
       return host.call({ path: RESTORE_PATH, message, writes: false, decode: decodeRestoreProgress }, options)
     },
     async defragment(endpoint, options) {
-      const rpc = { path: `${PATH}/Defragment`, message: EMPTY, writes: false, decode: decodeDefragmentResponse }
+      const rpc = { path: `${PATH}/Defragment`, message: EMPTY, writes: false, decode: DEFRAGMENT_RESPONSE.decode }
       await host.callAt(endpoint, rpc, options)
     },
     hashKv(endpoint, revision, options) {
-      const message = encodeHashKvRequest({ revision })
-      const rpc = { path: `${PATH}/HashKV`, message, writes: false, decode: decodeHashKvResponse }
+      const message = HASH_KV_REQUEST.encode({ revision })
+      const rpc = { path: `${PATH}/HashKV`, message, writes: false, decode: HASH_KV_RESPONSE.decode }
       return host.callAt(endpoint, rpc, options)
     },
     snapshot: (endpoint, format = 'skein') => ({
@@ -241,7 +241,7 @@ export function openSnapshot(
       {
         onMessage(message) {
           hasBegun = true
-          const decoded = decodeSnapshotResponse(message)
+          const decoded = SNAPSHOT_RESPONSE.decode(message)
           if (!decoded.ok) {
             cancel()
             return end(decoded.error)

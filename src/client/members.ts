@@ -1,12 +1,12 @@
 /** Cluster membership calls: etcd's, with Skein's extensions. */
 import type { Result } from '../platform/base/index.ts'
 import {
-  decodeMemberAddResponse,
-  decodeMemberListResponse,
-  encodeMemberAddRequest,
-  encodeMemberIdRequest,
-  encodeMemberListRequest,
-  encodeMemberUpdateRequest,
+  MEMBER_ADD_RESPONSE,
+  MEMBER_LIST_RESPONSE,
+  MEMBER_ADD_REQUEST,
+  MEMBER_ID_REQUEST,
+  MEMBER_LIST_REQUEST,
+  MEMBER_UPDATE_REQUEST,
   type MemberAddRequest,
   type MemberAddResponse,
   type MemberListResponse,
@@ -56,19 +56,24 @@ export function createMemberCalls(call: Call): MemberCalls {
       call(
         {
           path: `${PATH}/MemberList`,
-          message: encodeMemberListRequest({ all: true }),
+          message: MEMBER_LIST_REQUEST.encode({ all: true }),
           writes: false,
-          decode: decodeMemberListResponse,
+          decode: MEMBER_LIST_RESPONSE.decode,
         },
         options,
       ),
     memberAdd: async (request, options) =>
-      change('MemberAdd', encodeMemberAddRequest({ isLearner: false, ...request }), decodeMemberAddResponse, options),
+      change(
+        'MemberAdd',
+        MEMBER_ADD_REQUEST.encode({ isLearner: false, ...request }),
+        MEMBER_ADD_RESPONSE.decode,
+        options,
+      ),
     memberRemove: async (id, options) =>
-      change('MemberRemove', encodeMemberIdRequest({ id }), decodeMemberListResponse, options),
+      change('MemberRemove', MEMBER_ID_REQUEST.encode({ id }), MEMBER_LIST_RESPONSE.decode, options),
     memberUpdate: async (request, options) =>
-      change('MemberUpdate', encodeMemberUpdateRequest(request), decodeMemberListResponse, options),
+      change('MemberUpdate', MEMBER_UPDATE_REQUEST.encode(request), MEMBER_LIST_RESPONSE.decode, options),
     memberPromote: async (id, options) =>
-      change('MemberPromote', encodeMemberIdRequest({ id }), decodeMemberListResponse, options),
+      change('MemberPromote', MEMBER_ID_REQUEST.encode({ id }), MEMBER_LIST_RESPONSE.decode, options),
   }
 }

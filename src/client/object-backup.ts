@@ -2,14 +2,14 @@
 import { crc32, EMPTY, failure, ok, readU32, SkeinError, type Result } from '../platform/base/index.ts'
 import { GRPC_STATUS, type Metadata } from '../protocol/http/index.ts'
 import {
-  decodePinResponse,
-  decodeRestoreResponse,
-  encodeObjectBlob,
+  PIN_RESPONSE,
+  RESTORE_RESPONSE,
+  OBJECT_BLOB,
   encodePinRequest,
-  encodeBlobRange,
+  BLOB_RANGE,
   encodeRestoreBucketRequest,
-  encodeRestoreObjectRequest,
-  encodeRestoreKeyRequest,
+  RESTORE_OBJECT_REQUEST,
+  RESTORE_KEY_REQUEST,
   NOTE_BACKUP_REQUEST,
   OBJECT_BACKUP_PATHS,
   type ObjectBlob,
@@ -58,17 +58,18 @@ export function connectObjectBackup(world: World, options: ClientOptions): Objec
   ): Promise<T> => calls.call({ path, writes, message, decode }, undefined)
   return {
     hold: async (id, act) =>
-      (await ask(OBJECT_BACKUP_PATHS.hold, true, encodePinRequest({ id, act }), decodePinResponse)).revision,
+      (await ask(OBJECT_BACKUP_PATHS.hold, true, encodePinRequest({ id, act }), PIN_RESPONSE.decode)).revision,
     snapshot: (server) => ({
       [Symbol.asyncIterator]: () => openSnapshot(host, OBJECT_BACKUP_PATHS.snapshot, server, 'skein'),
     }),
-    readBlob: (range) => ask(OBJECT_BACKUP_PATHS.readBlob, false, encodeBlobRange(range), checkedBytes),
+    readBlob: (range) => ask(OBJECT_BACKUP_PATHS.readBlob, false, BLOB_RANGE.encode(range), checkedBytes),
     writeBlob: (blob, content) => writeBlob(calls, blob, content),
     restoreFile: (file) =>
-      ask(OBJECT_BACKUP_PATHS.restoreFile, !file.asks, encodeRestoreObjectRequest(file), decodeRestoreResponse),
+      ask(OBJECT_BACKUP_PATHS.restoreFile, !file.asks, RESTORE_OBJECT_REQUEST.encode(file), RESTORE_RESPONSE.decode),
     restoreBucket: (bucket) =>
-      ask(OBJECT_BACKUP_PATHS.restoreBucket, true, encodeRestoreBucketRequest(bucket), decodeRestoreResponse),
-    restoreKey: (key) => ask(OBJECT_BACKUP_PATHS.restoreKey, true, encodeRestoreKeyRequest(key), decodeRestoreResponse),
+      ask(OBJECT_BACKUP_PATHS.restoreBucket, true, encodeRestoreBucketRequest(bucket), RESTORE_RESPONSE.decode),
+    restoreKey: (key) =>
+      ask(OBJECT_BACKUP_PATHS.restoreKey, true, RESTORE_KEY_REQUEST.encode(key), RESTORE_RESPONSE.decode),
     noteBackup: async (madeMs = 0) =>
       void (await ask(OBJECT_BACKUP_PATHS.noteBackup, true, NOTE_BACKUP_REQUEST.encode({ madeMs }), () => ok({}))),
     close: () => calls.asker.close(),
@@ -139,7 +140,7 @@ async function writeBlob(
   )
   try {
     await until(() => stream !== undefined)
-    stream?.send(encodeObjectBlob(blob))
+    stream?.send(OBJECT_BLOB.encode(blob))
     for await (const bytes of content) {
       await until(() => waitingBytes < MAX_UNACKED_BYTES)
       if (bytes.length === 0) continue

@@ -1,6 +1,6 @@
 /** Calls addressed to one specific server: status, maintenance and leader transfer. */
 import { EMPTY, failure, SkeinError, type Failure } from '../platform/base/index.ts'
-import { decodeStatusResponse, encodeMoveLeaderRequest, type StatusResponse } from '../protocol/etcd/index.ts'
+import { STATUS_RESPONSE, MOVE_LEADER_REQUEST, type StatusResponse } from '../protocol/etcd/index.ts'
 import type { Address } from '../platform/world/index.ts'
 import { checkedEndpoint, type Calls, type CallOptions } from './rpc/index.ts'
 import { createMaintenance, type Maintenance, type MaintenanceHost } from './maintenance.ts'
@@ -22,7 +22,7 @@ export function createServerCalls(calls: Calls): ServerCalls {
     status: (endpoint, options) =>
       calls.callAt(
         endpoint,
-        { path: `${PATH}/Status`, message: EMPTY, writes: false, decode: decodeStatusResponse },
+        { path: `${PATH}/Status`, message: EMPTY, writes: false, decode: STATUS_RESPONSE.decode },
         options,
       ),
     moveLeader: (target, options) => moveLeader(calls, target, options),
@@ -35,7 +35,7 @@ async function moveLeader(
   { asker, connections, deadlineOf }: Calls,
   ...[target, options]: Parameters<ServerCalls['moveLeader']>
 ): Promise<void> {
-  const message = encodeMoveLeaderRequest({ targetId: target })
+  const message = MOVE_LEADER_REQUEST.encode({ targetId: target })
   const asking = { path: `${PATH}/MoveLeader`, message, writes: true, deadlineMs: deadlineOf(options) }
   let refused: Failure | undefined
   for (const connection of connections) {

@@ -1,11 +1,11 @@
 /** Calls on one object that need no S3 access key: its versions, deletion, and presigned URLs. */
 import { failure, ok, SkeinError, text, unknownOption, utf8 } from '../platform/base/index.ts'
 import {
-  decodeObjectVersionsResponse,
-  decodePresignResponse,
-  encodeDeleteObjectRequest,
-  encodeObjectVersionsRequest,
-  encodePresignRequest,
+  OBJECT_VERSIONS_RESPONSE,
+  PRESIGN_RESPONSE,
+  DELETE_OBJECT_REQUEST,
+  OBJECT_VERSIONS_REQUEST,
+  PRESIGN_REQUEST,
   FILES_PATHS,
 } from '../protocol/wire/index.ts'
 import type { Call, CallOptions } from './rpc/index.ts'
@@ -99,8 +99,8 @@ export function createSingleObjectCalls(call: Call): SingleObjectCalls {
       ...(version !== undefined && { version }),
       ...(inline && { isInline: true }),
     }
-    const message = encodePresignRequest({ bucket, key: utf8(key), host, uploadOrigin, ...download })
-    const rpc = { path: FILES_PATHS.address, message, writes: false, decode: decodePresignResponse }
+    const message = PRESIGN_REQUEST.encode({ bucket, key: utf8(key), host, uploadOrigin, ...download })
+    const rpc = { path: FILES_PATHS.address, message, writes: false, decode: PRESIGN_RESPONSE.decode }
     const response = await call(rpc, options)
     if (uploadOrigin !== '' && !response.isUpload)
       throw new SkeinError(failure('unimplemented', 'a server older than 0.5.0 cannot presign an upload'))
@@ -110,8 +110,8 @@ export function createSingleObjectCalls(call: Call): SingleObjectCalls {
   }
   return {
     async objectVersions(bucket, key, { after = '', limit = 0, ...options } = {}) {
-      const message = encodeObjectVersionsRequest({ bucket, key: utf8(key), after, most: limit })
-      const rpc = { path: FILES_PATHS.objectVersions, message, writes: false, decode: decodeObjectVersionsResponse }
+      const message = OBJECT_VERSIONS_REQUEST.encode({ bucket, key: utf8(key), after, most: limit })
+      const rpc = { path: FILES_PATHS.objectVersions, message, writes: false, decode: OBJECT_VERSIONS_RESPONSE.decode }
       const page = await call(rpc, options)
       const versions = page.versions.map(({ headers, ...rest }) =>
         Object.assign(rest, { headers: Object.fromEntries(headers.map(({ name, value }) => [name, text(value)])) }),
@@ -122,7 +122,7 @@ export function createSingleObjectCalls(call: Call): SingleObjectCalls {
       checkDeleteOptions(given)
       const { ifMatch, ...options } = given
       const request = { bucket, key: encodeWritableName('the key', key), ifMatch: ifMatch ?? '' }
-      const message = encodeDeleteObjectRequest(request)
+      const message = DELETE_OBJECT_REQUEST.encode(request)
       await call({ path: FILES_PATHS.deleteObject, message, writes: true, decode: () => ok(true) }, options)
     },
     presign,

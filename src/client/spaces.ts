@@ -1,18 +1,18 @@
 /** Administration of spaces (independent keyspaces in one cluster): creation, listing, placement and permissions. */
 import { failure, resolveAlias, SkeinError, DEFAULT_REPLICAS } from '../platform/base/index.ts'
 import {
-  decodeSpacesResponse,
-  decodeSpaceUsersResponse,
-  encodeAllowRequest,
-  encodeCreateSpaceRequest,
-  encodeCreateShardedRequest,
-  encodeSplitSpaceRequest,
-  encodeDeleteSpaceRequest,
-  encodeLeadSpaceRequest,
-  encodeListSpacesRequest,
-  encodeDrainRequest,
-  encodeMoveSpaceRequest,
-  encodeSpaceUsersRequest,
+  SPACES_RESPONSE,
+  SPACE_USERS_RESPONSE,
+  ALLOW_REQUEST,
+  CREATE_SPACE_REQUEST,
+  CREATE_SHARDED_REQUEST,
+  SPLIT_SPACE_REQUEST,
+  DELETE_SPACE_REQUEST,
+  LEAD_SPACE_REQUEST,
+  LIST_SPACES_REQUEST,
+  DRAIN_REQUEST,
+  MOVE_SPACE_REQUEST,
+  SPACE_USERS_REQUEST,
   permissionToNumber,
   permissionFromNumber,
   SPACE_METADATA,
@@ -216,21 +216,21 @@ function splitsOf(options: NewShardedSpaceOptions | undefined): readonly Uint8Ar
 
 export function createSpaceCalls(call: Call): SpaceCalls['spaces'] {
   const change = async (path: string, message: Uint8Array, options: CallOptions | undefined): Promise<SpaceInfo> => {
-    const [space] = infosOf(await call({ path, message, writes: true, decode: decodeSpacesResponse }, options))
+    const [space] = infosOf(await call({ path, message, writes: true, decode: SPACES_RESPONSE.decode }, options))
     if (space === undefined) throw new SkeinError(failure('protocol-error', 'the answer names no space'))
     return space
   }
   const setRight = async (ask: AllowRequest, options: CallOptions | undefined): Promise<void> => {
-    const message = encodeAllowRequest(ask)
-    await call({ path: SPACE_PATHS.allow, message, writes: true, decode: decodeSpaceUsersResponse }, options)
+    const message = ALLOW_REQUEST.encode(ask)
+    await call({ path: SPACE_PATHS.allow, message, writes: true, decode: SPACE_USERS_RESPONSE.decode }, options)
   }
   const createSharded: SpaceCalls['spaces']['createSharded'] = async (name, options) => {
-    const message = encodeCreateShardedRequest({ name, copies: replicasOf(options), cuts: splitsOf(options) })
-    const rpc = { path: SPACE_PATHS.createWide, message, writes: true, decode: decodeSpacesResponse }
+    const message = CREATE_SHARDED_REQUEST.encode({ name, copies: replicasOf(options), cuts: splitsOf(options) })
+    const rpc = { path: SPACE_PATHS.createWide, message, writes: true, decode: SPACES_RESPONSE.decode }
     return infosOf(await call(rpc, options))
   }
   const split: SpaceCalls['spaces']['split'] = async (name, at, options) =>
-    change(SPACE_PATHS.cut, encodeSplitSpaceRequest({ name, at: encodeWritableName('a split point', at) }), options)
+    change(SPACE_PATHS.cut, SPLIT_SPACE_REQUEST.encode({ name, at: encodeWritableName('a split point', at) }), options)
   return {
     async create(name, options) {
       const kind: string = options?.kind ?? 'strong'
@@ -238,29 +238,29 @@ export function createSpaceCalls(call: Call): SpaceCalls['spaces'] {
       if (kind !== 'strong' && kind !== 'available') throw noKind(kind)
       return change(
         kind === 'available' ? SPACE_PATHS.createAvailable : SPACE_PATHS.create,
-        encodeCreateSpaceRequest({ name, copies: replicasOf(options) }),
+        CREATE_SPACE_REQUEST.encode({ name, copies: replicasOf(options) }),
         options,
       )
     },
     reserve: async (name, options) =>
-      change(SPACE_PATHS.reserve, encodeCreateSpaceRequest({ name, copies: replicasOf(options) }), options),
+      change(SPACE_PATHS.reserve, CREATE_SPACE_REQUEST.encode({ name, copies: replicasOf(options) }), options),
     createSharded,
     createWide: createSharded,
     split,
     cut: split,
     resize: async (name, copies, options) =>
-      change(SPACE_PATHS.resize, encodeCreateSpaceRequest({ name, copies }), options),
+      change(SPACE_PATHS.resize, CREATE_SPACE_REQUEST.encode({ name, copies }), options),
     move: async (name, from, to, options) =>
-      change(SPACE_PATHS.move, encodeMoveSpaceRequest({ name, from, to }), options),
+      change(SPACE_PATHS.move, MOVE_SPACE_REQUEST.encode({ name, from, to }), options),
     lead: async (name, zone, options) =>
-      change(SPACE_PATHS.lead, encodeLeadSpaceRequest({ name, zone: zone ?? '' }), options),
+      change(SPACE_PATHS.lead, LEAD_SPACE_REQUEST.encode({ name, zone: zone ?? '' }), options),
     async drain(member, options) {
-      const message = encodeDrainRequest({
+      const message = DRAIN_REQUEST.encode({
         member: member ?? 0n,
         undo: options?.undo ?? false,
         diskLost: options?.diskLost ?? false,
       })
-      const rpc = { path: SPACE_PATHS.drain, message, writes: member !== undefined, decode: decodeSpacesResponse }
+      const rpc = { path: SPACE_PATHS.drain, message, writes: member !== undefined, decode: SPACES_RESPONSE.decode }
       const response = await call(rpc, options)
       return { spaces: infosOf(response), drained: response.drained }
     },
@@ -272,16 +272,16 @@ export function createSpaceCalls(call: Call): SpaceCalls['spaces'] {
     },
     disallow: async (name, user, options) => setRight({ name, user, right: permissionToNumber(undefined) }, options),
     async users(name, options) {
-      const message = encodeSpaceUsersRequest({ name, serializable: options?.serializable ?? false })
-      const rpc = { path: SPACE_PATHS.users, message, writes: false, decode: decodeSpaceUsersResponse }
+      const message = SPACE_USERS_REQUEST.encode({ name, serializable: options?.serializable ?? false })
+      const rpc = { path: SPACE_PATHS.users, message, writes: false, decode: SPACE_USERS_RESPONSE.decode }
       return (await call(rpc, options)).users.flatMap(userOf)
     },
     async delete(name, options) {
-      await change(SPACE_PATHS.delete, encodeDeleteSpaceRequest({ name }), options)
+      await change(SPACE_PATHS.delete, DELETE_SPACE_REQUEST.encode({ name }), options)
     },
     async list(options) {
-      const message = encodeListSpacesRequest({ serializable: options?.serializable ?? false, parts: true })
-      const rpc = { path: SPACE_PATHS.list, message, writes: false, decode: decodeSpacesResponse }
+      const message = LIST_SPACES_REQUEST.encode({ serializable: options?.serializable ?? false, parts: true })
+      const rpc = { path: SPACE_PATHS.list, message, writes: false, decode: SPACES_RESPONSE.decode }
       return infosOf(await call(rpc, options))
     },
   }

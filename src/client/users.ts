@@ -1,15 +1,15 @@
 /** User and role calls (etcd's Auth service). On a space's client they manage that space's users. */
 import { EMPTY, ok, toBase64, utf8, type Result } from '../platform/base/index.ts'
 import {
-  decodeAuthenticateResponse,
-  decodeAuthStatusResponse,
-  decodeNameListResponse,
-  decodePermissionsResponse,
-  encodeAuthenticateRequest,
-  encodeGrantPermissionRequest,
-  encodeNamesRequest,
-  encodeRevokePermissionRequest,
-  encodeUserAddRequest,
+  AUTHENTICATE_RESPONSE,
+  AUTH_STATUS_RESPONSE,
+  NAME_LIST_RESPONSE,
+  PERMISSIONS_RESPONSE,
+  AUTHENTICATE_REQUEST,
+  GRANT_PERMISSION_REQUEST,
+  NAMES_REQUEST,
+  REVOKE_PERMISSION_REQUEST,
+  USER_ADD_REQUEST,
   PERMISSION_TYPE,
 } from '../protocol/etcd/index.ts'
 import { keysOf } from './bytes.ts'
@@ -100,7 +100,7 @@ export function createUserCalls(call: Call): UserCalls {
   const change = async (method: string, message: Uint8Array, options: CallOptions | undefined): Promise<void> => {
     await call({ path: `${PATH}/${method}`, message, writes: true, decode: nothing }, options)
   }
-  const names = (first: string, second = ''): Uint8Array => encodeNamesRequest({ first, second })
+  const names = (first: string, second = ''): Uint8Array => NAMES_REQUEST.encode({ first, second })
   const ask = async <T>(
     method: string,
     message: Uint8Array,
@@ -108,17 +108,17 @@ export function createUserCalls(call: Call): UserCalls {
     options: CallOptions | undefined,
   ): Promise<T> => call({ path: `${PATH}/${method}`, message, writes: false, decode }, options)
   const namesOf = async (method: string, name: string, options: CallOptions | undefined): Promise<readonly string[]> =>
-    (await ask(method, names(name), decodeNameListResponse, options)).names
+    (await ask(method, names(name), NAME_LIST_RESPONSE.decode, options)).names
 
   return {
     async login(name, password, options) {
-      const message = encodeAuthenticateRequest({ name, password })
-      return (await ask('Authenticate', message, decodeAuthenticateResponse, options)).token
+      const message = AUTHENTICATE_REQUEST.encode({ name, password })
+      return (await ask('Authenticate', message, AUTHENTICATE_RESPONSE.decode, options)).token
     },
     enable: async (options) => change('AuthEnable', EMPTY, options),
     disable: async (options) => change('AuthDisable', EMPTY, options),
     async status(options) {
-      const { enabled, authRevision } = await ask('AuthStatus', EMPTY, decodeAuthStatusResponse, options)
+      const { enabled, authRevision } = await ask('AuthStatus', EMPTY, AUTH_STATUS_RESPONSE.decode, options)
       return { enabled, revision: authRevision }
     },
     async add(name, password, options) {
@@ -128,7 +128,7 @@ export function createUserCalls(call: Call): UserCalls {
           : { password: password ?? '' }
       encodeWritableName('the name', name)
       const request = { name, ...given, options: { noPassword: password === undefined } }
-      await change('UserAdd', encodeUserAddRequest(request), options)
+      await change('UserAdd', USER_ADD_REQUEST.encode(request), options)
     },
     delete: async (name, options) => change('UserDelete', names(name), options),
     changePassword: async (name, password, options) => change('UserChangePassword', names(name, password), options),
@@ -144,15 +144,15 @@ export function createUserCalls(call: Call): UserCalls {
       delete: async (name, options) => change('RoleDelete', names(name), options),
       list: async (options) => namesOf('RoleList', '', options),
       async get(name, options) {
-        const { permissions } = await ask('RoleGet', names(name), decodePermissionsResponse, options)
+        const { permissions } = await ask('RoleGet', names(name), PERMISSIONS_RESPONSE.decode, options)
         return permissions.map(({ type, key, rangeEnd }) => ({ right: rightOf(type), key, rangeEnd }))
       },
       async allow(role, right, keys, options) {
         const permission = { type: TYPES[right], ...keysOf(keys) }
-        await change('RoleGrantPermission', encodeGrantPermissionRequest({ name: role, permission }), options)
+        await change('RoleGrantPermission', GRANT_PERMISSION_REQUEST.encode({ name: role, permission }), options)
       },
       async disallow(role, keys, options) {
-        await change('RoleRevokePermission', encodeRevokePermissionRequest({ role, ...keysOf(keys) }), options)
+        await change('RoleRevokePermission', REVOKE_PERMISSION_REQUEST.encode({ role, ...keysOf(keys) }), options)
       },
     },
   }

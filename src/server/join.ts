@@ -16,16 +16,16 @@ import { equalProofs, proveKey } from '../replication/transport/index.ts'
 import { rootToken, type AskToJoin, type BootstrapInfo } from '../cluster/member/index.ts'
 import type { Member } from '../protocol/etcd/index.ts'
 import {
-  decodeMemberAddResponse,
-  decodeMemberListResponse,
-  encodeMemberAddRequest,
-  encodeMemberListRequest,
-  encodeRangeRequest,
+  MEMBER_ADD_RESPONSE,
+  MEMBER_LIST_RESPONSE,
+  MEMBER_ADD_REQUEST,
+  MEMBER_LIST_REQUEST,
+  RANGE_REQUEST,
   RANGE_DEFAULTS,
 } from '../protocol/etcd/index.ts'
 import {
-  decodeProveKeyResponse,
-  encodeProveKeyRequest,
+  PROVE_KEY_RESPONSE,
+  PROVE_KEY_REQUEST,
   KEY_NONCE_BYTES,
   PROVE_KEY_PATH,
   SCALING_PATHS,
@@ -166,14 +166,14 @@ function joinVia(world: World, connection: ServerConnection, asked: JoinRequest,
   }
 
   const add = (cluster: bigint, listed: readonly Member[]): void => {
-    const message = encodeMemberAddRequest({
+    const message = MEMBER_ADD_REQUEST.encode({
       peerUrls: [`${scheme}://${address}`],
       isLearner: false,
       isJoin: true,
       name,
     })
     call('/etcdserverpb.Cluster/MemberAdd', message, true, (bytes) => {
-      const decoded = decodeMemberAddResponse(bytes)
+      const decoded = MEMBER_ADD_RESPONSE.decode(bytes)
       if (!decoded.ok) return done(decoded)
       const { member, members } = decoded.value
       if (member === undefined) return done(err(failure('protocol-error', `${endpoint} has added no member`)))
@@ -183,7 +183,7 @@ function joinVia(world: World, connection: ServerConnection, asked: JoinRequest,
   }
 
   const look = (cluster: bigint, bytes: Uint8Array): void => {
-    const decoded = decodeMemberListResponse(bytes)
+    const decoded = MEMBER_LIST_RESPONSE.decode(bytes)
     if (!decoded.ok) return done(decoded)
     const { members } = decoded.value
     // A member being replaced may have the same address and look unstarted, but it is not this server.
@@ -220,19 +220,19 @@ function joinVia(world: World, connection: ServerConnection, asked: JoinRequest,
 
   // The endpoint's member list may be stale, so a linearizable read comes first. Otherwise a replacement server could
   // be mistaken for the lost member.
-  const anything = encodeRangeRequest({ ...RANGE_DEFAULTS, key: utf8('/'), countOnly: true })
+  const anything = RANGE_REQUEST.encode({ ...RANGE_DEFAULTS, key: utf8('/'), countOnly: true })
   // A data server forwards that read, so only a linearizable list catches it up. Older versions ignore both fields.
-  const all = encodeMemberListRequest({ linearizable: true, all: true })
+  const all = MEMBER_LIST_REQUEST.encode({ linearizable: true, all: true })
   const askWho = (cluster: bigint): void =>
     call('/etcdserverpb.KV/Range', anything, false, () =>
       call('/etcdserverpb.Cluster/MemberList', all, false, (bytes) => look(cluster, bytes)),
     )
 
   const nonce = world.random.bytes(KEY_NONCE_BYTES)
-  call(PROVE_KEY_PATH, encodeProveKeyRequest({ nonce }), false, (bytes) => {
+  call(PROVE_KEY_PATH, PROVE_KEY_REQUEST.encode({ nonce }), false, (bytes) => {
     if (server === undefined) return done(err(notSkein(endpoint)))
     const { clusterId: cluster, wallMs = 0 } = server
-    const decoded = decodeProveKeyResponse(bytes)
+    const decoded = PROVE_KEY_RESPONSE.decode(bytes)
     if (!decoded.ok) return done(decoded)
     if (equalProofs(decoded.value.proof, proveKey(clusterKey, nonce, cluster))) {
       // The cluster key grants root. Send the root token only after the peer has proved that it has the key.

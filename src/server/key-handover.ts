@@ -13,13 +13,7 @@ import type { Server } from '../cluster/spaces/index.ts'
 import { addressOfUrl, parseAddress, type Address, type TlsOptions, type World } from '../platform/world/index.ts'
 import type { Member } from '../protocol/etcd/index.ts'
 import { GRPC_STATUS } from '../protocol/http/index.ts'
-import {
-  decodeGetKeyRequest,
-  decodeGetKeyResponse,
-  encodeGetKeyRequest,
-  encodeGetKeyResponse,
-  GET_KEY_PATH,
-} from '../protocol/wire/index.ts'
+import { GET_KEY_REQUEST, GET_KEY_RESPONSE, GET_KEY_PATH } from '../protocol/wire/index.ts'
 
 const CALL_MS = 5_000
 const PAUSE_MS = 500
@@ -50,7 +44,7 @@ export function withEtcdHint(error: Failure): Failure {
 
 export function giveKey({ diagnostics }: World, { requests, clusterKey }: Server): UnaryHandler {
   return (bytes, call) => {
-    const request = decodeGetKeyRequest(bytes)
+    const request = GET_KEY_REQUEST.decode(bytes)
     if (!request.ok) return call.fail(toStatus(request.error))
     const { address } = request.value
     // The local member list has to do: a new cluster may have no quorum until the caller has the key.
@@ -61,7 +55,7 @@ export function giveKey({ diagnostics }: World, { requests, clusterKey }: Server
         return call.fail(toStatus(refusal))
       }
       diagnostics.log('info', 'cluster-key-given', { address })
-      return call.respond([encodeGetKeyResponse({ key: clusterKey })])
+      return call.respond([GET_KEY_RESPONSE.encode({ key: clusterKey })])
     })
   }
 }
@@ -127,7 +121,7 @@ function askInTurn(
   const source = request.sources[misses.length]
   if (source === undefined) return onNone(misses)
   const connection = createServerConnection(world, source, request.tls, CALL_MS)
-  const message = encodeGetKeyRequest({ address: request.address })
+  const message = GET_KEY_REQUEST.encode({ address: request.address })
   const deadlineMs = world.clock.monotonicMs() + CALL_MS
   return void connection.call({ path: GET_KEY_PATH, metadata: () => new Map(), message, deadlineMs }, (ended) => {
     connection.close()
@@ -139,7 +133,7 @@ function askInTurn(
 }
 
 function keyIn(response: Uint8Array, source: Address): Result<Uint8Array> {
-  const decoded = decodeGetKeyResponse(response)
+  const decoded = GET_KEY_RESPONSE.decode(response)
   if (decoded.ok && decoded.value.key.length === CLUSTER_KEY_BYTES) return ok(decoded.value.key.slice())
   return err(failure('protocol-error', `${source} has answered with something else than a cluster key`))
 }

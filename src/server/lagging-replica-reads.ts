@@ -4,7 +4,7 @@
  */
 import { failure } from '../platform/base/index.ts'
 import { toStatus } from '../api/etcd/index.ts'
-import { decodeTxnRequest, isReadOnlyTxn, RANGE_STREAM_PATH } from '../protocol/etcd/index.ts'
+import { TXN_REQUEST, isReadOnlyTxn, RANGE_STREAM_PATH } from '../protocol/etcd/index.ts'
 import type { Call, StreamCall, StreamHandler } from '../api/listener/index.ts'
 import type { Server } from '../cluster/spaces/index.ts'
 import { AVAILABLE_PATHS, FORWARDED_METADATA } from '../protocol/wire/index.ts'
@@ -48,7 +48,7 @@ export function createLaggingReplicaReads({
     for (const watch of Array.from(open.values())) if (watch.name === name) watch.end()
   })
   const changesNothing = (message: Uint8Array | undefined): boolean => {
-    const request = message === undefined ? undefined : decodeTxnRequest(message)
+    const request = message === undefined ? undefined : TXN_REQUEST.decode(message)
     return request?.ok === true && isReadOnlyTxn(request.value)
   }
 

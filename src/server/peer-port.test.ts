@@ -10,13 +10,7 @@ import { httpGet } from '../lab/http-get.ts'
 import type { TlsOptions } from '../platform/world/index.ts'
 import { yieldMacrotask } from '../platform/world/node/index.ts'
 import type { Metadata } from '../protocol/http/index.ts'
-import {
-  DESCRIBE_PATH,
-  encodeGetKeyRequest,
-  GET_KEY_PATH,
-  PROVE_KEY_PATH,
-  SPACE_METADATA,
-} from '../protocol/wire/index.ts'
+import { DESCRIBE_PATH, GET_KEY_REQUEST, GET_KEY_PATH, PROVE_KEY_PATH, SPACE_METADATA } from '../protocol/wire/index.ts'
 import { startServer } from './index.ts'
 
 const NAMES = ['A', 'B', 'C']
@@ -80,7 +74,7 @@ function call(
 }
 
 const askKey = (simulation: Simulation, to: string, tls: TlsOptions | undefined, address: string): Promise<string> =>
-  call(simulation, to, tls, GET_KEY_PATH, encodeGetKeyRequest({ address }))
+  call(simulation, to, tls, GET_KEY_PATH, GET_KEY_REQUEST.encode({ address }))
 
 function simulated(name: string, run: (simulation: Simulation) => Promise<void>): void {
   test(name, async () => {

@@ -5,7 +5,7 @@
 import type { OpenStream } from '../client/rpc/index.ts'
 import type { Call, SlicedResponse } from '../api/listener/index.ts'
 import { toStatus } from '../api/etcd/index.ts'
-import { decodeRangeStreamResponse } from '../protocol/etcd/index.ts'
+import { RANGE_STREAM_RESPONSE } from '../protocol/etcd/index.ts'
 import { GRPC_STATUS, type GrpcStatus } from '../protocol/http/index.ts'
 import type { ForwardCallbacks } from './stream-route.ts'
 
@@ -32,7 +32,7 @@ export function relayRange({ call, message, open, refusal, onElsewhere }: RangeR
   }
   const cancel = open(opened, {
     onMessage(bytes) {
-      const slice = decodeRangeStreamResponse(bytes)
+      const slice = RANGE_STREAM_RESPONSE.decode(bytes)
       if (!slice.ok) call.fail(toStatus(slice.error))
       if (!slice.ok || call.cancelled) return cancel()
       response ??= call.respondInSlices?.(slice.value.totalBytes, onWritable)

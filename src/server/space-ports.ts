@@ -8,7 +8,7 @@ import type { Port, PortOptions, Services, StreamCall, StreamHandler, UnaryHandl
 import { overrideCall, overrideStream, openPort } from '../api/listener/index.ts'
 import type { Requests } from '../cluster/member/index.ts'
 import type { Server } from '../cluster/spaces/index.ts'
-import { decodeMemberListResponse, encodeMemberListResponse } from '../protocol/etcd/index.ts'
+import { MEMBER_LIST_RESPONSE } from '../protocol/etcd/index.ts'
 import { SPACE_METADATA } from '../protocol/wire/index.ts'
 import type { GrpcStatus, Metadata } from '../protocol/http/index.ts'
 import { formatAddress, parseAddress, type Address, type Timer, type World } from '../platform/world/index.ts'
@@ -161,13 +161,13 @@ function servicesOf(context: SpacePortsContext, name: string): Pick<Services, 'u
         message,
         overrideCall(call, {
           respond(parts) {
-            const list = decodeMemberListResponse(concatBytes(parts))
+            const list = MEMBER_LIST_RESPONSE.decode(concatBytes(parts))
             if (!list.ok) return call.fail(toStatus(list.error))
             const members = list.value.members.map((member) => {
               const address = server.spaces.portOf(member.id, name)
               return { ...member, clientUrls: address === undefined ? [] : [`${scheme}://${address}`] }
             })
-            return call.respond([encodeMemberListResponse({ ...list.value, members })])
+            return call.respond([MEMBER_LIST_RESPONSE.encode({ ...list.value, members })])
           },
         }),
       )

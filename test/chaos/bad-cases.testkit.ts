@@ -8,8 +8,8 @@ import { SkeinError, utf8 } from '../../src/platform/base/index.ts'
 import { connectClient, type Client } from '../../src/client/index.ts'
 import { type AcknowledgedWrite, checkWatches, problemsOf, type WatchSegment } from '../../src/lab/checkers/index.ts'
 import {
-  encodeRangeRequest,
-  encodeWatchRequest,
+  RANGE_REQUEST,
+  WATCH_REQUEST,
   PUT_DEFAULTS,
   RANGE_DEFAULTS,
   type RequestOp,
@@ -191,7 +191,7 @@ export function watchBacklog(options: { readonly events: number; readonly grownM
     const deaf = await rawGrpcCaller(servers.endpoints[0] as string, false)
     deaf.call(
       '/etcdserverpb.Watch/Watch',
-      encodeWatchRequest({ type: 'create', create: { ...WATCH, key: utf8('backlog/'), rangeEnd: utf8('backlog0') } }),
+      WATCH_REQUEST.encode({ type: 'create', create: { ...WATCH, key: utf8('backlog/'), rangeEnd: utf8('backlog0') } }),
     )
     let delivered = 0
     let revision = 0
@@ -229,7 +229,7 @@ export function unreadAnswers(options: {
   return stage(1, options.grownMiB, {}, async (on) => {
     const { servers, client } = on
     await client.put('large', 'x'.repeat(1_000_000))
-    const ask = encodeRangeRequest({ ...RANGE_DEFAULTS, key: utf8('large') })
+    const ask = RANGE_REQUEST.encode({ ...RANGE_DEFAULTS, key: utf8('large') })
     const callers = []
     for (let i = 0; i < options.connections; i++) {
       const caller = await rawGrpcCaller(servers.endpoints[0] as string, false)
@@ -334,7 +334,7 @@ export function slowConnections(options: { readonly ofEach: number; readonly gro
 export function idleConnections(options: { readonly count: number; readonly grownMiB: number }): Promise<CaseReport> {
   return stage(1, options.grownMiB, {}, async (on) => {
     const { servers, problems } = on
-    const ask = encodeRangeRequest({ ...RANGE_DEFAULTS, key: utf8('served') })
+    const ask = RANGE_REQUEST.encode({ ...RANGE_DEFAULTS, key: utf8('served') })
     const callers: Awaited<ReturnType<typeof rawGrpcCaller>>[] = []
     for (let i = 0; i < options.count; i++) {
       const caller = await rawGrpcCaller(servers.endpoints[0] as string, true)

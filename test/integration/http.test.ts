@@ -5,7 +5,7 @@ import { after, before, describe, test } from 'node:test'
 import { promisify } from 'node:util'
 import { createServerConnection, type CallResult } from '../../src/client/rpc/index.ts'
 import { Skein } from '../../src/index.ts'
-import { ALARM_TYPE, encodeMemberListRequest } from '../../src/protocol/etcd/index.ts'
+import { ALARM_TYPE, MEMBER_LIST_REQUEST } from '../../src/protocol/etcd/index.ts'
 import { GRPC_STATUS } from '../../src/protocol/http/index.ts'
 import type { EventHistoryResponse } from '../../src/protocol/wire/index.ts'
 import { openNodeWorld } from '../../src/platform/world/node/index.ts'
@@ -218,7 +218,7 @@ describe('plain HTTP', { skip: missing('curl') }, () => {
     assert.match(checks, /^\[\+\]serializable_read ok\n\[-\]linearizable_read failed: no leader$/m)
     assert.equal((await curl(url('/livez'))).code, 200)
     const list = async (linearizable: boolean): Promise<number> => {
-      const request = encodeMemberListRequest({ linearizable })
+      const request = MEMBER_LIST_REQUEST.encode({ linearizable })
       const world = openNodeWorld({ onFail: assert.ifError })
       const connection = createServerConnection(world, cluster.endpoints[0] as string, undefined, 30_000)
       const asked = { path: '/etcdserverpb.Cluster/MemberList', metadata: () => new Map<string, string>() }

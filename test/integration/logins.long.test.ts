@@ -7,7 +7,7 @@ import { rmSync } from 'node:fs'
 import { test } from 'node:test'
 import { Client, credentials } from '@grpc/grpc-js'
 import { Skein } from '../../src/index.ts'
-import { AUTHENTICATE_PATH, encodeAuthenticateRequest } from '../../src/protocol/etcd/index.ts'
+import { AUTHENTICATE_PATH, AUTHENTICATE_REQUEST } from '../../src/protocol/etcd/index.ts'
 import { GRPC_STATUS } from '../../src/protocol/http/index.ts'
 import { startCluster } from '../support/cluster.testkit.ts'
 import { quickDirectory } from '../compatibility/etcd/etcd-server.testkit.ts'
@@ -38,7 +38,7 @@ test('writes continue while a thousand clients authenticate', async (t) => {
 
   const client = new Client(endpoints[0] as string, credentials.createInsecure())
   t.after(() => client.close())
-  const request = Buffer.from(encodeAuthenticateRequest({ name: 'root', password: 'secret' }))
+  const request = Buffer.from(AUTHENTICATE_REQUEST.encode({ name: 'root', password: 'secret' }))
   const plain = (bytes: Buffer): Buffer => bytes
   const codes: number[] = []
   const login = (): Promise<void> =>

@@ -11,10 +11,10 @@ import {
   validateTxn,
 } from '../../src/storage/mvcc/index.ts'
 import {
-  decodeDeleteRangeResponse,
-  decodePutResponse,
-  decodeRangeResponse,
-  decodeTxnResponse,
+  DELETE_RANGE_RESPONSE,
+  PUT_RESPONSE,
+  RANGE_RESPONSE,
+  TXN_RESPONSE,
   PUT_DEFAULTS,
   RANGE_DEFAULTS,
   type Compare,
@@ -111,11 +111,11 @@ export function testStore(
   return {
     engine,
     store,
-    put: (...args) => told(apply({ type: 'put', request: putRequest(...args) }), decodePutResponse),
-    range: (...args) => told(readRange(store, rangeRequest(...args)), decodeRangeResponse),
+    put: (...args) => told(apply({ type: 'put', request: putRequest(...args) }), PUT_RESPONSE.decode),
+    range: (...args) => told(readRange(store, rangeRequest(...args)), RANGE_RESPONSE.decode),
     deleteRange: (...args) =>
-      told(apply({ type: 'deleteRange', request: deleteRequest(...args) }), decodeDeleteRangeResponse),
-    txn: (...args) => told(apply({ type: 'txn', request: txnRequest(...args) }), decodeTxnResponse),
+      told(apply({ type: 'deleteRange', request: deleteRequest(...args) }), DELETE_RANGE_RESPONSE.decode),
+    txn: (...args) => told(apply({ type: 'txn', request: txnRequest(...args) }), TXN_RESPONSE.decode),
     compact(revision) {
       const result = apply({ type: 'compact', request: { revision, physical: false } })
       return result.ok ? result.value.revision : nameOf(result)

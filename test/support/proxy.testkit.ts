@@ -6,12 +6,12 @@ import type { AddressInfo } from 'node:net'
 import { EMPTY } from '../../src/platform/base/index.ts'
 import { MessageReader } from '../../src/protocol/http/grpc-message.ts'
 import {
-  decodeLeaseKeepAliveRequest,
-  encodeLeaseGrantResponse,
-  encodeLeaseKeepAliveResponse,
-  encodePutResponse,
-  encodeRangeResponse,
-  encodeWatchResponse,
+  LEASE_KEEP_ALIVE_REQUEST,
+  LEASE_GRANT_RESPONSE,
+  LEASE_KEEP_ALIVE_RESPONSE,
+  PUT_RESPONSE,
+  RANGE_RESPONSE,
+  WATCH_RESPONSE,
 } from '../../src/protocol/etcd/index.ts'
 
 /** The load balancer's own response. `refuse` rejects the stream unprocessed and closes the connection. */
@@ -117,10 +117,10 @@ function serve(stream: ServerHttp2Stream, path: string, front: FakeProxy): void 
   const reply = (message: Uint8Array): boolean => {
     if (!isKeepAlive) send(stream, watchResponse({ created: true }))
     else {
-      const asked = decodeLeaseKeepAliveRequest(message)
+      const asked = LEASE_KEEP_ALIVE_REQUEST.decode(message)
       assert.ok(asked.ok)
       const { id } = asked.value
-      if (id !== front.forbidden) send(stream, encodeLeaseKeepAliveResponse({ header: HEADER, id, ttl: TTL }))
+      if (id !== front.forbidden) send(stream, LEASE_KEEP_ALIVE_RESPONSE.encode({ header: HEADER, id, ttl: TTL }))
       else {
         trailers = { 'grpc-status': '7', 'grpc-message': 'etcdserver: permission denied' }
         // Close in a later turn: Node.js sends no trailers if a stream is closed inside its own `data` event.
@@ -139,8 +139,8 @@ function send(stream: ServerHttp2Stream, message: Uint8Array): void {
   if (!stream.destroyed) stream.write(Buffer.concat([prefix, message]))
 }
 
-const watchResponse = (response: Partial<Parameters<typeof encodeWatchResponse>[0]>): Uint8Array =>
-  encodeWatchResponse({
+const watchResponse = (response: Partial<Parameters<typeof WATCH_RESPONSE.encode>[0]>): Uint8Array =>
+  WATCH_RESPONSE.encode({
     header: HEADER,
     watchId: 1,
     created: false,
@@ -158,14 +158,14 @@ function answerTo(path: string, front: FakeProxy): Uint8Array | undefined {
       // Field 2 of AuthenticateResponse, a text.
       return Buffer.from([0x12, front.token.length, ...Buffer.from(front.token)])
     case '/etcdserverpb.KV/Put':
-      return encodePutResponse({ header: HEADER })
+      return PUT_RESPONSE.encode({ header: HEADER })
     case '/etcdserverpb.KV/Range':
-      return encodeRangeResponse({ header: HEADER, kvs: [], more: false, count: 0 })
+      return RANGE_RESPONSE.encode({ header: HEADER, kvs: [], more: false, count: 0 })
     case '/etcdserverpb.Maintenance/Status':
     case '/etcdserverpb.Maintenance/Snapshot':
       return EMPTY
     case '/etcdserverpb.Lease/LeaseGrant':
-      return encodeLeaseGrantResponse({ header: HEADER, id: ++front.granted, ttl: TTL, error: '' })
+      return LEASE_GRANT_RESPONSE.encode({ header: HEADER, id: ++front.granted, ttl: TTL, error: '' })
     default:
       return undefined
   }

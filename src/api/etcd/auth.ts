@@ -8,15 +8,15 @@ import { authorizeRoot, unknownRole, unknownUser, type AuthView, type Requests }
 import type { AuthChange } from '../../protocol/wire/index.ts'
 import type { NamesRequest, UserAddRequest } from '../../protocol/etcd/index.ts'
 import {
-  decodeAuthenticateRequest,
-  decodeGrantPermissionRequest,
-  decodeNamesRequest,
-  decodeRevokePermissionRequest,
-  decodeUserAddRequest,
-  encodeAuthenticateResponse,
-  encodeAuthStatusResponse,
-  encodeNameListResponse,
-  encodePermissionsResponse,
+  AUTHENTICATE_REQUEST,
+  GRANT_PERMISSION_REQUEST,
+  NAMES_REQUEST,
+  REVOKE_PERMISSION_REQUEST,
+  USER_ADD_REQUEST,
+  AUTHENTICATE_RESPONSE,
+  AUTH_STATUS_RESPONSE,
+  NAME_LIST_RESPONSE,
+  PERMISSIONS_RESPONSE,
 } from '../../protocol/etcd/index.ts'
 import { answer, rejectCall, sessionOf } from './call.ts'
 
@@ -40,12 +40,12 @@ export function authHandlers(requests: Requests): ReadonlyMap<string, UnaryHandl
       )
     }
   const named = (toChange: (names: NamesRequest) => AuthChange): UnaryHandler =>
-    changing(decodeNamesRequest, (names) => ({ change: toChange(names) }))
+    changing(NAMES_REQUEST.decode, (names) => ({ change: toChange(names) }))
 
   const reading =
     (find: (view: AuthView, names: NamesRequest) => Result<Uint8Array>): UnaryHandler =>
     (bytes, call) => {
-      const request = decodeNamesRequest(bytes)
+      const request = NAMES_REQUEST.decode(bytes)
       if (!request.ok) return rejectCall(call, request.error)
       return users.look(call, call.deadlineMs, (result) => {
         const body = result.ok ? find(result.value, request.value) : result
@@ -59,11 +59,11 @@ export function authHandlers(requests: Requests): ReadonlyMap<string, UnaryHandl
     })
 
   const authenticate: UnaryHandler = (bytes, call) => {
-    const request = decodeAuthenticateRequest(bytes)
+    const request = AUTHENTICATE_REQUEST.decode(bytes)
     if (!request.ok) return rejectCall(call, request.error)
     const { name, password } = request.value
     return users.login(name, password, call.deadlineMs, (result) => {
-      const body = result.ok ? ok(encodeAuthenticateResponse({ token: result.value })) : result
+      const body = result.ok ? ok(AUTHENTICATE_RESPONSE.encode({ token: result.value })) : result
       answer(requests, call, body.ok ? ok({ body: body.value, revision: requests.status().revision }) : body)
     })
   }
@@ -74,16 +74,16 @@ export function authHandlers(requests: Requests): ReadonlyMap<string, UnaryHandl
       AuthEnable: named(() => ({ type: 'enable' })),
       AuthDisable: named(() => ({ type: 'disable' })),
       AuthStatus: readingAsRoot(({ auth }) =>
-        encodeAuthStatusResponse({ enabled: auth.isEnabled, authRevision: auth.revision }),
+        AUTH_STATUS_RESPONSE.encode({ enabled: auth.isEnabled, authRevision: auth.revision }),
       ),
       UserAdd: changing(decodeNewUser, ({ name, password, options, passwordHash }) => ({
         change: { type: 'userAdd', user: name, passwordHash },
         ...(options?.noPassword !== true && passwordHash === '' && { password }),
       })),
       UserGet: reading(userGet),
-      UserList: readingAsRoot(({ auth }) => encodeNameListResponse({ names: auth.userNames() })),
+      UserList: readingAsRoot(({ auth }) => NAME_LIST_RESPONSE.encode({ names: auth.userNames() })),
       UserDelete: named(({ first }) => ({ type: 'userDelete', user: first })),
-      UserChangePassword: changing(decodeNamesRequest, ({ first, second }) => ({
+      UserChangePassword: changing(NAMES_REQUEST.decode, ({ first, second }) => ({
         change: { type: 'userChangePassword', user: first },
         password: second,
       })),
@@ -91,12 +91,12 @@ export function authHandlers(requests: Requests): ReadonlyMap<string, UnaryHandl
       UserRevokeRole: named(({ first, second }) => ({ type: 'userRevokeRole', user: first, role: second })),
       RoleAdd: named(({ first }) => ({ type: 'roleAdd', role: first })),
       RoleGet: reading(roleGet),
-      RoleList: readingAsRoot(({ auth }) => encodeNameListResponse({ names: auth.roleNames() })),
+      RoleList: readingAsRoot(({ auth }) => NAME_LIST_RESPONSE.encode({ names: auth.roleNames() })),
       RoleDelete: named(({ first }) => ({ type: 'roleDelete', role: first })),
-      RoleGrantPermission: changing(decodeGrantPermissionRequest, ({ name, permission }) => ({
+      RoleGrantPermission: changing(GRANT_PERMISSION_REQUEST.decode, ({ name, permission }) => ({
         change: { type: 'roleGrantPermission', role: name, ...(permission && { permission }) },
       })),
-      RoleRevokePermission: changing(decodeRevokePermissionRequest, ({ role, key, rangeEnd }) => ({
+      RoleRevokePermission: changing(REVOKE_PERMISSION_REQUEST.decode, ({ role, key, rangeEnd }) => ({
         change: { type: 'roleRevokePermission', role, permission: { type: 0, key, rangeEnd } },
       })),
     }).map(([name, handler]) => [`/etcdserverpb.Auth/${name}`, handler]),
@@ -107,7 +107,7 @@ const BCRYPT_HASH = /^\$2[aby]\$(?:0[4-9]|[12]\d|3[01])\$[./\dA-Za-z]{53}$/
 
 /** Accepts a bcrypt hash instead of a password, because a backup being restored has only hashes. */
 function decodeNewUser(bytes: Uint8Array): Result<UserAddRequest & { readonly passwordHash: string }> {
-  const request = decodeUserAddRequest(bytes)
+  const request = USER_ADD_REQUEST.decode(bytes)
   if (!request.ok) return request
   const { password, hashedPassword = '', options } = request.value
   if (hashedPassword === '' || password !== '' || options?.noPassword === true)
@@ -123,7 +123,7 @@ function userGet({ auth, caller }: AuthView, { first: name }: NamesRequest): Res
   const refusal = authorizeRoot(auth, caller)
   if (refusal !== undefined && (caller?.name ?? '') !== name) return err(refusal)
   const user = auth.user(name)
-  return user === undefined ? unknownUser(name) : ok(encodeNameListResponse({ names: user.roles }))
+  return user === undefined ? unknownUser(name) : ok(NAME_LIST_RESPONSE.encode({ names: user.roles }))
 }
 
 /** Users may read the roles granted to them. */
@@ -132,5 +132,5 @@ function roleGet({ auth, caller }: AuthView, { first: name }: NamesRequest): Res
   const own = caller === undefined ? undefined : auth.user(caller.name)
   if (refusal !== undefined && own?.roles.includes(name) !== true) return err(refusal)
   const role = auth.role(name)
-  return role === undefined ? unknownRole(name) : ok(encodePermissionsResponse({ permissions: role.permissions }))
+  return role === undefined ? unknownRole(name) : ok(PERMISSIONS_RESPONSE.encode({ permissions: role.permissions }))
 }

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EMPTY, failure, ok, type Failure } from '../../platform/base/index.ts'
 import type { GrpcStatus } from '../../protocol/http/index.ts'
-import { ALARM_ACTION, encodeAlarmRequest } from '../../protocol/etcd/index.ts'
+import { ALARM_ACTION, ALARM_REQUEST } from '../../protocol/etcd/index.ts'
 import type { Call, StreamCall, UnaryHandler } from '../listener/index.ts'
 import type { Credentials, Requests } from '../../cluster/member/index.ts'
 import { AVAILABLE_PATHS, DESCRIBE_PATH, FILES_PATHS, SPACE_PATHS } from '../../protocol/wire/index.ts'
@@ -121,7 +121,7 @@ test('each RPC admits exactly the permitted callers', () => {
       path,
     )
   // Everybody may see the alarms, but only root may change them.
-  const alarm = encodeAlarmRequest({ action: ALARM_ACTION.deactivate, memberId: 0n, alarm: 0 })
+  const alarm = ALARM_REQUEST.encode({ action: ALARM_ACTION.deactivate, memberId: 0n, alarm: 0 })
   assert.deepEqual(
     CALLERS.filter((one) => !isDenied(ask('/etcdserverpb.Maintenance/Alarm', one, alarm))),
     ROOT,

@@ -8,7 +8,7 @@ import type { Failure } from '../../platform/base/index.ts'
 import type { StreamHandler, StreamHandlers, UnaryHandler } from '../listener/index.ts'
 import type { Credentials, Requests } from '../../cluster/member/index.ts'
 import type { ValueAccess, ValueUsers } from '../../cluster/spaces/index.ts'
-import { ALARM_ACTION, decodeAlarmRequest, HEALTH_CHECK_PATH } from '../../protocol/etcd/index.ts'
+import { ALARM_ACTION, ALARM_REQUEST, HEALTH_CHECK_PATH } from '../../protocol/etcd/index.ts'
 import {
   AVAILABLE_PATHS,
   DESCRIBE_PATH,
@@ -161,7 +161,7 @@ const ALARM = '/etcdserverpb.Maintenance/Alarm'
 
 /** Any user may list the alarms. Only raising or clearing one needs root. */
 function isAlarmList(message: Uint8Array): boolean {
-  const request = decodeAlarmRequest(message)
+  const request = ALARM_REQUEST.decode(message)
   return request.ok && request.value.action === ALARM_ACTION.get
 }
 

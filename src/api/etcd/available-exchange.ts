@@ -8,7 +8,7 @@ import {
   createReassembler,
   decodeCrdtMessage,
   encodeCrdtMessage,
-  encodeExchangeFrame,
+  EXCHANGE_FRAME,
   toExchangeFrames,
 } from '../../protocol/wire/index.ts'
 import { toStatus } from './errors.ts'
@@ -75,7 +75,7 @@ export function createAvailableExchanges(world: Pick<World, 'endOfTurn'>): Avail
       const attached = copy.attach({ send, end })
       if (!attached.ok) return end(attached.error)
       peer = attached.value
-      call.send(encodeExchangeFrame({ fragment: EMPTY, more: false, markers: markers.value }))
+      call.send(EXCHANGE_FRAME.encode({ fragment: EMPTY, more: false, markers: markers.value }))
     }
     // A gRPC stream must not be finished before its handler returns.
     world.endOfTurn(() => (caller.ok ? copy.siteMarkers(begin) : end(caller.error)))

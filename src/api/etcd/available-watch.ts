@@ -5,9 +5,9 @@ import { MAX_ENTRY_KEY_BYTES, decodeEntryKey, prefixesOf, latestFirst, sumOf } f
 import type { StreamHandler } from '../listener/index.ts'
 import type { AvailableReplica, ValueUsers } from '../../cluster/spaces/index.ts'
 import {
-  decodeAvailableWatch,
+  AVAILABLE_WATCH,
   decodeVector,
-  encodeAvailableWatchResponse,
+  AVAILABLE_WATCH_RESPONSE,
   encodeVector,
   VALUE_TYPE,
   type AvailableChange,
@@ -60,7 +60,7 @@ export function createAvailableWatches(): AvailableWatches {
           const refusalNow = reading.value
           const tell = (news: WatchUpdate): boolean => {
             const refusal = refusalNow()
-            if (refusal === undefined) return call.send(encodeAvailableWatchResponse(toResponse(news)))
+            if (refusal === undefined) return call.send(AVAILABLE_WATCH_RESPONSE.encode(toResponse(news)))
             end(refusal)
             return false
           }
@@ -86,7 +86,7 @@ export function createAvailableWatches(): AvailableWatches {
 }
 
 function specOf(message: Uint8Array): Result<WatchSpec & { readonly own: readonly Dot[] }> {
-  const request = decodeAvailableWatch(message)
+  const request = AVAILABLE_WATCH.decode(message)
   if (!request.ok) return request
   const { token, existing, own = [] }: AvailableWatchRequest = request.value
   if (own.length > MAX_OWN_WRITES) return err(tooManyOwnWrites(own))

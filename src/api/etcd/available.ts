@@ -14,13 +14,13 @@ import type { AvailableReplica } from '../../cluster/spaces/index.ts'
 import type { AvailableOperation, AvailableReadRequest, AvailableReadResponse, Dot } from '../../protocol/wire/index.ts'
 import {
   AVAILABLE_PATHS,
-  decodeAvailableRead,
-  decodeAvailableWrite,
+  AVAILABLE_READ,
+  AVAILABLE_WRITE,
   DESCRIBE_PATH,
-  encodeAvailableLag,
-  encodeAvailableReadResponse,
-  encodeAvailableWriteResponse,
-  encodeDescribeResponse,
+  AVAILABLE_LAG,
+  AVAILABLE_READ_RESPONSE,
+  AVAILABLE_WRITE_RESPONSE,
+  DESCRIBE_RESPONSE,
   FORWARDED_METADATA,
   VALUE_TYPE,
   WRITE_ACTION,
@@ -41,7 +41,7 @@ const PAGE_BYTES = 262_144
 
 export function availableHandlers(replica: AvailableReplica, wallMs: () => number): ReadonlyMap<string, UnaryHandler> {
   const write: UnaryHandler = (bytes, call) => {
-    const request = decodeAvailableWrite(bytes)
+    const request = AVAILABLE_WRITE.decode(bytes)
     if (!request.ok) return rejectCall(call, request.error)
     const operations = operationsOf(request.value.operations, bytes.length, Math.max(0, Math.floor(wallMs())))
     if (!operations.ok) return rejectCall(call, operations.error)
@@ -53,13 +53,13 @@ export function availableHandlers(replica: AvailableReplica, wallMs: () => numbe
         if (!result.ok) return rejectCall(call, result.error)
         const name = result.value
         const respond = (copies: number): void =>
-          call.respond([encodeAvailableWriteResponse({ copies, name, lacking })])
+          call.respond([AVAILABLE_WRITE_RESPONSE.encode({ copies, name, lacking })])
         return request.value.copies > 1 ? replica.confirm(request.value.copies, respond) : respond(1)
       }),
     )
   }
   const read: UnaryHandler = (bytes, call) => {
-    const request = decodeAvailableRead(bytes)
+    const request = AVAILABLE_READ.decode(bytes)
     if (!request.ok) return rejectCall(call, request.error)
     const place = valueNameOf(request.value)
     if (!place.ok) return rejectCall(call, place.error)
@@ -71,12 +71,12 @@ export function availableHandlers(replica: AvailableReplica, wallMs: () => numbe
     })
   }
   const distance: UnaryHandler = (_bytes, call) =>
-    replica.distance((copies) => call.respond([encodeAvailableLag({ copies })]))
+    replica.distance((copies) => call.respond([AVAILABLE_LAG.encode({ copies })]))
   const describe: UnaryHandler = (_bytes, call) => {
     const { clusterId, memberId } = replica
     // An available space has no Raft log, so the `appliedIndex` from which client sessions start is reported as 0.
     const isHere = !call.metadata.has(FORWARDED_METADATA)
-    call.respond([encodeDescribeResponse({ clusterId, memberId, appliedIndex: 0, isHere })])
+    call.respond([DESCRIBE_RESPONSE.encode({ clusterId, memberId, appliedIndex: 0, isHere })])
   }
   return new Map([
     [AVAILABLE_PATHS.write, write],
@@ -114,7 +114,7 @@ function find(
   const respond = (result: Result<AvailableReadResponse>): void => {
     if (!result.ok) return rejectCall(call, result.error)
     return call.respond([
-      encodeAvailableReadResponse(lacking.length === 0 ? result.value : { ...result.value, lacking }),
+      AVAILABLE_READ_RESPONSE.encode(lacking.length === 0 ? result.value : { ...result.value, lacking }),
     ])
   }
   if (place.type !== 'set' || element.length > 0) {

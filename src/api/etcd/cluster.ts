@@ -6,18 +6,18 @@ import { err, failure, memberId, ok, utf8, type Result } from '../../platform/ba
 import type { Call, UnaryHandler } from '../listener/index.ts'
 import type { MemberChangeRequest, Requests } from '../../cluster/member/index.ts'
 import {
-  decodeMemberAddRequest,
-  decodeMemberIdRequest,
-  decodeMemberListRequest,
-  decodeMemberUpdateRequest,
-  encodeMemberListResponse,
+  MEMBER_ADD_REQUEST,
+  MEMBER_ID_REQUEST,
+  MEMBER_LIST_REQUEST,
+  MEMBER_UPDATE_REQUEST,
+  MEMBER_LIST_RESPONSE,
 } from '../../protocol/etcd/index.ts'
 import { MAX_MEMBER_NAME_BYTES, MAX_MEMBER_URL_BYTES, MAX_MEMBER_URLS } from '../../protocol/wire/index.ts'
 import { answer, rejectCall, sessionOf } from './call.ts'
 
 export function clusterHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler> {
   const memberList: UnaryHandler = (bytes, call) => {
-    const request = decodeMemberListRequest(bytes)
+    const request = MEMBER_LIST_REQUEST.decode(bytes)
     if (!request.ok) return rejectCall(call, request.error)
     // etcd 3.4 clients do not set `linearizable` on MemberList, so they get this server's local member list, even
     // without a leader.
@@ -26,7 +26,7 @@ export function clusterHandlers(requests: Requests): ReadonlyMap<string, UnaryHa
       const members = result.value.members.filter(({ isData }) => isData !== true || request.value.all === true)
       // As in etcd, the MemberList response header has revision 0, because the membership is not part of the key-value
       // store.
-      answer(requests, call, { ok: true, value: { body: encodeMemberListResponse({ members }), revision: 0 } })
+      answer(requests, call, { ok: true, value: { body: MEMBER_LIST_RESPONSE.encode({ members }), revision: 0 } })
     })
   }
 
@@ -50,7 +50,7 @@ export function clusterHandlers(requests: Requests): ReadonlyMap<string, UnaryHa
     ['/etcdserverpb.Cluster/MemberList', memberList],
     [
       '/etcdserverpb.Cluster/MemberAdd',
-      changing(decodeMemberAddRequest, ({ peerUrls, isLearner, replaces = 0n, isJoin = false, name = '' }) => {
+      changing(MEMBER_ADD_REQUEST.decode, ({ peerUrls, isLearner, replaces = 0n, isJoin = false, name = '' }) => {
         const urls = validateUrls(peerUrls)
         if (!urls.ok) return urls
         if (isLearner && replaces !== 0n)
@@ -61,11 +61,11 @@ export function clusterHandlers(requests: Requests): ReadonlyMap<string, UnaryHa
         return ok({ type: 'add', peerUrls: urls.value, isLearner, replaces: replaced, isJoin, name })
       }),
     ],
-    ['/etcdserverpb.Cluster/MemberRemove', changing(decodeMemberIdRequest, ({ id }) => byId('remove', id))],
-    ['/etcdserverpb.Cluster/MemberPromote', changing(decodeMemberIdRequest, ({ id }) => byId('promote', id))],
+    ['/etcdserverpb.Cluster/MemberRemove', changing(MEMBER_ID_REQUEST.decode, ({ id }) => byId('remove', id))],
+    ['/etcdserverpb.Cluster/MemberPromote', changing(MEMBER_ID_REQUEST.decode, ({ id }) => byId('promote', id))],
     [
       '/etcdserverpb.Cluster/MemberUpdate',
-      changing(decodeMemberUpdateRequest, ({ id, peerUrls }) => {
+      changing(MEMBER_UPDATE_REQUEST.decode, ({ id, peerUrls }) => {
         const urls = validateUrls(peerUrls)
         if (!urls.ok) return urls
         if (id === 0n) return err(NO_MEMBER_ZERO)

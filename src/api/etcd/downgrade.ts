@@ -6,7 +6,7 @@
 import { describeLevel, err, failure, ok, type Failure, type Result } from '../../platform/base/index.ts'
 import type { UnaryHandler } from '../listener/index.ts'
 import type { Requests } from '../../cluster/member/index.ts'
-import { decodeDowngradeRequest, DOWNGRADE_ACTION, encodeDowngradeResponse } from '../../protocol/etcd/index.ts'
+import { DOWNGRADE_REQUEST, DOWNGRADE_ACTION, DOWNGRADE_RESPONSE } from '../../protocol/etcd/index.ts'
 import { answer, rejectCall } from './call.ts'
 import { clusterVersion } from './version.ts'
 
@@ -15,7 +15,7 @@ const PREVIOUS_VERSION = '3.4'
 
 export function downgradeHandler(requests: Requests): UnaryHandler {
   return (bytes, call) => {
-    const request = decodeDowngradeRequest(bytes)
+    const request = DOWNGRADE_REQUEST.decode(bytes)
     if (!request.ok) return rejectCall(call, request.error)
     const { action, version } = request.value
     if (action < DOWNGRADE_ACTION.validate || action > DOWNGRADE_ACTION.cancel)
@@ -44,7 +44,7 @@ function validateDowngrade(requests: Requests, target: string | undefined): Resu
   const now = clusterVersion(requests)
   const { level } = requests.status()
   if (now !== PREVIOUS_VERSION && target === PREVIOUS_VERSION && level === 0)
-    return ok(encodeDowngradeResponse({ version: `${now}.0` }))
+    return ok(DOWNGRADE_RESPONSE.encode({ version: `${now}.0` }))
   const why =
     level > 0
       ? `the cluster uses ${describeLevel(level)}`

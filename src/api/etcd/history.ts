@@ -4,12 +4,12 @@ import { validateRange } from '../../storage/mvcc/index.ts'
 import type { UnaryHandler } from '../listener/index.ts'
 import type { Requests } from '../../cluster/member/index.ts'
 import { RANGE_DEFAULTS } from '../../protocol/etcd/index.ts'
-import { decodeHistoryRequest, encodeQuotaForecast, HISTORY_PATH } from '../../protocol/wire/index.ts'
+import { HISTORY_REQUEST, QUOTA_FORECAST, HISTORY_PATH } from '../../protocol/wire/index.ts'
 import { answer, rejectCall } from './call.ts'
 
 export function historyHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler> {
   const history: UnaryHandler = (bytes, call) => {
-    const request = decodeHistoryRequest(bytes)
+    const request = HISTORY_REQUEST.decode(bytes)
     if (!request.ok) return rejectCall(call, request.error)
     const { key, rangeEnd, addedBytes = 0, pinnedRevision = 0 } = request.value
     const valid = validateRange({ ...RANGE_DEFAULTS, key, rangeEnd })
@@ -30,7 +30,7 @@ export function historyHandlers(requests: Requests): ReadonlyMap<string, UnaryHa
         if (!result.ok || addedBytes === 0) return answer(requests, call, result)
         const { body, revision } = result.value
         return requests.forecastQuota({ addedBytes, pinnedRevision }, (forecast) =>
-          answer(requests, call, ok({ body: concatBytes([body, encodeQuotaForecast(forecast)]), revision })),
+          answer(requests, call, ok({ body: concatBytes([body, QUOTA_FORECAST.encode(forecast)]), revision })),
         )
       },
     )

@@ -5,12 +5,12 @@
 import { concatBytes, type Result } from '../../platform/base/index.ts'
 import type { Call, StreamCall, StreamHandler, UnaryHandler } from '../listener/index.ts'
 import {
-  decodeRangeResponse,
-  decodeTxnResponse,
-  decodeWatchResponse,
-  encodeRangeRequest,
-  encodeTxnRequest,
-  encodeWatchRequest,
+  RANGE_RESPONSE,
+  TXN_RESPONSE,
+  WATCH_RESPONSE,
+  RANGE_REQUEST,
+  TXN_REQUEST,
+  WATCH_REQUEST,
   type RangeRequest,
   type RangeResponse,
   type ResponseHeader,
@@ -131,14 +131,18 @@ export function createInnerCalls(world: World, handlers: Handlers): InnerCalls {
   return {
     ask,
     range: (outer, request, done, fail) =>
-      ask(outer, '/etcdserverpb.KV/Range', encodeRangeRequest(request), { decode: decodeRangeResponse, done, fail }),
+      ask(outer, '/etcdserverpb.KV/Range', RANGE_REQUEST.encode(request), {
+        decode: RANGE_RESPONSE.decode,
+        done,
+        fail,
+      }),
     txn: (outer, request, done, fail) =>
-      ask(outer, '/etcdserverpb.KV/Txn', encodeTxnRequest(request), { decode: decodeTxnResponse, done, fail }),
+      ask(outer, '/etcdserverpb.KV/Txn', TXN_REQUEST.encode(request), { decode: TXN_RESPONSE.decode, done, fail }),
     stream,
     watch(outer, range, { onEvents, onEnd }) {
       const open = stream(outer, '/etcdserverpb.Watch/Watch', {
         onMessage(message) {
-          const response = decodeWatchResponse(message)
+          const response = WATCH_RESPONSE.decode(message)
           if (!response.ok) return
           const { events, header, canceled, cancelReason, compactRevision } = response.value
           if (events.length > 0) onEvents(events, header)
@@ -150,7 +154,7 @@ export function createInnerCalls(world: World, handlers: Handlers): InnerCalls {
         onEnd,
       })
       const create = { progressNotify: false, filters: [], prevKv: false, watchId: 0, fragment: false, ...range }
-      open.send(encodeWatchRequest({ type: 'create', create }))
+      open.send(WATCH_REQUEST.encode({ type: 'create', create }))
       return open.cancel
     },
   }

@@ -2,12 +2,12 @@
 import { concatBytes, EMPTY, failure, utf8 } from '../../platform/base/index.ts'
 import type { StreamHandler } from '../listener/index.ts'
 import type { Requests } from '../../cluster/member/index.ts'
-import { AWAIT_JOB_PATH, decodeAwaitJobRequest } from '../../protocol/wire/index.ts'
+import { AWAIT_JOB_PATH, AWAIT_JOB_REQUEST } from '../../protocol/wire/index.ts'
 import { toStatus } from './errors.ts'
 import type { WaitingService } from './blocking-call.ts'
 
 export function jobStreams(requests: Requests, waiting: WaitingService): ReadonlyMap<string, StreamHandler> {
-  const awaitJob = waiting.handler(decodeAwaitJobRequest, ({ request: { queue, spare }, call, respond, fail }) => {
+  const awaitJob = waiting.handler(AWAIT_JOB_REQUEST.decode, ({ request: { queue, spare }, call, respond, fail }) => {
     const keys = { key: concatBytes([queue, utf8('/')]), rangeEnd: concatBytes([queue, utf8('0')]) }
     const refusal = requests.lacks('commands') ?? requests.users.refusalOfRead(call, keys)
     if (refusal !== undefined) {

@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { ok, utf8 } from '../../platform/base/index.ts'
 import type { Call } from '../listener/index.ts'
 import type { Requests } from '../../cluster/member/index.ts'
-import { encodeTxnRequest, PUT_DEFAULTS, RANGE_DEFAULTS } from '../../protocol/etcd/index.ts'
+import { TXN_REQUEST, PUT_DEFAULTS, RANGE_DEFAULTS } from '../../protocol/etcd/index.ts'
 import { kvHandlers } from './kv.ts'
 
 test('large concurrent transaction responses are sent at the client’s pace', () => {
@@ -28,7 +28,7 @@ test('large concurrent transaction responses are sent at the client’s pace', (
   const txn = kvHandlers(requests).get('/etcdserverpb.KV/Txn')
   const range = { ...RANGE_DEFAULTS, key: utf8('a') }
   const put = { ...PUT_DEFAULTS, key: utf8('a') }
-  const request = encodeTxnRequest({
+  const request = TXN_REQUEST.encode({
     compare: [],
     success: [
       { type: 'range', range },

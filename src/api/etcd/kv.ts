@@ -11,12 +11,12 @@ import type { Call, UnaryHandler } from '../listener/index.ts'
 import type { Answer, Requests, WriteKind } from '../../cluster/member/index.ts'
 import type { CompactionRequest, RangeRequest, TxnRequest } from '../../protocol/etcd/index.ts'
 import {
-  decodeCompactionRequest,
-  decodeDeleteRangeRequest,
-  decodeDoRequest,
-  decodePutRequest,
-  decodeRangeRequest,
-  decodeTxnRequest,
+  COMPACTION_REQUEST,
+  DELETE_RANGE_REQUEST,
+  DO_REQUEST,
+  PUT_REQUEST,
+  RANGE_REQUEST,
+  TXN_REQUEST,
   isSerializable,
   isReadOnlyTxn,
   usesBatches,
@@ -109,14 +109,14 @@ export function kvHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler
   }
 
   return new Map<string, UnaryHandler>([
-    [DO_PATH, checked(decodeDoRequest, validateTxn, doAll)],
-    ['/etcdserverpb.KV/Range', checked(decodeRangeRequest, validateRange, range)],
-    ['/etcdserverpb.KV/Put', checked(decodePutRequest, validatePut, writing('put', costOfPut))],
-    ['/etcdserverpb.KV/DeleteRange', checked(decodeDeleteRangeRequest, validateDeleteRange, writing('deleteRange'))],
-    ['/etcdserverpb.KV/Txn', checked(decodeTxnRequest, validateTxn, txn)],
+    [DO_PATH, checked(DO_REQUEST.decode, validateTxn, doAll)],
+    ['/etcdserverpb.KV/Range', checked(RANGE_REQUEST.decode, validateRange, range)],
+    ['/etcdserverpb.KV/Put', checked(PUT_REQUEST.decode, validatePut, writing('put', costOfPut))],
+    ['/etcdserverpb.KV/DeleteRange', checked(DELETE_RANGE_REQUEST.decode, validateDeleteRange, writing('deleteRange'))],
+    ['/etcdserverpb.KV/Txn', checked(TXN_REQUEST.decode, validateTxn, txn)],
     [
       '/etcdserverpb.KV/Compact',
-      checked(decodeCompactionRequest, validateCompact, writing('compact', costsNothing, removed)),
+      checked(COMPACTION_REQUEST.decode, validateCompact, writing('compact', costsNothing, removed)),
     ],
   ])
 }

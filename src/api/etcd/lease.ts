@@ -11,14 +11,13 @@ import { MAX_LEASE_TTL } from '../../storage/mvcc/index.ts'
 import type { Call, StreamHandler, UnaryHandler } from '../listener/index.ts'
 import type { Requests } from '../../cluster/member/index.ts'
 import {
-  decodeLeaseGrantRequest,
-  decodeLeaseKeepAliveRequest,
-  decodeLeaseRevokeRequest,
-  decodeLeaseTimeToLiveRequest,
-  encodeLeaseGrantRequest,
-  encodeLeaseKeepAliveResponse,
-  encodeLeaseLeasesResponse,
-  encodeLeaseTimeToLiveResponse,
+  LEASE_GRANT_REQUEST,
+  LEASE_KEEP_ALIVE_REQUEST,
+  LEASE_REVOKE_REQUEST,
+  LEASE_TIME_TO_LIVE_REQUEST,
+  LEASE_KEEP_ALIVE_RESPONSE,
+  LEASE_LEASES_RESPONSE,
+  LEASE_TIME_TO_LIVE_RESPONSE,
 } from '../../protocol/etcd/index.ts'
 import { GRPC_STATUS } from '../../protocol/http/index.ts'
 import { isPinLeaseId, PIN_TTL_SECONDS, pinnedRevision } from '../../protocol/wire/index.ts'
@@ -47,7 +46,7 @@ export function leaseHandlers(world: World, requests: Requests): ReadonlyMap<str
     isPinLeaseId(id) ? requests.users.refusalOfLease(call, id, 'write') : undefined
 
   const grant: UnaryHandler = (bytes, call) => {
-    const decoded = decodeLeaseGrantRequest(bytes)
+    const decoded = LEASE_GRANT_REQUEST.decode(bytes)
     if (!decoded.ok) return rejectCall(call, decoded.error)
     const session = sessionOf(call)
     if (!session.ok) return rejectCall(call, session.error)
@@ -77,7 +76,7 @@ export function leaseHandlers(world: World, requests: Requests): ReadonlyMap<str
         {
           kind: 'leaseGrant',
           by: call,
-          bytes: encodeLeaseGrantRequest({ id, ttl, ...named }),
+          bytes: LEASE_GRANT_REQUEST.encode({ id, ttl, ...named }),
           costBytes,
           session: session.value,
           deadlineMs: call.deadlineMs,
@@ -92,7 +91,7 @@ export function leaseHandlers(world: World, requests: Requests): ReadonlyMap<str
   }
 
   const revoke: UnaryHandler = (bytes, call) => {
-    const decoded = decodeLeaseRevokeRequest(bytes)
+    const decoded = LEASE_REVOKE_REQUEST.decode(bytes)
     if (!decoded.ok) return rejectCall(call, decoded.error)
     const session = sessionOf(call)
     if (!session.ok) return rejectCall(call, session.error)
@@ -111,7 +110,7 @@ export function leaseHandlers(world: World, requests: Requests): ReadonlyMap<str
   }
 
   const timeToLive: UnaryHandler = (bytes, call) => {
-    const decoded = decodeLeaseTimeToLiveRequest(bytes)
+    const decoded = LEASE_TIME_TO_LIVE_REQUEST.decode(bytes)
     if (!decoded.ok) return rejectCall(call, decoded.error)
     const { id, keys } = decoded.value
     requests.leases.timeToLive({ ...questionOf(call), id, keys }, (result) => {
@@ -119,8 +118,8 @@ export function leaseHandlers(world: World, requests: Requests): ReadonlyMap<str
       const found = result.value
       const body =
         found === undefined
-          ? encodeLeaseTimeToLiveResponse({ id, ttl: -1, grantedTtl: 0, keys: [] })
-          : encodeLeaseTimeToLiveResponse({
+          ? LEASE_TIME_TO_LIVE_RESPONSE.encode({ id, ttl: -1, grantedTtl: 0, keys: [] })
+          : LEASE_TIME_TO_LIVE_RESPONSE.encode({
               id,
               ttl: Math.floor(found.remainingMs / 1_000),
               grantedTtl: found.grantedTtl,
@@ -138,7 +137,7 @@ export function leaseHandlers(world: World, requests: Requests): ReadonlyMap<str
     requests.leases.list(questionOf(call), (result) => {
       if (!result.ok) return rejectCall(call, result.error)
       const { leases: found, revision } = result.value
-      const body = encodeLeaseLeasesResponse({ leases: found.map(({ id, holder = '' }) => ({ id, name: holder })) })
+      const body = LEASE_LEASES_RESPONSE.encode({ leases: found.map(({ id, holder = '' }) => ({ id, name: holder })) })
       answer(requests, call, { ok: true, value: { body, revision } })
     })
   }
@@ -231,7 +230,7 @@ export function createKeepAliveService(world: World, requests: Requests): KeepAl
         if (isOver) return
         if (!result.ok) return end(result.error)
         const ttl = result.value?.ttl ?? 0
-        if (!call.send(concatBytes([head, encodeLeaseKeepAliveResponse({ id, ttl })]))) isBlocked = true
+        if (!call.send(concatBytes([head, LEASE_KEEP_ALIVE_RESPONSE.encode({ id, ttl })]))) isBlocked = true
         pace()
         finishWhereDone()
       })
@@ -240,7 +239,7 @@ export function createKeepAliveService(world: World, requests: Requests): KeepAl
     return {
       onMessage(message) {
         if (isOver) return
-        const decoded = decodeLeaseKeepAliveRequest(message)
+        const decoded = LEASE_KEEP_ALIVE_REQUEST.decode(message)
         if (!decoded.ok) return end(decoded.error)
         beat(decoded.value.id)
       },

@@ -6,8 +6,8 @@ import { EMPTY } from '../../platform/base/index.ts'
 import type { StreamHandler, UnaryHandler } from '../listener/index.ts'
 import type { ResponseHeader } from '../../protocol/etcd/index.ts'
 import {
-  decodeDeleteRangeResponse,
-  encodeDeleteRangeRequest,
+  DELETE_RANGE_RESPONSE,
+  DELETE_RANGE_REQUEST,
   HEADER_RESPONSE,
   LOCK_REQUEST,
   LOCK_RESPONSE,
@@ -124,9 +124,14 @@ function remove(
   done: (header: ResponseHeader | undefined) => void,
   fail: Fail,
 ): void {
-  calls.ask(outer, '/etcdserverpb.KV/DeleteRange', encodeDeleteRangeRequest({ key, rangeEnd: EMPTY, prevKv: false }), {
-    decode: decodeDeleteRangeResponse,
-    done: ({ header }) => done(header),
-    fail,
-  })
+  calls.ask(
+    outer,
+    '/etcdserverpb.KV/DeleteRange',
+    DELETE_RANGE_REQUEST.encode({ key, rangeEnd: EMPTY, prevKv: false }),
+    {
+      decode: DELETE_RANGE_RESPONSE.decode,
+      done: ({ header }) => done(header),
+      fail,
+    },
+  )
 }

@@ -10,15 +10,15 @@ import type { TaskStatus } from '../../platform/tasks/index.ts'
 import {
   ALARM_ACTION,
   ALARM_TYPE,
-  decodeAlarmRequest,
-  decodeHashKvRequest,
-  decodeMoveLeaderRequest,
+  ALARM_REQUEST,
+  HASH_KV_REQUEST,
+  MOVE_LEADER_REQUEST,
   DISK_FULL_TEXT,
-  encodeDefragmentResponse,
-  encodeHashKvResponse,
-  encodeHashResponse,
-  encodeMoveLeaderResponse,
-  encodeStatusResponse,
+  DEFRAGMENT_RESPONSE,
+  HASH_KV_RESPONSE,
+  HASH_RESPONSE,
+  MOVE_LEADER_RESPONSE,
+  STATUS_RESPONSE,
 } from '../../protocol/etcd/index.ts'
 import { answer, rejectCall, sessionOf } from './call.ts'
 import { downgradeHandler } from './downgrade.ts'
@@ -51,7 +51,7 @@ export function maintenanceHandlers(requests: Requests): ReadonlyMap<string, Una
     const storage = requests.storage()
     const follows = requests.following()
     const restore = requests.clusterRestore()
-    const body = encodeStatusResponse({
+    const body = STATUS_RESPONSE.encode({
       version: ETCD_VERSION,
       dbSize: storage.sizeBytes,
       leader: now.leader ?? 0n,
@@ -78,7 +78,7 @@ export function maintenanceHandlers(requests: Requests): ReadonlyMap<string, Una
   }
 
   const moveLeader: UnaryHandler = (bytes, call) => {
-    const request = decodeMoveLeaderRequest(bytes)
+    const request = MOVE_LEADER_REQUEST.decode(bytes)
     if (!request.ok) return rejectCall(call, request.error)
     if (request.value.targetId <= 0n) {
       return rejectCall(call, failure('invalid-request', 'targetID is 0', { etcd: 'ErrBadLeaderTransferee' }))
@@ -87,7 +87,7 @@ export function maintenanceHandlers(requests: Requests): ReadonlyMap<string, Una
       if (!result.ok) return rejectCall(call, result.error)
       answer(requests, call, {
         ok: true,
-        value: { body: encodeMoveLeaderResponse({}), revision: requests.status().revision },
+        value: { body: MOVE_LEADER_RESPONSE.encode({}), revision: requests.status().revision },
       })
     })
   }
@@ -97,7 +97,7 @@ export function maintenanceHandlers(requests: Requests): ReadonlyMap<string, Una
    * earlier.
    */
   const alarm: UnaryHandler = (bytes, call) => {
-    const request = decodeAlarmRequest(bytes)
+    const request = ALARM_REQUEST.decode(bytes)
     if (!request.ok) return rejectCall(call, request.error)
     const problem = problemOf(request.value)
     if (problem !== undefined) return rejectCall(call, failure('invalid-request', problem))
@@ -108,7 +108,7 @@ export function maintenanceHandlers(requests: Requests): ReadonlyMap<string, Una
   }
 
   const hashKv: UnaryHandler = (bytes, call) => {
-    const request = decodeHashKvRequest(bytes)
+    const request = HASH_KV_REQUEST.decode(bytes)
     if (!request.ok) return rejectCall(call, request.error)
     const asked = request.value.revision
     // Use etcd's hash algorithm only if all members support it: older servers have only Skein's, and HashKV results
@@ -120,7 +120,7 @@ export function maintenanceHandlers(requests: Requests): ReadonlyMap<string, Una
       // As in etcd, HashKV also rejects a revision equal to the compacted revision.
       if (asked > 0 && asked <= compactedRevision)
         return rejectCall(call, failure('compacted', `revision ${asked} is compacted`, { etcd: 'ErrCompacted' }))
-      const body = encodeHashKvResponse({ hash, compactRevision: compactedRevision })
+      const body = HASH_KV_RESPONSE.encode({ hash, compactRevision: compactedRevision })
       return answer(requests, call, { ok: true, value: { body, revision: requests.status().revision } })
     })
   }
@@ -128,7 +128,7 @@ export function maintenanceHandlers(requests: Requests): ReadonlyMap<string, Una
   const hash: UnaryHandler = (_bytes, call) =>
     requests.hashKeys('own', 0, (result) => {
       if (!result.ok) return rejectCall(call, result.error)
-      const body = encodeHashResponse({ hash: result.value.hash })
+      const body = HASH_RESPONSE.encode({ hash: result.value.hash })
       return answer(requests, call, { ok: true, value: { body, revision: result.value.revision } })
     })
 
@@ -136,7 +136,7 @@ export function maintenanceHandlers(requests: Requests): ReadonlyMap<string, Una
     requests.defragment((result) => {
       if (!result.ok) return rejectCall(call, result.error)
       // As in etcd, the Defragment response has no header.
-      return call.respond([encodeDefragmentResponse({})])
+      return call.respond([DEFRAGMENT_RESPONSE.encode({})])
     })
 
   return new Map([

@@ -5,7 +5,7 @@ import { MAX_ENTRY_KEY_BYTES, decodeEntryKey, prefixesOf, latestFirst } from '..
 import type { StreamHandler } from '../listener/index.ts'
 import type { AvailableReplica } from '../../cluster/spaces/index.ts'
 import type { CrdtEntry, DeviceEntry, DevicePullResponse, DeviceToken, Dot } from '../../protocol/wire/index.ts'
-import { decodeDevicePull, encodeDevicePullResponse, VALUE_TYPE } from '../../protocol/wire/index.ts'
+import { DEVICE_PULL, DEVICE_PULL_RESPONSE, VALUE_TYPE } from '../../protocol/wire/index.ts'
 import type { Timer, World } from '../../platform/world/index.ts'
 import { verifyDeviceToken, refusalOfPerson, refusalOfToken, type DeviceUsers } from './offline-push.ts'
 import { toStatus } from './errors.ts'
@@ -54,7 +54,7 @@ export function createDevicePulls({ clock }: Pick<World, 'clock'>, tokenClock: T
           }
           silence?.cancel()
           silence = clock.setTimer(HEARTBEAT_MS, () => send(news({ cells: [], vector: undefined, isReset: false })))
-          return call.send(encodeDevicePullResponse(response))
+          return call.send(DEVICE_PULL_RESPONSE.encode(response))
         }
         const opened = replica.watch(asked.value, { tell: (updates) => send(news(updates)), end })
         if (!opened.ok) return end(opened.error)
@@ -79,7 +79,7 @@ export function createDevicePulls({ clock }: Pick<World, 'clock'>, tokenClock: T
 }
 
 function specOf(message: Uint8Array, token: DeviceToken): Result<WatchSpec> {
-  const request = decodeDevicePull(message)
+  const request = DEVICE_PULL.decode(message)
   if (!request.ok) return request
   const { prefixes, seen } = request.value
   const { person, read, write } = token

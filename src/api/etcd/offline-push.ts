@@ -11,12 +11,12 @@ import type { Call, UnaryHandler } from '../listener/index.ts'
 import { LIMITS, hasExpired, type TokenClock } from '../../cluster/member/index.ts'
 import type { AvailableReplica, ValueUsers } from '../../cluster/spaces/index.ts'
 import {
-  decodeDevicePush,
-  decodeDeviceTokenRequest,
+  DEVICE_PUSH,
+  DEVICE_TOKEN_REQUEST,
   DEVICE_PATHS,
-  encodeDevicePushResponse,
-  encodeDeviceToken,
-  encodeDeviceWrite,
+  DEVICE_PUSH_RESPONSE,
+  DEVICE_TOKEN,
+  DEVICE_WRITE,
   PUSH_OUTCOME,
   WRITE_ACTION,
   type DevicePushRequest,
@@ -43,7 +43,7 @@ export function deviceHandlers(
   clock: TokenClock,
 ): ReadonlyMap<string, UnaryHandler> {
   const token: UnaryHandler = (bytes, call) => {
-    const request = decodeDeviceTokenRequest(bytes)
+    const request = DEVICE_TOKEN_REQUEST.decode(bytes)
     if (!request.ok) return rejectCall(call, request.error)
     const { person, read, write, ttlSeconds } = request.value
     const wrong = validateTokenRequest(request.value)
@@ -55,10 +55,10 @@ export function deviceHandlers(
     const issuedMs = Math.floor(clock.wallMs())
     const endsMs = issuedMs + ttlSeconds * 1_000
     const said = { life: copy.clusterId, person, read, write, issuedMs, endsMs, user, passwordRevision }
-    return call.respond([encodeDeviceToken({ token: copy.deviceTokens.sign(said) })])
+    return call.respond([DEVICE_TOKEN.encode({ token: copy.deviceTokens.sign(said) })])
   }
   const push: UnaryHandler = (bytes, call) => {
-    const request = decodeDevicePush(bytes)
+    const request = DEVICE_PUSH.decode(bytes)
     if (!request.ok) return rejectCall(call, request.error)
     const held = verifyDeviceToken(copy, users, call.metadata, clock)
     const refusal = held.ok
@@ -136,7 +136,7 @@ function applyBatch(
   const { life, server, door, attempt, device, number, writes } = request
   const respond = (answer: Partial<DevicePushResponse>): void =>
     call.respond([
-      encodeDevicePushResponse({
+      DEVICE_PUSH_RESPONSE.encode({
         outcome: PUSH_OUTCOME.taken,
         results: [],
         known: 0,
@@ -153,7 +153,7 @@ function applyBatch(
   if (!isHere && server !== 0n && copy.isAt(memberId(server)))
     return rejectCall(call, failure('space-elsewhere', 'another server was asked to take this batch'))
   const operations = writes.map((write) => allowed(copy, token, write, nowMs))
-  const digest = sha256(concatBytes(writes.map((write) => encodeDeviceWrite(write)))).subarray(0, DIGEST_BYTES)
+  const digest = sha256(concatBytes(writes.map((write) => DEVICE_WRITE.encode(write)))).subarray(0, DIGEST_BYTES)
   const { person } = token
   const batch = { device, person, number, digest, door: isHere ? door : undefined, attempt, operations }
   return copy.devices.push(batch, call.deadlineMs, (answer) => {

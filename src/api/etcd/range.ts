@@ -4,7 +4,7 @@
  */
 import { failure, type Result } from '../../platform/base/index.ts'
 import type { RangeSink, Read, Requests } from '../../cluster/member/index.ts'
-import { decodeRangeRequest, rangeStreamParts, type RangeRequest } from '../../protocol/etcd/index.ts'
+import { RANGE_REQUEST, rangeStreamParts, type RangeRequest } from '../../protocol/etcd/index.ts'
 import { GRPC_STATUS } from '../../protocol/http/index.ts'
 import { RELAY_METADATA, TRUST_CLOCKS_METADATA } from '../../protocol/wire/index.ts'
 import { validateRange, type RangeRest, type RangeSlice } from '../../storage/mvcc/index.ts'
@@ -54,7 +54,7 @@ export function rangeStreamHandler(requests: Requests): StreamHandler {
       onMessage(message) {
         if (isAsked) return refuse('RangeStream takes one request')
         isAsked = true
-        const request = decodeRangeRequest(message)
+        const request = RANGE_REQUEST.decode(message)
         if (!request.ok) return sink.end(request)
         const valid = validateRange(request.value)
         if (!valid.ok) return sink.end(valid)

@@ -5,9 +5,9 @@
 import type { Failure } from '../../platform/base/index.ts'
 import {
   AUTHENTICATE_PATH,
-  decodeDeleteRangeRequest,
-  decodePutRequest,
-  decodeTxnRequest,
+  DELETE_RANGE_REQUEST,
+  PUT_REQUEST,
+  TXN_REQUEST,
   isReadOnlyTxn,
   RANGE_STREAM_PATH,
 } from '../../protocol/etcd/index.ts'
@@ -36,18 +36,20 @@ const NEEDS: ReadonlyMap<string, (message: Uint8Array) => readonly Access[]> = n
 >([
   [DESCRIBE_PATH, () => []],
   ['/etcdserverpb.KV/Range', () => READS],
-  ['/etcdserverpb.KV/Put', (message) => needOf(decodePutRequest(message))],
-  ['/etcdserverpb.KV/DeleteRange', (message) => needOf(decodeDeleteRangeRequest(message))],
+  ['/etcdserverpb.KV/Put', (message) => needOf(PUT_REQUEST.decode(message))],
+  ['/etcdserverpb.KV/DeleteRange', (message) => needOf(DELETE_RANGE_REQUEST.decode(message))],
   [
     '/etcdserverpb.KV/Txn',
     (message) => {
-      const request = decodeTxnRequest(message)
+      const request = TXN_REQUEST.decode(message)
       return request.ok && isReadOnlyTxn(request.value) ? READS : BOTH
     },
   ],
 ])
 
-function needOf(request: ReturnType<typeof decodePutRequest | typeof decodeDeleteRangeRequest>): readonly Access[] {
+function needOf(
+  request: ReturnType<typeof PUT_REQUEST.decode | typeof DELETE_RANGE_REQUEST.decode>,
+): readonly Access[] {
   return request.ok && request.value.prevKv ? BOTH : WRITES
 }
 

@@ -8,13 +8,13 @@ import type { UnaryHandler } from '../listener/index.ts'
 import type { Requests } from '../../cluster/member/index.ts'
 import {
   decodeFollowEntry,
-  decodeProveKeyRequest,
+  PROVE_KEY_REQUEST,
   decodeRestoreEntry,
-  decodeSetVotersRequest,
+  SET_VOTERS_REQUEST,
   SET_VOTERS_PATH,
   DESCRIBE_PATH,
-  encodeDescribeResponse,
-  encodeProveKeyResponse,
+  DESCRIBE_RESPONSE,
+  PROVE_KEY_RESPONSE,
   FINISH_UPGRADE_PATH,
   FOLLOW_PATH,
   IDENTIFY_PATH,
@@ -37,22 +37,22 @@ export function skeinHandlers(requests: Requests, clockMs: () => number): Readon
     const { processId, address } = requests.contact
     const space = call.metadata.get(SPACE_METADATA)
     if (space === undefined)
-      return call.respond([encodeDescribeResponse({ clusterId, memberId, appliedIndex, wallMs, processId })])
+      return call.respond([DESCRIBE_RESPONSE.encode({ clusterId, memberId, appliedIndex, wallMs, processId })])
     const isHere = !call.metadata.has(FORWARDED_METADATA) && leader !== undefined && !isLearner && role !== 'data'
     const leads = leader === memberId
     // Like `MemberList`, reveal an address only to users. Shards have the users of `default`.
     const users = shardedSpaceNameOf(space) === undefined ? requests.users : requests.clusterUsers
     const direct = call.metadata.has(FORWARDED_METADATA) && users.refusal('user', call) === undefined ? { address } : {}
     const described = { clusterId, memberId, appliedIndex, isHere, leads, wallMs, processId, ...direct }
-    return call.respond([encodeDescribeResponse(described)])
+    return call.respond([DESCRIBE_RESPONSE.encode(described)])
   }
   const proveKey: UnaryHandler = (bytes, call) => {
-    const request = decodeProveKeyRequest(bytes)
+    const request = PROVE_KEY_REQUEST.decode(bytes)
     if (!request.ok) return rejectCall(call, request.error)
     const { nonce } = request.value
     if (nonce.length !== KEY_NONCE_BYTES)
       return rejectCall(call, failure('invalid-request', `the nonce has ${KEY_NONCE_BYTES} bytes, not ${nonce.length}`))
-    call.respond([encodeProveKeyResponse({ proof: requests.proveKey(nonce) })])
+    call.respond([PROVE_KEY_RESPONSE.encode({ proof: requests.proveKey(nonce) })])
   }
   const finishUpgrade: UnaryHandler = (_bytes, call) =>
     requests.finishUpgrade(call.deadlineMs, (result) => {
@@ -65,7 +65,7 @@ export function skeinHandlers(requests: Requests, clockMs: () => number): Readon
       else rejectCall(call, result.error)
     })
   const setVoters: UnaryHandler = (bytes, call) => {
-    const request = decodeSetVotersRequest(bytes)
+    const request = SET_VOTERS_REQUEST.decode(bytes)
     if (!request.ok) return rejectCall(call, request.error)
     return requests.changeMembers(
       { type: 'voters', count: request.value.count },

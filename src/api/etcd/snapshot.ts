@@ -7,7 +7,7 @@
 import { type Failure, failure, workSlice } from '../../platform/base/index.ts'
 import type { StreamHandler } from '../listener/index.ts'
 import type { Backup, Requests } from '../../cluster/member/index.ts'
-import { encodeSnapshotResponse } from '../../protocol/etcd/index.ts'
+import { SNAPSHOT_RESPONSE } from '../../protocol/etcd/index.ts'
 import { GRPC_STATUS, type Metadata } from '../../protocol/http/index.ts'
 import { FORMAT_METADATA, type BackupFormat } from '../../protocol/wire/index.ts'
 import type { Timer, World } from '../../platform/world/index.ts'
@@ -101,7 +101,7 @@ export function createSnapshotService(world: World, requests: Requests, all: Ope
       }
       estimateBytes = Math.max(1, estimateBytes - part.bytes.length)
       const remainingBytes = part.isLast ? 0 : estimateBytes
-      isBlocked = !call.send(encodeSnapshotResponse({ remainingBytes, blob: part.bytes }))
+      isBlocked = !call.send(SNAPSHOT_RESPONSE.encode({ remainingBytes, blob: part.bytes }))
       return isBlocked
     }
 

@@ -7,19 +7,19 @@ import type { Call, UnaryHandler } from '../listener/index.ts'
 import type { ClientSession, SpaceUserView, SpaceView } from '../../protocol/wire/index.ts'
 import type { Spaces } from '../../cluster/spaces/index.ts'
 import {
-  decodeAllowRequest,
-  decodeCreateSpaceRequest,
-  decodeCreateShardedRequest,
-  decodeSplitSpaceRequest,
-  decodeDeleteSpaceRequest,
-  decodeLeadSpaceRequest,
-  decodeListSpacesRequest,
-  decodeShardsRequest,
-  decodeDrainRequest,
-  decodeMoveSpaceRequest,
-  decodeSpaceUsersRequest,
-  encodeSpacesResponse,
-  encodeSpaceUsersResponse,
+  ALLOW_REQUEST,
+  CREATE_SPACE_REQUEST,
+  CREATE_SHARDED_REQUEST,
+  SPLIT_SPACE_REQUEST,
+  DELETE_SPACE_REQUEST,
+  LEAD_SPACE_REQUEST,
+  LIST_SPACES_REQUEST,
+  SHARDS_REQUEST,
+  DRAIN_REQUEST,
+  MOVE_SPACE_REQUEST,
+  SPACE_USERS_REQUEST,
+  SPACES_RESPONSE,
+  SPACE_USERS_RESPONSE,
   SPACE_PATHS,
 } from '../../protocol/wire/index.ts'
 import { rejectCall, sessionOf } from './call.ts'
@@ -42,45 +42,45 @@ export function spaceHandlers(spaces: Spaces): ReadonlyMap<string, UnaryHandler>
   const respondSpace =
     (call: Call) =>
     (result: Result<SpaceView>): void => {
-      if (result.ok) call.respond([encodeSpacesResponse({ spaces: [result.value], drained: [] })])
+      if (result.ok) call.respond([SPACES_RESPONSE.encode({ spaces: [result.value], drained: [] })])
       else rejectCall(call, result.error)
     }
   const respondSpaces =
     (call: Call) =>
     (result: Result<readonly SpaceView[]>): void => {
-      if (result.ok) call.respond([encodeSpacesResponse({ spaces: result.value, drained: spaces.drained() })])
+      if (result.ok) call.respond([SPACES_RESPONSE.encode({ spaces: result.value, drained: spaces.drained() })])
       else rejectCall(call, result.error)
     }
   const respondUsers =
     (call: Call) =>
     (result: Result<readonly SpaceUserView[]>): void => {
-      if (result.ok) call.respond([encodeSpaceUsersResponse({ users: result.value })])
+      if (result.ok) call.respond([SPACE_USERS_RESPONSE.encode({ users: result.value })])
       else rejectCall(call, result.error)
     }
   const list: UnaryHandler = (bytes, call) => {
-    const request = decodeListSpacesRequest(bytes)
+    const request = LIST_SPACES_REQUEST.decode(bytes)
     if (!request.ok) return rejectCall(call, request.error)
     return spaces.list(request.value, call, call.deadlineMs, respondSpaces(call))
   }
 
   const parts: UnaryHandler = (bytes, call) => {
-    const request = decodeShardsRequest(bytes)
+    const request = SHARDS_REQUEST.decode(bytes)
     if (!request.ok) return rejectCall(call, request.error)
     return spaces.parts(request.value, call, call.deadlineMs, (result) =>
       result.ok
-        ? call.respond([encodeSpacesResponse({ ...result.value, drained: [] })])
+        ? call.respond([SPACES_RESPONSE.encode({ ...result.value, drained: [] })])
         : rejectCall(call, result.error),
     )
   }
 
   const users: UnaryHandler = (bytes, call) => {
-    const request = decodeSpaceUsersRequest(bytes)
+    const request = SPACE_USERS_REQUEST.decode(bytes)
     if (!request.ok) return rejectCall(call, request.error)
     return spaces.users(request.value, call.deadlineMs, respondUsers(call))
   }
 
   const create = (how: Pick<Parameters<Spaces['create']>[0], 'kind' | 'isReserved'>): UnaryHandler =>
-    withRequest(decodeCreateSpaceRequest, (ask, session, call) =>
+    withRequest(CREATE_SPACE_REQUEST.decode, (ask, session, call) =>
       spaces.create({ ...ask, ...how }, session, call.deadlineMs, respondSpace(call)),
     )
 
@@ -90,49 +90,49 @@ export function spaceHandlers(spaces: Spaces): ReadonlyMap<string, UnaryHandler>
     [SPACE_PATHS.reserve, create({ isReserved: true })],
     [
       SPACE_PATHS.resize,
-      withRequest(decodeCreateSpaceRequest, (ask, session, call) =>
+      withRequest(CREATE_SPACE_REQUEST.decode, (ask, session, call) =>
         spaces.resize(ask, session, call.deadlineMs, respondSpace(call)),
       ),
     ],
     [
       SPACE_PATHS.move,
-      withRequest(decodeMoveSpaceRequest, (ask, session, call) =>
+      withRequest(MOVE_SPACE_REQUEST.decode, (ask, session, call) =>
         spaces.move(ask, session, call.deadlineMs, respondSpace(call)),
       ),
     ],
     [
       SPACE_PATHS.lead,
-      withRequest(decodeLeadSpaceRequest, (ask, session, call) =>
+      withRequest(LEAD_SPACE_REQUEST.decode, (ask, session, call) =>
         spaces.lead(ask, session, call.deadlineMs, respondSpace(call)),
       ),
     ],
     [
       SPACE_PATHS.drain,
-      withRequest(decodeDrainRequest, (ask, session, call) =>
+      withRequest(DRAIN_REQUEST.decode, (ask, session, call) =>
         spaces.drain(ask, session, call.deadlineMs, respondSpaces(call)),
       ),
     ],
     [
       SPACE_PATHS.delete,
-      withRequest(decodeDeleteSpaceRequest, ({ name }, session, call) =>
+      withRequest(DELETE_SPACE_REQUEST.decode, ({ name }, session, call) =>
         spaces.delete(name, session, call.deadlineMs, respondSpace(call)),
       ),
     ],
     [
       SPACE_PATHS.allow,
-      withRequest(decodeAllowRequest, (ask, session, call) =>
+      withRequest(ALLOW_REQUEST.decode, (ask, session, call) =>
         spaces.allow(ask, session, call.deadlineMs, respondUsers(call)),
       ),
     ],
     [
       SPACE_PATHS.createWide,
-      withRequest(decodeCreateShardedRequest, (ask, session, call) =>
+      withRequest(CREATE_SHARDED_REQUEST.decode, (ask, session, call) =>
         spaces.createWide(ask, session, call.deadlineMs, respondSpaces(call)),
       ),
     ],
     [
       SPACE_PATHS.cut,
-      withRequest(decodeSplitSpaceRequest, (ask, session, call) =>
+      withRequest(SPLIT_SPACE_REQUEST.decode, (ask, session, call) =>
         spaces.cut(ask, session, call.deadlineMs, respondSpace(call)),
       ),
     ],

@@ -5,8 +5,8 @@
 import { concatBytes, EMPTY, utf8 } from '../../platform/base/index.ts'
 import type { KeyValue, RangeRequest, ResponseHeader } from '../../protocol/etcd/index.ts'
 import {
-  decodeLeaseGrantResponse,
-  encodeLeaseGrantRequest,
+  LEASE_GRANT_RESPONSE,
+  LEASE_GRANT_REQUEST,
   EVENT_TYPE,
   RANGE_DEFAULTS,
   SORT_ORDER,
@@ -55,11 +55,16 @@ export function withLease(
   fail: Fail,
 ): void {
   if (lease !== 0n) return done(lease)
-  return calls.ask(outer, '/etcdserverpb.Lease/LeaseGrant', encodeLeaseGrantRequest({ id: 0n, ttl: LEASE_SECONDS }), {
-    decode: decodeLeaseGrantResponse,
-    done: ({ id }) => done(id),
-    fail,
-  })
+  return calls.ask(
+    outer,
+    '/etcdserverpb.Lease/LeaseGrant',
+    LEASE_GRANT_REQUEST.encode({ id: 0n, ttl: LEASE_SECONDS }),
+    {
+      decode: LEASE_GRANT_RESPONSE.decode,
+      done: ({ id }) => done(id),
+      fail,
+    },
+  )
 }
 
 /** Reads the waiters' keys without values, skipping unrelated keys under the same prefix. */

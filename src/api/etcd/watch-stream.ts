@@ -1,7 +1,7 @@
 /** The state of one watch stream: its watches and unsent events. `watch.ts` lists the guarantees. */
 import { failure, type Failure } from '../../platform/base/index.ts'
 import type { WatchCreateRequest } from '../../protocol/etcd/index.ts'
-import { decodeWatchRequest, encodeWatchHead, WATCH_FILTER } from '../../protocol/etcd/index.ts'
+import { WATCH_REQUEST, encodeWatchHead, WATCH_FILTER } from '../../protocol/etcd/index.ts'
 import { MAX_RESPONSE_BYTES, type WatchEvent, type WatchStream } from '../../storage/mvcc/index.ts'
 import type { StreamCall, StreamHandlers } from '../listener/index.ts'
 import type { Requests } from '../../cluster/member/index.ts'
@@ -125,7 +125,7 @@ export function handlersOf(open: OpenWatches): StreamHandlers {
   return {
     onMessage(message) {
       if (open.isOver) return
-      const decoded = decodeWatchRequest(message)
+      const decoded = WATCH_REQUEST.decode(message)
       if (!decoded.ok) return closeWatches(open, decoded.error)
       const request = decoded.value
       switch (request.type) {

@@ -6,7 +6,7 @@ import { createSortedEngine } from '../../../test/support/sorted-engine.ts'
 import { createWatchHub, openStore, type MvccOperation } from '../../storage/mvcc/index.ts'
 import type { StreamCall } from '../listener/index.ts'
 import type { Requests } from '../../cluster/member/index.ts'
-import { decodeWatchResponse, encodeWatchRequest, PUT_DEFAULTS, type WatchResponse } from '../../protocol/etcd/index.ts'
+import { WATCH_RESPONSE, WATCH_REQUEST, PUT_DEFAULTS, type WatchResponse } from '../../protocol/etcd/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { createWatchService } from './watch.ts'
 
@@ -33,7 +33,7 @@ function open() {
   const call = {
     metadata: new Map(),
     sendParts(parts: readonly Uint8Array[]) {
-      const response = decodeWatchResponse(concatBytes(parts))
+      const response = WATCH_RESPONSE.decode(concatBytes(parts))
       assert.ok(response.ok)
       sent.push(response.value)
       return response.value.events.length === 0
@@ -56,7 +56,7 @@ function open() {
     apply({ type: 'put', request: { ...PUT_DEFAULTS, key: utf8(key), value: new Uint8Array(bytes) } })
   const create = (key: string, more: object): void =>
     stream.onMessage(
-      encodeWatchRequest({
+      WATCH_REQUEST.encode({
         type: 'create',
         create: {
           key: utf8(key),
@@ -77,7 +77,7 @@ function open() {
   }
   const passInterval = (): void => timers.shift()?.()
   const requestProgress = (): void => {
-    stream.onMessage(encodeWatchRequest({ type: 'progress' }))
+    stream.onMessage(WATCH_REQUEST.encode({ type: 'progress' }))
     turn()
   }
   return { store, service, stream, sent, state, apply, put, create, next, passInterval, requestProgress }
@@ -122,7 +122,7 @@ test('a watch cancelled between fragments closes after the last one', () => {
   sent.length = 0
   apply(deletion)
   // The client sent the cancel before the stream was paused.
-  stream.onMessage(encodeWatchRequest({ type: 'cancel', cancel: { watchId: 0 } }))
+  stream.onMessage(WATCH_REQUEST.encode({ type: 'cancel', cancel: { watchId: 0 } }))
   for (let i = 0; i < 10; i++) next()
   const told = sent.map(({ events, fragment, canceled }) => [events.length, fragment, canceled])
   assert.deepEqual(told, [
@@ -217,7 +217,7 @@ test('requested progress waits until every watch of the stream has started or is
   create('k', { startRevision: 100 })
   requestProgress()
   assert.deepEqual(progressIn(sent), [])
-  stream.onMessage(encodeWatchRequest({ type: 'cancel', cancel: { watchId: 2 } }))
+  stream.onMessage(WATCH_REQUEST.encode({ type: 'cancel', cancel: { watchId: 2 } }))
   next()
   assert.deepEqual(progressIn(sent), [[-1, 3]])
 })

@@ -8,7 +8,7 @@ import { missing } from '../../../test/compatibility/etcd/etcd.testkit.ts'
 import { createTestCa, textsOf, type Pair } from '../../../test/support/certificates.testkit.ts'
 import { Skein } from '../../index.ts'
 import { utf8 } from '../../platform/base/index.ts'
-import { encodeGetKeyRequest, GET_KEY_PATH } from '../../protocol/wire/index.ts'
+import { GET_KEY_REQUEST, GET_KEY_PATH } from '../../protocol/wire/index.ts'
 import { freePortRange, skein, startSkein, temporaryDirectory } from '../cli.testkit.ts'
 
 const skip = missing('openssl')
@@ -91,7 +91,7 @@ test('the peer URL gives the cluster key to an added member, and to no other cer
 
   await using plaintext = Skein.connect({ endpoints: [second], timeoutMs: CLIENT_MS })
   await plaintext.memberAdd({ peerUrls: [`https://${newPeer}`], isLearner: true })
-  const request = encodeGetKeyRequest({ address: newPeer })
+  const request = GET_KEY_REQUEST.encode({ address: newPeer })
   const application = testCa.issue('application', { usage: 'clientAuth' })
   const refused = {
     'no certificate': undefined,

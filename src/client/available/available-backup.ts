@@ -10,12 +10,11 @@ import { EMPTY, failure, SkeinError, utf8, type Failure, type Result } from '../
 import type { AvailableOperation, AvailableChange as WireChange, Dot } from '../../protocol/wire/index.ts'
 import {
   AVAILABLE_PATHS,
-  decodeAvailableReadResponse,
-  decodeAvailableWatchResponse,
-  decodeAvailableWriteResponse,
-  encodeAvailableWatchResponse,
-  encodeAvailableRead,
-  encodeAvailableWrite,
+  AVAILABLE_READ_RESPONSE,
+  AVAILABLE_WATCH_RESPONSE,
+  AVAILABLE_WRITE_RESPONSE,
+  AVAILABLE_READ,
+  AVAILABLE_WRITE,
   MAX_REPLICATION_FACTOR,
   VALUE_TYPE,
   WRITE_ACTION,
@@ -71,24 +70,24 @@ export function createAvailableBackup(call: Call, all: AvailableWatches['all']):
           throw new SkeinError(failure('connection-lost', 'the replica being backed up is lost: restart the backup'))
         const moreBytes = change.values.reduce((sum, { value }) => sum + value.length, change.element.length)
         if (changes.length === RECORD_CHANGES || (changes.length > 0 && sizeBytes + moreBytes > RECORD_BYTES)) {
-          yield encodeAvailableWatchResponse({ changes, token: EMPTY, reset: false })
+          yield AVAILABLE_WATCH_RESPONSE.encode({ changes, token: EMPTY, reset: false })
           changes = []
           sizeBytes = 0
         }
         changes.push(change)
         sizeBytes += moreBytes
       }
-      if (changes.length > 0) yield encodeAvailableWatchResponse({ changes, token: EMPTY, reset: false })
+      if (changes.length > 0) yield AVAILABLE_WATCH_RESPONSE.encode({ changes, token: EMPTY, reset: false })
     },
     async confirm(imported) {
-      const message = encodeAvailableWrite({ operations: PROBE, copies: MAX_REPLICATION_FACTOR, own: [imported] })
-      const rpc = { path: AVAILABLE_PATHS.write, message, writes: true, decode: decodeAvailableWriteResponse }
+      const message = AVAILABLE_WRITE.encode({ operations: PROBE, copies: MAX_REPLICATION_FACTOR, own: [imported] })
+      const rpc = { path: AVAILABLE_PATHS.write, message, writes: true, decode: AVAILABLE_WRITE_RESPONSE.decode }
       for (let attempt = 1; attempt <= MAX_ATTEMPTS; attempt++)
         if (((await call(rpc, undefined)).lacking ?? []).length === 0) return
       throw new SkeinError(failure('timed-out', 'the restored values do not reach the replica that answers'))
     },
     async load(record) {
-      const { changes } = unwrap(decodeAvailableWatchResponse(record))
+      const { changes } = unwrap(AVAILABLE_WATCH_RESPONSE.decode(record))
       let hadUnknownOutcome = false
       for (let attempt = 1; attempt <= MAX_ATTEMPTS; attempt++) {
         const isWritten = await write(call, changes)
@@ -107,9 +106,12 @@ const IN_DOUBT: Failure = {
 
 /** Writes restored values. True once all connected replicas have them, false if the outcome is unknown. */
 async function write(call: Call, changes: readonly WireChange[]): Promise<boolean> {
-  const message = encodeAvailableWrite({ operations: changes.flatMap(operationsOf), copies: MAX_REPLICATION_FACTOR })
+  const message = AVAILABLE_WRITE.encode({ operations: changes.flatMap(operationsOf), copies: MAX_REPLICATION_FACTOR })
   try {
-    await call({ path: AVAILABLE_PATHS.write, message, writes: true, decode: decodeAvailableWriteResponse }, undefined)
+    await call(
+      { path: AVAILABLE_PATHS.write, message, writes: true, decode: AVAILABLE_WRITE_RESPONSE.decode },
+      undefined,
+    )
     return true
   } catch (error) {
     if (error instanceof SkeinError && error.code === 'outcome-unknown') return false
@@ -125,8 +127,8 @@ async function isAppliedOnce(call: Call, changes: readonly WireChange[]): Promis
   // Do not verify restored values that have a TTL: they may have expired by now.
   const lasting = changes.filter(({ leftMs }) => leftMs === 0)
   const asked = lasting.map(async ({ type, name, map, element, removed, sum, endingSum }) => {
-    const message = encodeAvailableRead({ type, name, map, element, after: EMPTY, bounded: true, staleMs: 0 })
-    const rpc = { path: AVAILABLE_PATHS.read, message, writes: false, decode: decodeAvailableReadResponse }
+    const message = AVAILABLE_READ.encode({ type, name, map, element, after: EMPTY, bounded: true, staleMs: 0 })
+    const rpc = { path: AVAILABLE_PATHS.read, message, writes: false, decode: AVAILABLE_READ_RESPONSE.decode }
     const found = await call(rpc, undefined)
     if (type === VALUE_TYPE.counter) return found.sum === (removed ? 0n : sum - endingSum)
     return found.values.length === (removed ? 0 : 1)

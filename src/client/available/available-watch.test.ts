@@ -8,7 +8,7 @@ import type {
   AvailableWatchResponse,
   AvailableChange as WireChange,
 } from '../../protocol/wire/index.ts'
-import { decodeAvailableWatch, encodeAvailableWatchResponse, VALUE_TYPE } from '../../protocol/wire/index.ts'
+import { AVAILABLE_WATCH, AVAILABLE_WATCH_RESPONSE, VALUE_TYPE } from '../../protocol/wire/index.ts'
 import { GRPC_STATUS } from '../../protocol/http/index.ts'
 import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import type { AvailableChange } from './available-change.ts'
@@ -40,12 +40,12 @@ function body(name: string, tell: (play: Play) => Promise<void>): void {
     const stream = (_: unknown, opened: (stream: never) => void, handlers: StreamHandlers): (() => void) => {
       const served = {
         answer: (response: Partial<AvailableWatchResponse>) =>
-          handlers.onMessage(encodeAvailableWatchResponse({ changes: [], token: EMPTY, reset: false, ...response })),
+          handlers.onMessage(AVAILABLE_WATCH_RESPONSE.encode({ changes: [], token: EMPTY, reset: false, ...response })),
         end: (code = GRPC_STATUS.unavailable) =>
           handlers.onEnd({ status: { code, message: 'gone' }, outcome: 'answered', message: undefined }),
       }
       const send = (message: Uint8Array): boolean => {
-        const asked = decodeAvailableWatch(message)
+        const asked = AVAILABLE_WATCH.decode(message)
         assert.ok(asked.ok)
         streams.push({ ...served, asked: asked.value })
         return true

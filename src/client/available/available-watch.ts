@@ -8,7 +8,7 @@
  */
 import { EMPTY, failure, fromBase64, SkeinError, toBase64, type Failure } from '../../platform/base/index.ts'
 import type { AvailableWatchResponse, AvailableChange as WireChange } from '../../protocol/wire/index.ts'
-import { AVAILABLE_PATHS, decodeAvailableWatchResponse, encodeAvailableWatch } from '../../protocol/wire/index.ts'
+import { AVAILABLE_PATHS, AVAILABLE_WATCH_RESPONSE, AVAILABLE_WATCH } from '../../protocol/wire/index.ts'
 import { changeOf, type AvailableChange } from './available-change.ts'
 import { toBytes, type Bytes } from '../bytes.ts'
 import { cancelled, createFailoverStream, type Signals, type StreamPool } from '../rpc/index.ts'
@@ -158,12 +158,12 @@ function openAvailableWatch<Shown>(
     openTimeoutMs: () => OPEN_TIMEOUT_MS,
     isWanted: () => !isClosed,
     onOpen() {
-      stream.send(encodeAvailableWatch({ ...wanted, token: after, existing: isExisting }))
+      stream.send(AVAILABLE_WATCH.encode({ ...wanted, token: after, existing: isExisting }))
       stream.expectAnswer(OPEN_TIMEOUT_MS)
       if (isPaused) stream.pause()
     },
     onMessage(message) {
-      const response = decodeAvailableWatchResponse(message)
+      const response = AVAILABLE_WATCH_RESPONSE.decode(message)
       if (!response.ok) return stream.failOver()
       stream.expectAnswer(undefined)
       stream.succeeded()

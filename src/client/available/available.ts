@@ -6,14 +6,14 @@ import { failure, resolveAlias, assertNotPromise, SkeinError, text, type Warn } 
 import type { AvailableOperation, AvailableReadRequest, AvailableReadResponse } from '../../protocol/wire/index.ts'
 import {
   AVAILABLE_PATHS,
-  decodeAvailableLag,
-  decodeAvailableReadResponse,
-  decodeAvailableWriteResponse,
-  decodeDeviceToken,
+  AVAILABLE_LAG,
+  AVAILABLE_READ_RESPONSE,
+  AVAILABLE_WRITE_RESPONSE,
+  DEVICE_TOKEN,
   DEVICE_PATHS,
-  encodeAvailableRead,
-  encodeAvailableWrite,
-  encodeDeviceTokenRequest,
+  AVAILABLE_READ,
+  AVAILABLE_WRITE,
+  DEVICE_TOKEN_REQUEST,
   VALUE_TYPE,
   WRITE_ACTION,
 } from '../../protocol/wire/index.ts'
@@ -195,23 +195,23 @@ export function createAvailableSpace(
       const copies = resolveAlias(['replicas', options?.replicas], ['copies', options?.copies]) ?? 1
       if (!Number.isSafeInteger(copies) || copies < 1)
         throw new SkeinError(failure('invalid-request', `replicas is a number of servers, not ${String(copies)}`))
-      const message = encodeAvailableWrite({ operations: [operation], copies, own: own.names() })
-      const rpc = { path: AVAILABLE_PATHS.write, message, writes: true, decode: decodeAvailableWriteResponse }
+      const message = AVAILABLE_WRITE.encode({ operations: [operation], copies, own: own.names() })
+      const rpc = { path: AVAILABLE_PATHS.write, message, writes: true, decode: AVAILABLE_WRITE_RESPONSE.decode }
       const written = await call(rpc, options)
       own.heard(written)
       return { copies: written.copies }
     },
     async read(asked, options) {
       const bound = boundOf(options)
-      const message = encodeAvailableRead({ element: NONE, after: NONE, own: own.names(), ...bound, ...asked })
-      const rpc = { path: AVAILABLE_PATHS.read, message, writes: false, decode: decodeAvailableReadResponse }
+      const message = AVAILABLE_READ.encode({ element: NONE, after: NONE, own: own.names(), ...bound, ...asked })
+      const rpc = { path: AVAILABLE_PATHS.read, message, writes: false, decode: AVAILABLE_READ_RESPONSE.decode }
       const found = await call(rpc, options)
       own.heard(found)
       return found
     },
   }
   const replicationLag: AvailableSpace['replicationLag'] = async (options) => {
-    const rpc = { path: AVAILABLE_PATHS.distance, message: NONE, writes: false, decode: decodeAvailableLag }
+    const rpc = { path: AVAILABLE_PATHS.distance, message: NONE, writes: false, decode: AVAILABLE_LAG.decode }
     const { copies } = await call(rpc, options)
     return copies.map(({ memberId, name, lacks, behindMs, awayMs, unknown }) => ({
       memberId,
@@ -234,8 +234,8 @@ export function createAvailableSpace(
       throw new SkeinError(failure('invalid-request', 'read and write are lists of prefixes, such as ["user/ann/"]'))
     }
     encodeWritableName('the person', person)
-    const message = encodeDeviceTokenRequest({ person, read: prefixes(read), write: prefixes(write), ttlSeconds })
-    const rpc = { path: DEVICE_PATHS.token, message, writes: false, decode: decodeDeviceToken }
+    const message = DEVICE_TOKEN_REQUEST.encode({ person, read: prefixes(read), write: prefixes(write), ttlSeconds })
+    const rpc = { path: DEVICE_PATHS.token, message, writes: false, decode: DEVICE_TOKEN.decode }
     return (await call(rpc, options)).token
   }
   const backup = createAvailableBackup(call, watches.all)

@@ -4,7 +4,7 @@
  */
 import { failure, SkeinError, type Failure } from '../../platform/base/index.ts'
 import type { Dot } from '../../protocol/wire/index.ts'
-import { AVAILABLE_PATHS, createReassembler, decodeExchangeFrame, toExchangeFrames } from '../../protocol/wire/index.ts'
+import { AVAILABLE_PATHS, createReassembler, EXCHANGE_FRAME, toExchangeFrames } from '../../protocol/wire/index.ts'
 import { CLOSED, createFailoverStream, MAX_NEW_TOKENS, type StreamPool } from '../rpc/index.ts'
 
 /** Longer than a server searches for a replica, so that the client gets its error. */
@@ -72,7 +72,7 @@ async function openExchange(streamPool: StreamPool, open: Set<(why: Failure) => 
     isWanted: () => ended === undefined,
     onOpen: () => stream.expectAnswer(OPEN_TIMEOUT_MS),
     onMessage(frame) {
-      const read = markers === undefined ? decodeExchangeFrame(frame) : reassemble(frame)
+      const read = markers === undefined ? EXCHANGE_FRAME.decode(frame) : reassemble(frame)
       if (!read.ok) return end(read.error)
       if (read.value === undefined) return
       if ('markers' in read.value) markers = read.value.markers

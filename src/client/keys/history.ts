@@ -2,7 +2,7 @@
 import { failure, SkeinError } from '../../platform/base/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
 import type { HistoryChange, HistoryRequest, HistoryResponse } from '../../protocol/wire/index.ts'
-import { decodeHistoryResponse, encodeHistoryRequest, HISTORY_PATH } from '../../protocol/wire/index.ts'
+import { HISTORY_RESPONSE, HISTORY_REQUEST, HISTORY_PATH } from '../../protocol/wire/index.ts'
 import { keysOf, type Interval } from '../bytes.ts'
 import { checkTypes, type Call, type CallOptions } from '../rpc/index.ts'
 import type { Keys } from '../types.ts'
@@ -126,8 +126,8 @@ function firstRequest(options: HistoryOptions): HistoryRequest {
 }
 
 async function readPage(call: Call, request: HistoryRequest, options: CallOptions): Promise<HistoryResponse> {
-  const message = encodeHistoryRequest(request)
-  const page = await call({ path: HISTORY_PATH, message, writes: false, decode: decodeHistoryResponse }, options)
+  const message = HISTORY_REQUEST.encode(request)
+  const page = await call({ path: HISTORY_PATH, message, writes: false, decode: HISTORY_RESPONSE.decode }, options)
   // An older server ignores these fields instead of rejecting them.
   if ((request.newestFirst || request.boundsOnly) && page.oldestRevision === 0)
     throw new SkeinError(failure('unimplemented', 'the server cannot search its history: install 0.5.0 or newer'))

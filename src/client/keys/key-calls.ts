@@ -1,17 +1,17 @@
 /** The client's KV calls: each encodes an etcd request, sends it and decodes the response. */
 import type { ResponseHeader, TxnRequest, TxnResponse } from '../../protocol/etcd/index.ts'
 import {
-  decodeCompactionResponse,
-  decodeDeleteRangeResponse,
-  decodePutResponse,
-  decodeRangeResponse,
-  decodeTxnResponse,
-  encodeCompactionRequest,
-  encodeDeleteRangeRequest,
-  encodeDoRequest,
-  encodePutRequest,
-  encodeRangeRequest,
-  encodeTxnRequest,
+  COMPACTION_RESPONSE,
+  DELETE_RANGE_RESPONSE,
+  PUT_RESPONSE,
+  RANGE_RESPONSE,
+  TXN_RESPONSE,
+  COMPACTION_REQUEST,
+  DELETE_RANGE_REQUEST,
+  DO_REQUEST,
+  PUT_REQUEST,
+  RANGE_REQUEST,
+  TXN_REQUEST,
   RANGE_DEFAULTS,
   isReadOnlyTxn,
   usesBatches,
@@ -35,15 +35,15 @@ import { encodeWritableName } from '../well-formed-names.ts'
 
 export function createKeyCalls(call: Call, leases: KeyLeases, warnOnce: WarnOnce, clientOf: () => KeyCalls): KeyCalls {
   const range: KeyCalls['range'] = async (request, options) => {
-    const message = encodeRangeRequest({ ...RANGE_DEFAULTS, ...request, ...keysOf(request) })
-    const rpc = { path: '/etcdserverpb.KV/Range', message, writes: false, decode: decodeRangeResponse }
+    const message = RANGE_REQUEST.encode({ ...RANGE_DEFAULTS, ...request, ...keysOf(request) })
+    const rpc = { path: '/etcdserverpb.KV/Range', message, writes: false, decode: RANGE_RESPONSE.decode }
     // Any server can serve a serializable read, so do not route it to the leader.
     return call(rpc, request.serializable === true ? { ...options, trustClocks: false } : options)
   }
   const deleteRange: KeyCalls['deleteRange'] = async (request, options) => {
     checkDeletedRange(request, ['key', 'rangeEnd', 'prefix'])
-    const message = encodeDeleteRangeRequest({ prevKv: request.prevKv ?? false, ...keysOf(request) })
-    const rpc = { path: '/etcdserverpb.KV/DeleteRange', message, writes: true, decode: decodeDeleteRangeResponse }
+    const message = DELETE_RANGE_REQUEST.encode({ prevKv: request.prevKv ?? false, ...keysOf(request) })
+    const rpc = { path: '/etcdserverpb.KV/DeleteRange', message, writes: true, decode: DELETE_RANGE_RESPONSE.decode }
     return written(await call(rpc, options))
   }
   return {
@@ -77,8 +77,8 @@ export function createKeyCalls(call: Call, leases: KeyLeases, warnOnce: WarnOnce
         const response = await clientOf().txn(keepingTtl(request), options)
         return written({ ...putResponseIn(response), ...(response.header && { header: response.header }) })
       }
-      const message = encodePutRequest(request)
-      const rpc = { path: '/etcdserverpb.KV/Put', message, writes: true, decode: decodePutResponse }
+      const message = PUT_REQUEST.encode(request)
+      const rpc = { path: '/etcdserverpb.KV/Put', message, writes: true, decode: PUT_RESPONSE.decode }
       return written(await call(rpc, options))
     },
     touch: async (key, ttlSeconds, options) => touch(clientOf(), leases, toBytes('the key', key), ttlSeconds, options),
@@ -89,8 +89,8 @@ export function createKeyCalls(call: Call, leases: KeyLeases, warnOnce: WarnOnce
     deleteRange,
     txn: transactionsOf(call, leases.ttlLeases, warnOnce),
     async compact(revision, options) {
-      const message = encodeCompactionRequest({ revision, physical: options?.physical ?? false })
-      const rpc = { path: '/etcdserverpb.KV/Compact', message, writes: true, decode: decodeCompactionResponse }
+      const message = COMPACTION_REQUEST.encode({ revision, physical: options?.physical ?? false })
+      const rpc = { path: '/etcdserverpb.KV/Compact', message, writes: true, decode: COMPACTION_RESPONSE.decode }
       return call(rpc, options)
     },
   }
@@ -100,9 +100,9 @@ export function createKeyCalls(call: Call, leases: KeyLeases, warnOnce: WarnOnce
 function transactionsOf(call: Call, ttlLeases: TtlLeases, warnOnce: WarnOnce): KeyCalls['txn'] {
   const send = (request: TxnRequest, options: CallOptions | undefined): Promise<TxnResponse> => {
     const isOwn = takesJobs(request) || usesBatches(request)
-    const message = isOwn ? encodeDoRequest(request) : encodeTxnRequest(request)
+    const message = isOwn ? DO_REQUEST.encode(request) : TXN_REQUEST.encode(request)
     const path = isOwn ? DO_PATH : '/etcdserverpb.KV/Txn'
-    return call({ path, message, writes: !isReadOnlyTxn(request), decode: decodeTxnResponse }, options)
+    return call({ path, message, writes: !isReadOnlyTxn(request), decode: TXN_RESPONSE.decode }, options)
   }
   const commit: typeof send = (request, options) =>
     commitWithLeases(ttlLeases, request, (leased) => send(leased, options))

@@ -2,13 +2,13 @@
 import { EMPTY, failure, SkeinError, type Failure, type FailureCode } from '../../platform/base/index.ts'
 import type { LeaseTimeToLiveResponse } from '../../protocol/etcd/index.ts'
 import {
-  decodeLeaseGrantResponse,
-  decodeLeaseLeasesResponse,
-  decodeLeaseRevokeResponse,
-  decodeLeaseTimeToLiveResponse,
-  encodeLeaseGrantRequest,
-  encodeLeaseRevokeRequest,
-  encodeLeaseTimeToLiveRequest,
+  LEASE_GRANT_RESPONSE,
+  LEASE_LEASES_RESPONSE,
+  LEASE_REVOKE_RESPONSE,
+  LEASE_TIME_TO_LIVE_RESPONSE,
+  LEASE_GRANT_REQUEST,
+  LEASE_REVOKE_REQUEST,
+  LEASE_TIME_TO_LIVE_REQUEST,
 } from '../../protocol/etcd/index.ts'
 import { PIN_TTL_SECONDS, pinName, type HistoryPin } from '../../protocol/wire/index.ts'
 import {
@@ -91,9 +91,9 @@ export function createLeases(
     id: bigint,
     options?: CallOptions & { readonly keys?: boolean },
   ): Promise<LeaseTimeToLiveResponse> => {
-    const message = encodeLeaseTimeToLiveRequest({ id, keys: options?.keys ?? false })
+    const message = LEASE_TIME_TO_LIVE_REQUEST.encode({ id, keys: options?.keys ?? false })
     return call(
-      { path: `${SERVICE}/LeaseTimeToLive`, message, writes: false, decode: decodeLeaseTimeToLiveResponse },
+      { path: `${SERVICE}/LeaseTimeToLive`, message, writes: false, decode: LEASE_TIME_TO_LIVE_RESPONSE.decode },
       options,
     )
   }
@@ -105,14 +105,14 @@ export function createLeases(
   ): Promise<Lease> => {
     if (!Number.isSafeInteger(ttlSeconds))
       throw new SkeinError(failure('invalid-request', `a lease lasts whole seconds, not ${String(ttlSeconds)}`))
-    const message = encodeLeaseGrantRequest({
+    const message = LEASE_GRANT_REQUEST.encode({
       ttl: BigInt(ttlSeconds),
       id: options?.id ?? 0n,
       ...(holder !== undefined && { name: holder }),
     })
     const askedMs = world.clock.monotonicMs()
     const granted = await call(
-      { path: `${SERVICE}/LeaseGrant`, message, writes: true, decode: decodeLeaseGrantResponse },
+      { path: `${SERVICE}/LeaseGrant`, message, writes: true, decode: LEASE_GRANT_RESPONSE.decode },
       options,
     )
     if (granted.error !== '') throw new SkeinError(failure('invalid-request', granted.error))
@@ -150,8 +150,11 @@ export function createLeases(
     },
     renewLease: async (id, options) => renewals.renew(id, 0n, options),
     async revokeLease(id, options) {
-      const message = encodeLeaseRevokeRequest({ id })
-      await call({ path: `${SERVICE}/LeaseRevoke`, message, writes: true, decode: decodeLeaseRevokeResponse }, options)
+      const message = LEASE_REVOKE_REQUEST.encode({ id })
+      await call(
+        { path: `${SERVICE}/LeaseRevoke`, message, writes: true, decode: LEASE_REVOKE_RESPONSE.decode },
+        options,
+      )
     },
     async leaseTimeToLive(id, options) {
       const { ttl, grantedTtl, keys, name: holder } = await timesOf(id, options)
@@ -160,7 +163,7 @@ export function createLeases(
     leases: async (options) => [...(await calls.leaseHolders(options)).keys()],
     async leaseHolders(options) {
       const response = await call(
-        { path: `${SERVICE}/LeaseLeases`, message: EMPTY, writes: false, decode: decodeLeaseLeasesResponse },
+        { path: `${SERVICE}/LeaseLeases`, message: EMPTY, writes: false, decode: LEASE_LEASES_RESPONSE.decode },
         options,
       )
       return new Map(response.leases.map(({ id, name: holder }) => [id, holder]))

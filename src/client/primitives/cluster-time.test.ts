@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EMPTY } from '../../platform/base/index.ts'
-import { encodeDescribeResponse } from '../../protocol/wire/index.ts'
+import { DESCRIBE_RESPONSE } from '../../protocol/wire/index.ts'
 import { createClusterTime } from './cluster-time.ts'
 import type { ServerConnection } from '../rpc/connection.ts'
 
@@ -16,7 +16,7 @@ async function chosen(...differences: readonly (number | undefined)[]): Promise<
     call(_asked, done) {
       const described = { clusterId: 1n, memberId: 1n, appliedIndex: 1 }
       const said = byMs === undefined ? described : { ...described, wallMs: OWN_MS + byMs }
-      done({ status: { code: 0, message: '' }, outcome: 'answered', message: encodeDescribeResponse(said) ?? EMPTY })
+      done({ status: { code: 0, message: '' }, outcome: 'answered', message: DESCRIBE_RESPONSE.encode(said) ?? EMPTY })
       return () => false
     },
   }))

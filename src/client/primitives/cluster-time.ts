@@ -6,7 +6,7 @@
  * Otherwise, and on etcd, it uses its own clock.
  */
 import { EMPTY } from '../../platform/base/index.ts'
-import { decodeDescribeResponse, DESCRIBE_PATH } from '../../protocol/wire/index.ts'
+import { DESCRIBE_RESPONSE, DESCRIBE_PATH } from '../../protocol/wire/index.ts'
 import { GRPC_STATUS } from '../../protocol/http/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import type { CallResult, ServerConnection } from '../rpc/index.ts'
@@ -88,6 +88,6 @@ export function createClusterTime(
 }
 
 function timeOf({ status, message }: CallResult): number | undefined {
-  const answer = status.code === GRPC_STATUS.ok ? decodeDescribeResponse(message ?? EMPTY) : undefined
+  const answer = status.code === GRPC_STATUS.ok ? DESCRIBE_RESPONSE.decode(message ?? EMPTY) : undefined
   return answer?.ok === true ? answer.value.wallMs : undefined
 }

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { utf8 } from '../../platform/base/index.ts'
 import { createSimCluster, createSimulation } from '../../lab/index.ts'
-import { encodeRangeRequest, RANGE_DEFAULTS } from '../../protocol/etcd/index.ts'
+import { RANGE_REQUEST, RANGE_DEFAULTS } from '../../protocol/etcd/index.ts'
 import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import type { Connection, World } from '../../platform/world/index.ts'
 import { connectClient } from '../client.ts'
@@ -18,7 +18,7 @@ test('all calls and streams queued for a connection start, in any order', async 
       const connection = createServerConnection(world, cluster.endpoints[0] as string, undefined, 2_000)
       const deadlineMs = world.clock.monotonicMs() + 5_000
       const said: string[] = []
-      const message = encodeRangeRequest({ ...RANGE_DEFAULTS, key: utf8('k') })
+      const message = RANGE_REQUEST.encode({ ...RANGE_DEFAULTS, key: utf8('k') })
       const metadata = new Map<string, string>()
       const call = (name: string): void => {
         const asked = { path: '/etcdserverpb.KV/Range', metadata: () => metadata, message, deadlineMs }

@@ -7,7 +7,7 @@
  */
 import { failure, SkeinError, type Failure } from '../../platform/base/index.ts'
 import type { Metadata } from '../../protocol/http/index.ts'
-import { AUTHENTICATE_PATH, decodeAuthenticateResponse, encodeAuthenticateRequest } from '../../protocol/etcd/index.ts'
+import { AUTHENTICATE_PATH, AUTHENTICATE_RESPONSE, AUTHENTICATE_REQUEST } from '../../protocol/etcd/index.ts'
 
 /** A user's credentials. */
 export type UserOptions = {
@@ -58,9 +58,9 @@ export function createCredentials(
     try {
       const answer = await authenticate(
         AUTHENTICATE_PATH,
-        encodeAuthenticateRequest({ name: of.username, password: of.password }),
+        AUTHENTICATE_REQUEST.encode({ name: of.username, password: of.password }),
       )
-      const decoded = decodeAuthenticateResponse(answer)
+      const decoded = AUTHENTICATE_RESPONSE.decode(answer)
       if (!decoded.ok) throw new SkeinError(decoded.error)
       return new Map([...base, ['token', decoded.value.token]])
     } catch (error) {

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { clusterTest, type ClusterTest } from '../../cluster/member/scenario.testkit.ts'
 import { createSimulation } from '../../lab/index.ts'
 import { EMPTY } from '../../platform/base/index.ts'
-import { decodeDescribeResponse, DESCRIBE_PATH } from '../../protocol/wire/index.ts'
+import { DESCRIBE_RESPONSE, DESCRIBE_PATH } from '../../protocol/wire/index.ts'
 import { connectClient, type ClientOptions } from '../index.ts'
 import { createCalls } from './calls.ts'
 import type { DialledConnection, ServerIdentity } from './connection.ts'
@@ -101,7 +101,7 @@ clusterTest('a server reveals its address only to users', TWO, async (it) => {
   const root = connectClient(world, { endpoints: [far.address], auth })
   const addressFor = async (token: Record<string, string>): Promise<string | undefined> => {
     const calls = createCalls(world, { endpoints: [far.address], metadata: { 'skein-space': shard, ...token } })
-    const rpc = { path: DESCRIBE_PATH, message: EMPTY, writes: false, decode: decodeDescribeResponse }
+    const rpc = { path: DESCRIBE_PATH, message: EMPTY, writes: false, decode: DESCRIBE_RESPONSE.decode }
     return (await calls.call(rpc, undefined)).address
   }
   const { credentials } = createCalls(world, { endpoints: [far.address], auth })

@@ -5,7 +5,7 @@
  */
 import { EMPTY, failure, type Failure } from '../../platform/base/index.ts'
 import type { DescribeResponse } from '../../protocol/wire/index.ts'
-import { decodeDescribeResponse, DESCRIBE_PATH, SPACE_METADATA } from '../../protocol/wire/index.ts'
+import { DESCRIBE_RESPONSE, DESCRIBE_PATH, SPACE_METADATA } from '../../protocol/wire/index.ts'
 import { GRPC_STATUS, type GrpcStatus, type Metadata } from '../../protocol/http/index.ts'
 import type { Address, World } from '../../platform/world/index.ts'
 import type { CallResult, Transport } from './transport.ts'
@@ -60,7 +60,7 @@ export function handshake(
 
   return ask(DESCRIBE_PATH, ({ status, message }) => {
     if (status.code === GRPC_STATUS.ok) {
-      const described = decodeDescribeResponse(message ?? EMPTY)
+      const described = DESCRIBE_RESPONSE.decode(message ?? EMPTY)
       return serves(described.ok ? described.value : undefined)
     }
     if (status.code === GRPC_STATUS.unimplemented && status.httpStatus === undefined) return serves(undefined)

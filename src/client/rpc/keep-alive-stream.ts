@@ -8,7 +8,7 @@
  */
 import { failure, type Failure } from '../../platform/base/index.ts'
 import type { LeaseKeepAliveResponse } from '../../protocol/etcd/index.ts'
-import { decodeLeaseKeepAliveResponse, encodeLeaseKeepAliveRequest } from '../../protocol/etcd/index.ts'
+import { LEASE_KEEP_ALIVE_RESPONSE, LEASE_KEEP_ALIVE_REQUEST } from '../../protocol/etcd/index.ts'
 import type { Clock, Timer } from '../../platform/world/index.ts'
 import { createFailoverStream, type FailoverStream, type StreamServers } from './failover-stream.ts'
 import { isOtherCluster, otherCluster } from './cluster-identity.ts'
@@ -78,7 +78,7 @@ export function createLeaseStream(servers: StreamServers): LeaseStream {
       for (const lease of all.values()) renewIfDue(kept, lease, nowMs)
     },
     onMessage(message) {
-      const answer = decodeLeaseKeepAliveResponse(message)
+      const answer = LEASE_KEEP_ALIVE_RESPONSE.decode(message)
       if (answer.ok) onResponse(kept, answer.value)
       else stream.failOver()
     },
@@ -167,7 +167,7 @@ function renewIfDue({ stream, unanswered }: KeepAliveState, lease: TrackedLease,
   if (!lease.isKept || lease.askedMs !== undefined || lease.dueMs > nowMs) return
   lease.askedMs = nowMs
   unanswered.add(lease)
-  stream.send(encodeLeaseKeepAliveRequest({ id: lease.id }))
+  stream.send(LEASE_KEEP_ALIVE_REQUEST.encode({ id: lease.id }))
 }
 
 function onResponse({ stream, all, unanswered, ignored }: KeepAliveState, answer: LeaseKeepAliveResponse): void {

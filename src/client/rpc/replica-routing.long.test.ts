@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createSimCluster, createSimulation, type SimCluster, type Simulation } from '../../lab/index.ts'
-import { encodeDescribeResponse, SPACE_METADATA, type DescribeResponse } from '../../protocol/wire/index.ts'
+import { DESCRIBE_RESPONSE, SPACE_METADATA, type DescribeResponse } from '../../protocol/wire/index.ts'
 import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import { createBalancer } from './balancer.ts'
 import type { ServerConnection } from './connection.ts'
@@ -214,7 +214,7 @@ function chosen(
       assert.equal(metadata?.get(SPACE_METADATA), server === 'etcd' ? undefined : space)
       if (metadata === undefined)
         done({ status: { code: 14, message: '' }, outcome: 'not-processed', message: undefined })
-      else done({ status: { code: 0, message: '' }, outcome: 'answered', message: encodeDescribeResponse(described) })
+      else done({ status: { code: 0, message: '' }, outcome: 'answered', message: DESCRIBE_RESPONSE.encode(described) })
       return () => false
     },
     stream: () => () => undefined,

@@ -3,7 +3,7 @@
  * may be stale.
  */
 import { EMPTY } from '../../platform/base/index.ts'
-import { decodeDescribeResponse, DESCRIBE_PATH } from '../../protocol/wire/index.ts'
+import { DESCRIBE_RESPONSE, DESCRIBE_PATH } from '../../protocol/wire/index.ts'
 import { GRPC_STATUS, type Metadata } from '../../protocol/http/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import type { Balancer } from './balancer.ts'
@@ -72,7 +72,7 @@ export function describe(
   // Do not ask an etcd server: it does not implement Describe.
   const forSkein = (server: ServerIdentity): Metadata | undefined => server && metadata
   connection.call({ path: DESCRIBE_PATH, message: EMPTY, metadata: forSkein, deadlineMs }, ({ status, message }) => {
-    const answer = status.code === GRPC_STATUS.ok ? decodeDescribeResponse(message ?? EMPTY) : undefined
+    const answer = status.code === GRPC_STATUS.ok ? DESCRIBE_RESPONSE.decode(message ?? EMPTY) : undefined
     done(answer?.ok === true ? answer.value : undefined)
   })
 }

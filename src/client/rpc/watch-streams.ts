@@ -9,7 +9,7 @@
  */
 import { failure, type Failure, type FailureCode } from '../../platform/base/index.ts'
 import type { WatchCreateRequest, WatchResponse } from '../../protocol/etcd/index.ts'
-import { createWatchDecoder, encodeWatchRequest } from '../../protocol/etcd/index.ts'
+import { createWatchDecoder, WATCH_REQUEST } from '../../protocol/etcd/index.ts'
 import { GRPC_STATUS } from '../../protocol/http/index.ts'
 import { encodeShardRedirect, redirectFromCancelReason } from '../../protocol/wire/index.ts'
 import type { FailoverStream, StreamServers } from './failover-stream.ts'
@@ -154,11 +154,11 @@ function create({ stream, creating }: Shared, watched: Watched): void {
   watched.state = 'creating'
   watched.wantsMore = false
   creating.push(watched)
-  stream.send(encodeWatchRequest({ type: 'create', create: watched.watcher.create() }))
+  stream.send(WATCH_REQUEST.encode({ type: 'create', create: watched.watcher.create() }))
 }
 
 function sendCancel({ stream }: Shared, watchId: number): void {
-  stream.send(encodeWatchRequest({ type: 'cancel', cancel: { watchId } }))
+  stream.send(WATCH_REQUEST.encode({ type: 'cancel', cancel: { watchId } }))
 }
 
 function take(shared: Shared, response: WatchResponse): void {

@@ -6,22 +6,22 @@ import { text, utf8 } from '../../platform/base/index.ts'
 import { createSimulation, type Simulation } from '../../lab/index.ts'
 import type { KeyValue, WatchResponse } from '../../protocol/etcd/index.ts'
 import {
-  decodePutRequest,
-  decodeRangeRequest,
-  decodeWatchRequest,
-  encodePutResponse,
-  encodeRangeResponse,
-  encodeWatchResponse,
+  PUT_REQUEST,
+  RANGE_REQUEST,
+  WATCH_REQUEST,
+  PUT_RESPONSE,
+  RANGE_RESPONSE,
+  WATCH_RESPONSE,
 } from '../../protocol/etcd/index.ts'
 import { openPort, type Call, type StreamCall, type StreamHandlers } from '../../api/listener/index.ts'
 import { OPTIONS } from '../../api/listener/listener.testkit.ts'
 import type { SpaceView } from '../../protocol/wire/index.ts'
 import {
-  decodeShardsRequest,
+  SHARDS_REQUEST,
   DESCRIBE_PATH,
-  encodeDescribeResponse,
+  DESCRIBE_RESPONSE,
   encodeShardRedirect,
-  encodeSpacesResponse,
+  SPACES_RESPONSE,
   MOVED_METADATA,
   redirectToCancelReason,
   SPACE_METADATA,
@@ -108,7 +108,7 @@ const kvOf = ({ revision, key, value }: FakeShard['changes'][number]): KeyValue 
 function tellWatcher(part: FakeShard, { call, id }: Pick<Watcher, 'call' | 'id'>, more: Partial<WatchResponse>): void {
   const header = { clusterId: part.id, memberId: 1n, revision: part.revision, raftTerm: 1 }
   const none = { created: false, canceled: false, compactRevision: 0, cancelReason: '', fragment: false, events: [] }
-  call.send(encodeWatchResponse({ header, watchId: id, ...none, ...more }))
+  call.send(WATCH_RESPONSE.encode({ header, watchId: id, ...none, ...more }))
 }
 
 const movedTo = ({ child, revision }: Handoff): string => redirectToCancelReason({ part: viewOf(child), revision })
@@ -137,7 +137,7 @@ function refuses(part: FakeShard, call: Call, from: string, to: string): boolean
 }
 
 function createWatch(part: FakeShard, call: StreamCall, message: Uint8Array, id: number): void {
-  const request = decodeWatchRequest(message)
+  const request = WATCH_REQUEST.decode(message)
   assert.ok(request.ok)
   if (request.value.type !== 'create') return
   const { key, rangeEnd, startRevision } = request.value.create
@@ -169,15 +169,15 @@ export async function withFakeShards(body: (played: FakeCluster) => Promise<void
     parts.find(({ name }) => name === metadata.get(SPACE_METADATA)) ?? assert.fail('every call names a part')
   const describe = (_message: Uint8Array, call: Call): void => {
     const part = parts.find(({ name }) => name === call.metadata.get(SPACE_METADATA))
-    call.respond([encodeDescribeResponse({ clusterId: part?.id ?? 1n, memberId: 1n, appliedIndex: 5 })])
+    call.respond([DESCRIBE_RESPONSE.encode({ clusterId: part?.id ?? 1n, memberId: 1n, appliedIndex: 5 })])
   }
   const list = (message: Uint8Array, call: Call): void => {
-    assert.ok(decodeShardsRequest(message).ok)
+    assert.ok(SHARDS_REQUEST.decode(message).ok)
     const listed = parts.filter(({ isListed }) => isListed).toSorted((a, b) => (a.start < b.start ? -1 : 1))
-    call.respond([encodeSpacesResponse({ spaces: listed.map(viewOf), drained: [] })])
+    call.respond([SPACES_RESPONSE.encode({ spaces: listed.map(viewOf), drained: [] })])
   }
   const put = (message: Uint8Array, call: Call): void => {
-    const [part, request] = [partOf(call), decodePutRequest(message)]
+    const [part, request] = [partOf(call), PUT_REQUEST.decode(message)]
     assert.ok(request.ok)
     const key = text(request.value.key)
     asked.push(`${part.name} Put ${key}`)
@@ -198,10 +198,10 @@ export async function withFakeShards(body: (played: FakeCluster) => Promise<void
       return
     }
     const header = { clusterId: part.id, memberId: 1n, revision: part.written.get(session) ?? 0, raftTerm: 1 }
-    call.respond([encodePutResponse({ header })])
+    call.respond([PUT_RESPONSE.encode({ header })])
   }
   const range = (message: Uint8Array, call: Call): void => {
-    const [part, request] = [partOf(call), decodeRangeRequest(message)]
+    const [part, request] = [partOf(call), RANGE_REQUEST.decode(message)]
     assert.ok(request.ok)
     const { key, rangeEnd, limit } = request.value
     const [from, to] = [text(key), rangeEnd.length === 0 ? `${text(key)}\0` : text(rangeEnd)]
@@ -213,7 +213,7 @@ export async function withFakeShards(body: (played: FakeCluster) => Promise<void
       .toSorted((a, b) => (a.key < b.key ? -1 : 1))
     const kvs = found.slice(0, limit === 0 ? undefined : limit).map(kvOf)
     const header = { clusterId: part.id, memberId: 1n, revision: part.revision, raftTerm: 1 }
-    call.respond([encodeRangeResponse({ header, kvs, more: kvs.length < found.length, count: found.length })])
+    call.respond([RANGE_RESPONSE.encode({ header, kvs, more: kvs.length < found.length, count: found.length })])
   }
   const watch = (call: StreamCall): StreamHandlers => ({
     onMessage: (message) => createWatch(partOf(call), call, message, ++watchId),

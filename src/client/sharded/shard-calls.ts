@@ -5,7 +5,7 @@
 import { EMPTY, type Result } from '../../platform/base/index.ts'
 import { GRPC_STATUS, type Metadata } from '../../protocol/http/index.ts'
 import type { DescribeResponse } from '../../protocol/wire/index.ts'
-import { decodeDescribeResponse, DESCRIBE_PATH, SPACE_METADATA } from '../../protocol/wire/index.ts'
+import { DESCRIBE_RESPONSE, DESCRIBE_PATH, SPACE_METADATA } from '../../protocol/wire/index.ts'
 import {
   createReplicaRouting,
   classifyStatus,
@@ -80,7 +80,7 @@ function connectionTo(shared: ServerConnection, name: string, introduction: Know
 const NOTHING: ReadonlyMap<string, string> = new Map()
 
 function describedBy({ status, message }: CallResult): Result<DescribeResponse> | undefined {
-  return status.code === GRPC_STATUS.ok ? decodeDescribeResponse(message ?? EMPTY) : undefined
+  return status.code === GRPC_STATUS.ok ? DESCRIBE_RESPONSE.decode(message ?? EMPTY) : undefined
 }
 
 function unsent({ outcome, status }: CallResult): CallResult['outcome'] {

@@ -4,7 +4,7 @@
  */
 import { compareBytes, EMPTY, failure, SkeinError, memoize } from '../../platform/base/index.ts'
 import type { ShardBounds, SpaceView } from '../../protocol/wire/index.ts'
-import { decodeSpacesResponse, encodeShardsRequest, SPACE_PATHS } from '../../protocol/wire/index.ts'
+import { SPACES_RESPONSE, SHARDS_REQUEST, SPACE_PATHS } from '../../protocol/wire/index.ts'
 import type { Calls, Role, Roles, CallOptions } from '../rpc/index.ts'
 
 export type Shard = ShardBounds & {
@@ -61,8 +61,8 @@ export function createShardMap({ world, connections, balancer, call }: Calls, sp
     const before = listed
     // After a shard has rejected a key, do not trust a hash.
     const fingerprint = known === undefined ? 0 : before.fingerprint
-    const message = encodeShardsRequest({ name: space, fresh, fingerprint })
-    const rpc = { path: SPACE_PATHS.parts, message, writes: false, decode: decodeSpacesResponse }
+    const message = SHARDS_REQUEST.encode({ name: space, fresh, fingerprint })
+    const rpc = { path: SPACE_PATHS.parts, message, writes: false, decode: SPACES_RESPONSE.decode }
     try {
       const response = await call(rpc, options)
       const isUnchanged = fingerprint !== 0 && response.fingerprint === fingerprint

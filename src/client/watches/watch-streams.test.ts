@@ -4,7 +4,7 @@ import { describe, test } from 'node:test'
 import { SkeinError, text, utf8 } from '../../platform/base/index.ts'
 import { createSimulation } from '../../lab/index.ts'
 import type { WatchRequest, WatchResponse } from '../../protocol/etcd/index.ts'
-import { decodeWatchRequest, encodeWatchResponse } from '../../protocol/etcd/index.ts'
+import { WATCH_REQUEST, WATCH_RESPONSE } from '../../protocol/etcd/index.ts'
 import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import type { ServerConnection, StreamHandlers } from '../rpc/connection.ts'
 import { createKnownCluster, type KnownCluster } from '../rpc/cluster-identity.ts'
@@ -54,7 +54,7 @@ async function play(
       world.clock.setTimer(1, () =>
         opened({
           send(message) {
-            const request = decodeWatchRequest(message)
+            const request = WATCH_REQUEST.decode(message)
             assert.ok(request.ok)
             served.asked.push(request.value)
             serve(served, request.value)
@@ -101,7 +101,7 @@ async function play(
 
 const HEADER = { clusterId: 1n, memberId: 1n, revision: 10, raftTerm: 1 }
 function whole(response: Partial<WatchResponse>): Uint8Array {
-  return encodeWatchResponse({
+  return WATCH_RESPONSE.encode({
     header: HEADER,
     watchId: 0,
     created: false,

@@ -4,7 +4,7 @@ import { EMPTY_STORE_BYTES } from '../../platform/world/index.ts'
 import { proveKey } from '../../replication/transport/index.ts'
 import type { Replica } from '../../replication/replica/index.ts'
 import { holdsOldVersions, isMisplacedWrite, oldestPin, versionsFrom } from '../../replication/replica/index.ts'
-import { encodeCompactionRequest } from '../../protocol/etcd/index.ts'
+import { COMPACTION_REQUEST } from '../../protocol/etcd/index.ts'
 import { OBJECT_METADATA_SPACE, FREES_METADATA } from '../../protocol/wire/index.ts'
 import { startCompactor, type AutoCompaction, type CompactorHost } from './storage/compactor.ts'
 import { createQuotaCompactor, type QuotaCompactor } from './storage/quota-compactor.ts'
@@ -288,7 +288,7 @@ function startAutoCompaction(
     pinned: () => oldestPin(replica.store)?.revision,
     compact(revision, done) {
       const deadlineMs = world.clock.monotonicMs() + settings.requestTimeoutMs
-      const bytes = encodeCompactionRequest({ revision, physical: false })
+      const bytes = COMPACTION_REQUEST.encode({ revision, physical: false })
       const kind = levels.current >= LEVELS.historyPins ? 'autoCompact' : 'compact'
       replica.propose({ kind, bytes, session: undefined, deadlineMs }, (result) =>
         done(result.ok || result.error.code === 'compacted' ? undefined : result.error),

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { EMPTY, utf8 } from '../../platform/base/index.ts'
 import type { AvailableSpace } from '../../client/index.ts'
 import type { AvailableChange as WireChange } from '../../protocol/wire/index.ts'
-import { encodeAvailableWatchResponse, VALUE_TYPE } from '../../protocol/wire/index.ts'
+import { AVAILABLE_WATCH_RESPONSE, VALUE_TYPE } from '../../protocol/wire/index.ts'
 import { cartsAt, clientOf, isolate, untilEqual } from './available-replicas.testkit.ts'
 import { clusterTest, type ClusterTest } from '../member/scenario.testkit.ts'
 
@@ -30,7 +30,7 @@ const element = (name: string, text: string, removed: boolean): WireChange => ({
   removed,
 })
 const recordOf = (...changes: readonly WireChange[]): Uint8Array =>
-  encodeAvailableWatchResponse({ changes, token: EMPTY, reset: false })
+  AVAILABLE_WATCH_RESPONSE.encode({ changes, token: EMPTY, reset: false })
 
 async function begin(it: ClusterTest): Promise<void> {
   await it.leader()

@@ -3,13 +3,7 @@ import assert from 'node:assert/strict'
 import { EMPTY, utf8 } from '../../platform/base/index.ts'
 import { clusterTest } from '../member/scenario.testkit.ts'
 import type { DevicePushRequest } from '../../protocol/wire/index.ts'
-import {
-  decodeDevicePushResponse,
-  encodeDevicePush,
-  PUSH_OUTCOME,
-  VALUE_TYPE,
-  WRITE_ACTION,
-} from '../../protocol/wire/index.ts'
+import { DEVICE_PUSH_RESPONSE, DEVICE_PUSH, PUSH_OUTCOME, VALUE_TYPE, WRITE_ACTION } from '../../protocol/wire/index.ts'
 import { cartsAt, clientOf } from './available-replicas.testkit.ts'
 
 const HUGE = Number.MAX_SAFE_INTEGER
@@ -41,10 +35,10 @@ clusterTest('an offline client that sends zero or huge numbers gets a response',
   for (const change of changes) {
     const answer = await carts.devices.push(
       token,
-      encodeDevicePush({ ...batch, ...change }),
+      DEVICE_PUSH.encode({ ...batch, ...change }),
       new AbortController().signal,
     )
-    const pushed = decodeDevicePushResponse(answer)
+    const pushed = DEVICE_PUSH_RESPONSE.decode(answer)
     assert.equal(pushed.ok && pushed.value.outcome, PUSH_OUTCOME.behind)
   }
 })

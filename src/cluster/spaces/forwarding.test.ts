@@ -4,7 +4,7 @@ import { EMPTY, SkeinError, text } from '../../platform/base/index.ts'
 import { connectClient, type Client } from '../../client/index.ts'
 import { createServerConnection, type OpenStream } from '../../client/rpc/index.ts'
 import type { SimServer } from '../../lab/index.ts'
-import { createWatchDecoder, encodeWatchRequest } from '../../protocol/etcd/index.ts'
+import { createWatchDecoder, WATCH_REQUEST } from '../../protocol/etcd/index.ts'
 import { clusterTest, type ClusterTest } from '../member/scenario.testkit.ts'
 import { rootToken } from '../member/users/tokens.ts'
 
@@ -78,7 +78,7 @@ clusterTest('a forwarded stream propagates backpressure to the client', FOUR, as
   const decode = createWatchDecoder()
   const range = { key: new Uint8Array(32_768).fill(97), rangeEnd: EMPTY, startRevision: 0 }
   const how = { progressNotify: false, filters: [], prevKv: false, watchId: 0, fragment: false }
-  const request = encodeWatchRequest({ type: 'create', create: { ...range, ...how } })
+  const request = WATCH_REQUEST.encode({ type: 'create', create: { ...range, ...how } })
   let stream: OpenStream | undefined
   let [sent, answered, most] = [0, 0, 1]
   const send = (): void => {
@@ -156,7 +156,7 @@ clusterTest(
     const token = rootToken(world, new Uint8Array(32).fill(9))
     const how = { progressNotify: false, filters: [], prevKv: false, watchId: 0, fragment: false }
     const range = { key: Uint8Array.of(97), rangeEnd: EMPTY, startRevision: 0 }
-    const request = encodeWatchRequest({ type: 'create', create: { ...range, ...how } })
+    const request = WATCH_REQUEST.encode({ type: 'create', create: { ...range, ...how } })
     const open = (metadata: ReadonlyMap<string, string>): { readonly heard: string[]; readonly ask: () => void } => {
       const heard: string[] = []
       const decode = createWatchDecoder()

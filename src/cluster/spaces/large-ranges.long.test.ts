@@ -6,9 +6,9 @@ import { createServerConnection, type OpenStream, type ServerConnection } from '
 import type { SimServer } from '../../lab/index.ts'
 import type { RangeRequest, RangeResponse } from '../../protocol/etcd/index.ts'
 import {
-  decodeRangeResponse,
-  decodeRangeStreamResponse,
-  encodeRangeRequest,
+  RANGE_RESPONSE,
+  RANGE_STREAM_RESPONSE,
+  RANGE_REQUEST,
   RANGE_DEFAULTS,
   RANGE_STREAM_PATH,
 } from '../../protocol/etcd/index.ts'
@@ -62,16 +62,16 @@ function begin(connection: ServerConnection, path: string, request: RangeRequest
     const opened = (open: OpenStream): void => {
       stream = open
       if (isPaused) open.pause()
-      open.send(encodeRangeRequest(request))
+      open.send(RANGE_REQUEST.encode(request))
       open.halfClose()
     }
     connection.stream({ path, metadata: new Map([[SPACE_METADATA, SPACE]]), deadlineMs: 1e9 }, opened, {
       onMessage(message) {
-        const chunk = path === RANGE_PATH ? undefined : decodeRangeStreamResponse(message)
+        const chunk = path === RANGE_PATH ? undefined : RANGE_STREAM_RESPONSE.decode(message)
         chunks.push(chunk?.ok === true ? chunk.value.rangeResponse : message)
       },
       onEnd({ status }) {
-        const merged = decodeRangeResponse(concatBytes(chunks))
+        const merged = RANGE_RESPONSE.decode(concatBytes(chunks))
         resolve(status.code === 0 && merged.ok ? merged.value : (status.metadata?.get('skein-code') ?? status.message))
       },
     })
@@ -104,7 +104,7 @@ clusterTest('a large range shows one revision through writes and a compaction', 
     assert.deepEqual([header?.revision, count, more], [revision - 2, KEYS, false])
   }
   const headers = readers[1]?.chunks.map((chunk) => {
-    const response = decodeRangeResponse(chunk)
+    const response = RANGE_RESPONSE.decode(chunk)
     assert.ok(response.ok && chunk.length < 4 * 1024 * 1024)
     return response.value.header !== undefined
   })

@@ -6,7 +6,7 @@
  */
 import { concatBytes, fromBase64, toBase64 } from '../../platform/base/index.ts'
 import { equalProofs, signOfflineToken } from '../../replication/transport/index.ts'
-import { decodeSignedDeviceToken, encodeSignedDeviceToken, type DeviceToken } from '../../protocol/wire/index.ts'
+import { SIGNED_DEVICE_TOKEN, type DeviceToken } from '../../protocol/wire/index.ts'
 
 const SIGNATURE_BYTES = 32
 
@@ -19,7 +19,7 @@ export interface DeviceTokens {
 export function createDeviceTokens(clusterKey: Uint8Array): DeviceTokens {
   return {
     sign(token) {
-      const said = encodeSignedDeviceToken(token)
+      const said = SIGNED_DEVICE_TOKEN.encode(token)
       return toBase64(concatBytes([signOfflineToken(clusterKey, said), said]))
     },
     open(token) {
@@ -27,7 +27,7 @@ export function createDeviceTokens(clusterKey: Uint8Array): DeviceTokens {
       if (bytes === undefined || bytes.length <= SIGNATURE_BYTES) return undefined
       const said = bytes.subarray(SIGNATURE_BYTES)
       if (!equalProofs(bytes.subarray(0, SIGNATURE_BYTES), signOfflineToken(clusterKey, said))) return undefined
-      const opened = decodeSignedDeviceToken(said)
+      const opened = SIGNED_DEVICE_TOKEN.decode(said)
       return opened.ok ? opened.value : undefined
     },
   }

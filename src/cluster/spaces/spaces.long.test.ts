@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { text, utf8 } from '../../platform/base/index.ts'
 import { connectClient, type Client } from '../../client/index.ts'
 import { createServerConnection } from '../../client/rpc/index.ts'
-import { encodePutRequest, PUT_DEFAULTS } from '../../protocol/etcd/index.ts'
+import { PUT_REQUEST, PUT_DEFAULTS } from '../../protocol/etcd/index.ts'
 import { sessionIdAfter } from '../../protocol/wire/index.ts'
 import { clusterTest, type ClusterTest } from '../member/scenario.testkit.ts'
 import { codeOf } from '../../platform/base/error-code.testkit.ts'
@@ -202,7 +202,7 @@ clusterTest('a write with a session of another space or generation is rejected',
   /** Returns 'ok' or the error code. */
   const put = (session: string): Promise<string> => {
     const path = '/etcdserverpb.KV/Put'
-    const message = encodePutRequest({ ...PUT_DEFAULTS, key: utf8('a'), value: utf8('1') })
+    const message = PUT_REQUEST.encode({ ...PUT_DEFAULTS, key: utf8('a'), value: utf8('1') })
     const metadata = new Map([
       ['skein-space', 'orders'],
       ['skein-session', session],

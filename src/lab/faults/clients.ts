@@ -5,7 +5,7 @@
 import { SkeinError, text, utf8 } from '../../platform/base/index.ts'
 import { connectClient } from '../../client/index.ts'
 import { type Command, decodeCommand } from '../../protocol/wire/index.ts'
-import { decodePutRequest, decodeTxnRequest } from '../../protocol/etcd/index.ts'
+import { PUT_REQUEST, TXN_REQUEST } from '../../protocol/etcd/index.ts'
 import { STRANGER } from '../cluster.ts'
 import type { Draws } from '../sim/keyed-random.ts'
 import type { Simulation } from '../sim/simulation.ts'
@@ -64,10 +64,10 @@ export const CLIENT_KINDS: { readonly [Kind in Kinds & keyof FaultParams]: KindO
     inject: (stage, { everyMs }) =>
       withSessions(stage, everyMs, async (client, { kind, body }) => {
         if (kind === 'put') {
-          const put = decodePutRequest(body)
+          const put = PUT_REQUEST.decode(body)
           if (put.ok) await client.put(put.value.key, put.value.value, put.value)
         } else {
-          const txn = decodeTxnRequest(body)
+          const txn = TXN_REQUEST.decode(body)
           if (txn.ok) await client.txn(txn.value)
         }
       }),

@@ -3,22 +3,22 @@ import { strictText } from '../../platform/base/index.ts'
 import { decodeConfigEntry, type RaftMessage, type Entry } from '../../raft/index.ts'
 import { type CommandKind, decodeCommand, decodePeerFrame, type PeerFrame } from '../../protocol/wire/index.ts'
 import {
-  decodeCompactionRequest,
-  decodeDeleteRangeRequest,
-  decodeDeleteRangeResponse,
-  decodeLeaseGrantRequest,
-  decodeLeaseGrantResponse,
-  decodeLeaseKeepAliveRequest,
-  decodeLeaseKeepAliveResponse,
-  decodeLeaseRevokeRequest,
-  decodePutRequest,
-  decodePutResponse,
-  decodeRangeRequest,
-  decodeRangeResponse,
-  decodeTxnRequest,
-  decodeTxnResponse,
-  decodeWatchRequest,
-  decodeWatchResponse,
+  COMPACTION_REQUEST,
+  DELETE_RANGE_REQUEST,
+  DELETE_RANGE_RESPONSE,
+  LEASE_GRANT_REQUEST,
+  LEASE_GRANT_RESPONSE,
+  LEASE_KEEP_ALIVE_REQUEST,
+  LEASE_KEEP_ALIVE_RESPONSE,
+  LEASE_REVOKE_REQUEST,
+  PUT_REQUEST,
+  PUT_RESPONSE,
+  RANGE_REQUEST,
+  RANGE_RESPONSE,
+  TXN_REQUEST,
+  TXN_RESPONSE,
+  WATCH_REQUEST,
+  WATCH_RESPONSE,
   type RequestOp,
   type TxnRequest,
   type WatchRequest,
@@ -201,30 +201,31 @@ type Words = (bytes: Uint8Array) => string | undefined
 const REQUESTS: ReadonlyMap<string, Words> = new Map<string, Words>([
   [
     '/etcdserverpb.KV/Range',
-    (bytes) => said(decodeRangeRequest(bytes), (range) => describeOp({ type: 'range', range })),
+    (bytes) => said(RANGE_REQUEST.decode(bytes), (range) => describeOp({ type: 'range', range })),
   ],
-  ['/etcdserverpb.KV/Put', (bytes) => said(decodePutRequest(bytes), (put) => describeOp({ type: 'put', put }))],
+  ['/etcdserverpb.KV/Put', (bytes) => said(PUT_REQUEST.decode(bytes), (put) => describeOp({ type: 'put', put }))],
   [
     '/etcdserverpb.KV/DeleteRange',
-    (bytes) => said(decodeDeleteRangeRequest(bytes), (deleteRange) => describeOp({ type: 'deleteRange', deleteRange })),
+    (bytes) =>
+      said(DELETE_RANGE_REQUEST.decode(bytes), (deleteRange) => describeOp({ type: 'deleteRange', deleteRange })),
   ],
-  ['/etcdserverpb.KV/Txn', (bytes) => said(decodeTxnRequest(bytes), describeTxn)],
+  ['/etcdserverpb.KV/Txn', (bytes) => said(TXN_REQUEST.decode(bytes), describeTxn)],
   [
     '/etcdserverpb.KV/Compact',
-    (bytes) => said(decodeCompactionRequest(bytes), ({ revision }) => `compact ${revision}`),
+    (bytes) => said(COMPACTION_REQUEST.decode(bytes), ({ revision }) => `compact ${revision}`),
   ],
-  ['/etcdserverpb.Watch/Watch', (bytes) => said(decodeWatchRequest(bytes), describeWatch)],
+  ['/etcdserverpb.Watch/Watch', (bytes) => said(WATCH_REQUEST.decode(bytes), describeWatch)],
   [
     '/etcdserverpb.Lease/LeaseGrant',
-    (bytes) => said(decodeLeaseGrantRequest(bytes), ({ ttl }) => `grant a lease of ${ttl} s`),
+    (bytes) => said(LEASE_GRANT_REQUEST.decode(bytes), ({ ttl }) => `grant a lease of ${ttl} s`),
   ],
   [
     '/etcdserverpb.Lease/LeaseRevoke',
-    (bytes) => said(decodeLeaseRevokeRequest(bytes), ({ id }) => `revoke lease ${hex(id)}`),
+    (bytes) => said(LEASE_REVOKE_REQUEST.decode(bytes), ({ id }) => `revoke lease ${hex(id)}`),
   ],
   [
     '/etcdserverpb.Lease/LeaseKeepAlive',
-    (bytes) => said(decodeLeaseKeepAliveRequest(bytes), ({ id }) => `renew lease ${hex(id)}`),
+    (bytes) => said(LEASE_KEEP_ALIVE_REQUEST.decode(bytes), ({ id }) => `renew lease ${hex(id)}`),
   ],
 ])
 
@@ -232,41 +233,44 @@ const ANSWERS: ReadonlyMap<string, Words> = new Map<string, Words>([
   [
     '/etcdserverpb.KV/Range',
     (bytes) =>
-      said(decodeRangeResponse(bytes), ({ header, kvs, count }) => {
+      said(RANGE_RESPONSE.decode(bytes), ({ header, kvs, count }) => {
         const [first] = kvs
         const found =
           kvs.length === 1 && first !== undefined ? `${show(first.key)} = ${show(first.value)}` : `${count} keys`
         return `${kvs.length === 0 ? 'nothing' : found}${at(header?.revision)}`
       }),
   ],
-  ['/etcdserverpb.KV/Put', (bytes) => said(decodePutResponse(bytes), ({ header }) => `written${at(header?.revision)}`)],
+  [
+    '/etcdserverpb.KV/Put',
+    (bytes) => said(PUT_RESPONSE.decode(bytes), ({ header }) => `written${at(header?.revision)}`),
+  ],
   [
     '/etcdserverpb.KV/DeleteRange',
     (bytes) =>
-      said(decodeDeleteRangeResponse(bytes), ({ header, deleted }) => `${deleted} deleted${at(header?.revision)}`),
+      said(DELETE_RANGE_RESPONSE.decode(bytes), ({ header, deleted }) => `${deleted} deleted${at(header?.revision)}`),
   ],
   [
     '/etcdserverpb.KV/Txn',
     (bytes) =>
       said(
-        decodeTxnResponse(bytes),
+        TXN_RESPONSE.decode(bytes),
         ({ header, succeeded }) => `${succeeded ? 'done' : 'comparison failed'}${at(header?.revision)}`,
       ),
   ],
   [
     '/etcdserverpb.Watch/Watch',
     (bytes) =>
-      said(decodeWatchResponse(bytes), ({ header, created, canceled, events }) =>
+      said(WATCH_RESPONSE.decode(bytes), ({ header, created, canceled, events }) =>
         created ? 'watches' : canceled ? 'closes the watch' : `${events.length} events${at(header?.revision)}`,
       ),
   ],
   [
     '/etcdserverpb.Lease/LeaseGrant',
-    (bytes) => said(decodeLeaseGrantResponse(bytes), ({ id, ttl }) => `lease ${hex(id)}, ${ttl} s`),
+    (bytes) => said(LEASE_GRANT_RESPONSE.decode(bytes), ({ id, ttl }) => `lease ${hex(id)}, ${ttl} s`),
   ],
   [
     '/etcdserverpb.Lease/LeaseKeepAlive',
-    (bytes) => said(decodeLeaseKeepAliveResponse(bytes), ({ id, ttl }) => `lease ${hex(id)}, ${ttl} s`),
+    (bytes) => said(LEASE_KEEP_ALIVE_RESPONSE.decode(bytes), ({ id, ttl }) => `lease ${hex(id)}, ${ttl} s`),
   ],
 ])
 

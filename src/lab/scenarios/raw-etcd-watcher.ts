@@ -5,7 +5,7 @@
 import { createServerConnection, type OpenStream } from '../../client/rpc/index.ts'
 import type { WatchEvent } from '../../client/index.ts'
 import { utf8 } from '../../platform/base/index.ts'
-import { createWatchDecoder, encodeWatchRequest, type WatchResponse } from '../../protocol/etcd/index.ts'
+import { createWatchDecoder, WATCH_REQUEST, type WatchResponse } from '../../protocol/etcd/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import type { WatchSegment } from '../checkers/index.ts'
 
@@ -65,7 +65,7 @@ export function openRawWatch(
       stream = opened
       const range = { key: utf8('k'), rangeEnd: utf8('l'), startRevision: from }
       const how = { progressNotify: false, filters: [], prevKv: true, watchId: 0, fragment: false }
-      opened.send(encodeWatchRequest({ type: 'create', create: { ...range, ...how } }))
+      opened.send(WATCH_REQUEST.encode({ type: 'create', create: { ...range, ...how } }))
     },
     {
       onMessage(message) {

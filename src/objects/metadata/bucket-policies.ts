@@ -12,11 +12,10 @@ export type BucketPolicy = {
   readonly document: Uint8Array
 }
 
-const BUCKET_POLICY: MessageCodec<BucketPolicy> = message<BucketPolicy>(
-  'BucketPolicy',
-  () => ({ prefixes: [], document: EMPTY }),
-  { prefixes: repeatedField(1, STRING), document: bytesField(2) },
-)
+const BUCKET_POLICY: MessageCodec<BucketPolicy> = message('BucketPolicy', {
+  prefixes: repeatedField(1, STRING),
+  document: bytesField(2),
+})
 
 export const decodeBucketPolicy: MessageCodec<BucketPolicy>['decode'] = BUCKET_POLICY.decode
 export const encodeBucketPolicy: MessageCodec<BucketPolicy>['encode'] = BUCKET_POLICY.encode

@@ -11,7 +11,7 @@ export type BucketRecord = {
   readonly versions: number
 }
 
-const BUCKET: MessageCodec<BucketRecord> = message<BucketRecord>('Bucket', () => ({ createdMs: 0, versions: 0 }), {
+const BUCKET: MessageCodec<BucketRecord> = message('Bucket', {
   createdMs: uint64Field(1),
   versions: uint64Field(2),
 })

@@ -6,7 +6,7 @@ import { failure } from '../../platform/base/index.ts'
 import { createLeaseStream, createWatchStreams, type LeaseStream, type StreamServers } from '../../client/rpc/index.ts'
 import type { InnerCalls, CallContext } from '../../api/etcd/index.ts'
 import type { Metadata } from '../../protocol/http/index.ts'
-import { decodeLeaseGrantResponse, encodeLeaseGrantRequest } from '../../protocol/etcd/index.ts'
+import { LEASE_GRANT_RESPONSE, LEASE_GRANT_REQUEST } from '../../protocol/etcd/index.ts'
 import { OBJECT_METADATA_SPACE, SPACE_METADATA } from '../../protocol/wire/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { watchPrefix, type PrefixWatcher, type PrefixWatchContext } from './prefix-watch.ts'
@@ -64,8 +64,8 @@ export function createMetadataSpace(context: MetadataSpaceContext): MetadataSpac
       calls.ask(
         outer(untilMs),
         '/etcdserverpb.Lease/LeaseGrant',
-        encodeLeaseGrantRequest({ id: 0n, ttl: BigInt(seconds) }),
-        { decode: decodeLeaseGrantResponse, done: ({ id }) => done(id), fail: () => done(undefined) },
+        LEASE_GRANT_REQUEST.encode({ id: 0n, ttl: BigInt(seconds) }),
+        { decode: LEASE_GRANT_RESPONSE.decode, done: ({ id }) => done(id), fail: () => done(undefined) },
       ),
     leases,
     close() {

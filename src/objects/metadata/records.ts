@@ -59,14 +59,10 @@ export type VersionFields = {
   readonly isByRule: boolean
 }
 
-export const STORED_HEADER: MessageCodec<StoredHeader> = message<StoredHeader>(
-  'StoredField',
-  () => ({ name: '', value: '' }),
-  {
-    name: stringField(1),
-    value: stringField(2),
-  },
-)
+export const STORED_HEADER: MessageCodec<StoredHeader> = message('StoredField', {
+  name: stringField(1),
+  value: stringField(2),
+})
 
 export const NO_VERSION: VersionFields = {
   version: '',
@@ -76,22 +72,18 @@ export const NO_VERSION: VersionFields = {
   isByRule: false,
 }
 
-const OBJECT_HEAD: MessageCodec<ObjectHead> = message<ObjectHead>(
-  'ObjectHead',
-  () => ({ sizeBytes: 0, etag: '', modifiedMs: 0, fields: [], invocation: '', ...NO_VERSION }),
-  {
-    sizeBytes: uint64Field(1),
-    etag: stringField(2),
-    modifiedMs: uint64Field(3),
-    fields: repeatedField(4, STORED_HEADER),
-    invocation: stringField(5),
-    version: stringField(6),
-    isNull: boolField(7),
-    replacedMs: uint64Field(8),
-    isMarker: boolField(9),
-    isByRule: boolField(10),
-  },
-)
+const OBJECT_HEAD: MessageCodec<ObjectHead> = message('ObjectHead', {
+  sizeBytes: uint64Field(1),
+  etag: stringField(2),
+  modifiedMs: uint64Field(3),
+  fields: repeatedField(4, STORED_HEADER),
+  invocation: stringField(5),
+  version: stringField(6),
+  isNull: boolField(7),
+  replacedMs: uint64Field(8),
+  isMarker: boolField(9),
+  isByRule: boolField(10),
+})
 
 export const decodeObjectHead: MessageCodec<ObjectHead>['decode'] = OBJECT_HEAD.decode
 /** Omitted version fields default to those of an unversioned object. */
@@ -100,11 +92,11 @@ export const encodeObjectHead = (head: UnversionedHead & Partial<VersionFields>)
 
 export type StoredBlob = BlobName & { readonly sizeBytes: number }
 
-export const STORED_BLOB: MessageCodec<StoredBlob> = message<StoredBlob>(
-  'StoredBlob',
-  () => ({ shard: 0, id: '', sizeBytes: 0 }),
-  { shard: uint64Field(1), id: stringField(2), sizeBytes: uint64Field(3) },
-)
+export const STORED_BLOB: MessageCodec<StoredBlob> = message('StoredBlob', {
+  shard: uint64Field(1),
+  id: stringField(2),
+  sizeBytes: uint64Field(3),
+})
 
 /** The blobs of a live or deleted object, in content order. */
 export type BlobList = {
@@ -113,7 +105,7 @@ export type BlobList = {
   readonly checksums: readonly string[]
 }
 
-const BLOB_LIST: MessageCodec<BlobList> = message<BlobList>('BlobList', () => ({ blobs: [], checksums: [] }), {
+const BLOB_LIST: MessageCodec<BlobList> = message('BlobList', {
   blobs: repeatedField(1, STORED_BLOB),
   checksums: repeatedField(2, STRING),
 })
@@ -127,7 +119,7 @@ export const encodeBlobList = ({ blobs, checksums = [] }: Pick<BlobList, 'blobs'
  */
 export type BlobRecord = { readonly sizeBytes: number }
 
-const BLOB_RECORD: MessageCodec<BlobRecord> = message<BlobRecord>('BlobRecord', () => ({ sizeBytes: 0 }), {
+const BLOB_RECORD: MessageCodec<BlobRecord> = message('BlobRecord', {
   sizeBytes: uint64Field(1),
 })
 
@@ -144,7 +136,7 @@ export type LostBlob = {
   readonly wholeOn: readonly bigint[]
 }
 
-const LOST_BLOB: MessageCodec<LostBlob> = message<LostBlob>('LostBlob', () => ({ lostBytes: 0, wholeOn: [] }), {
+const LOST_BLOB: MessageCodec<LostBlob> = message('LostBlob', {
   lostBytes: uint64Field(1),
   wholeOn: repeatedField(2, BIG_UINT64),
 })
@@ -155,7 +147,7 @@ export const encodeLostBlob: MessageCodec<LostBlob>['encode'] = LOST_BLOB.encode
 /** The record of an access key, a bucket grant or a backup: only a creation time. */
 export type Creation = { readonly createdMs: number }
 
-const CREATION: MessageCodec<Creation> = message<Creation>('Creation', () => ({ createdMs: 0 }), {
+const CREATION: MessageCodec<Creation> = message('Creation', {
   createdMs: uint64Field(1),
 })
 

@@ -11,7 +11,7 @@ import { decodeGrpcMessage, type GrpcStatus, type Metadata } from '../../protoco
 import type { RangeRequest, RangeResponse, TxnRequest, TxnResponse } from '../../protocol/etcd/index.ts'
 import type { DescribeResponse } from '../../protocol/wire/index.ts'
 import {
-  decodeDescribeResponse,
+  DESCRIBE_RESPONSE,
   DESCRIBE_PATH,
   OBJECT_METADATA_SPACE,
   FREES_METADATA,
@@ -111,7 +111,7 @@ export function createStore({ world, calls, token }: StoreContext): MetadataStor
     if (server !== undefined) return done(ok(server))
     return withRetries<DescribeResponse>(options, done, (answered, failed) =>
       calls.ask(outer(options.untilMs), DESCRIBE_PATH, EMPTY, {
-        decode: decodeDescribeResponse,
+        decode: DESCRIBE_RESPONSE.decode,
         done(answer) {
           server = answer
           answered(answer)

@@ -5,7 +5,7 @@ import { EMPTY, err, failure, ok, type Failure } from '../../platform/base/index
 import type { BlobEvents, BlobName, BlobReader, BlobWriter } from '../../storage/blobs/index.ts'
 import type { CallResult, OpenStream, ServerConnection } from '../../client/rpc/index.ts'
 import type { BlobStatsResponse } from '../../protocol/wire/index.ts'
-import { BLOB_PATHS, decodeBlobStatsResponse, encodeBlobRange } from '../../protocol/wire/index.ts'
+import { BLOB_PATHS, BLOB_STATS_RESPONSE, BLOB_RANGE } from '../../protocol/wire/index.ts'
 import type { Address, World } from '../../platform/world/index.ts'
 
 /** The write deadline is long enough for a 5 GiB blob. PING detects dead peers much sooner. */
@@ -64,7 +64,7 @@ export function createPeers({ world, token, lineTo }: PeersContext): Peers {
         { path: BLOB_PATHS.write, metadata: metadata(), deadlineMs: world.clock.monotonicMs() + WRITE_MS },
         (opened) => {
           stream = opened
-          opened.send(encodeBlobRange({ ...blob, from: 0, to: 0 }))
+          opened.send(BLOB_RANGE.encode({ ...blob, from: 0, to: 0 }))
           for (const bytes of early) opened.send(bytes)
           early = []
           if (finished !== undefined) opened.halfClose()
@@ -130,7 +130,7 @@ export function createPeers({ world, token, lineTo }: PeersContext): Peers {
             {
               path: BLOB_PATHS.read,
               metadata,
-              message: encodeBlobRange({ ...blob, from: at, to: Math.min(to, at + READ_BYTES) }),
+              message: BLOB_RANGE.encode({ ...blob, from: at, to: Math.min(to, at + READ_BYTES) }),
               deadlineMs: world.clock.monotonicMs() + READ_MS,
               // Fail fast on a silent peer, so that the read fails over to another replica.
               onSilent: () => isFirst() && done(err(failure('connection-lost', `${server} does not answer`))),
@@ -158,7 +158,7 @@ export function createPeers({ world, token, lineTo }: PeersContext): Peers {
           // Retry the statistics RPC once: after a peer reboots, only the next call reveals that the old connection is
           // dead.
           if (isFirst && outcome === 'unknown' && world.clock.monotonicMs() < untilMs) return ask(false)
-          const response = message === undefined ? undefined : decodeBlobStatsResponse(message)
+          const response = message === undefined ? undefined : BLOB_STATS_RESPONSE.decode(message)
           return done(response?.ok === true ? response.value : undefined)
         })
       }

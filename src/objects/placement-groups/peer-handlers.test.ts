@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { createChunkStore, type BlobName } from '../../storage/blobs/index.ts'
 import { createSimulation } from '../../lab/index.ts'
 import type { StreamHandler, UnaryHandler } from '../../api/listener/index.ts'
-import { BLOB_PATHS, encodeBlobRange } from '../../protocol/wire/index.ts'
+import { BLOB_PATHS, BLOB_RANGE } from '../../protocol/wire/index.ts'
 import { chunkServices } from './peer-handlers.ts'
 
 const BLOB = { shard: 3, id: 'b'.repeat(32) }
@@ -26,7 +26,7 @@ test('a peer’s read of a corrupt or missing blob notifies the local server', (
   })
   const read = (blob: BlobName): string => {
     let answer = ''
-    unary.get(BLOB_PATHS.read)?.(encodeBlobRange({ ...blob, from: 0, to: SIZE_BYTES }), {
+    unary.get(BLOB_PATHS.read)?.(BLOB_RANGE.encode({ ...blob, from: 0, to: SIZE_BYTES }), {
       metadata: new Map(),
       deadlineMs: Number.POSITIVE_INFINITY,
       cancelled: false,
@@ -73,7 +73,7 @@ test('only cluster members may read, write and count blobs, and only with valid 
       finish: end,
       send: () => true,
     }
-    const message = encodeBlobRange({ ...blob, from: 0, to: 3 })
+    const message = BLOB_RANGE.encode({ ...blob, from: 0, to: 3 })
     unary.get(path)?.(message, call as unknown as Parameters<UnaryHandler>[1])
     const stream = streaming.get(path)?.(call as unknown as Parameters<StreamHandler>[0])
     stream?.onMessage(message)

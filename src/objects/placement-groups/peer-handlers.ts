@@ -5,7 +5,7 @@ import { toStatus } from '../../api/etcd/index.ts'
 import { GRPC_STATUS } from '../../protocol/http/index.ts'
 import type { StreamHandler, UnaryHandler } from '../../api/listener/index.ts'
 import type { BlobRange, BlobStatsResponse } from '../../protocol/wire/index.ts'
-import { BLOB_PATHS, decodeBlobRange, encodeBlobStatsResponse } from '../../protocol/wire/index.ts'
+import { BLOB_PATHS, BLOB_RANGE, BLOB_STATS_RESPONSE } from '../../protocol/wire/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { isDataLoss } from './blob-reader.ts'
 
@@ -35,7 +35,7 @@ const CLOSED = failure('no-leader', 'this server does not know yet which blobs i
 
 /** Validates the blob name strictly, because it becomes a file path. */
 function rangeIn(message: Uint8Array): Result<BlobRange> {
-  const range = decodeBlobRange(message)
+  const range = BLOB_RANGE.decode(message)
   if (!range.ok || (range.value.shard < PLACEMENT_GROUPS && /^[0-9a-f]{32}$/.test(range.value.id))) return range
   return err(failure('invalid-request', 'there is no such blob'))
 }
@@ -61,7 +61,7 @@ export function chunkServices({ world, isServer, open, ownTallies, ...found }: S
   }
 
   const tallies: UnaryHandler = (_message, call) => {
-    if (isServer(call.metadata.get('token'))) call.respond([encodeBlobStatsResponse(ownTallies())])
+    if (isServer(call.metadata.get('token'))) call.respond([BLOB_STATS_RESPONSE.encode(ownTallies())])
     else call.fail(toStatus(NOT_A_PEER))
   }
 

@@ -22,21 +22,17 @@ type StoredReplica = {
   readonly isChecked: boolean
 }
 
-const STORED_REPLICA: MessageCodec<StoredReplica> = message<StoredReplica>(
-  'ShardCopy',
-  () => ({ id: 0n, server: 0n, state: '', reason: '', isChecked: false }),
-  {
-    id: bigUint64Field(1),
-    server: bigUint64Field(2),
-    state: stringField(3),
-    reason: stringField(4),
-    isChecked: boolField(5),
-  },
-)
+const STORED_REPLICA: MessageCodec<StoredReplica> = message('ShardCopy', {
+  id: bigUint64Field(1),
+  server: bigUint64Field(2),
+  state: stringField(3),
+  reason: stringField(4),
+  isChecked: boolField(5),
+})
 
-const PLACEMENT_GROUP: MessageCodec<{ readonly copies: readonly StoredReplica[] }> = message<{
-  readonly copies: readonly StoredReplica[]
-}>('Shard', () => ({ copies: [] }), { copies: repeatedField(1, STORED_REPLICA) })
+const PLACEMENT_GROUP: MessageCodec<{ readonly copies: readonly StoredReplica[] }> = message('Shard', {
+  copies: repeatedField(1, STORED_REPLICA),
+})
 
 export const encodePlacementGroup = ({ copies }: PlacementGroupRecord): Uint8Array =>
   PLACEMENT_GROUP.encode({ copies: copies.map((replica) => ({ ...replica, isChecked: replica.isChecked === true })) })

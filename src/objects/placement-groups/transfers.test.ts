@@ -14,7 +14,7 @@ import {
 import type { BlobEvents, BlobWriter, ChunkStore } from '../../storage/blobs/index.ts'
 import type { GrpcStatus } from '../../protocol/http/index.ts'
 import type { Call, StreamCall, StreamHandlers } from '../../api/listener/index.ts'
-import { encodeBlobStatsResponse } from '../../protocol/wire/index.ts'
+import { BLOB_STATS_RESPONSE } from '../../protocol/wire/index.ts'
 import { createBlobUpload } from './blob-upload.ts'
 import { memoryFiles } from './fake-space.testkit.ts'
 import { createPeers, type PeersContext } from './peer-client.ts'
@@ -185,9 +185,9 @@ test('a read resumes at its offset, reports errors, and releases its connection 
   assert.deepEqual([readAll('internal'), readAll(undefined, false)], [['connection-lost'], ['connection-lost']])
   const { around, open, peers } = begin()
   const told: unknown[] = []
-  peers.tallies('other', 1_000, (tallies) => told.push(tallies && encodeBlobStatsResponse(tallies)))
+  peers.tallies('other', 1_000, (tallies) => told.push(tallies && BLOB_STATS_RESPONSE.encode(tallies)))
   around.settle()
-  assert.deepEqual([told, open.lines], [[encodeBlobStatsResponse(TALLIES)], 0])
+  assert.deepEqual([told, open.lines], [[BLOB_STATS_RESPONSE.encode(TALLIES)], 0])
 })
 
 test('however an upload ends, it leaks no buffer, timer or writer, and reports at most once', () => {

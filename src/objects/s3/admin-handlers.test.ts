@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { ok } from '../../platform/base/index.ts'
 import { createSimulation } from '../../lab/index.ts'
 import type { UnaryHandler } from '../../api/listener/index.ts'
-import { encodeFilesRequest, FILES_PATHS } from '../../protocol/wire/index.ts'
+import { FILES_REQUEST, FILES_PATHS } from '../../protocol/wire/index.ts'
 import { adminHandlers } from './admin-handlers.ts'
 import { MemorySpace, NO_USERS } from './memory-space.testkit.ts'
 
@@ -29,7 +29,10 @@ test('only creating a bucket or access key creates the metadata space, and every
     const answered = (): void => void answers++
     const call = { deadlineMs: 1e9, metadata: new Map(), respond: answered, fail: answered }
     prepared = 0
-    handler(encodeFilesRequest({ name: 'photos', user: '', right: 0 }), call as unknown as Parameters<UnaryHandler>[1])
+    handler(
+      FILES_REQUEST.encode({ name: 'photos', user: '', right: 0 }),
+      call as unknown as Parameters<UnaryHandler>[1],
+    )
     space.settle()
     assert.equal(answers, 1, path)
     return prepared > 0 ? [path] : []

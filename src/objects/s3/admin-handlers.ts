@@ -5,8 +5,8 @@ import { toStatus } from '../../api/etcd/index.ts'
 import type { Call, UnaryHandler } from '../../api/listener/index.ts'
 import type { FilesEntry, FilesRequest } from '../../protocol/wire/index.ts'
 import {
-  decodeFilesRequest,
-  encodeFilesResponse,
+  FILES_REQUEST,
+  FILES_RESPONSE,
   FILES_PATHS,
   NO_COUNTS,
   permissionToNumber,
@@ -46,11 +46,11 @@ export function adminHandlers(context: HandlersContext): ReadonlyMap<string, Una
   const handler =
     (run: AdminOperation, createsSpace: boolean): UnaryHandler =>
     (message, call) => {
-      const request = decodeFilesRequest(message)
+      const request = FILES_REQUEST.decode(message)
       if (!request.ok) return call.fail(toStatus(request.error))
       const untilMs = Math.min(call.deadlineMs, world.clock.monotonicMs() + TIMEOUT_MS)
       const answer: Done<readonly FilesEntry[]> = (result) => {
-        if (result.ok) call.respond([encodeFilesResponse({ entries: result.value })])
+        if (result.ok) call.respond([FILES_RESPONSE.encode({ entries: result.value })])
         else call.fail(toStatus(result.error))
       }
       const req = (): void => run(context, { ...request.value, untilMs, call, caller: users.callerOf(call) }, answer)

@@ -24,7 +24,7 @@ const codeOf = (told: Uint8Array | string): string => (typeof told === 'string' 
 const answerOf = <T>(decode: (bytes: Uint8Array) => Result<T>, told: Uint8Array | string): T =>
   typeof told === 'string' ? assert.fail(told) : valueOf(decode(told))
 const refusalOf = (service: Service, path: string, asked: object, user = 'root'): string =>
-  codeOf(service.call(path, wire.encodeFilesRequest({ name: '', user: '', right: 0, ...asked }), { user }))
+  codeOf(service.call(path, wire.FILES_REQUEST.encode({ name: '', user: '', right: 0, ...asked }), { user }))
 
 test('grants are enforced for access keys, RPCs and presigned URLs', () => {
   const start = withUsers()
@@ -42,30 +42,30 @@ test('grants are enforced for access keys, RPCs and presigned URLs', () => {
     ['DELETE /photos?lifecycle', roots],
   ] as const
   const calls = [
-    [FILES_PATHS.list, readers, wire.encodeListFilesRequest({ ...PLACE, most: 0 })],
-    [FILES_PATHS.measure, readers, wire.encodeMeasureRequest(PLACE)],
-    [FILES_PATHS.undelete, writers, wire.encodeUndeleteRequest(UNDELETE)],
+    [FILES_PATHS.list, readers, wire.LIST_FILES_REQUEST.encode({ ...PLACE, most: 0 })],
+    [FILES_PATHS.measure, readers, wire.MEASURE_REQUEST.encode(PLACE)],
+    [FILES_PATHS.undelete, writers, wire.UNDELETE_REQUEST.encode(UNDELETE)],
   ] as const
   for (const user of ['root', 'admin', 'writer', 'reader', 'stranger', 'unnumbered']) {
     const service = new Service(start)
     for (const [path, allowed, message] of calls)
       assert.equal(codeOf(service.call(path, message, { user })) === 'ok', allowed.includes(user), `${user} ${path}`)
     assert.equal(service.entries('listBuckets', {}, user).length, Number(readers.includes(user)))
-    const asked = wire.encodePresignRequest({ bucket: 'photos', key: utf8('a/cat'), host: HOST, uploadOrigin: '' })
+    const asked = wire.PRESIGN_REQUEST.encode({ bucket: 'photos', key: utf8('a/cat'), host: HOST, uploadOrigin: '' })
     const address = service.call(FILES_PATHS.address, asked, { user })
     if (user === 'unnumbered') {
       assert.equal(address, 'invalid-request')
       continue
     }
-    const opened = service.ask(`GET ${answerOf(wire.decodePresignResponse, address).path}`, { isUnsigned: true })
+    const opened = service.ask(`GET ${answerOf(wire.PRESIGN_RESPONSE.decode, address).path}`, { isUnsigned: true })
     assert.equal(opened.outcome, readers.includes(user) ? '200' : '403 AccessDenied')
-    const upload = wire.encodePresignRequest({
+    const upload = wire.PRESIGN_REQUEST.encode({
       bucket: 'photos',
       key: utf8('bird'),
       host: HOST,
       uploadOrigin: 'http://a',
     })
-    const { path } = answerOf(wire.decodePresignResponse, service.call(FILES_PATHS.address, upload, { user }))
+    const { path } = answerOf(wire.PRESIGN_RESPONSE.decode, service.call(FILES_PATHS.address, upload, { user }))
     const stored = service.ask(`PUT ${path}`, { isUnsigned: true, body: 'bird', fields: { origin: 'http://a' } })
     assert.equal(stored.outcome, writers.includes(user) ? '200' : '403 AccessDenied')
     const key = keyOf(service, user)
@@ -120,7 +120,7 @@ test('an access key created before auth was enabled is rejected afterwards', () 
   assert.equal(refusalOf(service, FILES_PATHS.createKey, { user: 'ann' }), 'invalid-request')
   const made = (sequence: string): string => {
     const told = service.call(FILES_PATHS.createKey, EMPTY, { 'skein-session': 'a', 'skein-seq': sequence })
-    return answerOf(wire.decodeFilesResponse, told).entries[0]?.name ?? ''
+    return answerOf(wire.FILES_RESPONSE.decode, told).entries[0]?.name ?? ''
   }
   assert.equal(new Set(['1', '1', '2'].map(made)).size, 2)
   assert.equal(refusalOf(service, FILES_PATHS.deleteKey, { name: made('1') }), 'ok')
@@ -162,9 +162,9 @@ test('grants are added, changed and revoked, and deleted with their bucket', () 
 test('enabling versioning adds a lifecycle rule for noncurrent versions, and keeps other rules', () => {
   const service = Service.withBucket()
   const keep = (act: string, days = 0, bucket = 'photos'): string => {
-    const told = service.call(FILES_PATHS.keep, wire.encodeVersioningRequest({ bucket, act, days }))
+    const told = service.call(FILES_PATHS.keep, wire.VERSIONING_REQUEST.encode({ bucket, act, days }))
     if (typeof told === 'string') return told
-    const answer = valueOf(wire.decodeVersioningResponse(told))
+    const answer = valueOf(wire.VERSIONING_RESPONSE.decode(told))
     return `${answer.state} ${answer.days}`
   }
   for (const told of [
@@ -191,14 +191,14 @@ test('undelete paginates, removes many delete markers, and respects its prefix a
     const keys: string[] = []
     let after = EMPTY
     do {
-      const told = service.call(FILES_PATHS.undelete, wire.encodeUndeleteRequest({ ...UNDELETE, ...asked, after }))
-      const page = answerOf(wire.decodeUndeleteResponse, told)
+      const told = service.call(FILES_PATHS.undelete, wire.UNDELETE_REQUEST.encode({ ...UNDELETE, ...asked, after }))
+      const page = answerOf(wire.UNDELETE_RESPONSE.decode, told)
       keys.push(...page.keys.map((key) => text(key)))
       after = page.next
     } while (after.length > 0)
     return keys
   }
-  assert.equal(start.call(FILES_PATHS.undelete, wire.encodeUndeleteRequest(UNDELETE)), 'invalid-request')
+  assert.equal(start.call(FILES_PATHS.undelete, wire.UNDELETE_REQUEST.encode(UNDELETE)), 'invalid-request')
   const names = Array.from({ length: 102 }, (_, i) => `b/${100 + i}`)
   for (const name of ['a', 'b/old', ...names]) start.must(`PUT /photos/${name}`)
   start.must('PUT /photos?versioning', versioningBody('Enabled'))
@@ -224,8 +224,8 @@ test('users browse and measure prefixes page by page, and get a one-minute downl
     service.must(`PUT /photos/${name}`, { body: 'cat' })
   const prefix = utf8('a/')
   const list = (after: string, most: number): readonly string[] => {
-    const asked = wire.encodeListFilesRequest({ ...PLACE, prefix, after: utf8(after), most })
-    const { entries, next } = answerOf(wire.decodeListFilesResponse, service.call(FILES_PATHS.list, asked))
+    const asked = wire.LIST_FILES_REQUEST.encode({ ...PLACE, prefix, after: utf8(after), most })
+    const { entries, next } = answerOf(wire.LIST_FILES_RESPONSE.decode, service.call(FILES_PATHS.list, asked))
     return [...entries.map((one) => `${text(one.name)} ${one.sizeBytes} ${one.modifiedMs > 0}`), text(next)]
   }
   assert.deepEqual(
@@ -239,8 +239,8 @@ test('users browse and measure prefixes page by page, and get a one-minute downl
   for (let i = 0; i < 1_000; i++) service.plant(utf8(`o/photos/a/${1_000 + i}`), head?.[1] ?? EMPTY)
   assert.deepEqual([list('', 0).length, list('', 5_000).length], [1_001, 1_001])
   const measure = (after: string): readonly unknown[] => {
-    const asked = wire.encodeMeasureRequest({ ...PLACE, prefix, after: utf8(after) })
-    const { files, sizeBytes, next } = answerOf(wire.decodeMeasureResponse, service.call(FILES_PATHS.measure, asked))
+    const asked = wire.MEASURE_REQUEST.encode({ ...PLACE, prefix, after: utf8(after) })
+    const { files, sizeBytes, next } = answerOf(wire.MEASURE_RESPONSE.decode, service.call(FILES_PATHS.measure, asked))
     return [files, sizeBytes, text(next)]
   }
   assert.deepEqual(measure(''), [1_004, 3_012, ''])
@@ -253,8 +253,8 @@ test('users browse and measure prefixes page by page, and get a one-minute downl
     ],
   )
   service.onRequest = () => {}
-  const asked = wire.encodePresignRequest({ bucket: 'photos', key: utf8('a/c ä'), host: HOST, uploadOrigin: '' })
-  const line = `GET ${answerOf(wire.decodePresignResponse, service.call(FILES_PATHS.address, asked)).path}`
+  const asked = wire.PRESIGN_REQUEST.encode({ bucket: 'photos', key: utf8('a/c ä'), host: HOST, uploadOrigin: '' })
+  const line = `GET ${answerOf(wire.PRESIGN_RESPONSE.decode, service.call(FILES_PATHS.address, asked)).path}`
   service.pass(60_000)
   const { fields } = service.must(line, { isUnsigned: true })
   assert.deepEqual(
@@ -271,9 +271,9 @@ test('a presigned upload works only for its object and from its origin', () => {
   const presign = (key: string): Uint8Array | string =>
     service.call(
       FILES_PATHS.address,
-      wire.encodePresignRequest({ bucket: 'photos', key: utf8(key), host: HOST, uploadOrigin: origin }),
+      wire.PRESIGN_REQUEST.encode({ bucket: 'photos', key: utf8(key), host: HOST, uploadOrigin: origin }),
     )
-  const { path, isUpload } = answerOf(wire.decodePresignResponse, presign('cat'))
+  const { path, isUpload } = answerOf(wire.PRESIGN_RESPONSE.decode, presign('cat'))
   const send = (line: string, fields: Readonly<Record<string, string>>): string =>
     service.ask(line, { isUnsigned: true, body: 'meow', fields }).outcome
   assert.ok(isUpload)
@@ -289,12 +289,12 @@ test('a presigned upload works only for its object and from its origin', () => {
 const versionsOf = (service: Service, key: string, after = '', user = 'root'): Uint8Array | string =>
   service.call(
     FILES_PATHS.objectVersions,
-    wire.encodeObjectVersionsRequest({ bucket: 'photos', key: utf8(key), after, most: 2 }),
+    wire.OBJECT_VERSIONS_REQUEST.encode({ bucket: 'photos', key: utf8(key), after, most: 2 }),
     { user },
   )
 const deletion = (service: Service, key: string, { user = 'root', ifMatch = '', bucket = 'photos' } = {}): string =>
   codeOf(
-    service.call(FILES_PATHS.deleteObject, wire.encodeDeleteObjectRequest({ bucket, key: utf8(key), ifMatch }), {
+    service.call(FILES_PATHS.deleteObject, wire.DELETE_OBJECT_REQUEST.encode({ bucket, key: utf8(key), ifMatch }), {
       user,
     }),
   )
@@ -307,8 +307,8 @@ test('an object’s versions are listed in pages, without those of longer keys',
   service.must('PUT /photos/cat', { body: '22' })
   service.must('DELETE /photos/cat')
   service.must('PUT /photos/cat', { body: '333', fields: { 'content-type': 'image/png' } })
-  const first = answerOf(wire.decodeObjectVersionsResponse, versionsOf(service, 'cat'))
-  const second = answerOf(wire.decodeObjectVersionsResponse, versionsOf(service, 'cat', first.next))
+  const first = answerOf(wire.OBJECT_VERSIONS_RESPONSE.decode, versionsOf(service, 'cat'))
+  const second = answerOf(wire.OBJECT_VERSIONS_RESPONSE.decode, versionsOf(service, 'cat', first.next))
   const all = [...first.versions, ...second.versions]
   assert.deepEqual(
     all.map(({ isDeleteMarker, sizeBytes, isLatest }) => [isDeleteMarker ? 'marker' : sizeBytes, isLatest]),
@@ -324,7 +324,10 @@ test('an object’s versions are listed in pages, without those of longer keys',
     all[0]?.headers.map(({ name, value }) => [name, text(value)]),
     [['content-type', 'image/png']],
   )
-  assert.deepEqual(answerOf(wire.decodeObjectVersionsResponse, versionsOf(service, 'ca')), { versions: [], next: '' })
+  assert.deepEqual(answerOf(wire.OBJECT_VERSIONS_RESPONSE.decode, versionsOf(service, 'ca')), {
+    versions: [],
+    next: '',
+  })
   assert.equal(versionsOf(service, 'cat', 'no token'), 'invalid-request')
 })
 
@@ -332,7 +335,7 @@ test('an object is deleted only by a writer, and only if it is the one that was 
   const service = withUsers()
   for (const user of ['stranger', 'unnumbered'])
     assert.equal(versionsOf(service, 'a/cat', '', user), 'permission-denied')
-  const [seen] = answerOf(wire.decodeObjectVersionsResponse, versionsOf(service, 'a/cat', '', 'reader')).versions
+  const [seen] = answerOf(wire.OBJECT_VERSIONS_RESPONSE.decode, versionsOf(service, 'a/cat', '', 'reader')).versions
   for (const user of ['reader', 'stranger', 'unnumbered'])
     assert.equal(deletion(service, 'a/cat', { user }), 'permission-denied', user)
   assert.equal(deletion(service, 'cat', { bucket: 'photos/a' }), 'invalid-request')
@@ -346,15 +349,15 @@ test('an object is deleted only by a writer, and only if it is the one that was 
 
 test('a presigned link has the lifetime, version and content type that were asked for', () => {
   const service = withUsers()
-  const [old] = answerOf(wire.decodeObjectVersionsResponse, versionsOf(service, 'a/cat')).versions
+  const [old] = answerOf(wire.OBJECT_VERSIONS_RESPONSE.decode, versionsOf(service, 'a/cat')).versions
   service.must('PUT /photos/a/cat', { body: 'kitten', fields: { 'content-type': 'text/html' } })
   const presign = (more: Partial<wire.PresignRequest>): Uint8Array | string =>
     service.call(
       FILES_PATHS.address,
-      wire.encodePresignRequest({ bucket: 'photos', key: utf8('a/cat'), host: HOST, uploadOrigin: '', ...more }),
+      wire.PRESIGN_REQUEST.encode({ bucket: 'photos', key: utf8('a/cat'), host: HOST, uploadOrigin: '', ...more }),
     )
   const lineOf = (more: Partial<wire.PresignRequest>): string =>
-    `GET ${answerOf(wire.decodePresignResponse, presign(more)).path}`
+    `GET ${answerOf(wire.PRESIGN_RESPONSE.decode, presign(more)).path}`
   const ofOld = service.must(lineOf({ version: old?.version ?? assert.fail() }), { isUnsigned: true })
   assert.equal(ofOld.fields['x-amz-version-id'], old?.version)
   const line = lineOf({ validSeconds: 120, isInline: true })

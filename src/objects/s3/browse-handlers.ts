@@ -7,15 +7,15 @@ import { EMPTY, failure, fromLatin1, latin1, type Failure } from '../../platform
 import { toStatus } from '../../api/etcd/index.ts'
 import type { Call, UnaryHandler } from '../../api/listener/index.ts'
 import {
-  decodeDeleteObjectRequest,
-  decodeObjectVersionsRequest,
-  encodeObjectVersionsResponse,
-  decodePresignRequest,
-  decodeListFilesRequest,
-  decodeMeasureRequest,
-  encodePresignResponse,
-  encodeListFilesResponse,
-  encodeMeasureResponse,
+  DELETE_OBJECT_REQUEST,
+  OBJECT_VERSIONS_REQUEST,
+  OBJECT_VERSIONS_RESPONSE,
+  PRESIGN_REQUEST,
+  LIST_FILES_REQUEST,
+  MEASURE_REQUEST,
+  PRESIGN_RESPONSE,
+  LIST_FILES_RESPONSE,
+  MEASURE_RESPONSE,
   FILES_PATHS,
   type ListedEntry,
   type ObjectVersionView,
@@ -76,7 +76,7 @@ function requestFor(context: BrowseContext, bucket: string, call: Call): S3Reque
 function bucketHandlers(context: BrowseContext): Handlers {
   const { clock } = context
   const list: UnaryHandler = (message, call) => {
-    const request = decodeListFilesRequest(message)
+    const request = LIST_FILES_REQUEST.decode(message)
     if (!request.ok) return call.fail(toStatus(request.error))
     const { bucket, prefix, after, most } = request.value
     const req = requestFor(context, bucket, call)
@@ -91,12 +91,12 @@ function bucketHandlers(context: BrowseContext): Handlers {
       if (!page.ok) return call.fail(toStatus(failureOf(page.error)))
       const { entries, next } = page.value
       const answer = { entries: entries.map(listedAs), next: next === undefined ? EMPTY : fromLatin1(next) }
-      return call.respond([encodeListFilesResponse(answer)])
+      return call.respond([LIST_FILES_RESPONSE.encode(answer)])
     })
   }
 
   const measure: UnaryHandler = (message, call) => {
-    const request = decodeMeasureRequest(message)
+    const request = MEASURE_REQUEST.decode(message)
     if (!request.ok) return call.fail(toStatus(request.error))
     const { bucket, prefix, after } = request.value
     const req = requestFor(context, bucket, call)
@@ -110,7 +110,7 @@ function bucketHandlers(context: BrowseContext): Handlers {
         const bytes = entries.reduce((sum, one) => sum + ('head' in one ? one.head.sizeBytes : 0), sizeBytes)
         if (next !== undefined && clock.monotonicMs() < endMs) return scan(all, bytes, next)
         const answer = { files: all, sizeBytes: bytes, next: next === undefined ? EMPTY : fromLatin1(next) }
-        return call.respond([encodeMeasureResponse(answer)])
+        return call.respond([MEASURE_RESPONSE.encode(answer)])
       })
     return scan(0, 0, latin1(after))
   }
@@ -123,7 +123,7 @@ function bucketHandlers(context: BrowseContext): Handlers {
 
 function objectHandlers(context: BrowseContext): Handlers {
   const versions: UnaryHandler = (message, call) => {
-    const request = decodeObjectVersionsRequest(message)
+    const request = OBJECT_VERSIONS_REQUEST.decode(message)
     if (!request.ok) return call.fail(toStatus(request.error))
     const { bucket, after, most } = request.value
     if (!namesObject(request.value)) return call.fail(toStatus(NO_OBJECT_NAMED))
@@ -144,12 +144,12 @@ function objectHandlers(context: BrowseContext): Handlers {
       const last = shown.at(-1)
       const hasMore = own.length > pageSize || (isTruncated && own.length === entries.length)
       const next = hasMore && last !== undefined ? last.head.version || FIRST_VERSION_ID : ''
-      return call.respond([encodeObjectVersionsResponse({ versions: shown.map(versionView), next })])
+      return call.respond([OBJECT_VERSIONS_RESPONSE.encode({ versions: shown.map(versionView), next })])
     })
   }
 
   const remove: UnaryHandler = (message, call) => {
-    const request = decodeDeleteObjectRequest(message)
+    const request = DELETE_OBJECT_REQUEST.decode(message)
     if (!request.ok) return call.fail(toStatus(request.error))
     const { bucket, key, ifMatch } = request.value
     if (!namesObject(request.value)) return call.fail(toStatus(NO_OBJECT_NAMED))
@@ -178,7 +178,7 @@ function namesObject({ bucket, key }: { readonly bucket: string; readonly key: U
 function presignHandler(context: BrowseContext): UnaryHandler {
   const { clock, random, users, secretOf } = context
   return (message, call) => {
-    const request = decodePresignRequest(message)
+    const request = PRESIGN_REQUEST.decode(message)
     if (!request.ok) return call.fail(toStatus(request.error))
     const { bucket, key, host, uploadOrigin, validSeconds = VALID_S } = request.value
     const isUpload = uploadOrigin !== ''
@@ -193,7 +193,7 @@ function presignHandler(context: BrowseContext): UnaryHandler {
       const signer = { id, secret: secretOf(id) }
       const transfer = isUpload ? { parameters: {}, uploadOrigin } : { parameters: downloadParameters(request.value) }
       const signed = presignedPath({ host, path, ...transfer, seconds: validSeconds }, signer, clock.wallMs())
-      return call.respond([encodePresignResponse({ path: signed, isUpload, validSeconds })])
+      return call.respond([PRESIGN_RESPONSE.encode({ path: signed, isUpload, validSeconds })])
     }
     // Bucket permissions are checked when the presigned URL is used.
     const caller = users.callerOf(call)

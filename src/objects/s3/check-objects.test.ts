@@ -5,7 +5,7 @@ import { fromLatin1, latin1, ok } from '../../platform/base/index.ts'
 import { contentKeys, encodeBlobList, encodeLostBlob, lostKey, putOp } from '../metadata/index.ts'
 import type { UnaryHandler } from '../../api/listener/index.ts'
 import type { CheckFilesResponse } from '../../protocol/wire/index.ts'
-import { decodeCheckFilesResponse, encodeCheckFilesRequest } from '../../protocol/wire/index.ts'
+import { CHECK_FILES_RESPONSE, CHECK_FILES_REQUEST } from '../../protocol/wire/index.ts'
 import { checkHandler, type CheckObjectsContext } from './check-objects.ts'
 import { MemorySpace } from './memory-space.testkit.ts'
 
@@ -58,10 +58,10 @@ test('every lost or at-risk object is reported once, in pages that meet their de
       respond: ([bytes]: readonly Uint8Array[]) => void (answer = bytes),
       fail: () => assert.fail('the files can be read'),
     }
-    const message = encodeCheckFilesRequest({ without: [2n], after, bucket })
+    const message = CHECK_FILES_REQUEST.encode({ without: [2n], after, bucket })
     checkHandler(context)(message, call as unknown as Parameters<UnaryHandler>[1])
     space.settle()
-    const decoded = decodeCheckFilesResponse(answer ?? assert.fail('no answer'))
+    const decoded = CHECK_FILES_RESPONSE.decode(answer ?? assert.fail('no answer'))
     assert.ok(decoded.ok)
     return decoded.value
   }

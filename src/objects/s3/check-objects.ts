@@ -3,7 +3,7 @@ import { EMPTY, fromLatin1, latin1, ok, type Done, type Result } from '../../pla
 import { toStatus } from '../../api/etcd/index.ts'
 import type { UnaryHandler } from '../../api/listener/index.ts'
 import type { CheckFilesRequest, CheckFilesResponse, ServerBlobStats, LostObject } from '../../protocol/wire/index.ts'
-import { decodeCheckFilesRequest, encodeCheckFilesResponse } from '../../protocol/wire/index.ts'
+import { CHECK_FILES_REQUEST, CHECK_FILES_RESPONSE } from '../../protocol/wire/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { failureOf } from './admin-handlers.ts'
 import { s3Error, type S3Error } from './errors.ts'
@@ -43,12 +43,12 @@ const MAX_SCAN_MS = 2_000
 export const checkHandler =
   (context: CheckObjectsContext): UnaryHandler =>
   (message, call) => {
-    const request = decodeCheckFilesRequest(message)
+    const request = CHECK_FILES_REQUEST.decode(message)
     if (!request.ok) return call.fail(toStatus(request.error))
     const untilMs = Math.min(call.deadlineMs, context.world.clock.monotonicMs() + TIMEOUT_MS)
     const check = (): void =>
       checkObjects(context, request.value, untilMs, (checked) => {
-        if (checked.ok) call.respond([encodeCheckFilesResponse(checked.value)])
+        if (checked.ok) call.respond([CHECK_FILES_RESPONSE.encode(checked.value)])
         else call.fail(toStatus(failureOf(checked.error)))
       })
     if (context.nameCopies().length > 0) return check()

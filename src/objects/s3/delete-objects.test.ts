@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { crc32, latin1, utf8 } from '../../platform/base/index.ts'
-import { encodeTxnRequest } from '../../protocol/etcd/index.ts'
+import { TXN_REQUEST } from '../../protocol/etcd/index.ts'
 import type { S3Request } from './request.ts'
 import { deleteObjects } from './delete-objects.ts'
 import { digestsOf } from './digests.ts'
@@ -35,7 +35,7 @@ test('objects with thousands of blobs are deleted within the transaction size li
   const store: Store = {
     ...space.store,
     commit(request, patience, done) {
-      assert.ok(encodeTxnRequest(request).length <= MOST_BYTES)
+      assert.ok(TXN_REQUEST.encode(request).length <= MOST_BYTES)
       space.store.commit(request, patience, done)
     },
   }

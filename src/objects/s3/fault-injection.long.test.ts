@@ -82,7 +82,7 @@ function begin(mode: (typeof MODES)[number]): { readonly start: Service; readonl
   return { start, racing, all: { ...racing, ...requests, ...callsOf(reader) } }
 }
 
-const named = (name: string, user = '', right = 0): Uint8Array => wire.encodeFilesRequest({ name, user, right })
+const named = (name: string, user = '', right = 0): Uint8Array => wire.FILES_REQUEST.encode({ name, user, right })
 const PLACE = { bucket: 'photos', prefix: EMPTY, after: EMPTY }
 const SAVED = {
   hold: HOLD,
@@ -111,22 +111,25 @@ function callsOf(key: string): Acts {
     [FILES_PATHS.allow, named('photos', 'ann', 0)],
     [FILES_PATHS.listUsers, named('photos')],
     ...['on', 'off'].map(
-      (act) => [FILES_PATHS.keep, wire.encodeVersioningRequest({ ...PLACE, act, days: 3 })] as const,
+      (act) => [FILES_PATHS.keep, wire.VERSIONING_REQUEST.encode({ ...PLACE, act, days: 3 })] as const,
     ),
-    [FILES_PATHS.undelete, wire.encodeUndeleteRequest({ ...PLACE, withinMs: 9, isDryRun: false, withExpired: false })],
-    [FILES_PATHS.list, wire.encodeListFilesRequest({ ...PLACE, most: 0 })],
-    [FILES_PATHS.measure, wire.encodeMeasureRequest(PLACE)],
+    [
+      FILES_PATHS.undelete,
+      wire.UNDELETE_REQUEST.encode({ ...PLACE, withinMs: 9, isDryRun: false, withExpired: false }),
+    ],
+    [FILES_PATHS.list, wire.LIST_FILES_REQUEST.encode({ ...PLACE, most: 0 })],
+    [FILES_PATHS.measure, wire.MEASURE_REQUEST.encode(PLACE)],
     [OBJECT_BACKUP_PATHS.hold, wire.encodePinRequest({ id: 'b'.repeat(32), act: 'begin' })],
     [OBJECT_BACKUP_PATHS.hold, wire.encodePinRequest({ id: HOLD, act: 'end' })],
     [OBJECT_BACKUP_PATHS.noteBackup, EMPTY],
     ...[{}, { asks: true }, { isOld: true }].map(
-      (wish) => [OBJECT_BACKUP_PATHS.restoreFile, wire.encodeRestoreObjectRequest({ ...SAVED, ...wish })] as const,
+      (wish) => [OBJECT_BACKUP_PATHS.restoreFile, wire.RESTORE_OBJECT_REQUEST.encode({ ...SAVED, ...wish })] as const,
     ),
     [OBJECT_BACKUP_PATHS.restoreBucket, wire.encodeRestoreBucketRequest(BUCKET)],
     [OBJECT_BACKUP_PATHS.restoreBucket, wire.encodeRestoreBucketRequest({ ...BUCKET, opens: true })],
     [
       OBJECT_BACKUP_PATHS.restoreKey,
-      wire.encodeRestoreKeyRequest({ id: key, record: encodeCreation({ createdMs: 1 }), user: 'ann' }),
+      wire.RESTORE_KEY_REQUEST.encode({ id: key, record: encodeCreation({ createdMs: 1 }), user: 'ann' }),
     ],
   ]
   const actOf = (path: string, message: Uint8Array) => (service: Service) => {

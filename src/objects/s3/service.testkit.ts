@@ -7,7 +7,7 @@ import { concatBytes, EMPTY, ok, type Result, text, utf8 } from '../../platform/
 import { decodeBlobList, GARBAGE, BLOB_LISTS, VERSION_BLOB_LISTS } from '../metadata/index.ts'
 import type { HttpExchange, HttpReply } from '../../protocol/http/index.ts'
 import type { Call, HttpOutput } from '../../api/listener/index.ts'
-import { decodeFilesResponse, encodeFilesRequest, FILES_PATHS, type FilesEntry } from '../../protocol/wire/index.ts'
+import { FILES_RESPONSE, FILES_REQUEST, FILES_PATHS, type FilesEntry } from '../../protocol/wire/index.ts'
 import { createS3Api, createRequestCounts, type S3Api, createRuleCache, type RequestCounts } from './index.ts'
 import type { MemorySpace } from './memory-space.testkit.ts'
 import { signedFields } from './signer.ts'
@@ -198,8 +198,10 @@ export class Service extends FakeEnvironment {
 
   /** Calls a bucket, access key or grant RPC, and asserts success. */
   entries(name: keyof typeof FILES_PATHS, asked: object = {}, user: string = 'root'): readonly FilesEntry[] {
-    const told = this.call(FILES_PATHS[name], encodeFilesRequest({ name: '', user: '', right: 0, ...asked }), { user })
-    return typeof told === 'string' ? assert.fail(`${name}: ${told}`) : valueOf(decodeFilesResponse(told)).entries
+    const told = this.call(FILES_PATHS[name], FILES_REQUEST.encode({ name: '', user: '', right: 0, ...asked }), {
+      user,
+    })
+    return typeof told === 'string' ? assert.fail(`${name}: ${told}`) : valueOf(FILES_RESPONSE.decode(told)).entries
   }
 
   /** Asserts that each blob is referenced exactly once: by a version, a multipart upload or a garbage entry. */

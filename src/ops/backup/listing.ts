@@ -2,7 +2,7 @@
  * Stores a backup's sorted object metadata in pieces, with content-defined chunking on the keys. A changed record then
  * changes one piece, and the others are deduplicated against earlier backups.
  */
-import { EMPTY, fromLatin1, latin1, SkeinError } from '../../platform/base/index.ts'
+import { fromLatin1, latin1, SkeinError } from '../../platform/base/index.ts'
 import { bytesField, message, repeatedField, type MessageCodec } from '../../protocol/etcd/index.ts'
 import type { BackupContext } from './context.ts'
 import { getPiece, type Pieces } from './pieces.ts'
@@ -14,15 +14,13 @@ export type ListedPiece = { readonly from: string; readonly id: string }
 export type Listing = readonly ListedPiece[]
 
 type Pair = { readonly key: Uint8Array; readonly value: Uint8Array }
-const PAIR: MessageCodec<Pair> = message<Pair>('SavedPair', () => ({ key: EMPTY, value: EMPTY }), {
+const PAIR: MessageCodec<Pair> = message('SavedPair', {
   key: bytesField(1),
   value: bytesField(2),
 })
-const PAIRS: MessageCodec<{ readonly pairs: readonly Pair[] }> = message<{ readonly pairs: readonly Pair[] }>(
-  'SavedPairs',
-  () => ({ pairs: [] }),
-  { pairs: repeatedField(1, PAIR) },
-)
+const PAIRS: MessageCodec<{ readonly pairs: readonly Pair[] }> = message('SavedPairs', {
+  pairs: repeatedField(1, PAIR),
+})
 
 /** A piece ends after one key in `ONE_OF` on average, chosen by its checksum, within the two size limits below. */
 const ONE_OF = 64

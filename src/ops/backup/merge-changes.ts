@@ -6,7 +6,7 @@
  */
 import { compareBytes, EMPTY, latin1, refuse, SkeinError, utf8 } from '../../platform/base/index.ts'
 import type { AvailableChange, Change, Dot } from '../../protocol/wire/index.ts'
-import { decodeAvailableWatchResponse, VALUE_TYPE } from '../../protocol/wire/index.ts'
+import { AVAILABLE_WATCH_RESPONSE, VALUE_TYPE } from '../../protocol/wire/index.ts'
 import { encodeEntryKey, type CrdtType } from '../../replication/crdt/index.ts'
 import { MARKER_KEY } from './formats/index.ts'
 
@@ -90,7 +90,7 @@ async function eachValue(
 ): Promise<void> {
   let position = 0
   await read(async (record) => {
-    const decoded = decodeAvailableWatchResponse(record)
+    const decoded = AVAILABLE_WATCH_RESPONSE.decode(record)
     if (!decoded.ok) throw new SkeinError(decoded.error)
     for (const value of decoded.value.changes) {
       const type =

@@ -4,7 +4,7 @@ import { codecs, type AvailableSpace, type Client } from '../../client/index.ts'
 import { clusterTest, type ClusterTest } from '../../cluster/member/scenario.testkit.ts'
 import { clientOf, isolate, untilEqual } from '../../cluster/spaces/available-replicas.testkit.ts'
 import { concatBytes, EMPTY, SkeinError, utf8 } from '../../platform/base/index.ts'
-import { encodeAvailableWatchResponse, VALUE_TYPE, type AvailableChange } from '../../protocol/wire/index.ts'
+import { AVAILABLE_WATCH_RESPONSE, VALUE_TYPE, type AvailableChange } from '../../protocol/wire/index.ts'
 import { saveAvailableSpace } from '../backup/formats/index.ts'
 import { restoreSpace } from './space.ts'
 import { describeBackup } from './space-backup.ts'
@@ -45,7 +45,7 @@ async function prepare(it: ClusterTest): Promise<void> {
   await untilEqual(it, async (space) => space.counter('early').get(), NAMES)
   const save = async function* (): AsyncGenerator<Uint8Array> {
     for (const changes of RECORDS)
-      yield await Promise.resolve(encodeAvailableWatchResponse({ changes, token: EMPTY, reset: false }))
+      yield await Promise.resolve(AVAILABLE_WATCH_RESPONSE.encode({ changes, token: EMPTY, reset: false }))
   }
   const source = { spaces: client.spaces, space: () => ({ backup: { save } }) } as unknown as Client
   const parts: Uint8Array[] = []

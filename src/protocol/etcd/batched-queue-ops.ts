@@ -1,5 +1,4 @@
 /** The transaction operations of batched queues, which only Skein's call `Do` accepts (docs/internals/queues.md). */
-import { EMPTY } from '../../platform/base/index.ts'
 import type { MessageCodec } from './protobuf-message.ts'
 import {
   boolField,
@@ -8,6 +7,7 @@ import {
   enumField,
   int64Field,
   message,
+  optional,
   repeatedField,
   STRING,
   stringField,
@@ -102,49 +102,38 @@ export type PackedResponse = {
 // Replicas that skipped an unknown field would diverge from those that know it.
 const STRICT = { refusesUnknown: true } as const
 
-export const ENQUEUE_REQUEST: MessageCodec<EnqueueRequest> = message<EnqueueRequest>(
+export const ENQUEUE_REQUEST: MessageCodec<EnqueueRequest> = message(
   'EnqueueRequest',
-  () => ({ queue: EMPTY, jobs: [] }),
   { queue: bytesField(1), jobs: repeatedField(2, BYTES) },
   STRICT,
 )
 
-export const ENQUEUE_RESPONSE: MessageCodec<EnqueueResponse> = message<EnqueueResponse>(
-  'EnqueueResponse',
-  () => ({ firstId: '', isBatched: false }),
-  { firstId: stringField(1), isBatched: boolField(2) },
-)
+export const ENQUEUE_RESPONSE: MessageCodec<EnqueueResponse> = message('EnqueueResponse', {
+  firstId: stringField(1),
+  isBatched: boolField(2),
+})
 
-export const PACKED_REQUEST: MessageCodec<PackedRequest> = message<PackedRequest>(
+export const PACKED_REQUEST: MessageCodec<PackedRequest> = message(
   'PackedRequest',
-  () => ({ queue: EMPTY, action: 0, batch: '', ids: [] }),
   { queue: bytesField(1), action: enumField(2), batch: stringField(3), ids: repeatedField(4, STRING) },
   STRICT,
 )
 
-const GROUP_SUMMARY: MessageCodec<GroupSummary> = message<GroupSummary>(
-  'GroupSummary',
-  () => ({ name: '', ready: 0, readyWithSlot: 0, claimed: 0, delayed: 0, slots: 0, nextStartMs: 0 }),
-  {
-    name: stringField(1),
-    ready: int64Field(2),
-    readyWithSlot: int64Field(3),
-    claimed: int64Field(4),
-    delayed: int64Field(5),
-    slots: int64Field(6),
-    nextStartMs: int64Field(7),
-  },
-)
+const GROUP_SUMMARY: MessageCodec<GroupSummary> = message('GroupSummary', {
+  name: stringField(1),
+  ready: int64Field(2),
+  readyWithSlot: int64Field(3),
+  claimed: int64Field(4),
+  delayed: int64Field(5),
+  slots: int64Field(6),
+  nextStartMs: int64Field(7),
+})
 
-export const PACKED_RESPONSE: MessageCodec<PackedResponse> = message<PackedResponse>(
-  'PackedResponse',
-  () => ({ isChanged: false, waiting: 0, held: 0, groups: [] }),
-  {
-    isChanged: boolField(1),
-    waiting: int64Field(2),
-    held: int64Field(3),
-    groups: repeatedField(4, GROUP_SUMMARY),
-    groupCount: int64Field(5),
-    nextStartMs: int64Field(6),
-  },
-)
+export const PACKED_RESPONSE: MessageCodec<PackedResponse> = message('PackedResponse', {
+  isChanged: boolField(1),
+  waiting: int64Field(2),
+  held: int64Field(3),
+  groups: repeatedField(4, GROUP_SUMMARY),
+  groupCount: optional(int64Field(5)),
+  nextStartMs: optional(int64Field(6)),
+})

@@ -167,132 +167,144 @@ function codec<T>(
 }
 
 const CODECS: readonly Codec<object>[] = [
-  codec('RangeRequest', asRequest(kv['Range']), rangeRequest, wire.encodeRangeRequest, wire.decodeRangeRequest),
-  codec('RangeResponse', asResponse(kv['Range']), rangeResponse, wire.encodeRangeResponse, wire.decodeRangeResponse),
-  codec('PutRequest', asRequest(kv['Put']), putRequest, wire.encodePutRequest, wire.decodePutRequest),
-  codec('PutResponse', asResponse(kv['Put']), putResponse, wire.encodePutResponse, wire.decodePutResponse),
+  codec('RangeRequest', asRequest(kv['Range']), rangeRequest, wire.RANGE_REQUEST.encode, wire.RANGE_REQUEST.decode),
+  codec(
+    'RangeResponse',
+    asResponse(kv['Range']),
+    rangeResponse,
+    wire.RANGE_RESPONSE.encode,
+    wire.RANGE_RESPONSE.decode,
+  ),
+  codec('PutRequest', asRequest(kv['Put']), putRequest, wire.PUT_REQUEST.encode, wire.PUT_REQUEST.decode),
+  codec('PutResponse', asResponse(kv['Put']), putResponse, wire.PUT_RESPONSE.encode, wire.PUT_RESPONSE.decode),
   codec(
     'DeleteRangeRequest',
     asRequest(kv['DeleteRange']),
     deleteRangeRequest,
-    wire.encodeDeleteRangeRequest,
-    wire.decodeDeleteRangeRequest,
+    wire.DELETE_RANGE_REQUEST.encode,
+    wire.DELETE_RANGE_REQUEST.decode,
   ),
   codec(
     'DeleteRangeResponse',
     asResponse(kv['DeleteRange']),
     deleteRangeResponse,
-    wire.encodeDeleteRangeResponse,
-    wire.decodeDeleteRangeResponse,
+    wire.DELETE_RANGE_RESPONSE.encode,
+    wire.DELETE_RANGE_RESPONSE.decode,
   ),
-  codec('TxnRequest', asRequest(kv['Txn']), txnRequest, wire.encodeTxnRequest, wire.decodeTxnRequest),
-  codec('TxnResponse', asResponse(kv['Txn']), txnResponse, wire.encodeTxnResponse, wire.decodeTxnResponse),
+  codec('TxnRequest', asRequest(kv['Txn']), txnRequest, wire.TXN_REQUEST.encode, wire.TXN_REQUEST.decode),
+  codec('TxnResponse', asResponse(kv['Txn']), txnResponse, wire.TXN_RESPONSE.encode, wire.TXN_RESPONSE.decode),
   codec(
     'CompactionRequest',
     asRequest(kv['Compact']),
     fc.record({ revision: int64, physical: bool }),
-    wire.encodeCompactionRequest,
-    wire.decodeCompactionRequest,
+    wire.COMPACTION_REQUEST.encode,
+    wire.COMPACTION_REQUEST.decode,
   ),
   codec(
     'CompactionResponse',
     asResponse(kv['Compact']),
     headerOnly,
-    wire.encodeCompactionResponse,
-    wire.decodeCompactionResponse,
+    wire.COMPACTION_RESPONSE.encode,
+    wire.COMPACTION_RESPONSE.decode,
   ),
-  codec('WatchRequest', asRequest(watch['Watch']), watchRequest, wire.encodeWatchRequest, wire.decodeWatchRequest),
-  codec('WatchResponse', asResponse(watch['Watch']), watchResponse, wire.encodeWatchResponse, wire.decodeWatchResponse),
+  codec('WatchRequest', asRequest(watch['Watch']), watchRequest, wire.WATCH_REQUEST.encode, wire.WATCH_REQUEST.decode),
+  codec(
+    'WatchResponse',
+    asResponse(watch['Watch']),
+    watchResponse,
+    wire.WATCH_RESPONSE.encode,
+    wire.WATCH_RESPONSE.decode,
+  ),
   codec(
     'LeaseGrantRequest',
     asRequest(lease['LeaseGrant']),
     fc.record({ ttl: bigInt64, id: bigInt64 }),
-    wire.encodeLeaseGrantRequest,
-    wire.decodeLeaseGrantRequest,
+    wire.LEASE_GRANT_REQUEST.encode,
+    wire.LEASE_GRANT_REQUEST.decode,
   ),
   codec(
     'LeaseGrantResponse',
     asResponse(lease['LeaseGrant']),
     leaseGrantResponse,
-    wire.encodeLeaseGrantResponse,
-    wire.decodeLeaseGrantResponse,
+    wire.LEASE_GRANT_RESPONSE.encode,
+    wire.LEASE_GRANT_RESPONSE.decode,
   ),
   codec(
     'LeaseRevokeRequest',
     asRequest(lease['LeaseRevoke']),
     leaseId,
-    wire.encodeLeaseRevokeRequest,
-    wire.decodeLeaseRevokeRequest,
+    wire.LEASE_REVOKE_REQUEST.encode,
+    wire.LEASE_REVOKE_REQUEST.decode,
   ),
   codec(
     'LeaseRevokeResponse',
     asResponse(lease['LeaseRevoke']),
     headerOnly,
-    wire.encodeLeaseRevokeResponse,
-    wire.decodeLeaseRevokeResponse,
+    wire.LEASE_REVOKE_RESPONSE.encode,
+    wire.LEASE_REVOKE_RESPONSE.decode,
   ),
   codec(
     'LeaseKeepAliveRequest',
     asRequest(lease['LeaseKeepAlive']),
     leaseId,
-    wire.encodeLeaseKeepAliveRequest,
-    wire.decodeLeaseKeepAliveRequest,
+    wire.LEASE_KEEP_ALIVE_REQUEST.encode,
+    wire.LEASE_KEEP_ALIVE_REQUEST.decode,
   ),
   codec(
     'LeaseKeepAliveResponse',
     asResponse(lease['LeaseKeepAlive']),
     withHeaderField(fc.record({ id: bigInt64, ttl: int64 })),
-    wire.encodeLeaseKeepAliveResponse,
-    wire.decodeLeaseKeepAliveResponse,
+    wire.LEASE_KEEP_ALIVE_RESPONSE.encode,
+    wire.LEASE_KEEP_ALIVE_RESPONSE.decode,
   ),
   codec(
     'LeaseTimeToLiveRequest',
     asRequest(lease['LeaseTimeToLive']),
     fc.record({ id: bigInt64, keys: bool }),
-    wire.encodeLeaseTimeToLiveRequest,
-    wire.decodeLeaseTimeToLiveRequest,
+    wire.LEASE_TIME_TO_LIVE_REQUEST.encode,
+    wire.LEASE_TIME_TO_LIVE_REQUEST.decode,
   ),
   codec(
     'LeaseTimeToLiveResponse',
     asResponse(lease['LeaseTimeToLive']),
     withHeaderField(fc.record({ id: bigInt64, ttl: int64, grantedTtl: int64, keys: list(bytes) })),
-    wire.encodeLeaseTimeToLiveResponse,
-    wire.decodeLeaseTimeToLiveResponse,
+    wire.LEASE_TIME_TO_LIVE_RESPONSE.encode,
+    wire.LEASE_TIME_TO_LIVE_RESPONSE.decode,
   ),
   codec(
     'LeaseLeasesRequest',
     asRequest(lease['LeaseLeases']),
     fc.record({}),
-    wire.encodeLeaseLeasesRequest,
-    wire.decodeLeaseLeasesRequest,
+    wire.EMPTY_REQUEST.encode,
+    wire.EMPTY_REQUEST.decode,
   ),
   codec(
     'LeaseLeasesResponse',
     asResponse(lease['LeaseLeases']),
     withHeaderField(fc.record({ leases: list(leaseId) })),
-    wire.encodeLeaseLeasesResponse,
-    wire.decodeLeaseLeasesResponse,
+    wire.LEASE_LEASES_RESPONSE.encode,
+    wire.LEASE_LEASES_RESPONSE.decode,
   ),
   codec(
     'MemberListRequest',
     asRequest(cluster['MemberList']),
     fc.record({}),
-    wire.encodeMemberListRequest,
-    wire.decodeMemberListRequest,
+    wire.MEMBER_LIST_REQUEST.encode,
+    wire.MEMBER_LIST_REQUEST.decode,
   ),
   codec(
     'MemberListResponse',
     asResponse(cluster['MemberList']),
     withHeaderField(fc.record({ members: list(member) })),
-    wire.encodeMemberListResponse,
-    wire.decodeMemberListResponse,
+    wire.MEMBER_LIST_RESPONSE.encode,
+    wire.MEMBER_LIST_RESPONSE.decode,
   ),
   codec(
     'StatusRequest',
     asRequest(maintenance['Status']),
     fc.record({}),
-    wire.encodeStatusRequest,
-    wire.decodeStatusRequest,
+    wire.EMPTY_REQUEST.encode,
+    wire.EMPTY_REQUEST.decode,
   ),
   codec(
     'StatusResponse',
@@ -312,22 +324,22 @@ const CODECS: readonly Codec<object>[] = [
         tasks: fc.constant([]),
       }),
     ),
-    wire.encodeStatusResponse,
-    wire.decodeStatusResponse,
+    wire.STATUS_RESPONSE.encode,
+    wire.STATUS_RESPONSE.decode,
   ),
   codec(
     'MoveLeaderRequest',
     asRequest(maintenance['MoveLeader']),
     fc.record({ targetId: bigUint64 }),
-    wire.encodeMoveLeaderRequest,
-    wire.decodeMoveLeaderRequest,
+    wire.MOVE_LEADER_REQUEST.encode,
+    wire.MOVE_LEADER_REQUEST.decode,
   ),
   codec(
     'MoveLeaderResponse',
     asResponse(maintenance['MoveLeader']),
     headerOnly,
-    wire.encodeMoveLeaderResponse,
-    wire.decodeMoveLeaderResponse,
+    wire.MOVE_LEADER_RESPONSE.encode,
+    wire.MOVE_LEADER_RESPONSE.decode,
   ),
 ]
 
@@ -397,7 +409,7 @@ test('a watch response put together from encoded events is the one that is encod
           prevKv === null ? undefined : wire.encodeKeyValue(prevKv),
         ),
       )
-      const whole = wire.encodeWatchResponse({
+      const whole = wire.WATCH_RESPONSE.encode({
         ...head,
         header: ofHeader,
         events: events.map(({ prevKv, ...rest }) => (prevKv === null ? rest : { ...rest, prevKv })),
@@ -425,7 +437,7 @@ test('an encoded pair can be taken apart by its layout, and listed without its v
       body.add(bytes, lead, bytes.length)
       same(
         body.finish(false, 2),
-        wire.encodeRangeResponse({ kvs: [{ ...long, value: EMPTY }, long], more: false, count: 2 }),
+        wire.RANGE_RESPONSE.encode({ kvs: [{ ...long, value: EMPTY }, long], more: false, count: 2 }),
       )
     }),
     { seed: SEED, numRuns: RUNS },
@@ -438,12 +450,12 @@ test('responses put together from encoded pairs are those that the codec writes'
     fc.property(list(keyValue), bool, fc.nat(), header, (kvs, more, count, head) => {
       const encoded = kvs.map((pair) => wire.encodeKeyValue(pair))
       const range = rangeBody(encoded, more, count)
-      same(range, wire.encodeRangeResponse({ kvs, more, count }))
+      same(range, wire.RANGE_RESPONSE.encode({ kvs, more, count }))
       const deletion = wire.encodeDeleteRangeBody(count, [wire.encodePrevKvs(encoded), wire.encodePrevKvs([])])
-      same(deletion, wire.encodeDeleteRangeResponse({ deleted: count, prevKvs: kvs }))
+      same(deletion, wire.DELETE_RANGE_RESPONSE.encode({ deleted: count, prevKvs: kvs }))
       const [first] = kvs
       const put = wire.encodePutBody(encoded[0])
-      same(put, wire.encodePutResponse(first === undefined ? {} : { prevKv: first }))
+      same(put, wire.PUT_RESPONSE.encode(first === undefined ? {} : { prevKv: first }))
       const txn = wire.encodeTxnBody(more, [
         { kind: 'range', response: wire.withHeader(head, range) },
         { kind: 'put', response: put },
@@ -457,8 +469,8 @@ test('responses put together from encoded pairs are those that the codec writes'
           { type: 'deleteRange', deleteRange: { deleted: count, prevKvs: kvs } },
         ],
       }
-      same(txn, wire.encodeTxnResponse(asMessage))
-      same(canonical(decoded(wire.decodeTxnResponse(wire.withHeader(head, txn)))), canonical(asMessage))
+      same(txn, wire.TXN_RESPONSE.encode(asMessage))
+      same(canonical(decoded(wire.TXN_RESPONSE.decode(wire.withHeader(head, txn)))), canonical(asMessage))
     }),
     { seed: SEED, numRuns: RUNS },
   )
@@ -482,7 +494,7 @@ test('the wire format: malformed input is rejected with a reason', () => {
     ['80 80 80 80 10 00', /field number/],
   ]
   for (const [hex, reason] of refused) {
-    const result = wire.decodePutRequest(raw(hex))
+    const result = wire.PUT_REQUEST.decode(raw(hex))
     assert.ok(!result.ok, hex)
     assert.equal(result.error.code, 'protocol-error')
     assert.match(result.error.message, reason)
@@ -491,64 +503,64 @@ test('the wire format: malformed input is rejected with a reason', () => {
 
 test('the wire format: unknown fields of every wire type are skipped', () => {
   const unknown = raw('78 96 01  79 01 02 03 04 05 06 07 08  7a 02 aa bb  7d 01 02 03 04')
-  const request = decoded(wire.decodePutRequest(concatBytes([unknown, raw('0a 01 61'), unknown])))
+  const request = decoded(wire.PUT_REQUEST.decode(concatBytes([unknown, raw('0a 01 61'), unknown])))
   same(request.key, utf8('a'))
 })
 
 test('Skein’s range extension is skipped by etcd, and encoded only when set', () => {
   const request = { ...wire.RANGE_DEFAULTS, key: utf8('a') }
-  const encoded = wire.encodeRangeRequest({ ...request, withoutCount: true })
-  same(decoded(wire.decodeRangeRequest(encoded)).withoutCount, true)
-  same(encoded, concatBytes([wire.encodeRangeRequest(request), raw('c0 3e 01')]))
+  const encoded = wire.RANGE_REQUEST.encode({ ...request, withoutCount: true })
+  same(decoded(wire.RANGE_REQUEST.decode(encoded)).withoutCount, true)
+  same(encoded, concatBytes([wire.RANGE_REQUEST.encode(request), raw('c0 3e 01')]))
 })
 
 test('the wire format: the last of a scalar wins, messages are merged, of a oneof the last counts', () => {
-  same(decoded(wire.decodePutRequest(raw('0a 01 61 0a 01 62'))).key, utf8('b'))
-  const merged = decoded(wire.decodePutResponse(raw('12 03 0a 01 61  12 02 20 05'))).prevKv
+  same(decoded(wire.PUT_REQUEST.decode(raw('0a 01 61 0a 01 62'))).key, utf8('b'))
+  const merged = decoded(wire.PUT_RESPONSE.decode(raw('12 03 0a 01 61  12 02 20 05'))).prevKv
   same([merged?.key, merged?.version], [utf8('a'), 5])
-  const txn = decoded(wire.decodeTxnRequest(raw('0a 07  20 05 3a 01 61 40 09')))
+  const txn = decoded(wire.TXN_REQUEST.decode(raw('0a 07  20 05 3a 01 61 40 09')))
   same(txn.compare[0]?.operand, { type: 'lease', lease: 9n })
   // A put with a key and then a put with a value are merged into one request. A range after them replaces it.
-  const put = decoded(wire.decodeTxnRequest(raw('12 0a  12 03 0a 01 61  12 03 12 01 62'))).success[0]
+  const put = decoded(wire.TXN_REQUEST.decode(raw('12 0a  12 03 0a 01 61  12 03 12 01 62'))).success[0]
   assert.ok(put?.type === 'put')
   same([put.put.key, put.put.value], [utf8('a'), utf8('b')])
-  const range = decoded(wire.decodeTxnRequest(raw('12 0a  12 03 0a 01 61  0a 03 0a 01 62'))).success[0]
+  const range = decoded(wire.TXN_REQUEST.decode(raw('12 0a  12 03 0a 01 61  0a 03 0a 01 62'))).success[0]
   assert.ok(range?.type === 'range')
   same(range.range.key, utf8('b'))
 })
 
 test('the wire format: numbers beyond 2^53 are clamped or rejected, and ids may use all 64 bits', () => {
-  const watchId = wire.decodeWatchRequest(raw('0a 09 38 80 80 80 80 80 80 80 10'))
+  const watchId = wire.WATCH_REQUEST.decode(raw('0a 09 38 80 80 80 80 80 80 80 10'))
   assert.ok(!watchId.ok)
   assert.equal(watchId.error.code, 'invalid-request')
   assert.match(watchId.error.message, /WatchCreateRequest.watchId/)
-  same(decoded(wire.decodeRangeRequest(raw('18 80 80 80 80 80 80 80 10'))).limit, Number.MAX_SAFE_INTEGER)
-  same(decoded(wire.decodeRangeRequest(raw('58 ff ff ff ff ff ff ff ff 7f'))).maxModRevision, Number.MAX_SAFE_INTEGER)
-  same(decoded(wire.decodeRangeRequest(raw('20 80 80 80 80 80 80 80 80 80 01'))).revision, Number.MIN_SAFE_INTEGER)
-  same(decoded(wire.decodeRangeRequest(raw('18 ff ff ff ff ff ff ff 0f'))).limit, Number.MAX_SAFE_INTEGER)
-  same(decoded(wire.decodeRangeRequest(raw('18 ff ff ff ff ff ff ff ff ff 01'))).limit, -1)
-  same(decoded(wire.decodePutRequest(raw('18 ff ff ff ff ff ff ff ff ff 01'))).lease, -1n)
-  same(decoded(wire.decodeMoveLeaderRequest(raw('08 ff ff ff ff ff ff ff ff ff 01'))).targetId, 2n ** 64n - 1n)
+  same(decoded(wire.RANGE_REQUEST.decode(raw('18 80 80 80 80 80 80 80 10'))).limit, Number.MAX_SAFE_INTEGER)
+  same(decoded(wire.RANGE_REQUEST.decode(raw('58 ff ff ff ff ff ff ff ff 7f'))).maxModRevision, Number.MAX_SAFE_INTEGER)
+  same(decoded(wire.RANGE_REQUEST.decode(raw('20 80 80 80 80 80 80 80 80 80 01'))).revision, Number.MIN_SAFE_INTEGER)
+  same(decoded(wire.RANGE_REQUEST.decode(raw('18 ff ff ff ff ff ff ff 0f'))).limit, Number.MAX_SAFE_INTEGER)
+  same(decoded(wire.RANGE_REQUEST.decode(raw('18 ff ff ff ff ff ff ff ff ff 01'))).limit, -1)
+  same(decoded(wire.PUT_REQUEST.decode(raw('18 ff ff ff ff ff ff ff ff ff 01'))).lease, -1n)
+  same(decoded(wire.MOVE_LEADER_REQUEST.decode(raw('08 ff ff ff ff ff ff ff ff ff 01'))).targetId, 2n ** 64n - 1n)
 })
 
 test('the wire format: nesting is bounded', () => {
   const nested = (depth: number): Uint8Array => {
     let request: TxnRequest = { compare: [], success: [], failure: [] }
     for (let i = 0; i < depth; i++) request = { compare: [], success: [{ type: 'txn', txn: request }], failure: [] }
-    return wire.encodeTxnRequest(request)
+    return wire.TXN_REQUEST.encode(request)
   }
-  assert.ok(wire.decodeTxnRequest(nested(50)).ok)
-  const deep = wire.decodeTxnRequest(nested(51))
+  assert.ok(wire.TXN_REQUEST.decode(nested(50)).ok)
+  const deep = wire.TXN_REQUEST.decode(nested(51))
   assert.ok(!deep.ok)
   assert.match(deep.error.message, /nested deeper than 100/)
 })
 
 test('bytes are views of the input, text must be UTF-8', () => {
   const input = raw('0a 01 61 12 02 62 63')
-  const request = decoded(wire.decodePutRequest(input))
+  const request = decoded(wire.PUT_REQUEST.decode(input))
   assert.equal(request.value.buffer, input.buffer)
-  assert.equal(decoded(wire.decodePutRequest(EMPTY)).key.length, 0)
-  const status = wire.decodeStatusResponse(raw('12 01 ff'))
+  assert.equal(decoded(wire.PUT_REQUEST.decode(EMPTY)).key.length, 0)
+  const status = wire.STATUS_RESPONSE.decode(raw('12 01 ff'))
   assert.ok(!status.ok)
   assert.match(status.error.message, /UTF-8/)
 })

@@ -25,15 +25,15 @@ import {
   enumField,
   int64Field,
   message,
+  optional,
   messageField,
   optionalUint64Field,
   repeatedField,
   uint64Field,
 } from './protobuf-message.ts'
 
-export const KEY_VALUE: MessageCodec<KeyValue> = message<KeyValue>(
+export const KEY_VALUE: MessageCodec<KeyValue> = message(
   'KeyValue',
-  () => ({ key: EMPTY, createRevision: 0, modRevision: 0, version: 0, value: EMPTY, lease: 0n }),
   {
     key: bytesField(1),
     createRevision: int64Field(2),
@@ -43,17 +43,18 @@ export const KEY_VALUE: MessageCodec<KeyValue> = message<KeyValue>(
     lease: bigInt64Field(6),
     valueSizeBytes: optionalUint64Field(1000),
   },
+  { empty: () => ({ key: EMPTY, createRevision: 0, modRevision: 0, version: 0, value: EMPTY, lease: 0n }) },
 )
 
-export const RESPONSE_HEADER: MessageCodec<ResponseHeader> = message<ResponseHeader>(
+export const RESPONSE_HEADER: MessageCodec<ResponseHeader> = message(
   'ResponseHeader',
-  () => ({ clusterId: 0n, memberId: 0n, revision: 0, raftTerm: 0 }),
   {
     clusterId: bigUint64Field(1),
     memberId: bigUint64Field(2),
     revision: int64Field(3),
     raftTerm: uint64Field(4),
   },
+  { empty: () => ({ clusterId: 0n, memberId: 0n, revision: 0, raftTerm: 0 }) },
 )
 
 const emptyRange = (): RangeRequest => ({
@@ -74,34 +75,38 @@ const emptyRange = (): RangeRequest => ({
 /** A RangeRequest without options and with an empty key. */
 export const RANGE_DEFAULTS: RangeRequest = Object.freeze(emptyRange())
 
-export const RANGE_REQUEST: MessageCodec<RangeRequest> = message<RangeRequest>('RangeRequest', emptyRange, {
-  key: bytesField(1),
-  rangeEnd: bytesField(2),
-  limit: clampedInt64Field(3),
-  revision: clampedInt64Field(4),
-  sortOrder: enumField(5),
-  sortTarget: enumField(6),
-  serializable: boolField(7),
-  keysOnly: boolField(8),
-  countOnly: boolField(9),
-  minModRevision: clampedInt64Field(10),
-  maxModRevision: clampedInt64Field(11),
-  minCreateRevision: clampedInt64Field(12),
-  maxCreateRevision: clampedInt64Field(13),
-  // Skein's extensions to RangeRequest, which etcd skips as unknown fields.
-  withoutCount: boolField(1000),
-  withValueSizes: boolField(1001),
-})
+export const RANGE_REQUEST: MessageCodec<RangeRequest> = message(
+  'RangeRequest',
+  {
+    key: bytesField(1),
+    rangeEnd: bytesField(2),
+    limit: clampedInt64Field(3),
+    revision: clampedInt64Field(4),
+    sortOrder: enumField(5),
+    sortTarget: enumField(6),
+    serializable: boolField(7),
+    keysOnly: boolField(8),
+    countOnly: boolField(9),
+    minModRevision: clampedInt64Field(10),
+    maxModRevision: clampedInt64Field(11),
+    minCreateRevision: clampedInt64Field(12),
+    maxCreateRevision: clampedInt64Field(13),
+    // Skein's extensions to RangeRequest, which etcd skips as unknown fields.
+    withoutCount: optional(boolField(1000)),
+    withValueSizes: optional(boolField(1001)),
+  },
+  { empty: emptyRange },
+)
 
-export const RANGE_RESPONSE: MessageCodec<RangeResponse> = message<RangeResponse>(
+export const RANGE_RESPONSE: MessageCodec<RangeResponse> = message(
   'RangeResponse',
-  () => ({ kvs: [], more: false, count: 0 }),
   {
     header: messageField(1, RESPONSE_HEADER),
     kvs: repeatedField(2, KEY_VALUE),
     more: boolField(3),
     count: int64Field(4),
   },
+  { empty: () => ({ kvs: [], more: false, count: 0 }) },
 )
 
 const emptyPut = (): PutRequest => ({
@@ -115,40 +120,45 @@ const emptyPut = (): PutRequest => ({
 /** A PutRequest without options and with empty key and value. */
 export const PUT_DEFAULTS: PutRequest = Object.freeze(emptyPut())
 
-export const PUT_REQUEST: MessageCodec<PutRequest> = message<PutRequest>('PutRequest', emptyPut, {
+export const PUT_REQUEST: MessageCodec<PutRequest> = message(
+  'PutRequest',
+  {
+    key: bytesField(1),
+    value: bytesField(2),
+    lease: bigInt64Field(3),
+    prevKv: boolField(4),
+    ignoreValue: boolField(5),
+    ignoreLease: boolField(6),
+  },
+  { empty: emptyPut },
+)
+
+export const PUT_RESPONSE: MessageCodec<PutResponse> = message(
+  'PutResponse',
+  {
+    header: messageField(1, RESPONSE_HEADER),
+    prevKv: messageField(2, KEY_VALUE),
+  },
+  { empty: () => ({}) },
+)
+
+export const DELETE_RANGE_REQUEST: MessageCodec<DeleteRangeRequest> = message('DeleteRangeRequest', {
   key: bytesField(1),
-  value: bytesField(2),
-  lease: bigInt64Field(3),
-  prevKv: boolField(4),
-  ignoreValue: boolField(5),
-  ignoreLease: boolField(6),
+  rangeEnd: bytesField(2),
+  prevKv: boolField(3),
 })
 
-export const PUT_RESPONSE: MessageCodec<PutResponse> = message<PutResponse>('PutResponse', () => ({}), {
+export const DELETE_RANGE_RESPONSE: MessageCodec<DeleteRangeResponse> = message('DeleteRangeResponse', {
   header: messageField(1, RESPONSE_HEADER),
-  prevKv: messageField(2, KEY_VALUE),
+  deleted: int64Field(2),
+  prevKvs: repeatedField(3, KEY_VALUE),
 })
 
-export const DELETE_RANGE_REQUEST: MessageCodec<DeleteRangeRequest> = message<DeleteRangeRequest>(
-  'DeleteRangeRequest',
-  () => ({ key: EMPTY, rangeEnd: EMPTY, prevKv: false }),
-  { key: bytesField(1), rangeEnd: bytesField(2), prevKv: boolField(3) },
-)
+export const COMPACTION_REQUEST: MessageCodec<CompactionRequest> = message('CompactionRequest', {
+  revision: clampedInt64Field(1),
+  physical: boolField(2),
+})
 
-export const DELETE_RANGE_RESPONSE: MessageCodec<DeleteRangeResponse> = message<DeleteRangeResponse>(
-  'DeleteRangeResponse',
-  () => ({ deleted: 0, prevKvs: [] }),
-  { header: messageField(1, RESPONSE_HEADER), deleted: int64Field(2), prevKvs: repeatedField(3, KEY_VALUE) },
-)
-
-export const COMPACTION_REQUEST: MessageCodec<CompactionRequest> = message<CompactionRequest>(
-  'CompactionRequest',
-  () => ({ revision: 0, physical: false }),
-  { revision: clampedInt64Field(1), physical: boolField(2) },
-)
-
-export const COMPACTION_RESPONSE: MessageCodec<CompactionResponse> = message<CompactionResponse>(
-  'CompactionResponse',
-  () => ({}),
-  { header: messageField(1, RESPONSE_HEADER) },
-)
+export const COMPACTION_RESPONSE: MessageCodec<CompactionResponse> = message('CompactionResponse', {
+  header: messageField(1, RESPONSE_HEADER),
+})

@@ -1,5 +1,4 @@
 /** The messages of etcd's services for locks and elections. Source: etcd 3.4 `v3lock.proto`, `v3election.proto`. */
-import { EMPTY } from '../../platform/base/index.ts'
 import { KEY_VALUE, RESPONSE_HEADER } from './etcd-kv.ts'
 import type { KeyValue, ResponseHeader } from './etcd-types.ts'
 import { bigInt64Field, bytesField, int64Field, message, messageField, type MessageCodec } from './protobuf-message.ts'
@@ -27,50 +26,40 @@ export type LeaderResponse = { readonly header?: ResponseHeader; readonly kv?: K
 /** The response of Unlock, Proclaim and Resign. */
 export type HeaderResponse = { readonly header?: ResponseHeader }
 
-export const LOCK_REQUEST: MessageCodec<LockRequest> = message<LockRequest>(
-  'LockRequest',
-  () => ({ name: EMPTY, lease: 0n }),
-  { name: bytesField(1), lease: bigInt64Field(2) },
-)
-export const LOCK_RESPONSE: MessageCodec<LockResponse> = message<LockResponse>('LockResponse', () => ({ key: EMPTY }), {
+export const LOCK_REQUEST: MessageCodec<LockRequest> = message('LockRequest', {
+  name: bytesField(1),
+  lease: bigInt64Field(2),
+})
+export const LOCK_RESPONSE: MessageCodec<LockResponse> = message('LockResponse', {
   header: messageField(1, RESPONSE_HEADER),
   key: bytesField(2),
 })
-export const UNLOCK_REQUEST: MessageCodec<UnlockRequest> = message<UnlockRequest>(
-  'UnlockRequest',
-  () => ({ key: EMPTY }),
-  { key: bytesField(1) },
-)
+export const UNLOCK_REQUEST: MessageCodec<UnlockRequest> = message('UnlockRequest', { key: bytesField(1) })
 
-const LEADER_KEY: MessageCodec<LeaderKey> = message<LeaderKey>(
-  'LeaderKey',
-  () => ({ name: EMPTY, key: EMPTY, rev: 0, lease: 0n }),
-  { name: bytesField(1), key: bytesField(2), rev: int64Field(3), lease: bigInt64Field(4) },
-)
-export const CAMPAIGN_REQUEST: MessageCodec<CampaignRequest> = message<CampaignRequest>(
-  'CampaignRequest',
-  () => ({ name: EMPTY, lease: 0n, value: EMPTY }),
-  { name: bytesField(1), lease: bigInt64Field(2), value: bytesField(3) },
-)
-export const CAMPAIGN_RESPONSE: MessageCodec<CampaignResponse> = message<CampaignResponse>(
-  'CampaignResponse',
-  () => ({}),
-  { header: messageField(1, RESPONSE_HEADER), leader: messageField(2, LEADER_KEY) },
-)
-export const PROCLAIM_REQUEST: MessageCodec<ProclaimRequest> = message<ProclaimRequest>(
-  'ProclaimRequest',
-  () => ({ value: EMPTY }),
-  { leader: messageField(1, LEADER_KEY), value: bytesField(2) },
-)
-export const LEADER_REQUEST: MessageCodec<LeaderRequest> = message<LeaderRequest>(
-  'LeaderRequest',
-  () => ({ name: EMPTY }),
-  { name: bytesField(1) },
-)
-export const LEADER_RESPONSE: MessageCodec<LeaderResponse> = message<LeaderResponse>('LeaderResponse', () => ({}), {
+const LEADER_KEY: MessageCodec<LeaderKey> = message('LeaderKey', {
+  name: bytesField(1),
+  key: bytesField(2),
+  rev: int64Field(3),
+  lease: bigInt64Field(4),
+})
+export const CAMPAIGN_REQUEST: MessageCodec<CampaignRequest> = message('CampaignRequest', {
+  name: bytesField(1),
+  lease: bigInt64Field(2),
+  value: bytesField(3),
+})
+export const CAMPAIGN_RESPONSE: MessageCodec<CampaignResponse> = message('CampaignResponse', {
+  header: messageField(1, RESPONSE_HEADER),
+  leader: messageField(2, LEADER_KEY),
+})
+export const PROCLAIM_REQUEST: MessageCodec<ProclaimRequest> = message('ProclaimRequest', {
+  leader: messageField(1, LEADER_KEY),
+  value: bytesField(2),
+})
+export const LEADER_REQUEST: MessageCodec<LeaderRequest> = message('LeaderRequest', { name: bytesField(1) })
+export const LEADER_RESPONSE: MessageCodec<LeaderResponse> = message('LeaderResponse', {
   header: messageField(1, RESPONSE_HEADER),
   kv: messageField(2, KEY_VALUE),
 })
-export const HEADER_RESPONSE: MessageCodec<HeaderResponse> = message<HeaderResponse>('HeaderResponse', () => ({}), {
+export const HEADER_RESPONSE: MessageCodec<HeaderResponse> = message('HeaderResponse', {
   header: messageField(1, RESPONSE_HEADER),
 })

@@ -1,8 +1,7 @@
 /** etcd's messages of the Maintenance service in protobuf. Source: etcd 3.5 `etcdserverpb/rpc.proto`. */
-import { EMPTY } from '../../platform/base/index.ts'
 import { RESPONSE_HEADER } from './etcd-kv.ts'
 import type { ResponseHeader } from './etcd-types.ts'
-import type { Decode, Encode, MessageCodec } from './protobuf-message.ts'
+import type { MessageCodec } from './protobuf-message.ts'
 import {
   bigUint64Field,
   bytesField,
@@ -55,76 +54,53 @@ export type SnapshotResponse = {
   readonly blob: Uint8Array
 }
 
-const ALARM_REQUEST: MessageCodec<AlarmRequest> = message<AlarmRequest>(
-  'AlarmRequest',
-  () => ({ action: 0, memberId: 0n, alarm: 0 }),
-  { action: enumField(1), memberId: bigUint64Field(2), alarm: enumField(3) },
-)
+export const ALARM_REQUEST: MessageCodec<AlarmRequest> = message('AlarmRequest', {
+  action: enumField(1),
+  memberId: bigUint64Field(2),
+  alarm: enumField(3),
+})
 
-const ALARM_MEMBER: MessageCodec<AlarmMember> = message<AlarmMember>(
-  'AlarmMember',
-  () => ({ memberId: 0n, alarm: 0 }),
-  { memberId: bigUint64Field(1), alarm: enumField(2) },
-)
+const ALARM_MEMBER: MessageCodec<AlarmMember> = message('AlarmMember', {
+  memberId: bigUint64Field(1),
+  alarm: enumField(2),
+})
 
-const ALARM_RESPONSE: MessageCodec<AlarmResponse> = message<AlarmResponse>('AlarmResponse', () => ({ alarms: [] }), {
+export const ALARM_RESPONSE: MessageCodec<AlarmResponse> = message('AlarmResponse', {
   header: messageField(1, RESPONSE_HEADER),
   alarms: repeatedField(2, ALARM_MEMBER),
 })
 
-const DOWNGRADE_REQUEST: MessageCodec<DowngradeRequest> = message<DowngradeRequest>(
-  'DowngradeRequest',
-  () => ({ action: 0, version: '' }),
-  { action: enumField(1), version: stringField(2) },
-)
+export const DOWNGRADE_REQUEST: MessageCodec<DowngradeRequest> = message('DowngradeRequest', {
+  action: enumField(1),
+  version: stringField(2),
+})
 
-const DOWNGRADE_RESPONSE: MessageCodec<DowngradeResponse> = message<DowngradeResponse>(
-  'DowngradeResponse',
-  () => ({ version: '' }),
-  { header: messageField(1, RESPONSE_HEADER), version: stringField(2) },
-)
+export const DOWNGRADE_RESPONSE: MessageCodec<DowngradeResponse> = message('DowngradeResponse', {
+  header: messageField(1, RESPONSE_HEADER),
+  version: stringField(2),
+})
 
-const DEFRAGMENT_RESPONSE: MessageCodec<DefragmentResponse> = message<DefragmentResponse>(
-  'DefragmentResponse',
-  () => ({}),
-  { header: messageField(1, RESPONSE_HEADER) },
-)
+export const DEFRAGMENT_RESPONSE: MessageCodec<DefragmentResponse> = message('DefragmentResponse', {
+  header: messageField(1, RESPONSE_HEADER),
+})
 
-const HASH_RESPONSE: MessageCodec<HashResponse> = message<HashResponse>('HashResponse', () => ({ hash: 0 }), {
+export const HASH_RESPONSE: MessageCodec<HashResponse> = message('HashResponse', {
   header: messageField(1, RESPONSE_HEADER),
   hash: uint64Field(2),
 })
 
-const HASH_KV_REQUEST: MessageCodec<HashKvRequest> = message<HashKvRequest>('HashKVRequest', () => ({ revision: 0 }), {
+export const HASH_KV_REQUEST: MessageCodec<HashKvRequest> = message('HashKVRequest', {
   revision: int64Field(1),
 })
 
-const HASH_KV_RESPONSE: MessageCodec<HashKvResponse> = message<HashKvResponse>(
-  'HashKVResponse',
-  () => ({ hash: 0, compactRevision: 0 }),
-  { header: messageField(1, RESPONSE_HEADER), hash: uint64Field(2), compactRevision: int64Field(3) },
-)
+export const HASH_KV_RESPONSE: MessageCodec<HashKvResponse> = message('HashKVResponse', {
+  header: messageField(1, RESPONSE_HEADER),
+  hash: uint64Field(2),
+  compactRevision: int64Field(3),
+})
 
-const SNAPSHOT_RESPONSE: MessageCodec<SnapshotResponse> = message<SnapshotResponse>(
-  'SnapshotResponse',
-  () => ({ remainingBytes: 0, blob: EMPTY }),
-  { header: messageField(1, RESPONSE_HEADER), remainingBytes: uint64Field(2), blob: bytesField(3) },
-)
-
-export const decodeAlarmRequest: Decode<AlarmRequest> = ALARM_REQUEST.decode
-export const encodeAlarmRequest: Encode<AlarmRequest> = ALARM_REQUEST.encode
-export const decodeAlarmResponse: Decode<AlarmResponse> = ALARM_RESPONSE.decode
-export const encodeAlarmResponse: Encode<AlarmResponse> = ALARM_RESPONSE.encode
-export const decodeDowngradeRequest: Decode<DowngradeRequest> = DOWNGRADE_REQUEST.decode
-export const encodeDowngradeRequest: Encode<DowngradeRequest> = DOWNGRADE_REQUEST.encode
-export const decodeDowngradeResponse: Decode<DowngradeResponse> = DOWNGRADE_RESPONSE.decode
-export const encodeDowngradeResponse: Encode<DowngradeResponse> = DOWNGRADE_RESPONSE.encode
-export const decodeDefragmentResponse: Decode<DefragmentResponse> = DEFRAGMENT_RESPONSE.decode
-export const encodeDefragmentResponse: Encode<DefragmentResponse> = DEFRAGMENT_RESPONSE.encode
-export const encodeHashResponse: Encode<HashResponse> = HASH_RESPONSE.encode
-export const decodeHashKvRequest: Decode<HashKvRequest> = HASH_KV_REQUEST.decode
-export const encodeHashKvRequest: Encode<HashKvRequest> = HASH_KV_REQUEST.encode
-export const decodeHashKvResponse: Decode<HashKvResponse> = HASH_KV_RESPONSE.decode
-export const encodeHashKvResponse: Encode<HashKvResponse> = HASH_KV_RESPONSE.encode
-export const decodeSnapshotResponse: Decode<SnapshotResponse> = SNAPSHOT_RESPONSE.decode
-export const encodeSnapshotResponse: Encode<SnapshotResponse> = SNAPSHOT_RESPONSE.encode
+export const SNAPSHOT_RESPONSE: MessageCodec<SnapshotResponse> = message('SnapshotResponse', {
+  header: messageField(1, RESPONSE_HEADER),
+  remainingBytes: uint64Field(2),
+  blob: bytesField(3),
+})

@@ -38,6 +38,7 @@ import {
   INT64,
   int64Field,
   message,
+  optional,
   messageField,
   repeatedField,
   stringField,
@@ -139,9 +140,8 @@ function typed(reader: ProtobufReader, where: string, wireType: number): boolean
   return false
 }
 
-const TAKE_REQUEST: MessageCodec<TakeRequest> = message<TakeRequest>(
+const TAKE_REQUEST: MessageCodec<TakeRequest> = message(
   'TakeRequest',
-  () => ({ queue: EMPTY, lease: 0n, mark: '', most: 0, ttl: 0, spare: 0 }),
   {
     queue: bytesField(1),
     lease: bigInt64Field(2),
@@ -149,8 +149,8 @@ const TAKE_REQUEST: MessageCodec<TakeRequest> = message<TakeRequest>(
     most: int64Field(4),
     ttl: int64Field(5),
     spare: int64Field(6),
-    packs: boolField(7),
-    appliesDefaults: boolField(8),
+    packs: optional(boolField(7)),
+    appliesDefaults: optional(boolField(8)),
   },
   // Reject unknown fields of a `take`: replicas that skipped them would diverge from those that know them.
   { refusesUnknown: true },
@@ -243,26 +243,22 @@ function readRequest(reader: ProtobufReader, before: RequestOp, txnCodec: Messag
   }
 }
 
-const TAKEN_JOB: MessageCodec<TakenJob> = message<TakenJob>('TakenJob', () => ({}), {
+const TAKEN_JOB: MessageCodec<TakenJob> = message('TakenJob', {
   job: messageField(1, KEY_VALUE),
   about: messageField(2, KEY_VALUE),
-  isPacked: boolField(3),
+  isPacked: optional(boolField(3)),
 })
 
-export const TAKE_RESPONSE: MessageCodec<TakeResponse> = message<TakeResponse>(
-  'TakeResponse',
-  () => ({ jobs: [], isPreparing: false, waiting: 0, nextDueMs: 0, timeMs: 0, settings: EMPTY }),
-  {
-    jobs: repeatedField(1, TAKEN_JOB),
-    isPreparing: boolField(2),
-    waiting: int64Field(3),
-    nextDueMs: int64Field(4),
-    timeMs: int64Field(5),
-    settings: bytesField(6),
-    isBatched: boolField(7),
-    isControlled: boolField(8),
-  },
-)
+export const TAKE_RESPONSE: MessageCodec<TakeResponse> = message('TakeResponse', {
+  jobs: repeatedField(1, TAKEN_JOB),
+  isPreparing: boolField(2),
+  waiting: int64Field(3),
+  nextDueMs: int64Field(4),
+  timeMs: int64Field(5),
+  settings: bytesField(6),
+  isBatched: optional(boolField(7)),
+  isControlled: optional(boolField(8)),
+})
 
 /** A ResponseOp without a response is read as an empty range. etcd never sends one. */
 const RESPONSE_OP: MessageCodec<ResponseOp> = customMessage<ResponseOp>('ResponseOp', {
@@ -329,11 +325,15 @@ function readResponse(reader: ProtobufReader, before: ResponseOp): ResponseOp {
 
 function txnRequestCodec(withExtensions: boolean): MessageCodec<TxnRequest> {
   const ops = requestOpCodec(withExtensions, () => (withExtensions ? DO_REQUEST : TXN_REQUEST))
-  return message<TxnRequest>('TxnRequest', () => ({ compare: [], success: [], failure: [] }), {
-    compare: repeatedField(1, COMPARE),
-    success: repeatedField(2, ops),
-    failure: repeatedField(3, ops),
-  })
+  return message<TxnRequest>(
+    'TxnRequest',
+    {
+      compare: repeatedField(1, COMPARE),
+      success: repeatedField(2, ops),
+      failure: repeatedField(3, ops),
+    },
+    { empty: () => ({ compare: [], success: [], failure: [] }) },
+  )
 }
 
 export const TXN_REQUEST: MessageCodec<TxnRequest> = txnRequestCodec(false)
@@ -341,8 +341,8 @@ export const TXN_REQUEST: MessageCodec<TxnRequest> = txnRequestCodec(false)
 /** A transaction that may have Skein's own operations: the request of the call `Do`. */
 export const DO_REQUEST: MessageCodec<TxnRequest> = txnRequestCodec(true)
 
-export const TXN_RESPONSE: MessageCodec<TxnResponse> = message<TxnResponse>(
+export const TXN_RESPONSE: MessageCodec<TxnResponse> = message(
   'TxnResponse',
-  () => ({ succeeded: false, responses: [] }),
   { header: messageField(1, RESPONSE_HEADER), succeeded: boolField(2), responses: repeatedField(3, RESPONSE_OP) },
+  { empty: () => ({ succeeded: false, responses: [] }) },
 )

@@ -2,7 +2,6 @@
  * etcd's watch messages in protobuf, and encoders for the parts of a response. A server encodes an event once and
  * copies it into the responses of all watches of its key. Source: etcd 3.4 `etcdserverpb/rpc.proto`, `mvccpb/kv.proto`.
  */
-import { EMPTY } from '../../platform/base/index.ts'
 import { KEY_VALUE, RESPONSE_HEADER } from './etcd-kv.ts'
 import type {
   WatchCancelRequest,
@@ -22,6 +21,7 @@ import {
   customMessage,
   int64Field,
   message,
+  optional,
   messageField,
   repeatedField,
   stringField,
@@ -30,38 +30,21 @@ import {
 import { WIRE_TYPE, type ProtobufReader } from './protobuf-reader.ts'
 import { ProtobufWriter, varintSize, writeVarint } from './protobuf-writer.ts'
 
-const CREATE: MessageCodec<WatchCreateRequest> = message<WatchCreateRequest>(
-  'WatchCreateRequest',
-  () => ({
-    key: EMPTY,
-    rangeEnd: EMPTY,
-    startRevision: 0,
-    progressNotify: false,
-    filters: [],
-    prevKv: false,
-    watchId: 0,
-    fragment: false,
-  }),
-  {
-    key: bytesField(1),
-    rangeEnd: bytesField(2),
-    startRevision: clampedInt64Field(3),
-    progressNotify: boolField(4),
-    filters: repeatedField(5, ENUM),
-    prevKv: boolField(6),
-    watchId: int64Field(7),
-    fragment: boolField(8),
-    wantsIdentity: boolField(1000),
-  },
-)
+const CREATE: MessageCodec<WatchCreateRequest> = message('WatchCreateRequest', {
+  key: bytesField(1),
+  rangeEnd: bytesField(2),
+  startRevision: clampedInt64Field(3),
+  progressNotify: boolField(4),
+  filters: repeatedField(5, ENUM),
+  prevKv: boolField(6),
+  watchId: int64Field(7),
+  fragment: boolField(8),
+  wantsIdentity: optional(boolField(1000)),
+})
 
-const CANCEL: MessageCodec<WatchCancelRequest> = message<WatchCancelRequest>(
-  'WatchCancelRequest',
-  () => ({ watchId: 0 }),
-  { watchId: int64Field(1) },
-)
+const CANCEL: MessageCodec<WatchCancelRequest> = message('WatchCancelRequest', { watchId: int64Field(1) })
 
-const PROGRESS: MessageCodec<object> = message<object>('WatchProgressRequest', () => ({}), {})
+const PROGRESS: MessageCodec<object> = message('WatchProgressRequest', {})
 
 /** WatchRequest is a oneof: the last field wins, and repeats of one kind merge. */
 export const WATCH_REQUEST: MessageCodec<WatchRequest> = customMessage<WatchRequest>('WatchRequest', {
@@ -107,23 +90,18 @@ function readRequest(reader: ProtobufReader, before: WatchRequest): WatchRequest
   }
 }
 
-const EVENT: MessageCodec<WatchedEvent> = message<WatchedEvent>('Event', () => ({ type: 0 }), {
-  type: enumField(1),
-  kv: messageField(2, KEY_VALUE),
-  prevKv: messageField(3, KEY_VALUE),
-})
+const EVENT: MessageCodec<WatchedEvent> = message(
+  'Event',
+  {
+    type: enumField(1),
+    kv: messageField(2, KEY_VALUE),
+    prevKv: messageField(3, KEY_VALUE),
+  },
+  { empty: () => ({ type: 0 }) },
+)
 
-export const WATCH_RESPONSE: MessageCodec<WatchResponse> = message<WatchResponse>(
+export const WATCH_RESPONSE: MessageCodec<WatchResponse> = message(
   'WatchResponse',
-  () => ({
-    watchId: 0,
-    created: false,
-    canceled: false,
-    compactRevision: 0,
-    cancelReason: '',
-    fragment: false,
-    events: [],
-  }),
   {
     header: messageField(1, RESPONSE_HEADER),
     watchId: int64Field(2),
@@ -133,7 +111,18 @@ export const WATCH_RESPONSE: MessageCodec<WatchResponse> = message<WatchResponse
     cancelReason: stringField(6),
     fragment: boolField(7),
     events: repeatedField(11, EVENT),
-    identity: bigUint64Field(1000),
+    identity: optional(bigUint64Field(1000)),
+  },
+  {
+    empty: () => ({
+      watchId: 0,
+      created: false,
+      canceled: false,
+      compactRevision: 0,
+      cancelReason: '',
+      fragment: false,
+      events: [],
+    }),
   },
 )
 

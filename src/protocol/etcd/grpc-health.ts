@@ -10,16 +10,9 @@ export const SERVING = 1
 type HealthCheckRequest = { readonly service: string }
 type HealthCheckResponse = { readonly status: number }
 
-const REQUEST: MessageCodec<HealthCheckRequest> = message<HealthCheckRequest>(
-  'HealthCheckRequest',
-  () => ({ service: '' }),
-  { service: stringField(1) },
-)
-const RESPONSE: MessageCodec<HealthCheckResponse> = message<HealthCheckResponse>(
-  'HealthCheckResponse',
-  () => ({ status: 0 }),
-  { status: enumField(1) },
-)
-
-export const decodeHealthCheckRequest: MessageCodec<HealthCheckRequest>['decode'] = REQUEST.decode
-export const encodeHealthCheckResponse: MessageCodec<HealthCheckResponse>['encode'] = RESPONSE.encode
+export const HEALTH_CHECK_REQUEST: MessageCodec<HealthCheckRequest> = message('HealthCheckRequest', {
+  service: stringField(1),
+})
+export const HEALTH_CHECK_RESPONSE: MessageCodec<HealthCheckResponse> = message('HealthCheckResponse', {
+  status: enumField(1),
+})

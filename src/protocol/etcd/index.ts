@@ -7,32 +7,7 @@
  * Never: does I/O, or decides whether a request is allowed.
  * Source: etcd 3.4 and 3.5 `rpc.proto`, `kv.proto`, `v3lock.proto`, `v3election.proto`; the protobuf wire format.
  */
-export {
-  type Permission,
-  PERMISSION,
-  type NamesRequest,
-  type UserAddRequest,
-  AUTHENTICATE_PATH,
-  decodeAuthenticateRequest,
-  decodeAuthenticateResponse,
-  decodeAuthStatusResponse,
-  decodeGrantPermissionRequest,
-  decodeNameListResponse,
-  decodeNamesRequest,
-  decodePermissionsResponse,
-  decodeRevokePermissionRequest,
-  decodeUserAddRequest,
-  encodeAuthenticateRequest,
-  encodeAuthenticateResponse,
-  encodeAuthStatusResponse,
-  encodeGrantPermissionRequest,
-  encodeNameListResponse,
-  encodeNamesRequest,
-  encodePermissionsResponse,
-  encodeRevokePermissionRequest,
-  encodeUserAddRequest,
-  PERMISSION_TYPE,
-} from './etcd-auth.ts'
+export * from './etcd-auth.ts'
 export {
   type MessageCodec,
   boolField,
@@ -42,6 +17,7 @@ export {
   enumField,
   message,
   messageField,
+  optional,
   repeatedField,
   STRING,
   stringField,
@@ -50,79 +26,12 @@ export {
   bigUint64Field,
   bytesField,
 } from './protobuf-message.ts'
-export { KEY_VALUE } from './etcd-kv.ts'
+export * from './etcd-kv.ts'
 export { JsonStreamSplitter } from './json-stream-splitter.ts'
 export { jsonString, JsonWriter, messageFromJson, parseJson } from './json-message.ts'
-export {
-  decodeCompactionRequest,
-  decodeCompactionResponse,
-  decodeDeleteRangeRequest,
-  decodeDeleteRangeResponse,
-  decodeKeyValue,
-  decodeLeaseGrantRequest,
-  decodeLeaseGrantResponse,
-  decodeLeaseKeepAliveRequest,
-  decodeLeaseKeepAliveResponse,
-  decodeLeaseLeasesRequest,
-  decodeLeaseLeasesResponse,
-  decodeLeaseRevokeRequest,
-  decodeLeaseRevokeResponse,
-  decodeLeaseTimeToLiveRequest,
-  decodeLeaseTimeToLiveResponse,
-  decodeMemberAddRequest,
-  decodeMemberAddResponse,
-  decodeMemberIdRequest,
-  decodeMemberListRequest,
-  decodeMemberListResponse,
-  decodeMemberUpdateRequest,
-  decodeMoveLeaderRequest,
-  decodeMoveLeaderResponse,
-  decodePutRequest,
-  decodePutResponse,
-  decodeRangeRequest,
-  decodeRangeResponse,
-  decodeStatusRequest,
-  decodeStatusResponse,
-  decodeTxnRequest,
-  decodeTxnResponse,
-  decodeWatchRequest,
-  decodeWatchResponse,
-  encodeCompactionRequest,
-  encodeCompactionResponse,
-  encodeDeleteRangeRequest,
-  encodeDeleteRangeResponse,
-  encodeLeaseGrantRequest,
-  encodeLeaseGrantResponse,
-  encodeLeaseKeepAliveRequest,
-  encodeLeaseKeepAliveResponse,
-  encodeLeaseLeasesRequest,
-  encodeLeaseLeasesResponse,
-  encodeLeaseRevokeRequest,
-  encodeLeaseRevokeResponse,
-  encodeLeaseTimeToLiveRequest,
-  encodeLeaseTimeToLiveResponse,
-  encodeMemberAddRequest,
-  encodeMemberAddResponse,
-  encodeMemberIdRequest,
-  encodeMemberListRequest,
-  encodeMemberListResponse,
-  encodeMemberUpdateRequest,
-  encodeMoveLeaderRequest,
-  encodeMoveLeaderResponse,
-  encodePutRequest,
-  encodePutResponse,
-  encodeRangeRequest,
-  encodeRangeResponse,
-  encodeStatusRequest,
-  encodeStatusResponse,
-  encodeDoRequest,
-  decodeDoRequest,
-  encodeTxnRequest,
-  encodeTxnResponse,
-  encodeWatchRequest,
-  encodeWatchResponse,
-} from './etcd-codec.ts'
-export { PUT_DEFAULTS, RANGE_DEFAULTS } from './etcd-kv.ts'
+export * from './etcd-cluster.ts'
+export * from './etcd-lease.ts'
+export { DO_REQUEST, TXN_REQUEST, TXN_RESPONSE } from './etcd-txn.ts'
 export { isSerializable, isReadOnlyTxn } from './etcd-read-only-txn.ts'
 export {
   type EncodedResponseOp,
@@ -137,104 +46,16 @@ export {
   layoutOfKeyValue,
   withHeader,
 } from './etcd-encoded.ts'
-export {
-  type AlarmMember,
-  type AlarmRequest,
-  type AlarmResponse,
-  type HashKvResponse,
-  ALARM_ACTION,
-  ALARM_TYPE,
-  DISK_FULL_TEXT,
-  DOWNGRADE_ACTION,
-  decodeAlarmRequest,
-  decodeAlarmResponse,
-  decodeDefragmentResponse,
-  decodeDowngradeRequest,
-  decodeDowngradeResponse,
-  decodeHashKvRequest,
-  decodeHashKvResponse,
-  decodeSnapshotResponse,
-  encodeAlarmRequest,
-  encodeAlarmResponse,
-  encodeDefragmentResponse,
-  encodeDowngradeRequest,
-  encodeDowngradeResponse,
-  encodeHashKvRequest,
-  encodeHashKvResponse,
-  encodeHashResponse,
-  encodeSnapshotResponse,
-} from './etcd-maintenance.ts'
-export {
-  type LeaderKey,
-  CAMPAIGN_REQUEST,
-  CAMPAIGN_RESPONSE,
-  HEADER_RESPONSE,
-  LEADER_REQUEST,
-  LEADER_RESPONSE,
-  LOCK_REQUEST,
-  LOCK_RESPONSE,
-  PROCLAIM_REQUEST,
-  UNLOCK_REQUEST,
-} from './etcd-locks.ts'
-export { encodeEventField, encodeWatchHead } from './etcd-watch.ts'
-export {
-  type WatchCreateRequest,
-  type WatchedEvent,
-  type WatchRequest,
-  type WatchResponse,
-  EVENT_TYPE,
-  WATCH_FILTER,
-} from './etcd-watch-types.ts'
-export type {
-  LeaseGrantRequest,
-  LeaseGrantResponse,
-  LeaseKeepAliveRequest,
-  LeaseKeepAliveResponse,
-  LeaseLeasesResponse,
-  LeaseRevokeRequest,
-  LeaseRevokeResponse,
-  LeaseTimeToLiveRequest,
-  LeaseTimeToLiveResponse,
-} from './etcd-lease-types.ts'
+export * from './etcd-maintenance.ts'
+export * from './etcd-locks.ts'
+export { encodeEventField, encodeWatchHead, WATCH_REQUEST, WATCH_RESPONSE } from './etcd-watch.ts'
+export * from './etcd-watch-types.ts'
+export * from './etcd-lease-types.ts'
 export { RangeBody } from './range-body.ts'
-export { decodeRangeStreamResponse, RANGE_STREAM_PATH, rangeStreamParts } from './range-stream.ts'
+export { RANGE_STREAM_RESPONSE, RANGE_STREAM_PATH, rangeStreamParts } from './range-stream.ts'
 export { ETCD_ERRORS } from './etcd-errors.ts'
-export {
-  type BackgroundTask,
-  type Compare,
-  type CompactionRequest,
-  type CompactionResponse,
-  type DeleteRangeRequest,
-  type DeleteRangeResponse,
-  type ClusterRestoreStatus,
-  type MigrationStatus,
-  type KeyValue,
-  type Member,
-  type MemberAddRequest,
-  type MemberAddResponse,
-  type MemberListResponse,
-  type MemberUpdateRequest,
-  type MoveLeaderRequest,
-  type MoveLeaderResponse,
-  type PutRequest,
-  type PutResponse,
-  type RangeRequest,
-  type RangeResponse,
-  type RequestOp,
-  type ResponseHeader,
-  type ResponseOp,
-  type StatusResponse,
-  type TakeRequest,
-  type TakeResponse,
-  type TxnRequest,
-  type TxnResponse,
-  COMPARE_RESULT,
-  COMPARE_TARGET,
-  SORT_ORDER,
-  SORT_TARGET,
-} from './etcd-types.ts'
-export type { TakenJob } from './etcd-types.ts'
-export { decodeHealthCheckRequest, encodeHealthCheckResponse, HEALTH_CHECK_PATH, SERVING } from './grpc-health.ts'
+export * from './etcd-types.ts'
+export * from './grpc-health.ts'
 export { createWatchDecoder } from './watch-decoder.ts'
 export type {
   EnqueueRequest,

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ok, utf8 } from '../../platform/base/index.ts'
-import { decodeLeaseGrantRequest, decodeRangeRequest, encodeRangeResponse } from './etcd-codec.ts'
+import { LEASE_GRANT_REQUEST, RANGE_REQUEST, RANGE_RESPONSE } from './index.ts'
 import { JsonStreamSplitter } from './json-stream-splitter.ts'
 import { JsonWriter, messageFromJson, parseJson } from './json-message.ts'
 
@@ -10,7 +10,7 @@ test('numbers are exact, as numbers and as strings, and decimals are left alone'
   for (const id of [String(lease), `"${lease}"`, ` "${lease}" `]) {
     const message = messageFromJson('LeaseGrantRequest', parseJson(`{"note":"x ${lease}\\"","ID":${id},"TTL":-5}`))
     assert.ok(message.ok)
-    assert.deepEqual(decodeLeaseGrantRequest(message.value), ok({ id: lease, ttl: -5n }))
+    assert.deepEqual(LEASE_GRANT_REQUEST.decode(message.value), ok({ id: lease, ttl: -5n }))
   }
   assert.deepEqual(parseJson('[1.0000000000000000001, 10000000000000000e1, -1234567890123456789]'), [
     1,
@@ -22,14 +22,14 @@ test('numbers are exact, as numbers and as strings, and decimals are left alone'
 test('a field may be spelled in camel case, which counts if both are there', () => {
   const message = messageFromJson('RangeRequest', { range_end: 'YQ==', rangeEnd: 'Yg==', countOnly: true, limit: null })
   assert.ok(message.ok)
-  const request = decodeRangeRequest(message.value)
+  const request = RANGE_REQUEST.decode(message.value)
   assert.ok(request.ok)
   assert.deepEqual([request.value.rangeEnd, request.value.countOnly], [utf8('b'), true])
 })
 
 test('a message in parts of any size is the same text', () => {
   const kv = { key: utf8('k'), createRevision: 2, modRevision: 3, version: 1, value: utf8('<v>'), lease: -1n }
-  const message = encodeRangeResponse({ kvs: [kv, kv, kv], more: true, count: 2 ** 53 - 1 })
+  const message = RANGE_RESPONSE.encode({ kvs: [kv, kv, kv], more: true, count: 2 ** 53 - 1 })
   const written = (characters: number): string => {
     const writer = new JsonWriter('RangeResponse', message)
     let text = ''

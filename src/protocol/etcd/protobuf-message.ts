@@ -3,7 +3,7 @@
  * occurrences of a message merge, and repeated scalars may be packed or not. A known field with the wrong wire type is
  * rejected. Encoding omits zero values and writes fields in order.
  */
-import { err, ok, type Result } from '../../platform/base/index.ts'
+import { EMPTY, err, ok, type Result } from '../../platform/base/index.ts'
 import { ProtobufReader, WIRE_TYPE } from './protobuf-reader.ts'
 import { ProtobufWriter } from './protobuf-writer.ts'
 
@@ -16,10 +16,16 @@ export type ValueCodec<V> = {
 }
 
 /** A field of a message. V is the type of the property that holds it. */
-export type Field<V> = {
+export type Field<V> = FieldOfShape<V, 'scalar' | 'repeated'>
+/** A field whose property is missing from a decoded message unless the field was sent. */
+export type OptionalField<V> = FieldOfShape<V, 'optional'>
+
+type FieldOfShape<V, Shape> = {
   readonly number: number
   readonly codec: ValueCodec<unknown>
-  readonly shape: 'one' | 'many'
+  readonly shape: Shape
+  /** The value of a scalar field that was not sent. */
+  readonly zero?: V
   readonly write: (writer: ProtobufWriter, value: V) => void
 }
 
@@ -31,26 +37,28 @@ export type MessageCodec<T> = ValueCodec<T> & {
   readonly encode: (message: T) => Uint8Array
 }
 
-export type Decode<T> = MessageCodec<T>['decode']
-export type Encode<T> = MessageCodec<T>['encode']
-
-type Fields<T> = { readonly [K in keyof T]-?: Field<NonNullable<T[K]>> }
+/** One field for each property. An optional property needs an optional field, except that lists always start empty. */
+type Fields<T> = {
+  readonly [K in keyof T]-?: undefined extends T[K]
+    ? NonNullable<T[K]> extends readonly unknown[]
+      ? Field<NonNullable<T[K]>>
+      : OptionalField<NonNullable<T[K]>>
+    : Field<T[K]>
+}
 
 const scalar =
-  <V>(codec: ValueCodec<V>) =>
+  <V>(codec: ValueCodec<V>, zero: V) =>
   (number: number): Field<V> => ({
     number,
     codec: codec as ValueCodec<unknown>,
-    shape: 'one',
+    shape: 'scalar',
+    zero,
     write(writer, value) {
       if (codec.isZero(value)) return
       writer.tag(number, codec.wireType)
       codec.write(writer, value)
     },
   })
-
-const zero = (value: number): boolean => value === 0
-const bigZero = (value: bigint): boolean => value === 0n
 
 export const BYTES: ValueCodec<Uint8Array> = {
   wireType: WIRE_TYPE.bytes,
@@ -74,7 +82,7 @@ export const ENUM: ValueCodec<number> = {
   wireType: WIRE_TYPE.varint,
   read: (reader, where) => reader.int32(where),
   write: (writer, value) => writer.int64(value),
-  isZero: zero,
+  isZero: (value) => value === 0,
 }
 export const INT64: ValueCodec<number> = { ...ENUM, read: (reader, where) => reader.int64(where) }
 const CLAMPED_INT64: ValueCodec<number> = { ...ENUM, read: (reader, where) => reader.clampedInt64(where) }
@@ -83,33 +91,37 @@ export const BIG_INT64: ValueCodec<bigint> = {
   wireType: WIRE_TYPE.varint,
   read: (reader, where) => reader.bigInt64(where),
   write: (writer, value) => writer.bigInt64(value),
-  isZero: bigZero,
+  isZero: (value) => value === 0n,
 }
 export const BIG_UINT64: ValueCodec<bigint> = { ...BIG_INT64, read: (reader, where) => reader.bigUint64(where) }
 
-export const bytesField: (number: number) => Field<Uint8Array> = scalar(BYTES)
-export const stringField: (number: number) => Field<string> = scalar(STRING)
-export const boolField: (number: number) => Field<boolean> = scalar(BOOL)
-export const enumField: (number: number) => Field<number> = scalar(ENUM)
+export const bytesField: (number: number) => Field<Uint8Array> = scalar(BYTES, EMPTY)
+export const stringField: (number: number) => Field<string> = scalar(STRING, '')
+export const boolField: (number: number) => Field<boolean> = scalar(BOOL, false)
+export const enumField: (number: number) => Field<number> = scalar(ENUM, 0)
 /** An int64, as a number. */
-export const int64Field: (number: number) => Field<number> = scalar(INT64)
+export const int64Field: (number: number) => Field<number> = scalar(INT64, 0)
 /** An int64 limit or revision, clamped to a safe integer. Clients send the maximum int64 for "unlimited". */
-export const clampedInt64Field: (number: number) => Field<number> = scalar(CLAMPED_INT64)
+export const clampedInt64Field: (number: number) => Field<number> = scalar(CLAMPED_INT64, 0)
 /** A uint64, as a number. */
-export const uint64Field: (number: number) => Field<number> = scalar(UINT64)
+export const uint64Field: (number: number) => Field<number> = scalar(UINT64, 0)
 /** A uint64 with explicit presence: 0 is written too. */
-export const optionalUint64Field: (number: number) => Field<number> = scalar({ ...UINT64, isZero: () => false })
+export const optionalUint64Field = (number: number): OptionalField<number> =>
+  optional(scalar({ ...UINT64, isZero: () => false }, 0)(number))
 /** An int64, as a bigint. */
-export const bigInt64Field: (number: number) => Field<bigint> = scalar(BIG_INT64)
+export const bigInt64Field: (number: number) => Field<bigint> = scalar(BIG_INT64, 0n)
 /** A uint64, as a bigint. */
-export const bigUint64Field: (number: number) => Field<bigint> = scalar(BIG_UINT64)
+export const bigUint64Field: (number: number) => Field<bigint> = scalar(BIG_UINT64, 0n)
+
+/** Makes a scalar field optional. Zero is still not written, so it decodes as a missing property. */
+export const optional = <V>(field: Field<V>): OptionalField<V> => ({ ...field, shape: 'optional' })
 
 /** A field that holds a message. It is left out if it is undefined, and written even if it is empty. */
-export function messageField<T>(number: number, codec: MessageCodec<T>): Field<T> {
+export function messageField<T>(number: number, codec: MessageCodec<T>): OptionalField<T> {
   return {
     number,
     codec: codec as unknown as ValueCodec<unknown>,
-    shape: 'one',
+    shape: 'optional',
     write(writer, value) {
       writer.tag(number, WIRE_TYPE.bytes)
       codec.write(writer, value)
@@ -123,7 +135,7 @@ export function repeatedField<T>(number: number, codec: ValueCodec<T>): Field<re
   return {
     number,
     codec: codec as ValueCodec<unknown>,
-    shape: 'many',
+    shape: 'repeated',
     write(writer, values) {
       if (values.length === 0) return
       if (packed) {
@@ -141,20 +153,25 @@ export function repeatedField<T>(number: number, codec: ValueCodec<T>): Field<re
   }
 }
 
-/**
- * Defines a message type. `empty` returns a fresh default message, whose arrays are filled in place. `refusesUnknown`
- * rejects unknown fields.
- */
+type MessageOptions<T> = {
+  /** Rejects unknown fields instead of skipping them. */
+  readonly refusesUnknown?: boolean
+  /** Returns a fresh default message. V8 builds a literal faster than the one derived from the table. */
+  readonly empty?: () => T
+}
+
+type Row = { readonly key: string; readonly field: Field<unknown> | OptionalField<unknown>; readonly where: string }
+
+/** Defines a message type by its field table. */
 export function message<T extends object>(
   name: string,
-  empty: () => T,
-  fields: Fields<T>,
-  { refusesUnknown = false }: { readonly refusesUnknown?: boolean } = {},
+  fields: NoInfer<Fields<T>>,
+  { refusesUnknown = false, empty }: NoInfer<MessageOptions<T>> = {},
 ): MessageCodec<T> {
-  const rows = Object.entries(fields as Record<string, Field<never>>)
-    .map(([key, field]) => ({ key, field: field as Field<unknown>, where: `${name}.${key}` }))
+  const rows = Object.entries(fields as Record<string, Row['field']>)
+    .map(([key, field]): Row => ({ key, field, where: `${name}.${key}` }))
     .sort((a, b) => a.field.number - b.field.number)
-  const byNumber: ((typeof rows)[number] | undefined)[] = []
+  const byNumber: (Row | undefined)[] = []
   for (const row of rows) byNumber[row.field.number] = row
 
   const readFields = (reader: ProtobufReader, target: Record<string, unknown>): void => {
@@ -163,7 +180,7 @@ export function message<T extends object>(
       const row = byNumber[reader.fieldNumber]
       if (row === undefined && refusesUnknown) unknownField(reader, name)
       else if (row === undefined) reader.skip(name)
-      else if (row.field.shape === 'one') {
+      else if (row.field.shape !== 'repeated') {
         const { codec } = row.field
         if (reader.wireType === codec.wireType) target[row.key] = codec.read(reader, row.where, target[row.key])
         else wrongType(reader, row.where, codec.wireType)
@@ -172,15 +189,25 @@ export function message<T extends object>(
   }
 
   return customMessage(name, {
-    make: empty,
+    make: empty ?? (() => defaultsOf(rows) as T),
     readFields: readFields as (reader: ProtobufReader, target: T) => T | void,
     writeFields(writer, value) {
       for (const row of rows) {
-        const part = (value as Record<string, unknown>)[row.key]
-        if (part !== undefined) row.field.write(writer, part)
+        const property = (value as Record<string, unknown>)[row.key]
+        if (property !== undefined) row.field.write(writer, property)
       }
     },
   })
+}
+
+/** A fresh message with proto3's defaults. Its lists are filled in place. */
+function defaultsOf(rows: readonly Row[]): object {
+  const defaults: Record<string, unknown> = {}
+  for (const { key, field } of rows) {
+    if (field.shape === 'scalar') defaults[key] = field.zero
+    if (field.shape === 'repeated') defaults[key] = []
+  }
+  return defaults
 }
 
 /** Rejects a known field that has the wrong wire type. */

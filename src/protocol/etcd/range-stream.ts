@@ -1,6 +1,5 @@
 /** The messages of KV.RangeStream. Source: etcd 3.7 `rpc.proto`. */
-import { EMPTY } from '../../platform/base/index.ts'
-import { bytesField, int64Field, message, type Decode } from './protobuf-message.ts'
+import { bytesField, int64Field, message, type MessageCodec } from './protobuf-message.ts'
 import { WIRE_TYPE } from './protobuf-reader.ts'
 import { ProtobufWriter } from './protobuf-writer.ts'
 
@@ -16,11 +15,10 @@ export type RangeStreamResponse = {
   readonly totalBytes: number
 }
 
-export const decodeRangeStreamResponse: Decode<RangeStreamResponse> = message<RangeStreamResponse>(
-  'RangeStreamResponse',
-  () => ({ rangeResponse: EMPTY, totalBytes: 0 }),
-  { rangeResponse: bytesField(RANGE_RESPONSE_FIELD), totalBytes: int64Field(TOTAL_BYTES_FIELD) },
-).decode
+export const RANGE_STREAM_RESPONSE: MessageCodec<RangeStreamResponse> = message('RangeStreamResponse', {
+  rangeResponse: bytesField(RANGE_RESPONSE_FIELD),
+  totalBytes: int64Field(TOTAL_BYTES_FIELD),
+})
 
 /** Encodes a RangeStreamResponse around the parts of a RangeResponse, without copying them. */
 export function rangeStreamParts(parts: readonly Uint8Array[], totalBytes = 0): readonly Uint8Array[] {

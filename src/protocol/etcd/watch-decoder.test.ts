@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { concatBytes, EMPTY, utf8 } from '../../platform/base/index.ts'
-import { createWatchDecoder, decodeWatchResponse, encodeWatchResponse, type WatchResponse } from './index.ts'
+import { createWatchDecoder, WATCH_RESPONSE, type WatchResponse } from './index.ts'
 import { SEED } from '../../platform/base/property-seed.testkit.ts'
 
 const kv = (key: string): NonNullable<WatchResponse['events'][number]['kv']> => ({
@@ -30,7 +30,7 @@ const response: fc.Arbitrary<Told> = fc.record({
 })
 
 function encoded({ revision, watchId, fragment, events }: Told): Uint8Array {
-  return encodeWatchResponse({
+  return WATCH_RESPONSE.encode({
     ...(revision > 0 && { header: { clusterId: 2n ** 63n, memberId: 7n, revision, raftTerm: 5 } }),
     watchId,
     created: false,
@@ -54,7 +54,7 @@ test('truncated, joined and mutated responses decode as they do without the cach
   fc.assert(
     fc.property(fc.array(part, { maxLength: 12 }), (messages) => {
       const decode = createWatchDecoder()
-      for (const message of messages) assert.deepEqual(decode(message), decodeWatchResponse(message))
+      for (const message of messages) assert.deepEqual(decode(message), WATCH_RESPONSE.decode(message))
     }),
     { seed: SEED, numRuns: 500 },
   )

@@ -1,6 +1,6 @@
 /**
  * A caching decoder for one watch stream. Watches on the same keys get identical events, so the header and event bytes
- * are decoded only if they differ from the previous response's. Equivalent to `decodeWatchResponse`, but results may
+ * are decoded only if they differ from the previous response's. Equivalent to `WATCH_RESPONSE.decode`, but results may
  * share objects.
  */
 import { EMPTY, equalBytes, ok, type Result } from '../../platform/base/index.ts'

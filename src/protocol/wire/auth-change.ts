@@ -8,6 +8,7 @@ import {
   boolField,
   enumField,
   message,
+  optional,
   messageField,
   PERMISSION,
   repeatedField,
@@ -50,11 +51,11 @@ export type AuthChange = {
 
 type Stored = Omit<AuthChange, 'type'> & { readonly type: number }
 
-const CHANGE: MessageCodec<Stored> = message<Stored>('AuthChange', () => ({ type: 0 }), {
+const CHANGE: MessageCodec<Stored> = message('AuthChange', {
   type: enumField(1),
-  user: stringField(2),
-  role: stringField(3),
-  passwordHash: stringField(4),
+  user: optional(stringField(2)),
+  role: optional(stringField(3)),
+  passwordHash: optional(stringField(4)),
   permission: messageField(5, PERMISSION),
 })
 
@@ -83,28 +84,17 @@ export type RoleRecord = { readonly name: string; readonly permissions: readonly
 /** Whether authentication is enabled, and the auth revision, which increases with every change to users or roles. */
 export type AuthRecord = { readonly isEnabled: boolean; readonly revision: number }
 
-const USER: MessageCodec<UserRecord> = message<UserRecord>(
-  'User',
-  () => ({ name: '', passwordHash: '', passwordRevision: 0, roles: [] }),
-  {
-    name: stringField(1),
-    passwordHash: stringField(2),
-    passwordRevision: uint64Field(3),
-    roles: repeatedField(4, STRING),
-  },
-)
-const ROLE: MessageCodec<RoleRecord> = message<RoleRecord>('Role', () => ({ name: '', permissions: [] }), {
+export const USER_RECORD: MessageCodec<UserRecord> = message('User', {
+  name: stringField(1),
+  passwordHash: stringField(2),
+  passwordRevision: uint64Field(3),
+  roles: repeatedField(4, STRING),
+})
+export const ROLE_RECORD: MessageCodec<RoleRecord> = message('Role', {
   name: stringField(1),
   permissions: repeatedField(2, PERMISSION),
 })
-const AUTH: MessageCodec<AuthRecord> = message<AuthRecord>('Auth', () => ({ isEnabled: false, revision: 0 }), {
+export const AUTH_RECORD: MessageCodec<AuthRecord> = message('Auth', {
   isEnabled: boolField(1),
   revision: uint64Field(2),
 })
-
-export const encodeUserRecord: MessageCodec<UserRecord>['encode'] = USER.encode
-export const decodeUserRecord: MessageCodec<UserRecord>['decode'] = USER.decode
-export const encodeRoleRecord: MessageCodec<RoleRecord>['encode'] = ROLE.encode
-export const decodeRoleRecord: MessageCodec<RoleRecord>['decode'] = ROLE.decode
-export const encodeAuthRecord: MessageCodec<AuthRecord>['encode'] = AUTH.encode
-export const decodeAuthRecord: MessageCodec<AuthRecord>['decode'] = AUTH.decode

@@ -154,130 +154,85 @@ export type ReplicaLagView = {
 /** The replication lag of each replica of an available space, starting with the responding one. */
 export type AvailableLagResponse = { readonly copies: readonly ReplicaLagView[] }
 
-const NONE = new Uint8Array(0)
 const VALUE_ADDRESS = { type: enumField(1), name: bytesField(2), map: bytesField(3) } as const
 
-const OPERATION: MessageCodec<AvailableOperation> = message<AvailableOperation>(
-  'AvailableOperation',
-  () => ({ type: 0, name: NONE, map: NONE, action: 0, value: NONE, amount: 0n, ttlMs: 0 }),
-  { ...VALUE_ADDRESS, action: enumField(4), value: bytesField(5), amount: bigInt64Field(6), ttlMs: uint64Field(7) },
-)
+const OPERATION: MessageCodec<AvailableOperation> = message('AvailableOperation', {
+  ...VALUE_ADDRESS,
+  action: enumField(4),
+  value: bytesField(5),
+  amount: bigInt64Field(6),
+  ttlMs: uint64Field(7),
+})
 
-export const DOT: MessageCodec<Dot> = message<Dot>('WriteName', () => ({ run: 0n, number: 0 }), {
+export const DOT: MessageCodec<Dot> = message('WriteName', {
   run: bigUint64Field(1),
   number: uint64Field(2),
 })
 
-const WRITE: MessageCodec<AvailableWriteRequest> = message<AvailableWriteRequest>(
-  'AvailableWriteRequest',
-  () => ({ operations: [], copies: 0, own: [] }),
-  { operations: repeatedField(1, OPERATION), copies: uint64Field(2), own: repeatedField(3, DOT) },
-)
+export const AVAILABLE_WRITE: MessageCodec<AvailableWriteRequest> = message('AvailableWriteRequest', {
+  operations: repeatedField(1, OPERATION),
+  copies: uint64Field(2),
+  own: repeatedField(3, DOT),
+})
 
-const WRITE_RESPONSE: MessageCodec<AvailableWriteResponse> = message<AvailableWriteResponse>(
-  'AvailableWriteResponse',
-  () => ({ copies: 0, lacking: [] }),
-  { copies: uint64Field(1), name: messageField(2, DOT), lacking: repeatedField(3, DOT) },
-)
+export const AVAILABLE_WRITE_RESPONSE: MessageCodec<AvailableWriteResponse> = message('AvailableWriteResponse', {
+  copies: uint64Field(1),
+  name: messageField(2, DOT),
+  lacking: repeatedField(3, DOT),
+})
 
-const READ: MessageCodec<AvailableReadRequest> = message<AvailableReadRequest>(
-  'AvailableReadRequest',
-  () => ({ type: 0, name: NONE, map: NONE, element: NONE, after: NONE, bounded: false, staleMs: 0, own: [] }),
-  {
-    ...VALUE_ADDRESS,
-    element: bytesField(4),
-    after: bytesField(5),
-    bounded: boolField(6),
-    staleMs: uint64Field(7),
-    own: repeatedField(8, DOT),
-  },
-)
+export const AVAILABLE_READ: MessageCodec<AvailableReadRequest> = message('AvailableReadRequest', {
+  ...VALUE_ADDRESS,
+  element: bytesField(4),
+  after: bytesField(5),
+  bounded: boolField(6),
+  staleMs: uint64Field(7),
+  own: repeatedField(8, DOT),
+})
 
-const VALUE: MessageCodec<AvailableValue> = message<AvailableValue>(
-  'AvailableValue',
-  () => ({ value: NONE, timeMs: 0 }),
-  { value: bytesField(1), timeMs: uint64Field(2) },
-)
+const VALUE: MessageCodec<AvailableValue> = message('AvailableValue', { value: bytesField(1), timeMs: uint64Field(2) })
 
-const READ_RESPONSE: MessageCodec<AvailableReadResponse> = message<AvailableReadResponse>(
-  'AvailableReadResponse',
-  () => ({ values: [], sum: 0n, more: false, lacking: [] }),
-  { values: repeatedField(1, VALUE), sum: bigInt64Field(2), more: boolField(3), lacking: repeatedField(4, DOT) },
-)
+export const AVAILABLE_READ_RESPONSE: MessageCodec<AvailableReadResponse> = message('AvailableReadResponse', {
+  values: repeatedField(1, VALUE),
+  sum: bigInt64Field(2),
+  more: boolField(3),
+  lacking: repeatedField(4, DOT),
+})
 
-const WATCH: MessageCodec<AvailableWatchRequest> = message<AvailableWatchRequest>(
-  'AvailableWatchRequest',
-  () => ({ name: NONE, map: NONE, prefix: false, token: NONE, existing: false, own: [] }),
-  {
-    name: bytesField(1),
-    map: bytesField(2),
-    prefix: boolField(3),
-    token: bytesField(4),
-    existing: boolField(5),
-    own: repeatedField(6, DOT),
-  },
-)
+export const AVAILABLE_WATCH: MessageCodec<AvailableWatchRequest> = message('AvailableWatchRequest', {
+  name: bytesField(1),
+  map: bytesField(2),
+  prefix: boolField(3),
+  token: bytesField(4),
+  existing: boolField(5),
+  own: repeatedField(6, DOT),
+})
 
-const CHANGE: MessageCodec<AvailableChange> = message<AvailableChange>(
-  'AvailableChange',
-  () => ({
-    type: 0,
-    name: NONE,
-    map: NONE,
-    element: NONE,
-    removed: false,
-    values: [],
-    sum: 0n,
-    leftMs: 0,
-    endingSum: 0n,
-  }),
-  {
-    ...VALUE_ADDRESS,
-    element: bytesField(4),
-    removed: boolField(5),
-    values: repeatedField(6, VALUE),
-    sum: bigInt64Field(7),
-    leftMs: uint64Field(8),
-    endingSum: bigInt64Field(9),
-  },
-)
+const CHANGE: MessageCodec<AvailableChange> = message('AvailableChange', {
+  ...VALUE_ADDRESS,
+  element: bytesField(4),
+  removed: boolField(5),
+  values: repeatedField(6, VALUE),
+  sum: bigInt64Field(7),
+  leftMs: uint64Field(8),
+  endingSum: bigInt64Field(9),
+})
 
-const WATCH_RESPONSE: MessageCodec<AvailableWatchResponse> = message<AvailableWatchResponse>(
-  'AvailableWatchResponse',
-  () => ({ changes: [], token: NONE, reset: false }),
-  { changes: repeatedField(1, CHANGE), token: bytesField(2), reset: boolField(3) },
-)
+export const AVAILABLE_WATCH_RESPONSE: MessageCodec<AvailableWatchResponse> = message('AvailableWatchResponse', {
+  changes: repeatedField(1, CHANGE),
+  token: bytesField(2),
+  reset: boolField(3),
+})
 
-const REPLICA_LAG: MessageCodec<ReplicaLagView> = message<ReplicaLagView>(
-  'CopyDistance',
-  () => ({ memberId: 0n, name: '', lacks: 0, behindMs: 0, awayMs: 0, unknown: false }),
-  {
-    memberId: bigUint64Field(1),
-    name: stringField(2),
-    lacks: uint64Field(3),
-    behindMs: uint64Field(4),
-    awayMs: uint64Field(5),
-    unknown: boolField(6),
-  },
-)
+const REPLICA_LAG: MessageCodec<ReplicaLagView> = message('CopyDistance', {
+  memberId: bigUint64Field(1),
+  name: stringField(2),
+  lacks: uint64Field(3),
+  behindMs: uint64Field(4),
+  awayMs: uint64Field(5),
+  unknown: boolField(6),
+})
 
-const LAG_RESPONSE: MessageCodec<AvailableLagResponse> = message<AvailableLagResponse>(
-  'AvailableDistanceResponse',
-  () => ({ copies: [] }),
-  { copies: repeatedField(1, REPLICA_LAG) },
-)
-
-export const decodeAvailableLag: MessageCodec<AvailableLagResponse>['decode'] = LAG_RESPONSE.decode
-export const encodeAvailableLag: MessageCodec<AvailableLagResponse>['encode'] = LAG_RESPONSE.encode
-export const decodeAvailableWriteResponse: MessageCodec<AvailableWriteResponse>['decode'] = WRITE_RESPONSE.decode
-export const encodeAvailableWriteResponse: MessageCodec<AvailableWriteResponse>['encode'] = WRITE_RESPONSE.encode
-export const decodeAvailableWatch: MessageCodec<AvailableWatchRequest>['decode'] = WATCH.decode
-export const encodeAvailableWatch: MessageCodec<AvailableWatchRequest>['encode'] = WATCH.encode
-export const decodeAvailableWatchResponse: MessageCodec<AvailableWatchResponse>['decode'] = WATCH_RESPONSE.decode
-export const encodeAvailableWatchResponse: MessageCodec<AvailableWatchResponse>['encode'] = WATCH_RESPONSE.encode
-export const decodeAvailableWrite: MessageCodec<AvailableWriteRequest>['decode'] = WRITE.decode
-export const encodeAvailableWrite: MessageCodec<AvailableWriteRequest>['encode'] = WRITE.encode
-export const decodeAvailableRead: MessageCodec<AvailableReadRequest>['decode'] = READ.decode
-export const encodeAvailableRead: MessageCodec<AvailableReadRequest>['encode'] = READ.encode
-export const decodeAvailableReadResponse: MessageCodec<AvailableReadResponse>['decode'] = READ_RESPONSE.decode
-export const encodeAvailableReadResponse: MessageCodec<AvailableReadResponse>['encode'] = READ_RESPONSE.encode
+export const AVAILABLE_LAG: MessageCodec<AvailableLagResponse> = message('AvailableDistanceResponse', {
+  copies: repeatedField(1, REPLICA_LAG),
+})

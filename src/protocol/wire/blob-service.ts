@@ -19,11 +19,9 @@ export const BLOB_PATHS = {
 /** The byte range [from, to) of a blob. */
 export type BlobRange = { readonly shard: number; readonly id: string; readonly from: number; readonly to: number }
 
-const BLOB_RANGE: MessageCodec<BlobRange> = message<BlobRange>(
-  'BlobRange',
-  () => ({ shard: 0, id: '', from: 0, to: 0 }),
-  { shard: uint64Field(1), id: stringField(2), from: uint64Field(3), to: uint64Field(4) },
-)
-
-export const decodeBlobRange: MessageCodec<BlobRange>['decode'] = BLOB_RANGE.decode
-export const encodeBlobRange: MessageCodec<BlobRange>['encode'] = BLOB_RANGE.encode
+export const BLOB_RANGE: MessageCodec<BlobRange> = message('BlobRange', {
+  shard: uint64Field(1),
+  id: stringField(2),
+  from: uint64Field(3),
+  to: uint64Field(4),
+})

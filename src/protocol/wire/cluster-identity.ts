@@ -23,8 +23,6 @@ export const decodeClusterIdentity = (bytes: Uint8Array): Result<ClusterIdentity
 export const IDENTIFY_PATH = '/skein.v1.Server/Identify'
 
 type IdentifyResponse = { readonly identity: bigint }
-export const IDENTIFY_RESPONSE: MessageCodec<IdentifyResponse> = message<IdentifyResponse>(
-  'IdentifyResponse',
-  () => ({ identity: 0n }),
-  { identity: bigUint64Field(1) },
-)
+export const IDENTIFY_RESPONSE: MessageCodec<IdentifyResponse> = message('IdentifyResponse', {
+  identity: bigUint64Field(1),
+})

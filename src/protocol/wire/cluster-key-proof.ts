@@ -3,7 +3,6 @@
  * a member that no peer accepts. It sends a random nonce to `PROVE_KEY_PATH` and verifies the response with its own
  * key.
  */
-import { EMPTY } from '../../platform/base/index.ts'
 import { bytesField, message, type MessageCodec } from '../etcd/index.ts'
 
 export const PROVE_KEY_PATH = '/skein.v1.Server/ProveKey'
@@ -14,16 +13,7 @@ export const KEY_NONCE_BYTES = 16
 type ProveKeyRequest = { readonly nonce: Uint8Array }
 type ProveKeyResponse = { readonly proof: Uint8Array }
 
-const REQUEST: MessageCodec<ProveKeyRequest> = message<ProveKeyRequest>('ProveKeyRequest', () => ({ nonce: EMPTY }), {
+export const PROVE_KEY_REQUEST: MessageCodec<ProveKeyRequest> = message('ProveKeyRequest', {
   nonce: bytesField(1),
 })
-const RESPONSE: MessageCodec<ProveKeyResponse> = message<ProveKeyResponse>(
-  'ProveKeyResponse',
-  () => ({ proof: EMPTY }),
-  { proof: bytesField(1) },
-)
-
-export const decodeProveKeyRequest: MessageCodec<ProveKeyRequest>['decode'] = REQUEST.decode
-export const encodeProveKeyRequest: MessageCodec<ProveKeyRequest>['encode'] = REQUEST.encode
-export const decodeProveKeyResponse: MessageCodec<ProveKeyResponse>['decode'] = RESPONSE.decode
-export const encodeProveKeyResponse: MessageCodec<ProveKeyResponse>['encode'] = RESPONSE.encode
+export const PROVE_KEY_RESPONSE: MessageCodec<ProveKeyResponse> = message('ProveKeyResponse', { proof: bytesField(1) })

@@ -22,22 +22,15 @@ export type DeviceRecord = {
   readonly results: readonly DeviceResult[]
 }
 
-const RESULT: MessageCodec<DeviceResult> = message<DeviceResult>('DeviceResult', () => ({ number: 0, refusal: '' }), {
+const RESULT: MessageCodec<DeviceResult> = message('DeviceResult', {
   number: uint64Field(1),
   refusal: stringField(2),
 })
 
-const RECORD: MessageCodec<DeviceRecord> = message<DeviceRecord>(
-  'DeviceRecord',
-  () => ({ person: '', number: 0, digest: new Uint8Array(0), run: 0n, results: [] }),
-  {
-    person: stringField(1),
-    number: uint64Field(2),
-    digest: bytesField(3),
-    run: bigUint64Field(4),
-    results: repeatedField(5, RESULT),
-  },
-)
-
-export const decodeDeviceRecord: MessageCodec<DeviceRecord>['decode'] = RECORD.decode
-export const encodeDeviceRecord: MessageCodec<DeviceRecord>['encode'] = RECORD.encode
+export const DEVICE_RECORD: MessageCodec<DeviceRecord> = message('DeviceRecord', {
+  person: stringField(1),
+  number: uint64Field(2),
+  digest: bytesField(3),
+  run: bigUint64Field(4),
+  results: repeatedField(5, RESULT),
+})

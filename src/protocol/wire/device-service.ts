@@ -130,100 +130,80 @@ export type DeviceTokenRequest = {
   readonly ttlSeconds: number
 }
 
-const NONE = new Uint8Array(0)
 const VALUE_ADDRESS = { type: enumField(1), name: bytesField(2), map: bytesField(3) } as const
 
-const WRITE: MessageCodec<DeviceWrite> = message<DeviceWrite>(
-  'DeviceWrite',
-  () => ({ type: 0, name: NONE, map: NONE, action: 0, value: NONE, amount: 0n, timeMs: 0, seen: [], own: [] }),
-  {
-    ...VALUE_ADDRESS,
-    action: enumField(4),
-    value: bytesField(5),
-    amount: bigInt64Field(6),
-    timeMs: uint64Field(7),
-    seen: repeatedField(8, DOT),
-    own: repeatedField(9, UINT64),
-  },
-)
+export const DEVICE_WRITE: MessageCodec<DeviceWrite> = message('DeviceWrite', {
+  ...VALUE_ADDRESS,
+  action: enumField(4),
+  value: bytesField(5),
+  amount: bigInt64Field(6),
+  timeMs: uint64Field(7),
+  seen: repeatedField(8, DOT),
+  own: repeatedField(9, UINT64),
+})
 
-const PUSH: MessageCodec<DevicePushRequest> = message<DevicePushRequest>(
-  'DevicePushRequest',
-  () => ({ life: 0n, server: 0n, door: 0n, attempt: 0, device: NONE, number: 0, writes: [], person: '' }),
-  {
-    life: bigUint64Field(1),
-    server: bigUint64Field(2),
-    door: bigUint64Field(3),
-    attempt: uint64Field(4),
-    device: bytesField(5),
-    number: uint64Field(6),
-    writes: repeatedField(7, WRITE),
-    person: stringField(8),
-  },
-)
+export const DEVICE_PUSH: MessageCodec<DevicePushRequest> = message('DevicePushRequest', {
+  life: bigUint64Field(1),
+  server: bigUint64Field(2),
+  door: bigUint64Field(3),
+  attempt: uint64Field(4),
+  device: bytesField(5),
+  number: uint64Field(6),
+  writes: repeatedField(7, DEVICE_WRITE),
+  person: stringField(8),
+})
 
-const RESULT: MessageCodec<DevicePushResult> = message<DevicePushResult>(
-  'DevicePushResult',
-  () => ({ run: 0n, number: 0, refusal: '' }),
-  { run: bigUint64Field(1), number: uint64Field(2), refusal: stringField(3) },
-)
+const RESULT: MessageCodec<DevicePushResult> = message('DevicePushResult', {
+  run: bigUint64Field(1),
+  number: uint64Field(2),
+  refusal: stringField(3),
+})
 
-const PUSH_RESPONSE: MessageCodec<DevicePushResponse> = message<DevicePushResponse>(
-  'DevicePushResponse',
-  () => ({ outcome: 0, results: [], known: 0, whole: false, lacking: [], alone: false }),
-  {
-    outcome: enumField(1),
-    results: repeatedField(2, RESULT),
-    known: uint64Field(3),
-    whole: boolField(4),
-    lacking: repeatedField(5, DOT),
-    alone: boolField(6),
-  },
-)
+export const DEVICE_PUSH_RESPONSE: MessageCodec<DevicePushResponse> = message('DevicePushResponse', {
+  outcome: enumField(1),
+  results: repeatedField(2, RESULT),
+  known: uint64Field(3),
+  whole: boolField(4),
+  lacking: repeatedField(5, DOT),
+  alone: boolField(6),
+})
 
-const PULL: MessageCodec<DevicePullRequest> = message<DevicePullRequest>(
-  'DevicePullRequest',
-  () => ({ prefixes: [], seen: [], person: '' }),
-  { prefixes: repeatedField(1, BYTES), seen: repeatedField(2, DOT), person: stringField(3) },
-)
+export const DEVICE_PULL: MessageCodec<DevicePullRequest> = message('DevicePullRequest', {
+  prefixes: repeatedField(1, BYTES),
+  seen: repeatedField(2, DOT),
+  person: stringField(3),
+})
 
-const VALUE: MessageCodec<DeviceValue> = message<DeviceValue>(
-  'DeviceValue',
-  () => ({ run: 0n, number: 0, value: NONE, timeMs: 0, sum: 0n }),
-  {
-    run: bigUint64Field(1),
-    number: uint64Field(2),
-    value: bytesField(3),
-    timeMs: uint64Field(4),
-    sum: bigInt64Field(5),
-  },
-)
+const VALUE: MessageCodec<DeviceValue> = message('DeviceValue', {
+  run: bigUint64Field(1),
+  number: uint64Field(2),
+  value: bytesField(3),
+  timeMs: uint64Field(4),
+  sum: bigInt64Field(5),
+})
 
-const ENTRY: MessageCodec<DeviceEntry> = message<DeviceEntry>(
-  'DeviceCell',
-  () => ({ type: 0, name: NONE, map: NONE, element: NONE, values: [] }),
-  { ...VALUE_ADDRESS, element: bytesField(4), values: repeatedField(5, VALUE) },
-)
+const ENTRY: MessageCodec<DeviceEntry> = message('DeviceCell', {
+  ...VALUE_ADDRESS,
+  element: bytesField(4),
+  values: repeatedField(5, VALUE),
+})
 
-const PULL_RESPONSE: MessageCodec<DevicePullResponse> = message<DevicePullResponse>(
-  'DevicePullResponse',
-  () => ({ life: 0n, server: 0n, door: 0n, cells: [], seen: [], whole: false, reset: false }),
-  {
-    life: bigUint64Field(1),
-    server: bigUint64Field(2),
-    door: bigUint64Field(3),
-    cells: repeatedField(4, ENTRY),
-    seen: repeatedField(5, DOT),
-    reset: boolField(6),
-    whole: boolField(7),
-  },
-)
+export const DEVICE_PULL_RESPONSE: MessageCodec<DevicePullResponse> = message('DevicePullResponse', {
+  life: bigUint64Field(1),
+  server: bigUint64Field(2),
+  door: bigUint64Field(3),
+  cells: repeatedField(4, ENTRY),
+  seen: repeatedField(5, DOT),
+  reset: boolField(6),
+  whole: boolField(7),
+})
 
-const TOKEN: MessageCodec<DeviceTokenRequest> = message<DeviceTokenRequest>(
-  'DeviceTokenRequest',
-  () => ({ person: '', read: [], write: [], ttlSeconds: 0 }),
-  { person: stringField(1), read: repeatedField(2, BYTES), write: repeatedField(3, BYTES), ttlSeconds: uint64Field(4) },
-)
+export const DEVICE_TOKEN_REQUEST: MessageCodec<DeviceTokenRequest> = message('DeviceTokenRequest', {
+  person: stringField(1),
+  read: repeatedField(2, BYTES),
+  write: repeatedField(3, BYTES),
+  ttlSeconds: uint64Field(4),
+})
 
 /** The signed claims of a device token. */
 export type DeviceToken = {
@@ -241,39 +221,17 @@ export type DeviceToken = {
   readonly passwordRevision: number
 }
 
-const SIGNED: MessageCodec<DeviceToken> = message<DeviceToken>(
-  'DeviceToken',
-  () => ({ life: 0n, person: '', read: [], write: [], endsMs: 0, issuedMs: 0, user: '', passwordRevision: 0 }),
-  {
-    life: bigUint64Field(1),
-    person: stringField(2),
-    read: repeatedField(3, BYTES),
-    write: repeatedField(4, BYTES),
-    endsMs: uint64Field(5),
-    user: stringField(6),
-    passwordRevision: uint64Field(7),
-    issuedMs: uint64Field(8),
-  },
-)
+export const SIGNED_DEVICE_TOKEN: MessageCodec<DeviceToken> = message('DeviceToken', {
+  life: bigUint64Field(1),
+  person: stringField(2),
+  read: repeatedField(3, BYTES),
+  write: repeatedField(4, BYTES),
+  endsMs: uint64Field(5),
+  user: stringField(6),
+  passwordRevision: uint64Field(7),
+  issuedMs: uint64Field(8),
+})
 
-const TOKEN_RESPONSE: MessageCodec<{ readonly token: string }> = message<{ readonly token: string }>(
-  'DeviceTokenResponse',
-  () => ({ token: '' }),
-  { token: stringField(1) },
-)
-
-export const decodeDevicePush: MessageCodec<DevicePushRequest>['decode'] = PUSH.decode
-export const encodeDevicePush: MessageCodec<DevicePushRequest>['encode'] = PUSH.encode
-export const encodeDeviceWrite: MessageCodec<DeviceWrite>['encode'] = WRITE.encode
-export const decodeDevicePushResponse: MessageCodec<DevicePushResponse>['decode'] = PUSH_RESPONSE.decode
-export const encodeDevicePushResponse: MessageCodec<DevicePushResponse>['encode'] = PUSH_RESPONSE.encode
-export const decodeDevicePull: MessageCodec<DevicePullRequest>['decode'] = PULL.decode
-export const encodeDevicePull: MessageCodec<DevicePullRequest>['encode'] = PULL.encode
-export const decodeDevicePullResponse: MessageCodec<DevicePullResponse>['decode'] = PULL_RESPONSE.decode
-export const encodeDevicePullResponse: MessageCodec<DevicePullResponse>['encode'] = PULL_RESPONSE.encode
-export const decodeDeviceTokenRequest: MessageCodec<DeviceTokenRequest>['decode'] = TOKEN.decode
-export const encodeDeviceTokenRequest: MessageCodec<DeviceTokenRequest>['encode'] = TOKEN.encode
-export const decodeDeviceToken: MessageCodec<{ readonly token: string }>['decode'] = TOKEN_RESPONSE.decode
-export const encodeDeviceToken: MessageCodec<{ readonly token: string }>['encode'] = TOKEN_RESPONSE.encode
-export const decodeSignedDeviceToken: MessageCodec<DeviceToken>['decode'] = SIGNED.decode
-export const encodeSignedDeviceToken: MessageCodec<DeviceToken>['encode'] = SIGNED.encode
+export const DEVICE_TOKEN: MessageCodec<{ readonly token: string }> = message('DeviceTokenResponse', {
+  token: stringField(1),
+})

@@ -11,7 +11,7 @@
  *
  * Source: etcd 3.4 `mvcc/revision.go`, `lease/leasepb`, `auth/store.go`; etcd 3.6 `server/storage/schema`.
  */
-import { EMPTY, readU53, writeU53, type Result } from '../../platform/base/index.ts'
+import { EMPTY, readU53, writeU53 } from '../../platform/base/index.ts'
 import type { MessageCodec } from '../etcd/index.ts'
 import {
   bigInt64Field,
@@ -65,14 +65,14 @@ export function encodeRevision({ main, sub, isDeletion }: EtcdRevision): Uint8Ar
 
 /** A lease as etcd stores it. `remaining` is the checkpointed TTL; 0 means that a new leader restarts the full TTL. */
 export type EtcdLease = { readonly id: bigint; readonly ttl: number; readonly remaining: number }
-const LEASE: MessageCodec<EtcdLease> = message<EtcdLease>('Lease', () => ({ id: 0n, ttl: 0, remaining: 0 }), {
+export const ETCD_LEASE: MessageCodec<EtcdLease> = message('Lease', {
   id: bigInt64Field(1),
   ttl: uint64Field(2),
   remaining: uint64Field(3),
 })
 
 type UserOptions = { readonly noPassword: boolean }
-const USER_OPTIONS: MessageCodec<UserOptions> = message<UserOptions>('UserAddOptions', () => ({ noPassword: false }), {
+const USER_OPTIONS: MessageCodec<UserOptions> = message('UserAddOptions', {
   noPassword: boolField(1),
 })
 /** A user as etcd stores it. `password` is a bcrypt hash. */
@@ -82,17 +82,12 @@ export type EtcdUser = {
   readonly roles: readonly string[]
   readonly options?: UserOptions
 }
-const USER: MessageCodec<EtcdUser> = message<EtcdUser>('User', () => ({ name: '', password: '', roles: [] }), {
+export const ETCD_USER: MessageCodec<EtcdUser> = message('User', {
   name: stringField(1),
   password: stringField(2),
   roles: repeatedField(3, STRING),
   options: messageField(4, USER_OPTIONS),
 })
-
-export const decodeEtcdLease: (bytes: Uint8Array) => Result<EtcdLease> = LEASE.decode
-export const encodeEtcdLease: (lease: EtcdLease) => Uint8Array = LEASE.encode
-export const decodeEtcdUser: (bytes: Uint8Array) => Result<EtcdUser> = USER.decode
-export const encodeEtcdUser: (user: EtcdUser) => Uint8Array = USER.encode
 
 /** Reads an 8-byte number from etcd's `meta` or `auth` bucket. Undefined if missing or out of range. */
 export function etcdNumber(bytes: Uint8Array = EMPTY): number | undefined {

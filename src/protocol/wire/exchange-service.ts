@@ -2,7 +2,7 @@
  * Frames of `skein.v1.Available/Exchange`, a bidirectional stream of anti-entropy messages between a client and one
  * replica. Messages are fragmented, because a log entry can exceed gRPC's message size limit.
  */
-import { concatBytes, EMPTY, err, failure, ok, type Result } from '../../platform/base/index.ts'
+import { concatBytes, err, failure, ok, type Result } from '../../platform/base/index.ts'
 import { boolField, bytesField, message, repeatedField, type MessageCodec } from '../etcd/index.ts'
 import { DOT } from './available-service.ts'
 import type { Dot } from './crdt-types.ts'
@@ -26,19 +26,16 @@ export type ExchangeFrame = {
   readonly markers: readonly Dot[]
 }
 
-const FRAME: MessageCodec<ExchangeFrame> = message<ExchangeFrame>(
-  'ExchangeFrame',
-  () => ({ fragment: EMPTY, more: false, markers: [] }),
-  { fragment: bytesField(1), more: boolField(2), markers: repeatedField(3, DOT) },
-)
-
-export const decodeExchangeFrame: MessageCodec<ExchangeFrame>['decode'] = FRAME.decode
-export const encodeExchangeFrame: MessageCodec<ExchangeFrame>['encode'] = FRAME.encode
+export const EXCHANGE_FRAME: MessageCodec<ExchangeFrame> = message('ExchangeFrame', {
+  fragment: bytesField(1),
+  more: boolField(2),
+  markers: repeatedField(3, DOT),
+})
 
 export function toExchangeFrames(encoded: Uint8Array): readonly Uint8Array[] {
   return Array.from({ length: Math.ceil(encoded.length / FRAGMENT_BYTES) }, (_, i) => {
     const end = (i + 1) * FRAGMENT_BYTES
-    return FRAME.encode({
+    return EXCHANGE_FRAME.encode({
       fragment: encoded.subarray(end - FRAGMENT_BYTES, end),
       more: end < encoded.length,
       markers: [],
@@ -50,7 +47,7 @@ export function toExchangeFrames(encoded: Uint8Array): readonly Uint8Array[] {
 export function createReassembler(): (frame: Uint8Array) => Result<Uint8Array | undefined> {
   let fragments: Uint8Array[] = []
   return (bytes) => {
-    const frame = FRAME.decode(bytes)
+    const frame = EXCHANGE_FRAME.decode(bytes)
     if (!frame.ok) return frame
     const { fragment, more } = frame.value
     // Tiny fragments would cost far more memory than they count towards the limit.

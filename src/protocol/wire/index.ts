@@ -8,17 +8,7 @@
  * every member supports it. Never: does I/O, or knows what a message means to a server. Source: CONTRIBUTING.md,
  * "Feature levels".
  */
-export type { AuthChange, AuthRecord, RoleRecord, UserRecord } from './auth-change.ts'
-export {
-  decodeAuthChange,
-  decodeAuthRecord,
-  decodeRoleRecord,
-  decodeUserRecord,
-  encodeAuthChange,
-  encodeAuthRecord,
-  encodeRoleRecord,
-  encodeUserRecord,
-} from './auth-change.ts'
+export * from './auth-change.ts'
 
 export { lengthWord, MAX_RECORD_BYTES, recordLength } from './record-length.ts'
 export {
@@ -30,16 +20,7 @@ export {
 export { createdAt, firstPage, isWaiterKey, predecessorOf, waitQueueRange, nextPage, waiterKey } from './lock-keys.ts'
 export type { ClusterIdentity } from './cluster-identity.ts'
 export { decodeClusterIdentity, encodeClusterIdentity, IDENTIFY_PATH, IDENTIFY_RESPONSE } from './cluster-identity.ts'
-export type { DescribeResponse } from './session-handshake.ts'
-export {
-  decodeDescribeResponse,
-  DESCRIBE_PATH,
-  encodeDescribeResponse,
-  generationInSessionId,
-  positionInSessionId,
-  RESULTS_PER_SESSION,
-  sessionIdAfter,
-} from './session-handshake.ts'
+export * from './session-handshake.ts'
 export type {
   EventHistoryQuery,
   DaysOfSpace,
@@ -75,41 +56,10 @@ export {
   pinName,
   pinnedRevision,
 } from './history-pins.ts'
-export type { HistoryChange, HistoryRequest, HistoryResponse } from './key-history-service.ts'
-export {
-  decodeHistoryRequest,
-  decodeHistoryResponse,
-  encodeHistoryRequest,
-  encodeHistoryResponse,
-  encodeQuotaForecast,
-  HISTORY_PATH,
-} from './key-history-service.ts'
-export {
-  AWAIT_JOB_PATH,
-  decodeAwaitJobRequest,
-  DO_PATH,
-  encodeAwaitJobRequest,
-  FINISH_UPGRADE_PATH,
-  SET_VOTERS_PATH,
-  decodeSetVotersRequest,
-  encodeSetVotersRequest,
-} from './store-service.ts'
-export {
-  decodeProveKeyRequest,
-  decodeProveKeyResponse,
-  encodeProveKeyRequest,
-  encodeProveKeyResponse,
-  KEY_NONCE_BYTES,
-  PROVE_KEY_PATH,
-} from './cluster-key-proof.ts'
-export {
-  decodeGetKeyRequest,
-  decodeGetKeyResponse,
-  encodeGetKeyRequest,
-  encodeGetKeyResponse,
-  GET_KEY_PATH,
-  MEMBER_METADATA,
-} from './peer-service.ts'
+export * from './key-history-service.ts'
+export * from './store-service.ts'
+export * from './cluster-key-proof.ts'
+export * from './peer-service.ts'
 export type { ClientSession, Command, CommandKind, CommandUser } from './command.ts'
 export type { ClockNote } from './clock-command.ts'
 export { decodeClockNote, encodeClockNote } from './clock-command.ts'
@@ -217,117 +167,12 @@ export {
   shardNameOf,
   shardedSpaceNameOf,
 } from './space-rules.ts'
-export type {
-  AvailableChange,
-  AvailableLagResponse,
-  AvailableOperation,
-  AvailableReadRequest,
-  AvailableReadResponse,
-  AvailableWatchRequest,
-  AvailableWatchResponse,
-  AvailableWriteRequest,
-  AvailableWriteResponse,
-  ReplicaLagView,
-} from './available-service.ts'
-export {
-  AVAILABLE_PATHS,
-  decodeAvailableLag,
-  decodeAvailableReadResponse,
-  decodeAvailableWatchResponse,
-  decodeAvailableRead,
-  decodeAvailableWatch,
-  decodeAvailableWrite,
-  decodeAvailableWriteResponse,
-  encodeAvailableLag,
-  encodeAvailableReadResponse,
-  encodeAvailableWatchResponse,
-  encodeAvailableRead,
-  encodeAvailableWatch,
-  encodeAvailableWrite,
-  encodeAvailableWriteResponse,
-  VALUE_TYPE,
-  WRITE_ACTION,
-} from './available-service.ts'
-export type { DeviceRecord, DeviceResult } from './device-record.ts'
-export { decodeDeviceRecord, encodeDeviceRecord } from './device-record.ts'
-export type {
-  DeviceEntry,
-  DevicePullResponse,
-  DevicePushRequest,
-  DevicePushResponse,
-  DeviceToken,
-  DeviceTokenRequest,
-  DeviceWrite,
-} from './device-service.ts'
-export {
-  decodeDevicePullResponse,
-  decodeDevicePull,
-  decodeDevicePush,
-  decodeDevicePushResponse,
-  decodeDeviceToken,
-  decodeDeviceTokenRequest,
-  decodeSignedDeviceToken,
-  encodeSignedDeviceToken,
-  DEVICE_PATHS,
-  encodeDevicePullResponse,
-  encodeDevicePull,
-  encodeDevicePush,
-  encodeDevicePushResponse,
-  encodeDeviceToken,
-  encodeDeviceTokenRequest,
-  encodeDeviceWrite,
-  PUSH_OUTCOME,
-} from './device-service.ts'
+export * from './available-service.ts'
+export * from './device-record.ts'
+export * from './device-service.ts'
 export type { SpacePermission } from './space-permission.ts'
 export { permissionToNumber, permissionFromNumber } from './space-permission.ts'
-export type {
-  AllowRequest,
-  CreateShardedRequest,
-  SplitSpaceRequest,
-  DrainedView,
-  LeadSpaceRequest,
-  ListSpacesRequest,
-  ShardsRequest,
-  SpaceReplicaView,
-  SpacesResponse,
-  SpaceUsersRequest,
-  SpaceUserView,
-  SpaceView,
-} from './space-service.ts'
-export {
-  decodeAllowRequest,
-  decodeCreateSpaceRequest,
-  decodeCreateShardedRequest,
-  decodeSplitSpaceRequest,
-  decodeDeleteSpaceRequest,
-  decodeListSpacesRequest,
-  decodeShardsRequest,
-  decodeDrainRequest,
-  decodeLeadSpaceRequest,
-  decodeMoveSpaceRequest,
-  decodeSpacesResponse,
-  decodeSpaceUsersRequest,
-  decodeSpaceUsersResponse,
-  encodeAllowRequest,
-  encodeCreateSpaceRequest,
-  encodeCreateShardedRequest,
-  encodeSplitSpaceRequest,
-  encodeDeleteSpaceRequest,
-  encodeListSpacesRequest,
-  encodeShardsRequest,
-  encodeDrainRequest,
-  encodeLeadSpaceRequest,
-  encodeMoveSpaceRequest,
-  encodeSpacesResponse,
-  encodeSpaceUsersRequest,
-  encodeSpaceUsersResponse,
-  FREES_METADATA,
-  FORWARDED_METADATA,
-  RELAY_METADATA,
-  SPACE_METADATA,
-  TRUST_CLOCKS_METADATA,
-  SPACE_PATHS,
-} from './space-service.ts'
+export * from './space-service.ts'
 export type { ShardRedirect } from './shard-redirect.ts'
 export {
   decodeShardRedirect,
@@ -349,8 +194,7 @@ export {
 } from './crdt-codec.ts'
 export {
   createReassembler,
-  decodeExchangeFrame,
-  encodeExchangeFrame,
+  EXCHANGE_FRAME,
   EXCHANGE_WINDOW,
   MAX_EXCHANGE_MESSAGE_BYTES,
   SITE_MARKER_KEY,
@@ -367,16 +211,7 @@ export { isBolt } from './bolt-layout.ts'
 export { openBolt } from './bolt-reader.ts'
 export { writeBolt } from './bolt-writer.ts'
 export type { EtcdBucket } from './etcd-snapshot.ts'
-export {
-  decodeEtcdLease,
-  decodeEtcdUser,
-  decodeRevision,
-  ETCD_BUCKETS,
-  encodeEtcdLease,
-  encodeEtcdUser,
-  encodeRevision,
-  etcdNumber,
-} from './etcd-snapshot.ts'
+export { ETCD_LEASE, ETCD_USER, decodeRevision, ETCD_BUCKETS, encodeRevision, etcdNumber } from './etcd-snapshot.ts'
 export { createPeerEncoder, decodePeerFrame, encodePeerFrame } from './peer-frame.ts'
 export type { Announcement, RelayedReport, ReplicaReport, Report } from './peer-types.ts'
 export { MAX_LEASE_QUERIES, MAX_SPACE_PORTS } from './peer-types.ts'
@@ -390,62 +225,10 @@ export type {
   SpacePort,
   SnapshotPair,
 } from './peer-types.ts'
-export type { BlobRange } from './blob-service.ts'
-export { BLOB_PATHS, decodeBlobRange, encodeBlobRange } from './blob-service.ts'
-export type {
-  CheckFilesRequest,
-  CheckFilesResponse,
-  ServerBlobStats,
-  LostObject,
-  BlobStatsResponse,
-  PlacementGroupStats,
-} from './objects-check.ts'
-export {
-  decodeCheckFilesRequest,
-  decodeCheckFilesResponse,
-  decodeBlobStatsResponse,
-  encodeCheckFilesRequest,
-  encodeCheckFilesResponse,
-  encodeBlobStatsResponse,
-} from './objects-check.ts'
-export type {
-  PinAction,
-  PinResponse,
-  ObjectBlob,
-  RestoreBucketRequest,
-  RestoreObjectRequest,
-  RestoreKeyRequest,
-  RestoreResponse,
-} from './objects-backup.ts'
-export {
-  decodePinRequest,
-  decodePinResponse,
-  decodeObjectBlob,
-  decodeRestoreBucketRequest,
-  decodeRestoreObjectRequest,
-  decodeRestoreKeyRequest,
-  decodeRestoreResponse,
-  encodePinRequest,
-  NOTE_BACKUP_REQUEST,
-  encodePinResponse,
-  encodeObjectBlob,
-  encodeRestoreBucketRequest,
-  encodeRestoreObjectRequest,
-  encodeRestoreKeyRequest,
-  encodeRestoreResponse,
-  OBJECT_BACKUP_PATHS,
-} from './objects-backup.ts'
-export type { BucketCounts, FilesEntry, FilesRequest, FilesResponse } from './objects-service.ts'
-export {
-  decodeFilesRequest,
-  decodeFilesResponse,
-  encodeFilesRequest,
-  encodeFilesResponse,
-  FILES_PATHS,
-  NO_COUNTS,
-  PUBLIC_ACCESS_REQUEST,
-  PUBLIC_ACCESS_RESPONSE,
-} from './objects-service.ts'
+export * from './blob-service.ts'
+export * from './objects-check.ts'
+export * from './objects-backup.ts'
+export * from './objects-service.ts'
 export {
   BREAK_FAULT_MS,
   BREAK_PATH,
@@ -458,55 +241,8 @@ export {
   type BreakServer,
   type BreakState,
 } from './fault-injection-protocol.ts'
-export type {
-  PresignRequest,
-  PresignResponse,
-  ListedEntry,
-  ListFilesRequest,
-  ListFilesResponse,
-  MeasureRequest,
-  MeasureResponse,
-  ObjectVersionView,
-} from './objects-browse.ts'
-export {
-  decodePresignRequest,
-  decodePresignResponse,
-  decodeListFilesRequest,
-  decodeListFilesResponse,
-  decodeMeasureRequest,
-  decodeMeasureResponse,
-  encodePresignRequest,
-  encodePresignResponse,
-  encodeListFilesRequest,
-  encodeListFilesResponse,
-  encodeMeasureRequest,
-  encodeMeasureResponse,
-  decodeObjectVersionsRequest,
-  decodeObjectVersionsResponse,
-  encodeObjectVersionsRequest,
-  encodeObjectVersionsResponse,
-  decodeDeleteObjectRequest,
-  encodeDeleteObjectRequest,
-} from './objects-browse.ts'
-export type {
-  Expiration,
-  VersioningRequest,
-  VersioningResponse,
-  RuleFlaw,
-  RuleSummary,
-  UndeleteRequest,
-  UndeleteResponse,
-} from './objects-versioning.ts'
-export {
-  decodeVersioningRequest,
-  decodeVersioningResponse,
-  decodeUndeleteRequest,
-  decodeUndeleteResponse,
-  encodeVersioningRequest,
-  encodeVersioningResponse,
-  encodeUndeleteRequest,
-  encodeUndeleteResponse,
-} from './objects-versioning.ts'
+export * from './objects-browse.ts'
+export * from './objects-versioning.ts'
 export { alwaysWrites, CALL_EFFECTS } from './call-effects.ts'
 export type { Batch, PackedJob, Segment } from './packed-jobs.ts'
 export {
@@ -574,5 +310,4 @@ export {
   slotOf,
   splitSlotName,
 } from './scaling.ts'
-export type { ScalingStatus, SetPolicyRequest } from './scaling-service.ts'
-export { SCALING_PATHS, SCALING_STATUS, SCALING_STATUS_REQUEST, SET_POLICY_REQUEST } from './scaling-service.ts'
+export * from './scaling-service.ts'

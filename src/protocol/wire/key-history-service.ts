@@ -9,6 +9,7 @@ import {
   bytesField,
   KEY_VALUE,
   message,
+  optional,
   messageField,
   repeatedField,
   stringField,
@@ -68,31 +69,18 @@ export type HistoryResponse = {
   readonly quotaBytes?: number
 }
 
-const REQUEST: MessageCodec<HistoryRequest> = message<HistoryRequest>(
-  'HistoryRequest',
-  () => ({
-    key: EMPTY,
-    rangeEnd: EMPTY,
-    revision: 0,
-    sub: 0,
-    afterMs: 0,
-    withinMs: 0,
-    newestFirst: false,
-    boundsOnly: false,
-  }),
-  {
-    key: bytesField(1),
-    rangeEnd: bytesField(2),
-    revision: uint64Field(3),
-    sub: uint64Field(4),
-    afterMs: uint64Field(5),
-    withinMs: uint64Field(6),
-    newestFirst: boolField(7),
-    boundsOnly: boolField(8),
-    addedBytes: uint64Field(9),
-    pinnedRevision: uint64Field(10),
-  },
-)
+export const HISTORY_REQUEST: MessageCodec<HistoryRequest> = message('HistoryRequest', {
+  key: bytesField(1),
+  rangeEnd: bytesField(2),
+  revision: uint64Field(3),
+  sub: uint64Field(4),
+  afterMs: uint64Field(5),
+  withinMs: uint64Field(6),
+  newestFirst: boolField(7),
+  boundsOnly: boolField(8),
+  addedBytes: optional(uint64Field(9)),
+  pinnedRevision: optional(uint64Field(10)),
+})
 
 /** Returns a fresh empty KeyValue each time, because the protobuf decoder fills it in place. */
 const keyValue = (): KeyValue => ({
@@ -104,46 +92,33 @@ const keyValue = (): KeyValue => ({
   lease: 0n,
 })
 
-const CHANGE: MessageCodec<HistoryChange> = message<HistoryChange>(
+const CHANGE: MessageCodec<HistoryChange> = message(
   'HistoryChange',
-  () => ({ kv: keyValue(), isDeletion: false, timeMs: 0, user: '' }),
-  { kv: messageField(1, KEY_VALUE), isDeletion: boolField(2), timeMs: uint64Field(3), user: stringField(4) },
+  {
+    // Unlike other message fields, `kv` is never missing: `empty` supplies it.
+    kv: { ...messageField(1, KEY_VALUE), shape: 'scalar' },
+    isDeletion: boolField(2),
+    timeMs: uint64Field(3),
+    user: stringField(4),
+  },
+  { empty: () => ({ kv: keyValue(), isDeletion: false, timeMs: 0, user: '' }) },
 )
 
 type Forecast = Pick<HistoryResponse, 'neededBytes' | 'quotaBytes'>
 
-const FORECAST_FIELDS = { neededBytes: uint64Field(10), quotaBytes: uint64Field(11) } as const
-const FORECAST: MessageCodec<Forecast> = message<Forecast>('HistoryResponse', () => ({}), FORECAST_FIELDS)
+const FORECAST_FIELDS = { neededBytes: optional(uint64Field(10)), quotaBytes: optional(uint64Field(11)) } as const
+/** The fields that a server appends to the store's response. */
+export const QUOTA_FORECAST: MessageCodec<Forecast> = message('HistoryResponse', FORECAST_FIELDS)
 
 /** Field 1 is etcd's response header, which the server prepends. */
-const RESPONSE: MessageCodec<HistoryResponse> = message<HistoryResponse>(
-  'HistoryResponse',
-  () => ({
-    changes: [],
-    nextRevision: 0,
-    nextSub: 0,
-    isCut: false,
-    revisionThen: 0,
-    oldestRevision: 0,
-    oldestMs: 0,
-    newestRevision: 0,
-  }),
-  {
-    changes: repeatedField(2, CHANGE),
-    nextRevision: uint64Field(3),
-    nextSub: uint64Field(4),
-    isCut: boolField(5),
-    revisionThen: uint64Field(6),
-    oldestRevision: uint64Field(7),
-    oldestMs: uint64Field(8),
-    newestRevision: uint64Field(9),
-    ...FORECAST_FIELDS,
-  },
-)
-
-export const decodeHistoryRequest: MessageCodec<HistoryRequest>['decode'] = REQUEST.decode
-export const encodeHistoryRequest: MessageCodec<HistoryRequest>['encode'] = REQUEST.encode
-/** Encodes the fields that a server appends to the store's response. */
-export const encodeQuotaForecast: MessageCodec<Forecast>['encode'] = FORECAST.encode
-export const decodeHistoryResponse: MessageCodec<HistoryResponse>['decode'] = RESPONSE.decode
-export const encodeHistoryResponse: MessageCodec<HistoryResponse>['encode'] = RESPONSE.encode
+export const HISTORY_RESPONSE: MessageCodec<HistoryResponse> = message('HistoryResponse', {
+  changes: repeatedField(2, CHANGE),
+  nextRevision: uint64Field(3),
+  nextSub: uint64Field(4),
+  isCut: boolField(5),
+  revisionThen: uint64Field(6),
+  oldestRevision: uint64Field(7),
+  oldestMs: uint64Field(8),
+  newestRevision: uint64Field(9),
+  ...FORECAST_FIELDS,
+})

@@ -41,25 +41,19 @@ export type PinResponse = { readonly revision: number }
 
 /** `madeMs` is when the backup was made, in Unix milliseconds. 0 means now. */
 type NoteBackupRequest = { readonly madeMs: number }
-export const NOTE_BACKUP_REQUEST: MessageCodec<NoteBackupRequest> = message<NoteBackupRequest>(
-  'NoteBackupRequest',
-  () => ({ madeMs: 0 }),
-  { madeMs: uint64Field(1) },
-)
+export const NOTE_BACKUP_REQUEST: MessageCodec<NoteBackupRequest> = message('NoteBackupRequest', {
+  madeMs: uint64Field(1),
+})
 
 type WirePinRequest = { readonly id: string; readonly act: string }
-const PIN_REQUEST: MessageCodec<WirePinRequest> = message<WirePinRequest>('HoldRequest', () => ({ id: '', act: '' }), {
+export const PIN_REQUEST: MessageCodec<WirePinRequest> = message('HoldRequest', {
   id: stringField(1),
   act: stringField(2),
 })
-const PIN_RESPONSE: MessageCodec<PinResponse> = message<PinResponse>('HoldResponse', () => ({ revision: 0 }), {
+export const PIN_RESPONSE: MessageCodec<PinResponse> = message('HoldResponse', {
   revision: uint64Field(1),
 })
-
-export const decodePinRequest: MessageCodec<WirePinRequest>['decode'] = PIN_REQUEST.decode
 export const encodePinRequest = (request: PinRequest): Uint8Array => PIN_REQUEST.encode(request)
-export const decodePinResponse: MessageCodec<PinResponse>['decode'] = PIN_RESPONSE.decode
-export const encodePinResponse: MessageCodec<PinResponse>['encode'] = PIN_RESPONSE.encode
 
 /** A blob uploaded for an object being restored. The backup pin `hold` protects it until the object is written. */
 export type ObjectBlob = {
@@ -67,12 +61,10 @@ export type ObjectBlob = {
   /** Identifies the object among those restored under the same backup pin: 32 hex digits. */
   readonly file: string
 }
-const OBJECT_BLOB: MessageCodec<ObjectBlob> = message<ObjectBlob>('FileBlob', () => ({ hold: '', file: '' }), {
+export const OBJECT_BLOB: MessageCodec<ObjectBlob> = message('FileBlob', {
   hold: stringField(1),
   file: stringField(2),
 })
-export const decodeObjectBlob: MessageCodec<ObjectBlob>['decode'] = OBJECT_BLOB.decode
-export const encodeObjectBlob: MessageCodec<ObjectBlob>['encode'] = OBJECT_BLOB.encode
 
 export type RestoreObjectRequest = ObjectBlob & {
   readonly bucket: string
@@ -90,35 +82,18 @@ export type RestoreObjectRequest = ObjectBlob & {
   /** A dry run before the upload: only reports whether the restore would write this object. */
   readonly asks: boolean
 }
-const RESTORE_OBJECT: MessageCodec<RestoreObjectRequest> = message<RestoreObjectRequest>(
-  'RestoreFileRequest',
-  () => ({
-    hold: '',
-    file: '',
-    bucket: '',
-    key: new Uint8Array(0),
-    head: new Uint8Array(0),
-    content: new Uint8Array(0),
-    blobs: new Uint8Array(0),
-    replaces: false,
-    isOld: false,
-    asks: false,
-  }),
-  {
-    hold: stringField(1),
-    file: stringField(2),
-    bucket: stringField(3),
-    key: bytesField(4),
-    head: bytesField(5),
-    content: bytesField(6),
-    blobs: bytesField(7),
-    replaces: boolField(8),
-    isOld: boolField(9),
-    asks: boolField(10),
-  },
-)
-export const decodeRestoreObjectRequest: MessageCodec<RestoreObjectRequest>['decode'] = RESTORE_OBJECT.decode
-export const encodeRestoreObjectRequest: MessageCodec<RestoreObjectRequest>['encode'] = RESTORE_OBJECT.encode
+export const RESTORE_OBJECT_REQUEST: MessageCodec<RestoreObjectRequest> = message('RestoreFileRequest', {
+  hold: stringField(1),
+  file: stringField(2),
+  bucket: stringField(3),
+  key: bytesField(4),
+  head: bytesField(5),
+  content: bytesField(6),
+  blobs: bytesField(7),
+  replaces: boolField(8),
+  isOld: boolField(9),
+  asks: boolField(10),
+})
 
 export type RestoreBucketRequest = {
   readonly bucket: string
@@ -136,22 +111,17 @@ export type RestoreBucketRequest = {
 }
 type WholeBucket = Required<RestoreBucketRequest>
 const NO_SETTINGS = { rules: new Uint8Array(0), policy: new Uint8Array(0) } as const
-const RESTORE_BUCKET: MessageCodec<WholeBucket> = message<WholeBucket>(
-  'RestoreBucketRequest',
-  () => ({ bucket: '', record: new Uint8Array(0), readers: [], writers: [], opens: false, ...NO_SETTINGS }),
-  {
-    bucket: stringField(1),
-    record: bytesField(2),
-    readers: repeatedField(3, STRING),
-    writers: repeatedField(4, STRING),
-    opens: boolField(5),
-    rules: bytesField(6),
-    policy: bytesField(7),
-  },
-)
-export const decodeRestoreBucketRequest: MessageCodec<RestoreBucketRequest>['decode'] = RESTORE_BUCKET.decode
+export const RESTORE_BUCKET_REQUEST: MessageCodec<WholeBucket> = message('RestoreBucketRequest', {
+  bucket: stringField(1),
+  record: bytesField(2),
+  readers: repeatedField(3, STRING),
+  writers: repeatedField(4, STRING),
+  opens: boolField(5),
+  rules: bytesField(6),
+  policy: bytesField(7),
+})
 export const encodeRestoreBucketRequest = (request: RestoreBucketRequest): Uint8Array =>
-  RESTORE_BUCKET.encode({ ...NO_SETTINGS, ...request })
+  RESTORE_BUCKET_REQUEST.encode({ ...NO_SETTINGS, ...request })
 
 export type RestoreKeyRequest = {
   /** The access key id. */
@@ -161,13 +131,11 @@ export type RestoreKeyRequest = {
   /** The access key's owner. Empty for root's keys, and for keys created before the cluster had users. */
   readonly user: string
 }
-const RESTORE_KEY: MessageCodec<RestoreKeyRequest> = message<RestoreKeyRequest>(
-  'RestoreKeyRequest',
-  () => ({ id: '', record: new Uint8Array(0), user: '' }),
-  { id: stringField(1), record: bytesField(2), user: stringField(3) },
-)
-export const decodeRestoreKeyRequest: MessageCodec<RestoreKeyRequest>['decode'] = RESTORE_KEY.decode
-export const encodeRestoreKeyRequest: MessageCodec<RestoreKeyRequest>['encode'] = RESTORE_KEY.encode
+export const RESTORE_KEY_REQUEST: MessageCodec<RestoreKeyRequest> = message('RestoreKeyRequest', {
+  id: stringField(1),
+  record: bytesField(2),
+  user: stringField(3),
+})
 
 export type RestoreResponse = {
   /** False if the object, bucket or access key already existed and was not restored. */
@@ -196,20 +164,15 @@ const OPTIONAL = {
   expiresMs: 0,
   ruleId: '',
 } as const
-const RESTORE_RESPONSE: MessageCodec<WholeResponse> = message<WholeResponse>(
-  'RestoreResponse',
-  () => ({ isNew: false, missingUsers: [], ...OPTIONAL }),
-  {
-    isNew: boolField(1),
-    missingUsers: repeatedField(2, STRING),
-    isLeftOut: boolField(3),
-    wasClosed: boolField(4),
-    hasSameRules: boolField(5),
-    expiresMs: uint64Field(6),
-    ruleId: stringField(7),
-    hasSamePolicy: boolField(8),
-  },
-)
-export const decodeRestoreResponse: MessageCodec<WholeResponse>['decode'] = RESTORE_RESPONSE.decode
+export const RESTORE_RESPONSE: MessageCodec<WholeResponse> = message('RestoreResponse', {
+  isNew: boolField(1),
+  missingUsers: repeatedField(2, STRING),
+  isLeftOut: boolField(3),
+  wasClosed: boolField(4),
+  hasSameRules: boolField(5),
+  expiresMs: uint64Field(6),
+  ruleId: stringField(7),
+  hasSamePolicy: boolField(8),
+})
 export const encodeRestoreResponse = (response: RestoreResponse): Uint8Array =>
   RESTORE_RESPONSE.encode({ ...OPTIONAL, ...response })

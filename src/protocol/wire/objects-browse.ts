@@ -3,7 +3,7 @@
  * change; fields may be added.
  */
 import type { MessageCodec } from '../etcd/index.ts'
-import { boolField, bytesField, message, repeatedField, stringField, uint64Field } from '../etcd/index.ts'
+import { boolField, bytesField, message, optional, repeatedField, stringField, uint64Field } from '../etcd/index.ts'
 
 export type ListFilesRequest = {
   readonly bucket: string
@@ -24,26 +24,21 @@ export type ListedEntry = {
 /** One page of a bucket listing. `next` is the pagination token, empty on the last page. */
 export type ListFilesResponse = { readonly entries: readonly ListedEntry[]; readonly next: Uint8Array }
 
-const LIST_REQUEST: MessageCodec<ListFilesRequest> = message<ListFilesRequest>(
-  'ListFilesRequest',
-  () => ({ bucket: '', prefix: new Uint8Array(0), after: new Uint8Array(0), most: 0 }),
-  { bucket: stringField(1), prefix: bytesField(2), after: bytesField(3), most: uint64Field(4) },
-)
-const LISTED_ENTRY: MessageCodec<ListedEntry> = message<ListedEntry>(
-  'ListedEntry',
-  () => ({ name: new Uint8Array(0), sizeBytes: 0, modifiedMs: 0 }),
-  { name: bytesField(1), sizeBytes: uint64Field(2), modifiedMs: uint64Field(3) },
-)
-const LIST_RESPONSE: MessageCodec<ListFilesResponse> = message<ListFilesResponse>(
-  'ListFilesResponse',
-  () => ({ entries: [], next: new Uint8Array(0) }),
-  { entries: repeatedField(1, LISTED_ENTRY), next: bytesField(2) },
-)
-
-export const decodeListFilesRequest: MessageCodec<ListFilesRequest>['decode'] = LIST_REQUEST.decode
-export const encodeListFilesRequest: MessageCodec<ListFilesRequest>['encode'] = LIST_REQUEST.encode
-export const decodeListFilesResponse: MessageCodec<ListFilesResponse>['decode'] = LIST_RESPONSE.decode
-export const encodeListFilesResponse: MessageCodec<ListFilesResponse>['encode'] = LIST_RESPONSE.encode
+export const LIST_FILES_REQUEST: MessageCodec<ListFilesRequest> = message('ListFilesRequest', {
+  bucket: stringField(1),
+  prefix: bytesField(2),
+  after: bytesField(3),
+  most: uint64Field(4),
+})
+const LISTED_ENTRY: MessageCodec<ListedEntry> = message('ListedEntry', {
+  name: bytesField(1),
+  sizeBytes: uint64Field(2),
+  modifiedMs: uint64Field(3),
+})
+export const LIST_FILES_RESPONSE: MessageCodec<ListFilesResponse> = message('ListFilesResponse', {
+  entries: repeatedField(1, LISTED_ENTRY),
+  next: bytesField(2),
+})
 
 export type MeasureRequest = {
   readonly bucket: string
@@ -57,21 +52,16 @@ export type MeasureRequest = {
  */
 export type MeasureResponse = { readonly files: number; readonly sizeBytes: number; readonly next: Uint8Array }
 
-const MEASURE_REQUEST: MessageCodec<MeasureRequest> = message<MeasureRequest>(
-  'MeasureRequest',
-  () => ({ bucket: '', prefix: new Uint8Array(0), after: new Uint8Array(0) }),
-  { bucket: stringField(1), prefix: bytesField(2), after: bytesField(3) },
-)
-const MEASURE_RESPONSE: MessageCodec<MeasureResponse> = message<MeasureResponse>(
-  'MeasureResponse',
-  () => ({ files: 0, sizeBytes: 0, next: new Uint8Array(0) }),
-  { files: uint64Field(1), sizeBytes: uint64Field(2), next: bytesField(3) },
-)
-
-export const decodeMeasureRequest: MessageCodec<MeasureRequest>['decode'] = MEASURE_REQUEST.decode
-export const encodeMeasureRequest: MessageCodec<MeasureRequest>['encode'] = MEASURE_REQUEST.encode
-export const decodeMeasureResponse: MessageCodec<MeasureResponse>['decode'] = MEASURE_RESPONSE.decode
-export const encodeMeasureResponse: MessageCodec<MeasureResponse>['encode'] = MEASURE_RESPONSE.encode
+export const MEASURE_REQUEST: MessageCodec<MeasureRequest> = message('MeasureRequest', {
+  bucket: stringField(1),
+  prefix: bytesField(2),
+  after: bytesField(3),
+})
+export const MEASURE_RESPONSE: MessageCodec<MeasureResponse> = message('MeasureResponse', {
+  files: uint64Field(1),
+  sizeBytes: uint64Field(2),
+  next: bytesField(3),
+})
 
 export type PresignRequest = {
   readonly bucket: string
@@ -93,29 +83,20 @@ export type PresignRequest = {
  */
 export type PresignResponse = { readonly path: string; readonly isUpload: boolean; readonly validSeconds?: number }
 
-const PRESIGN_REQUEST: MessageCodec<PresignRequest> = message<PresignRequest>(
-  'AddressRequest',
-  () => ({ bucket: '', key: new Uint8Array(0), host: '', uploadOrigin: '' }),
-  {
-    bucket: stringField(1),
-    key: bytesField(2),
-    host: stringField(3),
-    uploadOrigin: stringField(4),
-    validSeconds: uint64Field(5),
-    version: stringField(6),
-    isInline: boolField(7),
-  },
-)
-const PRESIGN_RESPONSE: MessageCodec<PresignResponse> = message<PresignResponse>(
-  'AddressResponse',
-  () => ({ path: '', isUpload: false }),
-  { path: stringField(1), isUpload: boolField(2), validSeconds: uint64Field(3) },
-)
-
-export const decodePresignRequest: MessageCodec<PresignRequest>['decode'] = PRESIGN_REQUEST.decode
-export const encodePresignRequest: MessageCodec<PresignRequest>['encode'] = PRESIGN_REQUEST.encode
-export const decodePresignResponse: MessageCodec<PresignResponse>['decode'] = PRESIGN_RESPONSE.decode
-export const encodePresignResponse: MessageCodec<PresignResponse>['encode'] = PRESIGN_RESPONSE.encode
+export const PRESIGN_REQUEST: MessageCodec<PresignRequest> = message('AddressRequest', {
+  bucket: stringField(1),
+  key: bytesField(2),
+  host: stringField(3),
+  uploadOrigin: stringField(4),
+  validSeconds: optional(uint64Field(5)),
+  version: optional(stringField(6)),
+  isInline: optional(boolField(7)),
+})
+export const PRESIGN_RESPONSE: MessageCodec<PresignResponse> = message('AddressResponse', {
+  path: stringField(1),
+  isUpload: boolField(2),
+  validSeconds: optional(uint64Field(3)),
+})
 
 export type ObjectVersionsRequest = {
   readonly bucket: string
@@ -139,39 +120,29 @@ export type ObjectVersionView = {
 /** One page of an object's versions, newest first. The pagination token `next` is empty on the last. */
 export type ObjectVersionsResponse = { readonly versions: readonly ObjectVersionView[]; readonly next: string }
 
-const VERSIONS_REQUEST: MessageCodec<ObjectVersionsRequest> = message<ObjectVersionsRequest>(
-  'ObjectVersionsRequest',
-  () => ({ bucket: '', key: new Uint8Array(0), after: '', most: 0 }),
-  { bucket: stringField(1), key: bytesField(2), after: stringField(3), most: uint64Field(4) },
-)
-const OBJECT_HEADER: MessageCodec<ObjectHeader> = message<ObjectHeader>(
-  'ObjectHeader',
-  () => ({ name: '', value: new Uint8Array(0) }),
-  { name: stringField(1), value: bytesField(2) },
-)
-const OBJECT_VERSION: MessageCodec<ObjectVersionView> = message<ObjectVersionView>(
-  'ObjectVersion',
-  () => ({ version: '', isLatest: false, isDeleteMarker: false, sizeBytes: 0, modifiedMs: 0, etag: '', headers: [] }),
-  {
-    version: stringField(1),
-    isLatest: boolField(2),
-    isDeleteMarker: boolField(3),
-    sizeBytes: uint64Field(4),
-    modifiedMs: uint64Field(5),
-    etag: stringField(6),
-    headers: repeatedField(7, OBJECT_HEADER),
-  },
-)
-const VERSIONS_RESPONSE: MessageCodec<ObjectVersionsResponse> = message<ObjectVersionsResponse>(
-  'ObjectVersionsResponse',
-  () => ({ versions: [], next: '' }),
-  { versions: repeatedField(1, OBJECT_VERSION), next: stringField(2) },
-)
-
-export const decodeObjectVersionsRequest: MessageCodec<ObjectVersionsRequest>['decode'] = VERSIONS_REQUEST.decode
-export const encodeObjectVersionsRequest: MessageCodec<ObjectVersionsRequest>['encode'] = VERSIONS_REQUEST.encode
-export const decodeObjectVersionsResponse: MessageCodec<ObjectVersionsResponse>['decode'] = VERSIONS_RESPONSE.decode
-export const encodeObjectVersionsResponse: MessageCodec<ObjectVersionsResponse>['encode'] = VERSIONS_RESPONSE.encode
+export const OBJECT_VERSIONS_REQUEST: MessageCodec<ObjectVersionsRequest> = message('ObjectVersionsRequest', {
+  bucket: stringField(1),
+  key: bytesField(2),
+  after: stringField(3),
+  most: uint64Field(4),
+})
+const OBJECT_HEADER: MessageCodec<ObjectHeader> = message('ObjectHeader', {
+  name: stringField(1),
+  value: bytesField(2),
+})
+const OBJECT_VERSION: MessageCodec<ObjectVersionView> = message('ObjectVersion', {
+  version: stringField(1),
+  isLatest: boolField(2),
+  isDeleteMarker: boolField(3),
+  sizeBytes: uint64Field(4),
+  modifiedMs: uint64Field(5),
+  etag: stringField(6),
+  headers: repeatedField(7, OBJECT_HEADER),
+})
+export const OBJECT_VERSIONS_RESPONSE: MessageCodec<ObjectVersionsResponse> = message('ObjectVersionsResponse', {
+  versions: repeatedField(1, OBJECT_VERSION),
+  next: stringField(2),
+})
 
 export type DeleteObjectRequest = {
   readonly bucket: string
@@ -180,11 +151,8 @@ export type DeleteObjectRequest = {
   readonly ifMatch: string
 }
 
-const DELETE_REQUEST: MessageCodec<DeleteObjectRequest> = message<DeleteObjectRequest>(
-  'DeleteObjectRequest',
-  () => ({ bucket: '', key: new Uint8Array(0), ifMatch: '' }),
-  { bucket: stringField(1), key: bytesField(2), ifMatch: stringField(3) },
-)
-
-export const decodeDeleteObjectRequest: MessageCodec<DeleteObjectRequest>['decode'] = DELETE_REQUEST.decode
-export const encodeDeleteObjectRequest: MessageCodec<DeleteObjectRequest>['encode'] = DELETE_REQUEST.encode
+export const DELETE_OBJECT_REQUEST: MessageCodec<DeleteObjectRequest> = message('DeleteObjectRequest', {
+  bucket: stringField(1),
+  key: bytesField(2),
+  ifMatch: stringField(3),
+})

@@ -69,52 +69,35 @@ export type CheckFilesResponse = {
   readonly missing: number
 }
 
-const CHECK_REQUEST: MessageCodec<CheckFilesRequest> = message<CheckFilesRequest>(
-  'CheckFilesRequest',
-  () => ({ without: [], after: new Uint8Array(0), bucket: '' }),
-  { without: repeatedField(1, BIG_UINT64), after: bytesField(2), bucket: stringField(3) },
-)
-const LOST_OBJECT: MessageCodec<LostObject> = message<LostObject>(
-  'LostFile',
-  () => ({ bucket: '', key: new Uint8Array(0), sizeBytes: 0, lostBytes: 0, version: '' }),
-  {
-    bucket: stringField(1),
-    key: bytesField(2),
-    sizeBytes: uint64Field(3),
-    lostBytes: uint64Field(4),
-    version: stringField(5),
-  },
-)
-const SERVER_BLOB_STATS: MessageCodec<ServerBlobStats> = message<ServerBlobStats>(
-  'FilesServer',
-  () => ({ memberId: 0n, isAway: false, parts: 0, bytes: 0, late: 0, unchecked: 0, isFull: false }),
-  {
-    memberId: bigUint64Field(1),
-    isAway: boolField(2),
-    parts: uint64Field(3),
-    bytes: uint64Field(4),
-    late: uint64Field(5),
-    unchecked: uint64Field(6),
-    isFull: boolField(7),
-  },
-)
-const CHECK_RESPONSE: MessageCodec<CheckFilesResponse> = message<CheckFilesResponse>(
-  'CheckFilesResponse',
-  () => ({ files: [], next: new Uint8Array(0), servers: [], nameCopies: 0, nameCopiesLeft: 0, missing: 0 }),
-  {
-    files: repeatedField(1, LOST_OBJECT),
-    next: bytesField(2),
-    servers: repeatedField(3, SERVER_BLOB_STATS),
-    nameCopies: uint64Field(4),
-    nameCopiesLeft: uint64Field(5),
-    missing: uint64Field(6),
-  },
-)
-
-export const decodeCheckFilesRequest: MessageCodec<CheckFilesRequest>['decode'] = CHECK_REQUEST.decode
-export const encodeCheckFilesRequest: MessageCodec<CheckFilesRequest>['encode'] = CHECK_REQUEST.encode
-export const decodeCheckFilesResponse: MessageCodec<CheckFilesResponse>['decode'] = CHECK_RESPONSE.decode
-export const encodeCheckFilesResponse: MessageCodec<CheckFilesResponse>['encode'] = CHECK_RESPONSE.encode
+export const CHECK_FILES_REQUEST: MessageCodec<CheckFilesRequest> = message('CheckFilesRequest', {
+  without: repeatedField(1, BIG_UINT64),
+  after: bytesField(2),
+  bucket: stringField(3),
+})
+const LOST_OBJECT: MessageCodec<LostObject> = message('LostFile', {
+  bucket: stringField(1),
+  key: bytesField(2),
+  sizeBytes: uint64Field(3),
+  lostBytes: uint64Field(4),
+  version: stringField(5),
+})
+const SERVER_BLOB_STATS: MessageCodec<ServerBlobStats> = message('FilesServer', {
+  memberId: bigUint64Field(1),
+  isAway: boolField(2),
+  parts: uint64Field(3),
+  bytes: uint64Field(4),
+  late: uint64Field(5),
+  unchecked: uint64Field(6),
+  isFull: boolField(7),
+})
+export const CHECK_FILES_RESPONSE: MessageCodec<CheckFilesResponse> = message('CheckFilesResponse', {
+  files: repeatedField(1, LOST_OBJECT),
+  next: bytesField(2),
+  servers: repeatedField(3, SERVER_BLOB_STATS),
+  nameCopies: uint64Field(4),
+  nameCopiesLeft: uint64Field(5),
+  missing: uint64Field(6),
+})
 
 /** A server's blob statistics for one placement group. */
 export type PlacementGroupStats = {
@@ -131,22 +114,14 @@ export type BlobStatsResponse = {
   readonly roomAndOne: number
 }
 
-const PLACEMENT_GROUP_STATS: MessageCodec<PlacementGroupStats> = message<PlacementGroupStats>(
-  'ShardTally',
-  () => ({ shard: 0, blobs: 0, bytes: 0, late: 0, lost: 0 }),
-  {
-    shard: uint64Field(1),
-    blobs: uint64Field(2),
-    bytes: uint64Field(3),
-    late: uint64Field(4),
-    lost: uint64Field(5),
-  },
-)
-const BLOB_STATS_RESPONSE: MessageCodec<BlobStatsResponse> = message<BlobStatsResponse>(
-  'ShardTallies',
-  () => ({ shards: [], roomAndOne: 0 }),
-  { shards: repeatedField(1, PLACEMENT_GROUP_STATS), roomAndOne: uint64Field(2) },
-)
-
-export const decodeBlobStatsResponse: MessageCodec<BlobStatsResponse>['decode'] = BLOB_STATS_RESPONSE.decode
-export const encodeBlobStatsResponse: MessageCodec<BlobStatsResponse>['encode'] = BLOB_STATS_RESPONSE.encode
+const PLACEMENT_GROUP_STATS: MessageCodec<PlacementGroupStats> = message('ShardTally', {
+  shard: uint64Field(1),
+  blobs: uint64Field(2),
+  bytes: uint64Field(3),
+  late: uint64Field(4),
+  lost: uint64Field(5),
+})
+export const BLOB_STATS_RESPONSE: MessageCodec<BlobStatsResponse> = message('ShardTallies', {
+  shards: repeatedField(1, PLACEMENT_GROUP_STATS),
+  roomAndOne: uint64Field(2),
+})

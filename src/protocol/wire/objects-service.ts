@@ -80,49 +80,37 @@ export type FilesEntry = BucketCounts & {
 /** The buckets, access keys or users that the call listed or changed. */
 export type FilesResponse = { readonly entries: readonly FilesEntry[] }
 
-const FILES_REQUEST: MessageCodec<FilesRequest> = message<FilesRequest>(
-  'FilesRequest',
-  () => ({ name: '', user: '', right: 0 }),
-  { name: stringField(1), user: stringField(2), right: uint64Field(3) },
-)
-const FILES_ENTRY: MessageCodec<FilesEntry> = message<FilesEntry>(
-  'FilesEntry',
-  () => ({ name: '', createdMs: 0, secret: '', user: '', right: 0, publicPrefixes: [], ...NO_COUNTS }),
-  {
-    name: stringField(1),
-    createdMs: uint64Field(2),
-    secret: stringField(3),
-    user: stringField(4),
-    right: uint64Field(5),
-    countedMs: uint64Field(6),
-    objects: uint64Field(7),
-    bytes: uint64Field(8),
-    oldVersions: uint64Field(9),
-    oldBytes: uint64Field(10),
-    publicPrefixes: repeatedField(11, STRING),
-  },
-)
-const FILES_RESPONSE: MessageCodec<FilesResponse> = message<FilesResponse>('FilesResponse', () => ({ entries: [] }), {
+export const FILES_REQUEST: MessageCodec<FilesRequest> = message('FilesRequest', {
+  name: stringField(1),
+  user: stringField(2),
+  right: uint64Field(3),
+})
+const FILES_ENTRY: MessageCodec<FilesEntry> = message('FilesEntry', {
+  name: stringField(1),
+  createdMs: uint64Field(2),
+  secret: stringField(3),
+  user: stringField(4),
+  right: uint64Field(5),
+  countedMs: uint64Field(6),
+  objects: uint64Field(7),
+  bytes: uint64Field(8),
+  oldVersions: uint64Field(9),
+  oldBytes: uint64Field(10),
+  publicPrefixes: repeatedField(11, STRING),
+})
+export const FILES_RESPONSE: MessageCodec<FilesResponse> = message('FilesResponse', {
   entries: repeatedField(1, FILES_ENTRY),
 })
-
-export const decodeFilesRequest: MessageCodec<FilesRequest>['decode'] = FILES_REQUEST.decode
-export const encodeFilesRequest: MessageCodec<FilesRequest>['encode'] = FILES_REQUEST.encode
-export const decodeFilesResponse: MessageCodec<FilesResponse>['decode'] = FILES_RESPONSE.decode
-export const encodeFilesResponse: MessageCodec<FilesResponse>['encode'] = FILES_RESPONSE.encode
 
 /** The empty prefix is the whole bucket. */
 type PublicAccessRequest = { readonly bucket: string; readonly prefix: string }
 /** The bucket's public prefixes after the change. */
 type PublicAccessResponse = { readonly prefixes: readonly string[] }
 
-export const PUBLIC_ACCESS_REQUEST: MessageCodec<PublicAccessRequest> = message<PublicAccessRequest>(
-  'PublicAccessRequest',
-  () => ({ bucket: '', prefix: '' }),
-  { bucket: stringField(1), prefix: stringField(2) },
-)
-export const PUBLIC_ACCESS_RESPONSE: MessageCodec<PublicAccessResponse> = message<PublicAccessResponse>(
-  'PublicAccessResponse',
-  () => ({ prefixes: [] }),
-  { prefixes: repeatedField(1, STRING) },
-)
+export const PUBLIC_ACCESS_REQUEST: MessageCodec<PublicAccessRequest> = message('PublicAccessRequest', {
+  bucket: stringField(1),
+  prefix: stringField(2),
+})
+export const PUBLIC_ACCESS_RESPONSE: MessageCodec<PublicAccessResponse> = message('PublicAccessResponse', {
+  prefixes: repeatedField(1, STRING),
+})

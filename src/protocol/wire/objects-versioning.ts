@@ -52,52 +52,31 @@ export type RuleFlaw = {
   readonly flaw: string
 }
 
-const RULE_SUMMARY: MessageCodec<RuleSummary> = message<RuleSummary>(
-  'RuleSummary',
-  () => ({
-    id: '',
-    prefix: '',
-    hasSizeFilter: false,
-    days: 0,
-    dateMs: 0,
-    noncurrentDays: 0,
-    newerNoncurrentVersions: 0,
-  }),
-  {
-    id: stringField(1),
-    prefix: stringField(2),
-    hasSizeFilter: boolField(3),
-    days: uint64Field(4),
-    dateMs: uint64Field(5),
-    noncurrentDays: uint64Field(6),
-    newerNoncurrentVersions: uint64Field(7),
-  },
-)
-const RULE_FLAW: MessageCodec<RuleFlaw> = message<RuleFlaw>('RuleFlaw', () => ({ id: '', flaw: '' }), {
+const RULE_SUMMARY: MessageCodec<RuleSummary> = message('RuleSummary', {
+  id: stringField(1),
+  prefix: stringField(2),
+  hasSizeFilter: boolField(3),
+  days: uint64Field(4),
+  dateMs: uint64Field(5),
+  noncurrentDays: uint64Field(6),
+  newerNoncurrentVersions: uint64Field(7),
+})
+const RULE_FLAW: MessageCodec<RuleFlaw> = message('RuleFlaw', {
   id: stringField(1),
   flaw: stringField(2),
 })
 
-const VERSIONING_REQUEST: MessageCodec<VersioningRequest> = message<VersioningRequest>(
-  'KeepRequest',
-  () => ({ bucket: '', act: '', days: 0 }),
-  { bucket: stringField(1), act: stringField(2), days: uint64Field(3) },
-)
-const VERSIONING_RESPONSE: MessageCodec<VersioningResponse> = message<VersioningResponse>(
-  'KeepResponse',
-  () => ({ state: '', days: 0, rules: [], flaws: [] }),
-  {
-    state: stringField(1),
-    days: uint64Field(2),
-    rules: repeatedField(3, RULE_SUMMARY),
-    flaws: repeatedField(4, RULE_FLAW),
-  },
-)
-
-export const decodeVersioningRequest: MessageCodec<VersioningRequest>['decode'] = VERSIONING_REQUEST.decode
-export const encodeVersioningRequest: MessageCodec<VersioningRequest>['encode'] = VERSIONING_REQUEST.encode
-export const decodeVersioningResponse: MessageCodec<VersioningResponse>['decode'] = VERSIONING_RESPONSE.decode
-export const encodeVersioningResponse: MessageCodec<VersioningResponse>['encode'] = VERSIONING_RESPONSE.encode
+export const VERSIONING_REQUEST: MessageCodec<VersioningRequest> = message('KeepRequest', {
+  bucket: stringField(1),
+  act: stringField(2),
+  days: uint64Field(3),
+})
+export const VERSIONING_RESPONSE: MessageCodec<VersioningResponse> = message('KeepResponse', {
+  state: stringField(1),
+  days: uint64Field(2),
+  rules: repeatedField(3, RULE_SUMMARY),
+  flaws: repeatedField(4, RULE_FLAW),
+})
 
 export type UndeleteRequest = {
   readonly bucket: string
@@ -132,38 +111,23 @@ export type Expiration = {
   readonly isDue: boolean
 }
 
-const EXPIRATION: MessageCodec<Expiration> = message<Expiration>(
-  'Expiration',
-  () => ({ key: '', rule: '', atMs: 0, isDue: false }),
-  { key: stringField(1), rule: stringField(2), atMs: uint64Field(3), isDue: boolField(4) },
-)
+const EXPIRATION: MessageCodec<Expiration> = message('Expiration', {
+  key: stringField(1),
+  rule: stringField(2),
+  atMs: uint64Field(3),
+  isDue: boolField(4),
+})
 
-const UNDELETE_REQUEST: MessageCodec<UndeleteRequest> = message<UndeleteRequest>(
-  'UndeleteRequest',
-  () => ({
-    bucket: '',
-    prefix: new Uint8Array(0),
-    withinMs: 0,
-    isDryRun: false,
-    withExpired: false,
-    after: new Uint8Array(0),
-  }),
-  {
-    bucket: stringField(1),
-    prefix: bytesField(2),
-    withinMs: uint64Field(3),
-    isDryRun: boolField(4),
-    withExpired: boolField(5),
-    after: bytesField(6),
-  },
-)
-const UNDELETE_RESPONSE: MessageCodec<UndeleteResponse> = message<UndeleteResponse>(
-  'UndeleteResponse',
-  () => ({ keys: [], next: new Uint8Array(0), expirations: [] }),
-  { keys: repeatedField(1, BYTES), next: bytesField(2), expirations: repeatedField(3, EXPIRATION) },
-)
-
-export const decodeUndeleteRequest: MessageCodec<UndeleteRequest>['decode'] = UNDELETE_REQUEST.decode
-export const encodeUndeleteRequest: MessageCodec<UndeleteRequest>['encode'] = UNDELETE_REQUEST.encode
-export const decodeUndeleteResponse: MessageCodec<UndeleteResponse>['decode'] = UNDELETE_RESPONSE.decode
-export const encodeUndeleteResponse: MessageCodec<UndeleteResponse>['encode'] = UNDELETE_RESPONSE.encode
+export const UNDELETE_REQUEST: MessageCodec<UndeleteRequest> = message('UndeleteRequest', {
+  bucket: stringField(1),
+  prefix: bytesField(2),
+  withinMs: uint64Field(3),
+  isDryRun: boolField(4),
+  withExpired: boolField(5),
+  after: bytesField(6),
+})
+export const UNDELETE_RESPONSE: MessageCodec<UndeleteResponse> = message('UndeleteResponse', {
+  keys: repeatedField(1, BYTES),
+  next: bytesField(2),
+  expirations: repeatedField(3, EXPIRATION),
+})

@@ -7,7 +7,7 @@
  *
  * Any client can write these keys, so the decoders return undefined for a value that is not theirs.
  */
-import { EMPTY, latin1 } from '../../platform/base/index.ts'
+import { latin1 } from '../../platform/base/index.ts'
 import type { MessageCodec } from '../etcd/index.ts'
 import { BYTES, bytesField, message, repeatedField, stringField, uint64Field } from '../etcd/index.ts'
 
@@ -41,27 +41,24 @@ type Tagged<T> = T & { readonly format: string }
 const SEGMENT_FORMAT = 'segment1'
 const BATCH_FORMAT = 'batch1'
 
-const SEGMENT: MessageCodec<Tagged<Segment>> = message<Tagged<Segment>>(
-  'Segment',
-  () => ({ format: '', timeMs: 0, positions: EMPTY, jobs: [] }),
-  { format: stringField(1), timeMs: uint64Field(2), positions: bytesField(3), jobs: repeatedField(4, BYTES) },
-)
+const SEGMENT: MessageCodec<Tagged<Segment>> = message('Segment', {
+  format: stringField(1),
+  timeMs: uint64Field(2),
+  positions: bytesField(3),
+  jobs: repeatedField(4, BYTES),
+})
 
-const PACKED_JOB: MessageCodec<PackedJob> = message<PackedJob>(
-  'PackedJob',
-  () => ({ id: '', value: EMPTY, revision: 0 }),
-  { id: stringField(1), value: bytesField(2), revision: uint64Field(3) },
-)
+const PACKED_JOB: MessageCodec<PackedJob> = message('PackedJob', {
+  id: stringField(1),
+  value: bytesField(2),
+  revision: uint64Field(3),
+})
 
-const BATCH: MessageCodec<Tagged<Batch>> = message<Tagged<Batch>>(
-  'Batch',
-  () => ({ format: '', sinceMs: 0, jobs: [] }),
-  {
-    format: stringField(1),
-    sinceMs: uint64Field(2),
-    jobs: repeatedField(3, PACKED_JOB),
-  },
-)
+const BATCH: MessageCodec<Tagged<Batch>> = message('Batch', {
+  format: stringField(1),
+  sinceMs: uint64Field(2),
+  jobs: repeatedField(3, PACKED_JOB),
+})
 
 export const encodeSegment = (segment: Segment): Uint8Array => SEGMENT.encode({ ...segment, format: SEGMENT_FORMAT })
 export const encodeBatch = (batch: Batch): Uint8Array => BATCH.encode({ ...batch, format: BATCH_FORMAT })

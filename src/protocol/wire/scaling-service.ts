@@ -35,41 +35,32 @@ export type ScalingStatus = {
 }
 
 const BOUNDS = { min: uint64Field(1), max: uint64Field(2), shrinkAfterMs: uint64Field(3) } as const
-const NO_BOUNDS: ScalingPolicy = { min: 0, max: 0, shrinkAfterMs: 0 }
-const POLICY = message<ScalingPolicy>('ScalingPolicy', () => ({ ...NO_BOUNDS }), BOUNDS)
-const SLOTS = message<ScalingPolicy & SlotNames>('ScalingSlots', () => ({ ...NO_BOUNDS, prefix: '', first: 0 }), {
+const POLICY = message<ScalingPolicy>('ScalingPolicy', BOUNDS)
+const SLOTS = message<ScalingPolicy & SlotNames>('ScalingSlots', {
   ...BOUNDS,
   prefix: stringField(4),
   first: uint64Field(5),
 })
-const NOTE = message<ScalingNote>('ScalingNote', () => ({ kind: '', text: '' }), {
+const NOTE = message<ScalingNote>('ScalingNote', {
   kind: stringField(1),
   text: stringField(2),
 })
 
-export const SCALING_STATUS_REQUEST: MessageCodec<ScalingStatusRequest> = message<ScalingStatusRequest>(
-  'ScalingStatusRequest',
-  () => ({ serializable: false }),
-  { serializable: boolField(1) },
-)
+export const SCALING_STATUS_REQUEST: MessageCodec<ScalingStatusRequest> = message('ScalingStatusRequest', {
+  serializable: boolField(1),
+})
 
-export const SET_POLICY_REQUEST: MessageCodec<SetPolicyRequest> = message<SetPolicyRequest>(
-  'SetPolicyRequest',
-  () => ({}),
-  { policy: messageField(1, POLICY) },
-)
+export const SET_POLICY_REQUEST: MessageCodec<SetPolicyRequest> = message('SetPolicyRequest', {
+  policy: messageField(1, POLICY),
+})
 
-export const SCALING_STATUS: MessageCodec<ScalingStatus> = message<ScalingStatus>(
-  'ScalingStatus',
-  () => ({ members: 0, needed: 0, wanted: 0, reasons: [], bottlenecks: [], draining: [], emptySlots: [] }),
-  {
-    members: uint64Field(1),
-    needed: uint64Field(2),
-    wanted: uint64Field(3),
-    policy: messageField(4, SLOTS),
-    reasons: repeatedField(5, NOTE),
-    bottlenecks: repeatedField(6, NOTE),
-    draining: repeatedField(7, STRING),
-    emptySlots: repeatedField(8, STRING),
-  },
-)
+export const SCALING_STATUS: MessageCodec<ScalingStatus> = message('ScalingStatus', {
+  members: uint64Field(1),
+  needed: uint64Field(2),
+  wanted: uint64Field(3),
+  policy: messageField(4, SLOTS),
+  reasons: repeatedField(5, NOTE),
+  bottlenecks: repeatedField(6, NOTE),
+  draining: repeatedField(7, STRING),
+  emptySlots: repeatedField(8, STRING),
+})

@@ -4,7 +4,15 @@
  * embeds that index, so a cluster that has evicted old sessions can tell them from new ones.
  */
 import { latin1 } from '../../platform/base/index.ts'
-import { bigUint64Field, boolField, message, stringField, uint64Field, type MessageCodec } from '../etcd/index.ts'
+import {
+  bigUint64Field,
+  boolField,
+  message,
+  optional,
+  stringField,
+  uint64Field,
+  type MessageCodec,
+} from '../etcd/index.ts'
 
 export const DESCRIBE_PATH = '/skein.v1.Server/Describe'
 
@@ -31,23 +39,16 @@ export type DescribeResponse = {
   readonly address?: string
 }
 
-const DESCRIBE_RESPONSE: MessageCodec<DescribeResponse> = message<DescribeResponse>(
-  'DescribeResponse',
-  () => ({ clusterId: 0n, memberId: 0n, appliedIndex: 0 }),
-  {
-    clusterId: bigUint64Field(1),
-    memberId: bigUint64Field(2),
-    appliedIndex: uint64Field(3),
-    isHere: boolField(4),
-    leads: boolField(5),
-    wallMs: uint64Field(6),
-    processId: bigUint64Field(15),
-    address: stringField(16),
-  },
-)
-
-export const decodeDescribeResponse: MessageCodec<DescribeResponse>['decode'] = DESCRIBE_RESPONSE.decode
-export const encodeDescribeResponse: MessageCodec<DescribeResponse>['encode'] = DESCRIBE_RESPONSE.encode
+export const DESCRIBE_RESPONSE: MessageCodec<DescribeResponse> = message('DescribeResponse', {
+  clusterId: bigUint64Field(1),
+  memberId: bigUint64Field(2),
+  appliedIndex: uint64Field(3),
+  isHere: optional(boolField(4)),
+  leads: optional(boolField(5)),
+  wallMs: optional(uint64Field(6)),
+  processId: optional(bigUint64Field(15)),
+  address: optional(stringField(16)),
+})
 
 /**
  * Builds the `skein-session` id `after-<position>-<generation>-<random>`. `position` is a log index. `generation` is

@@ -16,10 +16,10 @@ export type ShardRedirect = {
   readonly revision: number
 }
 
-const MOVED: MessageCodec<{ readonly part?: SpaceView; readonly revision: number }> = message<{
-  readonly part?: SpaceView
-  readonly revision: number
-}>('PartMoved', () => ({ revision: 0 }), { part: messageField(1, SPACE), revision: uint64Field(2) })
+const MOVED: MessageCodec<{ readonly part?: SpaceView; readonly revision: number }> = message('PartMoved', {
+  part: messageField(1, SPACE),
+  revision: uint64Field(2),
+})
 
 const REASON = /^skein: part-moved ([A-Za-z0-9+/=]+)$/
 

@@ -2,7 +2,6 @@
  * Messages of `skein.v1.Spaces`, which creates, lists, moves and deletes spaces. Any server accepts these calls. Field
  * numbers never change; fields may be added.
  */
-import { EMPTY } from '../../platform/base/index.ts'
 import type { MessageCodec } from '../etcd/index.ts'
 import {
   bigUint64Field,
@@ -10,6 +9,7 @@ import {
   BYTES,
   bytesField,
   message,
+  optional,
   repeatedField,
   stringField,
   uint64Field,
@@ -157,170 +157,110 @@ export type SpacesResponse = {
 }
 export type DrainedView = { readonly memberId: bigint; readonly name: string }
 
-const REPLICA: MessageCodec<SpaceReplicaView> = message<SpaceReplicaView>(
-  'SpaceCopy',
-  () => ({ memberId: 0n, name: '', state: '', reason: '', zone: '', machine: '', isAway: false, isFull: false }),
-  {
-    memberId: bigUint64Field(1),
-    name: stringField(2),
-    state: stringField(3),
-    reason: stringField(4),
-    zone: stringField(5),
-    machine: stringField(6),
-    isAway: boolField(7),
-    isFull: boolField(8),
-  },
-)
+const REPLICA: MessageCodec<SpaceReplicaView> = message('SpaceCopy', {
+  memberId: bigUint64Field(1),
+  name: stringField(2),
+  state: stringField(3),
+  reason: stringField(4),
+  zone: stringField(5),
+  machine: stringField(6),
+  isAway: boolField(7),
+  isFull: boolField(8),
+})
 
-const DRAINED: MessageCodec<DrainedView> = message<DrainedView>('Drained', () => ({ memberId: 0n, name: '' }), {
+const DRAINED: MessageCodec<DrainedView> = message('Drained', {
   memberId: bigUint64Field(1),
   name: stringField(2),
 })
 
-export const SPACE: MessageCodec<SpaceView> = message<SpaceView>(
-  'Space',
-  () => ({
-    name: '',
-    clusterId: 0n,
-    wanted: 0,
-    copies: [],
-    dataServers: [],
-    leader: 0n,
-    isAvailable: false,
-    sizeBytes: 0,
-    writesAndOne: 0,
-    leadZone: '',
-    partOf: '',
-    partStart: EMPTY,
-    partEnd: EMPTY,
-    cutFrom: '',
-    cutWhy: '',
-  }),
-  {
-    name: stringField(1),
-    clusterId: bigUint64Field(2),
-    wanted: uint64Field(3),
-    copies: repeatedField(4, REPLICA),
-    dataServers: repeatedField(30, REPLICA),
-    leader: bigUint64Field(5),
-    isAvailable: boolField(6),
-    sizeBytes: uint64Field(7),
-    writesAndOne: uint64Field(8),
-    leadZone: stringField(9),
-    partOf: stringField(10),
-    partStart: bytesField(11),
-    partEnd: bytesField(12),
-    cutFrom: stringField(13),
-    cutWhy: stringField(14),
-  },
-)
+export const SPACE: MessageCodec<SpaceView> = message('Space', {
+  name: stringField(1),
+  clusterId: bigUint64Field(2),
+  wanted: uint64Field(3),
+  copies: repeatedField(4, REPLICA),
+  dataServers: repeatedField(30, REPLICA),
+  leader: bigUint64Field(5),
+  isAvailable: boolField(6),
+  sizeBytes: uint64Field(7),
+  writesAndOne: uint64Field(8),
+  leadZone: stringField(9),
+  partOf: stringField(10),
+  partStart: bytesField(11),
+  partEnd: bytesField(12),
+  cutFrom: stringField(13),
+  cutWhy: stringField(14),
+})
 
-const CREATE: MessageCodec<CreateSpaceRequest> = message<CreateSpaceRequest>(
-  'CreateSpaceRequest',
-  () => ({ name: '', copies: 0 }),
-  { name: stringField(1), copies: uint64Field(2) },
-)
+export const CREATE_SPACE_REQUEST: MessageCodec<CreateSpaceRequest> = message('CreateSpaceRequest', {
+  name: stringField(1),
+  copies: uint64Field(2),
+})
 
-const CREATE_SHARDED: MessageCodec<CreateShardedRequest> = message<CreateShardedRequest>(
-  'CreateWideRequest',
-  () => ({ name: '', copies: 0, cuts: [] }),
-  { name: stringField(1), copies: uint64Field(2), cuts: repeatedField(3, BYTES) },
-)
+export const CREATE_SHARDED_REQUEST: MessageCodec<CreateShardedRequest> = message('CreateWideRequest', {
+  name: stringField(1),
+  copies: uint64Field(2),
+  cuts: repeatedField(3, BYTES),
+})
 
-const SPLIT: MessageCodec<SplitSpaceRequest> = message<SplitSpaceRequest>(
-  'CutSpaceRequest',
-  () => ({ name: '', at: EMPTY }),
-  { name: stringField(1), at: bytesField(2) },
-)
+export const SPLIT_SPACE_REQUEST: MessageCodec<SplitSpaceRequest> = message('CutSpaceRequest', {
+  name: stringField(1),
+  at: bytesField(2),
+})
 
-const DELETE: MessageCodec<DeleteSpaceRequest> = message<DeleteSpaceRequest>(
-  'DeleteSpaceRequest',
-  () => ({ name: '' }),
-  { name: stringField(1) },
-)
+export const DELETE_SPACE_REQUEST: MessageCodec<DeleteSpaceRequest> = message('DeleteSpaceRequest', {
+  name: stringField(1),
+})
 
-const MOVE: MessageCodec<MoveSpaceRequest> = message<MoveSpaceRequest>(
-  'MoveSpaceRequest',
-  () => ({ name: '', from: 0n, to: 0n }),
-  { name: stringField(1), from: bigUint64Field(2), to: bigUint64Field(3) },
-)
+export const MOVE_SPACE_REQUEST: MessageCodec<MoveSpaceRequest> = message('MoveSpaceRequest', {
+  name: stringField(1),
+  from: bigUint64Field(2),
+  to: bigUint64Field(3),
+})
 
-const LEAD: MessageCodec<LeadSpaceRequest> = message<LeadSpaceRequest>(
-  'LeadSpaceRequest',
-  () => ({ name: '', zone: '' }),
-  { name: stringField(1), zone: stringField(2) },
-)
+export const LEAD_SPACE_REQUEST: MessageCodec<LeadSpaceRequest> = message('LeadSpaceRequest', {
+  name: stringField(1),
+  zone: stringField(2),
+})
 
-const DRAIN: MessageCodec<DrainRequest> = message<DrainRequest>(
-  'DrainRequest',
-  () => ({ member: 0n, undo: false, diskLost: false }),
-  { member: bigUint64Field(1), undo: boolField(2), diskLost: boolField(3) },
-)
+export const DRAIN_REQUEST: MessageCodec<DrainRequest> = message('DrainRequest', {
+  member: bigUint64Field(1),
+  undo: boolField(2),
+  diskLost: boolField(3),
+})
 
-const ALLOW: MessageCodec<AllowRequest> = message<AllowRequest>(
-  'AllowRequest',
-  () => ({ name: '', user: '', right: 0 }),
-  { name: stringField(1), user: stringField(2), right: uint64Field(3) },
-)
+export const ALLOW_REQUEST: MessageCodec<AllowRequest> = message('AllowRequest', {
+  name: stringField(1),
+  user: stringField(2),
+  right: uint64Field(3),
+})
 
-const USERS_REQUEST: MessageCodec<SpaceUsersRequest> = message<SpaceUsersRequest>(
-  'SpaceUsersRequest',
-  () => ({ name: '', serializable: false }),
-  { name: stringField(1), serializable: boolField(2) },
-)
+export const SPACE_USERS_REQUEST: MessageCodec<SpaceUsersRequest> = message('SpaceUsersRequest', {
+  name: stringField(1),
+  serializable: boolField(2),
+})
 
-const USER: MessageCodec<SpaceUserView> = message<SpaceUserView>('SpaceUser', () => ({ name: '', right: 0 }), {
+const USER: MessageCodec<SpaceUserView> = message('SpaceUser', {
   name: stringField(1),
   right: uint64Field(2),
 })
 
-const USERS: MessageCodec<SpaceUsersResponse> = message<SpaceUsersResponse>(
-  'SpaceUsersResponse',
-  () => ({ users: [] }),
-  { users: repeatedField(1, USER) },
-)
-
-const LIST: MessageCodec<ListSpacesRequest> = message<ListSpacesRequest>(
-  'ListSpacesRequest',
-  () => ({ serializable: false, parts: false }),
-  { serializable: boolField(1), parts: boolField(2) },
-)
-
-const SHARDS: MessageCodec<ShardsRequest> = message<ShardsRequest>('PartsRequest', () => ({ name: '', fresh: false }), {
-  name: stringField(1),
-  fresh: boolField(2),
-  fingerprint: uint64Field(3),
+export const SPACE_USERS_RESPONSE: MessageCodec<SpaceUsersResponse> = message('SpaceUsersResponse', {
+  users: repeatedField(1, USER),
 })
 
-const SPACES: MessageCodec<SpacesResponse> = message<SpacesResponse>(
-  'SpacesResponse',
-  () => ({ spaces: [], drained: [] }),
-  { spaces: repeatedField(2, SPACE), drained: repeatedField(3, DRAINED), fingerprint: uint64Field(4) },
-)
+export const LIST_SPACES_REQUEST: MessageCodec<ListSpacesRequest> = message('ListSpacesRequest', {
+  serializable: boolField(1),
+  parts: boolField(2),
+})
 
-export const decodeCreateSpaceRequest: MessageCodec<CreateSpaceRequest>['decode'] = CREATE.decode
-export const encodeCreateSpaceRequest: MessageCodec<CreateSpaceRequest>['encode'] = CREATE.encode
-export const decodeCreateShardedRequest: MessageCodec<CreateShardedRequest>['decode'] = CREATE_SHARDED.decode
-export const encodeCreateShardedRequest: MessageCodec<CreateShardedRequest>['encode'] = CREATE_SHARDED.encode
-export const decodeSplitSpaceRequest: MessageCodec<SplitSpaceRequest>['decode'] = SPLIT.decode
-export const encodeSplitSpaceRequest: MessageCodec<SplitSpaceRequest>['encode'] = SPLIT.encode
-export const decodeDeleteSpaceRequest: MessageCodec<DeleteSpaceRequest>['decode'] = DELETE.decode
-export const encodeDeleteSpaceRequest: MessageCodec<DeleteSpaceRequest>['encode'] = DELETE.encode
-export const decodeShardsRequest: MessageCodec<ShardsRequest>['decode'] = SHARDS.decode
-export const encodeShardsRequest: MessageCodec<ShardsRequest>['encode'] = SHARDS.encode
-export const decodeListSpacesRequest: MessageCodec<ListSpacesRequest>['decode'] = LIST.decode
-export const encodeListSpacesRequest: MessageCodec<ListSpacesRequest>['encode'] = LIST.encode
-export const decodeSpacesResponse: MessageCodec<SpacesResponse>['decode'] = SPACES.decode
-export const encodeSpacesResponse: MessageCodec<SpacesResponse>['encode'] = SPACES.encode
-export const decodeMoveSpaceRequest: MessageCodec<MoveSpaceRequest>['decode'] = MOVE.decode
-export const encodeMoveSpaceRequest: MessageCodec<MoveSpaceRequest>['encode'] = MOVE.encode
-export const decodeLeadSpaceRequest: MessageCodec<LeadSpaceRequest>['decode'] = LEAD.decode
-export const encodeLeadSpaceRequest: MessageCodec<LeadSpaceRequest>['encode'] = LEAD.encode
-export const decodeDrainRequest: MessageCodec<DrainRequest>['decode'] = DRAIN.decode
-export const encodeDrainRequest: MessageCodec<DrainRequest>['encode'] = DRAIN.encode
-export const decodeAllowRequest: MessageCodec<AllowRequest>['decode'] = ALLOW.decode
-export const encodeAllowRequest: MessageCodec<AllowRequest>['encode'] = ALLOW.encode
-export const decodeSpaceUsersResponse: MessageCodec<SpaceUsersResponse>['decode'] = USERS.decode
-export const encodeSpaceUsersResponse: MessageCodec<SpaceUsersResponse>['encode'] = USERS.encode
-export const decodeSpaceUsersRequest: MessageCodec<SpaceUsersRequest>['decode'] = USERS_REQUEST.decode
-export const encodeSpaceUsersRequest: MessageCodec<SpaceUsersRequest>['encode'] = USERS_REQUEST.encode
+export const SHARDS_REQUEST: MessageCodec<ShardsRequest> = message('PartsRequest', {
+  name: stringField(1),
+  fresh: boolField(2),
+  fingerprint: optional(uint64Field(3)),
+})
+
+export const SPACES_RESPONSE: MessageCodec<SpacesResponse> = message('SpacesResponse', {
+  spaces: repeatedField(2, SPACE),
+  drained: repeatedField(3, DRAINED),
+  fingerprint: optional(uint64Field(4)),
+})

@@ -11,7 +11,7 @@
 import type { Failure, MemberId, Result } from '../../platform/base/index.ts'
 import { concatBytes, err, failure, latin1, ok } from '../../platform/base/index.ts'
 import type { Change, DeviceRecord, DeviceResult, Dot } from '../../protocol/wire/index.ts'
-import { decodeDeviceRecord, encodeDeviceRecord } from '../../protocol/wire/index.ts'
+import { DEVICE_RECORD } from '../../protocol/wire/index.ts'
 import type { ReadYourWrites } from './read-your-writes.ts'
 import type { WriteAcks } from './write-acks.ts'
 import type { OfflineBatchResult, OfflineBatch, OfflineClients } from './offline-client-types.ts'
@@ -136,7 +136,7 @@ export function clientRecordKey(device: Uint8Array): Uint8Array {
 function recordIn(draft: Draft, device: Uint8Array): (DeviceRecord & { readonly dot: Dot }) | undefined {
   const [last] = draft
     .heldIn(clientRecordKey(device))
-    .map(({ dot, bytes }) => ({ dot, record: decodeDeviceRecord(bytes) }))
+    .map(({ dot, bytes }) => ({ dot, record: DEVICE_RECORD.decode(bytes) }))
     .flatMap(({ dot, record }) => (record.ok ? [{ ...record.value, dot }] : []))
     .sort((a, b) => b.number - a.number)
   return last
@@ -188,7 +188,7 @@ function applyBatch(
     results.push({ number: change?.dot.number ?? 0, refusal: refusal ?? '' })
   }
   const record = { person, number, digest, run, results }
-  const bytes = encodeDeviceRecord(record)
+  const bytes = DEVICE_RECORD.encode(record)
   const note = draft.write(run, { type: 'put', cell: clientRecordKey(device), timeMs: 0, bytes, ttlMs: YEAR_MS }, nowMs)
   return { changes: note === undefined ? changes : [...changes, note], record }
 }

@@ -6,13 +6,13 @@ import { type Engine, openMemoryEngine } from '../../storage/engine/index.ts'
 import { createSimulation } from '../../lab/index.ts'
 import { openLog, type WriteAheadLog } from '../../storage/wal/index.ts'
 import { decodeCommand, type PeerFrame } from '../../protocol/wire/index.ts'
-import { encodePutRequest, PUT_DEFAULTS } from '../../protocol/etcd/index.ts'
+import { PUT_REQUEST, PUT_DEFAULTS } from '../../protocol/etcd/index.ts'
 import { type Answer, openReplica, type Replica } from './index.ts'
 
 const [SELF, LEADER, THIRD] = [memberId(1n), memberId(2n), memberId(3n)]
 const GROUP = groupId(1)
 const ELECTION_MS = 1_000
-const PUT = encodePutRequest({ ...PUT_DEFAULTS, key: utf8('k'), value: utf8('v') })
+const PUT = PUT_REQUEST.encode({ ...PUT_DEFAULTS, key: utf8('k'), value: utf8('v') })
 
 type Proposal = Extract<PeerFrame, { type: 'proposal' }>
 

@@ -11,7 +11,7 @@ import type {
   PutRequest,
   TxnRequest,
 } from '../../protocol/etcd/index.ts'
-import { encodeLeaseGrantResponse } from '../../protocol/etcd/index.ts'
+import { LEASE_GRANT_RESPONSE } from '../../protocol/etcd/index.ts'
 import type { ClockNote, FollowEntry, LeaseCheckpoints, LeaseExpiry } from '../../protocol/wire/index.ts'
 import { describePin, leaseName } from '../../protocol/wire/index.ts'
 import { readCompaction, writeCompaction, type CompactionState } from './compaction.ts'
@@ -232,7 +232,7 @@ function grant(state: StoreState, { id, ttl, name = '' }: LeaseGrantRequest): Re
   const granted = state.leases.grant({ id, ttl: Number(ttl), holder: name }, sliceOf(state).writer)
   if (!granted.ok) return granted
   state.options.onLease?.({ type: 'granted', lease: granted.value })
-  return ok({ body: encodeLeaseGrantResponse({ id, ttl: granted.value.ttl, error: '' }), revision: state.revision })
+  return ok({ body: LEASE_GRANT_RESPONSE.encode({ id, ttl: granted.value.ttl, error: '' }), revision: state.revision })
 }
 
 /** Deletes the keys of a lease and then the lease itself. */

@@ -9,7 +9,7 @@ import { SEED } from '../../platform/base/property-seed.testkit.ts'
 import { EMPTY, text, utf8, type Result } from '../../platform/base/index.ts'
 import { deleteOp, putOp, rangeOp } from '../../../test/support/mvcc-requests.ts'
 import type { Compare, KeyValue, RequestOp, ResponseOp, TxnResponse } from '../../protocol/etcd/index.ts'
-import { COMPARE_RESULT, COMPARE_TARGET, decodeTxnResponse, PACKED_ACTION } from '../../protocol/etcd/index.ts'
+import { COMPARE_RESULT, COMPARE_TARGET, TXN_RESPONSE, PACKED_ACTION } from '../../protocol/etcd/index.ts'
 import { batchName, siblingId } from '../../protocol/wire/index.ts'
 import type { ApplyResponse, MvccOperation } from './apply.ts'
 import type { KeysHash } from './hash.ts'
@@ -49,7 +49,7 @@ class Subject {
   run(...given: Parameters<Subject['attempt']>): TxnResponse & { readonly revision: number } {
     const result = this.attempt(...given)
     assert.ok(result.ok)
-    const response = decodeTxnResponse(result.value.body)
+    const response = TXN_RESPONSE.decode(result.value.body)
     assert.ok(response.ok)
     return { ...response.value, revision: result.value.revision }
   }

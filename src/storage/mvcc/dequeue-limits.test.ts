@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { spaceId, text, utf8 } from '../../platform/base/index.ts'
 import { nameOf, putRequest } from '../../../test/support/mvcc-requests.ts'
 import { createSortedEngine } from '../../../test/support/sorted-engine.ts'
-import { decodeTxnResponse, type TakeResponse } from '../../protocol/etcd/index.ts'
+import { TXN_RESPONSE, type TakeResponse } from '../../protocol/etcd/index.ts'
 import { MAX_TAKEN, MAX_TAKEN_BYTES, MAX_WAITING_COUNTED } from './limits.ts'
 import { openStore } from './store.ts'
 
@@ -28,7 +28,7 @@ function queue(): Queue {
       const take = { queue: utf8('q'), lease: 7n, mark: 'm', most, spare, ttl: 60 }
       const request = { compare: [], success: [{ type: 'take' as const, take }], failure: [] }
       const result = store.apply({ type: 'do', request, timeMs: NOW_MS }, engine.writer)
-      const decoded = result.ok ? decodeTxnResponse(result.value.body) : result
+      const decoded = result.ok ? TXN_RESPONSE.decode(result.value.body) : result
       assert.ok(decoded.ok, nameOf(decoded))
       const [answer] = decoded.value.responses
       assert.ok(answer?.type === 'take')

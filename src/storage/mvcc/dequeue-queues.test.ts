@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { spaceId, text, utf8 } from '../../platform/base/index.ts'
 import { nameOf, putRequest } from '../../../test/support/mvcc-requests.ts'
 import { createSortedEngine } from '../../../test/support/sorted-engine.ts'
-import { decodeTxnResponse } from '../../protocol/etcd/index.ts'
+import { TXN_RESPONSE } from '../../protocol/etcd/index.ts'
 import { MAX_KEY_BYTES } from './key-layout.ts'
 import { openStore } from './store.ts'
 
@@ -18,7 +18,7 @@ test('each queue dequeues its own jobs in order, also after a restart, and an un
     const asked = { queue: utf8(name), lease: 7n, mark: 'm', most: 1, spare: 0, ttl: 60 }
     const request = { compare: [], success: [{ type: 'take' as const, take: asked }], failure: [] }
     const result = store.apply({ type: 'do', request, timeMs: 1_000_000 }, engine.writer)
-    const decoded = result.ok ? decodeTxnResponse(result.value.body) : result
+    const decoded = result.ok ? TXN_RESPONSE.decode(result.value.body) : result
     assert.ok(decoded.ok, nameOf(decoded))
     const [answer] = decoded.value.responses
     assert.ok(answer?.type === 'take' && !answer.take.isPreparing)

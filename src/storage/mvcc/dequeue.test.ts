@@ -10,7 +10,7 @@ import { spaceId, text, toHex, utf8 } from '../../platform/base/index.ts'
 import { deleteOp, putOp, rangeOp } from '../../../test/support/mvcc-requests.ts'
 import { createSortedEngine } from '../../../test/support/sorted-engine.ts'
 import type { RequestOp, TakeResponse } from '../../protocol/etcd/index.ts'
-import { decodeRangeResponse, decodeTxnResponse, RANGE_DEFAULTS } from '../../protocol/etcd/index.ts'
+import { RANGE_RESPONSE, TXN_RESPONSE, RANGE_DEFAULTS } from '../../protocol/etcd/index.ts'
 import { spaceInterval } from './key-layout.ts'
 import type { MvccOperation } from './apply.ts'
 import { openStore, type MvccStore } from './store.ts'
@@ -248,7 +248,7 @@ class Subject {
     const cursor = this.#store.read({ ...RANGE_DEFAULTS, key: utf8(QUEUE), rangeEnd: utf8('b') })
     while (!cursor.step(1_000));
     const result = cursor.result()
-    const decoded = result.ok ? decodeRangeResponse(result.value.body) : result
+    const decoded = result.ok ? RANGE_RESPONSE.decode(result.value.body) : result
     assert.ok(decoded.ok)
     return new Map(
       decoded.value.kvs.map((kv) => [
@@ -334,7 +334,7 @@ function run(actions: readonly Action[]): void {
         seen.refused++
         continue
       }
-      const response = decodeTxnResponse(result.value.body)
+      const response = TXN_RESPONSE.decode(result.value.body)
       assert.ok(response.ok)
       for (const { at, taken } of takes) {
         const answer: TakeResponse = (response.value.responses[at] as { take: TakeResponse }).take

@@ -7,8 +7,8 @@ import { SEED } from '../../platform/base/property-seed.testkit.ts'
 import { operation, placed, type Operation } from '../../../test/support/mvcc-operations.testkit.ts'
 import { execute, testStore } from '../../../test/support/mvcc-requests.ts'
 import { createSortedEngine, type SortedEngine } from '../../../test/support/sorted-engine.ts'
-import { decodeKeyValue } from '../../protocol/etcd/index.ts'
-import { decodeEtcdLease, decodeRevision, type BackupPair } from '../../protocol/wire/index.ts'
+import { KEY_VALUE } from '../../protocol/etcd/index.ts'
+import { ETCD_LEASE, decodeRevision, type BackupPair } from '../../protocol/wire/index.ts'
 import type { PairSorter } from './index.ts'
 import {
   createImport,
@@ -40,7 +40,7 @@ function sorter(): PairSorter {
 function copyOf(engine: SortedEngine): SortedEngine {
   const { compactedRevision } = revisionsOf(engine, SPACE)
   const leases = Array.from(exportedLeases(engine, SPACE), ({ value }) => {
-    const lease = decodeEtcdLease(value)
+    const lease = ETCD_LEASE.decode(value)
     assert.ok(lease.ok)
     return [lease.value.id, lease.value] as const
   })
@@ -48,7 +48,7 @@ function copyOf(engine: SortedEngine): SortedEngine {
   const records = [importedCompaction(SPACE, compactedRevision, compactedRevision)]
   for (const { key: revision, value } of exportedChanges(engine, SPACE)) {
     const at = decodeRevision(revision)
-    const pair = decodeKeyValue(value)
+    const pair = KEY_VALUE.decode(value)
     assert.ok(at !== undefined && pair.ok)
     const { key } = pair.value
     assert.ok(store.add({ ...at, key, pair: at.isDeletion ? undefined : pair.value }))
@@ -119,7 +119,7 @@ test('exported lease TTLs are rounded up to whole seconds', () => {
   assert.ok(store.apply({ type: 'leaseCheckpoints', request }, engine.writer).ok)
   const [lease, ...others] = exportedLeases(engine, SPACE)
   assert.deepEqual([lease && toHex(lease.key), others], ['0000000000000007', []])
-  assert.deepEqual(lease && decodeEtcdLease(lease.value), { ok: true, value: { id: 7n, ttl: 60, remaining: 13 } })
+  assert.deepEqual(lease && ETCD_LEASE.decode(lease.value), { ok: true, value: { id: 7n, ttl: 60, remaining: 13 } })
 })
 
 test('an overlong key is reported and not imported', () => {

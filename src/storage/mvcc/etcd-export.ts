@@ -5,7 +5,7 @@
 import type { SpaceId } from '../../platform/base/index.ts'
 import type { EngineReader } from '../engine/index.ts'
 import { KEY_VALUE } from '../../protocol/etcd/index.ts'
-import { encodeEtcdLease, encodeRevision, type BackupPair } from '../../protocol/wire/index.ts'
+import { ETCD_LEASE, encodeRevision, type BackupPair } from '../../protocol/wire/index.ts'
 import { leaseIdOf, leaseKey, leasesEnd, revisionKey, revisionMain, revisionSub } from './key-layout.ts'
 import { decodeLease } from './leases.ts'
 import { encodedKeyValue, isTombstone } from './version-encoding.ts'
@@ -44,7 +44,7 @@ export function* exportedLeases(reader: EngineReader, space: SpaceId): Generator
       const id = leaseIdOf(cursor.key)
       const { ttl, remaining } = decodeLease(id, cursor.value)
       // Round up: etcd stores whole seconds, and a lease must not expire early.
-      const value = encodeEtcdLease({ id, ttl: Math.ceil(ttl), remaining: Math.ceil(remaining) })
+      const value = ETCD_LEASE.encode({ id, ttl: Math.ceil(ttl), remaining: Math.ceil(remaining) })
       yield { key: leaseKey(space, id).subarray(-LEASE_BYTES), value }
     }
   } finally {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { decodeKeyValue } from '../../protocol/etcd/index.ts'
+import { KEY_VALUE } from '../../protocol/etcd/index.ts'
 import type { FollowedRevision } from '../../protocol/wire/index.ts'
 import { spaceId, toHex, utf8 } from '../../platform/base/index.ts'
 import { SEED } from '../../platform/base/property-seed.testkit.ts'
@@ -17,7 +17,7 @@ type News = Extract<MvccOperation, { type: 'followed' }>['request']
 function revisionsFrom(store: MvccStore, from: number): FollowedRevision[] {
   const revisions = new Map<number, { main: number; changes: FollowedRevision['changes'][number][] }>()
   store.visitChanges(from, store.revision, ({ main, key, kv }) => {
-    const pair = kv && decodeKeyValue(kv)
+    const pair = kv && KEY_VALUE.decode(kv)
     assert.ok(pair?.ok !== false)
     const revision = revisions.get(main) ?? { main, changes: [] }
     revision.changes.push({ key, value: pair?.value.value, lease: pair?.value.lease ?? 0n })

@@ -18,13 +18,13 @@ import { etcdOperation, LEASES, placed, type Operation } from '../../../test/sup
 import { deleteRequest, execute } from '../../../test/support/mvcc-requests.ts'
 import { createSortedEngine } from '../../../test/support/sorted-engine.ts'
 import {
-  decodeCompactionRequest,
-  decodeDeleteRangeRequest,
-  decodeLeaseGrantRequest,
-  decodeLeaseRevokeRequest,
-  decodePutRequest,
-  decodeRangeRequest,
-  decodeTxnRequest,
+  COMPACTION_REQUEST,
+  DELETE_RANGE_REQUEST,
+  LEASE_GRANT_REQUEST,
+  LEASE_REVOKE_REQUEST,
+  PUT_REQUEST,
+  RANGE_REQUEST,
+  TXN_REQUEST,
   ETCD_ERRORS,
   withHeader,
 } from '../../protocol/etcd/index.ts'
@@ -38,13 +38,13 @@ const skip = etcdVersion() === undefined ? 'etcd is not installed' : false
 
 const SERVICES = { KV: etcdService('KV'), Lease: etcdService('Lease') } as const
 const METHODS = {
-  range: { service: 'KV', name: 'Range', decode: decodeRangeRequest },
-  put: { service: 'KV', name: 'Put', decode: decodePutRequest },
-  deleteRange: { service: 'KV', name: 'DeleteRange', decode: decodeDeleteRangeRequest },
-  txn: { service: 'KV', name: 'Txn', decode: decodeTxnRequest },
-  compact: { service: 'KV', name: 'Compact', decode: decodeCompactionRequest },
-  leaseGrant: { service: 'Lease', name: 'LeaseGrant', decode: decodeLeaseGrantRequest },
-  leaseRevoke: { service: 'Lease', name: 'LeaseRevoke', decode: decodeLeaseRevokeRequest },
+  range: { service: 'KV', name: 'Range', decode: RANGE_REQUEST.decode },
+  put: { service: 'KV', name: 'Put', decode: PUT_REQUEST.decode },
+  deleteRange: { service: 'KV', name: 'DeleteRange', decode: DELETE_RANGE_REQUEST.decode },
+  txn: { service: 'KV', name: 'Txn', decode: TXN_REQUEST.decode },
+  compact: { service: 'KV', name: 'Compact', decode: COMPACTION_REQUEST.decode },
+  leaseGrant: { service: 'Lease', name: 'LeaseGrant', decode: LEASE_GRANT_REQUEST.decode },
+  leaseRevoke: { service: 'Lease', name: 'LeaseRevoke', decode: LEASE_REVOKE_REQUEST.decode },
 } as const
 
 /** Outcomes that a test run must cover to be meaningful. */

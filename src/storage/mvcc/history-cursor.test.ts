@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { EMPTY, spaceId, term, text, utf8 } from '../../platform/base/index.ts'
 import { deleteRequest, putRequest } from '../../../test/support/mvcc-requests.ts'
 import { createSortedEngine } from '../../../test/support/sorted-engine.ts'
-import { decodeHistoryResponse, type HistoryResponse } from '../../protocol/wire/index.ts'
+import { HISTORY_RESPONSE, type HistoryResponse } from '../../protocol/wire/index.ts'
 import type { HistoryQuery } from './history-cursor.ts'
 import { openStore, type MvccStore } from './index.ts'
 
@@ -44,7 +44,7 @@ function page(store: MvccStore, query: HistoryQuery, maxRecords: number): Histor
   for (let steps = 0; !cursor.step(maxRecords); steps++) assert.ok(steps < 100_000)
   const result = cursor.result()
   assert.ok(result.ok, JSON.stringify(result))
-  const decoded = decodeHistoryResponse(result.value.body)
+  const decoded = HISTORY_RESPONSE.decode(result.value.body)
   assert.ok(decoded.ok)
   return decoded.value
 }

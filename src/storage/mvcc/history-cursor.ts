@@ -6,7 +6,7 @@ import type { Failure, Result, SpaceId } from '../../platform/base/index.ts'
 import { compareBytes, EMPTY, err, invariant, ok } from '../../platform/base/index.ts'
 import type { EngineReader } from '../engine/index.ts'
 import type { HistoryChange, HistoryRequest, HistoryResponse } from '../../protocol/wire/index.ts'
-import { encodeHistoryResponse } from '../../protocol/wire/index.ts'
+import { HISTORY_RESPONSE } from '../../protocol/wire/index.ts'
 import { revisionKey, revisionMain, revisionSub } from './key-layout.ts'
 import type { RangeCursor, RevisionView } from './range-cursor.ts'
 import type { RevisionMetadata } from './revision-metadata.ts'
@@ -113,7 +113,7 @@ export function openHistory(
       if (problem !== undefined) return err(problem)
       invariant(next === undefined || isFull(), 'history-finished')
       const position = { nextRevision: next?.main ?? 0, nextSub: next?.sub ?? 0 }
-      const body = encodeHistoryResponse({ changes, ...position, isCut, ...bounds })
+      const body = HISTORY_RESPONSE.encode({ changes, ...position, isCut, ...bounds })
       return ok({ body, revision })
     },
   }

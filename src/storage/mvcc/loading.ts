@@ -5,7 +5,7 @@
  */
 import { EMPTY, equalBytes, startsWith, writeU32, type SpaceId } from '../../platform/base/index.ts'
 import type { EngineReader, EngineWriter } from '../engine/index.ts'
-import { decodeKeyValue, encodeKeyValue } from '../../protocol/etcd/index.ts'
+import { KEY_VALUE, encodeKeyValue } from '../../protocol/etcd/index.ts'
 import type { BackupPair } from '../../protocol/wire/index.ts'
 import type { StoreState } from './apply.ts'
 import { recompacted } from './compaction.ts'
@@ -130,7 +130,7 @@ function isValidVersion(space: SpaceId, { key, value }: BackupPair, previous: Ui
     return false
   if (isTombstone(value)) return true
   const encoded = encodedKeyValue(value)
-  const kv = decodeKeyValue(encoded)
+  const kv = KEY_VALUE.decode(encoded)
   if (!kv.ok || kv.value.modRevision !== main || !equalBytes(kv.value.key, userKey)) return false
   // Require the canonical protobuf encoding of the KeyValue, because reads locate its fields by position.
   return equalBytes(encodeKeyValue(kv.value), encoded)

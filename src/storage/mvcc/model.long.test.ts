@@ -27,13 +27,13 @@ import {
 import { execute, nameOf, readRange, type Batch } from '../../../test/support/mvcc-requests.ts'
 import { createSortedEngine } from '../../../test/support/sorted-engine.ts'
 import {
-  decodeCompactionResponse,
-  decodeDeleteRangeResponse,
-  decodeLeaseGrantResponse,
-  decodeLeaseRevokeResponse,
-  decodePutResponse,
-  decodeRangeResponse,
-  decodeTxnResponse,
+  COMPACTION_RESPONSE,
+  DELETE_RANGE_RESPONSE,
+  LEASE_GRANT_RESPONSE,
+  LEASE_REVOKE_RESPONSE,
+  PUT_RESPONSE,
+  RANGE_RESPONSE,
+  TXN_RESPONSE,
   RANGE_DEFAULTS,
   isReadOnlyTxn,
 } from '../../protocol/etcd/index.ts'
@@ -145,13 +145,13 @@ async function engineSubject(kind: 'lmdb' | 'memory', directory: string): Promis
 }
 
 const DECODE = {
-  range: decodeRangeResponse,
-  put: decodePutResponse,
-  deleteRange: decodeDeleteRangeResponse,
-  txn: decodeTxnResponse,
-  compact: decodeCompactionResponse,
-  leaseGrant: decodeLeaseGrantResponse,
-  leaseRevoke: decodeLeaseRevokeResponse,
+  range: RANGE_RESPONSE.decode,
+  put: PUT_RESPONSE.decode,
+  deleteRange: DELETE_RANGE_RESPONSE.decode,
+  txn: TXN_RESPONSE.decode,
+  compact: COMPACTION_RESPONSE.decode,
+  leaseGrant: LEASE_GRANT_RESPONSE.decode,
+  leaseRevoke: LEASE_REVOKE_RESPONSE.decode,
 } as const
 
 function decoded(type: Operation['type'], result: Result<ApplyResponse>): object {

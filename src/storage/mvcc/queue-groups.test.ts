@@ -6,7 +6,7 @@ import { deleteOp, putOp } from '../../../test/support/mvcc-requests.ts'
 import { createSortedEngine } from '../../../test/support/sorted-engine.ts'
 import { spaceId, text, utf8, type Result } from '../../platform/base/index.ts'
 import { SEED } from '../../platform/base/property-seed.testkit.ts'
-import { decodeTxnResponse, PACKED_ACTION, type RequestOp, type TakeResponse } from '../../protocol/etcd/index.ts'
+import { TXN_RESPONSE, PACKED_ACTION, type RequestOp, type TakeResponse } from '../../protocol/etcd/index.ts'
 import type { FlowSettings } from '../../protocol/wire/index.ts'
 import type { ApplyResponse, MvccOperation } from './apply.ts'
 import { Replica } from './queue-replica.testkit.ts'
@@ -35,7 +35,7 @@ function driverOf(apply: Apply) {
   })
   const take = (most: number, withFlowControl = true): TakeResponse & { readonly ids: string[] } => {
     const result = run([takeOp(most)], withFlowControl)
-    const response = result.ok ? decodeTxnResponse(result.value.body) : result
+    const response = result.ok ? TXN_RESPONSE.decode(result.value.body) : result
     const [op] = response.ok ? response.value.responses : []
     assert.ok(op?.type === 'take')
     return { ...op.take, ids: op.take.jobs.map(({ job }) => text(job?.value ?? assert.fail())) }

@@ -13,7 +13,7 @@ import {
 } from '../../../test/support/mvcc-requests.ts'
 import { createSortedEngine } from '../../../test/support/sorted-engine.ts'
 import { crc32, EMPTY, equalBytes, spaceId, term, text, utf8 } from '../../platform/base/index.ts'
-import { decodeHistoryResponse } from '../../protocol/wire/index.ts'
+import { HISTORY_RESPONSE } from '../../protocol/wire/index.ts'
 import {
   countWorkers,
   exportedChanges,
@@ -163,7 +163,7 @@ test('a range transfer step and a history response are bounded in pairs and reco
     const cursor = store.read({ ...HISTORY, key: utf8(key), rangeEnd })
     while (!cursor.step(1_000));
     const result = cursor.result()
-    const answer = result.ok ? decodeHistoryResponse(result.value.body) : result
+    const answer = result.ok ? HISTORY_RESPONSE.decode(result.value.body) : result
     return answer.ok ? answer.value.changes.map(({ kv }) => text(kv.key)) : assert.fail()
   }
   assert.equal(past('a', utf8('z')).length, 1_000)

@@ -16,8 +16,8 @@ import type { KeyValue, RangeRequest } from '../../protocol/etcd/index.ts'
 import {
   COMPARE_RESULT,
   COMPARE_TARGET,
-  decodeRangeResponse,
-  decodeTxnResponse,
+  RANGE_RESPONSE,
+  TXN_RESPONSE,
   SORT_ORDER,
   SORT_TARGET,
 } from '../../protocol/etcd/index.ts'
@@ -362,7 +362,7 @@ test('without a count a page reads only what it returns; otherwise the remaining
     while (!cursor.step(20)) steps++
     const result = cursor.result()
     assert.ok(result.ok)
-    const response = decodeRangeResponse(result.value.body)
+    const response = RANGE_RESPONSE.decode(result.value.body)
     assert.ok(response.ok)
     const { count, more, kvs } = response.value
     return { steps, shown: kvs.map(({ key }) => text(key)), count, more }
@@ -384,7 +384,7 @@ test('a page without a count is equally cheap in a read-only transaction', () =>
   let steps = 1
   while (!cursor.step(20)) steps++
   const result = cursor.result()
-  const response = result.ok ? decodeTxnResponse(result.value.body) : result
+  const response = result.ok ? TXN_RESPONSE.decode(result.value.body) : result
   const [found] = response.ok ? response.value.responses : []
   assert.ok(found?.type === 'range' && steps <= 3, `${steps} steps`)
   assert.deepEqual(
@@ -403,7 +403,7 @@ test('pagination counts the remaining keys once and stays correct under concurre
     while (!cursor.step(100)) steps++
     const result = cursor.result()
     assert.ok(result.ok)
-    const response = decodeRangeResponse(result.value.body)
+    const response = RANGE_RESPONSE.decode(result.value.body)
     assert.ok(response.ok)
     return { steps, count: response.value.count, last: text(response.value.kvs.at(-1)?.key ?? new Uint8Array()) }
   }
@@ -493,7 +493,7 @@ test('a read-only transaction sees one revision across slices, writes and compac
     while (!cursor.step(2));
     const read = cursor.result()
     assert.ok(read.ok)
-    const response = decodeTxnResponse(read.value.body)
+    const response = TXN_RESPONSE.decode(read.value.body)
     assert.ok(response.ok)
     const ranges = response.value.responses.map((one) => (one.type === 'range' ? one.range.kvs : []))
     return [read.value.revision, ranges.flat().map(({ value }) => text(value))]

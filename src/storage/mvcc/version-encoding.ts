@@ -4,7 +4,7 @@
  */
 import { EMPTY, invariant, readU32, readU53, writeU32, writeU53 } from '../../platform/base/index.ts'
 import type { KeyValue, KeyValueLayout } from '../../protocol/etcd/index.ts'
-import { decodeKeyValue, encodeKeyValue, layoutOfKeyValue } from '../../protocol/etcd/index.ts'
+import { KEY_VALUE, encodeKeyValue, layoutOfKeyValue } from '../../protocol/etcd/index.ts'
 
 /** Size of the main and sub revision that precede the KeyValue in a stored version. */
 export const STORED_HEADER_BYTES = 12
@@ -58,7 +58,7 @@ export function storedLayout(stored: Uint8Array): KeyValueLayout {
 
 /** Decodes a stored version's KeyValue. The store encoded it itself, so an error violates an invariant. */
 export function storedKeyValue(stored: Uint8Array): KeyValue {
-  const decoded = decodeKeyValue(encodedKeyValue(stored))
+  const decoded = KEY_VALUE.decode(encodedKeyValue(stored))
   invariant(decoded.ok, 'stored-key-value-decodes', () => (decoded.ok ? '' : decoded.error.message))
   return decoded.value
 }

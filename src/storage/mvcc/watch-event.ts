@@ -3,7 +3,7 @@
  * has. The previous value is read only if a watcher asks for it.
  */
 import { EMPTY } from '../../platform/base/index.ts'
-import { decodeKeyValue, encodeEventField, encodeKeyValue } from '../../protocol/etcd/index.ts'
+import { KEY_VALUE, encodeEventField, encodeKeyValue } from '../../protocol/etcd/index.ts'
 
 export class WatchEvent {
   readonly main: number
@@ -48,7 +48,7 @@ export class WatchEvent {
    * before.
    */
   #isCreation(): boolean {
-    const pair = this.kv === undefined ? undefined : decodeKeyValue(this.kv)
+    const pair = this.kv === undefined ? undefined : KEY_VALUE.decode(this.kv)
     return pair?.ok === true && pair.value.createRevision === this.main
   }
 

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { EMPTY, spaceId, text, utf8 } from '../../platform/base/index.ts'
 import { deleteOp, deleteRequest, nameOf, putOp, putRequest, txnRequest } from '../../../test/support/mvcc-requests.ts'
 import { createSortedEngine } from '../../../test/support/sorted-engine.ts'
-import { decodeWatchResponse } from '../../protocol/etcd/index.ts'
+import { WATCH_RESPONSE } from '../../protocol/etcd/index.ts'
 import type { MvccOperation, MvccStore, WatchHub, WatchSink, WatchSpec } from './index.ts'
 import { createWatchHub, openStore } from './index.ts'
 import { MAX_DELIVERIES_PER_TURN, MAX_WATCHERS } from './limits.ts'
@@ -218,7 +218,7 @@ test('prev_kv is the pair from before the transaction, however large', () => {
           const first = event.encoded(true)
           event.forget()
           assert.deepEqual(event.encoded(true), first)
-          const decoded = decodeWatchResponse(first)
+          const decoded = WATCH_RESPONSE.decode(first)
           assert.ok(decoded.ok)
           const value = decoded.value.events[0]?.prevKv?.value
           before.push(value && text(value))

@@ -9,7 +9,7 @@ import { test } from 'node:test'
 import fc from 'fast-check'
 import { compareBytes, concatBytes, EMPTY, spaceId, text, utf8 } from '../../platform/base/index.ts'
 import { createSortedEngine } from '../../../test/support/sorted-engine.ts'
-import { decodeWatchResponse, PUT_DEFAULTS, type RequestOp, type WatchedEvent } from '../../protocol/etcd/index.ts'
+import { WATCH_RESPONSE, PUT_DEFAULTS, type RequestOp, type WatchedEvent } from '../../protocol/etcd/index.ts'
 import type { MvccOperation, MvccStore, WatchEvent, WatchHub, WatchSpec, WatchStream } from './index.ts'
 import { createWatchHub, openStore } from './index.ts'
 import { MAX_CHANGES_PER_SLICE, MAX_COMPACTED_IDS, MAX_SLICE_BYTES } from './limits.ts'
@@ -67,7 +67,7 @@ function putOf(key: string, value: string): Extract<MvccOperation, { type: 'put'
 }
 
 function decodedEvents(events: readonly WatchEvent[], withPrev: boolean): readonly WatchedEvent[] {
-  const response = decodeWatchResponse(concatBytes(events.map((event) => event.encoded(withPrev))))
+  const response = WATCH_RESPONSE.decode(concatBytes(events.map((event) => event.encoded(withPrev))))
   assert.ok(response.ok)
   return response.value.events
 }

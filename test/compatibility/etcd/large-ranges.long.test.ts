@@ -6,9 +6,9 @@ import { Skein } from '../../../src/index.ts'
 import { concatBytes, text, utf8 } from '../../../src/platform/base/index.ts'
 import type { RangeRequest } from '../../../src/protocol/etcd/index.ts'
 import {
-  decodeRangeResponse,
-  decodeRangeStreamResponse,
-  encodeRangeRequest,
+  RANGE_RESPONSE,
+  RANGE_STREAM_RESPONSE,
+  RANGE_REQUEST,
   RANGE_DEFAULTS,
   RANGE_STREAM_PATH,
   SORT_ORDER,
@@ -34,7 +34,13 @@ async function call(
   metadata.set('skein-space', space)
   const same = (bytes: Buffer): Buffer => bytes
   try {
-    const stream = client.makeServerStreamRequest(path, same, same, Buffer.from(encodeRangeRequest(request)), metadata)
+    const stream = client.makeServerStreamRequest(
+      path,
+      same,
+      same,
+      Buffer.from(RANGE_REQUEST.encode(request)),
+      metadata,
+    )
     return (await stream.toArray()) as Buffer[]
   } finally {
     client.close()
@@ -42,7 +48,7 @@ async function call(
 }
 
 function assertWhole(parts: readonly Uint8Array[]): void {
-  const response = decodeRangeResponse(concatBytes(parts))
+  const response = RANGE_RESPONSE.decode(concatBytes(parts))
   assert.ok(response.ok)
   const { kvs, count, header } = response.value
   assert.deepEqual([kvs.map(({ key }) => text(key)), count, header?.revision], [EXPECTED, KEYS, KEYS + 1])
@@ -66,7 +72,9 @@ describe('70 MB in one range, at a leader, a follower and a server without a rep
   test("RangeStream, within gRPC's default message size", async () => {
     for (const address of cluster.endpoints) {
       const messages = await call(address, RANGE_STREAM_PATH, ALL, 4 * 1024 * 1024)
-      assertWhole(messages.map(decodeRangeStreamResponse).flatMap((one) => (one.ok ? [one.value.rangeResponse] : [])))
+      assertWhole(
+        messages.map(RANGE_STREAM_RESPONSE.decode).flatMap((one) => (one.ok ? [one.value.rangeResponse] : [])),
+      )
     }
   })
 
@@ -106,7 +114,7 @@ test('70 MB of the space default in one range, through a data server', async () 
     for (const [i, key] of EXPECTED.entries()) await client.put(key, valueOf(i))
     assertWhole(await call(address, '/etcdserverpb.KV/Range', ALL, -1, 'default'))
     const messages = await call(address, RANGE_STREAM_PATH, ALL, 4 * 1024 * 1024, 'default')
-    assertWhole(messages.map(decodeRangeStreamResponse).flatMap((one) => (one.ok ? [one.value.rangeResponse] : [])))
+    assertWhole(messages.map(RANGE_STREAM_RESPONSE.decode).flatMap((one) => (one.ok ? [one.value.rangeResponse] : [])))
   } finally {
     await cluster.close()
   }

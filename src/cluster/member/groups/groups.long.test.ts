@@ -16,7 +16,7 @@ import {
 import { createSimulation, type Simulation } from '../../../lab/index.ts'
 import type { Links } from '../../../replication/transport/index.ts'
 import type { Replica } from '../../../replication/replica/index.ts'
-import { decodeRangeResponse, encodePutRequest } from '../../../protocol/etcd/index.ts'
+import { RANGE_RESPONSE, PUT_REQUEST } from '../../../protocol/etcd/index.ts'
 import { putRequest, rangeRequest } from '../../../../test/support/mvcc-requests.ts'
 import { createReplicaAddresses } from './replica-addresses.ts'
 import { createGroups, type Groups } from './groups.ts'
@@ -105,7 +105,7 @@ function leaderOf(simulation: Simulation, hosts: ReadonlyMap<bigint, Host>, grou
 }
 
 function put(simulation: Simulation, replica: Replica, key: string, value: string): number {
-  const bytes = encodePutRequest(putRequest(key, value))
+  const bytes = PUT_REQUEST.encode(putRequest(key, value))
   const request = { kind: 'put' as const, bytes, session: undefined, deadlineMs: simulation.nowMs + 20_000 }
   return wait<{ readonly revision: number }>(simulation, (done) => replica.propose(request, done)).revision
 }
@@ -115,7 +115,7 @@ function valueAt(replica: Replica, key: string): string | undefined {
   while (!cursor.step(100));
   const result = cursor.result()
   assert.ok(result.ok)
-  const response = decodeRangeResponse(result.value.body)
+  const response = RANGE_RESPONSE.decode(result.value.body)
   assert.ok(response.ok)
   const [pair] = response.value.kvs
   return pair === undefined ? undefined : text(pair.value)

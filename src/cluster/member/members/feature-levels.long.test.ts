@@ -8,7 +8,7 @@ import { startServer } from '../../../server/index.ts'
 import { drawsOf, type SimServer } from '../../../lab/index.ts'
 import { type CreateLinks, createLinks } from '../../../replication/transport/index.ts'
 import { decodeConfigEntry } from '../../../raft/index.ts'
-import { decodeDowngradeResponse, encodeDowngradeRequest } from '../../../protocol/etcd/index.ts'
+import { DOWNGRADE_RESPONSE, DOWNGRADE_REQUEST } from '../../../protocol/etcd/index.ts'
 import { decodePeerFrame } from '../../../protocol/wire/index.ts'
 import { restoreServer, type RunningServer, type ServerOptions } from '../index.ts'
 import type { Identity } from './identity.ts'
@@ -86,10 +86,10 @@ async function backTo(it: ClusterTest, server: SimServer, version: string, actio
   const connection = createServerConnection(world, server.address, undefined, 1_000)
   const asked = { path: '/etcdserverpb.Maintenance/Downgrade', metadata: () => new Map<string, string>() }
   const deadlineMs = world.clock.monotonicMs() + 5_000
-  const message = encodeDowngradeRequest({ action, version })
+  const message = DOWNGRADE_REQUEST.encode({ action, version })
   const ended = await new Promise<CallResult>((done) => connection.call({ ...asked, message, deadlineMs }, done))
   connection.close()
-  const answer = decodeDowngradeResponse(ended.message ?? EMPTY)
+  const answer = DOWNGRADE_RESPONSE.decode(ended.message ?? EMPTY)
   return ended.status.code === 0 && answer.ok ? answer.value.version : ended.status.message
 }
 

@@ -1,7 +1,7 @@
 /** Membership requests: list, change, and leader transfer. */
 import type { FailureCode, GroupId, MemberId, Result } from '../../../platform/base/index.ts'
 import { err, failure, LEVELS, memberId, NEWEST_FEATURE, ok } from '../../../platform/base/index.ts'
-import { encodeMemberListResponse } from '../../../protocol/etcd/index.ts'
+import { MEMBER_LIST_RESPONSE } from '../../../protocol/etcd/index.ts'
 import { encodeMemberChange, encodeSpaceChange, type MemberChange } from '../../../protocol/wire/index.ts'
 import { spaceNumbered } from '../../../replication/replica/index.ts'
 import { drainMember } from './drain.ts'
@@ -68,7 +68,9 @@ export function createMemberRequests(member: MemberState, home: Metadata): Membe
             result.error.code === 'member-not-found' &&
             home.status().membership.removed.has(ask.id)
           ) {
-            const body = encodeMemberListResponse({ members: directory.list().filter(({ isData }) => isData !== true) })
+            const body = MEMBER_LIST_RESPONSE.encode({
+              members: directory.list().filter(({ isData }) => isData !== true),
+            })
             return done(ok({ body, revision: home.status().revision }))
           }
           // The removal definitely failed, so cancel the drain.

@@ -1,18 +1,18 @@
 /** Tells whether a write would grow the stored keys and values. A full shard still accepts writes that do not. */
 import type { Replica } from '../../../replication/replica/index.ts'
 import type { RequestOp } from '../../../protocol/etcd/index.ts'
-import { decodeDoRequest, decodeKeyValue, decodePutRequest, decodeTxnRequest } from '../../../protocol/etcd/index.ts'
+import { DO_REQUEST, KEY_VALUE, PUT_REQUEST, TXN_REQUEST } from '../../../protocol/etcd/index.ts'
 import type { Write } from '../requests.ts'
 
 type Store = Pick<Replica['store'], 'valueAt' | 'revision'>
 
 export function makesLarger(store: Store, { kind, bytes }: Pick<Write, 'kind' | 'bytes'>): boolean {
   if (kind === 'put') {
-    const put = decodePutRequest(bytes)
+    const put = PUT_REQUEST.decode(bytes)
     return !put.ok || growthOf(store, [{ type: 'put', put: put.value }]) > 0
   }
   if (kind !== 'txn' && kind !== 'do' && kind !== 'doBatched' && kind !== 'doControlled') return true
-  const request = kind === 'txn' ? decodeTxnRequest(bytes) : decodeDoRequest(bytes)
+  const request = kind === 'txn' ? TXN_REQUEST.decode(bytes) : DO_REQUEST.decode(bytes)
   return !request.ok || growthOf(store, [{ type: 'txn', txn: request.value }]) > 0
 }
 
@@ -38,6 +38,6 @@ function growthOf(store: Store, operations: readonly RequestOp[]): number {
 
 function sizeOf(store: Store, key: Uint8Array): number {
   const stored = store.valueAt(key, store.revision)
-  const found = stored && decodeKeyValue(stored)
+  const found = stored && KEY_VALUE.decode(stored)
   return found?.ok === true ? key.length + found.value.value.length : 0
 }

@@ -22,7 +22,7 @@ import type { StoredBytes } from './stored-bytes.ts'
 import { createWaitingWrites, type Admitted, type Fit, type WaitingHost } from './quota-wait-queue.ts'
 import { describePin, type HistoryPin } from '../../../protocol/wire/index.ts'
 import type { World } from '../../../platform/world/index.ts'
-import { ALARM_ACTION, ALARM_TYPE, encodeAlarmRequest, type AlarmMember } from '../../../protocol/etcd/index.ts'
+import { ALARM_ACTION, ALARM_TYPE, ALARM_REQUEST, type AlarmMember } from '../../../protocol/etcd/index.ts'
 
 /** The default of etcd's `--quota-backend-bytes`. */
 export const DEFAULT_QUOTA_BYTES: number = 2 * 1024 * 1024 * 1024
@@ -101,7 +101,7 @@ export function createQuota(quotaBytes: number | undefined, host: QuotaHost): Qu
     waiting.push(then)
     if (waiting.length > 1) return
     const request = { action: ALARM_ACTION.activate, memberId: host.self, alarm: ALARM_TYPE.nospace }
-    host.raise(encodeAlarmRequest(request), () => {
+    host.raise(ALARM_REQUEST.encode(request), () => {
       const told = waiting
       waiting = []
       for (const tell of told) tell()

@@ -6,12 +6,8 @@ import { connectClient, type Client, type ClientOptions } from '../../../client/
 import { createServerConnection } from '../../../client/rpc/index.ts'
 import type { SimServer } from '../../../lab/index.ts'
 import type { TlsOptions } from '../../../platform/world/index.ts'
-import {
-  AUTHENTICATE_PATH,
-  decodeAuthenticateResponse,
-  encodeAuthenticateRequest,
-} from '../../../protocol/etcd/index.ts'
-import { DEVICE_PATHS, encodeDevicePush, SPACE_METADATA } from '../../../protocol/wire/index.ts'
+import { AUTHENTICATE_PATH, AUTHENTICATE_RESPONSE, AUTHENTICATE_REQUEST } from '../../../protocol/etcd/index.ts'
+import { DEVICE_PATHS, DEVICE_PUSH, SPACE_METADATA } from '../../../protocol/wire/index.ts'
 import { type ClusterTest, clusterTest } from '../scenario.testkit.ts'
 import { hasExpired } from './token-time.ts'
 
@@ -51,12 +47,12 @@ async function issueAt(it: ClusterTest, issuer: SimServer): Promise<(at: SimServ
     it,
     issuer,
     AUTHENTICATE_PATH,
-    encodeAuthenticateRequest({ name: 'root', password: 'secret' }),
+    AUTHENTICATE_REQUEST.encode({ name: 'root', password: 'secret' }),
   )
-  const decoded = decodeAuthenticateResponse(login.message ?? utf8(''))
+  const decoded = AUTHENTICATE_RESPONSE.decode(login.message ?? utf8(''))
   const token = decoded.ok ? decoded.value.token : assert.fail(decoded.error.message)
   const batch = { device: new Uint8Array(16), number: 1, attempt: 1, writes: [], person: '' }
-  const push = encodeDevicePush({ ...batch, life: 0n, server: 0n, door: 0n })
+  const push = DEVICE_PUSH.encode({ ...batch, life: 0n, server: 0n, door: 0n })
   return async (at) => {
     const calls = [
       await call(it, at, '/etcdserverpb.Auth/UserList', utf8(''), { token }),

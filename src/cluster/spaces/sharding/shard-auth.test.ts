@@ -4,7 +4,7 @@ import { codeOf } from '../../../platform/base/error-code.testkit.ts'
 import { connectClient, type Client } from '../../../client/index.ts'
 import { EMPTY, text } from '../../../platform/base/index.ts'
 import { clusterTest, type ClusterTest } from '../../member/scenario.testkit.ts'
-import { decodeSpacesResponse, encodeShardsRequest, SPACE_PATHS } from '../../../protocol/wire/index.ts'
+import { SPACES_RESPONSE, SHARDS_REQUEST, SPACE_PATHS } from '../../../protocol/wire/index.ts'
 import { clientOf } from '../available-replicas.testkit.ts'
 import { createCalls } from '../../../client/rpc/calls.ts'
 
@@ -47,8 +47,8 @@ clusterTest('only permitted users see a sharded space’s boundaries', FOUR, asy
   const partsFor = async (username: string): Promise<number> => {
     const auth = { username, password: 'secret' }
     const calls = createCalls(it.simulation.process(username).world, { endpoints: [address], auth })
-    const message = encodeShardsRequest({ name: 'users', fresh: false })
-    const rpc = { path: SPACE_PATHS.parts, message, writes: false, decode: decodeSpacesResponse }
+    const message = SHARDS_REQUEST.encode({ name: 'users', fresh: false })
+    const rpc = { path: SPACE_PATHS.parts, message, writes: false, decode: SPACES_RESPONSE.decode }
     return (await calls.call(rpc, undefined)).spaces.length
   }
   assert.equal(await partsFor('ann'), 2)
@@ -92,7 +92,7 @@ clusterTest('clients that predate sharding see no shards in the space list', FOU
   const { endpoints } = it.cluster
   const calls = createCalls(it.simulation.process('older').world, { endpoints })
   // Version 0.2.0 sends an empty request.
-  const rpc = { path: SPACE_PATHS.list, message: EMPTY, writes: false, decode: decodeSpacesResponse }
+  const rpc = { path: SPACE_PATHS.list, message: EMPTY, writes: false, decode: SPACES_RESPONSE.decode }
   const { spaces } = await calls.call(rpc, undefined)
   assert.deepEqual(
     spaces.map(({ name }) => name),

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { connectClient } from '../../../client/index.ts'
 import { createCalls } from '../../../client/rpc/calls.ts'
 import type { SpacesResponse } from '../../../protocol/wire/index.ts'
-import { decodeSpacesResponse, encodeShardsRequest, SPACE_PATHS } from '../../../protocol/wire/index.ts'
+import { SPACES_RESPONSE, SHARDS_REQUEST, SPACE_PATHS } from '../../../protocol/wire/index.ts'
 import { clusterTest } from '../../member/scenario.testkit.ts'
 
 clusterTest('a shard map is sent again only after a split or an election', {}, async (it) => {
@@ -13,8 +13,8 @@ clusterTest('a shard map is sent again only after a split or an election', {}, a
   const calls = createCalls(world, { endpoints: cluster.endpoints })
   const poll = async ({ fingerprint = 0 }: Partial<SpacesResponse>): Promise<SpacesResponse> => {
     await simulation.sleep(3_000)
-    const message = encodeShardsRequest({ name: 'users', fresh: true, fingerprint })
-    return calls.call({ path: SPACE_PATHS.parts, message, writes: false, decode: decodeSpacesResponse }, undefined)
+    const message = SHARDS_REQUEST.encode({ name: 'users', fresh: true, fingerprint })
+    return calls.call({ path: SPACE_PATHS.parts, message, writes: false, decode: SPACES_RESPONSE.decode }, undefined)
   }
   await client.spaces.createWide('users')
   const first = await poll({})

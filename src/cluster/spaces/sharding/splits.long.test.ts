@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { text, utf8 } from '../../../platform/base/index.ts'
 import { createServerConnection } from '../../../client/rpc/index.ts'
 import type { SpaceInfo } from '../../../client/index.ts'
-import { encodePutRequest, PUT_DEFAULTS } from '../../../protocol/etcd/index.ts'
+import { PUT_REQUEST, PUT_DEFAULTS } from '../../../protocol/etcd/index.ts'
 import { sessionIdAfter } from '../../../protocol/wire/index.ts'
 import { clientOf } from '../available-replicas.testkit.ts'
 import { SMALL, clusterTest, type ClusterTest } from '../../member/scenario.testkit.ts'
@@ -106,7 +106,7 @@ clusterTest('a write retried after a split gets its original response', FOUR, as
   /** Resolves with 'ok' or the error code. */
   const put = async (sequence: number): Promise<string> => {
     const path = '/etcdserverpb.KV/Put'
-    const message = encodePutRequest({ ...PUT_DEFAULTS, key: utf8('z/1'), value: utf8(`${sequence}`) })
+    const message = PUT_REQUEST.encode({ ...PUT_DEFAULTS, key: utf8('z/1'), value: utf8(`${sequence}`) })
     const metadata = new Map([
       ['skein-space', part?.name ?? ''],
       ['skein-session', session],

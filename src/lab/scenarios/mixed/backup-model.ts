@@ -4,7 +4,7 @@ import { isShardedKey, isValuesRecord, MARKER_KEY } from '../../../ops/backup/fo
 import type { BackupContext, Manifest, SaveReport } from '../../../ops/backup/index.ts'
 import { checkedParts, checkTarget, listSnapshots, readSpace } from '../../../ops/backup/index.ts'
 import { crc32, failure, latin1, SkeinError } from '../../../platform/base/index.ts'
-import { decodeAvailableWatchResponse, VALUE_TYPE, type BackupPair } from '../../../protocol/wire/index.ts'
+import { AVAILABLE_WATCH_RESPONSE, VALUE_TYPE, type BackupPair } from '../../../protocol/wire/index.ts'
 import { liveRecordOf } from '../../../storage/mvcc/index.ts'
 import { backUp, BackupDirectory } from '../backup-commands.ts'
 import type { CommandProcess } from './command-process.ts'
@@ -23,7 +23,7 @@ const shown = (bytes: Uint8Array): string =>
 const TYPE_NAMES: ReadonlyMap<number, string> = new Map(Object.entries(VALUE_TYPE).map(([name, type]) => [type, name]))
 
 function addValues(contents: SpaceContents, record: Uint8Array): void {
-  const decoded = decodeAvailableWatchResponse(record)
+  const decoded = AVAILABLE_WATCH_RESPONSE.decode(record)
   if (!decoded.ok) throw new SkeinError(decoded.error)
   for (const { type, map, name, element, removed, values, sum, endingSum, leftMs } of decoded.value.changes) {
     const path = [map, name, element].filter(({ length }) => length > 0).map((part) => latin1(part))

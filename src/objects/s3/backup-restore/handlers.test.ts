@@ -13,11 +13,11 @@ import { readLastBackup } from './last-backup.ts'
 
 const { OBJECT_BACKUP_PATHS } = wire
 const [HOLD, FILE] = ['a'.repeat(32), 'b'.repeat(32)]
-const NAME = wire.encodeObjectBlob({ hold: HOLD, file: FILE })
+const NAME = wire.OBJECT_BLOB.encode({ hold: HOLD, file: FILE })
 
 function hold(service: Service, act: string, id = HOLD): number | string {
   const told = service.call(OBJECT_BACKUP_PATHS.hold, wire.encodePinRequest({ id, act: act as wire.PinAction }))
-  return typeof told === 'string' ? told : valueOf(wire.decodePinResponse(told)).revision
+  return typeof told === 'string' ? told : valueOf(wire.PIN_RESPONSE.decode(told)).revision
 }
 
 function held(users?: readonly string[]): Service {
@@ -47,7 +47,7 @@ function writeBlob(service: Service, messages: readonly Uint8Array[], end: 'onHa
 function restore(service: Service, path: string, message: Uint8Array): string {
   const told = service.call(path, message)
   if (typeof told === 'string') return told
-  const { missingUsers, ...flags } = valueOf(wire.decodeRestoreResponse(told))
+  const { missingUsers, ...flags } = valueOf(wire.RESTORE_RESPONSE.decode(told))
   return [...Object.entries(flags).flatMap(([name, isSet]) => (isSet ? [name] : [])), ...missingUsers].join(' ')
 }
 
@@ -72,7 +72,7 @@ function restoreFile(service: Service, content: string, { version, ...wish }: Wi
     blobs: EMPTY,
   }
   const request = { ...file, replaces: false, isOld: false, asks: false, ...wish }
-  return restore(service, OBJECT_BACKUP_PATHS.restoreFile, wire.encodeRestoreObjectRequest(request))
+  return restore(service, OBJECT_BACKUP_PATHS.restoreFile, wire.RESTORE_OBJECT_REQUEST.encode(request))
 }
 
 test('creating a pin is idempotent and returns its revision, and a released pin returns 0', () => {
@@ -103,7 +103,7 @@ test('blob messages are acknowledged, become an object, and are read back with a
     service.checkBlobs()
     const [blob = assert.fail()] = valueOf(records.decodeBlobList(blobs)).blobs
     const read = (more: object): Uint8Array | string =>
-      service.call(OBJECT_BACKUP_PATHS.readBlob, wire.encodeBlobRange({ ...blob, from: 2, to: 10, ...more }))
+      service.call(OBJECT_BACKUP_PATHS.readBlob, wire.BLOB_RANGE.encode({ ...blob, from: 2, to: 10, ...more }))
     const piece = read({}) as Uint8Array
     assert.deepEqual([text(piece.subarray(4)), readU32(piece, 0)], ['long', crc32(utf8('long'))])
     service.disks = 'unreadable'
@@ -120,7 +120,7 @@ test('a failed blob upload finishes its RPC once and leaks no blob', () => {
   const names = [
     { hold: 'a', file: FILE },
     { hold: HOLD, file: 'a' },
-  ].map(wire.encodeObjectBlob)
+  ].map(wire.OBJECT_BLOB.encode)
   for (const [messages, code, spoil] of [
     ...[[], [Uint8Array.of(0xff)], ...names.map((name) => [name].concat(content))].map((one) => [
       one,
@@ -260,7 +260,7 @@ test('an access key is restored unless its user number belongs to another user',
     restore(
       service,
       OBJECT_BACKUP_PATHS.restoreKey,
-      wire.encodeRestoreKeyRequest({ id, record: records.encodeCreation({ createdMs: 1 }), user: 'ann', ...more }),
+      wire.RESTORE_KEY_REQUEST.encode({ id, record: records.encodeCreation({ createdMs: 1 }), user: 'ann', ...more }),
     )
   const service = held(['bob'])
   assert.deepEqual([key(service), key(service, { id: 'other' })], ['ann', 'invalid-request'])

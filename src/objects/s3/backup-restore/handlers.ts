@@ -5,12 +5,12 @@ import { toStatus } from '../../../api/etcd/index.ts'
 import type { Call, UnaryHandler } from '../../../api/listener/index.ts'
 import type { RestoreResponse } from '../../../protocol/wire/index.ts'
 import {
-  decodePinRequest,
-  decodeBlobRange,
-  decodeRestoreBucketRequest,
-  decodeRestoreObjectRequest,
-  decodeRestoreKeyRequest,
-  encodePinResponse,
+  PIN_REQUEST,
+  BLOB_RANGE,
+  RESTORE_BUCKET_REQUEST,
+  RESTORE_OBJECT_REQUEST,
+  RESTORE_KEY_REQUEST,
+  PIN_RESPONSE,
   encodeRestoreResponse,
   NOTE_BACKUP_REQUEST,
   OBJECT_BACKUP_PATHS,
@@ -32,16 +32,16 @@ export function backupHandlers(context: BackupRpcContext): ReadonlyMap<string, U
     Math.min(deadlineMs, world.clock.monotonicMs() + TIMEOUT_MS)
 
   const hold: UnaryHandler = (message, call) => {
-    const request = decodePinRequest(message)
+    const request = PIN_REQUEST.decode(message)
     const problem = request.ok ? lacksHolds() : request.error
     if (!request.ok || problem !== undefined) return call.fail(toStatus(problem as Failure))
     return changePin(store, request.value, untilOf(call), (changed) =>
-      changed.ok ? call.respond([encodePinResponse(changed.value)]) : call.fail(toStatus(changed.error)),
+      changed.ok ? call.respond([PIN_RESPONSE.encode(changed.value)]) : call.fail(toStatus(changed.error)),
     )
   }
 
   const readBlob: UnaryHandler = (message, call) => {
-    const range = decodeBlobRange(message)
+    const range = BLOB_RANGE.decode(message)
     if (!range.ok) return call.fail(toStatus(range.error))
     const { shard, id, from, to } = range.value
     if (shard >= PLACEMENT_GROUPS || !isRandomId(id)) return call.fail(toStatus(NO_SUCH_BLOB))
@@ -57,7 +57,7 @@ export function backupHandlers(context: BackupRpcContext): ReadonlyMap<string, U
 
   const findExpiration = expirationFinder(context)
   const restore: UnaryHandler = (message, call) => {
-    const request = decodeRestoreObjectRequest(message)
+    const request = RESTORE_OBJECT_REQUEST.decode(message)
     if (!request.ok) return call.fail(toStatus(request.error))
     const file = { ...request.value, key: latin1(request.value.key) }
     const untilMs = untilOf(call)
@@ -115,8 +115,8 @@ export function backupHandlers(context: BackupRpcContext): ReadonlyMap<string, U
     [OBJECT_BACKUP_PATHS.hold, hold],
     [OBJECT_BACKUP_PATHS.readBlob, readBlob],
     [OBJECT_BACKUP_PATHS.restoreFile, restore],
-    [OBJECT_BACKUP_PATHS.restoreBucket, withSpace(decodeRestoreBucketRequest, restoreBucket)],
-    [OBJECT_BACKUP_PATHS.restoreKey, withSpace(decodeRestoreKeyRequest, restoreKey)],
+    [OBJECT_BACKUP_PATHS.restoreBucket, withSpace(RESTORE_BUCKET_REQUEST.decode, restoreBucket)],
+    [OBJECT_BACKUP_PATHS.restoreKey, withSpace(RESTORE_KEY_REQUEST.decode, restoreKey)],
     [OBJECT_BACKUP_PATHS.noteBackup, note],
   ])
 }

@@ -8,7 +8,7 @@ import type { BlobUpload, WrittenBlob } from '../../../storage/blobs/index.ts'
 import { toStatus } from '../../../api/etcd/index.ts'
 import { GRPC_STATUS } from '../../../protocol/http/index.ts'
 import type { StreamHandler } from '../../../api/listener/index.ts'
-import { decodeObjectBlob, type ObjectBlob } from '../../../protocol/wire/index.ts'
+import { OBJECT_BLOB, type ObjectBlob } from '../../../protocol/wire/index.ts'
 import { failureOf } from '../admin-handlers.ts'
 import { commitBlobOps } from '../write-unversioned.ts'
 import type { BackupRpcContext } from './context.ts'
@@ -35,7 +35,7 @@ export const restoreBlobHandler =
       for (; unacked > 0; unacked--) call.send(EMPTY)
     }
     const begin = (message: Uint8Array): void => {
-      const asked = decodeObjectBlob(message)
+      const asked = OBJECT_BLOB.decode(message)
       if (!asked.ok) return fail(asked.error)
       if (!isRandomId(asked.value.hold) || !isRandomId(asked.value.file)) return fail(UNNAMED)
       name = asked.value

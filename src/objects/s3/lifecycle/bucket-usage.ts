@@ -3,14 +3,14 @@ import { fromLatin1, latin1 } from '../../../platform/base/index.ts'
 import { prefixRange } from '../../metadata/index.ts'
 import type { KeyValue, MessageCodec, RangeRequest } from '../../../protocol/etcd/index.ts'
 import { message, uint64Field } from '../../../protocol/etcd/index.ts'
-import { NO_COUNTS, type BucketCounts } from '../../../protocol/wire/index.ts'
+import { type BucketCounts } from '../../../protocol/wire/index.ts'
 import type { ListedVersion } from '../versioning/listing.ts'
 
 const COUNTS = 'n/'
 export const countsKey = (bucket: string): Uint8Array => fromLatin1(COUNTS + bucket)
 export const countsRange: RangeRequest = prefixRange(COUNTS)
 
-const CODEC: MessageCodec<BucketCounts> = message<BucketCounts>('BucketCounts', () => ({ ...NO_COUNTS }), {
+const CODEC: MessageCodec<BucketCounts> = message('BucketCounts', {
   countedMs: uint64Field(1),
   objects: uint64Field(2),
   bytes: uint64Field(3),

@@ -5,10 +5,10 @@ import { utf8 } from '../../../platform/base/index.ts'
 import { encodeObjectHead, headKey } from '../../metadata/index.ts'
 import { createTasks } from '../../../platform/tasks/index.ts'
 import {
-  decodeVersioningResponse,
-  decodeUndeleteResponse,
-  encodeVersioningRequest,
-  encodeUndeleteRequest,
+  VERSIONING_RESPONSE,
+  UNDELETE_RESPONSE,
+  VERSIONING_REQUEST,
+  UNDELETE_REQUEST,
   FILES_PATHS,
   type VersioningResponse,
 } from '../../../protocol/wire/index.ts'
@@ -283,8 +283,8 @@ test('the rule cache follows writes and deletions by other servers', () => {
 })
 
 function keep(service: Service, act: string, count = 0): VersioningResponse {
-  const answer = service.call(FILES_PATHS.keep, encodeVersioningRequest({ bucket: 'photos', act, days: count }))
-  return typeof answer === 'string' ? assert.fail(answer) : valueOf(decodeVersioningResponse(answer))
+  const answer = service.call(FILES_PATHS.keep, VERSIONING_REQUEST.encode({ bucket: 'photos', act, days: count }))
+  return typeof answer === 'string' ? assert.fail(answer) : valueOf(VERSIONING_RESPONSE.decode(answer))
 }
 
 const NAMES = ['Copy of', 'Copyright', 'tmp/&large', 'tmp/small']
@@ -383,8 +383,8 @@ test('undelete says when a rule will expire each object again, and it does so th
   for (const name of ['Copy%20of', 'Copyright']) service.must(`DELETE /photos/${name}`)
   const asked = { bucket: 'photos', prefix: utf8(''), after: utf8(''), withinMs: DAY_MS, withExpired: true }
   for (const isDryRun of [true, false]) {
-    const answer = service.call(FILES_PATHS.undelete, encodeUndeleteRequest({ ...asked, isDryRun }))
-    assert.deepEqual(valueOf(decodeUndeleteResponse(answer as Uint8Array)).expirations, [
+    const answer = service.call(FILES_PATHS.undelete, UNDELETE_REQUEST.encode({ ...asked, isDryRun }))
+    assert.deepEqual(valueOf(UNDELETE_RESPONSE.decode(answer as Uint8Array)).expirations, [
       { key: 'Copyright', rule: 'late', atMs: Date.UTC(2026, 0, 11), isDue: false },
       ...IN_TMP.map((key) => ({ key, rule: 'tidy', atMs: Date.UTC(2026, 0, 5), isDue: true })),
     ])

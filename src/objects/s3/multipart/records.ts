@@ -24,18 +24,14 @@ export type UploadRecord = {
   readonly version: string
 }
 
-const UPLOAD: MessageCodec<UploadRecord> = message<UploadRecord>(
-  'Upload',
-  () => ({ createdMs: 0, fields: [], etag: '', algorithm: '', checksumType: '', version: '' }),
-  {
-    createdMs: uint64Field(1),
-    fields: repeatedField(2, STORED_HEADER),
-    etag: stringField(3),
-    algorithm: stringField(4),
-    checksumType: stringField(5),
-    version: stringField(6),
-  },
-)
+const UPLOAD: MessageCodec<UploadRecord> = message('Upload', {
+  createdMs: uint64Field(1),
+  fields: repeatedField(2, STORED_HEADER),
+  etag: stringField(3),
+  algorithm: stringField(4),
+  checksumType: stringField(5),
+  version: stringField(6),
+})
 
 export const decodeUpload: MessageCodec<UploadRecord>['decode'] = UPLOAD.decode
 export const encodeUpload: MessageCodec<UploadRecord>['encode'] = UPLOAD.encode
@@ -49,17 +45,13 @@ export type UploadedPart = {
   readonly checksums: readonly StoredHeader[]
 }
 
-const UPLOADED_PART: MessageCodec<UploadedPart> = message<UploadedPart>(
-  'UploadedPart',
-  () => ({ modifiedMs: 0, etag: '', sizeBytes: 0, content: [], checksums: [] }),
-  {
-    modifiedMs: uint64Field(1),
-    etag: stringField(2),
-    sizeBytes: uint64Field(3),
-    content: repeatedField(4, STORED_BLOB),
-    checksums: repeatedField(5, STORED_HEADER),
-  },
-)
+const UPLOADED_PART: MessageCodec<UploadedPart> = message('UploadedPart', {
+  modifiedMs: uint64Field(1),
+  etag: stringField(2),
+  sizeBytes: uint64Field(3),
+  content: repeatedField(4, STORED_BLOB),
+  checksums: repeatedField(5, STORED_HEADER),
+})
 
 export const decodeUploadedPart: MessageCodec<UploadedPart>['decode'] = UPLOADED_PART.decode
 export const encodeUploadedPart: MessageCodec<UploadedPart>['encode'] = UPLOADED_PART.encode

@@ -151,7 +151,7 @@ test('below the feature level nothing becomes public, also not by a restore', ()
   const restore = (opens: boolean): boolean => {
     const request = { ...saved, policy: encodeBucketPolicy({ prefixes: [''], document: EMPTY }), opens }
     const response = service.call(wire.OBJECT_BACKUP_PATHS.restoreBucket, wire.encodeRestoreBucketRequest(request))
-    return valueOf(wire.decodeRestoreResponse(response as Uint8Array)).hasSamePolicy
+    return valueOf(wire.RESTORE_RESPONSE.decode(response as Uint8Array)).hasSamePolicy
   }
   assert.equal(restore(false), false)
   restore(true)

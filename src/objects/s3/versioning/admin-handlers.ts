@@ -5,10 +5,10 @@ import { bucketRange, parseVersioning, putOp, range, unchanged } from '../../met
 import type { Call, UnaryHandler } from '../../../api/listener/index.ts'
 import type { VersioningResponse } from '../../../protocol/wire/index.ts'
 import {
-  decodeVersioningRequest,
-  decodeUndeleteRequest,
-  encodeVersioningResponse,
-  encodeUndeleteResponse,
+  VERSIONING_REQUEST,
+  UNDELETE_REQUEST,
+  VERSIONING_RESPONSE,
+  UNDELETE_RESPONSE,
   FILES_PATHS,
 } from '../../../protocol/wire/index.ts'
 import type { S3Users } from '../authorization.ts'
@@ -39,7 +39,7 @@ export function versioningHandlers(context: OperationContext, users: S3Users): R
       const keeping = parseVersioning(found)
       const state = keeping === undefined ? STATES.never : keeping.isOn ? STATES.on : STATES.off
       return call.respond([
-        encodeVersioningResponse({ state, ...retentionOf(rules?.kvs[0]?.value) } satisfies VersioningResponse),
+        VERSIONING_RESPONSE.encode({ state, ...retentionOf(rules?.kvs[0]?.value) } satisfies VersioningResponse),
       ])
     })
 
@@ -65,7 +65,7 @@ export function versioningHandlers(context: OperationContext, users: S3Users): R
   }
 
   const versioningHandler: UnaryHandler = (message, call) => {
-    const request = decodeVersioningRequest(message)
+    const request = VERSIONING_REQUEST.decode(message)
     if (!request.ok) return call.fail(toStatus(request.error))
     const { bucket, act, days } = request.value
     const change = (isOn: boolean): void =>
@@ -86,7 +86,7 @@ export function versioningHandlers(context: OperationContext, users: S3Users): R
   }
 
   const undeleteHandler: UnaryHandler = (message, call) => {
-    const request = decodeUndeleteRequest(message)
+    const request = UNDELETE_REQUEST.decode(message)
     if (!request.ok) return call.fail(toStatus(request.error))
     const { bucket, prefix, withinMs, isDryRun, withExpired, after } = request.value
     const caller = users.callerOf(call)
@@ -100,7 +100,7 @@ export function versioningHandlers(context: OperationContext, users: S3Users): R
       if (!done.ok) return call.fail(toStatus(failureOf(done.error)))
       const { keys, next, expirations } = done.value
       const answer = { keys: keys.map(fromLatin1), next: next === undefined ? EMPTY : fromLatin1(next), expirations }
-      return call.respond([encodeUndeleteResponse(answer)])
+      return call.respond([UNDELETE_RESPONSE.encode(answer)])
     })
   }
   return new Map([

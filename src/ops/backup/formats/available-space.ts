@@ -9,9 +9,8 @@ import type { BackupPair, HashFunctions, SpaceSettings, SpaceUserView } from '..
 import {
   createBackupEncoder,
   decodeSpaceSettings,
-  decodeSpaceUsersResponse,
+  SPACE_USERS_RESPONSE,
   encodeSpaceSettings,
-  encodeSpaceUsersResponse,
   permissionFromNumber,
   permissionToNumber,
 } from '../../../protocol/wire/index.ts'
@@ -57,7 +56,7 @@ export async function* saveAvailableSpace(
     yield encoder.block([{ key, value }])
   }
   yield encoder.block([{ key: concatBytes([SETTINGS, encodeSpaceSettings([settingsOfInfo(space)])]), value: EMPTY }])
-  if (users.length > 0) yield encoder.block([{ key: USERS, value: encodeSpaceUsersResponse({ users }) }])
+  if (users.length > 0) yield encoder.block([{ key: USERS, value: SPACE_USERS_RESPONSE.encode({ users }) }])
   yield encoder.end()
 }
 
@@ -90,7 +89,7 @@ export async function restoreSavedPermissions(
  * exist.
  */
 export async function restorePermissions(client: Client, name: string, record: Uint8Array): Promise<readonly string[]> {
-  const decoded = decodeSpaceUsersResponse(record)
+  const decoded = SPACE_USERS_RESPONSE.decode(record)
   if (!decoded.ok) throw new SkeinError(decoded.error)
   const missingUsers: string[] = []
   const known = new Set((await usersOf(client, name)).map((user) => user.name))

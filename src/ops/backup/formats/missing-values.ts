@@ -2,7 +2,7 @@
 import { EMPTY, SkeinError, toHex } from '../../../platform/base/index.ts'
 import { codecs, type AvailableSpace } from '../../../client/index.ts'
 import type { AvailableChange } from '../../../protocol/wire/index.ts'
-import { decodeAvailableWatchResponse, encodeAvailableWatchResponse, VALUE_TYPE } from '../../../protocol/wire/index.ts'
+import { AVAILABLE_WATCH_RESPONSE, VALUE_TYPE } from '../../../protocol/wire/index.ts'
 
 /** Removes from a backup record the values that already exist in the space. Returns undefined if none remain. */
 type MissingValues = (record: Uint8Array) => Promise<Uint8Array | undefined>
@@ -14,7 +14,7 @@ export function missingValuesOf(space: AvailableSpace): MissingValues {
    */
   const restored = new Set<string>()
   return async (record) => {
-    const decoded = decodeAvailableWatchResponse(record)
+    const decoded = AVAILABLE_WATCH_RESPONSE.decode(record)
     if (!decoded.ok) throw new SkeinError(decoded.error)
     const { changes } = decoded.value
     const isWanted = await Promise.all(
@@ -24,7 +24,7 @@ export function missingValuesOf(space: AvailableSpace): MissingValues {
     for (const change of wanted) restored.add(nameOf(change))
     return wanted.length === 0
       ? undefined
-      : encodeAvailableWatchResponse({ changes: wanted, token: EMPTY, reset: false })
+      : AVAILABLE_WATCH_RESPONSE.encode({ changes: wanted, token: EMPTY, reset: false })
   }
 }
 

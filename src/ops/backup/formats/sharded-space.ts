@@ -8,11 +8,10 @@ import { codecs, type Client, type SpaceInfo, type ShardedSpace } from '../../..
 import type { BackupPair, HashFunctions, SpaceSettings } from '../../../protocol/wire/index.ts'
 import {
   createBackupEncoder,
-  decodeCreateShardedRequest,
+  CREATE_SHARDED_REQUEST,
   decodeSpaceSettings,
-  encodeCreateShardedRequest,
   encodeSpaceSettings,
-  encodeSpaceUsersResponse,
+  SPACE_USERS_RESPONSE,
   MAX_INITIAL_SHARDS,
   partitionKeyOf,
 } from '../../../protocol/wire/index.ts'
@@ -53,7 +52,7 @@ export async function* saveShardedSpace(
   const position = { index: 0, term: 0, revision: 0, compactedRevision: -1, level: LEVELS.sharding }
   yield encoder.header({ clusterId: parts[0]?.clusterId ?? 0n, memberId: 0n, group: GROUP, space: SPACE, ...position })
   const cuts = parts.flatMap(({ part }) => part?.from ?? [])
-  const made = encodeCreateShardedRequest({ name, copies: parts[0]?.wanted ?? 0, cuts })
+  const made = CREATE_SHARDED_REQUEST.encode({ name, copies: parts[0]?.wanted ?? 0, cuts })
   yield encoder.block([record(RECORD.parts, EMPTY, made)])
   let block: BackupPair[] = []
   let sizeBytes = 0
@@ -67,7 +66,7 @@ export async function* saveShardedSpace(
   }
   if (block.length > 0) yield encoder.block(block)
   const users = await usersOf(client, name)
-  if (users.length > 0) yield encoder.block([record(RECORD.users, EMPTY, encodeSpaceUsersResponse({ users }))])
+  if (users.length > 0) yield encoder.block([record(RECORD.users, EMPTY, SPACE_USERS_RESPONSE.encode({ users }))])
   yield encoder.block([record(RECORD.settings, EMPTY, encodeSpaceSettings(parts.map(settingsOfInfo)))])
   yield encoder.end()
 }
@@ -82,7 +81,7 @@ export type SavedShards = { readonly replicas: number; readonly splits: readonly
 
 export function shardsIn({ key, value }: BackupPair): SavedShards | undefined {
   if (key[0] !== RECORD.parts) return undefined
-  const made = decodeCreateShardedRequest(value)
+  const made = CREATE_SHARDED_REQUEST.decode(value)
   if (!made.ok) throw new SkeinError(made.error)
   return { replicas: made.value.copies, splits: initialSplitKeys(made.value.cuts).map((split) => split.slice()) }
 }

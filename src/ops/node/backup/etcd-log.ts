@@ -11,9 +11,10 @@ import type { Result } from '../../../platform/base/index.ts'
 import type { MessageCodec } from '../../../protocol/etcd/index.ts'
 import {
   bytesField,
-  decodeLeaseGrantRequest,
-  decodeLeaseRevokeRequest,
+  LEASE_GRANT_REQUEST,
+  LEASE_REVOKE_REQUEST,
   message,
+  optional,
   uint64Field,
 } from '../../../protocol/etcd/index.ts'
 
@@ -21,21 +22,17 @@ const RECORD_TYPE = { entry: 2, snapshot: 5 } as const
 const SUFFIX = '.wal'
 
 type WalRecord = { readonly type: number; readonly data?: Uint8Array }
-const RECORD: MessageCodec<WalRecord> = message<WalRecord>('Record', () => ({ type: 0 }), {
+const RECORD: MessageCodec<WalRecord> = message('Record', {
   type: uint64Field(1),
-  data: bytesField(3),
+  data: optional(bytesField(3)),
 })
 type Entry = { readonly type: number; readonly index: number; readonly data?: Uint8Array }
-const ENTRY: MessageCodec<Entry> = message<Entry>('Entry', () => ({ type: 0, index: 0 }), {
+const ENTRY: MessageCodec<Entry> = message('Entry', {
   type: uint64Field(1),
   index: uint64Field(3),
-  data: bytesField(4),
+  data: optional(bytesField(4)),
 })
-const SNAPSHOT: MessageCodec<{ readonly index: number }> = message<{ readonly index: number }>(
-  'Snapshot',
-  () => ({ index: 0 }),
-  { index: uint64Field(1) },
-)
+const SNAPSHOT: MessageCodec<{ readonly index: number }> = message('Snapshot', { index: uint64Field(1) })
 /** The state-changing fields of etcd's `InternalRaftRequest`. At most one is set. */
 type Change = Partial<Readonly<Record<keyof typeof CHANGES, Uint8Array>>>
 const CHANGES = {
@@ -56,12 +53,11 @@ const CHANGES = {
   roleGrantPermission: 1203,
   roleRevokePermission: 1204,
 } as const
-const CHANGE: MessageCodec<Change> = message<Change>(
+const CHANGE: MessageCodec<Change> = message(
   'InternalRaftRequest',
-  () => ({}),
-  Object.fromEntries(Object.entries(CHANGES).map(([name, number]) => [name, bytesField(number)])) as Parameters<
-    typeof message<Change>
-  >[2],
+  Object.fromEntries(
+    Object.entries(CHANGES).map(([name, number]) => [name, optional(bytesField(number))]),
+  ) as Parameters<typeof message<Change>>[1],
 )
 
 /** The effect of an entry in etcd's WAL on its database: a write, a lease grant or revocation, or none. */
@@ -107,9 +103,9 @@ function effectOf(data: Uint8Array): Effect {
   if (change === undefined) return undefined
   const { leaseGrant, leaseRevoke, ...others } = change
   if (Object.values(others).some((one) => one !== undefined)) return 'write'
-  const granted = leaseGrant && valueOf(decodeLeaseGrantRequest(leaseGrant))
+  const granted = leaseGrant && valueOf(LEASE_GRANT_REQUEST.decode(leaseGrant))
   if (granted !== undefined) return { lease: granted.id, isThere: true }
-  const revoked = leaseRevoke && valueOf(decodeLeaseRevokeRequest(leaseRevoke))
+  const revoked = leaseRevoke && valueOf(LEASE_REVOKE_REQUEST.decode(leaseRevoke))
   return revoked && { lease: revoked.id, isThere: false }
 }
 

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { failure, refuse, SkeinError } from '../../../platform/base/index.ts'
 import { backupOfEtcd } from '../../../replication/replica/index.ts'
-import { decodeEtcdLease, etcdNumber, isBolt, openBolt, type BoltSource } from '../../../protocol/wire/index.ts'
+import { ETCD_LEASE, etcdNumber, isBolt, openBolt, type BoltSource } from '../../../protocol/wire/index.ts'
 import { nodeChecksums } from '../../../platform/world/node/index.ts'
 import type { EtcdFileSummary } from '../../restore/index.ts'
 import { unwritable, withTemporaryDirectory } from '../index.ts'
@@ -122,7 +122,7 @@ function rejectUnappliedWal(dataDirectory: string, db: ReturnType<typeof openBol
   if (!existsSync(log)) damaged(`there is no ${log}, so the database may be incomplete`, SAVE_HINT)
   const leases = new Set<bigint>()
   for (const { value } of db.pairs('lease')) {
-    const lease = decodeEtcdLease(value)
+    const lease = ETCD_LEASE.decode(value)
     if (lease.ok) leases.add(lease.value.id)
   }
   let applied = 0

@@ -6,7 +6,7 @@ import { closeSync, openSync, readSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Client } from '../../../client/index.ts'
 import type { HashKvResponse } from '../../../protocol/etcd/index.ts'
-import { decodeEtcdUser, openBolt, type BoltFile, type FollowState } from '../../../protocol/wire/index.ts'
+import { ETCD_USER, openBolt, type BoltFile, type FollowState } from '../../../protocol/wire/index.ts'
 import { refuse, SkeinError, toHex } from '../../../platform/base/index.ts'
 import { temporaryDirectory } from '../index.ts'
 import { leaseTimes } from '../../follow/index.ts'
@@ -102,7 +102,7 @@ function textOf(db: BoltFile): string {
     ({ key }) => toHex(key) === toHex(new TextEncoder().encode('authEnabled')),
   )
   const users = [...db.pairs('authUsers')].map(({ value }) => {
-    const user = decodeEtcdUser(value)
+    const user = ETCD_USER.decode(value)
     return user.ok ? [user.value.name, user.value.password, user.value.roles.toSorted().join('\0')] : [toHex(value)]
   })
   const roles = [...db.pairs('authRoles')].map(({ key, value }) => [toHex(key), toHex(value)])

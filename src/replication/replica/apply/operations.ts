@@ -4,14 +4,14 @@ import type { MvccOperation } from '../../../storage/mvcc/index.ts'
 import type { AlarmRequest } from '../../../protocol/etcd/index.ts'
 import {
   ALARM_TYPE,
-  decodeAlarmRequest,
-  decodeCompactionRequest,
-  decodeDeleteRangeRequest,
-  decodeDoRequest,
-  decodeLeaseGrantRequest,
-  decodeLeaseRevokeRequest,
-  decodePutRequest,
-  decodeTxnRequest,
+  ALARM_REQUEST,
+  COMPACTION_REQUEST,
+  DELETE_RANGE_REQUEST,
+  DO_REQUEST,
+  LEASE_GRANT_REQUEST,
+  LEASE_REVOKE_REQUEST,
+  PUT_REQUEST,
+  TXN_REQUEST,
 } from '../../../protocol/etcd/index.ts'
 import {
   decodeAuthChange,
@@ -45,15 +45,15 @@ export type Operation =
 export function operationOf(command: Pick<Command, 'kind' | 'body' | 'timeMs'>): Result<Operation> {
   switch (command.kind) {
     case 'put':
-      return as('put', decodePutRequest(command.body))
+      return as('put', PUT_REQUEST.decode(command.body))
     case 'deleteRange':
-      return as('deleteRange', decodeDeleteRangeRequest(command.body))
+      return as('deleteRange', DELETE_RANGE_REQUEST.decode(command.body))
     case 'txn':
-      return as('txn', decodeTxnRequest(command.body))
+      return as('txn', TXN_REQUEST.decode(command.body))
     case 'do':
     case 'doBatched':
     case 'doControlled': {
-      const request = decodeDoRequest(command.body)
+      const request = DO_REQUEST.decode(command.body)
       const features = { withBatches: command.kind !== 'do', withFlowControl: command.kind === 'doControlled' }
       return request.ok ? ok({ type: 'do', request: request.value, timeMs: command.timeMs ?? 0, ...features }) : request
     }
@@ -62,17 +62,17 @@ export function operationOf(command: Pick<Command, 'kind' | 'body' | 'timeMs'>):
       return request.ok ? ok({ type: 'clock', request: request.value, timeMs: command.timeMs ?? 0 }) : request
     }
     case 'compact':
-      return as('compact', decodeCompactionRequest(command.body))
+      return as('compact', COMPACTION_REQUEST.decode(command.body))
     case 'autoCompact': {
-      const request = decodeCompactionRequest(command.body)
+      const request = COMPACTION_REQUEST.decode(command.body)
       return request.ok ? ok({ type: 'compact', request: request.value, isAutomatic: true }) : request
     }
     case 'alarm':
-      return alarmOf(decodeAlarmRequest(command.body))
+      return alarmOf(ALARM_REQUEST.decode(command.body))
     case 'leaseGrant':
-      return as('leaseGrant', decodeLeaseGrantRequest(command.body))
+      return as('leaseGrant', LEASE_GRANT_REQUEST.decode(command.body))
     case 'leaseRevoke':
-      return as('leaseRevoke', decodeLeaseRevokeRequest(command.body))
+      return as('leaseRevoke', LEASE_REVOKE_REQUEST.decode(command.body))
     case 'leaseExpiry':
       return as('leaseExpiry', decodeLeaseExpiry(command.body))
     case 'leaseCheckpoints':

@@ -5,7 +5,7 @@ import type { EngineWriter } from '../../../storage/engine/index.ts'
 import { MAX_KEY_BYTES } from '../../../storage/mvcc/index.ts'
 import type { AuthChange, RoleRecord, UserRecord } from '../../../protocol/wire/index.ts'
 import type { Permission } from '../../../protocol/etcd/index.ts'
-import { encodeAuthRecord, encodeRoleRecord, encodeUserRecord } from '../../../protocol/wire/index.ts'
+import { AUTH_RECORD, ROLE_RECORD, USER_RECORD } from '../../../protocol/wire/index.ts'
 import { recordKey } from '../metadata-records.ts'
 import type { RangePermissions } from './permissions.ts'
 
@@ -62,7 +62,7 @@ export const AUTH_CHANGES: Readonly<Record<AuthChange['type'], Change>> = {
     const user = auth.users.get(name)
     if (user === undefined) return unknownUser(name)
     auth.users.delete(name)
-    auth.sizeBytes -= encodeUserRecord(user).length
+    auth.sizeBytes -= USER_RECORD.encode(user).length
     writer.remove(userKey(auth, name))
     return changed(auth, writer)
   },
@@ -100,13 +100,13 @@ export const AUTH_CHANGES: Readonly<Record<AuthChange['type'], Change>> = {
     const role = auth.roles.get(name)
     if (role === undefined) return unknownRole(name)
     auth.roles.delete(name)
-    auth.sizeBytes -= encodeRoleRecord(role).length
+    auth.sizeBytes -= ROLE_RECORD.encode(role).length
     writer.remove(roleKey(auth, name))
     for (const user of auth.users.values()) {
       if (!user.roles.includes(name)) continue
       const without = { ...user, roles: user.roles.filter((one) => one !== name) }
       auth.users.set(user.name, without)
-      put(auth, writer, userKey(auth, user.name), encodeUserRecord(user).length, encodeUserRecord(without))
+      put(auth, writer, userKey(auth, user.name), USER_RECORD.encode(user).length, USER_RECORD.encode(without))
     }
     return changed(auth, writer)
   },
@@ -138,7 +138,7 @@ function changed(auth: AuthState, writer: EngineWriter, isNewRevision = true): R
   if (isNewRevision) auth.revision++
   auth.changes++
   auth.permissions.clear()
-  writer.put(recordKey(auth.space, 'auth', EMPTY), encodeAuthRecord(auth))
+  writer.put(recordKey(auth.space, 'auth', EMPTY), AUTH_RECORD.encode(auth))
   return ok()
 }
 
@@ -156,16 +156,16 @@ function put(auth: AuthState, writer: EngineWriter, key: Uint8Array, before: num
 
 function putUser(auth: AuthState, user: UserRecord, writer: EngineWriter): Result<void> {
   const before = auth.users.get(user.name)
-  const bytes = before === undefined ? 0 : encodeUserRecord(before).length
-  if (!put(auth, writer, userKey(auth, user.name), bytes, encodeUserRecord(user))) return SIZE_LIMIT_EXCEEDED
+  const bytes = before === undefined ? 0 : USER_RECORD.encode(before).length
+  if (!put(auth, writer, userKey(auth, user.name), bytes, USER_RECORD.encode(user))) return SIZE_LIMIT_EXCEEDED
   auth.users.set(user.name, user)
   return changed(auth, writer)
 }
 
 function putRole(auth: AuthState, role: RoleRecord, writer: EngineWriter): Result<void> {
   const before = auth.roles.get(role.name)
-  const bytes = before === undefined ? 0 : encodeRoleRecord(before).length
-  if (!put(auth, writer, roleKey(auth, role.name), bytes, encodeRoleRecord(role))) return SIZE_LIMIT_EXCEEDED
+  const bytes = before === undefined ? 0 : ROLE_RECORD.encode(before).length
+  if (!put(auth, writer, roleKey(auth, role.name), bytes, ROLE_RECORD.encode(role))) return SIZE_LIMIT_EXCEEDED
   auth.roles.set(role.name, role)
   return changed(auth, writer)
 }

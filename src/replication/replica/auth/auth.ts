@@ -8,13 +8,7 @@
 import { EMPTY, invariant, type Result, type SpaceId } from '../../../platform/base/index.ts'
 import type { EngineReader, EngineWriter } from '../../../storage/engine/index.ts'
 import type { AuthChange, RoleRecord, UserRecord } from '../../../protocol/wire/index.ts'
-import {
-  decodeAuthRecord,
-  decodeRoleRecord,
-  decodeUserRecord,
-  encodeRoleRecord,
-  encodeUserRecord,
-} from '../../../protocol/wire/index.ts'
+import { AUTH_RECORD, ROLE_RECORD, USER_RECORD } from '../../../protocol/wire/index.ts'
 import { recordEnd, recordKey } from '../metadata-records.ts'
 import { AUTH_CHANGES, byBytes, ROOT, type AuthState } from './auth-changes.ts'
 import { mergePermissions, type RangePermissions } from './permissions.ts'
@@ -39,12 +33,12 @@ export interface Auth {
 
 export function openAuth(engine: EngineReader, space: SpaceId): Auth {
   const stored = engine.get(recordKey(space, 'auth', EMPTY))
-  const { isEnabled, revision } = stored === undefined ? NEW : read(decodeAuthRecord(stored))
-  const users = new Map(load(engine, space, 'authUser', decodeUserRecord).map((user) => [user.name, user]))
-  const roles = new Map(load(engine, space, 'authRole', decodeRoleRecord).map((role) => [role.name, role]))
+  const { isEnabled, revision } = stored === undefined ? NEW : read(AUTH_RECORD.decode(stored))
+  const users = new Map(load(engine, space, 'authUser', USER_RECORD.decode).map((user) => [user.name, user]))
+  const roles = new Map(load(engine, space, 'authRole', ROLE_RECORD.decode).map((role) => [role.name, role]))
   const auth: AuthState = { space, users, roles, permissions: new Map(), isEnabled, revision, changes: 0, sizeBytes: 0 }
-  for (const user of users.values()) auth.sizeBytes += encodeUserRecord(user).length
-  for (const role of roles.values()) auth.sizeBytes += encodeRoleRecord(role).length
+  for (const user of users.values()) auth.sizeBytes += USER_RECORD.encode(user).length
+  for (const role of roles.values()) auth.sizeBytes += ROLE_RECORD.encode(role).length
 
   return {
     get isEnabled() {

@@ -6,7 +6,7 @@ import { type Engine, openMemoryEngine } from '../../../storage/engine/index.ts'
 import { createSimulation } from '../../../lab/index.ts'
 import { openLog, type WriteAheadLog } from '../../../storage/wal/index.ts'
 import { encodeLeaseCheckpoints, encodeLeaseExpiry, type CommandKind } from '../../../protocol/wire/index.ts'
-import { encodeLeaseGrantRequest } from '../../../protocol/etcd/index.ts'
+import { LEASE_GRANT_REQUEST } from '../../../protocol/etcd/index.ts'
 import { openReplica, type Replica } from '../index.ts'
 
 const SELF = memberId(1n)
@@ -94,7 +94,7 @@ function leading(): { readonly replica: Replica; readonly say: (kind: CommandKin
 test('an expiry or checkpoint takes effect only in its proposer’s term', () => {
   const { replica, say } = leading()
   const { leases } = replica.store
-  assert.equal(say('leaseGrant', encodeLeaseGrantRequest({ id: 5n, ttl: 600n })), 'ok')
+  assert.equal(say('leaseGrant', LEASE_GRANT_REQUEST.encode({ id: 5n, ttl: 600n })), 'ok')
   const own = replica.status().term
   for (const other of [term(own - 1), term(own + 1)]) {
     assert.equal(say('leaseExpiry', encodeLeaseExpiry({ term: other, ids: [5n] })), 'not-leader')

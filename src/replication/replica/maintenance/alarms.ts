@@ -6,7 +6,7 @@
 import { concatBytes, EMPTY, failure, type Failure, type SpaceId } from '../../../platform/base/index.ts'
 import type { EngineReader, EngineWriter } from '../../../storage/engine/index.ts'
 import type { AlarmMember, AlarmRequest, RequestOp, TxnRequest } from '../../../protocol/etcd/index.ts'
-import { ALARM_ACTION, ALARM_TYPE, encodeAlarmResponse } from '../../../protocol/etcd/index.ts'
+import { ALARM_ACTION, ALARM_TYPE, ALARM_RESPONSE } from '../../../protocol/etcd/index.ts'
 import type { SplitEntry } from '../../../protocol/wire/index.ts'
 import type { Operation } from '../apply/operations.ts'
 import { readU64, recordEnd, recordKey, u64 } from '../metadata-records.ts'
@@ -38,22 +38,22 @@ export function openAlarms(engine: EngineReader, space: SpaceId): Alarms {
       const same = alarms.filter((one) => one.memberId === memberId && one.alarm === alarm)
       switch (action) {
         case ALARM_ACTION.get:
-          return encodeAlarmResponse({ alarms: ofType(alarm) })
+          return ALARM_RESPONSE.encode({ alarms: ofType(alarm) })
         case ALARM_ACTION.activate: {
           const raised = { memberId, alarm }
           if (same.length === 0) {
             alarms = [...alarms, raised].sort(byTypeAndMember)
             writer.put(alarmKey(space, raised), EMPTY)
           }
-          return encodeAlarmResponse({ alarms: [raised] })
+          return ALARM_RESPONSE.encode({ alarms: [raised] })
         }
         case ALARM_ACTION.deactivate:
           for (const gone of same) writer.remove(alarmKey(space, gone))
           alarms = alarms.filter((one) => !same.includes(one))
-          return encodeAlarmResponse({ alarms: same })
+          return ALARM_RESPONSE.encode({ alarms: same })
         default:
           // Unknown alarm actions are ignored, as in etcd.
-          return encodeAlarmResponse({ alarms: [] })
+          return ALARM_RESPONSE.encode({ alarms: [] })
       }
     },
     refusal(operation) {

@@ -3,7 +3,7 @@ import type { MemberId } from '../../../platform/base/index.ts'
 import type { HashScope, MvccStore } from '../../../storage/mvcc/index.ts'
 import type { Config } from '../../../raft/index.ts'
 import type { PeerFrame } from '../../../protocol/wire/index.ts'
-import { ALARM_ACTION, ALARM_TYPE, encodeAlarmRequest } from '../../../protocol/etcd/index.ts'
+import { ALARM_ACTION, ALARM_TYPE, ALARM_REQUEST } from '../../../protocol/etcd/index.ts'
 import type { Tasks } from '../../../platform/tasks/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import { createHashCheck } from './hash-check.ts'
@@ -47,7 +47,7 @@ export function createConsistency(world: World, options: ReplicaOptions, host: C
       raise(member) {
         const request = { action: ALARM_ACTION.activate, memberId: member, alarm: ALARM_TYPE.corrupt }
         const deadlineMs = world.clock.monotonicMs() + options.raft.electionTimeoutMs * ALARM_ELECTION_TIMEOUTS
-        host.propose({ kind: 'alarm', bytes: encodeAlarmRequest(request), session: undefined, deadlineMs })
+        host.propose({ kind: 'alarm', bytes: ALARM_REQUEST.encode(request), session: undefined, deadlineMs })
       },
     },
   )

@@ -8,7 +8,7 @@ import type { EngineReader, EngineWriter } from '../../../storage/engine/index.t
 import { membersOf, type Config } from '../../../raft/index.ts'
 import type { MemberChange, MemberRecord } from '../../../protocol/wire/index.ts'
 import { decodeMemberRecord, encodeMemberRecord } from '../../../protocol/wire/index.ts'
-import { encodeMemberAddResponse, encodeMemberListResponse, type Member } from '../../../protocol/etcd/index.ts'
+import { MEMBER_ADD_RESPONSE, MEMBER_LIST_RESPONSE, type Member } from '../../../protocol/etcd/index.ts'
 import type { KnownMembers } from './member-rules.ts'
 import { readU64, recordEnd, recordKey, u64 } from '../metadata-records.ts'
 
@@ -214,9 +214,9 @@ class AppliedMembers implements Members {
   #responseTo(change: MemberChange): Uint8Array {
     const home = this.#viewsOf(new Set(membersOf(this.config))).filter(({ role }) => role !== 'leaving')
     const members = home.sort(byAddress).map(memberMessage)
-    if (change.type !== 'add' && change.type !== 'join') return encodeMemberListResponse({ members })
+    if (change.type !== 'add' && change.type !== 'join') return MEMBER_LIST_RESPONSE.encode({ members })
     const [member] = this.#viewsOf([change.id]).map(memberMessage)
-    return encodeMemberAddResponse({ ...(member !== undefined && { member }), members })
+    return MEMBER_ADD_RESPONSE.encode({ ...(member !== undefined && { member }), members })
   }
 }
 

@@ -2,12 +2,12 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EMPTY, groupId, memberId, spaceId, utf8 } from '../../../platform/base/index.ts'
 import { encodeCommand, type Command, type PeerFrame } from '../../../protocol/wire/index.ts'
-import { encodePutRequest, PUT_DEFAULTS } from '../../../protocol/etcd/index.ts'
+import { PUT_REQUEST, PUT_DEFAULTS } from '../../../protocol/etcd/index.ts'
 import { checkCommand } from './command-check.ts'
 
 const [SENDER, OTHER] = [memberId(2n), memberId(3n)]
 const SPACE = spaceId(1)
-const PUT = encodePutRequest({ ...PUT_DEFAULTS, key: utf8('k'), value: utf8('v') })
+const PUT = PUT_REQUEST.encode({ ...PUT_DEFAULTS, key: utf8('k'), value: utf8('v') })
 const COMMAND: Command = {
   kind: 'put',
   space: SPACE,

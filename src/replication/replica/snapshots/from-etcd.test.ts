@@ -9,8 +9,8 @@ import { liveRecordOf, type PairSorter } from '../../../storage/mvcc/index.ts'
 import type { BackupHeader, BackupPair, BoltFile, EtcdBucket } from '../../../protocol/wire/index.ts'
 import {
   createBackupDecoder,
-  encodeEtcdLease,
-  encodeEtcdUser,
+  ETCD_LEASE,
+  ETCD_USER,
   encodeRevision,
   ETCD_BUCKETS,
   openBolt,
@@ -111,12 +111,12 @@ test('leases, users, roles and compaction are imported', () => {
   const big = (value: number): Uint8Array => encodeRevision({ main: value, sub: 0, isDeletion: false })
   const { summary, header, pairs } = converted(
     fileOf({
-      lease: [{ key: big(7).subarray(0, 8), value: encodeEtcdLease({ id: 7n, ttl: 60, remaining: 9 }) }],
+      lease: [{ key: big(7).subarray(0, 8), value: ETCD_LEASE.encode({ id: 7n, ttl: 60, remaining: 9 }) }],
       auth: [
         { key: utf8('authEnabled'), value: Uint8Array.of(1) },
         { key: utf8('authRevision'), value: big(5).subarray(0, 8) },
       ],
-      authUsers: [{ key: utf8('ann'), value: encodeEtcdUser({ name: 'ann', password: '$2a$', roles: ['z', 'b'] }) }],
+      authUsers: [{ key: utf8('ann'), value: ETCD_USER.encode({ name: 'ann', password: '$2a$', roles: ['z', 'b'] }) }],
       authRoles: [{ key: utf8('b'), value: Uint8Array.of(10, 1, 98) }],
       meta: [
         { key: utf8('finishedCompactRev'), value: big(20) },

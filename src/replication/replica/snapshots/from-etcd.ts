@@ -18,17 +18,16 @@ import {
 } from '../../../platform/base/index.ts'
 import type { Lease, PairSorter } from '../../../storage/mvcc/index.ts'
 import { createImport, importedCompaction, MAX_KEY_BYTES } from '../../../storage/mvcc/index.ts'
-import { decodeKeyValue } from '../../../protocol/etcd/index.ts'
+import { KEY_VALUE } from '../../../protocol/etcd/index.ts'
 import type { BackupPair, BoltFile, EtcdBucket, HashFunctions } from '../../../protocol/wire/index.ts'
 import {
   createBackupEncoder,
-  decodeEtcdLease,
-  decodeEtcdUser,
+  ETCD_LEASE,
+  ETCD_USER,
   decodeRevision,
-  decodeRoleRecord,
-  encodeAuthRecord,
-  encodeRoleRecord,
-  encodeUserRecord,
+  ROLE_RECORD,
+  AUTH_RECORD,
+  USER_RECORD,
   ETCD_BUCKETS,
   etcdNumber,
 } from '../../../protocol/wire/index.ts'
@@ -164,7 +163,7 @@ function* changesOf(db: BoltFile, onRevision?: (main: number) => void): Generato
     if (at === undefined) throw damaged('a key in it is not a revision')
     onRevision?.(at.main)
     if (value.length === 0) continue
-    const pair = read(decodeKeyValue(value), 'a pair')
+    const pair = read(KEY_VALUE.decode(value), 'a pair')
     if (!at.isDeletion && pair.modRevision !== at.main)
       throw damaged(`revision ${at.main} has a pair of revision ${pair.modRevision}`)
     yield { main: at.main, sub: at.sub, key: pair.key, pair: at.isDeletion ? undefined : pair }
@@ -174,7 +173,7 @@ function* changesOf(db: BoltFile, onRevision?: (main: number) => void): Generato
 function leasesOf(db: BoltFile): ReadonlyMap<bigint, Lease> {
   const leases = new Map<bigint, Lease>()
   for (const { value } of db.pairs('lease')) {
-    const lease = read(decodeEtcdLease(value), 'a lease')
+    const lease = read(ETCD_LEASE.decode(value), 'a lease')
     leases.set(lease.id, lease)
   }
   return leases
@@ -186,15 +185,15 @@ function* userRecords(db: BoltFile, users: ReadonlyMap<string, Uint8Array>): Gen
   const auth = pairsOf(db, 'auth')
   const revision = etcdNumber(auth.get('authRevision')) ?? 1
   const isEnabled = auth.get('authEnabled')?.[0] === 1
-  yield { key: recordKey(SPACE, 'auth', EMPTY), value: encodeAuthRecord({ isEnabled, revision }) }
+  yield { key: recordKey(SPACE, 'auth', EMPTY), value: AUTH_RECORD.encode({ isEnabled, revision }) }
   for (const [name, value] of users) {
-    const { password, roles: had } = read(decodeEtcdUser(value), 'a user')
+    const { password, roles: had } = read(ETCD_USER.decode(value), 'a user')
     const user = { name, passwordHash: password, passwordRevision: revision, roles: Array.from(had).sort() }
-    yield { key: recordKey(SPACE, 'authUser', utf8(name)), value: encodeUserRecord(user) }
+    yield { key: recordKey(SPACE, 'authUser', utf8(name)), value: USER_RECORD.encode(user) }
   }
   for (const [name, value] of roles) {
-    const role = read(decodeRoleRecord(value), 'a role')
-    yield { key: recordKey(SPACE, 'authRole', utf8(name)), value: encodeRoleRecord(role) }
+    const role = read(ROLE_RECORD.decode(value), 'a role')
+    yield { key: recordKey(SPACE, 'authRole', utf8(name)), value: ROLE_RECORD.encode(role) }
   }
 }
 

@@ -10,9 +10,9 @@ import type { Engine, EngineReader } from '../../../storage/engine/index.ts'
 import { exportedChanges, exportedLeases, revisionsOf } from '../../../storage/mvcc/index.ts'
 import type { BackupPair, EtcdBucket } from '../../../protocol/wire/index.ts'
 import {
-  decodeAuthRecord,
-  decodeUserRecord,
-  encodeEtcdUser,
+  AUTH_RECORD,
+  USER_RECORD,
+  ETCD_USER,
   encodeRevision,
   ETCD_BUCKETS,
   writeBolt,
@@ -88,7 +88,7 @@ function compactionOf(reader: EngineReader, space: SpaceId): readonly BackupPair
 
 function authOf(reader: EngineReader, space: SpaceId): readonly BackupPair[] {
   const record = reader.get(recordKey(space, 'auth', EMPTY))
-  const auth = record === undefined ? undefined : decodeAuthRecord(record)
+  const auth = record === undefined ? undefined : AUTH_RECORD.decode(record)
   if (auth?.ok !== true) return []
   return [
     { key: utf8('authEnabled'), value: Uint8Array.of(auth.value.isEnabled ? 1 : 0) },
@@ -97,10 +97,10 @@ function authOf(reader: EngineReader, space: SpaceId): readonly BackupPair[] {
 }
 
 function userOf(record: Uint8Array): Uint8Array {
-  const user = decodeUserRecord(record)
+  const user = USER_RECORD.decode(record)
   if (!user.ok) return EMPTY
   const { name, passwordHash: password, roles } = user.value
-  return encodeEtcdUser({ name, password, roles, ...(password === '' && { options: { noPassword: true } }) })
+  return ETCD_USER.encode({ name, password, roles, ...(password === '' && { options: { noPassword: true } }) })
 }
 
 /** Reads all user or all role records, keyed by name. */

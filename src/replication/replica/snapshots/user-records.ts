@@ -1,7 +1,7 @@
 /** Reads users and roles from a backup's records, to restore them into a space of another cluster. */
 import { SkeinError, text, type Result } from '../../../platform/base/index.ts'
 import type { AuthRecord, BackupPair, RoleRecord, UserRecord } from '../../../protocol/wire/index.ts'
-import { decodeAuthRecord, decodeRoleRecord, decodeUserRecord } from '../../../protocol/wire/index.ts'
+import { AUTH_RECORD, ROLE_RECORD, USER_RECORD } from '../../../protocol/wire/index.ts'
 import { kindOfRecord, readU64, recordKeySuffix } from '../metadata-records.ts'
 
 export type UserOrRole =
@@ -23,9 +23,9 @@ export function numberedUserIn({
  */
 export function userOrRoleOf(key: Uint8Array, value: Uint8Array): UserOrRole | undefined {
   const kind = kindOfRecord(key)
-  if (kind === 'auth') return { type: 'auth', auth: read(decodeAuthRecord(value)) }
-  if (kind === 'authUser') return { type: 'user', user: read(decodeUserRecord(value)) }
-  if (kind === 'authRole') return { type: 'role', role: read(decodeRoleRecord(value)) }
+  if (kind === 'auth') return { type: 'auth', auth: read(AUTH_RECORD.decode(value)) }
+  if (kind === 'authUser') return { type: 'user', user: read(USER_RECORD.decode(value)) }
+  if (kind === 'authRole') return { type: 'role', role: read(ROLE_RECORD.decode(value)) }
   return undefined
 }
 

@@ -24,11 +24,10 @@ import type { EngineReader, EngineWriter } from '../../../storage/engine/index.t
 import type { MvccStore, Slice } from '../../../storage/mvcc/index.ts'
 import { isLoadedRecord, kindInterval, MAX_KEY_BYTES, MAX_LEASES, spaceInterval } from '../../../storage/mvcc/index.ts'
 import {
-  decodeAuthRecord,
+  AUTH_RECORD,
   decodeRestoreRecord,
-  decodeRoleRecord,
-  decodeUserRecord,
-  encodeAuthRecord,
+  ROLE_RECORD,
+  USER_RECORD,
   encodeRestoreProgress,
   encodeRestoreRecord,
   OBJECT_METADATA_SPACE,
@@ -250,7 +249,7 @@ function add(
       writer.put(record.key, record.value.slice())
       hasUsers = true
     } else if (kind === 'auth') {
-      const auth = decodeAuthRecord(record.value)
+      const auth = AUTH_RECORD.decode(record.value)
       next.hasAuth = auth.ok && auth.value.isEnabled
       next.authRevision = auth.ok ? auth.value.revision : 0
     } else if (!state.auth.isEnabled || environment.engine.get(record.key) === undefined) {
@@ -294,10 +293,10 @@ function validated(
 
 function isValidAuth(space: SpaceId, { key, value }: BackupPair): boolean {
   const kind = kindOfRecord(key)
-  if (kind === 'auth') return equalBytes(key, recordKey(space, kind, EMPTY)) && decodeAuthRecord(value).ok
+  if (kind === 'auth') return equalBytes(key, recordKey(space, kind, EMPTY)) && AUTH_RECORD.decode(value).ok
   if (kind === undefined || key.length > MAX_KEY_BYTES) return false
   if (isUserNumber(key)) return value.length === 8 && Number.isSafeInteger(Number(readU64(value, 0)))
-  const named = kind === 'authUser' ? decodeUserRecord(value) : decodeRoleRecord(value)
+  const named = kind === 'authUser' ? USER_RECORD.decode(value) : ROLE_RECORD.decode(value)
   return named.ok && equalBytes(key, recordKey(space, kind, utf8(named.value.name)))
 }
 
@@ -318,7 +317,7 @@ function finish(
       isEnabled: auth.isEnabled || restore.hasAuth,
       revision: Math.max(auth.revision, restore.authRevision),
     }
-    writer.put(recordKey(options.space, 'auth', EMPTY), encodeAuthRecord(record))
+    writer.put(recordKey(options.space, 'auth', EMPTY), AUTH_RECORD.encode(record))
     state.auth = openAuth(environment.engine, options.space)
   }
   state.store.loading.finish(restore, compactedRevision, writer)

@@ -5,7 +5,7 @@ import fc from 'fast-check'
 import { crc32, EMPTY, groupId, spaceId, text, utf8 } from '../../../platform/base/index.ts'
 import { putRequest, rangeRequest, readRange } from '../../../../test/support/mvcc-requests.ts'
 import { createSortedEngine, type SortedEngine } from '../../../../test/support/sorted-engine.ts'
-import { ALARM_ACTION, ALARM_TYPE, decodeRangeResponse } from '../../../protocol/etcd/index.ts'
+import { ALARM_ACTION, ALARM_TYPE, RANGE_RESPONSE } from '../../../protocol/etcd/index.ts'
 import { openStore } from '../../../storage/mvcc/index.ts'
 import { decodeSplitEntry, encodeSplitEntry, type SplitEntry } from '../../../protocol/wire/index.ts'
 import { openAlarms } from '../maintenance/alarms.ts'
@@ -47,7 +47,7 @@ function log(shard: Shard, entry: SplitEntry): void {
 const kvs = (shard: Shard, from = ''): readonly unknown[] => {
   const read = readRange(shard.store, rangeRequest(from === '' ? Uint8Array.of(0) : from, ALL))
   assert.ok(read.ok)
-  const response = decodeRangeResponse(read.value.body)
+  const response = RANGE_RESPONSE.decode(read.value.body)
   assert.ok(response.ok)
   return response.value.kvs
 }
