@@ -2,7 +2,7 @@
 import type { Side } from './applications/side.ts'
 import { skeinSide } from './applications/skein-side.ts'
 import { startSkein, type Cluster } from './cluster.ts'
-import { inTurns, ROUNDS, shown } from './figures/section.ts'
+import { inTurns, ROUNDS, shown } from './performance/section.ts'
 import { inParallel, medianOf, memoryMib } from './operations/row.ts'
 
 const QUEUE = 'jobs'

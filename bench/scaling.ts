@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- scaling` measures scale-out with one space per server; `-- wide servers` uses one shard per server
+ * `npm run bench -- scaling` measures scale-out with one space per server; `-- sharding servers` uses one shard per server
  * instead. Real processes give the bytes and CPU time per write. They share one machine, so throughput with dedicated
  * CPUs is simulated (scaling-simulated.ts).
  */

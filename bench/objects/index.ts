@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- files [PART...] [NAMES]` measures object storage on four servers with three replicas. By default all
+ * `npm run bench -- objects [PART...] [NAMES]` measures object storage on four servers with three replicas. By default all
  * parts run: `listing`, `others` and `loss`. `figures objects` compares puts and gets with Garage and MinIO.
  */
 import { othersShare } from '../cpu-usage.ts'
@@ -14,7 +14,7 @@ const DEFAULT_NAMES = 3_000
 const REPLACE_AFTER = '1s'
 
 /** `words` are the parts to run, and optionally the number of objects in the listed bucket. */
-export async function benchFiles(words: readonly string[], isSmoke: boolean): Promise<void> {
+export async function benchObjects(words: readonly string[], isSmoke: boolean): Promise<void> {
   const names = Number(words.find((word) => /^\d+$/.test(word)) ?? DEFAULT_NAMES)
   const parts: Readonly<Record<string, (side: Side, s3: S3) => Promise<readonly Figure[]>>> = {
     listing: async (side, s3) => measureListing(side, s3, names),

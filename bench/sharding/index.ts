@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- wide` measures how one sharded space scales, and compares it on six servers with a Redis Cluster.
+ * `npm run bench -- sharding` measures how one sharded space scales, and compares it on six servers with a Redis Cluster.
  * Redis should be faster: it replicates asynchronously, and can lose acknowledged writes.
  */
 import { WIDE } from '../layouts.ts'
@@ -15,7 +15,7 @@ const SCANNED = 100_000
 const LARGE_MIB = 100
 
 /** `only` selects one benchmark. `amounts` are server counts for `servers`, or the size in MiB for `large`. */
-export async function benchWide(isSmoke: boolean, only?: string, amounts: readonly number[] = []): Promise<void> {
+export async function benchSharding(isSmoke: boolean, only?: string, amounts: readonly number[] = []): Promise<void> {
   const all: Readonly<Record<string, () => Promise<void>>> = {
     servers: async () =>
       benchScaling(

@@ -1,5 +1,5 @@
 /** `npm run bench -- sizing [resources [WORD] | regions]` prints the measurements of docs/operations/production.md. */
-import { tableOf } from '../figures/page.ts'
+import { tableOf } from '../performance/page.ts'
 import { measureRegions } from './regions.ts'
 import { measureResources } from './resources.ts'
 

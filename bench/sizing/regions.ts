@@ -2,7 +2,7 @@
  * Counts the elections that three simulated servers need at a given round-trip time and election timeout. Elections
  * beyond one per failover come from split votes, or depose a healthy leader.
  */
-import { createCrowd } from '../crowd/sim-crowd.ts'
+import { createCrowd } from '../large-cluster/sim-cluster.ts'
 
 const SETTINGS: readonly (readonly [roundTripMs: number, electionTimeoutMs: number])[] = [
   [100, 1_000],

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { type Client, Skein } from '../../src/index.ts'
 import { parseMetrics } from '../../src/ops/health/index.ts'
 import { type Cluster, startSkein } from '../cluster.ts'
-import { CHECKPOINT_WAIT_MS, shown } from '../figures/section.ts'
+import { CHECKPOINT_WAIT_MS, shown } from '../performance/section.ts'
 import { inParallel, load, memoryMib, pause, untilSuccess } from '../operations/row.ts'
 
 const MIB = 2 ** 20

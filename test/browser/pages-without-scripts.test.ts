@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { pageOf } from '../../src/lab/picture/html-page.ts'
+import { pageOf } from '../../src/lab/visualization/html-page.ts'
 import { repository } from '../architecture/sources.ts'
 
 /** The visible body text of a page without JavaScript. */

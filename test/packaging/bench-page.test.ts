@@ -1,8 +1,8 @@
-/** Tests how `npm run bench -- figures --write` updates docs/performance.md. */
+/** Tests how `npm run bench -- performance --write` updates docs/performance.md. */
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
-import { markdownOf, updatePage, type Block } from '../../bench/figures/page.ts'
+import { markdownOf, updatePage, type Block } from '../../bench/performance/page.ts'
 
 const PAGE = readFileSync(new URL('../../../docs/performance.md', import.meta.url), 'utf8')
 const ORDER = ['first', 'second'] as const

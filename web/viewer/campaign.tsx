@@ -4,7 +4,7 @@
 import { type JSX, render } from 'preact'
 import { useState } from 'preact/hooks'
 import { Patterns } from '../console/strip/overlays.tsx'
-import type { CampaignPicture, ShownFailure } from '../../src/lab/picture/campaign.ts'
+import type { CampaignPicture, ShownFailure } from '../../src/lab/visualization/campaign.ts'
 import { PairTable } from './pair-coverage.tsx'
 import { Thumbnail } from './thumbnail.tsx'
 import { ScenarioRuns } from './scenario-runs.tsx'

@@ -1,5 +1,5 @@
 /** Describes events in words: for the list, the details and the search. */
-import type { Picture } from '../../src/lab/picture/picture.ts'
+import type { Picture } from '../../src/lab/visualization/picture.ts'
 import { EVENT, type Events, ROLE_STRIDE } from './events.ts'
 
 export type Described = {

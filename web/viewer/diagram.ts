@@ -1,5 +1,5 @@
 /** The space-time diagram (Lamport 1978): a line for each process, an arrow for each message, on a canvas. */
-import type { Picture } from '../../src/lab/picture/picture.ts'
+import type { Picture } from '../../src/lab/visualization/picture.ts'
 import type { Colours } from './colours.ts'
 import { EVENT, type Events } from './events.ts'
 import { type Row, rowsOf, RULER_PX, type Scale, scaleOf, tickMs, timeAt, xOf } from './layout.ts'

@@ -2,7 +2,7 @@
  * Lists everything that can be stepped to, in order of time: messages, changes of role, faults, clients' operations and
  * problems. The fields are in separate arrays, so that a hundred thousand events can be searched between two frames.
  */
-import type { Picture } from '../../src/lab/picture/picture.ts'
+import type { Picture } from '../../src/lab/visualization/picture.ts'
 
 export const EVENT = { message: 0, role: 1, fault: 2, operation: 3, problem: 4 } as const
 

@@ -1,5 +1,5 @@
 /** Chooses the visible events: by topic, by process, and by words, all of which must occur. */
-import type { Picture } from '../../src/lab/picture/picture.ts'
+import type { Picture } from '../../src/lab/visualization/picture.ts'
 import { EVENT, type Events } from './events.ts'
 import { describe } from './describe.ts'
 

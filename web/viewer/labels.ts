@@ -2,7 +2,7 @@
  * Shows the names of the processes beside their lines, with the state of each server at the cursor. A click on a name
  * shows only the events of that process.
  */
-import type { Picture } from '../../src/lab/picture/picture.ts'
+import type { Picture } from '../../src/lab/visualization/picture.ts'
 import { element } from './element.ts'
 import type { Row } from './layout.ts'
 import { serversAt } from './servers.ts'

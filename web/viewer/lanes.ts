@@ -1,5 +1,5 @@
 /** Draws the process lanes: server roles, client operations, faults and violations. */
-import type { Picture } from '../../src/lab/picture/picture.ts'
+import type { Picture } from '../../src/lab/visualization/picture.ts'
 import type { Colours } from './colours.ts'
 import { bisect } from './events.ts'
 import { type Row, type Scale, timeAt, xOf } from './layout.ts'

@@ -1,5 +1,5 @@
 /** Computes positions in the diagram: processes from top to bottom, time from left to right. */
-import type { Picture } from '../../src/lab/picture/picture.ts'
+import type { Picture } from '../../src/lab/visualization/picture.ts'
 
 export const RULER_PX = 26
 const SERVER_PX = 46

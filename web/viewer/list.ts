@@ -1,5 +1,5 @@
 /** Shows the events as a list. Only the visible rows exist as elements. */
-import type { Picture } from '../../src/lab/picture/picture.ts'
+import type { Picture } from '../../src/lab/visualization/picture.ts'
 import { type Events, bisect } from './events.ts'
 import { describe, formatTime } from './describe.ts'
 

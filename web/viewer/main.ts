@@ -2,7 +2,7 @@
  * The page that `skein lab show` writes: a run in space and time, to be stepped through. The page contains everything
  * that it needs. Some ideas are from ShiViz (Beschastnikh et al.) and from profilers' timelines.
  */
-import type { Picture } from '../../src/lab/picture/picture.ts'
+import type { Picture } from '../../src/lab/visualization/picture.ts'
 import { drawEvent, drawProblems, drawServers } from './side-panel.ts'
 import { type Colours, coloursOf } from './colours.ts'
 import { createDiagram } from './diagram.ts'

@@ -2,7 +2,7 @@
  * Draws the messages of the diagram: chooses those in the visible time, and finds the one under the pointer. If several
  * messages lie on the same pixels, only one is drawn.
  */
-import type { Picture } from '../../src/lab/picture/picture.ts'
+import type { Picture } from '../../src/lab/visualization/picture.ts'
 import type { Colours } from './colours.ts'
 import { EVENT, type Events, bisect } from './events.ts'
 import { type Row, type Scale, timeAt, xOf } from './layout.ts'

@@ -1,5 +1,5 @@
 /** Moves through the run: from event to event, to a problem, and by zooming. */
-import type { Picture } from '../../src/lab/picture/picture.ts'
+import type { Picture } from '../../src/lab/visualization/picture.ts'
 import { EVENT, type Events, bisect } from './events.ts'
 import type { Store } from './state.ts'
 

@@ -2,7 +2,7 @@
  * Draws the whole run as one strip: the number of messages over time, faults, problems, and the part that the diagram
  * shows.
  */
-import type { Picture } from '../../src/lab/picture/picture.ts'
+import type { Picture } from '../../src/lab/visualization/picture.ts'
 import type { Colours } from './colours.ts'
 import type { State, Store } from './state.ts'
 

@@ -1,6 +1,6 @@
 /** The table of how many runs of `mixed` had each workload overlap with each operator. */
 import type { JSX } from 'preact'
-import type { PairCoverage } from '../../src/lab/picture/campaign.ts'
+import type { PairCoverage } from '../../src/lab/visualization/campaign.ts'
 
 export function PairTable({ pairs }: { readonly pairs: readonly PairCoverage[] }): JSX.Element {
   const workloads = [...new Set(pairs.map(({ workload }) => workload))]

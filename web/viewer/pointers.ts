@@ -2,7 +2,7 @@
  * Handles the pointer on the diagram. Hovering shows details, a click selects, dragging moves in time, and the wheel
  * zooms.
  */
-import type { Picture } from '../../src/lab/picture/picture.ts'
+import type { Picture } from '../../src/lab/visualization/picture.ts'
 import { delayOf, type Diagram } from './diagram.ts'
 import { EVENT, type Events } from './events.ts'
 import { timeAt } from './layout.ts'

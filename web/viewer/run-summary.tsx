@@ -1,7 +1,7 @@
 /** A run's summary in the console's style: leaders, downtime, client results and faults. */
 import { type JSX, render } from 'preact'
-import type { Picture } from '../../src/lab/picture/picture.ts'
-import { type WholeRun, wholeOf } from '../../src/lab/picture/run-summary.ts'
+import type { Picture } from '../../src/lab/visualization/picture.ts'
+import { type WholeRun, wholeOf } from '../../src/lab/visualization/run-summary.ts'
 import type { Axis } from '../console/strip/axis.ts'
 import type { Plot } from '../console/strip/plot.tsx'
 import { Timeline, type TimelineLabels } from '../console/strip/timeline.tsx'

@@ -4,7 +4,7 @@ import { useState } from 'preact/hooks'
 import { Overlays } from '../console/strip/overlays.tsx'
 import type { Axis } from '../console/strip/axis.ts'
 import { Curve } from '../console/strip/plot.tsx'
-import type { CampaignPicture, ShownScenario } from '../../src/lab/picture/campaign.ts'
+import type { CampaignPicture, ShownScenario } from '../../src/lab/visualization/campaign.ts'
 
 type Props = { readonly scenario: ShownScenario; readonly campaign: CampaignPicture }
 

@@ -1,5 +1,5 @@
 /** Shows the state of every server at the cursor: its role, and its log beside those of the others. */
-import type { Picture } from '../../src/lab/picture/picture.ts'
+import type { Picture } from '../../src/lab/visualization/picture.ts'
 import { element } from './element.ts'
 import { bisect } from './events.ts'
 

@@ -1,5 +1,5 @@
 /** The side panel: the selected event, the violations with their witnesses, and the servers' state at that time. */
-import type { Picture } from '../../src/lab/picture/picture.ts'
+import type { Picture } from '../../src/lab/visualization/picture.ts'
 import { delayOf } from './diagram.ts'
 import { element, requireElement } from './element.ts'
 import { EVENT, type Events } from './events.ts'

@@ -2,7 +2,7 @@
 import type { JSX } from 'preact'
 import { Overlays } from '../console/strip/overlays.tsx'
 import { Bars } from '../console/strip/lane.tsx'
-import type { WholeRun } from '../../src/lab/picture/run-summary.ts'
+import type { WholeRun } from '../../src/lab/visualization/run-summary.ts'
 import { axisOf } from './run-summary.tsx'
 
 export function Thumbnail({ run }: { readonly run: WholeRun }): JSX.Element {

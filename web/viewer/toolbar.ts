@@ -1,5 +1,5 @@
 /** The bar above the diagram: the search, the filters, and buttons for the functions that also have keys. */
-import type { Picture } from '../../src/lab/picture/picture.ts'
+import type { Picture } from '../../src/lab/visualization/picture.ts'
 import { element, requireElement, requireElementOf } from './element.ts'
 import type { State, Store } from './state.ts'
 import type { RunNavigation } from './navigation.ts'

@@ -7,7 +7,7 @@ import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import { growAndShrink } from '../../lab/index.ts'
 import type { Narrator } from './demo-failover.ts'
 
-/** In fully busy servers. `npm run bench -- crowd growth` offers the load of twelve. */
+/** In fully busy servers. `npm run bench -- large-cluster growth` offers the load of twelve. */
 const PEAK_LOAD = 3
 
 export async function runScaleDemo({ chapter, say }: Narrator): Promise<void> {

@@ -1,4 +1,4 @@
-/** The GC tuning's benefit depends on the machine, so `npm run bench -- figures objects` measures it instead of a test. */
+/** The GC tuning's benefit depends on the machine, so `npm run bench -- performance objects` measures it instead of a test. */
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { test } from 'node:test'

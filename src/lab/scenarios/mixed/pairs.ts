@@ -1,5 +1,5 @@
 /** Pair coverage: which workloads and operators have run at the same time. */
-import type { PairCoverage } from '../../picture/campaign.ts'
+import type { PairCoverage } from '../../visualization/campaign.ts'
 import { OPERATORS } from './operators.ts'
 import { WORKLOADS } from './workloads.ts'
 

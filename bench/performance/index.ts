@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- figures [SECTION...] [--write]` prints the tables of docs/performance.md, and with `--write` updates
+ * `npm run bench -- performance [SECTION...] [--write]` prints the tables of docs/performance.md, and with `--write` updates
  * that page after each section. Sections run in separate processes, so one that fails or hangs does not affect the
  * others; the exit code is then 1.
  */
@@ -17,7 +17,7 @@ const PAGE = new URL('../../../docs/performance.md', import.meta.url)
 /** About twice what the longest section takes on two idle cores. */
 const SECTION_LIMIT_MS = 420_000
 
-export async function benchFigures(wanted: readonly string[], effort: Effort, shouldWrite: boolean): Promise<void> {
+export async function benchPerformance(wanted: readonly string[], effort: Effort, shouldWrite: boolean): Promise<void> {
   const all = SECTIONS.map(({ name }) => name)
   if (shouldWrite && effort !== 'full') throw new Error(`--write cannot be combined with --${effort}`)
   const blocks: Block[] = []
@@ -32,13 +32,15 @@ export async function benchFigures(wanted: readonly string[], effort: Effort, sh
   }
   if (blocks.length > 0) console.log(setupOf(blocks, effort))
   if (failed.length > 0) {
-    console.error(`\nFAILED. To rerun: npm run bench -- figures ${failed.join(' ')}${shouldWrite ? ' --write' : ''}`)
+    console.error(
+      `\nFAILED. To rerun: npm run bench -- performance ${failed.join(' ')}${shouldWrite ? ' --write' : ''}`,
+    )
     process.exitCode = 1
   }
 }
 
 /** Compares with the version of Skein that is built in `directory`. */
-export async function benchBeside(directory: string, wanted: readonly string[], effort: Effort): Promise<void> {
+export async function benchOtherBuild(directory: string, wanted: readonly string[], effort: Effort): Promise<void> {
   const all = SECTIONS.filter(({ beside }) => beside !== undefined).map(({ name }) => name)
   for (const name of chosen(wanted, all)) {
     const block = await runSection([effort, name, resolve(directory)])

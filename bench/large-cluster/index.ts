@@ -1,9 +1,9 @@
 /**
- * `npm run bench -- crowd`: what a server costs as the cluster grows, and how a large cluster copes with failures. With
+ * `npm run bench -- large-cluster`: what a server costs as the cluster grows, and how a large cluster copes with failures. With
  * `--write` it updates the cells that it has measured in docs/performance.md.
  */
 import { readFileSync, writeFileSync } from 'node:fs'
-import { tableOf } from '../figures/page.ts'
+import { tableOf } from '../performance/page.ts'
 import { measureGrowth, measureLoad } from './load.ts'
 import { measurePlanner } from './planner.ts'
 import { measureProcesses } from './real.ts'
@@ -49,10 +49,14 @@ function write(corner: string, column: string, cells: ReadonlyMap<string, string
 }
 
 /** `words` are numbers of simulated servers, or `PARTS`. For 1,000 servers, see docs/performance.md. */
-export async function benchCrowd(words: readonly string[], isSmoke: boolean, shouldWrite: boolean): Promise<void> {
+export async function benchLargeCluster(
+  words: readonly string[],
+  isSmoke: boolean,
+  shouldWrite: boolean,
+): Promise<void> {
   const isKnown = (word: string): boolean => PARTS.includes(word) || (/^\d+$/.test(word) && Number(word) >= MIN_SERVERS)
   if (!words.every(isKnown))
-    throw new Error(`crowd takes numbers of servers from ${MIN_SERVERS}, or ${PARTS.join(', ')}`)
+    throw new Error(`large-cluster takes numbers of servers from ${MIN_SERVERS}, or ${PARTS.join(', ')}`)
   if (isSmoke && shouldWrite) throw new Error('--write cannot be combined with --smoke')
   const peakLoad = isSmoke ? 3 : 12
   const tables = new Map<string, Table>()

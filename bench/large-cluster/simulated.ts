@@ -2,7 +2,7 @@
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import type { Client, ShardedSpace } from '../../src/client/index.ts'
-import { createCrowd, type Crowd } from './sim-crowd.ts'
+import { createCrowd, type Crowd } from './sim-cluster.ts'
 
 /** Longer than links outlast their need. */
 const SETTLE_MS = 12_000

@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- devices` compares `skein/edge` with the offline-sync libraries tinybase and yjs. Skein has three
+ * `npm run bench -- offline-sync` compares `skein/edge` with the offline-sync libraries tinybase and yjs. Skein has three
  * servers and persists every write; the others have one in-memory server.
  */
 import { fileURLToPath } from 'node:url'
@@ -88,7 +88,7 @@ const ROWS: readonly (readonly [what: string, figure: keyof Figures, unit: strin
   ['until writes without a connection have arrived', 'offlineMs', 'ms'],
 ]
 
-export async function benchDevices(isSmoke: boolean): Promise<void> {
+export async function benchOfflineSync(isSmoke: boolean): Promise<void> {
   const [texts, offline] = isSmoke ? [200, 100] : [10_000, 1_000]
   const share = othersShare()
   console.log(

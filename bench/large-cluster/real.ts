@@ -132,7 +132,7 @@ async function measure(directory: string, count: number): Promise<ReadonlyMap<st
 
 /** Returns rows by name. Rejects if an acknowledged write is lost. */
 export async function measureProcesses(count: number): Promise<ReadonlyMap<string, string>> {
-  const directory = join(makeDirectory('skein-crowd-'), 'data')
+  const directory = join(makeDirectory('skein-large-cluster-'), 'data')
   const args = ['up', '--servers', `${count}`, '--port', `${FIRST_PORT}`, '--data', directory, '--replace-after', '5s']
   const up = startProcess(process.execPath, [SKEIN, ...args], ['ignore', 'pipe', 'inherit'])
   const exited = once(up, 'exit')

@@ -1,4 +1,4 @@
-/** What the sections of `npm run bench -- figures` share: their type, and how they take and reduce samples. */
+/** What the sections of `npm run bench -- performance` share: their type, and how they take and reduce samples. */
 import { medianOf, pause } from '../operations/row.ts'
 
 /** `quick` has fewer rounds but the same warm-up. `smoke` only proves that a section runs. */

@@ -1,5 +1,5 @@
 /**
- * `npm run picture` takes the README's screenshot of the console. It takes three minutes, because it records three real
+ * `npm run screenshot` takes the README's screenshot of the console. It takes three minutes, because it records three real
  * servers through an outage.
  */
 import { fileURLToPath } from 'node:url'
