@@ -123,3 +123,4 @@ export {
   versionSortKey,
   objectVersionsPrefix,
 } from './versions.ts'
+export type { CommitOptions, Frees } from './store.ts'

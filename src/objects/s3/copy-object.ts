@@ -14,7 +14,8 @@ import type { OperationContext, Operation } from './context.ts'
 import { isoDate } from './dates.ts'
 import { checksumElements, parseDeclaredChecksum } from './multipart/checksums.ts'
 import { newVersionHeaders } from './versioning/version-ids.ts'
-import { CHANGED, invocationOf, isOwnWrite, type ObjectWrite, type WriteResult } from './write-unversioned.ts'
+import { CHANGED } from './commit-loop.ts'
+import { invocationOf, isOwnWrite, type ObjectWrite, type WriteResult } from './write-unversioned.ts'
 import type { ObjectHead, StoredHeader } from '../metadata/index.ts'
 
 export type Source = FoundObject & {

@@ -1,5 +1,5 @@
 /** DeleteObjects deletes up to a thousand objects or versions with one request, in several transactions. */
-import { err, latin1, ok, utf8, type Done, type Result } from '../../platform/base/index.ts'
+import { err, latin1, ok, utf8, type Result } from '../../platform/base/index.ts'
 import type { RangeResponse, RequestOp } from '../../protocol/etcd/index.ts'
 import { xmlResponse } from './response.ts'
 import type { S3Request } from './request.ts'
@@ -10,22 +10,17 @@ import { s3Error, STATUS_OF, type S3Error } from './errors.ts'
 import type { BodyOperation, OperationContext } from './context.ts'
 import { schemaViolation, type XmlSchema } from './xml-schema.ts'
 import { NULL_VERSION } from './versioning/version-ids.ts'
-import { revisionFence, CHANGED, VERSIONED, MAX_ATTEMPTS, type WriteResult } from './write-unversioned.ts'
-import { childOf, readXml, type Tree } from './xml.ts'
+import { finish, ifConnected, runPlan, type Plan } from './commit-loop.ts'
 import {
-  contentKey,
-  encodeBlobList,
-  garbageKey,
-  headKey,
-  listKey,
-  neverVersioned,
-  rangesOf,
-  deleteOp,
-  putOp,
-  range,
-  rangeOp,
-  unchanged,
-} from '../metadata/index.ts'
+  freeBlobsOps,
+  revisionFence,
+  VERSIONED,
+  MAX_ATTEMPTS,
+  type SeenRevision,
+  type WriteResult,
+} from './write-unversioned.ts'
+import { childOf, readXml, type Tree } from './xml.ts'
+import { contentKey, headKey, listKey, neverVersioned, deleteOp, range, unchanged } from '../metadata/index.ts'
 
 const MAX_OBJECTS = 1000
 /** Objects per transaction: the limit is 128 operations, and each object needs up to four. */
@@ -77,10 +72,11 @@ export const deleteObjects: BodyOperation = (context, req, content, reply) => {
   if (context.kept.has(req.bucket) || !isPlain) return deleteEach(context, req, deletions, answer, reply)
   // Deduplicate the object keys: a transaction must not change the same key twice.
   const different = Array.from(new Set(deletions.map(({ key }) => key)))
-  return deleteFrom(context, req, different, (done) => {
-    if (done === VERSIONED) return deleteEach(context, req, deletions, answer, reply)
-    return done.ok ? answer(deletions.map(({ key }) => ['Deleted', [['Key', key]]])) : reply(done)
-  })
+  const onDeleted = (result: Result<void, S3Error>): void => {
+    if (result === VERSIONED) return deleteEach(context, req, deletions, answer, reply)
+    return result.ok ? answer(deletions.map(({ key }) => ['Deleted', [['Key', key]]])) : reply(result)
+  }
+  return runPlan(context, req, planDeletions(context.store, req, different), onDeleted, onDeleted)
 }
 
 /** In a versioned bucket each deletion is its own transaction, because each touches different records. */
@@ -135,38 +131,36 @@ type Attempt = {
   readonly lists: readonly RangeResponse[]
 }
 
-function deleteFrom(
-  context: OperationContext,
+/** Deletes the first of `keys` in one transaction, and continues with the rest. */
+function planDeletions(
+  store: SeenRevision,
   req: S3Request,
   keys: readonly string[],
-  done: Done<void, S3Error>,
   { tries, lists }: Attempt = { tries: MAX_ATTEMPTS, lists: [] },
-): void {
+): Plan<Result<void, S3Error>> {
   const { bucket } = req
   const count = lists.length === 0 ? OBJECTS_PER_TXN : countThatFit(lists)
   const names = keys.slice(0, count).map((key) => latin1(utf8(key)))
   const heads = names.map((name) => headKey(bucket, name))
-  const request = {
+  return {
+    type: 'commit',
     compare: [
       ...guardCompares(req),
       neverVersioned(bucket),
-      ...revisionFence(context, heads, tries),
+      ...revisionFence(store, heads, tries),
       ...names.map((name, at) => unchanged(listKey(bucket, name), lists[at]?.kvs[0]?.modRevision ?? 0)),
     ],
     success: names.flatMap((name, at) => deleteObjectOps(bucket, name, lists[at])),
-    failure: [...guardRanges(req), ...names.map((name) => range(listKey(bucket, name)))].map(rangeOp),
+    reread: [...guardRanges(req), ...names.map((name) => range(listKey(bucket, name)))],
+    frees: true,
+    onCommit: () => (keys.length > count ? planDeletions(store, req, keys.slice(count)) : finish(ok())),
+    onConflict(responses) {
+      const current = checkGuards(req, responses)
+      if (!current.ok) return finish(current)
+      if (versioningOf(responses) !== undefined) return finish(VERSIONED)
+      return ifConnected(() => planDeletions(store, req, keys, { tries: tries - 1, lists: current.value }))
+    },
   }
-  context.store.commit(request, { ...req, frees: true }, (result) => {
-    if (!result.ok) return done(result)
-    if (result.value.succeeded)
-      return keys.length > count ? deleteFrom(context, req, keys.slice(count), done) : done(ok())
-    const answers = rangesOf(result.value)
-    const rest = checkGuards(req, answers)
-    if (!rest.ok) return done(rest)
-    if (versioningOf(answers) !== undefined) return done(VERSIONED)
-    if (req.isCancelled?.() === true) return done(CHANGED)
-    return deleteFrom(context, req, keys, done, { tries: tries - 1, lists: rest.value })
-  })
 }
 
 /** Returns how many objects with these blob lists can be deleted in one transaction, at least one. */
@@ -184,8 +178,5 @@ function deleteObjectOps(bucket: string, name: string, list: RangeResponse | und
   const both = [deleteOp(headKey(bucket, name)), deleteOp(contentKey(bucket, name))]
   if (list === undefined || list.kvs.length === 0) return both
   const found = blobListOf(list)
-  const blobs = found.ok ? found.value.blobs : []
-  const [first] = blobs
-  const freed = first === undefined ? [] : [putOp(garbageKey(first), encodeBlobList({ blobs }))]
-  return [...both, deleteOp(listKey(bucket, name)), ...freed]
+  return [...both, deleteOp(listKey(bucket, name)), ...freeBlobsOps(found.ok ? found.value.blobs : [])]
 }

@@ -7,12 +7,14 @@
  */
 import { fromLatin1, ok, type Done, type Result } from '../../platform/base/index.ts'
 import type { WrittenBlob } from '../../storage/blobs/index.ts'
-import type { Compare, RequestOp } from '../../protocol/etcd/index.ts'
+import type { Compare, RangeRequest, RangeResponse, RequestOp } from '../../protocol/etcd/index.ts'
+import { CHANGED, finish, ifConnected, runPlan, type Plan } from './commit-loop.ts'
 import type { S3Request } from './request.ts'
 import { isConditional, checkWritePreconditions } from './preconditions.ts'
 import type { ObjectState } from './guard.ts'
 import { guardCompares, guardRanges, checkGuards, versioningOf, objectRanges, parseObjectState } from './guard.ts'
 import type { S3Error } from './errors.ts'
+import type { Store } from './store.ts'
 import type { OperationContext } from './context.ts'
 import type { ContentKeys, BlobList, UnversionedHead, StoredBlob } from '../metadata/index.ts'
 import {
@@ -27,12 +29,10 @@ import {
   NO_VERSION,
   blobKey,
   placementGroupKey,
-  rangesOf,
   deleteOp,
   isFirstVersion,
   notModifiedSince,
   putOp,
-  rangeOp,
   unchanged,
 } from '../metadata/index.ts'
 
@@ -84,78 +84,80 @@ export function writeUnversioned(
   change: ObjectWrite,
   done: Done<WriteResult, S3Error>,
 ): void {
+  runPlan(context, change.ask, planWrite(context.store, change), done, done)
+}
+
+export type WritePlan = Plan<Result<WriteResult, S3Error>>
+/** The highest revision that this server has seen, which is all that planners may know of the store. */
+export type SeenRevision = Pick<Store, 'revision'>
+
+function planWrite(store: SeenRevision, change: ObjectWrite): WritePlan {
   const { ask: req, basis } = change
-  if (basis !== undefined) return checkAndWrite(context, change, basis, done)
-  if (!isConditional(req)) return overwrite(context, change, { tries: MAX_ATTEMPTS, seen: NO_OBJECT }, done)
-  // Create-if-absent, the usual way to take a lock, needs no prior read.
-  if (req.fields.get('if-none-match')?.trim() === '*' && !req.fields.has('if-match'))
-    return write(context, change, NO_OBJECT, done)
-  return readObject(context, req, (seen, isVersioned) => {
-    if (isVersioned) done(VERSIONED)
-    else if (seen.ok) checkAndWrite(context, change, seen.value, done)
-    else done(seen)
-  })
+  if (basis !== undefined) return checkAndWrite(change, basis)
+  // A plain put needs no prior read: it assumes an object without blobs, and a conflict corrects that.
+  if (!isConditional(req)) return overwrite(store, change, NO_OBJECT, MAX_ATTEMPTS)
+  // Nor does create-if-absent, the usual way to take a lock.
+  const isCreate = req.fields.get('if-none-match')?.trim() === '*' && !req.fields.has('if-match')
+  if (isCreate) return writeIfUnchanged(change, NO_OBJECT)
+  return {
+    type: 'read',
+    ranges: rangesFor(req),
+    onRead(responses) {
+      if (versioningOf(responses) !== undefined) return finish(VERSIONED)
+      const seen = objectIn(req, responses)
+      return seen.ok ? checkAndWrite(change, seen.value) : finish(seen)
+    },
+  }
 }
 
 export const NO_OBJECT: ObjectState = { head: undefined, modRevision: 0, blobs: [], partChecksums: [], listRevision: 0 }
 
-/** Reads an object's current metadata and its null version's blob list, without the content. */
-export function readObject(
+/** The reads of an object's current metadata and its null version's blob list, without the content. */
+const rangesFor = (req: S3Request): readonly RangeRequest[] => [...guardRanges(req), ...objectRanges(req)]
+
+function objectIn(req: S3Request, responses: readonly RangeResponse[]): Result<ObjectState, S3Error> {
+  const records = checkGuards(req, responses)
+  return records.ok ? parseObjectState(records.value) : records
+}
+
+function readObject(
   { store }: Pick<OperationContext, 'store'>,
   req: S3Request,
-  done: (seen: Result<ObjectState, S3Error>, isVersioned: boolean) => void,
+  done: Done<ObjectState, S3Error>,
 ): void {
-  store.read([...guardRanges(req), ...objectRanges(req)], req.untilMs, (answers) => {
-    const rest = answers.ok ? checkGuards(req, answers.value) : answers
-    done(rest.ok ? parseObjectState(rest.value) : rest, answers.ok && versioningOf(answers.value) !== undefined)
-  })
+  store.read(rangesFor(req), req.untilMs, (read) => done(read.ok ? objectIn(req, read.value) : read))
 }
 
-function checkAndWrite(
-  context: OperationContext,
-  change: ObjectWrite,
-  seen: ObjectState,
-  done: Done<WriteResult, S3Error>,
-): void {
+function checkAndWrite(change: ObjectWrite, seen: ObjectState): WritePlan {
   const allowed = checkWritePreconditions(change.ask, seen.head)
-  if (allowed.ok) return write(context, change, seen, done)
-  return done(change.isDone(seen) ? WAS_WRITTEN : allowed)
+  if (allowed.ok) return writeIfUnchanged(change, seen)
+  return finish(change.isDone(seen) ? WAS_WRITTEN : allowed)
 }
 
-function write(
-  context: OperationContext,
-  change: ObjectWrite,
-  seen: ObjectState,
-  done: Done<WriteResult, S3Error>,
-): void {
+function writeIfUnchanged(change: ObjectWrite, seen: ObjectState): WritePlan {
   const { ask: req, basis } = change
-  attempt(context, change, { seen, conditions: [unchanged(headKey(req.bucket, req.key), seen.modRevision)] }, (now) => {
-    if (!now.ok) return done(now)
-    if (now.value === undefined) return done(WRITTEN)
-    if (now.value.modRevision === seen.modRevision) return done(OUTDATED)
-    return basis === undefined ? checkAndWrite(context, change, now.value, done) : done(CHANGED)
+  const conditions = [unchanged(headKey(req.bucket, req.key), seen.modRevision)]
+  return commitWrite(change, seen, conditions, (now) => {
+    if (now.modRevision === seen.modRevision) return finish(OUTDATED)
+    if (basis !== undefined) return finish(CHANGED)
+    return checkAndWrite(change, now)
   })
 }
 
 /** An unconditional write. The old object's blob list must still match what was read, because those blobs are freed. */
-function overwrite(
-  context: OperationContext,
-  change: ObjectWrite,
-  { tries, seen }: { readonly tries: number; readonly seen: ObjectState },
-  done: Done<WriteResult, S3Error>,
-): void {
+function overwrite(store: SeenRevision, change: ObjectWrite, seen: ObjectState, tries: number): WritePlan {
   const { bucket, key } = change.ask
   const conditions = [
-    ...revisionFence(context, [headKey(bucket, key)], tries),
+    ...revisionFence(store, [headKey(bucket, key)], tries),
     unchanged(listKey(bucket, key), seen.listRevision),
   ]
-  attempt(context, change, { seen, conditions }, (now) => {
-    if (!now.ok) return done(now)
-    if (now.value === undefined) return done(WRITTEN)
-    if (change.ask.isCancelled?.() === true) return done(CHANGED)
-    if (tries <= 1 && now.value.listRevision === seen.listRevision) return done(OUTDATED)
-    return overwrite(context, change, { tries: tries - 1, seen: now.value }, done)
-  })
+  return commitWrite(change, seen, conditions, (now) =>
+    ifConnected(() => {
+      const wasUnfenced = tries <= 1
+      if (wasUnfenced && now.listRevision === seen.listRevision) return finish(OUTDATED)
+      return overwrite(store, change, now, tries - 1)
+    }),
+  )
 }
 
 /** The number of attempts of an unconditional object write. The last one skips `revisionFence`, to avoid livelock. */
@@ -166,39 +168,34 @@ export const MAX_ATTEMPTS = 3
  * write delayed between servers could overwrite a newer one from its own client. On conflict the write is retried while
  * the client is connected. The last attempt is unfenced, to avoid livelock under contention.
  */
-export function revisionFence(
-  { store }: Pick<OperationContext, 'store'>,
-  heads: readonly Uint8Array[],
-  tries: number,
-): Compare[] {
+export function revisionFence(store: SeenRevision, heads: readonly Uint8Array[], tries: number): Compare[] {
   return tries > 1 ? heads.map((head) => notModifiedSince(head, store.revision())) : []
 }
 
-/**
- * Tries an object write's transaction once. Calls back with undefined on success, or with the object's state if a
- * compare failed.
- */
-function attempt(
-  context: OperationContext,
+/** An object write's transaction. `onChanged` continues from the object's state if a compare failed. */
+function commitWrite(
   change: ObjectWrite,
-  { seen, conditions }: { readonly seen: ObjectState; readonly conditions: readonly Compare[] },
-  done: (now: Result<ObjectState | undefined, S3Error>) => void,
-): void {
+  seen: ObjectState,
+  conditions: readonly Compare[],
+  onChanged: (now: ObjectState) => WritePlan,
+): WritePlan {
   const { ask: req } = change
-  const besides = extrasOf(change, { isNew: true })
-  const request = {
-    compare: [...guardCompares(req), ...conditions, neverVersioned(req.bucket), ...besides.compare],
-    success: [...operationsOf(change, seen.blobs), ...besides.success],
-    failure: [...guardRanges(req), ...objectRanges(req)].map(rangeOp),
+  const extras = extrasOf(change, { isNew: true })
+  return {
+    type: 'commit',
+    compare: [...guardCompares(req), ...conditions, neverVersioned(req.bucket), ...extras.compare],
+    success: [...operationsOf(change, seen.blobs), ...extras.success],
+    reread: rangesFor(req),
+    frees: change.head === undefined,
+    onCommit: () => finish(WRITTEN),
+    onConflict(responses) {
+      const records = checkGuards(req, responses)
+      if (!records.ok) return finish(records)
+      if (versioningOf(responses) !== undefined) return finish(VERSIONED)
+      const now = parseObjectState(records.value)
+      return now.ok ? onChanged(now.value) : finish(now)
+    },
   }
-  context.store.commit(request, { ...req, frees: change.head === undefined }, (result) => {
-    if (!result.ok) return done(result)
-    if (result.value.succeeded) return done(ok(undefined))
-    const answers = rangesOf(result.value)
-    const rest = checkGuards(req, answers)
-    if (!rest.ok) return done(rest)
-    return done(versioningOf(answers) === undefined ? parseObjectState(rest.value) : VERSIONED)
-  })
 }
 
 /** Collects a write's extra compares and operations, including those that commit a new blob. */
@@ -286,11 +283,6 @@ export function commitBlobOps(blob: WrittenBlob): TxnExtras {
   }
 }
 
-/** Sentinel: the object changed concurrently, so the caller must retry. */
-export const CHANGED: Result<never, S3Error> = {
-  ok: false,
-  error: { code: 'SlowDown', message: 'The object has changed meanwhile: try again.' },
-}
 /** Sentinel: the bucket is versioned, so use the versioned write path. */
 export const VERSIONED: Result<never, S3Error> = {
   ok: false,

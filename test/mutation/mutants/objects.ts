@@ -167,8 +167,8 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/objects/s3/write-unversioned.ts',
-        text: 'checkAndWrite(context, change, now.value, done) : done(CHANGED)',
-        replacement: 'checkAndWrite(context, change, now.value, done) : write(context, change, now.value, done)',
+        text: 'if (basis !== undefined) return finish(CHANGED)',
+        replacement: 'if (basis !== undefined) return writeIfUnchanged(change, now)',
       },
     ],
     test: {
@@ -348,8 +348,8 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/objects/s3/backup-restore/restore-object.ts',
-        text: 'if (there !== undefined && !replaces)',
-        replacement: 'if (there !== undefined && !replaces && there.modRevision < pinRevision)',
+        text: 'if (existing !== undefined && !replaces)',
+        replacement: 'if (existing !== undefined && !replaces && existing.modRevision < pinRevision)',
       },
     ],
     test: {

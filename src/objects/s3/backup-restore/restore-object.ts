@@ -19,17 +19,23 @@ import {
   neverVersioned,
   NO_VERSION,
   range,
-  rangesOf,
-  rangeOp,
   unchanged,
 } from '../../metadata/index.ts'
+import type { Random } from '../../../platform/world/index.ts'
 import type { ObjectBlob, RestoreObjectRequest } from '../../../protocol/wire/index.ts'
-import { objectRanges, parseObjectState } from '../guard.ts'
+import { finish, runPlan } from '../commit-loop.ts'
+import { objectRanges, parseObjectState, type ObjectState } from '../guard.ts'
 import { failureOf } from '../admin-handlers.ts'
-import { operationsOf } from '../write-unversioned.ts'
+import { NO_OBJECT, operationsOf } from '../write-unversioned.ts'
 import type { BackupRpcContext } from './context.ts'
 import { PIN_EXPIRED, isRandomId } from './pins.ts'
-import { restoreVersion, type RestoreOutcome } from './restore-version.ts'
+import {
+  noSuchBucket,
+  planVersionRestore,
+  type RestoredVersion,
+  type RestoreOutcome,
+  type RestorePlan,
+} from './restore-version.ts'
 
 /** The key prefix, in the garbage collection queue, that lists the blobs uploaded for a restored object. */
 export const writtenPrefix = ({ hold, file }: ObjectBlob): string => `${GARBAGE}${hold}/${file}/`
@@ -42,57 +48,64 @@ export function restoreObject(
   untilMs: number,
   done: Done<RestoreOutcome>,
 ): void {
-  const { bucket, key, hold, replaces } = file
   const head = decodeObjectHead(file.head)
   const list = file.blobs.length === 0 ? undefined : decodeBlobList(file.blobs)
   if (!head.ok) return done(head)
   if (list?.ok === false) return done(list)
-  if (!isRandomId(hold) || !isRandomId(file.file)) return done(err(failure('invalid-request', 'no pin was named')))
+  if (!isRandomId(file.hold) || !isRandomId(file.file)) return done(err(failure('invalid-request', 'no pin was named')))
   const content = list === undefined ? { bytes: file.content } : list.value
-  /**
-   * In an unversioned bucket content is stored under keys without a version id, so drop the version fields from the
-   * object's metadata.
-   */
-  const plain = { ...head.value, ...NO_VERSION }
   const version = { ...file, head: head.value, content, writtenUnder: writtenPrefix(file) }
-  const attempt = (seen: Parameters<typeof operationsOf>[1], conditions: readonly [number, number]): void => {
-    const operations = operationsOf({ ask: { bucket, key }, head: plain, content }, seen)
-    const request = {
-      compare: [
-        bucketExists(bucket),
-        neverVersioned(bucket),
-        exists(pinKey(hold)),
-        unchanged(headKey(bucket, key), conditions[0]),
-        unchanged(listKey(bucket, key), conditions[1]),
-      ],
-      success: [...operations, deletePrefixOp(writtenPrefix(file))],
-      failure: [bucketRange(bucket), range(pinKey(hold)), ...objectRanges({ bucket, key })].map(rangeOp),
-    }
-    store.commit(request, { untilMs }, (result) => {
-      if (!result.ok) return done(err(failureOf(result.error)))
-      if (result.value.succeeded) return done(ok('new'))
-      const [buckets, holds, ...object] = rangesOf(result.value)
-      if (parseVersioning(buckets) !== undefined) return restoreVersion(world, store, version, untilMs, done)
-      if (buckets?.kvs.length !== 1) return done(err(failure('not-found', `there is no bucket ${bucket}`)))
-      if (holds?.kvs.length !== 1) return done(err(PIN_EXPIRED))
+  const plan = planRestore(world.random, version)
+  return runPlan({ store, clock: world.clock }, { untilMs }, plan, done, ({ error }) => done(err(failureOf(error))))
+}
+
+function planRestore(random: Pick<Random, 'bytes'>, version: RestoredVersion): RestorePlan {
+  // Only an object's current version can be restored into an unversioned bucket.
+  if (!version.isOld && !version.head.isMarker) return planUnversioned(random, version, NO_OBJECT)
+  return {
+    type: 'read',
+    ranges: [bucketRange(version.bucket)],
+    onRead([bucket]) {
+      if (parseVersioning(bucket) !== undefined) return planVersionRestore(random, version)
+      return finish(ok(version.isOld ? 'left-out' : 'kept'))
+    },
+  }
+}
+
+function planUnversioned(random: Pick<Random, 'bytes'>, version: RestoredVersion, seen: ObjectState): RestorePlan {
+  const { bucket, key, hold, content, replaces } = version
+  // An unversioned bucket stores content under keys without a version id, so the metadata must not have one.
+  const head = { ...version.head, ...NO_VERSION }
+  return {
+    type: 'commit',
+    compare: [
+      bucketExists(bucket),
+      neverVersioned(bucket),
+      exists(pinKey(hold)),
+      unchanged(headKey(bucket, key), seen.modRevision),
+      unchanged(listKey(bucket, key), seen.listRevision),
+    ],
+    success: [
+      ...operationsOf({ ask: { bucket, key }, head, content }, seen.blobs),
+      deletePrefixOp(version.writtenUnder),
+    ],
+    reread: [bucketRange(bucket), range(pinKey(hold)), ...objectRanges({ bucket, key })],
+    frees: false,
+    onCommit: () => finish(ok('new')),
+    onConflict([buckets, pins, ...object]) {
+      if (parseVersioning(buckets) !== undefined) return planVersionRestore(random, version)
+      if (buckets?.kvs.length !== 1) return noSuchBucket(bucket)
+      const pinRevision = pins?.kvs[0]?.createRevision
+      if (pinRevision === undefined) return finish(err(PIN_EXPIRED))
       const now = parseObjectState(object)
-      if (!now.ok) return done(err(failureOf(now.error)))
-      const there = object[0]?.kvs[0]
-      const pinRevision = holds.kvs[0]?.createRevision ?? 0
+      if (!now.ok) return finish(err(failureOf(now.error)))
+      const existing = object[0]?.kvs[0]
       // An earlier attempt, whose response was lost, already restored the object. An object older than the restore's
       // pin does not count: it may have lost its content.
-      if (there !== undefined && there.modRevision > pinRevision && equalBytes(there.value, encodeObjectHead(plain)))
-        return done(ok('new'))
-      if (there !== undefined && !replaces) return done(ok('kept'))
-      return attempt(now.value.blobs, [now.value.modRevision, now.value.listRevision])
-    })
+      const isNewerThanPin = existing !== undefined && existing.modRevision > pinRevision
+      if (isNewerThanPin && equalBytes(existing.value, encodeObjectHead(head))) return finish(ok('new'))
+      if (existing !== undefined && !replaces) return finish(ok('kept'))
+      return planUnversioned(random, version, now.value)
+    },
   }
-  // Only an object's current version can be restored into an unversioned bucket.
-  if (!file.isOld && !head.value.isMarker) return attempt([], [0, 0])
-  return store.read([bucketRange(bucket)], untilMs, (answers) => {
-    if (!answers.ok) return done(err(failureOf(answers.error)))
-    return parseVersioning(answers.value[0]) === undefined
-      ? done(ok(file.isOld ? 'left-out' : 'kept'))
-      : restoreVersion(world, store, version, untilMs, done)
-  })
 }

@@ -2,7 +2,7 @@
  * Restores an object version into a versioned bucket, under its original id. If the object has since been deleted or
  * overwritten, the restored version is added as the newest, so that no version is lost.
  */
-import { err, failure, fromLatin1, ok, toHex, type Done, type Result } from '../../../platform/base/index.ts'
+import { err, failure, fromLatin1, ok, toHex, type Result } from '../../../platform/base/index.ts'
 import type { ObjectHead, StoredBlob } from '../../metadata/index.ts'
 import {
   bucketRange,
@@ -14,17 +14,15 @@ import {
   isNullVersion,
   parseVersioning,
   range,
-  rangesOf,
-  rangeOp,
   unchanged,
   versionKey,
 } from '../../metadata/index.ts'
 import type { Compare, RangeRequest, RangeResponse, RequestOp } from '../../../protocol/etcd/index.ts'
-import type { World } from '../../../platform/world/index.ts'
+import type { Random } from '../../../platform/world/index.ts'
 import { blobListOf, headOf } from '../guard.ts'
 import { failureOf } from '../admin-handlers.ts'
+import { finish, type Plan } from '../commit-loop.ts'
 import type { S3Error } from '../errors.ts'
-import type { Store } from '../store.ts'
 import type { VersionState, ObjectName } from '../versioning/state.ts'
 import { stateUnchanged, STATE_RANGES, stateIn, stateRanges } from '../versioning/state.ts'
 import { addVersionOps, putCurrentOps, putNoncurrentOps } from '../versioning/version-ops.ts'
@@ -54,37 +52,37 @@ export type RestoreOutcome = 'new' | 'kept' | 'left-out'
 const RANDOM_BYTES = 8
 const idOf = ({ version }: ObjectHead): string => version || FIRST_VERSION_ID
 
-export function restoreVersion(
-  { random }: Pick<World, 'random'>,
-  store: Store,
-  file: RestoredVersion,
-  untilMs: number,
-  done: Done<RestoreOutcome>,
-): void {
+export type RestorePlan = Plan<Result<RestoreOutcome>>
+
+export const noSuchBucket = (bucket: string): RestorePlan =>
+  finish(err(failure('not-found', `there is no bucket ${bucket}`)))
+
+export function planVersionRestore(random: Pick<Random, 'bytes'>, file: RestoredVersion): RestorePlan {
   const ranges = rangesFor(file)
-  const act = (answers: readonly RangeResponse[]): void => {
-    const pinRevision = answers[1]?.kvs[0]?.createRevision
-    if (answers[0]?.kvs.length === 0) return done(err(failure('not-found', `there is no bucket ${file.bucket}`)))
-    if (pinRevision === undefined) return done(err(PIN_EXPIRED))
-    const seen = seenIn(file, answers)
-    if (!seen.ok) return done(err(failureOf(seen.error)))
-    const { state, still, modRevision } = seen.value
+  const planFrom = (responses: readonly RangeResponse[]): RestorePlan => {
+    const [bucket, pin] = responses
+    const pinRevision = pin?.kvs[0]?.createRevision
+    if (bucket?.kvs.length === 0) return noSuchBucket(file.bucket)
+    if (pinRevision === undefined) return finish(err(PIN_EXPIRED))
+    const seen = seenIn(file, responses)
+    if (!seen.ok) return finish(err(failureOf(seen.error)))
+    const { state, conditions, modRevision } = seen.value
     // An earlier attempt, whose response was lost, already restored the version.
-    if (modRevision > pinRevision || state.current?.invocation === file.file) return done(ok('new'))
-    const success = plan(file, seen.value, toHex(random.bytes(RANDOM_BYTES)))
-    if (typeof success === 'string') return done(ok(success))
-    if (file.asks) return done(ok('new'))
-    const request = {
-      compare: [exists(pinKey(file.hold)), ...stateUnchanged(file, state), ...still],
-      success: [...success, deletePrefixOp(file.writtenUnder)],
-      failure: ranges.map(rangeOp),
+    if (modRevision > pinRevision || state.current?.invocation === file.file) return finish(ok('new'))
+    const operations = restoreOps(file, seen.value, toHex(random.bytes(RANDOM_BYTES)))
+    if (typeof operations === 'string') return finish(ok(operations))
+    if (file.asks) return finish(ok('new'))
+    return {
+      type: 'commit',
+      compare: [exists(pinKey(file.hold)), ...stateUnchanged(file, state), ...conditions],
+      success: [...operations, deletePrefixOp(file.writtenUnder)],
+      reread: ranges,
+      frees: false,
+      onCommit: () => finish(ok('new')),
+      onConflict: planFrom,
     }
-    return store.commit(request, { untilMs }, (result) => {
-      if (!result.ok) return done(err(failureOf(result.error)))
-      return result.value.succeeded ? done(ok('new')) : act(rangesOf(result.value))
-    })
   }
-  store.read(ranges, untilMs, (answers) => (answers.ok ? act(answers.value) : done(err(failureOf(answers.error)))))
+  return { type: 'read', ranges, onRead: planFrom }
 }
 
 const listOf = ({ bucket, key, head }: RestoredVersion): Uint8Array =>
@@ -109,7 +107,7 @@ type SeenVersion = {
   /** Whether a noncurrent version already has the restored version's id. */
   readonly isTaken: boolean
   readonly blobs: readonly StoredBlob[]
-  readonly still: readonly Compare[]
+  readonly conditions: readonly Compare[]
 }
 
 function seenIn(file: RestoredVersion, [bucket, , ...rest]: readonly RangeResponse[]): Result<SeenVersion, S3Error> {
@@ -132,7 +130,7 @@ function seenIn(file: RestoredVersion, [bucket, , ...rest]: readonly RangeRespon
     isCurrent,
     isTaken: oldRevision > 0,
     blobs: blobs.value.blobs,
-    still: [
+    conditions: [
       unchanged(versionKey(file.bucket, file.key, idOf(file.head)), oldRevision),
       unchanged(listOf(file), list?.kvs[0]?.modRevision ?? 0),
     ],
@@ -145,7 +143,7 @@ const isSame = (one: ObjectHead, other: ObjectHead): boolean =>
 const NEVER = { isOn: false, revision: 0, createdMs: 0 } as const
 
 /** Returns the transaction operations that restore a version, or the outcome if there is nothing to write. */
-function plan(file: RestoredVersion, seen: SeenVersion, random: string): readonly RequestOp[] | RestoreOutcome {
+function restoreOps(file: RestoredVersion, seen: SeenVersion, random: string): readonly RequestOp[] | RestoreOutcome {
   const { isOld, replaces } = file
   const head = isOld ? file.head : { ...file.head, replacedMs: 0 }
   const { current, oldNull } = seen.state

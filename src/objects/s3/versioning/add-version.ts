@@ -3,15 +3,16 @@
  * round and the rest retry, so every acknowledged write gets its own version.
  */
 import { ok, toHex, type Done, type Result } from '../../../platform/base/index.ts'
-import { rangesOf, rangeOp, type ObjectHead } from '../../metadata/index.ts'
-import type { RangeResponse } from '../../../protocol/etcd/index.ts'
+import { type ObjectHead } from '../../metadata/index.ts'
+import type { RangeRequest, RangeResponse } from '../../../protocol/etcd/index.ts'
 import type { S3Request } from '../request.ts'
 import { checkWritePreconditions } from '../preconditions.ts'
 import { guardCompares, guardRanges, checkGuards, versioningOf, type ObjectState } from '../guard.ts'
 import { s3Error, type S3Error } from '../errors.ts'
 import type { OperationContext } from '../context.ts'
-import type { ObjectWrite, WriteResult } from '../write-unversioned.ts'
-import { extrasOf, CHANGED, invocationOf, NO_OBJECT, OUTDATED } from '../write-unversioned.ts'
+import { CHANGED, finish, ifConnected, ifInTime, runPlan } from '../commit-loop.ts'
+import type { ObjectWrite, WritePlan, WriteResult } from '../write-unversioned.ts'
+import { extrasOf, invocationOf, NO_OBJECT, OUTDATED } from '../write-unversioned.ts'
 import { idOf } from './version-ids.ts'
 import { stateUnchanged, isSameState, stateIn, stateRanges, type VersionState } from './state.ts'
 import { addVersionOps } from './version-ops.ts'
@@ -30,20 +31,22 @@ const TOO_LONG = s3Error('KeyTooLongError', 'The name has too many zero bytes fo
 export function addVersion(context: OperationContext, change: ObjectWrite, done: Done<WriteResult, S3Error>): void {
   const { ask: req } = change
   if (req.key.split('\0').length > MAX_ZEROS + 1) return done(TOO_LONG)
-  return readState(context, req, (state) =>
-    state.ok ? checkAndWrite(context, change, state.value, done) : done(state),
-  )
+  const plan: WritePlan = {
+    type: 'read',
+    ranges: rangesFor(req),
+    onRead(responses) {
+      const state = guardedState(req, responses)
+      // The write may have waited for the object's lock, long enough for its client to give up.
+      return state.ok ? ifConnected(() => checkAndWrite(context, change, state.value)) : finish(state)
+    },
+  }
+  return runPlan(context, req, plan, done, done)
 }
 
-function readState(
-  { store }: OperationContext,
-  req: S3Request,
-  done: (state: Result<VersionState, S3Error>) => void,
-): void {
-  store.read([...guardRanges(req), ...stateRanges(req)], req.untilMs, (answers) =>
-    done(answers.ok ? guardedState(req, answers.value) : answers),
-  )
-}
+/** The sources of a new version's timestamp and id. */
+type VersionSources = Pick<OperationContext, 'clock' | 'random'>
+
+const rangesFor = (req: S3Request): readonly RangeRequest[] => [...guardRanges(req), ...stateRanges(req)]
 
 function guardedState(req: S3Request, answers: readonly RangeResponse[]): Result<VersionState, S3Error> {
   const rest = checkGuards(req, answers)
@@ -52,29 +55,21 @@ function guardedState(req: S3Request, answers: readonly RangeResponse[]): Result
   return keeping === undefined ? UNVERSIONED : stateIn(keeping, rest.value)
 }
 
-function checkAndWrite(
-  context: OperationContext,
-  change: ObjectWrite,
-  state: VersionState,
-  done: Done<WriteResult, S3Error>,
-): void {
+function checkAndWrite(sources: VersionSources, change: ObjectWrite, state: VersionState): WritePlan {
   const { ask: req, head, basis } = change
   const { current } = state
-  // The write may have waited for the object's lock, and a disconnected client may since have written a newer version
-  // through another server.
-  if (req.isCancelled?.() === true) return done(CHANGED)
   // A self-copy cannot reuse the previous version's content in a versioned bucket, so CopyObject must retry and copy
   // the content.
-  if (basis !== undefined && change.content === undefined) return done(CHANGED)
-  if (basis !== undefined && basis.modRevision !== state.revisions[0]) return done(CHANGED)
+  if (basis !== undefined && change.content === undefined) return finish(CHANGED)
+  if (basis !== undefined && basis.modRevision !== state.revisions[0]) return finish(CHANGED)
   const object = current?.isMarker === true ? undefined : current
   const isOwn =
     head === undefined
       ? current?.isMarker === true && invocationOf(req) !== '' && current.invocation === invocationOf(req)
       : change.isDone(seenOf(object))
-  if (isOwn && current !== undefined) return done(ok(writtenAs(current, false)))
+  if (isOwn && current !== undefined) return finish(ok(writtenAs(current, false)))
   const allowed = checkWritePreconditions(req, object)
-  return allowed.ok ? write(context, change, state, done) : done(allowed)
+  return allowed.ok ? commitVersion(sources, change, state) : finish(allowed)
 }
 
 const seenOf = (head: ObjectHead | undefined): ObjectState => ({ ...NO_OBJECT, head })
@@ -86,35 +81,29 @@ const writtenAs = (head: ObjectHead, isNew: boolean): WriteResult => ({
   modifiedMs: head.modifiedMs,
 })
 
-function write(
-  context: OperationContext,
-  change: ObjectWrite,
-  state: VersionState,
-  done: Done<WriteResult, S3Error>,
-): void {
+function commitVersion(sources: VersionSources, change: ObjectWrite, state: VersionState): WritePlan {
   const { ask: req, content, head } = change
-  const { store, clock, random } = context
+  const { clock, random } = sources
   const described = head ?? { ...MARKER, modifiedMs: Math.floor(clock.wallMs()), invocation: invocationOf(req) }
   const isByRule = change.isByRule === true
   const made = addVersionOps(req, state, { ...described, content, isByRule }, toHex(random.bytes(RANDOM_BYTES)))
   const written = writtenAs(made.head, true)
-  const besides = extrasOf(change, written)
-  const request = {
-    compare: [...guardCompares(req), ...stateUnchanged(req, state), ...besides.compare],
-    success: [...made.operations, ...besides.success],
-    failure: [...guardRanges(req), ...stateRanges(req)].map(rangeOp),
+  const extras = extrasOf(change, written)
+  return {
+    type: 'commit',
+    compare: [...guardCompares(req), ...stateUnchanged(req, state), ...extras.compare],
+    success: [...made.operations, ...extras.success],
+    reread: rangesFor(req),
+    // A lifecycle rule's delete marker is exempt from the quota, because it lets a later expiration free the content.
+    frees: isByRule && 'later',
+    onCommit: () => finish(ok(written)),
+    onConflict(responses) {
+      const now = guardedState(req, responses)
+      if (!now.ok) return finish(now)
+      if (isSameState(now.value, state)) return finish(OUTDATED)
+      return ifInTime(() => ifConnected(() => checkAndWrite(sources, change, now.value)))
+    },
   }
-  // A delete marker created by a lifecycle rule is exempt from the quota, because it lets a later expiration free the
-  // content.
-  store.commit(request, { ...req, frees: isByRule && 'later' }, (result) => {
-    if (!result.ok) return done(result)
-    if (result.value.succeeded) return done(ok(written))
-    const now = guardedState(req, rangesOf(result.value))
-    if (!now.ok) return done(now)
-    if (isSameState(now.value, state)) return done(OUTDATED)
-    if (clock.monotonicMs() >= req.untilMs) return done(CHANGED)
-    return checkAndWrite(context, change, now.value, done)
-  })
 }
 
 const MARKER = { sizeBytes: 0, etag: '', fields: [] } as const

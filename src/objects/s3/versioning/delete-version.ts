@@ -5,8 +5,6 @@ import {
   isNullVersion,
   isVersionId,
   range,
-  rangesOf,
-  rangeOp,
   unchanged,
   prefixRange,
   versionKey,
@@ -17,7 +15,8 @@ import type { S3Request } from '../request.ts'
 import { guardCompares, guardRanges, headOf, checkGuards, versioningOf, blobListOf } from '../guard.ts'
 import { s3Error, type S3Error } from '../errors.ts'
 import type { OperationContext } from '../context.ts'
-import { CHANGED, type WriteResult } from '../write-unversioned.ts'
+import { finish, ifConnected, ifInTime, runPlan } from '../commit-loop.ts'
+import type { WritePlan, WriteResult } from '../write-unversioned.ts'
 import { idOf, NULL_VERSION } from './version-ids.ts'
 import { stateUnchanged, STATE_RANGES, stateIn, stateRanges } from './state.ts'
 import { deleteCurrentOps, deleteNoncurrentOps } from './version-ops.ts'
@@ -38,9 +37,15 @@ export function removeVersion(
   wanted: Removed,
   done: Done<WriteResult, S3Error>,
 ): void {
-  context.store.read(rangesFor(req, wanted.version), req.untilMs, (answers) =>
-    answers.ok ? removeSeen(context, req, { ...wanted, answers: answers.value }, done) : done(answers),
-  )
+  runPlan(context, req, readAndRemove(req, wanted), done, done)
+}
+
+function readAndRemove(req: S3Request, wanted: Removed): WritePlan {
+  return {
+    type: 'read',
+    ranges: rangesFor(req, wanted.version),
+    onRead: (responses) => planRemoval(req, wanted, responses),
+  }
 }
 
 /** The object version to delete. With `isOld`, it is deleted only if it is still noncurrent. */
@@ -55,7 +60,6 @@ function rangesFor(req: S3Request, version: string): readonly RangeRequest[] {
   return [...state, range(versionKey(bucket, key, version)), range(fromLatin1(list))]
 }
 
-type RemovalRequest = Removed & { readonly answers: readonly RangeResponse[] }
 /** A planned version deletion. The compares in `conditions` hold while the object's records are unchanged. */
 type Removal = {
   readonly written: WriteResult
@@ -63,67 +67,53 @@ type Removal = {
   readonly operations: readonly RequestOp[]
 }
 
-function removeSeen(
-  context: OperationContext,
-  req: S3Request,
-  asked: RemovalRequest,
-  done: Done<WriteResult, S3Error>,
-): void {
-  const planned = plan(req, asked)
-  if (!planned.ok) return done(planned)
-  if (typeof planned.value === 'string') return removeVersion(context, req, { ...asked, version: planned.value }, done)
-  const { written, conditions, operations } = planned.value
-  if (operations.length === 0) return done(ok(written))
-  const request = {
+function commitRemoval(req: S3Request, wanted: Removed, { written, conditions, operations }: Removal): WritePlan {
+  return {
+    type: 'commit',
     compare: [...guardCompares(req), ...conditions],
     success: operations,
-    failure: rangesFor(req, asked.version).map(rangeOp),
+    reread: rangesFor(req, wanted.version),
+    frees: true,
+    onCommit: () => finish(ok(written)),
+    onConflict: (responses) => ifConnected(() => ifInTime(() => planRemoval(req, wanted, responses))),
   }
-  return context.store.commit(request, { ...req, frees: true }, (result) => {
-    if (!result.ok) return done(result)
-    if (result.value.succeeded) return done(ok(written))
-    if (req.isCancelled?.() === true || context.clock.monotonicMs() >= req.untilMs) return done(CHANGED)
-    return removeSeen(context, req, { ...asked, answers: rangesOf(result.value) }, done)
-  })
 }
 
-/**
- * Plans the deletion of an object version. For a noncurrent `null` version, returns its internal id to look up instead.
- */
-function plan(req: S3Request, { version, isOld, answers }: RemovalRequest): Result<Removal | string, S3Error> {
-  const rest = checkGuards(req, answers)
-  if (!rest.ok) return rest
-  const keeping = versioningOf(answers)
-  if (keeping === undefined) return UNVERSIONED
-  if (req.user !== undefined) return ONLY_ROOT
-  const state = stateIn(keeping, rest.value)
-  if (!state.ok) return state
+function planRemoval(req: S3Request, wanted: Removed, responses: readonly RangeResponse[]): WritePlan {
+  const { version, isOld } = wanted
+  const records = checkGuards(req, responses)
+  if (!records.ok) return finish(records)
+  const versioning = versioningOf(responses)
+  if (versioning === undefined) return finish(UNVERSIONED)
+  if (req.user !== undefined) return finish(ONLY_ROOT)
+  const state = stateIn(versioning, records.value)
+  if (!state.ok) return finish(state)
   const { current, oldNull, nullBlobs } = state.value
-  const [newest, old] = rest.value.slice(STATE_RANGES).map(({ kvs }) => kvs[0])
-  const listed = blobListOf(rest.value[STATE_RANGES + 2])
-  if (!listed.ok) return listed
-  const { bucket, key } = req
+  const [newest, noncurrent] = records.value.slice(STATE_RANGES).map(({ kvs }) => kvs[0])
+  const listed = blobListOf(records.value[STATE_RANGES + 2])
+  if (!listed.ok) return finish(listed)
   if (current !== undefined && (version === idOf(current) || version === current.version)) {
-    if (isOld === true) return ok({ written: { isNew: false }, conditions: [], operations: [] })
-    const next = newest === undefined ? ok(undefined) : headOf(newest)
-    if (!next.ok) return next
+    if (isOld === true) return finish(ok({ isNew: false }))
+    const promoted = newest === undefined ? ok(undefined) : headOf(newest)
+    if (!promoted.ok) return finish(promoted)
     const blobs = isNullVersion(current) ? nullBlobs : listed.value.blobs
-    const still = newest === undefined ? [] : [unchanged(newest.key, newest.modRevision)]
-    return ok({
+    const promotedUnchanged = newest === undefined ? [] : [unchanged(newest.key, newest.modRevision)]
+    return commitRemoval(req, wanted, {
       written: { isNew: true, version: idOf(current), isMarker: current.isMarker },
-      conditions: [...stateUnchanged(req, state.value), ...still],
-      operations: deleteCurrentOps(req, { head: current, blobs }, next.value),
+      conditions: [...stateUnchanged(req, state.value), ...promotedUnchanged],
+      operations: deleteCurrentOps(req, { head: current, blobs }, promoted.value),
     })
   }
-  if (version === NULL_VERSION && oldNull !== '') return ok(oldNull)
-  if (old === undefined) return ok({ written: { isNew: false, version }, conditions: [], operations: [] })
-  const head = headOf(old)
-  if (!head.ok) return head
+  // A noncurrent `null` version is stored under an internal id.
+  if (version === NULL_VERSION && oldNull !== '') return readAndRemove(req, { ...wanted, version: oldNull })
+  if (noncurrent === undefined) return finish(ok({ isNew: false, version }))
+  const head = headOf(noncurrent)
+  if (!head.ok) return finish(head)
   const isNull = isNullVersion(head.value)
-  return ok({
+  return commitRemoval(req, wanted, {
     written: { isNew: true, version: idOf(head.value), isMarker: head.value.isMarker },
     conditions: [
-      unchanged(versionKey(bucket, key, version), old.modRevision),
+      unchanged(versionKey(req.bucket, req.key, version), noncurrent.modRevision),
       ...(isNull ? stateUnchanged(req, state.value) : []),
     ],
     operations: deleteNoncurrentOps(req, { head: head.value, blobs: isNull ? nullBlobs : listed.value.blobs }),
