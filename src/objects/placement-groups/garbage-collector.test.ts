@@ -3,10 +3,21 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { fromLatin1, latin1, ok } from '../../platform/base/index.ts'
 import { createSimulation } from '../../lab/index.ts'
-import type { KeyValue } from '../../protocol/etcd/index.ts'
+import type { KeyValue, RequestOp } from '../../protocol/etcd/index.ts'
 import { createTasks } from '../../platform/tasks/index.ts'
 import { collectGarbage, FREE_AFTER_MS, type GarbageContext } from './garbage-collector.ts'
-import { encodeBlobList, GARBAGE } from '../metadata/index.ts'
+import { contentSpace } from '../s3/content-space.testkit.ts'
+import {
+  blobKey,
+  deleteOp,
+  encodeBlobList,
+  encodeBlobRecord,
+  GARBAGE,
+  garbageKey,
+  prefixRange,
+  putOp,
+  BLOB_RECORDS,
+} from '../metadata/index.ts'
 
 test('a thousand deleted objects are freed within seconds after the grace period', () => {
   const simulation = createSimulation({ seed: 1 })
@@ -68,4 +79,38 @@ test('blobs deleted after a pin was created stay until it is released', () => {
   simulation.run({ untilMs: simulation.nowMs + 61_000 })
   tasks.close()
   assert.ok(freed.includes(`${GARBAGE}after`))
+})
+
+test('blobs stay if their garbage entry is removed after the collector has read it', () => {
+  const simulation = createSimulation({ seed: 1 })
+  const { world } = simulation.process('a')
+  const { space } = contentSpace()
+  const write = (success: readonly RequestOp[]): void =>
+    space.store.commit({ compare: [], success, failure: [] }, { untilMs: 0 }, () => {})
+  const adopted = { shard: 1, id: 'a'.repeat(32), sizeBytes: 1 }
+  const garbage = { shard: 1, id: 'b'.repeat(32), sizeBytes: 1 }
+  for (const blob of [adopted, garbage])
+    write([putOp(blobKey(blob), encodeBlobRecord(blob)), putOp(garbageKey(blob), encodeBlobList({ blobs: [blob] }))])
+  space.settle()
+  const racing: Pick<typeof space.store, 'read' | 'commit'> = {
+    read: space.store.read,
+    commit(request, options, done) {
+      write([deleteOp(garbageKey(adopted))])
+      space.store.commit(request, options, done)
+    },
+  }
+  const tasks = createTasks(world)
+  collectGarbage({ world, tasks, files: racing as GarbageContext['files'], leads: () => true }).wake()
+  while (simulation.nowMs < 2 * FREE_AFTER_MS) {
+    simulation.run({ untilMs: simulation.nowMs + 10_000 })
+    space.settle()
+  }
+  tasks.close()
+  const remaining: string[] = []
+  space.store.read([prefixRange(BLOB_RECORDS)], 0, (read) => {
+    assert.ok(read.ok)
+    for (const { key } of read.value[0]?.kvs ?? []) remaining.push(latin1(key))
+  })
+  space.settle()
+  assert.deepEqual(remaining, [latin1(blobKey(adopted))])
 })

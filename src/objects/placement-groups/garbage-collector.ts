@@ -20,6 +20,7 @@ import {
   blobKey,
   range,
   prefixRange,
+  unchanged,
 } from '../metadata/index.ts'
 import type { GroupScanContext } from './group-scan.ts'
 
@@ -83,14 +84,23 @@ export function collectGarbage(context: GarbageContext): Task {
       }
     })
 
-  /** Deletes a deleted object's blob records in batches, and its garbage entry with the last batch. */
+  /**
+   * Deletes a deleted object's blob records in batches, and its garbage entry with the last batch. Each batch requires
+   * the entry as it was read: a restore removes it when an object takes over its blobs.
+   */
   const free = (entry: KeyValue, blobs: readonly BlobName[], done: StepDone): void => {
     const isLast = blobs.length <= BLOBS_PER_TXN
     const records = blobs.slice(0, BLOBS_PER_TXN).flatMap((blob) => [blobKey(blob), lostKey(blob)])
     const success = [...records, ...(isLast ? [entry.key] : [])].map(deleteOp)
-    files.commit({ compare: [], success, failure: [] }, { untilMs: untilMs() }, (freed) => {
-      if (freed.ok && !isLast) free(entry, blobs.slice(BLOBS_PER_TXN), done)
-      else done(freed)
+    const compare = [unchanged(entry.key, entry.modRevision)]
+    files.commit({ compare, success, failure: [] }, { untilMs: untilMs() }, (response) => {
+      if (!response.ok) return done(response)
+      if (!response.value.succeeded) {
+        // A rewritten entry gets a new grace period.
+        seenMs.delete(latin1(entry.key))
+        return done(response)
+      }
+      return isLast ? done(response) : free(entry, blobs.slice(BLOBS_PER_TXN), done)
     })
   }
 

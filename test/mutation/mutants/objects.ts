@@ -386,4 +386,19 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
       name: 'a suspended command detects that it lost the lock before it deletes anything',
     },
   },
+  {
+    name: 'objects-garbage-freed-unconditionally',
+    bug: 'the garbage collector deletes blob records although their garbage entry was removed after it was read',
+    edits: [
+      {
+        file: 'src/objects/placement-groups/garbage-collector.ts',
+        text: '[unchanged(entry.key, entry.modRevision)]',
+        replacement: '[unchanged(entry.key, entry.modRevision)].slice(1)',
+      },
+    ],
+    test: {
+      file: 'src/objects/placement-groups/garbage-collector.test.ts',
+      name: 'blobs stay if their garbage entry is removed after the collector has read it',
+    },
+  },
 ]
