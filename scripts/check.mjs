@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url'
 
 process.chdir(fileURLToPath(new URL('..', import.meta.url)))
 
-const SCENARIOS = 'kv,clash,members,queue,wide,available,files,backups'
+const SCENARIOS = 'kv,dense-faults,members,queue,sharding,available,objects,backups'
 const SKEIN = [process.execPath, '--single-threaded-gc', 'dist/src/cli/main.js']
 
 /** The lines that a Git command prints, or undefined if it fails. */

@@ -9,7 +9,7 @@ import { createFaultTriggers, FAULT_TRIGGERS } from './fault-triggers.ts'
 
 /** Returns when the first server gets paused, in a run with only that fault. */
 async function pausedAt(when: Fault['when']): Promise<number> {
-  const clash = scenarioOf('clash')
+  const clash = scenarioOf('dense-faults')
   assert.ok(clash !== undefined)
   const { seed, workload } = clash.draw(1, { servers: 3, clients: 1, durationMs: 1_500 })
   const params = { targets: ['there'] } as const

@@ -38,6 +38,7 @@ export type { Fault, FaultCounts, FaultKind, FaultPlan, FaultThatCame } from './
 export { FAULT_KINDS } from './faults/kinds.ts'
 export { type Nemesis, startNemesis } from './faults/nemesis.ts'
 export { drawPlan, parsePlan } from './faults/plan.ts'
+export { currentCheckName, currentScenarioName, originalScenarioName } from './former-names.ts'
 export { causeOf, checkOf, isOwed, unexpectedCrashes } from './problems.ts'
 export { type Case, type Scenario, type ScenarioRun, type Workload } from './scenario.ts'
 export { runCase, several, type Stage } from './run-case.ts'

@@ -1,12 +1,13 @@
 /** Formats the problems found in a run. Each is one line: `<check name>: <description>`. */
 import { InvariantViolation, messageOf } from '../platform/base/index.ts'
 import type { Finding, Simulation } from './sim/simulation.ts'
+import { currentCheckName } from './former-names.ts'
 
 const CHECK = /^([a-z]+(?:[ -][a-z0-9]+)*): /
 
-/** Extracts the check's name from a problem. It groups failures. */
+/** Extracts the check's name from a problem. It groups failures. A recorded problem may have a former name. */
 export function checkOf(problem: string): string {
-  return CHECK.exec(problem)?.[1] ?? 'unnamed'
+  return currentCheckName(CHECK.exec(problem)?.[1] ?? 'unnamed')
 }
 
 /** Names the workload or operator that found a problem, as in `sum: [bank] …`. */
@@ -42,5 +43,5 @@ export function unexpectedCrashes({ findings }: Pick<Simulation, 'findings'>): r
 /** Reports a scenario that threw or hung. */
 export function describeAbortedRun(error: unknown): string {
   const why = error instanceof InvariantViolation ? error.detail : messageOf(error)
-  return `ends: the scenario did not complete: ${why}`
+  return `completes: the scenario did not complete: ${why}`
 }

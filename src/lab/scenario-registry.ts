@@ -50,6 +50,7 @@ import { BOOTSTRAP_CRASHES } from './scenarios/bootstrap-crashes.ts'
 import { MIXED } from './scenarios/mixed/scenario.ts'
 import { withDataServers } from './with-data-servers.ts'
 import { scenarioFrom } from './scenarios/scenario-template.ts'
+import { currentScenarioName } from './former-names.ts'
 
 /** All scenarios. */
 export const SCENARIOS: readonly Scenario[] = [
@@ -102,9 +103,9 @@ export const SCENARIOS: readonly Scenario[] = [
   MIXED,
 ].map(withDataServers)
 
-/** Returns the scenario of this name, if there is one. */
+/** Returns the scenario of this current or former name, if there is one. */
 export function scenarioOf(name: string): Scenario | undefined {
-  return SCENARIOS.find((one) => one.name === name)
+  return SCENARIOS.find((scenario) => scenario.name === currentScenarioName(name))
 }
 
 /**
@@ -122,7 +123,7 @@ export async function runScenario(
   const loss = expects === undefined ? 'none' : (scenario.lossOf?.(given, run) ?? 'acknowledged')
   if (expects !== undefined && loss !== 'none') {
     if (run.problems.some((problem) => expects.includes(checkOf(problem)))) return { ...run, problems: [] }
-    const blind = `blind: acknowledged writes were lost, and no check of ${expects.join(', ')} reports it`
+    const blind = `undetected-loss: acknowledged writes were lost, and no check of ${expects.join(', ')} reports it`
     if (loss === 'acknowledged') return { ...run, problems: [blind, ...run.problems] }
   }
   if (run.answered > 0 || run.problems.length > 0) return run

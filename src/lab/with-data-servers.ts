@@ -8,9 +8,20 @@ const FIRST_SEED = 100_000
 /** Fault-free time in which the cluster reaches its feature level and the data servers begin to join. */
 const JOINING_MS = 1_000
 
-const NAMES: ReadonlySet<string> = new Set(
-  'kv members watch lease users spaces wide available copies leaving files devices'.split(' '),
-)
+const NAMES: ReadonlySet<string> = new Set([
+  'kv',
+  'members',
+  'watch',
+  'lease',
+  'users',
+  'spaces',
+  'sharding',
+  'available',
+  'crdt-replica-changes',
+  'decommissioning',
+  'objects',
+  'offline-clients',
+])
 
 export function withDataServers(scenario: Scenario): Scenario {
   if (!NAMES.has(scenario.name)) return scenario

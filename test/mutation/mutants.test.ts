@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { mutated, openMutantBuilder, WORKER } from '../../src/cli/lab/mutants.ts'
 import { mutantsTable } from '../../src/cli/lab/mutants-table.ts'
-import { SCENARIOS } from '../../src/lab/index.ts'
+import { scenarioOf } from '../../src/lab/index.ts'
 import { MUTANTS } from './mutants.ts'
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url))
@@ -23,10 +23,9 @@ test('the build contains the mutant worker script', () => {
 test('each mutant has a unique name, and an existing scenario with seeds or an existing test', () => {
   assert.ok(MUTANTS.length >= 40, String(MUTANTS.length))
   assert.equal(new Set(MUTANTS.map(({ name }) => name)).size, MUTANTS.length)
-  const scenarios = new Set(SCENARIOS.map(({ name }) => name))
   for (const mutant of MUTANTS) {
     const { name, edits } = mutant
-    if (mutant.test === undefined) assert.ok(scenarios.has(mutant.scenario) && mutant.seeds > 0, name)
+    if (mutant.test === undefined) assert.ok(scenarioOf(mutant.scenario) !== undefined && mutant.seeds > 0, name)
     else {
       // The formatter moves a long title to its own line.
       const source = readFileSync(`${ROOT}${mutant.test.file}`, 'utf8').replaceAll(/\(\s+/g, '(')

@@ -1,6 +1,6 @@
 /** Runs a campaign: many seeded simulations on several worker threads, whose results it collects. */
 import { createHash } from 'node:crypto'
-import { checkOf, SCENARIOS } from '../../lab/index.ts'
+import { checkOf, SCENARIOS, currentScenarioName, originalScenarioName } from '../../lab/index.ts'
 import { type LabThread, openLabThread, type Result } from './lab-thread.ts'
 import type { SimulationJob, Outcome } from './lab-worker.ts'
 
@@ -91,7 +91,7 @@ export function startCampaign(options: CampaignOptions): RunningCampaign {
     },
   }
 
-  const known = new Map(options.before.map((result) => [`${result.scenario} ${result.seed}`, result]))
+  const known = new Map(options.before.map((result) => [runKey(result), result]))
   /**
    * True if no time is left to start run `id`. A round (one seed per scenario) is admitted as a whole at its first run.
    */
@@ -113,16 +113,16 @@ export function startCampaign(options: CampaignOptions): RunningCampaign {
       // Stagger the determinism checks across scenarios, so that short campaigns also rerun only a tenth of their
       // seeds.
       const verify = verifyAll || (round + place) % VERIFY_EVERY === 0
-      const result = known.get(`${scenario} ${seed}`)
+      const result = known.get(runKey({ scenario, seed }))
       if (result === undefined || (verify && isOutcome(result) && !result.verify)) {
         begun++
         return { id, scenario, seed, verify }
       }
       if (isOutcome(result)) {
-        outcomes.push(result)
+        outcomes.push({ ...result, scenario })
         earlierMs += result.wallMs / width
       }
-      if (result.problems.length > 0) failures.push(result)
+      if (result.problems.length > 0) failures.push({ ...result, scenario })
     }
     return undefined
   }
@@ -171,9 +171,15 @@ export function isOutcome(result: Result | FailedSeed): result is Outcome {
   return 'events' in result
 }
 
+/** Identifies a run, by whichever name its scenario was given. */
+export function runKey({ scenario, seed }: Pick<Outcome, 'scenario' | 'seed'>): string {
+  return `${originalScenarioName(scenario)} ${seed}`
+}
+
 /** Orders simulation results by the scenario's position in `SCENARIOS`, then by seed. */
 export function inOrder(a: Outcome, b: Outcome): number {
-  const place = ({ scenario }: Outcome): number => SCENARIOS.findIndex(({ name }) => name === scenario)
+  const place = ({ scenario }: Outcome): number =>
+    SCENARIOS.findIndex(({ name }) => name === currentScenarioName(scenario))
   return place(a) - place(b) || a.seed - b.seed
 }
 
@@ -185,6 +191,6 @@ export function traceHashOf(outcomes: readonly Outcome[]): string {
   const [only, ...more] = outcomes
   if (only !== undefined && more.length === 0) return only.traceHash
   const hash = createHash('sha256')
-  for (const { scenario, seed, traceHash } of outcomes) hash.update(`${scenario} ${seed} ${traceHash}\n`)
+  for (const outcome of outcomes) hash.update(`${runKey(outcome)} ${outcome.traceHash}\n`)
   return hash.digest('hex').slice(0, 16)
 }

@@ -5,7 +5,7 @@
 import { appendFileSync, lstatSync } from 'node:fs'
 import { failure, SkeinError } from '../../platform/base/index.ts'
 import { refuse } from '../exit.ts'
-import { inOrder, isOutcome, type Campaign, type FailedSeed } from './lab-campaign.ts'
+import { inOrder, isOutcome, runKey, type Campaign, type FailedSeed } from './lab-campaign.ts'
 import type { Outcome } from './lab-worker.ts'
 import { textOf } from './reproducer-file.ts'
 import { unwritable } from '../../ops/node/index.ts'
@@ -82,7 +82,7 @@ function merged(results: readonly (Outcome | FailedSeed)[]): Campaign {
   const failures = new Map<string, FailedSeed>()
   let wallMs = 0
   for (const result of results) {
-    const name = `${result.scenario} ${result.seed}`
+    const name = runKey(result)
     const known = ended.get(name)
     if (isOutcome(result)) {
       if (known === undefined) {

@@ -1,6 +1,6 @@
 /** `skein lab run` runs a campaign of seeded simulations, with progress on stderr and a summary at the end. */
 import { availableParallelism, constants } from 'node:os'
-import { SCENARIOS } from '../../lab/index.ts'
+import { SCENARIOS, currentScenarioName } from '../../lab/index.ts'
 import { buildOf } from './build-id.ts'
 import { EXIT, usage } from '../exit.ts'
 import { startCampaign, type Campaign, type FailedSeed } from './lab-campaign.ts'
@@ -53,13 +53,7 @@ const SIGNALLED = 128
 export async function labRun(parsed: Parsed, output: Output): Promise<number> {
   if (parsed.positionals.length > 1)
     usage(`usage: ${commandName()} lab run [--scenario NAME] [--seeds N | --minutes M]`)
-  const name = parsed.text('scenario') ?? 'all'
-  const wanted = name === 'all' ? SCENARIOS.map((one) => one.name) : name.split(',')
-  const scenarios = SCENARIOS.map((one) => one.name).filter((one) => wanted.includes(one))
-  if (scenarios.length < wanted.length)
-    usage(
-      `--scenario must be all or some of ${SCENARIOS.map((one) => one.name).join(', ')}, not ${JSON.stringify(name)}`,
-    )
+  const scenarios = selectScenarios(parsed.text('scenario') ?? 'all')
   const limitMs = limitOf(parsed) ?? Number.POSITIVE_INFINITY
   const runs =
     parsed.number('seeds', 1, MAX_NUMBER) ??
@@ -123,6 +117,20 @@ export async function labRun(parsed: Parsed, output: Output): Promise<number> {
   }
   if (campaign.failures.length > 0 || campaign.outcomes.length === 0) return EXIT.refused
   return isCutShort && signal !== undefined ? SIGNALLED + constants.signals[signal] : EXIT.ok
+}
+
+/**
+ * Parses `--scenario` into names, in the order of `SCENARIOS`. A former name stays as it was given, because the program
+ * that gives it looks for it in the output.
+ */
+function selectScenarios(list: string): readonly string[] {
+  const all = SCENARIOS.map(({ name }) => name)
+  if (list === 'all') return all
+  const given = list.split(',')
+  const selected = all.flatMap((current) => given.find((name) => currentScenarioName(name) === current) ?? [])
+  if (selected.length < given.length)
+    usage(`--scenario must be all or some of ${all.join(', ')}, each once, not ${JSON.stringify(list)}`)
+  return selected
 }
 
 /** Returns a number of runs that gives each scenario the same number of seeds. */

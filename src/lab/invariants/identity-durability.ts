@@ -30,7 +30,7 @@ export function createIdentityDurability(
           if (isNoted || messages.length + messagesAfterPersist.length === 0) return
           isNoted = true
           if (onDisk(name)?.founded !== true)
-            report(`files: ${name} participates before the existence of its log is durable`)
+            report(`identity: ${name} participates before the existence of its log is durable`)
         },
         persisted() {},
         applied() {},
@@ -42,7 +42,7 @@ export function createIdentityDurability(
         onInstance(peer, instance, done) {
           handlers.onInstance(peer, instance, (isPersisted) => {
             if (isPersisted && onDisk(name)?.peers[peer.toString(16)] !== toHex(instance))
-              report(`files: ${name} answers ${peer.toString(16)} before that peer’s instance id is durable`)
+              report(`identity: ${name} answers ${peer.toString(16)} before that peer’s instance id is durable`)
             done(isPersisted)
           })
         },

@@ -19,7 +19,7 @@ export function checkCommits({ server, ready, now }: ObservedReady, report: Repo
   const { from, to } = ready.committed
   if (from !== server.handed + 1) report('raft commit-back', `${name} applies ${from} after ${server.handed}`)
   if (to > server.durableLast)
-    report('raft promises', `${name} applies ${to}, and only ${server.durableLast} is durable there`)
+    report('raft durability', `${name} applies ${to}, and only ${server.durableLast} is durable there`)
 }
 
 /** Checks State Machine Safety. Call after adding the Ready's entries to the modelled log. */

@@ -19,12 +19,12 @@ export function checkPersistedBeforeSend(
   if (message.type === 'voteReply' && message.granted && !message.preVote) {
     // If the server has persisted a later term, it cannot vote in the message's term again.
     if (disk.term > message.term || (disk.term === message.term && disk.vote === message.to)) return
-    report('raft promises', `${name} sends a vote in term ${message.term} that is not on its disk`)
+    report('raft durability', `${name} sends a vote in term ${message.term} that is not on its disk`)
   } else if (message.type === 'appendReply' && !message.rejected) {
     if (message.index > durable)
-      report('raft promises', `${name} acknowledges ${message.index}, and only ${durable} is durable there`)
+      report('raft durability', `${name} acknowledges ${message.index}, and only ${durable} is durable there`)
     if (disk.term < message.term)
-      report('raft promises', `${name} acknowledges in term ${message.term}, and its disk says ${disk.term}`)
+      report('raft durability', `${name} acknowledges in term ${message.term}, and its disk says ${disk.term}`)
   }
 }
 
@@ -43,5 +43,5 @@ export function checkRecovered(server: ServerModel, start: RaftStart, report: Re
   const show = ({ last, lastTerm: of, term, vote }: Omit<OnDisk, 'snapshot'>): string =>
     `${last} of ${of}, term ${term}, vote ${vote?.toString(16) ?? 'none'}`
   const found = show({ last: lastIndex, lastTerm, term: hardState.term, vote: hardState.vote })
-  report('raft promises', `${server.name} starts with ${found}; its disk had ${steps.map(show).join(' or ')}`)
+  report('raft durability', `${server.name} starts with ${found}; its disk had ${steps.map(show).join(' or ')}`)
 }

@@ -68,6 +68,6 @@ test('a persisted vote is binding after a crash, whether or not it was reported 
 
 test('a lost durable vote is detected at restart and at the next vote', () => {
   const told = votesTwice(true, NO_VOTE).join('\n')
-  assert.match(told, /raft promises: S1 starts with .* its disk had/)
+  assert.match(told, /raft durability: S1 starts with .* its disk had/)
   assert.match(told, /raft votes: S1 votes in term 2 for 3, after 2/)
 })

@@ -33,7 +33,7 @@ export function createSplitInvariant(onProblem: (problem: string) => void): Spli
     if (first === undefined) known.set(child, { ...given, server: replica, digest })
     else if (first.digest !== digest)
       onProblem(
-        `cuts: ${first.server} and ${replica} differ in the keys that shard ${child} received at revision ${given.revision}`,
+        `splits: ${first.server} and ${replica} differ in the keys that shard ${child} received at revision ${given.revision}`,
       )
   }
 

@@ -66,7 +66,7 @@ export function createSpaceInvariants(
     const back = replicasIn(config).filter((id) => group.deleted.has(id))
     for (const id of back)
       onProblem(
-        `copies: replica ${id.toString(16)} of space ${space} was deleted, but is a member again from entry ${index}`,
+        `replicas: replica ${id.toString(16)} of space ${space} was deleted, but is a member again from entry ${index}`,
       )
   }
 
@@ -75,12 +75,14 @@ export function createSpaceInvariants(
     const record = named(space)
     if (record === undefined) return
     if (record.kind === 'available' && record.copies.some(({ id }) => id === replica))
-      onProblem(`copies: ${name} deletes replica ${replica.toString(16)} of space ${space}, which the catalogue lists`)
+      onProblem(
+        `replicas: ${name} deletes replica ${replica.toString(16)} of space ${space}, which the catalogue lists`,
+      )
     const group = groupOf(space)
     group.deleted.add(replica)
     if (group.agreed !== undefined && replicasIn(group.agreed.config).includes(replica))
       onProblem(
-        `copies: ${name} deletes replica ${replica.toString(16)} of space ${space}, which is still a member of its group`,
+        `replicas: ${name} deletes replica ${replica.toString(16)} of space ${space}, which is still a member of its group`,
       )
   }
 
@@ -134,7 +136,7 @@ export function createSpaceInvariants(
           const left = living.filter((server) => !removed.has(server))
           if (living.length > half.length / 2 && left.length <= half.length / 2)
             return [
-              `majority: space ${name} has ${half.length} voting replicas, and ${left.length} of their servers are still members`,
+              `quorum: space ${name} has ${half.length} voting replicas, and ${left.length} of their servers are still members`,
             ]
         }
         return []
@@ -149,7 +151,7 @@ export function createSpaceInvariants(
         const [wanted, real] = [copies.map(({ id }) => id), voters].map((ids) =>
           ids.map((id) => id.toString(16)).join(),
         )
-        return [`copies: the catalogue says that space ${name} has ${wanted}, and its group has ${real}`]
+        return [`replicas: the catalogue says that space ${name} has ${wanted}, and its group has ${real}`]
       }),
   }
 }

@@ -26,7 +26,7 @@ const WITHOUT: ReadonlySet<FaultKind> = new Set(
 )
 
 export const MOVED: Scenario = {
-  name: 'moved',
+  name: 'address-changes',
   summary: 'one to five servers that restart at new addresses, one or all at once: as kv',
   draw(seed, changes) {
     const workload = { ...SHAPE, servers: SIZES[seed % SIZES.length] as number, ...changes }

@@ -54,5 +54,7 @@ export async function attemptEscalation(
   ruler.close()
   if (outcome === 'refused') refused.trespass++
   if (outcome === 'done')
-    problems.push(`rights: the user root of the space ${TEAM} may ${attempt.what}, as ${server.name} sees it`)
+    problems.push(
+      `privilege-escalation: the user root of the space ${TEAM} may ${attempt.what}, as ${server.name} sees it`,
+    )
 }

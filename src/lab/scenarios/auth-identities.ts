@@ -69,7 +69,7 @@ export async function checkCallers(rights: AuthState, servers: readonly SimServe
     for (const server of servers)
       for (const asked of CALLS)
         if ((await checkCall(rights, { process: 'settle', server, person, token }, asked)) === 'open')
-          problems.push(`caller: ${server.name} does not say whether ${person.who} may ${asked.what}`)
+          problems.push(`caller-identity: ${server.name} does not say whether ${person.who} may ${asked.what}`)
   }
   root.close()
 }
@@ -100,7 +100,7 @@ async function checkCall(
   client.close()
   if (outcome === 'refused') refused.caller++
   const isAllowed = isKept && isKeeper
-  if (outcome === 'refused' && isAllowed) problems.push(`caller: ${server.name} does not let ${who}, ${what}`)
-  if (outcome === 'done' && !isAllowed) problems.push(`caller: ${server.name} lets ${who}, ${what}`)
+  if (outcome === 'refused' && isAllowed) problems.push(`caller-identity: ${server.name} does not let ${who}, ${what}`)
+  if (outcome === 'done' && !isAllowed) problems.push(`caller-identity: ${server.name} lets ${who}, ${what}`)
   return outcome
 }

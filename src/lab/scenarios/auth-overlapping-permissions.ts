@@ -76,7 +76,7 @@ export async function useOverlappingPermissions(
       const said = given.map(({ right, from, to }) => `${right} ${from} to ${to}`).join(', ')
       const does = isAllowed ? 'does not let' : 'lets'
       problems.push(
-        `joined: ${server.name} ${does} a user ${what} ${range.from} to ${range.to}, whose permissions are ${said}`,
+        `overlapping-permissions: ${server.name} ${does} a user ${what} ${range.from} to ${range.to}, whose permissions are ${said}`,
       )
     }
     caller.close()

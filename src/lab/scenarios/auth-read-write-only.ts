@@ -151,7 +151,8 @@ async function checkCall(
   if (outcome === 'refused') refused.narrow++
   const isAllowed = needs.every((need) => need === may)
   const who = `a user who may only ${may} the space ${space}`
-  if (outcome === 'done' && !isAllowed) problems.push(`narrow: ${server.name} lets ${who} ${what}`)
-  if (mustKnow && outcome !== 'done' && isAllowed) problems.push(`narrow: ${server.name} does not let ${who} ${what}`)
+  if (outcome === 'done' && !isAllowed) problems.push(`read-write-only: ${server.name} lets ${who} ${what}`)
+  if (mustKnow && outcome !== 'done' && isAllowed)
+    problems.push(`read-write-only: ${server.name} does not let ${who} ${what}`)
   return outcome
 }

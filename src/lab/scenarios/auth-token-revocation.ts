@@ -50,7 +50,7 @@ export async function useRevokedToken(turn: OperationContext, { stage, problems,
   const { what, end } = REVOCATIONS[turn.integer(5, REVOCATIONS.length)] as Revocation
   await end(root.users, name)
 
-  const report = (done: string): void => void problems.push(`login: the user ${name} ${what}, and ${done}`)
+  const report = (done: string): void => void problems.push(`token-revocation: the user ${name} ${what}, and ${done}`)
   const where = space === undefined ? '' : ` in the space ${space}`
   const attempts = [
     { did: 'write', server: first, call: async () => before.put(key, 'stolen') },

@@ -18,7 +18,7 @@ const ITEMS = 5
 const PARTS = ['log', 'both', 'both', 'engine', 'newest', 'newest', 'newest'] as const
 
 export const BOOTSTRAP_CRASHES: Scenario = {
-  name: 'young',
+  name: 'bootstrap-crashes',
   summary: 'three servers that crash during bootstrap, and one that restarts without some of its files: as kv',
   draw(seed, changes) {
     const workload = { ...SHAPE, ...changes }

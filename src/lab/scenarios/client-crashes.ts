@@ -74,7 +74,7 @@ const ACTIONS: Readonly<Record<string, Action>> = {
 }
 
 export const CLIENT_CRASHES: Scenario = {
-  name: 'holders',
+  name: 'client-crashes',
   summary:
     'clients crash during calls on locks, elections and jobs: the next client takes over, and each job completes',
   draw: (seed, changes) => drawCase(seed, { ...SHAPE, ...changes }),
@@ -155,7 +155,7 @@ async function checkReleased({ stage, held, pushed }: State): Promise<void> {
     } catch (error) {
       if (!(error instanceof SkeinError)) throw error
       stage.problems.push(
-        `heirs: no client takes over the ${what} of a crashed client: ${error.code}: ${error.message}`,
+        `takeover: no client takes over the ${what} of a crashed client: ${error.code}: ${error.message}`,
       )
     }
   }
@@ -184,7 +184,7 @@ async function checkReleased({ stage, held, pushed }: State): Promise<void> {
     for (const [id, times] of done)
       if (times > 1) stage.problems.push(`queue-twice: ${id} was completed ${times} times`)
     const { count } = await client.range({ key: utf8('lock/'), rangeEnd: utf8('lock0'), countOnly: true })
-    if (count > 0) stage.problems.push(`heirs: ${count} keys in the lock’s wait queue outlive their clients`)
+    if (count > 0) stage.problems.push(`takeover: ${count} keys in the lock’s wait queue outlive their clients`)
   })
   client.close()
 }

@@ -190,7 +190,7 @@ async function equal(
       seen.push({ name: server.name, all: await ledger.readAll(line, space) })
     }
     const [first] = seen
-    if (first === undefined) return [`copies: no server knows that it has a replica of ${space} after ${since}`]
+    if (first === undefined) return [`replicas: no server knows that it has a replica of ${space} after ${since}`]
     const differences = seen.flatMap(({ name, all }) =>
       Array.from(all).flatMap(([cell, shown]) =>
         JSON.stringify(shown) === JSON.stringify(first.all.get(cell))

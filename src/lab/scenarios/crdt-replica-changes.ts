@@ -28,7 +28,7 @@ type State = {
 }
 
 const TEMPLATE: ScenarioTemplate<State, readonly [stage: Stage]> = {
-  name: 'copies',
+  name: 'crdt-replica-changes',
   summary: 'replicas of an available space are added and removed under writes: nothing is lost, and new ones catch up',
   server: {
     replaceAfterMs: REPLACE_AFTER_MS,

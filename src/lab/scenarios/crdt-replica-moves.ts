@@ -114,7 +114,7 @@ async function shrinkToOne(trial: Trial): Promise<readonly string[]> {
   for (const heal of heals.values()) heal()
   const why = await awaitReplicas(trial, ({ copies }) => copies.length === 1)
   await endWrites()
-  if (why !== undefined) return [`goes: one replica should remain, and ${why}`]
+  if (why !== undefined) return [`replica-removal: one replica should remain, and ${why}`]
   // The surviving replica must now have every write of the deleted ones.
   return awaitConvergence(trial, 'the removal of all replicas but one')
 }

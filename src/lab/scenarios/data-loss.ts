@@ -1,6 +1,6 @@
 /**
  * Scenarios with more data loss than a cluster tolerates. If servers can detect it, they must stop rather than serve
- * wrong data (`lost`). If they cannot, the checkers must (`lying`, `old`): those two fail when nothing is found, which
+ * wrong data (`disk-corruption`). If they cannot, the checkers must (`lying-fsync`, `disk-rollback`): those two fail when nothing is found, which
  * validates the checkers.
  */
 import { drawsOf } from '../sim/keyed-random.ts'
@@ -10,6 +10,7 @@ import { drawPlan } from '../faults/plan.ts'
 import { KV } from './kv.ts'
 import type { Operation } from '../checkers/index.ts'
 import type { Case, Loss, Scenario, ScenarioRun } from '../scenario.ts'
+import { originalScenarioName } from '../former-names.ts'
 
 const SHAPE = { servers: 3, clients: 4, durationMs: 5_000 } as const
 const EVERYBODY: readonly number[] = [0, 1, 2, 3, 4, 5, 6]
@@ -19,7 +20,7 @@ const NOTICED: ReadonlySet<string> = new Set(['flipped-bits', 'misdirected-write
 const FIRST_FAULT_MS = 1_500
 
 export const LOST: Scenario = {
-  name: 'lost',
+  name: 'disk-corruption',
   summary: 'three servers, any of whose disks may be corrupted: no answer is better than a wrong one',
   draw(seed, changes) {
     const { workload } = KV.draw(seed, { ...SHAPE, isHopeless: true, ...changes })
@@ -31,7 +32,7 @@ export const LOST: Scenario = {
 }
 
 export const LYING: Scenario = broken(
-  'lying',
+  'lying-fsync',
   'three servers whose disks ignore fsync, and a power failure: the checkers must detect the lost writes',
   (fromMs, untilMs) => [
     { kind: 'lying-syncs', atMs: fromMs, params: { targets: EVERYBODY } },
@@ -45,7 +46,7 @@ export const LYING: Scenario = broken(
 )
 
 export const OLD: Scenario = broken(
-  'old',
+  'disk-rollback',
   'three servers that restart from old disk images: the checkers must detect the lost writes',
   (fromMs, untilMs) => [{ kind: 'old-image', atMs: fromMs, untilMs, params: { targets: EVERYBODY } }],
 )
@@ -58,7 +59,7 @@ function broken(name: string, summary: string, planOf: (fromMs: number, untilMs:
     expects: SEEN_BY,
     draw(seed, changes) {
       const { workload } = KV.draw(seed, { ...SHAPE, ...changes })
-      const draws = drawsOf(seed, name, 'plan')
+      const draws = drawsOf(seed, originalScenarioName(name), 'plan')
       // Leave time for acknowledged writes between the fault's start and the data loss; the first election may take two
       // seconds.
       const fromMs = Math.round(2_000 + draws.fraction(0) * 500)

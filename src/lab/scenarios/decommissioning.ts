@@ -34,7 +34,7 @@ const PARTS = 0.02
 type State = { readonly stage: Stage; readonly made: Set<string>; readonly problems: string[] }
 
 const TEMPLATE: ScenarioTemplate<State, readonly [stage: Stage]> = {
-  name: 'leaving',
+  name: 'decommissioning',
   summary: 'servers are replaced, removed and drained while spaces are created, moved and split: each keeps its quorum',
   server: { replaceAfterMs: REPLACE_AFTER_MS },
   begin: (stage) => ({ stage, made: new Set(STAYING.keys()), problems: [] }),

@@ -15,9 +15,9 @@ const SCENARIOS = {
   spaces: [1, 50],
   available: [1, 50],
   users: [1, 20],
-  copies: [1, 50],
+  'crdt-replica-changes': [1, 50],
   application: [1, 50],
-  broken: [1, 50],
+  'resource-leaks': [1, 50],
   outages: [2, 50],
   notary: [1, 50],
 } as const

@@ -182,9 +182,11 @@ function checkWindows(windows: readonly LoadWindow[], spreadMs: number): readonl
   return [
     ...(served >= MIN_SERVED_SHARE
       ? []
-      : [`waits: in the end only ${Math.round(served * 100)} % of the calls are served`]),
+      : [`overload: in the end only ${Math.round(served * 100)} % of the calls are served`]),
     ...(windows.some(hasWaits) ? [] : ['answers: no server ever waited, and the run proves nothing']),
-    ...(late ? [`waits: after ${late.atMs / 60_000} minutes a server waits ${late.longestWaitMs.toFixed(1)} ms`] : []),
+    ...(late
+      ? [`overload: after ${late.atMs / 60_000} minutes a server waits ${late.longestWaitMs.toFixed(1)} ms`]
+      : []),
     ...(quietMsOf(windows) >= QUIET_MS ? [] : [`moves: they continue after ${MAX_MS / 60_000} minutes of steady load`]),
   ]
 }

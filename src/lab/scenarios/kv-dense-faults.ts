@@ -43,15 +43,15 @@ const WEIGHTS: Readonly<Partial<Record<FaultKind, number>>> = {
 }
 
 export const CLASH: Scenario = crowded(
-  'clash',
+  'dense-faults',
   'as kv, but short, and faults are timed for the moments that expose bugs',
   undefined,
   undefined,
 )
 
 export const REGROUP: Scenario = crowded(
-  'regroup',
-  'as clash, during membership changes: faults target joint configurations',
+  'joint-consensus',
+  'as dense-faults, during membership changes: faults target joint configurations',
   [60, 250],
   ['joint', 'joint', 'joint', 'regroups', 'regrouped', 'regrouped', 'leads', 'campaign', 'write', 'gives-state'],
 )

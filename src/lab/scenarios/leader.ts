@@ -3,7 +3,7 @@
  * neither the returning leader nor a partitioned follower may depose it.
  *
  * This tests CheckQuorum (`steps-down`), PreVote and leader stickiness (`undisturbed`), and the new leader's no-op
- * entry (`reads-at-once`). Source: Ongaro's dissertation, 4.2.3, 6.2, 6.4, 9.6.
+ * entry (`read-latency`). Source: Ongaro's dissertation, 4.2.3, 6.2, 6.4, 9.6.
  */
 import { utf8 } from '../../platform/base/index.ts'
 import { connectClient } from '../../client/index.ts'
@@ -144,7 +144,7 @@ async function read(stage: LeaderStage, server: SimServer): Promise<void> {
   } catch (error) {
     const why = error instanceof Error ? error.message : String(error)
     problems.push(
-      `reads-at-once: ${server.name} answers no read within ${limitMs} ms, although no fault affects it: ${why}`,
+      `read-latency: ${server.name} answers no read within ${limitMs} ms, although no fault affects it: ${why}`,
     )
   }
   client.close()

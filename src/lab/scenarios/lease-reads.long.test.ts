@@ -6,7 +6,7 @@ import { passSeeds } from './seeds.testkit.ts'
 
 test('lease reads are never stale while clock drift is within bounds', async () => {
   await passSeeds({
-    scenario: 'clocks',
+    scenario: 'lease-reads',
     count: 3,
     repeatEvery: 3,
     shows: ({ answered }, seed) => assert.ok(answered > 50, `seed ${seed}: only ${answered} answers`),
@@ -14,7 +14,7 @@ test('lease reads are never stale while clock drift is within bounds', async () 
 })
 
 test('a frozen leader clock makes only lease reads stale', async () => {
-  const frozen = scenarioOf('frozen')
+  const frozen = scenarioOf('frozen-clock')
   assert.ok(frozen !== undefined)
   const { seed, plan, workload } = frozen.draw(1)
   const { expects: _, ...checked } = frozen

@@ -1,6 +1,6 @@
 /**
- * Lease read scenarios (`ReadOptions.trustClocks`). With clock drift within bounds, no read may be stale (`clocks`). If
- * a partitioned leader's clock freezes, reads are stale and the checkers must detect it (`frozen`), which validates
+ * Lease read scenarios (`ReadOptions.trustClocks`). With clock drift within bounds, no read may be stale (`lease-reads`). If
+ * a partitioned leader's clock freezes, reads are stale and the checkers must detect it (`frozen-clock`), which validates
  * them.
  */
 import type { Case, Loss, Scenario } from '../scenario.ts'
@@ -20,8 +20,8 @@ const SEEN_MS = 3_000
 const isRegrouped = (seed: Seed): boolean => Number(seed) % 2 === 0
 
 export const CLOCKS: Scenario = {
-  name: 'clocks',
-  summary: 'as clash and regroup, with lease reads and the maximum clock drift allowed',
+  name: 'lease-reads',
+  summary: 'as dense-faults and joint-consensus, with lease reads and the maximum clock drift allowed',
   draw: (seed, changes) => (isRegrouped(seed) ? REGROUP : CLASH).draw(seed, { ...changes, trustsClocks: true }),
   // Half the seeds use a space's own Raft group, whose followers campaign as soon as they lose the leader, unless a
   // leader lease forbids it.
@@ -29,7 +29,7 @@ export const CLOCKS: Scenario = {
 }
 
 export const FROZEN: Scenario = {
-  name: 'frozen',
+  name: 'frozen-clock',
   summary: 'lease reads from a partitioned leader whose clock has stopped: the checkers must detect stale reads',
   expects: ['linearizable', 'revisions'],
   draw(seed, changes) {

@@ -1,6 +1,6 @@
 /**
  * Long-wait scenario: a client waits simulated hours for a lock or leadership, through restarts, its own partitions and
- * auto-compaction. It must acquire it once released (`turn`).
+ * auto-compaction. It must acquire it once released (`lock-fairness`).
  *
  * Heartbeats are rare, to make an hour cheap. The usual harness polls too often, so this scenario runs its own
  * simulation.
@@ -44,7 +44,7 @@ type State = {
 }
 
 export const WAITING: Scenario = {
-  name: 'waiting',
+  name: 'long-lock-wait',
   summary:
     'a client waits hours for a lock or for leadership, while servers restart and compact, and acquires it in turn',
   draw: (seed, changes) => ({
@@ -111,25 +111,27 @@ async function wait(state: State, durationMs: number): Promise<void> {
     },
     (error: unknown) => {
       if (!(error instanceof SkeinError)) throw error
-      problems.push(`turn: the waiter gives up after ${minutes(simulation.nowMs - beganMs)}: ${error.message}`)
+      problems.push(`lock-fairness: the waiter gives up after ${minutes(simulation.nowMs - beganMs)}: ${error.message}`)
       return undefined
     },
   )
   const writing = writeNowAndThen(state, writer)
   await injectFaults(state, beganMs + durationMs)
-  if (gotMs < simulation.nowMs && !first.signal.aborted) problems.push('turn: two clients hold it at the same time')
-  if (first.signal.aborted) problems.push('turn: the holder lost it, although no fault affected it')
+  if (gotMs < simulation.nowMs && !first.signal.aborted)
+    problems.push('lock-fairness: two clients hold it at the same time')
+  if (first.signal.aborted) problems.push('lock-fairness: the holder lost it, although no fault affected it')
   const releasedMs = simulation.nowMs
   await first.release()
   while (gotMs === Number.POSITIVE_INFINITY && problems.length === 0 && simulation.nowMs < releasedMs + TURN_MS)
     await simulation.sleep(POLL_MS)
   if (gotMs === Number.POSITIVE_INFINITY && problems.length === 0)
-    problems.push(`turn: it is free for ${minutes(TURN_MS)}, but the waiter does not acquire it`)
+    problems.push(`lock-fairness: it is free for ${minutes(TURN_MS)}, but the waiter does not acquire it`)
   tally.hours = Math.round((releasedMs - beganMs) / HOUR_MS)
   state.isOver = true
   for (const client of [holder, waiter, writer]) client.close()
   const [second] = await Promise.all([turn, writing])
-  if (second !== undefined && second.token <= first.token) problems.push('turn: the second token is not the higher one')
+  if (second !== undefined && second.token <= first.token)
+    problems.push('lock-fairness: the second token is not the higher one')
 }
 
 const minutes = (ms: number): string => `${Math.round(ms / MINUTE_MS)} minutes`

@@ -47,15 +47,15 @@ export function watchDisks(servers: readonly SimServer[], { files }: Pick<Bucket
   return {
     unsafe: () =>
       filesWith(count(), (disks) => disks < MIN_SAFE_REPLICAS).map(
-        (some) => `outlives: the loss of one disk could destroy ${some}`,
+        (some) => `durability: the loss of one disk could destroy ${some}`,
       ),
     untidy() {
       const replicas = count()
       const wrong = filesWith(replicas, (disks) => disks !== DEFAULT_REPLICAS)
       return [
-        ...wrong.map((some) => `copies: the number of replicas is wrong for ${some}`),
+        ...wrong.map((some) => `replicas: the number of replicas is wrong for ${some}`),
         ...(replicas.size > files.size
-          ? [`parts: the disks have the content of ${replicas.size} objects, but there are ${files.size}`]
+          ? [`orphaned-blobs: the disks have the content of ${replicas.size} objects, but there are ${files.size}`]
           : []),
       ]
     },

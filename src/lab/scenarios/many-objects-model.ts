@@ -84,7 +84,7 @@ export function createBucketModel({ asking, draw, problems }: BucketModelContext
     const at = wanted.findIndex((name, i) => name !== names[i])
     if (at < 0 && names.length === wanted.length) return
     const first = at < 0 ? `${names[wanted.length]} is too much` : `${wanted[at]} is not in its place`
-    problems.push(`counted: ${who} names ${names.length} of ${wanted.length} objects, and ${first}`)
+    problems.push(`listing: ${who} names ${names.length} of ${wanted.length} objects, and ${first}`)
   }
 
   return {
@@ -120,7 +120,7 @@ export function createBucketModel({ asking, draw, problems }: BucketModelContext
       )
       const [bucket] = await client.buckets.list()
       if (bucket?.counts?.objects !== files.size)
-        problems.push(`counted: the bucket has ${files.size} objects, but reports ${bucket?.counts?.objects}`)
+        problems.push(`listing: the bucket has ${files.size} objects, but reports ${bucket?.counts?.objects}`)
       await forEach(Array.from(files), async ([path, content]) => {
         const { status, body } = await ask({ method: 'GET', path })
         if (!equalBytes(body, utf8(content)))

@@ -10,7 +10,7 @@ const FILES = setNumber('SKEIN_FILES', 100)
 
 test('many objects survive a simulated day', { skip: FILES !== undefined }, async () => {
   await passSeeds({
-    scenario: 'many-files',
+    scenario: 'many-objects',
     count: 1,
     repeatEvery: 1,
     shows({ tally: { hours = 0, moved = 0, restarts = 0, lost = 0 } }) {

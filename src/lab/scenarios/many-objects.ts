@@ -1,8 +1,8 @@
 /**
  * Object storage scale scenario over one simulated day, with restarts, a drain, overwrites, deletes, lifecycle
- * expiration and silent chunk loss. No object may ever be on too few disks (`outlives`). In the end each is fully
- * replicated (`copies`) and intact (`bytes`), no orphans remain (`parts`), and listings and counts are complete
- * (`counted`).
+ * expiration and silent chunk loss. No object may ever be on too few disks (`durability`). In the end each is fully
+ * replicated (`replicas`) and intact (`bytes`), no orphans remain (`orphaned-blobs`), and listings and counts are complete
+ * (`listing`).
  *
  * 100,000 objects are too slow for a campaign, so object count and page size are scaled down together. Clocks leap
  * between events, so the scenario runs its own simulation.
@@ -142,7 +142,7 @@ async function miscounted({ client, stock }: Day): Promise<readonly string[]> {
   const bytes = servers.reduce((sum, server) => sum + server.bytes, 0)
   const wanted = stock.files.size * DEFAULT_REPLICAS
   if (parts === wanted && bytes === wanted * FILE_BYTES) return []
-  return [`counted: the servers have ${wanted} replicas of ${FILE_BYTES} bytes, and count ${parts} with ${bytes} bytes`]
+  return [`listing: the servers have ${wanted} replicas of ${FILE_BYTES} bytes, and count ${parts} with ${bytes} bytes`]
 }
 
 async function checkFinalState(day: Day): Promise<void> {
@@ -179,7 +179,7 @@ async function play(state: State): Promise<number> {
 
 /** Builds the scenario with `count` objects. */
 export const manyFiles = (count: number): Scenario => ({
-  name: 'many-files',
+  name: 'many-objects',
   summary: 'many large objects survive a day in which servers restart and replicas move',
   leastServers: SERVERS,
   draw: (seed, changes) => ({

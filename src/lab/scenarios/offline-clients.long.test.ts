@@ -11,7 +11,7 @@ const WRITES = 150
 
 test('offline clients under server faults: no write is lost or duplicated, and all converge', async () => {
   const { seeds, tally } = await passSeeds({
-    scenario: 'devices',
+    scenario: 'offline-clients',
     count: 4,
     repeatEvery: 4,
     shows: ({ tally: { written = 0 } }, seed) => assert.ok(written > 0, `seed ${seed}: no device has written`),

@@ -128,11 +128,12 @@ function write(
   device.write({ cell, kind, amount, ...(kind === 'put' && { value }) }, () => undefined)
   if (kind !== 'put') return
   state.written++
-  if (textsIn(device, name).join() !== turn.id) state.problems.push(`shown: ${turn.id} is not what its device shows`)
+  if (textsIn(device, name).join() !== turn.id)
+    state.problems.push(`read-your-writes: ${turn.id} is not what its device shows`)
 }
 
 export const OFFLINE_CLIENTS: ScenarioTemplate<State, readonly [stage: Stage]> = {
-  name: 'devices',
+  name: 'offline-clients',
   summary: 'devices write online and offline: nothing is lost, nothing counts twice, and all converge afterwards',
   server: { replaceAfterMs: NEVER_MS },
   begin: (stage) => ({
@@ -199,10 +200,11 @@ async function differences(client: Client, state: State): Promise<readonly strin
     if (violation !== undefined) found.push(`replaced: ${name} ${violation}`)
     for (const [person, { device }] of state.people) {
       const shown = textsIn(device, name).toSorted().join()
-      if (shown !== has) found.push(`shown: ${person} shows ${shown} in ${name}, where the servers have ${has}`)
+      if (shown !== has)
+        found.push(`read-your-writes: ${person} shows ${shown} in ${name}, where the servers have ${has}`)
       const counted = device.shown(keyOf('COUNTER', name)).sum
       if (counted !== BigInt(sum))
-        found.push(`shown: ${person} shows ${counted} in ${name}, where the servers have ${sum}`)
+        found.push(`read-your-writes: ${person} shows ${counted} in ${name}, where the servers have ${sum}`)
     }
   }
   return found

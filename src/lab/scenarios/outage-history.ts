@@ -80,7 +80,7 @@ function limitPowerLosses(plan: readonly Fault[], servers: number): readonly Fau
 }
 
 export const OUTAGE_HISTORY: Scenario = {
-  name: 'past',
+  name: 'outage-history',
   summary: 'servers report write outages: each outage that clients saw, and no other',
   draw(seed, changes) {
     const workload = { servers: SIZES[seed % SIZES.length] as number, clients: 1, durationMs: DURATION_MS, ...changes }
@@ -187,7 +187,7 @@ async function outagesAccordingTo(
   })
   const reported = new Map(await Promise.all(answers))
   for (const [name, answer] of reported)
-    if (answer === undefined) problems.push(`silent: ${name} returns no event history`)
+    if (answer === undefined) problems.push(`event-history: ${name} returns no event history`)
   const past = mergeHistories(reported, simulation.nowMs)
   const gaps = incidentReportOf(past).outages.flatMap((outage) => outage.gaps)
   const inSpace = (name: string): readonly Interval[] =>

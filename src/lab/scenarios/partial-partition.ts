@@ -32,7 +32,7 @@ const CALLS: Readonly<Record<string, (client: Client, id: string) => Promise<unk
 const NAMES = Object.keys(CALLS)
 
 const TEMPLATE: ScenarioTemplate<State, readonly [stage: Stage]> = {
-  name: 'half-cut',
+  name: 'partial-partition',
   summary: 'a partial partition between two servers: no client that knows all endpoints waits for long',
   begin: (stage) => ({ stage, waits: [] }),
   async act({ client: steady, id, integer, fraction }, { stage, waits }) {

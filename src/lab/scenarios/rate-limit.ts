@@ -29,7 +29,7 @@ const limiterOf = (client: Client): RateLimiter =>
 const effectsOf = (client: Client): View<string> => client.with({ codec: codecs.text, prefix: 'effects/' })
 
 export const RATE_LIMIT: ScenarioTemplate<State> = {
-  name: 'limit',
+  name: 'rate-limit',
   summary: 'clients compete under a rate limit: as many calls are admitted as it allows',
   begin: () => ({ allowed: 0, maybe: 0, refusedAt: undefined, answers: new Map(), problems: [] }),
   async act({ client, id, number }, state) {

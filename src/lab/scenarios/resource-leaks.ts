@@ -111,19 +111,21 @@ async function heldBy({ simulation }: Stage, { process, address }: SimServer): P
 async function excess({ stage, first, broken }: State, servers: readonly SimServer[]): Promise<readonly string[]> {
   const found = servers.map(async (server) => {
     const held = await heldBy(stage, server)
-    if (held === undefined) return [`held: ${server.name} does not report its resources`]
+    if (held === undefined) return [`resource-leak: ${server.name} does not report its resources`]
     return Array.from(held).flatMap(([what, count]) => {
       const before = first.get(what) ?? 0
       return count <= before + SLACK
         ? []
-        : [`held: after ${broken} aborted calls ${server.name} has ${count} of ${what}, but initially had ${before}`]
+        : [
+            `resource-leak: after ${broken} aborted calls ${server.name} has ${count} of ${what}, but initially had ${before}`,
+          ]
     })
   })
   return (await Promise.all(found)).flat()
 }
 
 const TEMPLATE: ScenarioTemplate<State, readonly [stage: Stage]> = {
-  name: 'broken',
+  name: 'resource-leaks',
   summary: 'more than a thousand calls of all kinds are aborted midway, and no server leaks resources',
   begin: (stage) => ({ stage, first: new Map(), problems: [], signer: { id: '', secret: '' }, broken: 0 }),
   async prepare(client, state, sleep) {

@@ -19,7 +19,7 @@ const BACK_AFTER_MS = 1_300
 const DOWN_MS = 100
 
 export const RETURNED: Scenario = {
-  name: 'returned',
+  name: 'returning-servers',
   summary: 'five servers, of which one comes back after its removal, and one with a damaged log: as kv',
   draw(seed, changes) {
     const workload = { ...SHAPE, ...changes }

@@ -53,7 +53,7 @@ export function createDurabilityCheck({ simulation, cluster }: Pick<Stage, 'simu
     const left = Array.from(chunks.values()).flatMap(({ holders }) => Array.from(holders.keys(), (one) => one.name))
     const where = left.length === 0 ? 'on no disk' : `only on the disk of ${left.join()}`
     problems.push(
-      `outlives: ${Math.round(simulation.nowMs)} ms: the upload of ${name} was answered, and it is ${where}`,
+      `durability: ${Math.round(simulation.nowMs)} ms: the upload of ${name} was answered, and it is ${where}`,
     )
   }
   const lookAgain = (): void => {

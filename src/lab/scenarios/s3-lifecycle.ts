@@ -73,7 +73,7 @@ export function createLifecycleCheck(time: ClockAccuracy): LifecycleCheck {
   }
   const look = async (path: string, ask: SendS3): Promise<void> => {
     const { status } = await ask({ method: 'GET', path })
-    if (status === 404 && time.isRight()) problems.push(`rule: ${path} expired on the day on which it was written`)
+    if (status === 404 && time.isRight()) problems.push(`lifecycle: ${path} expired on the day on which it was written`)
   }
 
   return {
@@ -93,7 +93,7 @@ export function createLifecycleCheck(time: ClockAccuracy): LifecycleCheck {
         await sleep(PAUSE_MS)
       }
       await prepare(ask)
-      if (!hasRule) problems.push('rule: the rule is refused although all clocks are right')
+      if (!hasRule) problems.push('lifecycle: the rule is refused although all clocks are right')
       if (time.isRight()) {
         time.stop()
         await pass(STEADY_MS)
@@ -113,14 +113,16 @@ export function createLifecycleCheck(time: ClockAccuracy): LifecycleCheck {
 
 async function whatIsLeft(servers: readonly SimServer[], ask: SendS3): Promise<readonly string[]> {
   const all = await listVersions('', ask, PAGE)
-  if (all === undefined) return ['rule: no server lists the versions']
+  if (all === undefined) return ['lifecycle: no server lists the versions']
   const late = all.filter(({ path }) => path.startsWith(PREFIX))
-  if (late.length > 0) return [`rule: ${late.length} versions have not expired, such as ${late[0]?.path}`]
+  if (late.length > 0) return [`lifecycle: ${late.length} versions have not expired, such as ${late[0]?.path}`]
   const listed = all.filter(({ sizeBytes }) => sizeBytes > INLINE_BYTES).length
   const stored = new Set(
     servers.flatMap(({ process: { disk } }) =>
       disk.files().flatMap(({ path }) => /\/files\/.*\/([0-9a-f]{32})-\d+$/.exec(path)?.[1] ?? []),
     ),
   ).size
-  return stored === listed ? [] : [`parts: the disks have the content of ${stored} versions, and ${listed} are listed`]
+  return stored === listed
+    ? []
+    : [`orphaned-blobs: the disks have the content of ${stored} versions, and ${listed} are listed`]
 }

@@ -41,9 +41,9 @@ function underReplicated({ files, servers }: BucketCheck, all: readonly SimServe
   const late = servers.filter((one) => one.isAway || one.late + one.unchecked > 0)
   return [
     ...lost.map(
-      ({ key, lostBytes }) => `copies: ${key} cannot be read completely, and ${lostBytes} bytes of it are lost`,
+      ({ key, lostBytes }) => `replicas: ${key} cannot be read completely, and ${lostBytes} bytes of it are lost`,
     ),
-    ...(mayLose ? [] : late.map((one) => `copies: the server ${one.memberId.toString(16)} lacks ${one.late} blobs`)),
+    ...(mayLose ? [] : late.map((one) => `replicas: the server ${one.memberId.toString(16)} lacks ${one.late} blobs`)),
   ]
 }
 
@@ -70,9 +70,9 @@ function differing(servers: readonly SimServer[], wanted: number | undefined): r
     }
   return Array.from(replicas).flatMap(([name, [first, ...others]]) => {
     if (wanted !== undefined && others.length + 1 !== wanted)
-      return [`copies: the chunk ${name} is on ${others.length + 1} disks instead of ${wanted}`]
+      return [`replicas: the chunk ${name} is on ${others.length + 1} disks instead of ${wanted}`]
     return others.every((bytes) => first !== undefined && equalBytes(first, bytes))
       ? []
-      : [`copies: the chunk ${name} differs between servers`]
+      : [`replicas: the chunk ${name} differs between servers`]
   })
 }

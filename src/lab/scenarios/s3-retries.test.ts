@@ -27,7 +27,7 @@ async function endOf(method: 'GET' | 'PUT', fates: Fate[]): Promise<unknown> {
 }
 
 test('a 403 is not final if an earlier attempt may have taken effect', async () => {
-  // Regression: seed 533000 of `files`.
+  // Regression: seed 533000 of `objects`.
   assert.equal(await endOf('PUT', ['lost', 'unreachable', 403, 200]), 200)
   assert.equal(await endOf('PUT', [503, 403]), 'outcome-unknown')
   assert.equal(await endOf('PUT', ['unreachable', 403]), 403)

@@ -90,11 +90,11 @@ export function createVersionHistoryCheck(time: ClockAccuracy): VersionHistoryCh
       const left = possible.filter((history) => isSame(history, found))
       files.set(name, left)
       if (left.length === 0)
-        problems.push(`past: ${path} has ${shown(found)}, and not ${possible.map(shown).join(' or ')}`)
+        problems.push(`version-history: ${path} has ${shown(found)}, and not ${possible.map(shown).join(' or ')}`)
       if (found.some(({ isLatest }, at) => isLatest !== (at === 0)))
-        problems.push(`past: another version of ${path} than the first is the latest`)
+        problems.push(`version-history: another version of ${path} than the first is the latest`)
       if (found.some(({ modified }, at) => at > 0 && modified >= (found[at - 1]?.modified ?? '')))
-        problems.push(`times: two versions of ${path} have the same time, or a newer one has an older time`)
+        problems.push(`version-times: two versions of ${path} have the same time, or a newer one has an older time`)
     }
   }
 

@@ -7,7 +7,7 @@ import { passSeeds } from './seeds.testkit.ts'
 
 test('objects survive server faults', async () => {
   await passSeeds({
-    scenario: 'files',
+    scenario: 'objects',
     count: 2,
     repeatEvery: 2,
     shows: ({ answered }, seed) => assert.ok(answered > 50, `seed ${seed}: only ${answered} answers`),

@@ -82,7 +82,9 @@ async function replaceOwn(state: State, turn: OperationContext): Promise<void> {
   const found = await surely(state, turn, { method: 'GET', path })
   const value = found.status === 200 ? text(found.body) : found.status === 404 ? undefined : newest.get(name)
   if (value !== newest.get(name))
-    problems.push(`newest: ${path} was ${value ?? 'gone'} after the answer to ${newest.get(name) ?? 'its deletion'}`)
+    problems.push(
+      `stale-object: ${path} was ${value ?? 'gone'} after the answer to ${newest.get(name) ?? 'its deletion'}`,
+    )
 }
 
 /** Performs a random versioning or lifecycle operation. */
@@ -114,7 +116,7 @@ const timed = (time: ReturnType<typeof watchClocks>): Pick<State, 'past' | 'ende
 })
 
 export const OBJECTS: ScenarioTemplate<State, readonly [stage: Stage]> = {
-  name: 'files',
+  name: 'objects',
   summary:
     'clients store objects through the S3 API: reads are linearizable, one creator wins, and no old content reappears',
   server: { tuning: { files: { dayMs: DAY_MS } } },

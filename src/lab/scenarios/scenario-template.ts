@@ -11,6 +11,7 @@ import { drawTopology, TOPOLOGIES } from '../topologies.ts'
 import { FAR_MS, withQuietStart } from './space-plan.ts'
 import { runCase, type ScenarioHooks, several, type Stage } from '../run-case.ts'
 import { drawCase, type Scenario } from '../scenario.ts'
+import { originalScenarioName } from '../former-names.ts'
 
 /** Context of one client operation. */
 export type OperationContext = {
@@ -122,7 +123,7 @@ export function startTemplate<State>(
     prepare,
     clients: several(count, kind, async (own, i) => {
       await prepare()
-      const draws = drawsOf(stage.seed, sketch.name, String(i))
+      const draws = drawsOf(stage.seed, originalScenarioName(sketch.name), String(i))
       const done = await work(stage, own, draws, (turn) => sketch.act(turn, state))
       answered += done
     }),

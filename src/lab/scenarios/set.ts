@@ -34,6 +34,6 @@ export const SET: ScenarioTemplate<State> = {
   check: ({ reads }) =>
     reads.flatMap(({ by, owed, found, asked }) => [
       ...missing(owed, found).map((one) => `set-lost: ${by} does not see ${one}, added before it looked`),
-      ...missing(found, asked).map((one) => `set-strange: ${by} sees ${one}, which no client added`),
+      ...missing(found, asked).map((one) => `set-phantom: ${by} sees ${one}, which no client added`),
     ]),
 }

@@ -36,7 +36,7 @@ export async function awaitSplits(
     const open = parts.filter(({ part }) => part?.cutFrom === undefined)
     if (open.length === parts.length) return gapsIn(parts)
     if (nowMs() > endMs)
-      return [`cuts: ${parts.length - open.length} splits did not complete within ${LIMIT_MS / 1000} s`]
+      return [`splits: ${parts.length - open.length} splits did not complete within ${LIMIT_MS / 1000} s`]
     await sleep(POLL_MS)
   }
 }
@@ -45,5 +45,5 @@ function gapsIn(parts: readonly SpaceInfo[]): readonly string[] {
   const keys = parts.map(({ part }) => [part?.from, part?.to].map((key) => (key === undefined ? '' : text(key))))
   const sorted = keys.sort(([a = ''], [b = '']) => (a < b ? -1 : 1))
   const isWhole = sorted.every(([from], at) => from === (sorted[at - 1]?.[1] ?? '')) && sorted.at(-1)?.[1] === ''
-  return isWhole ? [] : [`cuts: the shards have ${JSON.stringify(sorted)}`]
+  return isWhole ? [] : [`splits: the shards have ${JSON.stringify(sorted)}`]
 }

@@ -55,7 +55,7 @@ const usersOf = (client: Client): ShardedSpace<number> =>
   client.space(SHARDED_SPACE, { kind: 'wide' }).with({ codec: codecs.json<number>() })
 
 export const SHARDED_KEYS: ScenarioTemplate<State, readonly [stage: Stage]> = {
-  name: 'wide',
+  name: 'sharding',
   summary:
     'one space in several shards: partition keys are linearizable, and scans and watches miss nothing and repeat nothing',
   server: { replaceAfterMs: REPLACE_AFTER_MS, tuning: { givenKeptMs: GIVEN_KEPT_MS, cutBytes: SPLIT_BYTES } },

@@ -19,5 +19,5 @@ async function problemsWith(replaces: bigint | undefined): Promise<readonly stri
 
 test('a space counts as fully replicated without a server that is being replaced', async () => {
   assert.deepEqual(await problemsWith(3n), [])
-  assert.match((await problemsWith(undefined)).join(), /^copies: .* wants 3, has S1, S2$/)
+  assert.match((await problemsWith(undefined)).join(), /^replicas: .* wants 3, has S1, S2$/)
 })

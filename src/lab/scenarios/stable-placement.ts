@@ -50,7 +50,7 @@ export async function awaitStablePlacement(
     if (isLate())
       return wrong.length === 0
         ? [
-            `copies: replicas still move ${REPAIR_TIMEOUT_MS} ms after the end of all faults, although every space is fully replicated`,
+            `replicas: replicas still move ${REPAIR_TIMEOUT_MS} ms after the end of all faults, although every space is fully replicated`,
           ]
         : wrong.map((space) => complaint(space, dead))
     await sleep(POLL_MS)
@@ -100,7 +100,7 @@ export async function awaitSizeMetrics(
       ({ leader, sizeBytes }) => leader !== undefined && sizeBytes === undefined,
     )
     if (silent.length === 0) return []
-    if (isLate()) return silent.map(({ name }) => `figures: no server reports the size of the space ${name}`)
+    if (isLate()) return silent.map(({ name }) => `space-metrics: no server reports the size of the space ${name}`)
     await sleep(POLL_MS)
   }
 }
@@ -135,5 +135,5 @@ function complaint({ name, wanted, copies }: SpaceInfo, dead: string | undefined
     .map((replica) => `${replica.name} ${replica.state ?? ''} ${replica.reason ?? ''}`.trim())
     .join(', ')
   const since = dead === undefined ? 'the end of all faults' : `the crash of ${dead}`
-  return `copies: ${REPAIR_TIMEOUT_MS} ms after ${since} space ${name}, which wants ${wanted}, has ${there}`
+  return `replicas: ${REPAIR_TIMEOUT_MS} ms after ${since} space ${name}, which wants ${wanted}, has ${there}`
 }

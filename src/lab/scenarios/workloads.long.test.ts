@@ -40,7 +40,7 @@ test('valid histories pass, and each anomaly is reported by its own check', asyn
   isFound(
     SET.check({ ...SET.begin(), reads: [{ by: 'x', owed: set, found: one, asked: set }] }),
     /^set-lost: x .* a,/,
-    /^set-strange: x sees c/,
+    /^set-phantom: x sees c/,
   )
 
   isFound(BANK.check([{ by: 'x', balances: [500, 0, 0, 0, 0] }]))
@@ -210,7 +210,7 @@ const RUNS: readonly (readonly [name: string, planet: TopologyName])[] = [
   ['counter', 'edge'],
   ['election', 'regions'],
   ['queue', 'edge'],
-  ['limit', 'lan'],
+  ['rate-limit', 'lan'],
 ]
 
 for (const [name, planet] of RUNS)

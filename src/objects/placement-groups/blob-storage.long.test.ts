@@ -100,7 +100,7 @@ clusterTest('an upload may take minutes, even after others were rejected', { see
   assert.deepEqual((await b.ask(1, { method: 'GET', path: '/photos/slow' })).body, body)
 })
 
-// From seed 16 of the scenario `files`.
+// From seed 16 of the scenario `objects`.
 clusterTest('two servers whose clocks disagree store each other’s blobs', { servers: 2, seed: 6 }, async (b) => {
   // Longer than a token lasts, but within the skew that S3 allows a client.
   b.cluster.servers[0]?.process.clock.jumpWall(600_000)

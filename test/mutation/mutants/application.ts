@@ -90,8 +90,8 @@ export const APPLICATION_MUTANTS: readonly Mutant[] = [
     edits: [
       { file: 'src/api/etcd/watch-stream.ts', text: 'onCancel: () => close(open),', replacement: 'onCancel() {},' },
     ],
-    scenario: 'broken',
-    check: 'held',
+    scenario: 'resource-leaks',
+    check: 'resource-leak',
     seeds: 3,
   },
 ]

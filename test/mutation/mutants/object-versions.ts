@@ -2,7 +2,7 @@
 import type { Mutant } from '../../../src/cli/lab/mutants.ts'
 
 const found = (check: string, seeds: number): { scenario: string; check: string; seeds: number } => ({
-  scenario: 'files',
+  scenario: 'objects',
   check,
   seeds,
 })

@@ -12,8 +12,8 @@ export const MANY_OBJECTS_MUTANTS: readonly Mutant[] = [
         replacement: 'stored.length > pageRecords',
       },
     ],
-    scenario: 'many-files',
-    check: 'outlives',
+    scenario: 'many-objects',
+    check: 'durability',
     seeds: 3,
   },
   {
@@ -26,8 +26,8 @@ export const MANY_OBJECTS_MUTANTS: readonly Mutant[] = [
         replacement: 'const shard of all().slice(0, MAX_CONCURRENT)',
       },
     ],
-    scenario: 'many-files',
-    check: 'copies',
+    scenario: 'many-objects',
+    check: 'replicas',
     seeds: 3,
   },
   {
@@ -36,8 +36,8 @@ export const MANY_OBJECTS_MUTANTS: readonly Mutant[] = [
     edits: [
       { file: 'src/objects/s3/lifecycle/bucket-scan.ts', text: 'isOver: !isTruncated', replacement: 'isOver: true' },
     ],
-    scenario: 'many-files',
-    check: 'parts',
+    scenario: 'many-objects',
+    check: 'orphaned-blobs',
     seeds: 3,
   },
   {
@@ -50,8 +50,8 @@ export const MANY_OBJECTS_MUTANTS: readonly Mutant[] = [
         replacement: 'next: fromLatin1(next.slice(0, 0))',
       },
     ],
-    scenario: 'many-files',
-    check: 'counted',
+    scenario: 'many-objects',
+    check: 'listing',
     seeds: 3,
   },
 ]

@@ -29,7 +29,7 @@ export const SHARDING_MUTANTS: readonly Mutant[] = [
         replacement: 'from.next = batch.revision + 1\n        waiting.push({ from, batch, taken })',
       },
     ],
-    scenario: 'wide',
+    scenario: 'sharding',
     check: 'watch',
     seeds: 5,
   },

@@ -51,8 +51,8 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
     name: 'replaced-server-leaves-with-copies',
     bug: 'a server that was replaced leaves as soon as its successor votes, whatever is still on it',
     edits: [{ file: CHANGES, text: 'holdsData: hasReplicas', replacement: 'holdsData: (server) => server < 0n' }],
-    scenario: 'leaving',
-    check: 'majority',
+    scenario: 'decommissioning',
+    check: 'quorum',
     seeds: 3,
   },
   {
@@ -120,7 +120,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
       },
     ],
     scenario: 'spaces',
-    check: 'copies',
+    check: 'replicas',
     seeds: 10,
   },
   {
@@ -134,7 +134,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
       },
     ],
     scenario: 'spaces',
-    check: 'copies',
+    check: 'replicas',
     seeds: 10,
   },
   {
@@ -148,7 +148,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
       },
     ],
     scenario: 'spaces',
-    check: 'copies',
+    check: 'replicas',
     seeds: 20,
   },
   {
@@ -162,7 +162,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
       },
     ],
     scenario: 'spaces',
-    check: 'raft promises',
+    check: 'raft durability',
     seeds: 20,
   },
   {
@@ -176,7 +176,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
       },
     ],
     scenario: 'spaces',
-    check: 'copies',
+    check: 'replicas',
     seeds: 5,
   },
   {
@@ -219,7 +219,7 @@ export const SPACES_MUTANTS: readonly Mutant[] = [
       { file: 'src/cluster/spaces/space-stats.ts', text: 'if (isNotable) served.changed()', replacement: '' },
     ],
     scenario: 'spaces',
-    check: 'figures',
+    check: 'space-metrics',
     seeds: 10,
   },
   {

@@ -191,7 +191,7 @@ async function wipe(it: ClusterTest, server: SimServer, directory = 'data'): Pro
 
 clusterTest(
   'a server with a wiped disk is rejected, does not vote, and gets recovery advice',
-  { problems: /wrong-instance|raft promises: .* starts with/ },
+  { problems: /wrong-instance|raft durability: .* starts with/ },
   async (it) => {
     const leader = await it.leader()
     const [wiped, other] = (await it.followers()) as [SimServer, SimServer]

@@ -59,7 +59,7 @@ test('an acknowledged write survives unless another may have overwritten it', ()
   assert.equal(problemsOf({ ...a, how: 'lost' }, { final: [] }), '')
   assert.equal(problemsOf({ ...a, how: 'open' }, { final: [] }), '')
   assert.equal(problemsOf({ ...a, how: 'open' }, { final: ['a'] }), '')
-  assert.equal(problemsOf(a, { final: ['a', 'c'] }), 'strange-value')
+  assert.equal(problemsOf(a, { final: ['a', 'c'] }), 'phantom-value')
 })
 
 test('a remove affects only values it may have observed, never across a partition', () => {

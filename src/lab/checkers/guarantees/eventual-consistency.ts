@@ -92,7 +92,7 @@ function checkValues(read: Saw, shown: readonly string[], history: EntryHistory)
   }
   for (const value of shown) {
     const origins = begun.filter(({ effect }) => effect.type === 'put' && effect.value === value)
-    if (origins.length === 0) problems.push(`strange-value: ${describe(read)}, but no client wrote ${value}`)
+    if (origins.length === 0) problems.push(`phantom-value: ${describe(read)}, but no client wrote ${value}`)
     else if (origins.every((put) => begun.some((other) => isThere(other, read) && hasReplaced(other, put, history))))
       problems.push(`removed-returns: ${describe(read)}, though ${value} had been replaced or removed there`)
   }

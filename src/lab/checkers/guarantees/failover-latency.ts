@@ -27,10 +27,15 @@ export function checkPatience(waits: readonly Wait[]): readonly Evidence<Wait>[]
     const tookMs = Math.round(untilMs - fromMs)
     const about = `${what} of ${client} at ${Math.round(fromMs)} ms`
     if (tookMs > MAX_LATENCY_MS)
-      return [{ problem: `patience: ${about} took ${tookMs} ms, although a quorum had a leader`, witness: [wait] }]
+      return [
+        { problem: `failover-latency: ${about} took ${tookMs} ms, although a quorum had a leader`, witness: [wait] },
+      ]
     if (refusal === undefined) return []
     return [
-      { problem: `patience: ${about} was refused with ${refusal}, although a quorum had a leader`, witness: [wait] },
+      {
+        problem: `failover-latency: ${about} was refused with ${refusal}, although a quorum had a leader`,
+        witness: [wait],
+      },
     ]
   })
 }

@@ -21,19 +21,19 @@ const checkWith = (unseenMs: readonly number[], told: readonly (readonly [number
 test('an accurately reported outage passes', () => assert.deepEqual(check([5_200, 7_700]), []))
 
 test('missing, spurious and mistimed outages are found', () => {
-  assert.deepEqual(check(), ['untold'])
-  assert.deepEqual(check([5_000, 8_000], [9_000, 10_100]), ['invented'])
-  assert.deepEqual(check([2_000, 5_000]), ['untold', 'invented'])
+  assert.deepEqual(check(), ['outage-unreported'])
+  assert.deepEqual(check([5_000, 8_000], [9_000, 10_100]), ['outage-spurious'])
+  assert.deepEqual(check([2_000, 5_000]), ['outage-unreported', 'outage-spurious'])
 })
 
 test('reporting is optional for a gap in which clients tried no live server', () => {
   assert.deepEqual(checkWith([6_000], []), [])
   assert.deepEqual(checkWith([6_000], [[5_000, 8_000]]), [])
-  assert.deepEqual(checkWith([8_500], []), ['untold'])
+  assert.deepEqual(checkWith([8_500], []), ['outage-unreported'])
 })
 
 test('an outage may be shorter, but not longer, than a gap in which clients reached no server', () => {
-  // Regression for seed 1439000019 of the `past` scenario: the servers that clients tried had been replaced.
+  // Regression for seed 1439000019 of the `outage-history` scenario: the servers that clients tried had been replaced.
   const limits = { acknowledgedMs: [0, 100, 10_000, 10_100], leastMs: 1_000, marginMs: 300, toleranceMs: 50 }
   const count = (unseenMs: readonly number[], toMs: number): number =>
     checkOutages({ ...limits, unseenMs, told: [{ fromMs: 5_000, toMs }] }).length

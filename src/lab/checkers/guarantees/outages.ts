@@ -71,14 +71,15 @@ export function checkOutages({
     ...silences
       .filter((silence) => !told.some((one) => isTrue(one, silence)))
       .map(
-        (silence) => `untold: ${describe(silence)} no write was acknowledged, but the servers report ${listOf(told)}`,
+        (silence) =>
+          `outage-unreported: ${describe(silence)} no write was acknowledged, but the servers report ${listOf(told)}`,
       ),
     ...told
       .filter((one) => one.toMs > first && one.fromMs < last && !perhaps.some((silence) => isTrue(one, silence)))
       .filter((one) => !isUnseen(one))
       .map((one) => {
         const waited = `no client waited longer than ${Math.round(longestIn(one))} ms then`
-        return `invented: the servers report an outage ${describe(one)}, and ${waited}; outages were ${listOf(perhaps)}`
+        return `outage-spurious: the servers report an outage ${describe(one)}, and ${waited}; outages were ${listOf(perhaps)}`
       }),
   ]
 }

@@ -1,4 +1,5 @@
 /** The workloads that `mixed` draws from. Most are those of the scenarios for single features. */
+import { originalScenarioName } from '../../former-names.ts'
 import type { Stage } from '../../run-case.ts'
 import { TOPOLOGIES } from '../../topologies.ts'
 import { BANK } from '../bank.ts'
@@ -25,7 +26,8 @@ function fromTemplate<State>(
   template: ScenarioTemplate<State, readonly [stage: Stage]>,
   more: Partial<MixedWorkload> = {},
 ): MixedWorkload {
-  const { name, server } = template
+  const { server } = template
+  const name = originalScenarioName(template.name)
   return {
     name,
     ...(typeof server === 'object' && { server }),
