@@ -1,6 +1,6 @@
 /** The `skein/edge` entry point in browsers: an offline client that stores its data in IndexedDB, shared by tabs. */
 import type { DeviceOptions, Edge } from './client/offline/index.ts'
-import { validateDeviceOptions, createMemoryStore, openOn } from './client/offline/index.ts'
+import { validateOfflineOptions, createMemoryStore, openOn } from './client/offline/index.ts'
 import {
   fetchLines,
   canShare,
@@ -42,7 +42,7 @@ export type EdgeOptions = DeviceOptions
  * ```
  */
 export async function openEdge(options: EdgeOptions): Promise<Edge> {
-  validateDeviceOptions(options)
+  validateOfflineOptions(options)
   const clock = createPageClock()
   const platform = { clock, random: webRandom, ask: fetchLines, watchNetwork, warn: warnPage }
   const name = `skein-edge ${options.url} ${options.person}`

@@ -1,7 +1,7 @@
 /** The `skein/edge` entry point on Node.js: an offline client that stores its data in a directory. */
 import { failure, SkeinError } from './platform/base/index.ts'
 import type { DeviceOptions, Edge, Store } from './client/offline/index.ts'
-import { validateDeviceOptions, openOn, openRecordFile } from './client/offline/index.ts'
+import { validateOfflineOptions, openOn, openRecordFile } from './client/offline/index.ts'
 import { openNodeWorld, warn, watchAddresses } from './platform/world/node/index.ts'
 import { fetchLines, webClock, webRandom } from './platform/world/web/index.ts'
 
@@ -39,7 +39,7 @@ export type EdgeOptions = DeviceOptions & {
 export async function openEdge({ directory, ...options }: EdgeOptions): Promise<Edge> {
   if (directory === undefined)
     throw new SkeinError(failure('invalid-request', 'on Node.js a device needs the option directory'))
-  validateDeviceOptions(options)
+  validateOfflineOptions(options)
   const watchNetwork = (changed: () => void): (() => void) => watchAddresses(webClock, changed)
   const platform = { clock: webClock, random: webRandom, ask: fetchLines, watchNetwork, warn }
   return openOn({ ...platform, store: await openStore(directory) }, options)

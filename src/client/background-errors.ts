@@ -8,7 +8,7 @@ import { type ClientEnvironment, isTransient } from './wait-scope.ts'
 export interface ErrorReporter {
   report(error: unknown): void
   /** Call after a success: restarts the grace period for transient errors and the rate limit on warnings. */
-  isOver(): void
+  recovered(): void
 }
 
 /** Transient errors cause a warning only after this long, which outlasts elections and restarts. */
@@ -36,7 +36,7 @@ export function createErrorReporter(
       reportedMs.set(code, nowMs)
       warn?.(code, `${what}: ${messageOf(error)}`)
     },
-    isOver() {
+    recovered() {
       sinceMs = undefined
       reportedMs.clear()
     },

@@ -194,7 +194,7 @@ export interface BucketCalls {
      * Sets the bucket permission of a user of the `default` space; it applies once authentication is enabled. Rejects
      * with `invalid-request` if the user or bucket does not exist.
      */
-    allow(name: string, user: string, right: BucketPermission, options?: CallOptions): Promise<void>
+    allow(name: string, user: string, permission: BucketPermission, options?: CallOptions): Promise<void>
     /** Revokes a user's permission on a bucket. Rejects with `invalid-request` if there is none. */
     disallow(name: string, user: string, options?: CallOptions): Promise<void>
     /**
@@ -328,11 +328,11 @@ async function undelete(
       writes: !dryRun,
       decode: UNDELETE_RESPONSE.decode,
     }
-    const answer = await call(rpc, options)
-    keys.push(...answer.keys.map(text))
-    for (const expiration of answer.expirations) onExpiration?.(expiration)
-    if (answer.next.length === 0) return keys
-    after = answer.next
+    const response = await call(rpc, options)
+    keys.push(...response.keys.map(text))
+    for (const expiration of response.expirations) onExpiration?.(expiration)
+    if (response.next.length === 0) return keys
+    after = response.next
   }
 }
 
@@ -359,49 +359,49 @@ async function measure(
   for (let after: Uint8Array = EMPTY; ;) {
     const message = MEASURE_REQUEST.encode({ bucket, prefix: utf8(prefix), after })
     const rpc = { path: FILES_PATHS.measure, message, writes: false, decode: MEASURE_RESPONSE.decode }
-    const answer = await call(rpc, options)
-    files += answer.files
-    sizeBytes += answer.sizeBytes
-    after = answer.next
+    const response = await call(rpc, options)
+    files += response.files
+    sizeBytes += response.sizeBytes
+    after = response.next
     if (quick || after.length === 0) return { files, sizeBytes, hasMore: after.length > 0 }
   }
 }
 
 export function createBucketCalls(call: Call): BucketCalls {
-  const ask = async (
+  const invoke = async (
     path: string,
     writes: boolean,
-    asked: string | Partial<FilesRequest>,
+    fields: string | Partial<FilesRequest>,
     options: CallOptions | undefined,
   ): Promise<readonly FilesEntry[]> => {
-    const request = { name: '', user: '', right: 0, ...(typeof asked === 'string' ? { name: asked } : asked) }
+    const request = { name: '', user: '', right: 0, ...(typeof fields === 'string' ? { name: fields } : fields) }
     const rpc = { path, message: FILES_REQUEST.encode(request), writes, decode: FILES_RESPONSE.decode }
     return (await call(rpc, options)).entries
   }
   return {
     buckets: {
       async create(name, options) {
-        await ask(FILES_PATHS.createBucket, true, name, options)
+        await invoke(FILES_PATHS.createBucket, true, name, options)
       },
       async delete(name, options) {
-        await ask(FILES_PATHS.deleteBucket, true, name, options)
+        await invoke(FILES_PATHS.deleteBucket, true, name, options)
       },
       async list(options) {
-        const entries = await ask(FILES_PATHS.listBuckets, false, '', options)
+        const entries = await invoke(FILES_PATHS.listBuckets, false, '', options)
         return entries.map(infoOf)
       },
       async users(bucket, options) {
-        const entries = await ask(FILES_PATHS.listUsers, false, bucket, options)
-        return entries.map(({ name, right }) => ({
+        const entries = await invoke(FILES_PATHS.listUsers, false, bucket, options)
+        return entries.map(({ name, right: permission }) => ({
           name,
-          right: permissionFromNumber(right) === 'read' ? 'read' : 'readwrite',
+          right: permissionFromNumber(permission) === 'read' ? 'read' : 'readwrite',
         }))
       },
-      async allow(name, user, right, options) {
-        await ask(FILES_PATHS.allow, true, { name, user, right: permissionToNumber(right) }, options)
+      async allow(name, user, permission, options) {
+        await invoke(FILES_PATHS.allow, true, { name, user, right: permissionToNumber(permission) }, options)
       },
       async disallow(name, user, options) {
-        await ask(FILES_PATHS.allow, true, { name, user, right: permissionToNumber(undefined) }, options)
+        await invoke(FILES_PATHS.allow, true, { name, user, right: permissionToNumber(undefined) }, options)
       },
       makePublic: (bucket, options) => changePublicAccess(call, 'makePublic', bucket, options),
       makePrivate: (bucket, options) => changePublicAccess(call, 'makePrivate', bucket, options),
@@ -421,15 +421,15 @@ export function createBucketCalls(call: Call): BucketCalls {
     },
     accessKeys: {
       async create(options) {
-        const [made] = await ask(FILES_PATHS.createKey, true, { user: options?.user ?? '' }, options)
-        if (made === undefined) throw new SkeinError(failure('protocol-error', 'the answer has no access key'))
-        return { ...keyOf(made), secret: made.secret }
+        const [accessKey] = await invoke(FILES_PATHS.createKey, true, { user: options?.user ?? '' }, options)
+        if (accessKey === undefined) throw new SkeinError(failure('protocol-error', 'the answer has no access key'))
+        return { ...keyOf(accessKey), secret: accessKey.secret }
       },
       async revoke(id, options) {
-        await ask(FILES_PATHS.deleteKey, true, id, options)
+        await invoke(FILES_PATHS.deleteKey, true, id, options)
       },
       async list(options) {
-        const entries = await ask(FILES_PATHS.listKeys, false, '', options)
+        const entries = await invoke(FILES_PATHS.listKeys, false, '', options)
         return entries.map(keyOf)
       },
     },

@@ -10,7 +10,7 @@ import {
   createCalls,
   streamServersOf,
   checkTypes,
-  observed,
+  withCallReports,
   createStreamPool,
   createWatchStreams,
   type Calls,
@@ -51,12 +51,12 @@ import { openWatch, type WatchHost } from './watches/watch.ts'
  */
 export function connectClient(world: World, options: ClientOptions): Client {
   checkOptions(options)
-  const calls = observed(createCalls(world, options), options.onCall)
+  const calls = withCallReports(createCalls(world, options), options.onCall)
   const { call, signals } = calls
   const name = options.name ?? world.processName
   const leases = createLeases(streamServersOf(calls, true), signals, call, name)
   const ttlLeases = createTtlLeases(leases.calls.grantLease)
-  const othersLeases = createForeignLeases(leases.calls, world.clock)
+  const foreignLeases = createForeignLeases(leases.calls, world.clock)
   const watches = createWatches(calls, () => client)
 
   /** One client per space, because sessions, watches and leases are per space. */
@@ -68,14 +68,14 @@ export function connectClient(world: World, options: ClientOptions): Client {
     return { ...own, space, spaces, scaling, memberList, memberAdd, memberRemove, memberUpdate, memberPromote }
   }
 
-  const available = createAvailableSpaces(world, options)
-  const wide = createShardedSpaces(calls, options.onCall)
+  const availableSpaces = createAvailableSpaces(world, options)
+  const shardedSpaces = createShardedSpaces(calls, options.onCall)
   const closing = new AbortController()
   const { clock, random, warn, zone } = world
-  const warnSparingly = throttleWarnings(warn)
+  const warnThrottled = throttleWarnings(warn)
   const warnOnce = createWarnOnce(warn)
-  const views = { pause: createConflictBackoff(world), warn: warnSparingly, warnOnce }
-  const surroundings = {
+  const views = { pause: createConflictBackoff(world), warn: warnThrottled, warnOnce }
+  const environment = {
     clock,
     random,
     signals,
@@ -85,18 +85,18 @@ export function connectClient(world: World, options: ClientOptions): Client {
   }
   const client: Client = {
     ...leases.calls,
-    ...createCoordination(surroundings, () => client, {
+    ...createCoordination(environment, () => client, {
       ttlLeases,
-      warnSparingly,
+      warnSparingly: warnThrottled,
       closed: closing.signal,
       time: createClusterTime(world, calls.connections),
-      heard: () => ({ revision: calls.cluster.last.revision, atMs: calls.cluster.lastMs }),
+      lastObserved: () => ({ revision: calls.cluster.last.revision, atMs: calls.cluster.lastMs }),
       // Workers long-poll the leader: each server wakes one worker per job, so using several would wake too many.
       awaitJob: createJobWaits(streamServersOf(calls, true, true), signals, closing.signal),
     }),
     ...createMemberCalls(call),
-    ...createKeyCalls(call, { ttlLeases, othersLeases }, warnOnce, () => client),
-    undo: async (given) => undo({ call, client, pinHistory: leases.pinHistory, warn: warnSparingly }, given),
+    ...createKeyCalls(call, { ttlLeases, foreignLeases }, warnOnce, () => client),
+    undo: async (given) => undo({ call, client, pinHistory: leases.pinHistory, warn: warnThrottled }, given),
     with: (view) => createView({ ...views, client }, scopeOf(view)),
     ...createServerCalls(calls),
     users: createUserCalls(call),
@@ -105,20 +105,20 @@ export function connectClient(world: World, options: ClientOptions): Client {
     scaling: createScalingCalls(call),
     ...createBucketCalls(call),
     space: ((name: string, chosen?: { readonly kind: 'available' | 'sharded' | 'wide' }) => {
-      if (chosen?.kind === 'available') return available.space(name)
-      if (chosen?.kind === 'sharded' || chosen?.kind === 'wide') return wide.space(name)
-      const known = opened.get(name) ?? openSpace(name)
-      opened.set(name, known)
-      return known
+      if (chosen?.kind === 'available') return availableSpaces.space(name)
+      if (chosen?.kind === 'sharded' || chosen?.kind === 'wide') return shardedSpaces.space(name)
+      const cached = opened.get(name) ?? openSpace(name)
+      opened.set(name, cached)
+      return cached
     }) as Client['space'],
     close() {
       closing.abort()
-      available.close()
-      wide.close()
+      availableSpaces.close()
+      shardedSpaces.close()
       for (const space of opened.values()) space.close()
       watches.close()
       leases.close()
-      calls.asker.close()
+      calls.invoker.close()
       calls.direct?.close()
     },
     [Symbol.asyncDispose]() {
@@ -127,7 +127,7 @@ export function connectClient(world: World, options: ClientOptions): Client {
     },
   }
   mergeCalls(world, client)
-  const publicClient = withNameChecks(client, warnSparingly)
+  const publicClient = withNameChecks(client, warnThrottled)
   return publicClient
 }
 
@@ -140,9 +140,9 @@ function openOnce<Space>(
   const opened = new Map<string, ReturnType<typeof open>>()
   return {
     space(name) {
-      const known = opened.get(name) ?? open(name)
-      opened.set(name, known)
-      return known.space
+      const cached = opened.get(name) ?? open(name)
+      opened.set(name, cached)
+      return cached.space
     },
     close() {
       for (const { close } of opened.values()) close()
@@ -154,7 +154,7 @@ function openOnce<Space>(
 function createAvailableSpaces(world: World, options: ClientOptions): OpenedSpaces<AvailableSpace> {
   return openOnce((name) => {
     const own = { ...options, resendWrites: false, staysAtServer: true, metadata: inSpace(options.metadata, name) }
-    const calls = observed(createCalls(world, own), options.onCall)
+    const calls = withCallReports(createCalls(world, own), options.onCall)
     const streamPool = createStreamPool(streamServersOf(calls, false), calls.newConnections)
     const writes = createOwnWrites()
     const warn = throttleWarnings(world.warn)
@@ -168,7 +168,7 @@ function createAvailableSpaces(world: World, options: ClientOptions): OpenedSpac
         exchanges.close()
         watches.close()
         devices.close()
-        calls.asker.close()
+        calls.invoker.close()
       },
     }
   })
@@ -177,15 +177,15 @@ function createAvailableSpaces(world: World, options: ClientOptions): OpenedSpac
 /** Shards share the client's connections, because there may be hundreds of them. */
 function createShardedSpaces(calls: Calls, onCall: ClientOptions['onCall']): OpenedSpaces<ShardedSpace> {
   return openOnce((name) => {
-    const made = openShardedSpace(calls, name, onCall)
-    return { ...made, space: shardedWithNameChecks(made.space, throttleWarnings(calls.world.warn)) }
+    const sharded = openShardedSpace(calls, name, onCall)
+    return { ...sharded, space: shardedWithNameChecks(sharded.space, throttleWarnings(calls.world.warn)) }
   })
 }
 
 /** Watches use two streams, with and without `requireLeader`, because a leaderless server rejects a whole stream. */
 function createWatches(calls: Calls, clientOf: () => Client): { watch: Client['watch']; close: () => void } {
-  const led = createWatchStreams(streamServersOf(calls, true))
-  const any = createWatchStreams(streamServersOf(calls, false))
+  const requiringLeader = createWatchStreams(streamServersOf(calls, true))
+  const anyServer = createWatchStreams(streamServersOf(calls, false))
   const host: WatchHost = {
     signals: calls.signals,
     cluster: calls.cluster,
@@ -196,11 +196,11 @@ function createWatches(calls: Calls, clientOf: () => Client): { watch: Client['w
   return {
     watch(options) {
       checkTypes(options)
-      return openWatch(options.requireLeader === false ? any : led, host, options)
+      return openWatch(options.requireLeader === false ? anyServer : requiringLeader, host, options)
     },
     close() {
-      led.close()
-      any.close()
+      requiringLeader.close()
+      anyServer.close()
     },
   }
 }

@@ -99,35 +99,35 @@ export interface CoordinationCalls {
   queues(options?: QueuesOptions): Promise<readonly string[]>
 }
 
-type CoordinationParts = {
+type CoordinationDependencies = {
   /** Emits rate-limited warnings about API misuse. */
   readonly warnSparingly: Warn
   readonly closed: AbortSignal
   readonly time: ClusterTime
   readonly ttlLeases: TtlLeases
   /** Returns the latest revision that this client has seen in a response, and when. */
-  readonly heard: () => ObservedRevision
+  readonly lastObserved: () => ObservedRevision
   readonly awaitJob: AwaitJob
 }
 
 export function createCoordination(
   world: ClientEnvironment,
   clientOf: () => StoreCalls,
-  { ttlLeases, warnSparingly, closed, time, heard, awaitJob }: CoordinationParts,
+  { ttlLeases, warnSparingly, closed, time, lastObserved, awaitJob }: CoordinationDependencies,
 ): CoordinationCalls {
-  const leaving = createKeyCleanup(world)
-  const spares = createLeasePool(world)
-  const host = (): CoordinationHost => ({ world, client: clientOf(), leaving, spares })
+  const keyCleanup = createKeyCleanup(world)
+  const leasePool = createLeasePool(world)
+  const host = (): CoordinationHost => ({ world, client: clientOf(), keyCleanup, leasePool })
   let queues: Queues | undefined
-  let known: CasUpdater | undefined
-  const cells = (): CasUpdater => {
-    known ??= createCasUpdater({
+  let cached: CasUpdater | undefined
+  const casUpdater = (): CasUpdater => {
+    cached ??= createCasUpdater({
       client: clientOf(),
       ttlLeases,
       nowMs: () => world.clock.monotonicMs(),
       pause: createConflictBackoff(world),
     })
-    return known
+    return cached
   }
   const names = createNames(SECTIONS)
   /** Checks that a primitive's key (`at`) or key prefix (`below`) does not collide with another primitive's keys. */
@@ -156,30 +156,30 @@ export function createCoordination(
     doubleBarrier: (name, parties) =>
       rejectWritesIfMalformed([name], createDoubleBarrier(host(), below('double barrier', name), parties), ['enter']),
     counter: (name) =>
-      rejectWritesIfMalformed([name], createCounter(world, clientOf(), cells(), at('counter', name)), [
+      rejectWritesIfMalformed([name], createCounter(world, clientOf(), casUpdater(), at('counter', name)), [
         'add',
         'compareAndSet',
       ]),
     rateLimiter: (name, limit) => {
-      const made = createRateLimiter({ client: clientOf(), cells: cells(), names, time }, name, limit)
-      return rejectWritesIfMalformed([name], made, ['take'])
+      const created = createRateLimiter({ client: clientOf(), casUpdater: casUpdater(), names, time }, name, limit)
+      return rejectWritesIfMalformed([name], created, ['take'])
     },
     queue<T, R>(name: Bytes, codec?: Codec<T>): JobQueue<T, R> {
-      const parts = { ttlLeases, warnSparingly, closed, time, heard, awaitJob }
-      queues ??= createQueues({ ...parts, world, client: clientOf(), leaving, names })
+      const dependencies = { ttlLeases, warnSparingly, closed, time, heard: lastObserved, awaitJob }
+      queues ??= createQueues({ ...dependencies, world, client: clientOf(), leaving: keyCleanup, names })
       // A queue with a malformed name rejects writes, but its existing jobs can still be processed.
-      const made = rejectWritesIfMalformed([name], queues<T, R>(name, codec), [
+      const created = rejectWritesIfMalformed([name], queues<T, R>(name, codec), [
         'push',
         'pushMany',
         'configure',
         'pause',
         'resume',
       ])
-      const push = (...given: Parameters<typeof made.op.push>): unknown => {
+      const push = (...given: Parameters<typeof created.op.push>): unknown => {
         encodeWritableName('the name', name)
-        return made.op.push(...given)
+        return created.op.push(...given)
       }
-      return { ...made, op: { push: push as typeof made.op.push } }
+      return { ...created, op: { push: push as typeof created.op.push } }
     },
     queues: async (options) => listQueues(clientOf(), options),
   }

@@ -4,7 +4,7 @@ import type { World } from '../platform/world/index.ts'
 import { createHttpReader } from './http-get.ts'
 import { clusterTest } from './simulated.testkit.ts'
 
-const TIMES = { patienceMs: 8_000, idleMs: 30_000 }
+const TIMES = { silenceLimitMs: 8_000, idleMs: 30_000 }
 
 clusterTest('requests share a connection, which outlives failed ones and closes when idle', async (scene) => {
   const { simulation, cluster } = scene

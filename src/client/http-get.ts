@@ -16,13 +16,13 @@ export type HttpTextRequest = {
 type HttpWorld = Pick<World, 'network' | 'clock'>
 
 /** Sends a GET and resolves with the response body, or undefined on a timeout or any status but 200. */
-export function httpGetText(world: HttpWorld, asked: HttpTextRequest): Promise<string | undefined> {
-  return openLink(world, asked, { patienceMs: asked.timeoutMs, idleMs: 0 }).get(asked)
+export function httpGetText(world: HttpWorld, request: HttpTextRequest): Promise<string | undefined> {
+  return openConnection(world, request, { silenceLimitMs: request.timeoutMs, idleMs: 0 }).get(request)
 }
 
-type LinkTimes = {
+type ConnectionTimeouts = {
   /** A server that does not accept the connection, or leaves requests unanswered, for this long is dialled again. */
-  readonly patienceMs: number
+  readonly silenceLimitMs: number
   /** How long a connection without requests stays open. */
   readonly idleMs: number
 }
@@ -30,23 +30,27 @@ type LinkTimes = {
 /** Returns an `httpGetText` that sends all requests to a server over one connection. */
 export function createHttpReader(
   world: HttpWorld,
-  times: LinkTimes,
-): (asked: HttpTextRequest) => Promise<string | undefined> {
-  const links = new Map<Address, Link>()
-  return (asked) => {
-    for (const [address, link] of links) if (!link.isUsable()) links.delete(address)
-    const link = links.get(asked.address) ?? openLink(world, asked, times)
-    links.set(asked.address, link)
-    return link.get(asked)
+  timeouts: ConnectionTimeouts,
+): (request: HttpTextRequest) => Promise<string | undefined> {
+  const connections = new Map<Address, HttpConnection>()
+  return (request) => {
+    for (const [address, link] of connections) if (!link.isUsable()) connections.delete(address)
+    const link = connections.get(request.address) ?? openConnection(world, request, timeouts)
+    connections.set(request.address, link)
+    return link.get(request)
   }
 }
 
-interface Link {
-  get(asked: HttpTextRequest): Promise<string | undefined>
+interface HttpConnection {
+  get(request: HttpTextRequest): Promise<string | undefined>
   isUsable(): boolean
 }
 
-function openLink({ network, clock }: HttpWorld, { address, tls }: HttpTextRequest, times: LinkTimes): Link {
+function openConnection(
+  { network, clock }: HttpWorld,
+  { address, tls }: HttpTextRequest,
+  timeouts: ConnectionTimeouts,
+): HttpConnection {
   const http = createHttpGetConnection({ authority: address, scheme: tls === undefined ? 'http' : 'https' })
   let connection: Connection | undefined
   let isClosed = false
@@ -64,11 +68,11 @@ function openLink({ network, clock }: HttpWorld, { address, tls }: HttpTextReque
     idle?.cancel()
     http.closed()
   }
-  const close = (how: 'close' | 'reset'): void => {
-    if (!isClosed) connection?.[how]()
+  const close = (closeMode: 'close' | 'reset'): void => {
+    if (!isClosed) connection?.[closeMode]()
     onClose()
   }
-  network.dial(address, { timeoutMs: times.patienceMs, ...(tls !== undefined && { tls }) }, (dialled) => {
+  network.dial(address, { timeoutMs: timeouts.silenceLimitMs, ...(tls !== undefined && { tls }) }, (dialled) => {
     if (!dialled.ok) onClose()
     if (!dialled.ok || isClosed) return undefined
     connection = dialled.value
@@ -84,7 +88,7 @@ function openLink({ network, clock }: HttpWorld, { address, tls }: HttpTextReque
     }
   })
 
-  const get: Link['get'] = ({ path, maxBytes, timeoutMs }) =>
+  const get: HttpConnection['get'] = ({ path, maxBytes, timeoutMs }) =>
     new Promise((resolve) => {
       pending++
       idle?.cancel()
@@ -93,16 +97,16 @@ function openLink({ network, clock }: HttpWorld, { address, tls }: HttpTextReque
         timer.cancel()
         resolve(body)
         if (--pending > 0 || isClosed) return
-        if (times.idleMs === 0 || !http.isUsable()) close(body === undefined ? 'reset' : 'close')
-        else idle = clock.setTimer(times.idleMs, () => close('close'))
+        if (timeouts.idleMs === 0 || !http.isUsable()) close(body === undefined ? 'reset' : 'close')
+        else idle = clock.setTimer(timeouts.idleMs, () => close('close'))
       }
       const timer = clock.setTimer(timeoutMs, () => {
         cancel()
         flush()
         end(undefined)
-        if (clock.monotonicMs() - (silentSinceMs ?? Infinity) >= times.patienceMs) close('reset')
+        if (clock.monotonicMs() - (silentSinceMs ?? Infinity) >= timeouts.silenceLimitMs) close('reset')
       })
-      const cancel = http.get({ path, maxBytes }, (answer) => end(answer.ok ? text(answer.value) : undefined))
+      const cancel = http.get({ path, maxBytes }, (response) => end(response.ok ? text(response.value) : undefined))
       flush()
     })
   return { get, isUsable: () => http.isUsable() }

@@ -31,7 +31,7 @@ test('only values that JSON loses are flagged', () => {
     assert.equal(jsonLossIn({ a: [1, { b: value }] })?.field, 'b')
   }
   const missing = Object.assign(new Error('not found'), { code: 'ENOENT' })
-  assert.deepEqual(jsonLossIn({ missing })?.kept, ['code'])
+  assert.deepEqual(jsonLossIn({ missing })?.keptFields, ['code'])
   const both = { a: new Map(), b: { c: Promise.resolve(1) }, d: new Set() }
   assert.equal(jsonLossIn(both)?.name, 'Promise')
 })

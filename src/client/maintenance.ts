@@ -30,7 +30,7 @@ import { GRPC_STATUS, type Metadata } from '../protocol/http/index.ts'
 import type { Address } from '../platform/world/index.ts'
 import {
   classifyFailure,
-  type Borrowed,
+  type BorrowedConnection,
   type Call,
   type CallAt,
   type OpenStream,
@@ -105,13 +105,13 @@ export type MaintenanceHost = {
   readonly call: Call
   readonly callAt: CallAt
   /** Borrows a connection to `endpoint`, or to any server if it is undefined. Undefined if all have been tried. */
-  connection(endpoint: Address | undefined, tried: ReadonlySet<Address>): Borrowed | undefined
+  connection(endpoint: Address | undefined, tried: ReadonlySet<Address>): BorrowedConnection | undefined
   readonly nowMs: () => number
 }
 
 const PATH = '/etcdserverpb.Maintenance'
 /** The snapshot stream is paused once this many chunks are buffered (backpressure). */
-const MAX_PARTS = 16
+const MAX_BUFFERED_CHUNKS = 16
 const OPEN_LIMIT_MS = 10_000
 /** How often a snapshot request may be retried with a new auth token. */
 const MAX_NEW_TOKENS = 5
@@ -133,8 +133,8 @@ export function createMaintenance(host: MaintenanceHost): Maintenance {
     },
     async disarm(alarms, options) {
       const ended: AlarmMember[] = []
-      for (const one of alarms ?? (await maintenance.alarms(options))) {
-        const response = await alarm({ action: ALARM_ACTION.deactivate, ...one }, options)
+      for (const active of alarms ?? (await maintenance.alarms(options))) {
+        const response = await alarm({ action: ALARM_ACTION.deactivate, ...active }, options)
         ended.push(...response.alarms)
       }
       return ended
@@ -190,31 +190,31 @@ export function openSnapshot(
   const tried = new Set<Address>()
   let release = (): void => undefined
   let cancel = (): void => undefined
-  let hasBegun = false
+  let hasReceived = false
   /** The error to report if every server fails: a reachable server's rejection is preferred to `unreachable`. */
-  let refusal: Failure | undefined
-  let parts: SnapshotPart[] = []
-  let isOver = false
+  let rejection: Failure | undefined
+  let chunks: SnapshotPart[] = []
+  let isFinished = false
   let problem: Failure | undefined
   let stream: OpenStream | undefined
   let isPaused = false
   let wake: (() => void) | undefined
   let renewals = 0
-  let isAskedAgain = false
+  let isRetrying = false
 
   const woken = (): void => {
     wake?.()
     wake = undefined
   }
   const end = (why: Failure | undefined): void => {
-    if (isOver) return
-    isOver = true
+    if (isFinished) return
+    isFinished = true
     problem = why
     release()
     woken()
   }
   /** Requests the snapshot from the next untried server. Returns false if none is left. */
-  const ask = (): boolean => {
+  const sendRequest = (): boolean => {
     const connection = host.connection(endpoint, tried)
     if (connection === undefined) return false
     release()
@@ -225,30 +225,30 @@ export function openSnapshot(
   }
   const authorize = (to: ServerConnection): void =>
     host.authorize((metadata) => {
-      if (isOver) return
+      if (isFinished) return
       if (metadata instanceof Map) open(to, metadata)
       else end(metadata as Failure)
     })
   const open = (to: ServerConnection, metadata: Metadata): void => {
     // Name the snapshot format: a proxy's `user-agent` could make the server mistake Skein's client for etcd's.
-    const asked = new Map([...metadata, [FORMAT_METADATA, format]])
+    const requestMetadata = new Map([...metadata, [FORMAT_METADATA, format]])
     cancel = to.stream(
-      { path, metadata: asked, deadlineMs: host.nowMs() + OPEN_LIMIT_MS },
+      { path, metadata: requestMetadata, deadlineMs: host.nowMs() + OPEN_LIMIT_MS },
       (opened) => {
         stream = opened
         opened.send(EMPTY)
       },
       {
         onMessage(message) {
-          hasBegun = true
+          hasReceived = true
           const decoded = SNAPSHOT_RESPONSE.decode(message)
           if (!decoded.ok) {
             cancel()
             return end(decoded.error)
           }
           // Copy the snapshot chunk: a view of it would keep the whole receive buffer in memory.
-          parts.push({ bytes: decoded.value.blob.slice(), remainingBytes: decoded.value.remainingBytes })
-          if (parts.length >= MAX_PARTS && !isPaused) {
+          chunks.push({ bytes: decoded.value.blob.slice(), remainingBytes: decoded.value.remainingBytes })
+          if (chunks.length >= MAX_BUFFERED_CHUNKS && !isPaused) {
             isPaused = true
             stream?.pause()
           }
@@ -256,39 +256,40 @@ export function openSnapshot(
         },
         onEnd(ended) {
           if (ended.status.code === GRPC_STATUS.ok) return end(undefined)
-          const { error, again } = classifyFailure(to.address, ended, false)
-          if (!hasBegun && !isOver && renewals++ < MAX_NEW_TOKENS && host.renew(error, metadata)) return authorize(to)
-          if (refusal === undefined || error.code !== 'unreachable') refusal = error
-          if (isOver) return
-          if (ended.outcome === 'not-processed' && !isAskedAgain) {
+          const { error, retry: again } = classifyFailure(to.address, ended, false)
+          if (!hasReceived && !isFinished && renewals++ < MAX_NEW_TOKENS && host.renew(error, metadata))
+            return authorize(to)
+          if (rejection === undefined || error.code !== 'unreachable') rejection = error
+          if (isFinished) return
+          if (ended.outcome === 'not-processed' && !isRetrying) {
             // The call may have raced with a proxy closing the connection: retry once on a new one.
-            isAskedAgain = true
+            isRetrying = true
             tried.delete(to.address)
           }
           // No failover once data has arrived: chunks from two servers do not form a snapshot.
-          if (hasBegun || again === 'never') return end(error)
-          if (!ask()) end(refusal)
+          if (hasReceived || again === 'never') return end(error)
+          if (!sendRequest()) end(rejection)
         },
       },
     )
   }
-  ask()
+  sendRequest()
 
   return {
     async next() {
-      const isReady = (): boolean => parts.length > 0 || isOver
+      const isReady = (): boolean => chunks.length > 0 || isFinished
       while (!isReady()) {
         await new Promise<void>((resolve) => {
           wake = resolve
         })
       }
-      const [first, ...rest] = parts
+      const [first, ...rest] = chunks
       if (first === undefined) {
         if (problem !== undefined) throw new SkeinError(problem)
         return { done: true, value: undefined }
       }
-      parts = rest
-      if (isPaused && parts.length === 0) {
+      chunks = rest
+      if (isPaused && chunks.length === 0) {
         isPaused = false
         stream?.resume()
       }

@@ -50,7 +50,7 @@ export interface ObjectBackupCalls {
 export function connectObjectBackup(world: World, options: ClientOptions): ObjectBackupCalls {
   const calls = createCalls(world, options)
   const host = maintenanceHost(calls)
-  const ask = <T>(
+  const invoke = <T>(
     path: string,
     writes: boolean,
     message: Uint8Array,
@@ -58,28 +58,28 @@ export function connectObjectBackup(world: World, options: ClientOptions): Objec
   ): Promise<T> => calls.call({ path, writes, message, decode }, undefined)
   return {
     hold: async (id, act) =>
-      (await ask(OBJECT_BACKUP_PATHS.hold, true, encodePinRequest({ id, act }), PIN_RESPONSE.decode)).revision,
+      (await invoke(OBJECT_BACKUP_PATHS.hold, true, encodePinRequest({ id, act }), PIN_RESPONSE.decode)).revision,
     snapshot: (server) => ({
       [Symbol.asyncIterator]: () => openSnapshot(host, OBJECT_BACKUP_PATHS.snapshot, server, 'skein'),
     }),
-    readBlob: (range) => ask(OBJECT_BACKUP_PATHS.readBlob, false, BLOB_RANGE.encode(range), checkedBytes),
+    readBlob: (range) => invoke(OBJECT_BACKUP_PATHS.readBlob, false, BLOB_RANGE.encode(range), checkedBytes),
     writeBlob: (blob, content) => writeBlob(calls, blob, content),
     restoreFile: (file) =>
-      ask(OBJECT_BACKUP_PATHS.restoreFile, !file.asks, RESTORE_OBJECT_REQUEST.encode(file), RESTORE_RESPONSE.decode),
+      invoke(OBJECT_BACKUP_PATHS.restoreFile, !file.asks, RESTORE_OBJECT_REQUEST.encode(file), RESTORE_RESPONSE.decode),
     restoreBucket: (bucket) =>
-      ask(OBJECT_BACKUP_PATHS.restoreBucket, true, encodeRestoreBucketRequest(bucket), RESTORE_RESPONSE.decode),
+      invoke(OBJECT_BACKUP_PATHS.restoreBucket, true, encodeRestoreBucketRequest(bucket), RESTORE_RESPONSE.decode),
     restoreKey: (key) =>
-      ask(OBJECT_BACKUP_PATHS.restoreKey, true, RESTORE_KEY_REQUEST.encode(key), RESTORE_RESPONSE.decode),
+      invoke(OBJECT_BACKUP_PATHS.restoreKey, true, RESTORE_KEY_REQUEST.encode(key), RESTORE_RESPONSE.decode),
     noteBackup: async (madeMs = 0) =>
-      void (await ask(OBJECT_BACKUP_PATHS.noteBackup, true, NOTE_BACKUP_REQUEST.encode({ madeMs }), () => ok({}))),
-    close: () => calls.asker.close(),
+      void (await invoke(OBJECT_BACKUP_PATHS.noteBackup, true, NOTE_BACKUP_REQUEST.encode({ madeMs }), () => ok({}))),
+    close: () => calls.invoker.close(),
   }
 }
 
 /** Verifies a blob's CRC-32, so that corruption on a plaintext connection cannot enter a backup. */
-function checkedBytes(answer: Uint8Array): Result<Uint8Array> {
-  const bytes = answer.subarray(4)
-  if (answer.length >= 4 && readU32(answer, 0) === crc32(bytes)) return ok(bytes)
+function checkedBytes(response: Uint8Array): Result<Uint8Array> {
+  const bytes = response.subarray(4)
+  if (response.length >= 4 && readU32(response, 0) === crc32(bytes)) return ok(bytes)
   return { ok: false, error: failure('data-corrupt', 'the content of an object was corrupted in transit') }
 }
 
@@ -102,12 +102,12 @@ async function writeBlob(
   let stream: OpenStream | undefined
   let written: Uint8Array | undefined
   let problem: SkeinError | undefined
-  let isOver = false
+  let isFinished = false
   const sent: number[] = []
   let waitingBytes = 0
   let wake = (): void => {}
   const until = async (isReady: () => boolean): Promise<void> => {
-    const isDone = (): boolean => isOver || isReady()
+    const isDone = (): boolean => isFinished || isReady()
     while (!isDone())
       await new Promise<void>((resolve) => {
         wake = resolve
@@ -127,11 +127,11 @@ async function writeBlob(
         wake()
       },
       onEnd(ended) {
-        isOver = true
+        isFinished = true
         if (ended.status.code !== GRPC_STATUS.ok) {
-          const { error, isAnswer } = classifyFailure(to.address, ended, false)
+          const { error, isServerHealthy } = classifyFailure(to.address, ended, false)
           // Eject the server, or the caller's retries would all pick it again.
-          if (!isAnswer) balancer.failed(serverIndex)
+          if (!isServerHealthy) balancer.failed(serverIndex)
           problem = new SkeinError(error)
         }
         wake()
@@ -151,7 +151,7 @@ async function writeBlob(
     stream?.halfClose()
     await until(() => written !== undefined)
   } finally {
-    if (!isOver) cancel()
+    if (!isFinished) cancel()
   }
   return written ?? EMPTY
 }

@@ -61,7 +61,7 @@ const PREVIOUS: OptionNames<DeleteOptions> = { previous: true }
 const EXPIRY = { ttlSeconds: true, keepTtl: true, lease: true, ignoreLease: true } as const
 const PUT: OptionNames<PutOptions> = { ...EXPIRY, previous: true }
 const WITH: OptionNames<ViewOptions<unknown>> = { codec: true, prefix: true }
-const TRIES = {
+const ATTEMPTS = {
   attempts: true,
   maxStalls: true,
   backoffMs: true,
@@ -70,7 +70,7 @@ const TRIES = {
   keepResult: true,
   group: true,
 } as const
-const PUSH: OptionNames<PushOptions> = { ...TRIES, id: true, delayMs: true, at: true, priority: true }
+const PUSH: OptionNames<PushOptions> = { ...ATTEMPTS, id: true, delayMs: true, at: true, priority: true }
 /** `withOutcome` is missing from the last overload of `push`, from which the table's type is derived. */
 const OUTCOME = { ...PUSH, withOutcome: true } as const
 
@@ -145,7 +145,7 @@ const OPERATIONS: Table<View<unknown>['op']> = {
 }
 const QUEUE: Table<JobQueue<unknown>> = {
   push: [1, { ...CALL, ...OUTCOME }],
-  pushMany: [1, { ...CALL, ...TRIES, delayMs: true, at: true, priority: true, each: true }],
+  pushMany: [1, { ...CALL, ...ATTEMPTS, delayMs: true, at: true, priority: true, each: true }],
   get: [1, CALL],
   result: [1, CALL],
   cancel: [1, CALL],
@@ -155,7 +155,7 @@ const QUEUE: Table<JobQueue<unknown>> = {
   take: [0, HOLD],
   tryTake: [0, HOLD],
   work: [1, { ttlSeconds: true, concurrency: true, signal: true, onError: true }],
-  repeat: [3, { ...TRIES, onError: true, catchUpMs: true, makeUpMs: true }],
+  repeat: [3, { ...ATTEMPTS, onError: true, catchUpMs: true, makeUpMs: true }],
   pause: [0, CALL],
   resume: [0, CALL],
   configure: [1, CALL],
@@ -174,11 +174,16 @@ const DOUBLE_BARRIER: Table<DoubleBarrier> = { enter: [0, HOLD] }
 const COUNTER: Table<Counter> = { get: [0, CALL], add: [1, { ...CALL, ttlSeconds: true }], compareAndSet: [2, CALL] }
 const LIMITER: Table<RateLimiter> = { reset: [1, CALL] }
 
-const FRESH: OptionNames<AvailableReadOptions> = { ...CALL, atMostStaleMs: true }
-const COPIES: OptionNames<AvailableDeleteOptions> = { ...CALL, replicas: true, copies: true }
-const ENDING: OptionNames<AvailableWriteOptions> = { ...COPIES, ttlSeconds: true }
-const REGISTER: Table<Register<unknown>> = { put: [1, ENDING], get: [0, FRESH], all: [0, FRESH], delete: [0, COPIES] }
-const SUM: Table<AvailableCounter> = { add: [1, ENDING], get: [0, FRESH], delete: [0, COPIES] }
+const STALENESS: OptionNames<AvailableReadOptions> = { ...CALL, atMostStaleMs: true }
+const REPLICAS: OptionNames<AvailableDeleteOptions> = { ...CALL, replicas: true, copies: true }
+const EXPIRING: OptionNames<AvailableWriteOptions> = { ...REPLICAS, ttlSeconds: true }
+const REGISTER: Table<Register<unknown>> = {
+  put: [1, EXPIRING],
+  get: [0, STALENESS],
+  all: [0, STALENESS],
+  delete: [0, REPLICAS],
+}
+const AVAILABLE_COUNTER: Table<AvailableCounter> = { add: [1, EXPIRING], get: [0, STALENESS], delete: [0, REPLICAS] }
 const DEVICE_TOKEN: OptionNames<DeviceTokenOptions> = {
   ...CALL,
   person: true,
@@ -186,7 +191,12 @@ const DEVICE_TOKEN: OptionNames<DeviceTokenOptions> = {
   write: true,
   ttlSeconds: true,
 }
-const SET: Table<AvailableSet<unknown>> = { add: [1, ENDING], delete: [1, COPIES], has: [1, FRESH], values: [0, FRESH] }
+const SET: Table<AvailableSet<unknown>> = {
+  add: [1, EXPIRING],
+  delete: [1, REPLICAS],
+  has: [1, STALENESS],
+  values: [0, STALENESS],
+}
 const VALUES: Table<AvailableValues> = {
   watch: [0, { name: true, prefix: true, existing: true, after: true, codec: true, once: true, signal: true }],
 }
@@ -316,16 +326,16 @@ const CLIENT_OPTIONS: OptionNames<ClientOptions> = {
 /** Wraps a client to warn about unknown options. Internal calls use the unwrapped client. */
 export function withNameChecks(client: Client, warn: Warn): Client {
   const check = createNameCheck(warn)
-  const view = <T>(made: View<T>): View<T> => {
-    const checked = check('view', made, VIEW as Table<View<T>>)
-    const op = check('view.op', made.op, OPERATIONS as Table<Operations<T>>)
+  const view = <T>(target: View<T>): View<T> => {
+    const checked = check('view', target, VIEW as Table<View<T>>)
+    const op = check('view.op', target.op, OPERATIONS as Table<Operations<T>>)
     return { ...checked, op, with: (options) => view(checked.with(options)) }
   }
-  const queue = <T, R>(made: JobQueue<T, R>): JobQueue<T, R> => ({
-    ...check('queue', made, QUEUE as Table<JobQueue<T, R>>),
-    dead: check('queue.dead', made.dead, DEAD as Table<JobQueue<T>['dead']>),
-    done: check('queue.done', made.done, DONE as Table<JobQueue<T>['done']>),
-    op: check('queue.op', made.op, PUSHES as Table<JobQueue<T>['op']>),
+  const queue = <T, R>(target: JobQueue<T, R>): JobQueue<T, R> => ({
+    ...check('queue', target, QUEUE as Table<JobQueue<T, R>>),
+    dead: check('queue.dead', target.dead, DEAD as Table<JobQueue<T>['dead']>),
+    done: check('queue.done', target.done, DONE as Table<JobQueue<T>['done']>),
+    op: check('queue.op', target.op, PUSHES as Table<JobQueue<T>['op']>),
   })
   const checked = check('client', client, CLIENT)
   const wrapped: Client = {
@@ -363,13 +373,13 @@ function useReplacements(client: Client, wrapped: Client): void {
 /** Wraps an available space to warn about unknown options. */
 export function availableWithNameChecks(space: AvailableSpace, warn: Warn): AvailableSpace {
   const check = createNameCheck(warn)
-  const values = (made: AvailableValues): AvailableValues => ({
-    ...check('space', made, VALUES),
+  const values = (target: AvailableValues): AvailableValues => ({
+    ...check('space', target, VALUES),
     register: <T>(name: Bytes, codec?: Codec<T>) =>
-      check('register', made.register(name, codec as Codec<T>), REGISTER as Table<Register<T>>),
-    counter: (name) => check('counter', made.counter(name), SUM),
+      check('register', target.register(name, codec as Codec<T>), REGISTER as Table<Register<T>>),
+    counter: (name) => check('counter', target.counter(name), AVAILABLE_COUNTER),
     set: <T>(name: Bytes, codec?: Codec<T>) =>
-      check('set', made.set(name, codec as Codec<T>), SET as Table<AvailableSet<T>>),
+      check('set', target.set(name, codec as Codec<T>), SET as Table<AvailableSet<T>>),
   })
   return {
     ...check('space', space, { replicationLag: [0, CALL], distance: [0, CALL], watch: VALUES.watch }),
@@ -385,9 +395,9 @@ export function availableWithNameChecks(space: AvailableSpace, warn: Warn): Avai
 /** Wraps a sharded space to warn about unknown options. */
 export function shardedWithNameChecks(space: ShardedSpace, warn: Warn): ShardedSpace {
   const check = createNameCheck(warn)
-  const view = <T>(made: ShardedSpace<T>): ShardedView<T> => {
-    const checked = check('space', made, SHARDED_SPACE as Table<ShardedSpace<T>>)
-    const op = check('space.op', made.op, OPERATIONS as Table<Operations<T>>)
+  const view = <T>(target: ShardedSpace<T>): ShardedView<T> => {
+    const checked = check('space', target, SHARDED_SPACE as Table<ShardedSpace<T>>)
+    const op = check('space.op', target.op, OPERATIONS as Table<Operations<T>>)
     return { ...checked, op, with: (options) => view(checked.with(options)) }
   }
   return view(space)

@@ -32,21 +32,21 @@ export function createServerCalls(calls: Calls): ServerCalls {
 
 /** Transfers leadership. Only the leader accepts MoveLeader, so each endpoint is tried in turn. */
 async function moveLeader(
-  { asker, connections, deadlineOf }: Calls,
+  { invoker, connections, deadlineOf }: Calls,
   ...[target, options]: Parameters<ServerCalls['moveLeader']>
 ): Promise<void> {
   const message = MOVE_LEADER_REQUEST.encode({ targetId: target })
-  const asking = { path: `${PATH}/MoveLeader`, message, writes: true, deadlineMs: deadlineOf(options) }
-  let refused: Failure | undefined
+  const request = { path: `${PATH}/MoveLeader`, message, writes: true, deadlineMs: deadlineOf(options) }
+  let rejection: Failure | undefined
   for (const connection of connections) {
-    const end = await asker.askOne(connection, { ...asking, signal: options?.signal })
+    const end = await invoker.invokeAt(connection, { ...request, signal: options?.signal })
     if (end.ok) return
-    const { error, mayHaveEffect, again } = end.verdict
+    const { error, mayHaveEffect, retry: again } = end.verdict
     if (mayHaveEffect || again === 'never') throw new SkeinError(error)
     // Prefer a reachable server's rejection to `unreachable`.
-    if (refused === undefined || error.code !== 'unreachable') refused = error
+    if (rejection === undefined || error.code !== 'unreachable') rejection = error
   }
-  throw new SkeinError(refused ?? failure('no-leader', 'no endpoint answered'))
+  throw new SkeinError(rejection ?? failure('no-leader', 'no endpoint answered'))
 }
 
 export function maintenanceHost(calls: Calls): MaintenanceHost {
@@ -55,10 +55,10 @@ export function maintenanceHost(calls: Calls): MaintenanceHost {
     authorize,
     call,
     callAt,
-    renew: (why, used) => credentials.renew(why, used),
+    renew: (cause, used) => credentials.renew(cause, used),
     connection(endpoint, tried) {
       if (endpoint !== undefined) return tried.has(checkedEndpoint(endpoint)) ? undefined : connectionTo(endpoint)
-      const avoid = connections.flatMap(({ address }, place) => (tried.has(address) ? [place] : []))
+      const avoid = connections.flatMap(({ address }, serverIndex) => (tried.has(address) ? [serverIndex] : []))
       const to = connections[balancer.pick(new Set(avoid)) ?? -1]
       return to && { to, release: () => undefined }
     },

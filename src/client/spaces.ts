@@ -185,7 +185,7 @@ export interface SpaceCalls {
      * Sets the permission on an available space for a user of the `default` space; it applies once authentication is
      * enabled there. Rejects with `space-kind` for strong spaces, which have their own users and roles.
      */
-    allow(name: string, user: string, right: PermissionType, options?: CallOptions): Promise<void>
+    allow(name: string, user: string, permission: PermissionType, options?: CallOptions): Promise<void>
     /** Revokes a user's permission on an available space. Rejects with `invalid-request` if there is none. */
     disallow(name: string, user: string, options?: CallOptions): Promise<void>
     /**
@@ -196,7 +196,7 @@ export interface SpaceCalls {
   }
 }
 
-function noKind(kind: unknown): SkeinError {
+function rejectKind(kind: unknown): SkeinError {
   const why = `the kind of a new space is strong or available, not ${JSON.stringify(kind)}`
   return new SkeinError(
     failure('invalid-request', kind === 'sharded' || kind === 'wide' ? 'use createSharded for a sharded space' : why),
@@ -220,8 +220,8 @@ export function createSpaceCalls(call: Call): SpaceCalls['spaces'] {
     if (space === undefined) throw new SkeinError(failure('protocol-error', 'the answer names no space'))
     return space
   }
-  const setRight = async (ask: AllowRequest, options: CallOptions | undefined): Promise<void> => {
-    const message = ALLOW_REQUEST.encode(ask)
+  const setPermission = async (invoke: AllowRequest, options: CallOptions | undefined): Promise<void> => {
+    const message = ALLOW_REQUEST.encode(invoke)
     await call({ path: SPACE_PATHS.allow, message, writes: true, decode: SPACE_USERS_RESPONSE.decode }, options)
   }
   const createSharded: SpaceCalls['spaces']['createSharded'] = async (name, options) => {
@@ -235,7 +235,7 @@ export function createSpaceCalls(call: Call): SpaceCalls['spaces'] {
     async create(name, options) {
       const kind: string = options?.kind ?? 'strong'
       // A space's kind is permanent, so a typo must not default to strong.
-      if (kind !== 'strong' && kind !== 'available') throw noKind(kind)
+      if (kind !== 'strong' && kind !== 'available') throw rejectKind(kind)
       return change(
         kind === 'available' ? SPACE_PATHS.createAvailable : SPACE_PATHS.create,
         CREATE_SPACE_REQUEST.encode({ name, copies: replicasOf(options) }),
@@ -248,8 +248,8 @@ export function createSpaceCalls(call: Call): SpaceCalls['spaces'] {
     createWide: createSharded,
     split,
     cut: split,
-    resize: async (name, copies, options) =>
-      change(SPACE_PATHS.resize, CREATE_SPACE_REQUEST.encode({ name, copies }), options),
+    resize: async (name, replicas, options) =>
+      change(SPACE_PATHS.resize, CREATE_SPACE_REQUEST.encode({ name, copies: replicas }), options),
     move: async (name, from, to, options) =>
       change(SPACE_PATHS.move, MOVE_SPACE_REQUEST.encode({ name, from, to }), options),
     lead: async (name, zone, options) =>
@@ -264,13 +264,14 @@ export function createSpaceCalls(call: Call): SpaceCalls['spaces'] {
       const response = await call(rpc, options)
       return { spaces: infosOf(response), drained: response.drained }
     },
-    async allow(name, user, right, options) {
-      const number = permissionToNumber(right)
-      if (number > 0) return setRight({ name, user, right: number }, options)
-      const rights = 'the permission on a space is read, write or readwrite'
-      throw new SkeinError(failure('invalid-request', `${rights}, not ${JSON.stringify(right)}`))
+    async allow(name, user, permission, options) {
+      const number = permissionToNumber(permission)
+      if (number > 0) return setPermission({ name, user, right: number }, options)
+      const rule = 'the permission on a space is read, write or readwrite'
+      throw new SkeinError(failure('invalid-request', `${rule}, not ${JSON.stringify(permission)}`))
     },
-    disallow: async (name, user, options) => setRight({ name, user, right: permissionToNumber(undefined) }, options),
+    disallow: async (name, user, options) =>
+      setPermission({ name, user, right: permissionToNumber(undefined) }, options),
     async users(name, options) {
       const message = SPACE_USERS_REQUEST.encode({ name, serializable: options?.serializable ?? false })
       const rpc = { path: SPACE_PATHS.users, message, writes: false, decode: SPACE_USERS_RESPONSE.decode }
@@ -289,16 +290,27 @@ export function createSpaceCalls(call: Call): SpaceCalls['spaces'] {
 
 function infosOf({ spaces }: SpacesResponse): readonly SpaceInfo[] {
   return spaces.map((space) => {
-    const { name, clusterId, wanted, leader, copies, isAvailable, sizeBytes, writesAndOne, leadZone, partOf } = space
+    const {
+      name,
+      clusterId,
+      wanted,
+      leader,
+      copies: replicas,
+      isAvailable,
+      sizeBytes,
+      writesAndOne,
+      leadZone,
+      partOf,
+    } = space
     return {
       name,
       clusterId,
       wanted,
-      copies: copies.map(replicaInfoOf),
+      copies: replicas.map(replicaInfoOf),
       ...(space.dataServers.length > 0 && { dataServers: space.dataServers.map(replicaInfoOf) }),
       leader: leader === 0n ? undefined : leader,
       kind: partOf !== '' ? 'wide' : isAvailable ? 'available' : 'strong',
-      ...(partOf !== '' && { part: partInfoOf(space) }),
+      ...(partOf !== '' && { part: shardInfoOf(space) }),
       ...(sizeBytes > 0 && { sizeBytes }),
       ...(writesAndOne > 0 && { writesPerSecond: (writesAndOne - 1) / 60 }),
       ...(leadZone !== '' && { leadZone }),
@@ -306,7 +318,7 @@ function infosOf({ spaces }: SpacesResponse): readonly SpaceInfo[] {
   })
 }
 
-const partInfoOf = ({ partOf, partStart, partEnd, cutFrom, cutWhy }: SpaceView): ShardInfo => ({
+const shardInfoOf = ({ partOf, partStart, partEnd, cutFrom, cutWhy }: SpaceView): ShardInfo => ({
   of: partOf,
   ...(partStart.length > 0 && { from: partStart }),
   ...(partEnd.length > 0 && { to: partEnd }),
@@ -315,9 +327,9 @@ const partInfoOf = ({ partOf, partStart, partEnd, cutFrom, cutWhy }: SpaceView):
 })
 
 function userOf({ name, right: number }: SpaceUserView): readonly SpaceUser[] {
-  const right = permissionFromNumber(number)
+  const permission = permissionFromNumber(number)
   // Skip a permission type that this client does not know, which a newer server may send.
-  return right === undefined || right === 'unknown' ? [] : [{ name, right }]
+  return permission === undefined || permission === 'unknown' ? [] : [{ name, right: permission }]
 }
 
 const replicaInfoOf = ({

@@ -25,41 +25,41 @@ type TableEntry<F> =
 /** For each method with options, their parameter index and names. A missing method is a compile error. */
 export type Table<T> = { readonly [Name in Exclude<Optional<T>, undefined>]: TableEntry<T[Name]> }
 
-export type CheckNames = <T extends object>(whose: string, made: T, table: Table<T>) => T
+export type CheckNames = <T extends object>(owner: string, target: T, table: Table<T>) => T
 
 /** Returns a function that wraps an object's methods to warn about unknown options. `whose` names the object. */
 export function createNameCheck(warn: Warn): CheckNames {
   /** Cache the parsed tables of option names, since an application may create a view per request. */
-  const known = new Map<object, Entries>()
-  return (whose, made, table) => {
-    const entries = known.get(table) ?? entriesOf(table)
-    known.set(table, entries)
+  const checkedTables = new Map<object, Entries>()
+  return (owner, target, table) => {
+    const entries = checkedTables.get(table) ?? entriesOf(table)
+    checkedTables.set(table, entries)
     const checked: Record<string, unknown> = {}
     for (const [name, [at, names]] of entries) {
-      const act = (made as Readonly<Record<string, Function>>)[name] as Function
+      const method = (target as Readonly<Record<string, Function>>)[name] as Function
       const check = (...given: readonly unknown[]): unknown => {
         if (given[at] !== undefined) {
-          const why = unknownOption(`${whose}.${name}`, given[at], names)
-          if (why !== undefined) warn('unknown-option', why)
+          const problem = unknownOption(`${owner}.${name}`, given[at], names)
+          if (problem !== undefined) warn('unknown-option', problem)
         }
-        return Reflect.apply(act, made, given)
+        return Reflect.apply(method, target, given)
       }
       // Keep properties attached to the method, such as the coalescing state on `txn`.
-      checked[name] = Object.assign(check, act)
+      checked[name] = Object.assign(check, method)
     }
-    return { ...made, ...checked }
+    return { ...target, ...checked }
   }
 }
 
 /** Warns about the first unknown option in `given`. */
 export function warnUnknownOptions<Options extends object>(
   warn: Warn | undefined,
-  whose: string,
+  owner: string,
   given: Options,
   names: OptionNames<Options>,
 ): void {
-  const why = unknownOption(whose, given, Object.keys(names))
-  if (why !== undefined) warn?.('unknown-option', why)
+  const problem = unknownOption(owner, given, Object.keys(names))
+  if (problem !== undefined) warn?.('unknown-option', problem)
 }
 
 type Entries = readonly (readonly [name: string, entry: readonly [at: number, names: readonly string[]]])[]

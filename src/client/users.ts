@@ -80,7 +80,7 @@ export interface UserCalls {
     /** Resolves with a role's permissions. */
     get(name: string, options?: CallOptions): Promise<readonly RolePermission[]>
     /** Grants the role a permission on these keys, replacing any on exactly the same range. */
-    allow(role: string, right: PermissionType, keys: Keys, options?: CallOptions): Promise<void>
+    allow(role: string, permission: PermissionType, keys: Keys, options?: CallOptions): Promise<void>
     /** Revokes the role's permission on exactly this key range. */
     disallow(role: string, keys: Keys, options?: CallOptions): Promise<void>
   }
@@ -101,24 +101,24 @@ export function createUserCalls(call: Call): UserCalls {
     await call({ path: `${PATH}/${method}`, message, writes: true, decode: nothing }, options)
   }
   const names = (first: string, second = ''): Uint8Array => NAMES_REQUEST.encode({ first, second })
-  const ask = async <T>(
+  const invoke = async <T>(
     method: string,
     message: Uint8Array,
     decode: (bytes: Uint8Array) => Result<T>,
     options: CallOptions | undefined,
   ): Promise<T> => call({ path: `${PATH}/${method}`, message, writes: false, decode }, options)
   const namesOf = async (method: string, name: string, options: CallOptions | undefined): Promise<readonly string[]> =>
-    (await ask(method, names(name), NAME_LIST_RESPONSE.decode, options)).names
+    (await invoke(method, names(name), NAME_LIST_RESPONSE.decode, options)).names
 
   return {
     async login(name, password, options) {
       const message = AUTHENTICATE_REQUEST.encode({ name, password })
-      return (await ask('Authenticate', message, AUTHENTICATE_RESPONSE.decode, options)).token
+      return (await invoke('Authenticate', message, AUTHENTICATE_RESPONSE.decode, options)).token
     },
     enable: async (options) => change('AuthEnable', EMPTY, options),
     disable: async (options) => change('AuthDisable', EMPTY, options),
     async status(options) {
-      const { enabled, authRevision } = await ask('AuthStatus', EMPTY, AUTH_STATUS_RESPONSE.decode, options)
+      const { enabled, authRevision } = await invoke('AuthStatus', EMPTY, AUTH_STATUS_RESPONSE.decode, options)
       return { enabled, revision: authRevision }
     },
     async add(name, password, options) {
@@ -144,8 +144,8 @@ export function createUserCalls(call: Call): UserCalls {
       delete: async (name, options) => change('RoleDelete', names(name), options),
       list: async (options) => namesOf('RoleList', '', options),
       async get(name, options) {
-        const { permissions } = await ask('RoleGet', names(name), PERMISSIONS_RESPONSE.decode, options)
-        return permissions.map(({ type, key, rangeEnd }) => ({ right: rightOf(type), key, rangeEnd }))
+        const { permissions } = await invoke('RoleGet', names(name), PERMISSIONS_RESPONSE.decode, options)
+        return permissions.map(({ type, key, rangeEnd }) => ({ right: permissionTypeOf(type), key, rangeEnd }))
       },
       async allow(role, right, keys, options) {
         const permission = { type: TYPES[right], ...keysOf(keys) }
@@ -158,7 +158,7 @@ export function createUserCalls(call: Call): UserCalls {
   }
 }
 
-function rightOf(type: number): PermissionType {
+function permissionTypeOf(type: number): PermissionType {
   if (type === PERMISSION_TYPE.readWrite) return 'readwrite'
   return type === PERMISSION_TYPE.write ? 'write' : 'read'
 }

@@ -73,9 +73,9 @@ export type ClientEnvironment = Pick<World, 'clock' | 'random' | 'warn' | 'zone'
 export function createScope(world: ClientEnvironment, what: string, options: WaitOptions): Scope {
   checkTypes(options)
   const controller = new AbortController()
-  let why: SkeinError | undefined
+  let cause: SkeinError | undefined
   const stop = (error: SkeinError): void => {
-    why ??= error
+    cause ??= error
     controller.abort(error)
   }
   const onSignal = (): void =>
@@ -108,7 +108,7 @@ export function createScope(world: ClientEnvironment, what: string, options: Wai
       unsubscribes.push(world.signals.on(signal, onLost))
       if (signal.aborted) onLost()
     },
-    explain: (error) => why ?? error,
+    explain: (error) => cause ?? error,
     async retry(read) {
       for (let attempt = 0; ; attempt++) {
         try {
@@ -119,18 +119,18 @@ export function createScope(world: ClientEnvironment, what: string, options: Wai
         await new Promise<void>((resolve) => {
           world.clock.setTimer(jitteredBackoffMs(BACKOFF, attempt, world.random.fraction()), resolve)
         })
-        if (controller.signal.aborted) throw why ?? new SkeinError(failure('cancelled', `${what} is over`))
+        if (controller.signal.aborted) throw cause ?? new SkeinError(failure('cancelled', `${what} is over`))
       }
     },
     end() {
       timer?.cancel()
-      for (const off of unsubscribes) off()
+      for (const unsubscribe of unsubscribes) unsubscribe()
     },
   }
 }
 
 /** The lease behind a lock or job claim. `giveBack` revokes it, unless the application supplied it. */
-export type HolderLease = { readonly lease: Lease; readonly isOwn: boolean; readonly giveBack: () => Promise<void> }
+export type HolderLease = { readonly lease: Lease; readonly isOwn: boolean; readonly release: () => Promise<void> }
 
 /**
  * Creates the cancellation scope and lease for acquiring a lock, reusing a pooled lease if given. The timeout covers
@@ -141,14 +141,15 @@ export async function startHold(
   client: LeaseCalls,
   what: string,
   options: HoldOptions & WaitOptions,
-  spare?: Lease,
-): Promise<{ readonly scope: Scope; readonly ground: HolderLease }> {
+  pooledLease?: Lease,
+): Promise<{ readonly scope: Scope; readonly holderLease: HolderLease }> {
   checkHold(options)
   const scope = createScope(world, what, options)
   try {
-    const ground = spare === undefined ? await holderLeaseOf(world, client, options, scope.signal) : ownedLease(spare)
-    scope.abortOnLeaseLoss(ground.lease)
-    return { scope, ground }
+    const holderLease =
+      pooledLease === undefined ? await holderLeaseOf(world, client, options, scope.signal) : ownedLease(pooledLease)
+    scope.abortOnLeaseLoss(holderLease.lease)
+    return { scope, holderLease }
   } catch (error) {
     scope.end()
     throw scope.explain(error)
@@ -161,7 +162,7 @@ export async function holderLeaseOf(
   options: HoldOptions,
   signal: AbortSignal,
 ): Promise<HolderLease> {
-  if (options.lease !== undefined) return { lease: options.lease, isOwn: false, giveBack: () => Promise.resolve() }
+  if (options.lease !== undefined) return { lease: options.lease, isOwn: false, release: () => Promise.resolve() }
   // Choose the lease id on the client, so that the lease can be revoked even if the grant's response is lost.
   const { buffer, byteOffset } = random.bytes(8)
   const id = BigInt.asUintN(63, new DataView(buffer, byteOffset).getBigUint64(0)) | 1n
@@ -179,7 +180,7 @@ function ownedLease(lease: Lease): HolderLease {
   return {
     lease,
     isOwn: true,
-    async giveBack() {
+    async release() {
       lease.stopKeepAlive()
       // If the revocation fails, the lease simply expires.
       await lease.revoke().catch(() => undefined)

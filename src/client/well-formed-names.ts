@@ -22,11 +22,11 @@ function problemOf(what: string, name: unknown): SkeinError | undefined {
 /** Wraps an object so that its methods listed in `writes` reject if any of `names` has a lone surrogate. */
 export function rejectWritesIfMalformed<T extends object>(
   names: readonly Bytes[],
-  made: T,
+  target: T,
   writes: readonly (keyof T)[],
 ): T {
   const [problem] = names.flatMap((name) => problemOf('the name', name) ?? [])
-  if (problem === undefined) return made
-  const refused = writes.map((write) => [write, async (): Promise<never> => Promise.reject(problem)])
-  return { ...made, ...(Object.fromEntries(refused) as Partial<T>) }
+  if (problem === undefined) return target
+  const rejecting = writes.map((write) => [write, async (): Promise<never> => Promise.reject(problem)])
+  return { ...target, ...(Object.fromEntries(rejecting) as Partial<T>) }
 }

@@ -127,7 +127,7 @@ function joinVia(world: World, connection: ServerConnection, asked: JoinRequest,
     const deadlineMs = world.clock.monotonicMs() + callMs
     connection.call({ path, metadata, message, deadlineMs }, (ended: CallResult) => {
       if (ended.status.code === GRPC_STATUS.ok && ended.outcome === 'answered') return answered(ended.message ?? EMPTY)
-      const { error, again, mayHaveEffect } = classifyFailure(endpoint, ended, writes)
+      const { error, retry: again, mayHaveEffect } = classifyFailure(endpoint, ended, writes)
       if (error.code === 'unimplemented' && server === undefined) return done(err(notSkein(endpoint)))
       if (error.code === 'authentication-failed' && otherToken !== undefined) {
         authorized = new Map([['token', otherToken]])

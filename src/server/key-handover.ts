@@ -127,7 +127,7 @@ function askInTurn(
     connection.close()
     if (ended.status.code === GRPC_STATUS.ok && ended.outcome === 'answered')
       return onKey(keyIn(ended.message ?? EMPTY, source))
-    const { error, again } = classifyFailure(source, ended, false)
+    const { error, retry: again } = classifyFailure(source, ended, false)
     return askInTurn(world, request, [...misses, { error, isRefusal: again === 'never' }], onKey, onNone)
   })
 }

@@ -26,8 +26,8 @@ export function trackUnresponsiveServers(clock: Clock, pool: Pick<Pool, 'lineTo'
     if (nowMs - ejection.probedMs < PROBE_MS) return
     ejection.probedMs = nowMs
     const { connection, release } = pool.lineTo(server)
-    connection.forgetIntroduction()
-    connection.meet(nowMs + PROBE_MS, (identity) => {
+    connection.resetHandshake()
+    connection.ensureHandshake(nowMs + PROBE_MS, (identity) => {
       release()
       if (identity !== undefined) ejected.delete(server)
     })

@@ -61,7 +61,7 @@ clusterTest('a slow call that no session deduplicates reaches one server only', 
     await assert.rejects(calls.over(silent, undefined).call(rpc, undefined), { code: 'outcome-unknown' }, path)
     assert.equal(sentTo.size > 1, path === control, path)
   }
-  calls.asker.close()
+  calls.invoker.close()
 })
 
 type Step = readonly [path: string, act: (client: Client) => Promise<unknown>]

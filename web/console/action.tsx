@@ -17,10 +17,10 @@ type Props = {
 }
 
 export function Action({ does, at, isOff = false, run, children, ...rest }: Props): JSX.Element | null {
-  const { rights } = usePage()
+  const { permissions } = usePage()
   const [isBusy, setBusy] = useState(false)
   const [problem, setProblem] = useState<unknown>()
-  if (does !== undefined && !isAllowed(rights, does, at)) return null
+  if (does !== undefined && !isAllowed(permissions, does, at)) return null
   const begin = async (): Promise<void> => {
     setBusy(true)
     setProblem(undefined)

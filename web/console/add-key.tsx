@@ -14,12 +14,12 @@ import { hrefOf } from './route.ts'
 
 /** `onDone` is called once the key exists. */
 export function AddKey({ onDone }: { readonly onDone: () => void }): JSX.Element | null {
-  const { route, rights } = usePage()
+  const { route, permissions } = usePage()
   const { space, place } = route
   const keyspace = useKeyspace()
   const [name, setName] = useState('')
   const [value, setValue] = useState('')
-  if (!isAllowed(rights, 'save a value')) return null
+  if (!isAllowed(permissions, 'save a value')) return null
   // A prefix that cannot be typed stays outside of the field.
   const fixed = isPlain(place) ? EMPTY : place
   const key = concatBytes([fixed, utf8(name)])

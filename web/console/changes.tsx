@@ -68,11 +68,11 @@ const NOTHING: WatchState = { lines: [], leftOut: 0 }
 
 /** Collects watch events. While the view is paused, up to `MAX_LINES` are buffered. */
 function useChanges(isPaused: boolean): WatchState {
-  const { cluster, route, kind, rights, wantLogin } = usePage()
+  const { cluster, route, kind, permissions, wantLogin } = usePage()
   const { space, place } = route
   const source =
     kind === 'available' ? cluster.available(space) : kind === 'wide' ? cluster.sharded(space) : cluster.client(space)
-  const ranges = rangesUnder(place, kind === 'strong' ? rights : 'all')
+  const ranges = rangesUnder(place, kind === 'strong' ? permissions : 'all')
   const [watchState, setWatchState] = useState(NOTHING)
   const latest = useRef(NOTHING)
   const reached = useRef<ResumePoint[]>([])

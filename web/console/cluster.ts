@@ -61,7 +61,12 @@ export interface Cluster {
 }
 
 /** `told` are seed addresses from the page's HTML, used only if `own` fails before returning the member list. */
-export function createCluster(world: World, own: string, isSecure: boolean, told: readonly string[]): Cluster {
+export function createCluster(
+  world: World,
+  own: string,
+  isSecure: boolean,
+  knownAddresses: readonly string[],
+): Cluster {
   let servers: readonly Server[] = []
   let large: LargeCluster | undefined
   let isOwnLost = false
@@ -79,7 +84,7 @@ export function createCluster(world: World, own: string, isSecure: boolean, told
     const named = servers.flatMap(({ member, address }) =>
       member.name === '' || (large && !aboutMember(member).votes) ? [] : [address],
     )
-    const all = [...new Set([own, ...(servers.length === 0 && isOwnLost ? told : named)])]
+    const all = [...new Set([own, ...(servers.length === 0 && isOwnLost ? knownAddresses : named)])]
     if (space === HOME) return all
     return [...all.slice(offset % all.length), ...all].slice(0, Math.min(MAX_ENDPOINTS, all.length))
   }
@@ -116,7 +121,7 @@ export function createCluster(world: World, own: string, isSecure: boolean, told
    * Falls back to the seed addresses. Otherwise a page whose server died just after loading would retry it for ever.
    */
   const fallBackToSeeds = (): void => {
-    if (isOwnLost || servers.length > 0 || told.length === 0) return
+    if (isOwnLost || servers.length > 0 || knownAddresses.length === 0) return
     isOwnLost = true
     renew(HOME)
   }
@@ -130,8 +135,11 @@ export function createCluster(world: World, own: string, isSecure: boolean, told
     const before = endpointsOf(HOME).join()
     const home = client(HOME)
     const status = ownId === undefined ? home.status(own, { timeoutMs: REQUEST_TIMEOUT_MS }) : undefined
-    const [list, told] = await Promise.allSettled([home.memberList({ timeoutMs: REQUEST_TIMEOUT_MS }), status])
-    if (told.status === 'fulfilled') ownId ??= told.value?.header?.memberId
+    const [list, knownAddresses] = await Promise.allSettled([
+      home.memberList({ timeoutMs: REQUEST_TIMEOUT_MS }),
+      status,
+    ])
+    if (knownAddresses.status === 'fulfilled') ownId ??= knownAddresses.value?.header?.memberId
     if (list.status === 'fulfilled') {
       large = await summariseCluster(home, list.value.members, REQUEST_TIMEOUT_MS)
       servers = (large?.examined ?? list.value.members).map(serverOf)

@@ -24,9 +24,9 @@ export type Confirmation = {
 /** Above this many items, the user must type the name to confirm. */
 const MANY = 100
 
-type Props = { readonly question: Confirmation; readonly onAnswer: (isAgreed: boolean) => void }
+type Props = { readonly question: Confirmation; readonly onDecision: (isAgreed: boolean) => void }
 
-export function ConfirmDialog({ question, onAnswer }: Props): JSX.Element {
+export function ConfirmDialog({ question, onDecision }: Props): JSX.Element {
   const { title, detail, name, more } = question
   const dialog = useRef<HTMLDialogElement>(null)
   const [typed, setTyped] = useState('')
@@ -39,7 +39,7 @@ export function ConfirmDialog({ question, onAnswer }: Props): JSX.Element {
     dialog.current?.querySelector<HTMLElement>('input:not([type=checkbox]), [value=no]')?.focus()
   }, [])
   return (
-    <dialog ref={dialog} aria-labelledby="question" onClose={() => onAnswer(dialog.current?.returnValue === 'yes')}>
+    <dialog ref={dialog} aria-labelledby="question" onClose={() => onDecision(dialog.current?.returnValue === 'yes')}>
       <form method="dialog">
         <h2 id="question">{title}</h2>
         {detail}

@@ -23,9 +23,9 @@ export function Segmented<T extends { readonly name: string }>({
 }: SegmentedProps<T>): JSX.Element {
   return (
     <div class="segmented" role="group" aria-label={label}>
-      {options.map((one) => (
-        <button key={one.name} type="button" aria-pressed={one === chosen} onClick={() => onChoose(one)}>
-          {one.name}
+      {options.map((option) => (
+        <button key={option.name} type="button" aria-pressed={option === chosen} onClick={() => onChoose(option)}>
+          {option.name}
         </button>
       ))}
     </div>

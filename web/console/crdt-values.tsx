@@ -30,11 +30,11 @@ export function Values(): JSX.Element {
   const found = usePolledRequest(
     async (signal) => {
       const values = cluster.available(space)
-      const [list, copies] = await Promise.all([
+      const [list, replicas] = await Promise.all([
         listValues(values, { prefix: place, most }, signal),
         values.replicationLag({ timeoutMs: READ_MS, signal }),
       ])
-      return { ...list, away: copies.filter(({ awayMs }) => awayMs > 0) }
+      return { ...list, away: replicas.filter(({ awayMs }) => awayMs > 0) }
     },
     [space, place.join(), most, logins],
   )

@@ -14,11 +14,11 @@ export function ErrorMessage({ why }: { readonly why: unknown }): JSX.Element {
 }
 
 function wordsOf(why: unknown): { readonly message: string; readonly hint?: string } {
-  if (why instanceof SkeinError) return { message: sentence(why.message), hint: why.hint }
-  return { message: sentence(why instanceof Error ? why.message : String(why)) }
+  if (why instanceof SkeinError) return { message: capitalize(why.message), hint: why.hint }
+  return { message: capitalize(why instanceof Error ? why.message : String(why)) }
 }
 
-function sentence(text: string): string {
+function capitalize(text: string): string {
   const begun = text.slice(0, 1).toUpperCase() + text.slice(1)
   return /[.!?]$/.test(begun) ? begun : `${begun}.`
 }

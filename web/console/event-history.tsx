@@ -37,7 +37,7 @@ type EventHistoryState = {
   readonly known: LoadedHistory | undefined
   /** Write availability of each space over the last 90 days. */
   readonly uptimes: ReadonlyMap<string, Uptime> | undefined
-  readonly cuts: ShardSplits
+  readonly splits: ShardSplits
   readonly refresh: () => void
 }
 
@@ -63,23 +63,23 @@ export function useEventHistory(): EventHistoryState {
   const record = last.current
   const known = useMemo(() => record && { record, incidents: buildIncidents(record) }, [record])
   const hasParts = spaces.some(({ part }) => part !== undefined)
-  const { value: told } = usePolledRequest(
+  const { value: report } = usePolledRequest(
     async () => (hasParts ? reader.readSection('parts') : []),
     [logins, hasParts],
     {
       everyMs: DAYS_MS,
     },
   )
-  const cuts = useMemo(() => describeSplits(told ?? []), [told])
+  const splits = useMemo(() => describeSplits(report ?? []), [report])
   // Memoised on the outages, because computing uptimes is slow with a thousand spaces.
   const outages = known?.incidents.outages.map(({ fromMs, toMs }) => `${fromMs}-${toMs}`).join()
   const uptimes = useMemo(() => days && uptimesWith(days, known?.incidents), [days, outages])
-  return { range, setRange, isAll, setAll, known, uptimes, cuts, refresh }
+  return { range, setRange, isAll, setAll, known, uptimes, splits, refresh }
 }
 
-function buildIncidents({ eventHistory, answers, range }: HistoryRecord): IncidentReport {
+function buildIncidents({ eventHistory, responses, range }: HistoryRecord): IncidentReport {
   const incidents = incidentReportOf(eventHistory)
-  return { ...incidents, told: incidentsWithSlowWrites(incidents, eventHistory, answers, range.stepMs) }
+  return { ...incidents, told: incidentsWithSlowWrites(incidents, eventHistory, responses, range.stepMs) }
 }
 
 type Props = EventHistoryState & {
@@ -114,7 +114,7 @@ export function EventHistory(props: Props): JSX.Element {
 }
 
 function Metrics({ record, incidents, tooOld, isAll, setAll }: Props & LoadedHistory): JSX.Element {
-  const { eventHistory, answers } = record
+  const { eventHistory, responses } = record
   /** If set, only this server's metrics are plotted. */
   const [server, setServer] = useState<string>()
   const axis = axisOf(record)
@@ -122,7 +122,7 @@ function Metrics({ record, incidents, tooOld, isAll, setAll }: Props & LoadedHis
   const [first] = timeline.unknown
   // Memoised, because the survey re-renders the overview more often than the metrics change.
   const charts = useMemo(() => {
-    const own = server === undefined ? answers : answers.filter(({ name }) => name === server)
+    const own = server === undefined ? responses : responses.filter(({ name }) => name === server)
     return [...mainCharts(own, axis), ...(isAll ? moreCharts(own, axis) : [])]
   }, [record, server, isAll])
   return (

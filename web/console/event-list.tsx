@@ -23,11 +23,11 @@ const FIRST = 4
 
 type Props = { readonly eventHistory: ClusterHistory; readonly incidents: IncidentReport }
 
-export function EventList({ eventHistory, incidents: { told } }: Props): JSX.Element {
+export function EventList({ eventHistory, incidents: { told: report } }: Props): JSX.Element {
   const [isWhole, setWhole] = useState(false)
-  const outages = told.filter(isNumbered)
-  const shown = isWhole ? told : mostImportant(told)
-  if (told.length === 0) return <p class="dim">No server was down, and every space accepted writes throughout.</p>
+  const outages = report.filter(isNumbered)
+  const shown = isWhole ? report : mostImportant(report)
+  if (report.length === 0) return <p class="dim">No server was down, and every space accepted writes throughout.</p>
   return (
     <>
       <Paginated items={shown}>
@@ -45,9 +45,9 @@ export function EventList({ eventHistory, incidents: { told } }: Props): JSX.Ele
           </ol>
         )}
       </Paginated>
-      {shown.length < told.length && (
+      {shown.length < report.length && (
         <button type="button" class="more" onClick={() => setWhole(true)}>
-          Show all {count(told.length, 'incident')}
+          Show all {count(report.length, 'incident')}
         </button>
       )}
     </>
@@ -55,10 +55,10 @@ export function EventList({ eventHistory, incidents: { told } }: Props): JSX.Ele
 }
 
 /** Picks the newest `FIRST` incidents, preferring ongoing ones and then outages, and keeps their order. */
-function mostImportant(told: readonly Incident[]): readonly Incident[] {
+function mostImportant(report: readonly Incident[]): readonly Incident[] {
   const rank = ({ toMs, isOutage }: Incident): number => (toMs === undefined ? 2 : 0) + Number(isOutage)
-  const chosen = new Set(told.toSorted((one, other) => rank(other) - rank(one)).slice(0, FIRST))
-  return told.filter((one) => chosen.has(one))
+  const chosen = new Set(report.toSorted((one, other) => rank(other) - rank(one)).slice(0, FIRST))
+  return report.filter((one) => chosen.has(one))
 }
 
 type NotesProps = {
@@ -71,15 +71,15 @@ type NotesProps = {
 
 /** Notes on the history: where it starts, and which servers did not contribute. */
 export function Notes({ record, tooOld, beginMs }: NotesProps): JSX.Element {
-  const { eventHistory, answers } = record
+  const { eventHistory, responses } = record
   const { silent, servers } = eventHistory
   const older = silent.filter((name) => tooOld.includes(name))
   const away = silent.filter((name) => !tooOld.includes(name))
   const witnesses = servers.filter((name) => !silent.includes(name))
-  const withoutBuckets = answers.flatMap(({ name, latencyBoundsMs }) => (latencyBoundsMs === undefined ? [name] : []))
+  const withoutBuckets = responses.flatMap(({ name, latencyBoundsMs }) => (latencyBoundsMs === undefined ? [name] : []))
   const { large } = usePage().cluster
   const notes = [
-    large !== undefined && `The metrics cover ${answers.length} of ${large.servers} servers.`,
+    large !== undefined && `The metrics cover ${responses.length} of ${large.servers} servers.`,
     beginMs !== undefined && `The history begins at ${formatTimeOn(eventHistory, beginMs)}.`,
     away.length > 0 &&
       `${who(away, 'has', 'have')} sent no history, so this is what ${who(witnesses, 'knows', 'know')}.`,
@@ -90,9 +90,13 @@ export function Notes({ record, tooOld, beginMs }: NotesProps): JSX.Element {
 }
 
 /** The requests of the whole range. */
-export function Totals({ record: { eventHistory, answers, range } }: { readonly record: HistoryRecord }): JSX.Element {
+export function Totals({
+  record: { eventHistory, responses, range },
+}: {
+  readonly record: HistoryRecord
+}): JSX.Element {
   const whole = { fromMs: eventHistory.fromMs, toMs: eventHistory.toMs + range.stepMs, stepMs: range.stepMs }
-  const all = (metric: HistoryMetric): number => series(answers, whole, metric, 1)[0] ?? 0
+  const all = (metric: HistoryMetric): number => series(responses, whole, metric, 1)[0] ?? 0
   const totals = {
     Writes: all('writes').toLocaleString('en-US'),
     Reads: all('reads').toLocaleString('en-US'),

@@ -19,12 +19,12 @@ import { StaleWarning, PollResult } from './poll-result.tsx'
 const FIRST = 100
 
 export function Folder(): JSX.Element {
-  const { route, rights, kind } = usePage()
+  const { route, permissions, kind } = usePage()
   const keyspace = useKeyspace()
   const { space, place, item } = route
   const [most, setMost] = useState(FIRST)
-  const ranges = rangesUnder(place, rights)
-  const isLimited = readableRanges(rights) !== undefined
+  const ranges = rangesUnder(place, permissions)
+  const isLimited = readableRanges(permissions) !== undefined
   const listing = usePoll<Read<Listing>>(
     async (_client, signal) =>
       readWithStaleFallback((serializable) =>
@@ -82,8 +82,8 @@ export function Folder(): JSX.Element {
 
 /** Names what a user with limited permissions may read, with links to the prefixes. */
 function Readable(): JSX.Element | null {
-  const { route, rights } = usePage()
-  const ranges = readableRanges(rights)
+  const { route, permissions } = usePage()
+  const ranges = readableRanges(permissions)
   if (ranges === undefined) return null
   return (
     <p class="dim readable">

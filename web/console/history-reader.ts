@@ -18,7 +18,7 @@ export type HistoryRecord = {
   readonly range: Range
   readonly eventHistory: ClusterHistory
   /** Each server's response, with its metrics for the whole range. */
-  readonly answers: readonly EventHistoryResponse[]
+  readonly responses: readonly EventHistoryResponse[]
 }
 
 /** Above this many cached events, all are refetched. Each server keeps 2,000, mostly the same ones. */
@@ -39,7 +39,7 @@ export function createHistoryReader(cluster: Cluster): HistoryReader {
   const known = new Map<string, EventHistoryResponse>()
   /** Servers whose last request failed. They may return with another version. */
   const lost = new Set<string>()
-  let asked = ''
+  let requested = ''
 
   const fetchHistory = async (
     address: string,
@@ -48,9 +48,9 @@ export function createHistoryReader(cluster: Cluster): HistoryReader {
   ): Promise<EventHistoryResponse | undefined> => {
     const text = await cluster.readText(address, `${EVENT_HISTORY_PATH}?${new URLSearchParams(wanted)}`, timeoutMs)
     if (text === undefined) return undefined
-    const answer = JSON.parse(text) as EventHistoryResponse
-    for (const event of answer.events) events.set(`${event.run} ${event.number}`, event)
-    return answer
+    const response = JSON.parse(text) as EventHistoryResponse
+    for (const event of response.events) events.set(`${event.run} ${event.number}`, event)
+    return response
   }
   /** The first response gives the server's time, which may differ from the browser's. */
   const lastOf = async (address: string): Promise<EventHistoryResponse | undefined> => {
@@ -72,21 +72,21 @@ export function createHistoryReader(cluster: Cluster): HistoryReader {
     const last = await lastOf(address)
     if (last === undefined) return undefined
     const firstMs = last.nowMs - range.lengthMs
-    const figures = hasMetrics(last) ? last : undefined
+    const metrics = hasMetrics(last) ? last : undefined
     const query = {
       after: last.mark,
       step: `${range.stepMs}`,
       // Refetch the last step, which was still incomplete.
-      from: `${figures === undefined ? firstMs : Math.max(firstMs, (endOf(figures) - 1) * range.stepMs)}`,
+      from: `${metrics === undefined ? firstMs : Math.max(firstMs, (endOf(metrics) - 1) * range.stepMs)}`,
       figures: [...names, ...(last.latencyBoundsMs === undefined ? [] : LATENCY_BUCKETS)].join(),
     }
-    const answer = await fetchHistory(address, query, figures === undefined ? WHOLE_RANGE_TIMEOUT_MS : undefined)
-    if (answer === undefined) {
+    const response = await fetchHistory(address, query, metrics === undefined ? WHOLE_RANGE_TIMEOUT_MS : undefined)
+    if (response === undefined) {
       lost.add(address)
       return undefined
     }
-    const whole = figures !== undefined && hasMetrics(answer) ? joined(figures, answer, firstMs) : {}
-    const next = { ...answer, ...whole, events: [] }
+    const whole = metrics !== undefined && hasMetrics(response) ? joined(metrics, response, firstMs) : {}
+    const next = { ...response, ...whole, events: [] }
     known.set(address, next)
     return next
   }
@@ -101,22 +101,22 @@ export function createHistoryReader(cluster: Cluster): HistoryReader {
       known.clear()
     }
     const wanted = `${range.stepMs} ${range.lengthMs} ${names.join()}`
-    if (asked !== wanted) for (const [address, { columns: _, ...rest }] of known) known.set(address, rest)
-    asked = wanted
+    if (requested !== wanted) for (const [address, { columns: _, ...rest }] of known) known.set(address, rest)
+    requested = wanted
     const servers = await findStarted()
     const answers = await Promise.all(servers.map(async ({ address }) => ask(address, range, names)))
-    if (answers.every((answer) => answer === undefined)) throw new Error('No server returned its event history.')
+    if (answers.every((response) => response === undefined)) throw new Error('No server returned its event history.')
     // Events from a server that is now down still count, so all cached events go with the first response.
     let rest = [...events.values()]
     const responses = servers.map(({ member }, i) => {
-      const answer = answers[i] && { ...answers[i], events: rest }
-      if (answer !== undefined) rest = []
-      return [member.name, answer] as const
+      const response = answers[i] && { ...answers[i], events: rest }
+      if (response !== undefined) rest = []
+      return [member.name, response] as const
     })
     return {
       range,
       eventHistory: mergeHistories(new Map(responses), range.lengthMs),
-      answers: servers.flatMap(({ address }) => known.get(address) ?? []),
+      responses: servers.flatMap(({ address }) => known.get(address) ?? []),
     }
   }
   return {
@@ -125,17 +125,17 @@ export function createHistoryReader(cluster: Cluster): HistoryReader {
       const servers = await findStarted()
       // An uptime percentage also needs how long the servers were running.
       const wanted = { also: section, ...(section === 'days' && { step: '3600000', figures: 'ranMs' }) }
-      const answers = servers.map(async ({ address }) => {
+      const responses = servers.map(async ({ address }) => {
         const last = await lastOf(address)
         return last && fetchHistory(address, { ...wanted, after: last.mark })
       })
-      return (await Promise.all(answers)).filter((answer) => answer !== undefined)
+      return (await Promise.all(responses)).filter((response) => response !== undefined)
     },
   }
 }
 
-const hasMetrics = (answer: EventHistoryResponse): answer is EventHistoryResponse & MetricSeries =>
-  answer.columns !== undefined
+const hasMetrics = (response: EventHistoryResponse): response is EventHistoryResponse & MetricSeries =>
+  response.columns !== undefined
 
 /** Returns the index of the first step after the end of the series. */
 function endOf({ from, columns }: MetricSeries): number {

@@ -29,13 +29,13 @@ const KINDS: readonly { readonly name: string; readonly kind: ChangeKind | undef
 ]
 
 export function History(): JSX.Element {
-  const { route, rights } = usePage()
+  const { route, permissions } = usePage()
   const { space, place, item } = route
   const [chosen, setFilter] = useState(NO_FILTER)
   const [most, setMost] = useState(FIRST)
   const [isKey, name] = item === undefined ? [false, place] : [true, item]
   const filter = isKey ? { ...chosen, withQueues: true } : chosen
-  const ranges = rangesUnder(name, rights)
+  const ranges = rangesUnder(name, permissions)
   const eventHistory = usePoll(
     async (client, signal) =>
       readKeyHistory(client, { ranges: isKey ? [{ key: name }] : ranges, filter, most }, signal),

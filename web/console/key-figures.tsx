@@ -21,7 +21,7 @@ type Figure = { readonly name: string; readonly value: string; readonly note: st
 
 type Props = { readonly survey: Survey; readonly record: HistoryRecord | undefined }
 
-export function KeyFigures({ survey: { health, spaces, objects, large, isWhole }, record }: Props): JSX.Element {
+export function KeyMetrics({ survey: { health, spaces, objects, large, isWhole }, record }: Props): JSX.Element {
   const { asked } = health.standing
   const { total, up } = countServers(health.standing, large)
   const down = total - up
@@ -32,7 +32,7 @@ export function KeyFigures({ survey: { health, spaces, objects, large, isWhole }
     objects?.isMeasured !== false &&
     spaces.every(({ kind, sizeBytes }) => kind === 'available' || sizeBytes !== undefined)
   const names = new Set(spaces.map(({ name, part }) => part?.of ?? name))
-  const figures: readonly Figure[] = [
+  const metrics: readonly Figure[] = [
     {
       name: 'Servers',
       value: `${up} of ${total}`,
@@ -40,7 +40,7 @@ export function KeyFigures({ survey: { health, spaces, objects, large, isWhole }
       tone: down > 0 && 'bad',
     },
     isWhole ? marginFigure(health) : { name: 'Failure margin', value: '–', note: '' },
-    ...trafficFigures(record).map(({ name, value, note, tone = false }) => ({
+    ...trafficMetrics(record).map(({ name, value, note, tone = false }) => ({
       name,
       value,
       tone,
@@ -54,7 +54,7 @@ export function KeyFigures({ survey: { health, spaces, objects, large, isWhole }
   ]
   return (
     <dl class="figures">
-      {figures.map(({ name, value, note, tone }) => (
+      {metrics.map(({ name, value, note, tone }) => (
         <div key={name} class={`card ${tone || ''}`}>
           <dt>{name}</dt>
           <dd>
@@ -77,14 +77,14 @@ function marginFigure({ margin: { servers, group, isComplete }, standing }: Heal
 }
 
 /** Covers the last minute, rounded to the range's steps. */
-function trafficFigures(record: HistoryRecord | undefined): readonly Figure[] {
-  const { answers = [], eventHistory, range: { stepMs } = { stepMs: RECENT_MS } } = record ?? {}
+function trafficMetrics(record: HistoryRecord | undefined): readonly Figure[] {
+  const { responses: responses = [], eventHistory, range: { stepMs } = { stepMs: RECENT_MS } } = record ?? {}
   const lengthMs = Math.max(RECENT_MS, stepMs)
   const nowMs = eventHistory?.toMs ?? 0
   const recent = { fromMs: nowMs - lengthMs, toMs: nowMs + stepMs, stepMs }
-  const [writes, reads] = (['writes', 'reads'] as const).map((metric) => rate(answers, recent, metric, 1)[0])
-  const [failed] = series(answers, recent, 'failed', 1)
-  const latency = latencyQuantiles(answers, recent, 'write', 1)
+  const [writes, reads] = (['writes', 'reads'] as const).map((metric) => rate(responses, recent, metric, 1)[0])
+  const [failed] = series(responses, recent, 'failed', 1)
+  const latency = latencyQuantiles(responses, recent, 'write', 1)
   const [[p50], [p99]] = [latency(0.5), latency(0.99)]
   const lately =
     stepMs < RECENT_MS ? 'in the last minute' : `since ${clockTime(Math.floor(recent.fromMs / stepMs) * stepMs)}`

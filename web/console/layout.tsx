@@ -20,7 +20,7 @@ type OpenQuestion = { readonly question: Confirmation; readonly answer: (isAgree
 export function Layout({ cluster, views }: Props): JSX.Element {
   const logins = useLogins(cluster)
   const route = useRoute()
-  const [asked, setAsked] = useState<OpenQuestion>()
+  const [confirmation, setConfirmation] = useState<OpenQuestion>()
   /** The space that requires a login, if any. */
   const [closed, setClosed] = useState<string>()
   useEffect(() => setClosed(undefined), [logins, route])
@@ -40,12 +40,12 @@ export function Layout({ cluster, views }: Props): JSX.Element {
   const view = views.find(isShown) ?? views[0]
   if (view === undefined) throw new Error('the console has no views')
   /** Only strong spaces have users of their own. */
-  const rightsSpace = view.kinds !== undefined && kind === 'strong' ? route.space : HOME
-  const rights = useRights(cluster, rightsSpace, logins, view.kinds !== undefined && kind === 'wide')
+  const permissionsSpace = view.kinds !== undefined && kind === 'strong' ? route.space : HOME
+  const permissions = usePermissions(cluster, permissionsSpace, logins, view.kinds !== undefined && kind === 'wide')
   /** A view rendered before the space's kind and the permissions are known could make the wrong requests. */
   const isKindKnown = route.space === HOME || spaces.length > 0 || problem !== undefined
-  const isReady = view.kinds === undefined || (isKindKnown && rights !== undefined)
-  const wantLogin = (space: string): void => setClosed(space === route.space ? rightsSpace : space)
+  const isReady = view.kinds === undefined || (isKindKnown && permissions !== undefined)
+  const wantLogin = (space: string): void => setClosed(space === route.space ? permissionsSpace : space)
   useEffect(() => {
     document.title = view.kinds === undefined ? `${view.title} · Skein` : `${view.title} of ${route.space} · Skein`
   }, [view, route.space])
@@ -55,16 +55,18 @@ export function Layout({ cluster, views }: Props): JSX.Element {
     if (isAsking.current) throw new Error('Another dialog was open, so nothing was done. Try again.')
     isAsking.current = true
     return new Promise((resolve) => {
-      const answer = (isAgreed: boolean): void => {
+      const response = (isAgreed: boolean): void => {
         isAsking.current = false
-        setAsked(undefined)
+        setConfirmation(undefined)
         resolve(isAgreed)
       }
-      setAsked({ question, answer })
+      setConfirmation({ question, answer: response })
     })
   }
   return (
-    <PageContext.Provider value={{ cluster, logins, route, kind, rights: rights ?? [], spaces, ask, wantLogin }}>
+    <PageContext.Provider
+      value={{ cluster, logins, route, kind, permissions: permissions ?? [], spaces, ask, wantLogin }}
+    >
       <div class="shell">
         <header>
           <div class="sidebar">
@@ -74,7 +76,7 @@ export function Layout({ cluster, views }: Props): JSX.Element {
               <small>{location.host}</small>
             </div>
             <Navigation views={views} view={view} route={route} spaces={spaces} kind={kind} />
-            <User cluster={cluster} space={rightsSpace} />
+            <User cluster={cluster} space={permissionsSpace} />
           </div>
         </header>
         <main key={`${view.name} ${route.space}`}>
@@ -89,7 +91,9 @@ export function Layout({ cluster, views }: Props): JSX.Element {
           )}
         </main>
       </div>
-      {asked !== undefined && <ConfirmDialog question={asked.question} onAnswer={asked.answer} />}
+      {confirmation !== undefined && (
+        <ConfirmDialog question={confirmation.question} onDecision={confirmation.answer} />
+      )}
     </PageContext.Provider>
   )
 }
@@ -100,7 +104,12 @@ const kindOf = (spaces: readonly SpaceInfo[], name: string): SpaceInfo['kind'] =
   spaces.find((space) => nameOf(space) === name)?.kind ?? 'strong'
 
 /** Undefined while they are being read. Only root may read the permissions on a sharded space, so nothing is hidden. */
-function useRights(cluster: Cluster, space: string, logins: number, isSharded: boolean): UserPermissions | undefined {
+function usePermissions(
+  cluster: Cluster,
+  space: string,
+  logins: number,
+  isSharded: boolean,
+): UserPermissions | undefined {
   const { value, problem } = usePolledRequest(
     async () => ({ space, logins, rights: await readPermissions(cluster, space) }),
     [logins, space],

@@ -147,7 +147,7 @@ function Row({
 
 function whoIs({ by, holder, sinceMs, lease }: Contender): string {
   if (by === undefined) return escapeText(holder ?? `lease ${BigInt.asUintN(64, lease).toString(16)}`)
-  const said = by.length > MAX_NAME_LENGTH ? `${by.slice(0, MAX_NAME_LENGTH)}…` : by
+  const description = by.length > MAX_NAME_LENGTH ? `${by.slice(0, MAX_NAME_LENGTH)}…` : by
   // An election candidate's value is its proposal, which need not identify the candidate.
-  return escapeText(sinceMs === undefined && holder !== undefined ? `${said} from ${holder}` : said)
+  return escapeText(sinceMs === undefined && holder !== undefined ? `${description} from ${holder}` : description)
 }

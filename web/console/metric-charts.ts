@@ -21,7 +21,7 @@ export const MORE_METRICS: readonly HistoryMetric[] = [
   ...(['inBytes', 'outBytes', 'peerBytes', 'queueWaitMs'] as const),
 ]
 
-type Answers = readonly EventHistoryResponse[]
+type Responses = readonly EventHistoryResponse[]
 type ValueFormat = Pick<Chart, 'scale' | 'writeTick'> & Pick<Series, 'write'>
 
 const size = (bytes: number): string => formatSize(Math.round(bytes)).replace('.0 ', ' ')
@@ -54,10 +54,10 @@ function chartOf(
   return { title, unit, ...format, series: all }
 }
 
-export function mainCharts(answers: Answers, range: StepRange): readonly Chart[] {
-  const rateOf = (metric: HistoryMetric): Series['values'] => rate(answers, range, metric, MAX_POINTS)
-  const writes = latencyQuantiles(answers, range, 'write', MAX_POINTS)
-  const reads = latencyQuantiles(answers, range, 'read', MAX_POINTS)
+export function mainCharts(responses: Responses, range: StepRange): readonly Chart[] {
+  const rateOf = (metric: HistoryMetric): Series['values'] => rate(responses, range, metric, MAX_POINTS)
+  const writes = latencyQuantiles(responses, range, 'write', MAX_POINTS)
+  const reads = latencyQuantiles(responses, range, 'read', MAX_POINTS)
   return [
     chartOf('Throughput', 'requests per second', RATE, { Writes: rateOf('writes'), Reads: rateOf('reads') }),
     chartOf('Latency', 'log scale', LATENCY, {
@@ -69,10 +69,10 @@ export function mainCharts(answers: Answers, range: StepRange): readonly Chart[]
   ]
 }
 
-export function moreCharts(answers: Answers, range: StepRange): readonly Chart[] {
-  const rateOf = (metric: HistoryMetric, of = answers): Series['values'] => rate(of, range, metric, MAX_POINTS)
-  const worst = (metric: HistoryMetric): Series['values'] => series(answers, range, metric, MAX_POINTS)
-  const cpu = answers.map((one) => rateOf('cpuMs', [one]))
+export function moreCharts(responses: Responses, range: StepRange): readonly Chart[] {
+  const rateOf = (metric: HistoryMetric, of = responses): Series['values'] => rate(of, range, metric, MAX_POINTS)
+  const worst = (metric: HistoryMetric): Series['values'] => series(responses, range, metric, MAX_POINTS)
+  const cpu = responses.map((response) => rateOf('cpuMs', [response]))
   const busiest = worst('cpuMs').map((ms, i) => ms && Math.max(...cpu.map((one) => one[i] ?? 0)) / 10)
   const highest = 'highest of any server'
   return [

@@ -19,29 +19,29 @@ export type ReadText = (address: string, path: string, timeoutMs?: number) => Pr
 
 /** Uses one connection per server: browsers open WebSockets to a server one at a time, and delay bursts of them. */
 export function createTextReader(world: World, isSecure: boolean): ReadText {
-  const get = createHttpReader(world, { patienceMs: SCRAPE_TIMEOUT_MS, idleMs: IDLE_MS })
+  const get = createHttpReader(world, { silenceLimitMs: SCRAPE_TIMEOUT_MS, idleMs: IDLE_MS })
   return (address, path, timeoutMs = REQUEST_TIMEOUT_MS) =>
     get({ address, path, tls: isSecure ? {} : undefined, timeoutMs, maxBytes: MAX_RESPONSE_BYTES })
 }
 
 /** `moment` is a cache key for the cluster's state: a cached scrape is reused only if it matches. */
-export type ReadMetrics = (address: string, moment: string) => Promise<Scrape | undefined>
+export type ReadMetrics = (address: string, sample: string) => Promise<Scrape | undefined>
 
 type CachedScrape = { readonly atMs: number; readonly moment: string; readonly figures: Promise<Scrape | undefined> }
 
 /** Returns a metrics scraper, which yields undefined for an unreachable server. Only successes are cached. */
 export function createMetricsReader({ clock }: World, readText: ReadText): ReadMetrics {
   const known = new Map<string, CachedScrape>()
-  return (address, moment) => {
+  return (address, sample) => {
     const now = clock.monotonicMs()
     const last = known.get(address)
-    if (last !== undefined && last.moment === moment && now - last.atMs < CACHE_TTL_MS) return last.figures
-    const figures = readText(address, '/metrics', SCRAPE_TIMEOUT_MS).then((text) => {
+    if (last !== undefined && last.moment === sample && now - last.atMs < CACHE_TTL_MS) return last.figures
+    const metrics = readText(address, '/metrics', SCRAPE_TIMEOUT_MS).then((text) => {
       if (text !== undefined) return parseMetrics(text)
-      if (known.get(address)?.figures === figures) known.delete(address)
+      if (known.get(address)?.figures === metrics) known.delete(address)
       return undefined
     })
-    known.set(address, { atMs: now, moment, figures })
-    return figures
+    known.set(address, { atMs: now, moment: sample, figures: metrics })
+    return metrics
   }
 }

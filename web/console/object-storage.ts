@@ -40,9 +40,9 @@ export function objectStorageIn(
   const blobBytes = of('skein_files_bytes').reduce((sum, bytes) => sum + bytes, 0)
   return {
     leader: hosts.find(({ id }) => ofMetadata(id, 'skein_space_is_leader') === 1)?.id,
-    copies: replicas.map((one) => {
-      const { id: memberId, name } = one
-      return hosts.includes(one) ? { memberId, name } : { memberId, name, isAway: true }
+    copies: replicas.map((replica) => {
+      const { id: memberId, name } = replica
+      return hosts.includes(replica) ? { memberId, name } : { memberId, name, isAway: true }
     }),
     voters,
     sizeBytes:

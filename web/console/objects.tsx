@@ -54,7 +54,7 @@ export function ObjectBrowser(): JSX.Element {
 type Sizes = ReadonlyMap<string, BucketSize>
 
 function Buckets(): JSX.Element {
-  const { cluster, logins, rights } = usePage()
+  const { cluster, logins, permissions } = usePage()
   const buckets = usePolledRequest((signal) => cluster.client(HOME).buckets.list({ signal }), [logins], PACE)
   const names = (buckets.value ?? []).map(({ name }) => name)
   const { value: sizes = new Map<string, BucketSize>() } = usePolledRequest<Sizes>(
@@ -82,13 +82,13 @@ function Buckets(): JSX.Element {
     <section>
       <div class="head">
         <h1>Buckets</h1>
-        {rights === 'all' && <CreateBucket existing={names} />}
+        {permissions === 'all' && <CreateBucket existing={names} />}
       </div>
       <PollResult of={buckets} space={HOME}>
         {(found) =>
           found.length === 0 ? (
             <p class="empty">
-              {rights === 'all' ? 'There is no bucket yet.' : 'There is no bucket that you may read.'}
+              {permissions === 'all' ? 'There is no bucket yet.' : 'There is no bucket that you may read.'}
             </p>
           ) : (
             <>
@@ -267,7 +267,7 @@ function PrefixSearch({ place, searched }: { readonly place: string; readonly se
 }
 
 function ObjectTable({ entries, ...place }: FolderPlace & { readonly entries: readonly ListedObject[] }): JSX.Element {
-  const foldersFirst = entries.toSorted((one, other) => Number('sizeBytes' in one) - Number('sizeBytes' in other))
+  const foldersFirst = entries.toSorted((entry, other) => Number('sizeBytes' in entry) - Number('sizeBytes' in other))
   return (
     <table class="objects">
       <thead>

@@ -5,7 +5,7 @@ import { useEffect, useRef } from 'preact/hooks'
 import { HOME } from './cluster.ts'
 import { EventHistory, useEventHistory } from './event-history.tsx'
 import { escapeText } from './escape.ts'
-import { KeyFigures } from './key-figures.tsx'
+import { KeyMetrics } from './key-figures.tsx'
 import { usePage } from './page.tsx'
 import { usePoll } from './poll.ts'
 import { Scaling } from './scaling.tsx'
@@ -36,12 +36,12 @@ export function Overview(): JSX.Element {
         <div class="stack">
           <p class="eyebrow">{escapeText(identityOf(found))}</p>
           {found.isWhole ? <HealthSummary health={found.health} known={lately.known} /> : <HealthLoading />}
-          <KeyFigures survey={found} record={lately.known?.record} />
+          <KeyMetrics survey={found} record={lately.known?.record} />
           <EventHistory
             {...lately}
             tooOld={found.health.standing.asked.filter(keepsNoHistory).map(({ name }) => name)}
           />
-          <Spaces survey={found} uptimes={lately.uptimes} cuts={lately.cuts} />
+          <Spaces survey={found} uptimes={lately.uptimes} cuts={lately.splits} />
           <Servers survey={found} />
           <Scaling />
         </div>

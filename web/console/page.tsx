@@ -16,7 +16,7 @@ export type Page = {
   /** The kind of the current space. */
   readonly kind: SpaceInfo['kind']
   /** The user's permissions in the current space, or in the cluster for a cluster-wide view. */
-  readonly rights: UserPermissions
+  readonly permissions: UserPermissions
   /** All spaces, as last listed. */
   readonly spaces: readonly SpaceInfo[]
   /** Replaces the view with a login form for this space. */

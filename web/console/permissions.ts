@@ -20,9 +20,9 @@ export type ActionName = keyof typeof REQUIRED_PERMISSIONS
 export type UserPermissions = 'all' | readonly RolePermission[]
 
 /** Whether the user may perform the action on `key`, or on at least one key if `key` is omitted. */
-export function isAllowed(rights: UserPermissions, action: ActionName, key?: Uint8Array): boolean {
-  if (rights === 'all') return true
-  return rights.some(
+export function isAllowed(permissions: UserPermissions, action: ActionName, key?: Uint8Array): boolean {
+  if (permissions === 'all') return true
+  return permissions.some(
     (one) =>
       (one.right === 'readwrite' || one.right === REQUIRED_PERMISSIONS[action]) &&
       (key === undefined || covers(one, key)),

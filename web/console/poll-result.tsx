@@ -21,11 +21,11 @@ type Props<T> = {
 export function PollResult<T>({ of, space, children }: Props<T>): JSX.Element {
   const { value, atMs = 0, pauseMs = 0, problem, refresh } = of
   const { cluster, route, wantLogin } = usePage()
-  const asked = space ?? (route.space === '' ? HOME : route.space)
+  const polled = space ?? (route.space === '' ? HOME : route.space)
   const isRefused = needsLogin(problem)
   // Each failed poll yields a new error object, so the effect runs again.
   useEffect(() => {
-    if (isRefused) wantLogin(asked)
+    if (isRefused) wantLogin(polled)
     else if (isConnectivityError(problem)) cluster.failOver(route.space)
   }, [problem])
   if (value === undefined)

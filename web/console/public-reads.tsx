@@ -30,10 +30,10 @@ export const isPublic = (prefixes: readonly string[] | undefined, key: string): 
 type Props = FolderPlace & { readonly prefixes: PollState<readonly string[]> }
 
 export function PublicReads({ bucket, folder, prefixes }: Props): JSX.Element | null {
-  const { cluster, rights, ask } = usePage()
+  const { cluster, permissions, ask } = usePage()
   const { value, refresh } = prefixes
   if (value === undefined) return null
-  const isRoot = rights === 'all'
+  const isRoot = permissions === 'all'
   const place = (prefix: string): string => (prefix === '' ? bucket : `${bucket}/${prefix}`)
   const command = (verb: string, prefix: string): JSX.Element => (
     <Command words={['bucket', verb]} keys={[utf8(place(prefix))]} takesHex={false} />

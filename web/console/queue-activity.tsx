@@ -31,9 +31,9 @@ export function useActivity(): Activity | undefined {
   return useMemo(() => (value?.length ? activityIn(value, route.space) : undefined), [value, route.space])
 }
 
-const activityIn = (answers: readonly EventHistoryResponse[], space: string): Activity => ({
-  nowMs: Math.max(...answers.map(({ nowMs }) => nowMs)),
-  queues: answers.flatMap(({ queues = [] }) => queues.filter((one) => one.space === space)),
+const activityIn = (responses: readonly EventHistoryResponse[], space: string): Activity => ({
+  nowMs: Math.max(...responses.map(({ nowMs }) => nowMs)),
+  queues: responses.flatMap(({ queues = [] }) => queues.filter((one) => one.space === space)),
 })
 
 /** Each server counts jobs only while it leads the space, so the servers' counts are summed. */

@@ -12,9 +12,9 @@ const FIRST_KEY = new Uint8Array(1)
 export const hasNoEnd = (rangeEnd: Uint8Array): boolean => rangeEnd.length === 1 && rangeEnd[0] === 0
 
 /** Disjoint ranges in key order. Undefined if the user may read everything, or if the servers must say what. */
-export function readableRanges(rights: UserPermissions): readonly KeyRange[] | undefined {
-  if (rights === 'all') return undefined
-  const sorted = rights
+export function readableRanges(permissions: UserPermissions): readonly KeyRange[] | undefined {
+  if (permissions === 'all') return undefined
+  const sorted = permissions
     .filter(({ right }) => right !== 'write')
     .map(({ key, rangeEnd }) => ({ key, rangeEnd: rangeEnd.length === 0 ? keyAfter(key) : rangeEnd }))
     .toSorted((one, other) => compareBytes(one.key, other.key))
@@ -32,9 +32,9 @@ export function readableRanges(rights: UserPermissions): readonly KeyRange[] | u
 }
 
 /** The readable ranges under a prefix. If there is none, the whole prefix, so that the servers report the refusal. */
-export function rangesUnder(prefix: Uint8Array, rights: UserPermissions): readonly KeyRange[] {
+export function rangesUnder(prefix: Uint8Array, permissions: UserPermissions): readonly KeyRange[] {
   const whole = { key: prefix.length === 0 ? FIRST_KEY : prefix, rangeEnd: prefixEnd(prefix) }
-  const parts = (readableRanges(rights) ?? []).flatMap(
+  const parts = (readableRanges(permissions) ?? []).flatMap(
     ({ key, rangeEnd }) => intersectBounds({ start: key, end: hasNoEnd(rangeEnd) ? EMPTY : rangeEnd }, whole) ?? [],
   )
   return parts.length === 0 ? [whole] : parts

@@ -9,23 +9,23 @@ const DAY_MS = 86_400_000
  * incident list, so that no space shows 100 % next to its own outage.
  */
 export function uptimesWith(
-  answers: readonly EventHistoryResponse[],
+  responses: readonly EventHistoryResponse[],
   incidents: IncidentReport | undefined,
 ): ReadonlyMap<string, Uptime> {
   return uptimes(
-    answers.map((answer) => {
-      const { days, nowMs } = answer
-      if (days === undefined || incidents === undefined) return answer
+    responses.map((response) => {
+      const { days, nowMs } = response
+      if (days === undefined || incidents === undefined) return response
       const today = Math.floor(nowMs / DAY_MS)
       const lost = new Map<number, number>()
       for (const { spaces, fromMs, toMs = nowMs } of incidents.outages.flatMap(({ gaps }) => gaps))
         for (const space of spaces)
           lost.set(space, (lost.get(space) ?? 0) + Math.max(0, toMs - Math.max(fromMs, today * DAY_MS)))
-      const whole = Object.entries(days).map(([number, told]): [string, DaysOfSpace] => {
-        const downMs = Math.max(told.downMs[today] ?? 0, lost.get(Number(number)) ?? 0)
-        return [number, downMs === 0 ? told : { ...told, downMs: { ...told.downMs, [today]: downMs } }]
+      const whole = Object.entries(days).map(([number, report]): [string, DaysOfSpace] => {
+        const downMs = Math.max(report.downMs[today] ?? 0, lost.get(Number(number)) ?? 0)
+        return [number, downMs === 0 ? report : { ...report, downMs: { ...report.downMs, [today]: downMs } }]
       })
-      return { ...answer, days: Object.fromEntries(whole) }
+      return { ...response, days: Object.fromEntries(whole) }
     }),
   )
 }

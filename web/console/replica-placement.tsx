@@ -29,7 +29,7 @@ export function columnsFor(names: readonly string[]): MarkColumns | undefined {
 }
 
 function markOf({ copies, leader, kind }: Placement, name: string): Mark {
-  const copy = copies.find((one) => one.name === name)
+  const copy = copies.find((replica) => replica.name === name)
   if (copy === undefined) return 'none'
   if (copy.isAway === true) return 'away'
   return copy.memberId === leader && kind !== 'available' ? 'leads' : 'copy'

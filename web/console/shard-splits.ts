@@ -12,9 +12,9 @@ const WHY: { readonly [Why in NonNullable<NonNullable<HistoryShard['cut']>['why'
   asked: 'at an operator’s request',
 }
 
-export function describeSplits(answers: readonly EventHistoryResponse[]): ShardSplits {
+export function describeSplits(responses: readonly EventHistoryResponse[]): ShardSplits {
   const splits = new Map<string, string>()
-  for (const { part, cut } of answers.flatMap(({ parts = [] }) => parts)) {
+  for (const { part, cut } of responses.flatMap(({ parts = [] }) => parts)) {
     if (cut === undefined) continue
     const { from, why, atMs } = cut
     const words = [`split from ${from}`, why && WHY[why], atMs !== undefined && `at ${formatTimestamp(atMs)}`]

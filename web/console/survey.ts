@@ -59,19 +59,19 @@ export async function surveyCluster(
     throw silence.why
   const up = servers.flatMap(({ address }, at) => (responses[at]?.status === undefined ? [] : [address]))
   const started = cluster.large?.servers ?? servers.filter(({ member }) => member.name !== '').length
-  const diagnose = (figures: ReadonlyMap<bigint, Scrape> | undefined, isWhole: boolean): Survey => {
+  const diagnose = (metrics: ReadonlyMap<bigint, Scrape> | undefined, isWhole: boolean): Survey => {
     const answers = {
       members: servers.map(({ member }) => member),
       answers: new Map(servers.map(({ member }, at) => [member.id, responses[at] ?? {}])),
-      ...(figures !== undefined && { figures }),
+      ...(metrics !== undefined && { figures: metrics }),
       spaces,
       commands: commandsOf(cluster),
     }
     const health = examineResponses(answers, Date.now())
-    const late = replicationLagIn([...(figures?.values() ?? [])])
-    const objects = objectStorageIn(servers, started, figures)
-    const vitals = new Map([...(figures ?? [])].map(([id, scrape]) => [id, vitalsIn(scrape, last?.vitals.get(id))]))
-    const lastBackupMs = lastBackupSeconds([...(figures?.values() ?? [])]) * 1_000
+    const late = replicationLagIn([...(metrics?.values() ?? [])])
+    const objects = objectStorageIn(servers, started, metrics)
+    const vitals = new Map([...(metrics ?? [])].map(([id, scrape]) => [id, vitalsIn(scrape, last?.vitals.get(id))]))
+    const lastBackupMs = lastBackupSeconds([...(metrics?.values() ?? [])]) * 1_000
     return { up, health, servers, large: cluster.large, spaces, objects, late, vitals, lastBackupMs, isWhole }
   }
   if (last === undefined) show(diagnose(undefined, false))
@@ -85,9 +85,11 @@ async function scrapeAll(
   servers: readonly Server[],
   up: readonly string[],
 ): Promise<ReadonlyMap<bigint, Scrape>> {
-  const asked = servers.filter(({ address }) => up.includes(address))
-  const responses = await Promise.all(asked.map(async ({ address }) => cluster.readMetrics(address, up.join())))
-  return new Map(asked.flatMap(({ member }, at) => (responses[at] === undefined ? [] : [[member.id, responses[at]]])))
+  const requested = servers.filter(({ address }) => up.includes(address))
+  const responses = await Promise.all(requested.map(async ({ address }) => cluster.readMetrics(address, up.join())))
+  return new Map(
+    requested.flatMap(({ member }, at) => (responses[at] === undefined ? [] : [[member.id, responses[at]]])),
+  )
 }
 
 async function ask(client: Client, address: string): Promise<MemberResponse & { readonly why?: unknown }> {
@@ -111,12 +113,12 @@ function commandsOf({ own, servers }: Cluster): Commands {
 }
 
 /** Reads replication lag from the metrics, because querying each space would need extra connections. */
-function replicationLagIn(figures: readonly Scrape[]): ReplicationLag {
+function replicationLagIn(metrics: readonly Scrape[]): ReplicationLag {
   const late = new Map<string, Map<string, number>>()
-  for (const { labels, value } of figures.flatMap((one) => one.get('skein_space_behind_seconds') ?? [])) {
+  for (const { labels, value } of metrics.flatMap((metric) => metric.get('skein_space_behind_seconds') ?? [])) {
     const { space = '', copy = '' } = labels
-    const copies = late.get(space) ?? new Map<string, number>()
-    late.set(space, copies.set(copy, Math.max(value * 1_000, copies.get(copy) ?? 0)))
+    const replicas = late.get(space) ?? new Map<string, number>()
+    late.set(space, replicas.set(copy, Math.max(value * 1_000, replicas.get(copy) ?? 0)))
   }
   return late
 }

@@ -19,10 +19,10 @@ export const RANGES: readonly Range[] = [
 ]
 
 /** Both ends are multiples of a point's width, so that past points keep their values as time passes. */
-export function axisOf({ eventHistory, range, answers }: HistoryRecord): StepRange {
+export function axisOf({ eventHistory, range, responses }: HistoryRecord): StepRange {
   const { stepMs } = range
   // Servers drop old events sooner than old metrics.
-  const beginsMs = answers.map(({ from = 0, columns }) => {
+  const beginsMs = responses.map(({ from = 0, columns }) => {
     const first = columns?.ranMs?.findIndex((value) => value !== null) ?? -1
     return first < 0 ? Infinity : (from + first) * stepMs
   })

@@ -12,7 +12,7 @@ export function Days({ uptime }: { readonly uptime: Uptime }): JSX.Element {
   const { days, downMs, watchedMs, percent } = uptime
   const todayMs = Math.floor(Date.now() / DAY_MS) * DAY_MS
   const isWhole = watchedMs > (days.length - 1) * DAY_MS * 0.99
-  const told = downMs === 0 ? 'no outage' : `${formatDuration(downMs)} without writes`
+  const outageText = downMs === 0 ? 'no outage' : `${formatDuration(downMs)} without writes`
   return (
     <span class="uptime">
       <span>{percent}&nbsp;%</span>
@@ -28,7 +28,7 @@ export function Days({ uptime }: { readonly uptime: Uptime }): JSX.Element {
           )
         })}
       </svg>
-      <small>{isWhole ? told : `${told} in ${formatDuration(watchedMs)}`}</small>
+      <small>{isWhole ? outageText : `${outageText} in ${formatDuration(watchedMs)}`}</small>
     </span>
   )
 }

@@ -19,7 +19,7 @@ import { deleteUnchanged, isSameVersion } from './compare-and-swap.ts'
 import { count } from './units.ts'
 
 export function Value({ name }: { readonly name: Uint8Array }): JSX.Element {
-  const { route, rights, kind } = usePage()
+  const { route, permissions, kind } = usePage()
   const { space, place } = route
   const [isEdited, setEdited] = useState(false)
   const found = useKey(name)
@@ -50,7 +50,7 @@ export function Value({ name }: { readonly name: Uint8Array }): JSX.Element {
               <>
                 {kv !== undefined && <Formatted bytes={kv.value} />}
                 <div class="actions">
-                  {isAllowed(rights, 'save a value', name) && (
+                  {isAllowed(permissions, 'save a value', name) && (
                     <button type="button" disabled={mayBeOld} onClick={() => setEdited(true)}>
                       {kv === undefined ? 'Create it' : 'Edit'}
                     </button>

@@ -25,10 +25,11 @@ export function filterEvents(picture: Picture, events: Events, wanted: EventFilt
   for (let event = 0; event < events.count; event++) {
     const place = events.place[event] ?? 0
     if (events.kind[event] === EVENT.message) {
-      const [sender, receiver, said] = [from[place] ?? 0, to[place] ?? 0, text[place] ?? 0]
+      const [sender, receiver, description] = [from[place] ?? 0, to[place] ?? 0, text[place] ?? 0]
       if (hidden[topic[place] ?? 0] === true || (lanes[sender] !== true && lanes[receiver] !== true)) continue
       const fits = words.every(
-        (_, i) => inTexts[i]?.[said] === true || inLanes[i]?.[sender] === true || inLanes[i]?.[receiver] === true,
+        (_, i) =>
+          inTexts[i]?.[description] === true || inLanes[i]?.[sender] === true || inLanes[i]?.[receiver] === true,
       )
       if (!fits) continue
     } else {

@@ -13,10 +13,10 @@ export function ScenarioRuns({ scenario, campaign }: Props): JSX.Element {
   const [chosen, setChosen] = useState<number>()
   const axis: Axis = { fromMs: 0, toMs: Math.max(1, seeds.length), isRun: true }
   const bands = failed.map((run) => ({ fromMs: run, toMs: run + 1 }))
-  const told = chosen === undefined ? undefined : wordsOf(scenario, campaign.kinds, chosen)
+  const description = chosen === undefined ? undefined : wordsOf(scenario, campaign.kinds, chosen)
   const seed = chosen === undefined ? undefined : seeds[chosen]
   // The page includes only some of the failures.
-  const isShown = campaign.failures.some((one) => one.scenario === name && one.seed === seed)
+  const isShown = campaign.failures.some((failure) => failure.scenario === name && failure.seed === seed)
   return (
     <div class="scenario strip">
       <div class="part">
@@ -40,7 +40,7 @@ export function ScenarioRuns({ scenario, campaign }: Props): JSX.Element {
               max={seeds.length - 1}
               value={chosen ?? 0}
               aria-label={`Runs of ${name}`}
-              aria-valuetext={told ?? 'none is chosen'}
+              aria-valuetext={description ?? 'none is chosen'}
               onInput={({ currentTarget }) => setChosen(Number(currentTarget.value))}
               onFocus={() => setChosen((before) => before ?? 0)}
             />
@@ -48,7 +48,7 @@ export function ScenarioRuns({ scenario, campaign }: Props): JSX.Element {
         )}
       </div>
       <p class="dim">
-        {told ?? summary} {isShown && <a href={`#${name}-${seed}`}>See the failure</a>}{' '}
+        {description ?? summary} {isShown && <a href={`#${name}-${seed}`}>See the failure</a>}{' '}
         {seed !== undefined && <code>{campaign.again.replace('SCENARIO', name).replace('SEED', String(seed))}</code>}
       </p>
     </div>

@@ -23,9 +23,9 @@ export function createStore(first: State): Store {
   const listeners: ((changed: ReadonlySet<keyof State>) => void)[] = []
   let changed = new Set<keyof State>()
   const notify = (): void => {
-    const told = changed
+    const changedKeys = changed
     changed = new Set()
-    for (const listener of listeners) listener(told)
+    for (const listener of listeners) listener(changedKeys)
   }
   return {
     get state() {

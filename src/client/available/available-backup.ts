@@ -28,7 +28,7 @@ const RECORD_BYTES = 524_288
 /** The maximum attempts to restore one backup record when its writes keep failing with `outcome-unknown`. */
 const MAX_ATTEMPTS = 5
 
-const PROBED = {
+const PROBED_OPERATION = {
   type: VALUE_TYPE.counter,
   name: utf8('skein/restoring'),
   map: EMPTY,
@@ -38,8 +38,8 @@ const PROBED = {
 } as const
 /** A write that leaves nothing. Delivery is causal, so a replica that acknowledges it has all earlier imports. */
 const PROBE: readonly AvailableOperation[] = [
-  { ...PROBED, action: WRITE_ACTION.put },
-  { ...PROBED, action: WRITE_ACTION.remove },
+  { ...PROBED_OPERATION, action: WRITE_ACTION.put },
+  { ...PROBED_OPERATION, action: WRITE_ACTION.remove },
 ]
 
 /** Saves and restores all values of an available space. */
@@ -94,12 +94,12 @@ export function createAvailableBackup(call: Call, all: AvailableWatches['all']):
         hadUnknownOutcome ||= !isWritten
         if (isWritten && (!hadUnknownOutcome || (await isAppliedOnce(call, changes)))) return
       }
-      throw new SkeinError(IN_DOUBT)
+      throw new SkeinError(OUTCOME_UNKNOWN)
     },
   }
 }
 
-const IN_DOUBT: Failure = {
+const OUTCOME_UNKNOWN: Failure = {
   ...failure('outcome-unknown', 'connections were lost, and values of the backup may be in the space twice'),
   hint: 'When all servers are up, restore the backup under another name and compare. Keep this space if clients have written to it.',
 }
@@ -125,8 +125,8 @@ async function write(call: Call, changes: readonly WireChange[]): Promise<boolea
  */
 async function isAppliedOnce(call: Call, changes: readonly WireChange[]): Promise<boolean> {
   // Do not verify restored values that have a TTL: they may have expired by now.
-  const lasting = changes.filter(({ leftMs }) => leftMs === 0)
-  const asked = lasting.map(async ({ type, name, map, element, removed, sum, endingSum }) => {
+  const unexpiring = changes.filter(({ leftMs }) => leftMs === 0)
+  const reads = unexpiring.map(async ({ type, name, map, element, removed, sum, endingSum }) => {
     const message = AVAILABLE_READ.encode({ type, name, map, element, after: EMPTY, bounded: true, staleMs: 0 })
     const rpc = { path: AVAILABLE_PATHS.read, message, writes: false, decode: AVAILABLE_READ_RESPONSE.decode }
     const found = await call(rpc, undefined)
@@ -134,9 +134,9 @@ async function isAppliedOnce(call: Call, changes: readonly WireChange[]): Promis
     return found.values.length === (removed ? 0 : 1)
   })
   try {
-    return (await Promise.all(asked)).every(Boolean)
+    return (await Promise.all(reads)).every(Boolean)
   } catch (cause) {
-    throw new SkeinError(IN_DOUBT, { cause })
+    throw new SkeinError(OUTCOME_UNKNOWN, { cause })
   }
 }
 

@@ -53,7 +53,14 @@ function body(name: string, tell: (play: Play) => Promise<void>): void {
       world.clock.setTimer(1, () => opened({ send, halfClose() {}, pause() {}, resume() {}, cancel() {} } as never))
       return () => undefined
     }
-    const connection = { address: 'a', call: () => () => false, stream, meet() {}, forgetIntroduction() {}, close() {} }
+    const connection = {
+      address: 'a',
+      call: () => () => false,
+      stream,
+      ensureHandshake() {},
+      resetHandshake() {},
+      close() {},
+    }
     const servers = {
       world,
       connections: [connection],

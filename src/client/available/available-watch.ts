@@ -44,7 +44,7 @@ export type AvailableWatchOptions<T = string> = {
   readonly signal?: AbortSignal
 }
 
-type ShownWatch<Shown> = Omit<AvailableWatch, typeof Symbol.asyncIterator> & AsyncIterable<Shown>
+type MappedWatch<Shown> = Omit<AvailableWatch, typeof Symbol.asyncIterator> & AsyncIterable<Shown>
 
 /** A stream of an available space's changes. */
 export interface AvailableWatch<T = string> extends AsyncIterable<AvailableChange<T>> {
@@ -76,25 +76,25 @@ type BufferedChange = { readonly change: WireChange | undefined; readonly bytes:
 
 /** Opens a watch. `show` maps each wire change (undefined for a reset) to the item to yield. */
 function openAvailableWatch<Shown>(
-  { streamPool, signals, own, open, refusal }: Opener,
+  { streamPool, signals, own, open, refusal: rejection }: Opener,
   map: Uint8Array,
   options: Omit<AvailableWatchOptions, 'codec'>,
-  show: (change: WireChange | undefined) => Shown,
-): ShownWatch<Shown> {
-  const wanted = { map, ...wantedOf(options), own: own.names() }
+  toChange: (change: WireChange | undefined) => Shown,
+): MappedWatch<Shown> {
+  const selection = { map, ...selectionOf(options), own: own.names() }
   const buffered: BufferedChange[] = []
   let bufferedBytes = 0
   /** The watch's resume token, sent when its stream reconnects. */
   let after = tokenOf(options.after)
   let isExisting = options.existing ?? false
   /** True once a server has responded to the watch. From then on, the application must be notified of watch resets. */
-  let hasBegun = after.length > 0
-  let handedOut = after
+  let isEstablished = after.length > 0
+  let deliveredToken = after
   let isPaused = false
   /** How many servers rejected this watch because they were at their watch limit. */
   let fullServers = 0
   let isClosed = false
-  let failed: SkeinError | undefined
+  let failedWith: SkeinError | undefined
   let waiters: (() => void)[] = []
   let start: { readonly resolve: () => void; readonly reject: (error: SkeinError) => void } | undefined
   const started = new Promise<void>((resolve, reject) => {
@@ -111,7 +111,7 @@ function openAvailableWatch<Shown>(
   const end = (error: SkeinError | undefined): void => {
     if (isClosed) return
     isClosed = true
-    failed = error
+    failedWith = error
     stream.close()
     slot.release()
     unsubscribe()
@@ -126,20 +126,20 @@ function openAvailableWatch<Shown>(
     end(undefined)
   }
 
-  const keep = (change: WireChange | undefined, bytes: number): void => {
+  const enqueue = (change: WireChange | undefined, bytes: number): void => {
     buffered.push({ change, bytes, token: undefined })
     bufferedBytes += bytes
   }
   const take = ({ changes, token, reset }: AvailableWatchResponse): void => {
-    if (reset && hasBegun) keep(undefined, 0)
-    hasBegun = true
-    for (const change of changes) keep(change, bytesOf(change))
+    if (reset && isEstablished) enqueue(undefined, 0)
+    isEstablished = true
+    for (const change of changes) enqueue(change, bytesOf(change))
     // If a response has no resume token, the application may have seen unreplicated values that could be lost with this
     // replica. After a reconnect, the watch must then request all existing values again.
     after = token
     if (token.length > 0) {
       const last = buffered.at(-1)
-      if (last === undefined) handedOut = token
+      if (last === undefined) deliveredToken = token
       else last.token = token
     }
     isExisting = after.length === 0
@@ -158,14 +158,14 @@ function openAvailableWatch<Shown>(
     openTimeoutMs: () => OPEN_TIMEOUT_MS,
     isWanted: () => !isClosed,
     onOpen() {
-      stream.send(AVAILABLE_WATCH.encode({ ...wanted, token: after, existing: isExisting }))
-      stream.expectAnswer(OPEN_TIMEOUT_MS)
+      stream.send(AVAILABLE_WATCH.encode({ ...selection, token: after, existing: isExisting }))
+      stream.expectResponse(OPEN_TIMEOUT_MS)
       if (isPaused) stream.pause()
     },
     onMessage(message) {
       const response = AVAILABLE_WATCH_RESPONSE.decode(message)
       if (!response.ok) return stream.failOver()
-      stream.expectAnswer(undefined)
+      stream.expectResponse(undefined)
       stream.succeeded()
       return take(response.value)
     },
@@ -173,13 +173,13 @@ function openAvailableWatch<Shown>(
     // may briefly reject some.
     givesUp: ({ code }) =>
       start !== undefined && code === 'too-many-requests' && ++fullServers >= slot.servers.connections.length,
-    onLost: (refusal) => (refusal === undefined ? undefined : end(new SkeinError(refusal))),
+    onLost: (rejection) => (rejection === undefined ? undefined : end(new SkeinError(rejection))),
   })
   const unsubscribe = signals.on(options.signal, () => {
     buffered.length = 0
     end(cancelled('the watch', options.signal))
   })
-  const refused = refusal()
+  const refused = rejection()
   if (options.signal?.aborted === true) end(cancelled('the watch', options.signal))
   else if (refused !== undefined) end(new SkeinError(refused))
   else {
@@ -187,23 +187,23 @@ function openAvailableWatch<Shown>(
     stream.open()
   }
 
-  const handOut = ({ change, bytes, token }: BufferedChange): Shown => {
+  const deliver = ({ change, bytes, token }: BufferedChange): Shown => {
     bufferedBytes -= bytes
-    if (token !== undefined) handedOut = token
-    else if (change === undefined) handedOut = EMPTY
+    if (token !== undefined) deliveredToken = token
+    else if (change === undefined) deliveredToken = EMPTY
     if (isPaused && buffered.length < READ_AHEAD_CHANGES / 2 && bufferedBytes < READ_AHEAD_BYTES / 2) {
       isPaused = false
       stream.resume()
     }
-    return show(change)
+    return toChange(change)
   }
   async function* read(): AsyncGenerator<Shown, void, void> {
     try {
       for (;;) {
         const next = buffered.shift()
-        if (next !== undefined) yield handOut(next)
-        else if (failed !== undefined) throw failed
-        else if (isClosed || (options.once === true && handedOut.length > 0)) return
+        if (next !== undefined) yield deliver(next)
+        else if (failedWith !== undefined) throw failedWith
+        else if (isClosed || (options.once === true && deliveredToken.length > 0)) return
         else await new Promise<void>((resolve) => waiters.push(resolve))
       }
     } finally {
@@ -214,7 +214,7 @@ function openAvailableWatch<Shown>(
   return {
     started,
     get token() {
-      return handedOut.length === 0 ? undefined : toBase64(handedOut)
+      return deliveredToken.length === 0 ? undefined : toBase64(deliveredToken)
     },
     close,
     [Symbol.asyncIterator]: read,
@@ -225,15 +225,15 @@ function openAvailableWatch<Shown>(
   }
 }
 
-function wantedOf({ name, prefix }: Pick<AvailableWatchOptions, 'name' | 'prefix'>): {
+function selectionOf({ name, prefix }: Pick<AvailableWatchOptions, 'name' | 'prefix'>): {
   readonly name: Uint8Array
   readonly prefix: boolean
 } {
   if (name === undefined) return { name: toBytes('the prefix', prefix ?? ''), prefix: true }
   const bytes = toBytes('the name', name)
   if (prefix === undefined && bytes.length > 0) return { name: bytes, prefix: false }
-  const why = prefix === undefined ? 'the name must not be empty' : 'give either a name or a prefix, not both'
-  throw new SkeinError(failure('invalid-request', why))
+  const problem = prefix === undefined ? 'the name must not be empty' : 'give either a name or a prefix, not both'
+  throw new SkeinError(failure('invalid-request', problem))
 }
 
 function tokenOf(after: string | undefined): Uint8Array {

@@ -169,11 +169,11 @@ export interface AvailableSpace extends AvailableValues {
 }
 
 type ValueName = Pick<AvailableOperation, 'type' | 'name' | 'map'>
-type Ask = {
+type Invoke = {
   readonly warn: Warn
   readonly write: (operation: AvailableOperation, options: AvailableDeleteOptions | undefined) => Promise<Written>
   readonly read: (
-    place: ValueName & Partial<AvailableReadRequest>,
+    valueName: ValueName & Partial<AvailableReadRequest>,
     options: AvailableReadOptions | undefined,
   ) => Promise<AvailableReadResponse>
   readonly watch: AvailableWatches['open']
@@ -188,32 +188,38 @@ export function createAvailableSpace(
   streams: Pick<AvailableSpace, 'devices' | 'exchange'>,
   warn: Warn,
 ): AvailableSpace {
-  const ask: Ask = {
+  const invoke: Invoke = {
     warn,
     watch: watches.open,
     async write(operation, options) {
-      const copies = resolveAlias(['replicas', options?.replicas], ['copies', options?.copies]) ?? 1
-      if (!Number.isSafeInteger(copies) || copies < 1)
-        throw new SkeinError(failure('invalid-request', `replicas is a number of servers, not ${String(copies)}`))
-      const message = AVAILABLE_WRITE.encode({ operations: [operation], copies, own: own.names() })
+      const replicas = resolveAlias(['replicas', options?.replicas], ['copies', options?.copies]) ?? 1
+      if (!Number.isSafeInteger(replicas) || replicas < 1)
+        throw new SkeinError(failure('invalid-request', `replicas is a number of servers, not ${String(replicas)}`))
+      const message = AVAILABLE_WRITE.encode({ operations: [operation], copies: replicas, own: own.names() })
       const rpc = { path: AVAILABLE_PATHS.write, message, writes: true, decode: AVAILABLE_WRITE_RESPONSE.decode }
       const written = await call(rpc, options)
-      own.heard(written)
+      own.record(written)
       return { copies: written.copies }
     },
     async read(asked, options) {
-      const bound = boundOf(options)
-      const message = AVAILABLE_READ.encode({ element: NONE, after: NONE, own: own.names(), ...bound, ...asked })
+      const stalenessBound = stalenessBoundOf(options)
+      const message = AVAILABLE_READ.encode({
+        element: NONE,
+        after: NONE,
+        own: own.names(),
+        ...stalenessBound,
+        ...asked,
+      })
       const rpc = { path: AVAILABLE_PATHS.read, message, writes: false, decode: AVAILABLE_READ_RESPONSE.decode }
-      const found = await call(rpc, options)
-      own.heard(found)
-      return found
+      const response = await call(rpc, options)
+      own.record(response)
+      return response
     },
   }
   const replicationLag: AvailableSpace['replicationLag'] = async (options) => {
     const rpc = { path: AVAILABLE_PATHS.distance, message: NONE, writes: false, decode: AVAILABLE_LAG.decode }
-    const { copies } = await call(rpc, options)
-    return copies.map(({ memberId, name, lacks, behindMs, awayMs, unknown }) => ({
+    const { copies: replicas } = await call(rpc, options)
+    return replicas.map(({ memberId, name, lacks, behindMs, awayMs, unknown }) => ({
       memberId,
       name,
       lacks: unknown ? undefined : lacks,
@@ -229,8 +235,8 @@ export function createAvailableSpace(
     ...options
   }) => {
     checkTypes({ ttlSeconds })
-    const prefixes = (some: readonly Bytes[]): readonly Uint8Array[] => {
-      if (Array.isArray(some)) return some.map((one) => encodeWritableName('a prefix', one))
+    const prefixes = (prefixList: readonly Bytes[]): readonly Uint8Array[] => {
+      if (Array.isArray(prefixList)) return prefixList.map((prefix) => encodeWritableName('a prefix', prefix))
       throw new SkeinError(failure('invalid-request', 'read and write are lists of prefixes, such as ["user/ann/"]'))
     }
     encodeWritableName('the person', person)
@@ -239,30 +245,32 @@ export function createAvailableSpace(
     return (await call(rpc, options)).token
   }
   const backup = createAvailableBackup(call, watches.all)
-  const map: AvailableSpace['map'] = (name) => valuesIn(ask, named('the name of a map', name), [name])
-  return { ...valuesIn(ask, NONE), backup, replicationLag, distance: replicationLag, map, deviceToken, ...streams }
+  const map: AvailableSpace['map'] = (name) => valuesIn(invoke, nonEmptyName('the name of a map', name), [name])
+  return { ...valuesIn(invoke, NONE), backup, replicationLag, distance: replicationLag, map, deviceToken, ...streams }
 }
 
 /** Builds the value accessors of a map, or of the space's top level (then `map` and `maps` are empty). */
-function valuesIn(ask: Ask, map: Uint8Array, maps: readonly Bytes[] = []): AvailableValues {
-  const place = (type: keyof typeof VALUE_TYPE, name: Bytes): ValueName => ({
+function valuesIn(invoke: Invoke, map: Uint8Array, maps: readonly Bytes[] = []): AvailableValues {
+  const valueName = (type: keyof typeof VALUE_TYPE, name: Bytes): ValueName => ({
     type: VALUE_TYPE[type],
-    name: named('the name', name),
+    name: nonEmptyName('the name', name),
     map,
   })
   return {
     register: <T>(name: Bytes, codec: Codec<T> = codecs.text as Codec<unknown> as Codec<T>) =>
       rejectWritesIfMalformed(
         [...maps, name],
-        register(ask, place('register', name), checkedCodec('a register', codec, ask.warn)),
+        register(invoke, valueName('register', name), checkedCodec('a register', codec, invoke.warn)),
         ['put'],
       ),
-    counter: (name) => rejectWritesIfMalformed([...maps, name], counter(ask, place('counter', name)), ['add']),
+    counter: (name) => rejectWritesIfMalformed([...maps, name], counter(invoke, valueName('counter', name)), ['add']),
     set: <T>(name: Bytes, codec: Codec<T> = codecs.text as Codec<unknown> as Codec<T>) =>
-      rejectWritesIfMalformed([...maps, name], set(ask, place('set', name), checkedCodec('a set', codec, ask.warn)), [
-        'add',
-      ]),
-    watch: (options) => ask.watch(map, options ?? {}),
+      rejectWritesIfMalformed(
+        [...maps, name],
+        set(invoke, valueName('set', name), checkedCodec('a set', codec, invoke.warn)),
+        ['add'],
+      ),
+    watch: (options) => invoke.watch(map, options ?? {}),
   }
 }
 
@@ -274,7 +282,9 @@ function ttlOf(options: AvailableWriteOptions | undefined): { readonly ttlMs: nu
   throw new SkeinError(failure('invalid-request', `${rule}, not ${String(ttlSeconds)}`))
 }
 
-function boundOf(options: AvailableReadOptions | undefined): Pick<AvailableReadRequest, 'bounded' | 'staleMs'> {
+function stalenessBoundOf(
+  options: AvailableReadOptions | undefined,
+): Pick<AvailableReadRequest, 'bounded' | 'staleMs'> {
   const { atMostStaleMs } = options ?? {}
   if (atMostStaleMs === undefined) return { bounded: false, staleMs: 0 }
   if (Number.isSafeInteger(atMostStaleMs) && atMostStaleMs >= 0) return { bounded: true, staleMs: atMostStaleMs }
@@ -282,70 +292,73 @@ function boundOf(options: AvailableReadOptions | undefined): Pick<AvailableReadR
   throw new SkeinError(failure('invalid-request', `${rule}, not ${String(atMostStaleMs)}`))
 }
 
-function named(what: string, name: Bytes): Uint8Array {
+function nonEmptyName(what: string, name: Bytes): Uint8Array {
   const bytes = toBytes(what, name)
   if (bytes.length > 0) return bytes
   throw new SkeinError(failure('invalid-request', `${what} must not be empty`))
 }
 
-function register<T>(ask: Ask, place: ValueName, codec: Codec<T>): Register<T> {
+function register<T>(invoke: Invoke, valueName: ValueName, codec: Codec<T>): Register<T> {
   const all = async (options: AvailableReadOptions | undefined): Promise<readonly T[]> => {
-    const { values } = await ask.read(place, options)
-    return values.map(({ value }) => decodeValue(codec, place.name, 0, value))
+    const { values } = await invoke.read(valueName, options)
+    return values.map(({ value }) => decodeValue(codec, valueName.name, 0, value))
   }
   return {
     put: async (value, options) =>
-      ask.write(operation(place, { value: encodeValue(codec, place.name, value), ...ttlOf(options) }), options),
+      invoke.write(
+        operation(valueName, { value: encodeValue(codec, valueName.name, value), ...ttlOf(options) }),
+        options,
+      ),
     get: async (options) => (await all(options))[0],
     all,
-    delete: async (options) => ask.write(operation(place, { action: WRITE_ACTION.remove }), options),
+    delete: async (options) => invoke.write(operation(valueName, { action: WRITE_ACTION.remove }), options),
   }
 }
 
-function counter(ask: Ask, place: ValueName): AvailableCounter {
+function counter(invoke: Invoke, valueName: ValueName): AvailableCounter {
   return {
     async add(by = 1, options) {
       assertNotPromise('the number', by)
       if (!Number.isSafeInteger(by))
         throw new SkeinError(failure('invalid-request', `a counter counts whole numbers below 2^53, not ${String(by)}`))
-      return ask.write(operation(place, { amount: BigInt(by), ...ttlOf(options) }), options)
+      return invoke.write(operation(valueName, { amount: BigInt(by), ...ttlOf(options) }), options)
     },
     async get(options) {
-      const { sum } = await ask.read(place, options)
+      const { sum } = await invoke.read(valueName, options)
       if (isExact(sum)) return Number(sum)
-      const why = `the counter ${JSON.stringify(text(place.name))} is at ${sum}, and a number is exact only below 2^53`
+      const why = `the counter ${JSON.stringify(text(valueName.name))} is at ${sum}, and a number is exact only below 2^53`
       throw new SkeinError(failure('invalid-request', why))
     },
-    delete: async (options) => ask.write(operation(place, { action: WRITE_ACTION.remove }), options),
+    delete: async (options) => invoke.write(operation(valueName, { action: WRITE_ACTION.remove }), options),
   }
 }
 
-function set<T>(ask: Ask, place: ValueName, codec: Codec<T>): AvailableSet<T> {
+function set<T>(invoke: Invoke, valueName: ValueName, codec: Codec<T>): AvailableSet<T> {
   const elementOf = (element: T): Uint8Array => {
-    const value = encodeValue(codec, place.name, element)
+    const value = encodeValue(codec, valueName.name, element)
     if (value.length > 0) return value
     throw new SkeinError(failure('invalid-request', 'an element of a set must not be empty'))
   }
   return {
     async add(element, options) {
       if (typeof element === 'string') encodeWritableName('the element', element)
-      return ask.write(operation(place, { value: elementOf(element), ...ttlOf(options) }), options)
+      return invoke.write(operation(valueName, { value: elementOf(element), ...ttlOf(options) }), options)
     },
     delete: async (element, options) =>
-      ask.write(operation(place, { action: WRITE_ACTION.remove, value: elementOf(element) }), options),
+      invoke.write(operation(valueName, { action: WRITE_ACTION.remove, value: elementOf(element) }), options),
     has: async (element, options) =>
-      (await ask.read({ ...place, element: elementOf(element) }, options)).values.length > 0,
+      (await invoke.read({ ...valueName, element: elementOf(element) }, options)).values.length > 0,
     async values(options) {
       const elements: Uint8Array[] = []
       for (;;) {
-        const { values, more } = await ask.read({ ...place, after: elements.at(-1) ?? NONE }, options)
+        const { values, more } = await invoke.read({ ...valueName, after: elements.at(-1) ?? NONE }, options)
         for (const { value } of values) elements.push(value)
-        if (!more) return elements.map((element) => decodeValue(codec, place.name, 0, element))
+        if (!more) return elements.map((element) => decodeValue(codec, valueName.name, 0, element))
       }
     },
   }
 }
 
-function operation(place: ValueName, what: Partial<AvailableOperation>): AvailableOperation {
-  return { ...place, action: WRITE_ACTION.put, value: NONE, amount: 0n, ttlMs: 0, ...what }
+function operation(valueName: ValueName, what: Partial<AvailableOperation>): AvailableOperation {
+  return { ...valueName, action: WRITE_ACTION.put, value: NONE, amount: 0n, ttlMs: 0, ...what }
 }

@@ -12,9 +12,9 @@ import { CLOSED, createFailoverStream, type Calls, type StreamPool } from '../rp
 const TIMEOUT_MS = 8_000
 
 export type PullListener = {
-  readonly heard: (message: Uint8Array) => void
+  readonly onMessage: (message: Uint8Array) => void
   /** Called when the pull stream closes and the offline client must reconnect. `why` is the error, if any. */
-  readonly ended: (why: Failure | undefined) => void
+  readonly onEnd: (why: Failure | undefined) => void
 }
 
 export type DeviceStream = { pause(): void; resume(): void; close(): void }
@@ -24,11 +24,11 @@ export interface DeviceCalls {
   /** Forwards an offline client's write batch and resolves with the response. Rejects with `SkeinError`. */
   push(token: string, message: Uint8Array, signal: AbortSignal): Promise<Uint8Array>
   /** Streams an available space's changes to an offline client until either side closes. */
-  pull(token: string, message: Uint8Array, news: PullListener): DeviceStream
+  pull(token: string, message: Uint8Array, update: PullListener): DeviceStream
 }
 
 export function createDeviceCalls(
-  { asker, credentials, deadlineOf, world }: Calls,
+  { invoker: asker, credentials, deadlineOf, world }: Calls,
   streamPool: StreamPool,
 ): DeviceCalls & { close(): void } {
   const open = new Set<(why: Failure) => void>()
@@ -42,16 +42,23 @@ export function createDeviceCalls(
     push(token, message, signal) {
       const deadlineMs = deadlineOf({ timeoutMs: TIMEOUT_MS })
       // Servers deduplicate batches by number, so a push can be retried like a read.
-      return asker.ask({ path: DEVICE_PATHS.push, message, writes: false, deadlineMs, signal, as: metadataOf(token) })
+      return asker.invoke({
+        path: DEVICE_PATHS.push,
+        message,
+        writes: false,
+        deadlineMs,
+        signal,
+        as: metadataOf(token),
+      })
     },
-    pull(token, message, { heard, ended }) {
+    pull(token, message, { onMessage, onEnd: ended }) {
       const slot = streamPool.take()
-      let hasBegun = false
-      let isOver = false
+      let isEstablished = false
+      let isEnded = false
       let failures = 0
       const end = (why: Failure | undefined): void => {
-        if (isOver) return
-        isOver = true
+        if (isEnded) return
+        isEnded = true
         open.delete(end)
         stream.close()
         slot.release()
@@ -65,19 +72,19 @@ export function createDeviceCalls(
       const stream = createFailoverStream(servers, {
         path: DEVICE_PATHS.pull,
         openTimeoutMs: () => TIMEOUT_MS,
-        isWanted: () => !isOver,
+        isWanted: () => !isEnded,
         onOpen() {
           stream.send(message)
-          stream.expectAnswer(TIMEOUT_MS)
+          stream.expectResponse(TIMEOUT_MS)
         },
-        onMessage(news) {
-          hasBegun = true
-          stream.expectAnswer(undefined)
-          heard(news)
+        onMessage(update) {
+          isEstablished = true
+          stream.expectResponse(undefined)
+          onMessage(update)
         },
-        onLost(refusal) {
+        onLost(rejection) {
           // Only the offline client knows its resume position, so a pull cannot fail over once it has delivered data.
-          if (refusal !== undefined || hasBegun) end(refusal)
+          if (rejection !== undefined || isEstablished) end(rejection)
           else if (++failures > servers.connections.length)
             end(failure('unreachable', 'no server of the cluster has answered'))
         },

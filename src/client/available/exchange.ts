@@ -58,7 +58,7 @@ async function openExchange(streamPool: StreamPool, open: Set<(why: Failure) => 
     slot.release()
     wake()
   }
-  const until = async <T>(take: () => T | undefined): Promise<T> => {
+  const waitUntil = async <T>(take: () => T | undefined): Promise<T> => {
     for (;;) {
       const taken = take()
       if (taken !== undefined) return taken
@@ -70,22 +70,22 @@ async function openExchange(streamPool: StreamPool, open: Set<(why: Failure) => 
     path: AVAILABLE_PATHS.exchange,
     openTimeoutMs: () => OPEN_TIMEOUT_MS,
     isWanted: () => ended === undefined,
-    onOpen: () => stream.expectAnswer(OPEN_TIMEOUT_MS),
+    onOpen: () => stream.expectResponse(OPEN_TIMEOUT_MS),
     onMessage(frame) {
       const read = markers === undefined ? EXCHANGE_FRAME.decode(frame) : reassemble(frame)
       if (!read.ok) return end(read.error)
       if (read.value === undefined) return
       if ('markers' in read.value) markers = read.value.markers
       else received.push(read.value)
-      stream.expectAnswer(undefined)
+      stream.expectResponse(undefined)
       wake()
     },
     givesUp(why) {
       rejection = why
       return markers !== undefined
     },
-    onLost(refusal) {
-      if (refusal !== undefined || markers !== undefined) end(refusal ?? LOST)
+    onLost(rejected) {
+      if (rejected !== undefined || markers !== undefined) end(rejected ?? LOST)
       else if (++attempts >= connections.length + (world.clock.monotonicMs() < slowMs ? MAX_NEW_TOKENS + 1 : 0))
         end(rejection ?? failure('unreachable', 'no server with a replica of the space answers'))
     },
@@ -93,13 +93,13 @@ async function openExchange(streamPool: StreamPool, open: Set<(why: Failure) => 
   open.add(end)
   stream.open()
   return {
-    markers: await until(() => markers),
+    markers: await waitUntil(() => markers),
     send(message) {
       for (const frame of toExchangeFrames(message)) stream.send(frame)
     },
     next(timeoutMs) {
-      if (received.length === 0) stream.expectAnswer(timeoutMs)
-      return until(() => received.shift())
+      if (received.length === 0) stream.expectResponse(timeoutMs)
+      return waitUntil(() => received.shift())
     },
     close: () => end(CLOSED),
   }

@@ -11,23 +11,23 @@ export interface OwnWrites {
   /** Returns the latest dot per actor. A replica that has a dot also has that actor's earlier ones. */
   names(): readonly Dot[]
   /** Records the dot of this client's write from a server's response. */
-  heard(answer: Partial<AvailableWriteResponse>): void
+  record(answer: Partial<AvailableWriteResponse>): void
 }
 
 export function createOwnWrites(): OwnWrites {
   /** The sequence number of this client's latest write, by actor id, least recently written first. */
-  const numbers = new Map<bigint, number>()
+  const sequenceByActor = new Map<bigint, number>()
 
   return {
-    names: () => Array.from(numbers, ([run, number]) => ({ run, number })),
-    heard({ name, lacking = [] }) {
+    names: () => Array.from(sequenceByActor, ([actorId, sequence]) => ({ run: actorId, number: sequence })),
+    record({ name, lacking = [] }) {
       // Drop dots that the replica timed out waiting for, or every later call would wait too.
-      for (const dot of lacking) if (numbers.get(dot.run) === dot.number) numbers.delete(dot.run)
-      if (name === undefined || name.number <= (numbers.get(name.run) ?? 0)) return
-      numbers.delete(name.run)
-      numbers.set(name.run, name.number)
-      const [oldest] = numbers.keys()
-      if (numbers.size > MAX_ACTORS && oldest !== undefined) numbers.delete(oldest)
+      for (const dot of lacking) if (sequenceByActor.get(dot.run) === dot.number) sequenceByActor.delete(dot.run)
+      if (name === undefined || name.number <= (sequenceByActor.get(name.run) ?? 0)) return
+      sequenceByActor.delete(name.run)
+      sequenceByActor.set(name.run, name.number)
+      const [oldest] = sequenceByActor.keys()
+      if (sequenceByActor.size > MAX_ACTORS && oldest !== undefined) sequenceByActor.delete(oldest)
     },
   }
 }

@@ -13,7 +13,7 @@ const MAX_BODY_BYTES = 4 * 1_048_576
 /** An HTTP request's headers, by lower-case name. */
 export type HeaderFields = Readonly<Record<string, string | readonly string[] | undefined>>
 /** The `on` method of a Node.js stream. */
-export type AddListener = (event: string, heard: (part: Uint8Array) => void) => unknown
+export type AddListener = (event: string, listener: (chunk: Uint8Array) => void) => unknown
 
 /** The common shape of `node:http`, Express and Fastify requests. Fastify has the `node:http` request in `raw`. */
 export type DeviceRequest = {
@@ -88,15 +88,15 @@ const STATUS: { readonly [code in Failure['code']]?: readonly [http: number, grp
 const UNAVAILABLE = [503, 14] as const
 
 /** Sanitizes an error for untrusted callers: hides cluster errors and strips the server's address. */
-function publicError(why: Pick<Failure, 'code' | 'message' | 'details'> | undefined): {
+function publicError(cause: Pick<Failure, 'code' | 'message' | 'details'> | undefined): {
   readonly http: number
   readonly grpc: number
   readonly text: string
 } {
-  const known = why && STATUS[why.code]
+  const known = cause && STATUS[cause.code]
   const [http, grpc] = known ?? UNAVAILABLE
-  const server = `${String(why?.details?.['endpoint'])}: `
-  const message = known === undefined ? 'the cluster cannot answer now' : (why?.message ?? '')
+  const server = `${String(cause?.details?.['endpoint'])}: `
+  const message = known === undefined ? 'the cluster cannot answer now' : (cause?.message ?? '')
   return { http, grpc, text: jsonString(message.startsWith(server) ? message.slice(server.length) : message) }
 }
 
@@ -115,8 +115,8 @@ export function serveDevices<Request extends DeviceRequest>(
   { allow }: ServeDevicesOptions<Request>,
 ): (request: Request, response: DeviceResponse, next?: unknown) => void {
   if ((space as Partial<AvailableSpace> | undefined)?.devices === undefined) {
-    const why = "devices use an available space: give client.space(NAME, { kind: 'available' })"
-    throw new SkeinError(failure('invalid-request', why))
+    const cause = "devices use an available space: give client.space(NAME, { kind: 'available' })"
+    throw new SkeinError(failure('invalid-request', cause))
   }
   return (request, response, next) => {
     const incoming = request.raw ?? request
@@ -124,14 +124,14 @@ export function serveDevices<Request extends DeviceRequest>(
     const [path = ''] = (incoming.url ?? '').split('?', 1)
     const call = path.split('/').at(-1)
     const isPost = incoming.method === 'POST'
-    const isKnown = call === 'token' || call === 'push' || call === 'pull'
-    if (!isKnown && typeof next === 'function') return void next()
+    const isKnownPath = call === 'token' || call === 'push' || call === 'pull'
+    if (!isKnownPath && typeof next === 'function') return void next()
     // Stops Fastify from sending its own response.
     response.hijack?.()
-    if (!isKnown) return answer(outgoing, 404, 'There is nothing at this address.')
+    if (!isKnownPath) return respond(outgoing, 404, 'There is nothing at this address.')
     if (call === 'token') return void sign(space, async () => allow(request), outgoing)
     if (incoming.method === 'OPTIONS') return end(outgoing, 204, CORS_HEADERS)
-    if (!isPost) return answer(outgoing, 405, 'Devices must use POST.')
+    if (!isPost) return respond(outgoing, 405, 'Devices must use POST.')
     return readBody(request, incoming, (json) => {
       if (json === undefined) return sendError(outgoing, failure('request-too-large', 'the request is too large'))
       const value = parseJson(json)
@@ -155,45 +155,45 @@ async function sign(
   try {
     const allowed = await allow()
     if (typeof allowed !== 'object' || allowed === null)
-      return answer(outgoing, 403, 'The request has no user who may sync an offline client.')
-    return answer(outgoing, 200, await space.deviceToken(allowed))
+      return respond(outgoing, 403, 'The request has no user who may sync an offline client.')
+    return respond(outgoing, 200, await space.deviceToken(allowed))
   } catch (error) {
     const [status] = error instanceof SkeinError ? (STATUS[error.code] ?? UNAVAILABLE) : [500]
     // Log why no device token could be issued, but do not leak the error to the offline client.
     space.devices.warn?.('SKEIN_DEVICES', `a device gets no token: ${messageOf(error)}`)
-    return answer(outgoing, status === 503 ? 503 : 500, 'No token can be signed now.')
+    return respond(outgoing, status === 503 ? 503 : 500, 'No token can be signed now.')
   }
 }
 
 async function push(space: AvailableSpace, token: string, message: Uint8Array, outgoing: Outgoing): Promise<void> {
-  const gone = new AbortController()
-  outgoing.on('close', () => gone.abort())
+  const onDisconnect = new AbortController()
+  outgoing.on('close', () => onDisconnect.abort())
   try {
-    const taken = new JsonWriter('DevicePushResponse', await space.devices.push(token, message, gone.signal))
+    const taken = new JsonWriter('DevicePushResponse', await space.devices.push(token, message, onDisconnect.signal))
     const json = taken.next(Number.POSITIVE_INFINITY)
     if (!json.ok) return sendError(outgoing, json.error)
     return end(outgoing, 200, JSON_TYPE, json.value)
   } catch (error) {
-    if (gone.signal.aborted) return undefined
+    if (onDisconnect.signal.aborted) return undefined
     return sendError(outgoing, error instanceof SkeinError ? error : failure('internal', messageOf(error)))
   }
 }
 
 function pull(space: AvailableSpace, token: string, message: Uint8Array, outgoing: Outgoing): void {
-  let hasBegun = false
+  let hasSentHeaders = false
   const stream: DeviceStream = space.devices.pull(token, message, {
-    heard(news) {
-      const json = new JsonWriter('DevicePullResponse', news).next(Number.POSITIVE_INFINITY)
+    onMessage(update) {
+      const json = new JsonWriter('DevicePullResponse', update).next(Number.POSITIVE_INFINITY)
       if (!json.ok) return
-      if (!hasBegun) outgoing.writeHead(200, JSON_TYPE)
-      hasBegun = true
+      if (!hasSentHeaders) outgoing.writeHead(200, JSON_TYPE)
+      hasSentHeaders = true
       if (!outgoing.write(`{"result":${json.value}}\n`)) stream.pause()
     },
-    ended(why) {
-      const { http, grpc, text } = publicError(why)
+    onEnd(cause) {
+      const { http, grpc, text } = publicError(cause)
       const line = `{"error":{"grpc_code":${grpc},"http_code":${http},"message":${text}}}`
-      if (!hasBegun) end(outgoing, http, JSON_TYPE, line)
-      else outgoing.end(why === undefined ? '' : line)
+      if (!hasSentHeaders) end(outgoing, http, JSON_TYPE, line)
+      else outgoing.end(cause === undefined ? '' : line)
     },
   })
   outgoing.on('drain', () => stream.resume())
@@ -205,27 +205,27 @@ function readBody(request: DeviceRequest, incoming: DeviceRequest, done: (json: 
   const { body } = request
   if (body !== undefined && body !== null)
     return done(typeof body === 'string' || body instanceof Uint8Array ? textOf([body]) : JSON.stringify(body))
-  const parts: Uint8Array[] = []
+  const chunks: Uint8Array[] = []
   let size = 0
-  incoming.on?.('data', (part: Uint8Array) => {
-    size += part.length
-    if (size <= MAX_BODY_BYTES) parts.push(part)
+  incoming.on?.('data', (chunk: Uint8Array) => {
+    size += chunk.length
+    if (size <= MAX_BODY_BYTES) chunks.push(chunk)
   })
-  incoming.on?.('end', () => done(size > MAX_BODY_BYTES ? undefined : textOf(parts)))
+  incoming.on?.('end', () => done(size > MAX_BODY_BYTES ? undefined : textOf(chunks)))
   return undefined
 }
 
-function textOf(parts: readonly (Uint8Array | string)[]): string {
+function textOf(chunks: readonly (Uint8Array | string)[]): string {
   const decoder = new TextDecoder()
-  return parts.map((part) => (typeof part === 'string' ? part : decoder.decode(part, { stream: true }))).join('')
+  return chunks.map((chunk) => (typeof chunk === 'string' ? chunk : decoder.decode(chunk, { stream: true }))).join('')
 }
 
-function sendError(outgoing: Outgoing, why: Pick<Failure, 'code' | 'message' | 'details'>): void {
-  const { http, grpc, text } = publicError(why)
+function sendError(outgoing: Outgoing, cause: Pick<Failure, 'code' | 'message' | 'details'>): void {
+  const { http, grpc, text } = publicError(cause)
   end(outgoing, http, JSON_TYPE, `{"error":${text},"message":${text},"code":${grpc}}`)
 }
 
-const answer = (outgoing: Outgoing, status: number, text: string): void => end(outgoing, status, TEXT_TYPE, text)
+const respond = (outgoing: Outgoing, status: number, text: string): void => end(outgoing, status, TEXT_TYPE, text)
 
 function end(outgoing: Outgoing, status: number, fields: Readonly<Record<string, string>>, text = ''): void {
   outgoing.writeHead(status, { ...fields })

@@ -1,14 +1,14 @@
 /** Request batching: calls made while a request is in flight share the next one. A lone call is not delayed. */
 
 /** Batches calls to `run`, which returns one result per item, in order. If it rejects, so does the whole batch. */
-export function createBatcher<Item, Answer>(
-  run: (items: readonly Item[]) => Promise<readonly Answer[]>,
+export function createBatcher<Item, Output>(
+  run: (items: readonly Item[]) => Promise<readonly Output[]>,
   maxItems: number,
-): (item: Item) => Promise<Answer> {
+): (item: Item) => Promise<Output> {
   type Call = {
     readonly item: Item
-    readonly resolve: (answer: Answer) => void
-    readonly reject: (why: unknown) => void
+    readonly resolve: (result: Output) => void
+    readonly reject: (error: unknown) => void
   }
   const waiting: Call[] = []
   let isRunning = false
@@ -21,8 +21,8 @@ export function createBatcher<Item, Answer>(
     while (waiting.length > 0) {
       const calls = waiting.splice(0, maxItems)
       try {
-        const answers = await run(calls.map(({ item }) => item))
-        for (const [i, { resolve }] of calls.entries()) resolve(answers[i] as Answer)
+        const results = await run(calls.map(({ item }) => item))
+        for (const [i, { resolve }] of calls.entries()) resolve(results[i] as Output)
       } catch (error) {
         for (const { reject } of calls) reject(error)
       }
@@ -31,7 +31,7 @@ export function createBatcher<Item, Answer>(
   }
 
   return async (item) =>
-    new Promise<Answer>((resolve, reject) => {
+    new Promise<Output>((resolve, reject) => {
       waiting.push({ item, resolve, reject })
       void runAll()
     })

@@ -86,17 +86,17 @@ function sizeOf(request: RequestOp): number {
   if (request.type !== 'txn') return 0
   const { compare, success, failure: otherwise } = request.txn
   const compared = compare.reduce((sum, { key }) => sum + key.length, 0)
-  return [...success, ...otherwise].reduce((sum, one) => sum + sizeOf(one), compared)
+  return [...success, ...otherwise].reduce((sum, item) => sum + sizeOf(item), compared)
 }
 
 function withProgress(error: unknown, done: number, next: number): unknown {
   if (!(error instanceof SkeinError)) return error
   const isUnknown = error.code === 'outcome-unknown' || error.code === 'timed-out'
-  const maybe = isUnknown ? done + next : done
+  const uncertainty = isUnknown ? done + next : done
   const message = `${messageOf(error)} (the first ${done} operations are done${isUnknown ? `, and perhaps the next ${next}` : ''})`
   const { retryable, hint, details } = error
   return new SkeinError(
-    { ...failure(error.code, message, { ...details, done, maybe }), retryable, hint },
+    { ...failure(error.code, message, { ...details, done, maybe: uncertainty }), retryable, hint },
     { cause: error },
   )
 }

@@ -22,7 +22,7 @@ type MergedCall = {
   /** The keys that the operation may change. A transaction may change a key only once. */
   readonly keys: readonly string[]
   readonly resolve: (done: { readonly result: unknown; readonly revision: number }) => void
-  readonly reject: (why: unknown) => void
+  readonly reject: (error: unknown) => void
 }
 
 const MAX_CALLS_PER_TXN = 32
@@ -66,8 +66,8 @@ export function mergeCalls({ clock, warn }: Pick<World, 'clock' | 'warn'>, { txn
  * Returns a client's coalescing `read` and `write`. For other clients, such as test doubles, each call is sent alone.
  */
 export function merged({ txn }: Pick<KeyCalls, 'txn'>): Merging {
-  const alone: Merged = async (operation) => commitAlone(txn, operation)
-  return (txn as { readonly [MERGING]?: Merging })[MERGING] ?? { write: alone, read: alone }
+  const runAlone: Merged = async (operation) => commitAlone(txn, operation)
+  return (txn as { readonly [MERGING]?: Merging })[MERGING] ?? { write: runAlone, read: runAlone }
 }
 
 function createMerged(clock: World['clock'], txn: KeyCalls['txn']): Merged {
@@ -77,8 +77,8 @@ function createMerged(clock: World['clock'], txn: KeyCalls['txn']): Merged {
 
   const begin = (): void => {
     while (waiting.length >= MAX_CALLS_PER_TXN || (waiting.length > 0 && inFlight < MAX_IN_FLIGHT)) {
-      const { chosen, left } = choose(waiting)
-      waiting = left
+      const { chosen, left: deferred } = selectBatch(waiting)
+      waiting = deferred
       inFlight++
       let timer: Timer | undefined
       const end = (): void => {
@@ -95,7 +95,7 @@ function createMerged(clock: World['clock'], txn: KeyCalls['txn']): Merged {
   return async (operation) =>
     new Promise((resolve, reject) => {
       const keys: string[] = []
-      const sizeBytes = weigh(operation.request, keys)
+      const sizeBytes = requestBytes(operation.request, keys)
       waiting.push({ operation, sizeBytes, keys, resolve: resolve as MergedCall['resolve'], reject })
       if (isFlushScheduled) return
       isFlushScheduled = true
@@ -108,29 +108,29 @@ function createMerged(clock: World['clock'], txn: KeyCalls['txn']): Merged {
 }
 
 /** Picks the calls for the next transaction. Later writes to the same key are deferred, in order. */
-function choose(waiting: readonly MergedCall[]): {
+function selectBatch(waiting: readonly MergedCall[]): {
   readonly chosen: readonly MergedCall[]
   readonly left: MergedCall[]
 } {
   const chosen: MergedCall[] = []
-  const left: MergedCall[] = []
+  const deferred: MergedCall[] = []
   const changed = new Set<string>()
   let sizeBytes = 0
-  for (const part of waiting) {
+  for (const call of waiting) {
     const isFull =
-      chosen.length === MAX_CALLS_PER_TXN || (chosen.length > 0 && sizeBytes + part.sizeBytes > MAX_TXN_BYTES)
-    if (isFull || part.keys.some((key) => changed.has(key))) left.push(part)
+      chosen.length === MAX_CALLS_PER_TXN || (chosen.length > 0 && sizeBytes + call.sizeBytes > MAX_TXN_BYTES)
+    if (isFull || call.keys.some((key) => changed.has(key))) deferred.push(call)
     else {
-      chosen.push(part)
-      sizeBytes += part.sizeBytes
+      chosen.push(call)
+      sizeBytes += call.sizeBytes
     }
-    for (const key of part.keys) changed.add(key)
+    for (const key of call.keys) changed.add(key)
   }
-  return { chosen, left }
+  return { chosen, left: deferred }
 }
 
 /** Returns the size of an operation's writes, and appends the written keys to `keys`. */
-function weigh(request: RequestOp, keys: string[]): number {
+function requestBytes(request: RequestOp, keys: string[]): number {
   switch (request.type) {
     case 'put':
       keys.push(latin1(request.put.key))
@@ -139,7 +139,7 @@ function weigh(request: RequestOp, keys: string[]): number {
       keys.push(latin1(request.deleteRange.key))
       return OPERATION_BYTES + request.deleteRange.key.length
     case 'txn':
-      return [...request.txn.success, ...request.txn.failure].reduce((sum, one) => sum + weigh(one, keys), 0)
+      return [...request.txn.success, ...request.txn.failure].reduce((sum, item) => sum + requestBytes(item, keys), 0)
     case 'enqueue':
       return request.enqueue.jobs.reduce((sum, job) => sum + job.length, OPERATION_BYTES)
     case 'none':
@@ -160,7 +160,7 @@ function weigh(request: RequestOp, keys: string[]): number {
 export function keysIfMergeable(requests: readonly RequestOp[]): readonly string[] | undefined {
   if (!requests.every(onlyWrites)) return undefined
   const keys: string[] = []
-  for (const request of requests) weigh(request, keys)
+  for (const request of requests) requestBytes(request, keys)
   return keys
 }
 
@@ -186,7 +186,7 @@ async function commit(txn: KeyCalls['txn'], parts: readonly MergedCall[]): Promi
       }
     }
   } catch (error) {
-    await Promise.all(parts.map(async (part) => (isTxnRejection(error) ? commit(txn, [part]) : part.reject(error))))
+    await Promise.all(parts.map(async (call) => (isTxnRejection(error) ? commit(txn, [call]) : call.reject(error))))
   }
 }
 

@@ -28,10 +28,12 @@ export interface Entry<T> {
   readonly valueSizeBytes?: number
 }
 
-type Shown = { readonly [Field in 'key' | 'value' | 'createRevision' | 'modRevision' | 'version' | 'lease']?: unknown }
+type EntryFields = {
+  readonly [Field in 'key' | 'value' | 'createRevision' | 'modRevision' | 'version' | 'lease']?: unknown
+}
 
 /** An entry's fields for logs and JSON. Omits the value of a deletion (version 0): a codec may fail on empty bytes. */
-function shown(entry: Entry<unknown>, valueOf: (entry: Entry<unknown>) => unknown): Shown {
+function displayFields(entry: Entry<unknown>, valueOf: (entry: Entry<unknown>) => unknown): EntryFields {
   const { key, createRevision, modRevision, version, lease } = entry
   return { key, ...(version > 0 && { value: valueOf(entry) }), createRevision, modRevision, version, lease }
 }
@@ -44,12 +46,12 @@ const DISPLAY_METHODS: PropertyDescriptorMap = {
   toJSON: {
     value(this: Entry<unknown>) {
       const inJson = ({ value }: Entry<unknown>): unknown => (value instanceof Uint8Array ? btoa(latin1(value)) : value)
-      return { ...shown(this, inJson), lease: String(this.lease) }
+      return { ...displayFields(this, inJson), lease: String(this.lease) }
     },
   },
   [Symbol.for('nodejs.util.inspect.custom')]: {
     value(this: Entry<unknown>) {
-      return shown(this, (entry) => {
+      return displayFields(this, (entry) => {
         try {
           return entry.value
         } catch (error) {

@@ -6,7 +6,7 @@ import { createCalls, type ClientOptions } from '../rpc/index.ts'
 import { inSpace } from '../spaces.ts'
 
 /** More than any quota: only for writes that do not fit does a server work out what compaction would free. */
-const UNFITTING_BYTES = 2 ** 48
+const OVERSIZED_BYTES = 2 ** 48
 
 /**
  * Resolves with what the quota leaves once the history is compacted, as it would be under pressure. Undefined if the
@@ -17,15 +17,15 @@ export async function freeQuotaBytes(
   options: ClientOptions,
   { space, key }: { readonly space: string | undefined; readonly key: string },
 ): Promise<number | undefined> {
-  const inOwn = space === undefined ? options : { ...options, metadata: inSpace(options.metadata, space) }
-  const { call, asker, direct } = createCalls(world, inOwn)
+  const spaceOptions = space === undefined ? options : { ...options, metadata: inSpace(options.metadata, space) }
+  const { call, invoker: asker, direct } = createCalls(world, spaceOptions)
   const keys = key === '' ? {} : { key }
   try {
     const { newestRevision } = await readBounds(call, keys)
-    const question = { addedBytes: UNFITTING_BYTES, pinnedRevision: newestRevision }
-    const { neededBytes, quotaBytes } = await forecastQuota(call, keys, question)
+    const request = { addedBytes: OVERSIZED_BYTES, pinnedRevision: newestRevision }
+    const { neededBytes, quotaBytes } = await forecastQuota(call, keys, request)
     if (neededBytes === 0) return undefined
-    return quotaBytes === 0 ? Number.POSITIVE_INFINITY : quotaBytes - (neededBytes - UNFITTING_BYTES)
+    return quotaBytes === 0 ? Number.POSITIVE_INFINITY : quotaBytes - (neededBytes - OVERSIZED_BYTES)
   } catch (error) {
     if (error instanceof SkeinError && ['permission-denied', 'unimplemented'].includes(error.code)) return undefined
     throw error

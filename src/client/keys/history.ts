@@ -101,9 +101,9 @@ export async function readBounds(
 export async function forecastQuota(
   call: Call,
   options: HistoryOptions,
-  question: Required<Pick<HistoryRequest, 'addedBytes' | 'pinnedRevision'>>,
+  request: Required<Pick<HistoryRequest, 'addedBytes' | 'pinnedRevision'>>,
 ): Promise<{ readonly neededBytes: number; readonly quotaBytes: number }> {
-  const page = await readPage(call, { ...firstRequest(options), ...question, boundsOnly: true }, options)
+  const page = await readPage(call, { ...firstRequest(options), ...request, boundsOnly: true }, options)
   return { neededBytes: page.neededBytes ?? 0, quotaBytes: page.quotaBytes ?? 0 }
 }
 

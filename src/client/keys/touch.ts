@@ -10,12 +10,12 @@ import { merged } from './coalescing.ts'
 import { expected, type Operation } from './transaction.ts'
 
 /** The lease caches behind keys with a TTL. */
-export type KeyLeases = { readonly ttlLeases: TtlLeases; readonly othersLeases: ForeignLeases }
+export type KeyLeases = { readonly ttlLeases: TtlLeases; readonly foreignLeases: ForeignLeases }
 
 /** Attaches the key to the current lease for this TTL, unless its lease lasts as long. False if the key is missing. */
 export async function touch(
   client: KeyCalls,
-  { ttlLeases, othersLeases }: KeyLeases,
+  { ttlLeases, foreignLeases }: KeyLeases,
   key: Uint8Array,
   ttlSeconds: number,
   options?: TouchOptions,
@@ -25,11 +25,11 @@ export async function touch(
   const found = isKnown ? known : await find(client, key, options)
   if (found === undefined) return false
   return ttlLeases.withLease(ttlSeconds, async (lease) => {
-    if (found.lease === lease.id || (await othersLeases.coversTtl(found.lease, lease, ttlSeconds))) return true
+    if (found.lease === lease.id || (await foreignLeases.coversTtl(found.lease, lease, ttlSeconds))) return true
     const put = { ...PUT_DEFAULTS, key, ignoreValue: true, lease: lease.id }
-    const isThere = { result: COMPARE_RESULT.greater, target: COMPARE_TARGET.version, key, rangeEnd: EMPTY }
+    const exists = { result: COMPARE_RESULT.greater, target: COMPARE_TARGET.version, key, rangeEnd: EMPTY }
     const operand = { type: 'version', revision: 0 } as const
-    const request = { compare: [{ ...isThere, operand }], success: [{ type: 'put', put }] as const, failure: [] }
+    const request = { compare: [{ ...exists, operand }], success: [{ type: 'put', put }] as const, failure: [] }
     return (await client.txn(request, options)).succeeded
   })
 }

@@ -123,7 +123,7 @@ function transactionOf(host: TransactionHost, steps: Steps, onUse: () => void): 
     if (isExtended && !isExtensionUsed) warnOnce('discardedStep')
     onUse()
   }
-  const made: Transaction<readonly unknown[], readonly unknown[]> = {
+  const transaction: Transaction<readonly unknown[], readonly unknown[]> = {
     if: (...more) => extend({ compare: [...steps.compare, ...more] }),
     do(...done) {
       if (dropsAny(steps.done, done)) warnOnce('secondDo')
@@ -143,7 +143,7 @@ function transactionOf(host: TransactionHost, steps: Steps, onUse: () => void): 
       return { ...read(response), revision: response.header?.revision ?? 0 }
     },
   }
-  return made
+  return transaction
 }
 
 function dropsAny(before: readonly Operation<unknown>[], after: readonly Operation<unknown>[]): boolean {
@@ -190,8 +190,8 @@ export function expected<Kind extends ResponseOp['type']>(
   kind: Kind,
 ): Extract<ResponseOp, { readonly type: Kind }> {
   if (response?.type === kind) return response as Extract<ResponseOp, { readonly type: Kind }>
-  const got = response === undefined ? 'nothing' : response.type
-  throw new SkeinError(failure('protocol-error', `the server answered with ${got} to an operation ${kind}`))
+  const actual = response === undefined ? 'nothing' : response.type
+  throw new SkeinError(failure('protocol-error', `the server answered with ${actual} to an operation ${kind}`))
 }
 
 /** Builds compares between a property of a key and an operand. */

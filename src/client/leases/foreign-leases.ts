@@ -22,21 +22,21 @@ export function createForeignLeases(
   { leaseTimeToLive }: Pick<LeaseCalls, 'leaseTimeToLive'>,
   clock: Pick<Clock, 'monotonicMs'>,
 ): ForeignLeases {
-  const known = new Map<bigint, Promise<ForeignLeaseTimes>>()
+  const cache = new Map<bigint, Promise<ForeignLeaseTimes>>()
 
-  const ask = async (id: bigint): Promise<ForeignLeaseTimes> => {
-    const askedMs = clock.monotonicMs()
+  const fetchTimes = async (id: bigint): Promise<ForeignLeaseTimes> => {
+    const requestedMs = clock.monotonicMs()
     const times = await leaseTimeToLive(id)
-    return times && { grantedSeconds: times.grantedSeconds, endMs: askedMs + times.ttlSeconds * 1_000 }
+    return times && { grantedSeconds: times.grantedSeconds, endMs: requestedMs + times.ttlSeconds * 1_000 }
   }
   const find = async (id: bigint): Promise<ForeignLeaseTimes> => {
-    const before = known.get(id)
+    const before = cache.get(id)
     if (before !== undefined) return before
-    if (known.size >= MAX_CACHED) known.clear()
-    const asking = ask(id).catch(() => undefined)
-    known.set(id, asking)
-    const found = await asking
-    if (found === undefined) known.delete(id)
+    if (cache.size >= MAX_CACHED) cache.clear()
+    const pending = fetchTimes(id).catch(() => undefined)
+    cache.set(id, pending)
+    const found = await pending
+    if (found === undefined) cache.delete(id)
     return found
   }
   return {

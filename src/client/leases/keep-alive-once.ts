@@ -13,7 +13,7 @@ const ASSUMED_TTL_MS = 3_000
 type Caller = { readonly sinceMs: number; readonly settle: (result: number | SkeinError) => void }
 
 /** When the keep-alive was sent and the renewed TTL, or why the lease is lost. */
-export type Renewed = { readonly askedMs: number; readonly ttlMs: number } | Failure
+export type Renewed = { readonly requestedMs: number; readonly ttlMs: number } | Failure
 
 export interface LeaseRenewals {
   /** Renews a lease once and resolves with its TTL in seconds. */
@@ -29,29 +29,29 @@ export function createLeaseRenewals(
 ): LeaseRenewals {
   const open = new Map<bigint, Set<Caller>>()
 
-  const ask = (id: bigint, clusterId: bigint, callers: Set<Caller>): void => {
-    const known: TrackedLease = {
+  const sendKeepAlive = (id: bigint, clusterId: bigint, callers: Set<Caller>): void => {
+    const existing: TrackedLease = {
       id,
       clusterId,
       ttlMs: ASSUMED_TTL_MS,
-      askedMs: undefined,
-      isKept: true,
+      requestedMs: undefined,
+      isKeptAlive: true,
       // No deadline for the renewal itself: each caller has its own timeout.
       dueMs: clock.monotonicMs(),
       validUntilMs: Number.POSITIVE_INFINITY,
-      lose(why) {
+      lose(error) {
         open.delete(id)
-        onRenewed(id, why)
-        for (const caller of callers) caller.settle(new SkeinError(why))
+        onRenewed(id, error)
+        for (const caller of callers) caller.settle(new SkeinError(error))
       },
-      onRenewed(askedMs) {
-        const { ttlMs } = known
-        onRenewed(id, { askedMs, ttlMs })
-        for (const caller of callers) if (caller.sinceMs <= askedMs) caller.settle(ttlMs / 1_000)
-        if (callers.size > 0) ask(id, clusterId, callers)
+      onRenewed(requestedMs) {
+        const { ttlMs } = existing
+        onRenewed(id, { requestedMs, ttlMs })
+        for (const caller of callers) if (caller.sinceMs <= requestedMs) caller.settle(ttlMs / 1_000)
+        if (callers.size > 0) sendKeepAlive(id, clusterId, callers)
       },
     }
-    stream.add(known)
+    stream.add(existing)
   }
 
   const leave = (id: bigint, callers: Set<Caller>, caller: Caller): void => {
@@ -65,7 +65,7 @@ export function createLeaseRenewals(
       new Promise((resolve, reject) => {
         if (options?.signal?.aborted === true) return reject(cancelled('renewing the lease', options.signal))
         const callers = open.get(id) ?? new Set<Caller>()
-        const late = failure('timed-out', `no server renewed lease ${id.toString(16)} in time`)
+        const timeoutError = failure('timed-out', `no server renewed lease ${id.toString(16)} in time`)
         let timer: Timer | undefined
         const caller: Caller = {
           sinceMs: clock.monotonicMs(),
@@ -80,11 +80,11 @@ export function createLeaseRenewals(
         const unsubscribe = signals.on(options?.signal, () =>
           caller.settle(cancelled('renewing the lease', options?.signal)),
         )
-        timer = clock.setTimer(options?.timeoutMs ?? TIMEOUT_MS, () => caller.settle(new SkeinError(late)))
+        timer = clock.setTimer(options?.timeoutMs ?? TIMEOUT_MS, () => caller.settle(new SkeinError(timeoutError)))
         callers.add(caller)
         if (open.has(id)) return undefined
         open.set(id, callers)
-        return ask(id, clusterId, callers)
+        return sendKeepAlive(id, clusterId, callers)
       }),
   }
 }

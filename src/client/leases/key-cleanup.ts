@@ -23,9 +23,9 @@ export function createKeyCleanup(world: ClientEnvironment): KeyCleanup {
       const name = latin1(key)
       const scope = createScope(world, 'deleting a waiter’s key', {})
       scope.abortOnLeaseLoss(lease)
-      await new Promise<void>((tried) => {
+      await new Promise<void>((attempt) => {
         const left = scope
-          .retry(async () => giveUp().finally(tried))
+          .retry(async () => giveUp().finally(attempt))
           .catch(() => undefined)
           .finally(() => {
             scope.end()
@@ -38,8 +38,8 @@ export function createKeyCleanup(world: ClientEnvironment): KeyCleanup {
       const leaving = open.get(latin1(key))
       if (leaving === undefined || signal.aborted) return
       await new Promise<void>((resolve) => {
-        const off = world.signals.on(signal, resolve)
-        void leaving.then(resolve).finally(off)
+        const unsubscribe = world.signals.on(signal, resolve)
+        void leaving.then(resolve).finally(unsubscribe)
       })
     },
   }

@@ -24,29 +24,34 @@ export interface LeasePool {
   keep(ttlSeconds: number, lease: Lease): void
 }
 
-type Spare = { readonly ttlSeconds: number; readonly lease: Lease; readonly timer: Timer; readonly off: () => void }
+type PooledLease = {
+  readonly ttlSeconds: number
+  readonly lease: Lease
+  readonly timer: Timer
+  readonly unsubscribe: () => void
+}
 
 export function createLeasePool({ clock, signals }: Pick<ClientEnvironment, 'clock' | 'signals'>): LeasePool {
-  const spares = new Set<Spare>()
+  const pool = new Set<PooledLease>()
 
-  const remove = (spare: Spare): void => {
-    spares.delete(spare)
-    spare.timer.cancel()
-    spare.off()
+  const remove = (pooled: PooledLease): void => {
+    pool.delete(pooled)
+    pooled.timer.cancel()
+    pooled.unsubscribe()
   }
   const end = (lease: Lease): void => {
     lease.stopKeepAlive()
     // If the revocation fails, the lease simply expires.
     void lease.revoke().catch(() => undefined)
   }
-  const wants = (ttlSeconds: number): boolean => spares.size < MAX_POOLED && ttlSeconds <= MAX_TTL_SECONDS
+  const wants = (ttlSeconds: number): boolean => pool.size < MAX_POOLED && ttlSeconds <= MAX_TTL_SECONDS
 
   return {
     take(ttlSeconds) {
-      for (const spare of Array.from(spares)) {
-        if (spare.ttlSeconds !== ttlSeconds) continue
-        remove(spare)
-        const { lease } = spare
+      for (const pooled of Array.from(pool)) {
+        if (pooled.ttlSeconds !== ttlSeconds) continue
+        remove(pooled)
+        const { lease } = pooled
         if (lease.remainingMs() >= MIN_REMAINING_FRACTION * lease.ttlSeconds * 1_000) return lease
         end(lease)
       }
@@ -56,17 +61,17 @@ export function createLeasePool({ clock, signals }: Pick<ClientEnvironment, 'clo
     keep(ttlSeconds, lease) {
       if (lease.signal.aborted) return
       if (!wants(ttlSeconds)) return end(lease)
-      const spare: Spare = {
+      const pooled: PooledLease = {
         ttlSeconds,
         lease,
         timer: clock.setTimer(IDLE_TIMEOUT_MS, () => {
-          remove(spare)
+          remove(pooled)
           end(lease)
         }),
         // Closing the client aborts the lease's signal. Cancel its idle timer then, so that the process can exit.
-        off: signals.on(lease.signal, () => remove(spare)),
+        unsubscribe: signals.on(lease.signal, () => remove(pooled)),
       }
-      spares.add(spare)
+      pool.add(pooled)
     },
   }
 }

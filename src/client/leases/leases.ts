@@ -39,22 +39,22 @@ export function createLeases(
   const stream = createLeaseStream(servers)
   const renewing = createLeaseStream(servers)
   const renewals = createLeaseRenewals(world, signals, renewing, (id, renewed) => {
-    if ('askedMs' in renewed) stream.confirm(id, renewed.askedMs, renewed.ttlMs)
+    if ('requestedMs' in renewed) stream.confirm(id, renewed.requestedMs, renewed.ttlMs)
     else if (LEASE_LOST_CODES.has(renewed.code)) stream.fail(id, renewed)
   })
 
   /** Creates the public `Lease` and registers it with the keep-alive stream. */
   const held = (
-    about: Pick<TrackedLease, 'id' | 'clusterId' | 'ttlMs' | 'validUntilMs' | 'dueMs' | 'isKept'>,
+    about: Pick<TrackedLease, 'id' | 'clusterId' | 'ttlMs' | 'validUntilMs' | 'dueMs' | 'isKeptAlive'>,
   ): Lease => {
     const { id } = about
     const controller = new AbortController()
-    const lose = (why: Failure): void => {
-      if (!controller.signal.aborted) controller.abort(new SkeinError(why))
+    const lose = (cause: Failure): void => {
+      if (!controller.signal.aborted) controller.abort(new SkeinError(cause))
     }
-    const known: TrackedLease = { ...about, askedMs: undefined, lose }
+    const known: TrackedLease = { ...about, requestedMs: undefined, lose }
     const stopKeepAlive = (): void => {
-      known.isKept = false
+      known.isKeptAlive = false
     }
     stream.add(known)
     return {
@@ -72,7 +72,7 @@ export function createLeases(
       stopKeepAlive,
       letGo: stopKeepAlive,
       async revoke(options) {
-        known.isKept = false
+        known.isKeptAlive = false
         try {
           await calls.revokeLease(id, options)
         } catch (error) {
@@ -110,7 +110,7 @@ export function createLeases(
       id: options?.id ?? 0n,
       ...(holder !== undefined && { name: holder }),
     })
-    const askedMs = world.clock.monotonicMs()
+    const requestedMs = world.clock.monotonicMs()
     const granted = await call(
       { path: `${SERVICE}/LeaseGrant`, message, writes: true, decode: LEASE_GRANT_RESPONSE.decode },
       options,
@@ -120,10 +120,10 @@ export function createLeases(
     return held({
       id: granted.id,
       clusterId: granted.header?.clusterId ?? 0n,
-      isKept: options?.keepAlive ?? true,
+      isKeptAlive: options?.keepAlive ?? true,
       ttlMs,
-      validUntilMs: askedMs + ttlMs,
-      dueMs: askedMs + ttlMs / 3,
+      validUntilMs: requestedMs + ttlMs,
+      dueMs: requestedMs + ttlMs / 3,
     })
   }
 
@@ -135,17 +135,17 @@ export function createLeases(
           throw new SkeinError(failure('invalid-request', `this client holds lease ${id.toString(16)} already`))
       }
       notHeld()
-      const askedMs = world.clock.monotonicMs()
+      const requestedMs = world.clock.monotonicMs()
       const { header, ttl, grantedTtl } = await timesOf(id, options)
       if (ttl < 0) throw new SkeinError(failure('lease-not-found', `there is no lease ${id.toString(16)}`))
       notHeld()
       return held({
         id,
         clusterId: header?.clusterId ?? 0n,
-        isKept: true,
+        isKeptAlive: true,
         ttlMs: grantedTtl * 1_000,
-        validUntilMs: askedMs + ttl * 1_000,
-        dueMs: askedMs,
+        validUntilMs: requestedMs + ttl * 1_000,
+        dueMs: requestedMs,
       })
     },
     renewLease: async (id, options) => renewals.renew(id, 0n, options),
@@ -170,9 +170,9 @@ export function createLeases(
     },
   }
   const close = (): void => {
-    const why = failure('connection-lost', 'the client was closed')
-    stream.close(why)
-    renewing.close(why)
+    const cause = failure('connection-lost', 'the client was closed')
+    stream.close(cause)
+    renewing.close(cause)
   }
   const pinHistory: PinHistory = async ({ lease: id, revision }, options) =>
     grant(PIN_TTL_SECONDS, pinName(revision), { ...options, id }).catch(async (error: unknown) => {

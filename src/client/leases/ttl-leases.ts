@@ -39,7 +39,7 @@ export function checkTtl(ttlSeconds: number): void {
 
 export function createTtlLeases(grantLease: LeaseCalls['grantLease']): TtlLeases {
   const leases = new Map<number, Promise<Lease>>()
-  const isEnough = (lease: Lease, ttlSeconds: number): boolean => lease.remainingMs() >= ttlSeconds * 1_000
+  const coversTtl = (lease: Lease, ttlSeconds: number): boolean => lease.remainingMs() >= ttlSeconds * 1_000
 
   const grant = (ttlSeconds: number): Promise<Lease> => {
     const granting = grantLease(Math.ceil(ttlSeconds * TTL_MARGIN) + 1, { keepAlive: false })
@@ -50,11 +50,11 @@ export function createTtlLeases(grantLease: LeaseCalls['grantLease']): TtlLeases
   }
   const leaseFor = async (ttlSeconds: number): Promise<Lease> => {
     checkTtl(ttlSeconds)
-    const known = await (leases.get(ttlSeconds) ?? grant(ttlSeconds))
+    const cached = await (leases.get(ttlSeconds) ?? grant(ttlSeconds))
     // Use the shared lease if it has enough time left. If not, a concurrent call may already have granted a new one.
-    if (isEnough(known, ttlSeconds)) return known
+    if (coversTtl(cached, ttlSeconds)) return cached
     const latest = await leases.get(ttlSeconds)
-    return latest !== undefined && isEnough(latest, ttlSeconds) ? latest : grant(ttlSeconds)
+    return latest !== undefined && coversTtl(latest, ttlSeconds) ? latest : grant(ttlSeconds)
   }
   const withLeases: TtlLeases['withLeases'] = async (ttls, put) => {
     const obtain = async (): Promise<ReadonlyMap<number, Lease>> =>

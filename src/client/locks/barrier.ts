@@ -86,7 +86,7 @@ export interface DoubleBarrier {
 }
 
 export function createDoubleBarrier(
-  { world, client, leaving }: CoordinationHost,
+  { world, client, keyCleanup: leaving }: CoordinationHost,
   name: Bytes,
   parties: number,
 ): DoubleBarrier {
@@ -96,22 +96,24 @@ export function createDoubleBarrier(
   const waiters = concatBytes([all, utf8('waiters/')])
   const ready = concatBytes([all, utf8('ready')])
   const everything = prefixInterval(all)
-  const line = waitQueueRange(waiters)
+  const waiterRange = waitQueueRange(waiters)
 
   const countWaiters = async (signal: AbortSignal): Promise<{ count: number; isReady: boolean; revision: number }> => {
     let isReady = false
-    const { places, revision } = await readWaiters([waiters], async (ranges) => {
-      const asked = [...ranges, { ...RANGE_DEFAULTS, key: ready, countOnly: true }]
-      const answer = await readRanges(client, asked, { signal })
-      isReady = (answer.found.at(-1)?.count ?? 0) > 0
-      return answer
+    const { waiters: places, revision } = await readWaiters([waiters], async (ranges) => {
+      const requests = [...ranges, { ...RANGE_DEFAULTS, key: ready, countOnly: true }]
+      const response = await readRanges(client, requests, { signal })
+      isReady = (response.found.at(-1)?.count ?? 0) > 0
+      return response
     })
     return { count: places.length, isReady, revision }
   }
 
   /** Whether any party that entered at or before revision `until` has not left yet. */
   const isAnyLeft = async (until: number, signal: AbortSignal): Promise<{ isAny: boolean; revision: number }> => {
-    const { places, revision } = await readWaiters([waiters], async (ranges) => readRanges(client, ranges, { signal }))
+    const { waiters: places, revision } = await readWaiters([waiters], async (ranges) =>
+      readRanges(client, ranges, { signal }),
+    )
     return { isAny: places.some(({ createRevision }) => createRevision <= until), revision }
   }
 
@@ -122,51 +124,51 @@ export function createDoubleBarrier(
 
   /** Deletes a stale `ready` key left by crashed parties, which would open the double barrier's next round at once. */
   const clean = async (signal: AbortSignal): Promise<void> => {
-    const compare = [absent(line.key, line.rangeEnd)]
+    const compare = [absent(waiterRange.key, waiterRange.rangeEnd)]
     await client.txn({ compare, success: [remove(ready)], failure: [] }, { signal })
   }
 
   /**
    * Opens the barrier by creating its `ready` key, only while this party's key exists, so the last to leave deletes it.
    */
-  const begin = async (place: WaiterKey, signal: AbortSignal): Promise<void> => {
+  const begin = async (waiter: WaiterKey, signal: AbortSignal): Promise<void> => {
     const success: readonly RequestOp[] = [{ type: 'put', put: { ...PUT_DEFAULTS, key: ready } }]
-    const { succeeded } = await client.txn({ compare: [stillExists(place).compare], success, failure: [] }, { signal })
+    const { succeeded } = await client.txn({ compare: [stillExists(waiter).compare], success, failure: [] }, { signal })
     if (!succeeded)
       throw new SkeinError(failure('lease-lost', 'the place at the barrier is gone, and its lease with it'))
   }
 
   /** Deletes this party's waiter key. The last party also deletes the `ready` key, to reset the barrier. */
   const withdraw = async (key: Uint8Array): Promise<void> => {
-    const others = [absent(line.key, key), absent(keyAfter(key), line.rangeEnd)]
+    const others = [absent(waiterRange.key, key), absent(keyAfter(key), waiterRange.rangeEnd)]
     await client.txn({ compare: others, success: [remove(key), remove(ready)], failure: [remove(key)] })
   }
 
   return {
     async enter(options = {}) {
       const what = `entering the double barrier ${text(all)}`
-      const { scope, ground } = await startHold(world, client, what, options)
-      const key = waiterKey(waiters, ground.lease.id)
-      const goAway = async (): Promise<void> => {
+      const { scope, holderLease } = await startHold(world, client, what, options)
+      const key = waiterKey(waiters, holderLease.lease.id)
+      const leaveBarrier = async (): Promise<void> => {
         // Always delete this party's waiter key: it may exist even if the response to its creation was lost.
-        await leaving.leave(key, ground.lease, async () => withdraw(key))
-        await ground.giveBack()
+        await leaving.leave(key, holderLease.lease, async () => withdraw(key))
+        await holderLease.release()
       }
       try {
         await leaving.awaitDeletion(key, scope.signal)
         await scope.retry(async () => clean(scope.signal))
-        const place = await enter(client, { key, value: EMPTY }, ground, scope.signal)
+        const waiter = await enter(client, { key, value: EMPTY }, holderLease, scope.signal)
         for (;;) {
           const { count, isReady, revision } = await scope.retry(() => countWaiters(scope.signal))
           if (isReady) break
-          if (count >= parties) await begin(place, scope.signal)
+          if (count >= parties) await begin(waiter, scope.signal)
           else await nextChange(client, everything, revision, scope.signal)
         }
       } catch (error) {
         // Determine why entering failed before the cleanup, which revokes the lease and would mask the cause.
-        const why = scope.explain(error)
-        await goAway()
-        throw why
+        const cause = scope.explain(error)
+        await leaveBarrier()
+        throw cause
       } finally {
         scope.end()
       }
@@ -176,7 +178,7 @@ export function createDoubleBarrier(
        */
       let lastOfRound: number | undefined
       return {
-        signal: ground.lease.signal,
+        signal: holderLease.lease.signal,
         async leave(waiting = {}) {
           const leaving = createScope(world, `leaving the double barrier ${text(all)}`, waiting)
           try {
@@ -184,13 +186,13 @@ export function createDoubleBarrier(
               const { revision: now } = await leaving.retry(() => countWaiters(leaving.signal))
               lastOfRound ??= now
             } finally {
-              await goAway()
+              await leaveBarrier()
             }
             for (;;) {
               const until = lastOfRound
               const { isAny, revision } = await leaving.retry(() => isAnyLeft(until, leaving.signal))
               if (!isAny) return
-              await nextChange(client, line, revision, leaving.signal, true)
+              await nextChange(client, waiterRange, revision, leaving.signal, true)
             }
           } catch (error) {
             throw leaving.explain(error)

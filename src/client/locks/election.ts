@@ -64,12 +64,14 @@ export function createElection(host: CoordinationHost, name: Bytes): Election {
     const [kv] = kvs
     if (kv === undefined || isWaiterKey(prefix, kv)) return { kv, revision: header?.revision ?? 0 }
     for (;;) {
-      const { places, revision } = await readWaiters([prefix], async (ranges) => readRanges(client, ranges, options))
+      const { waiters: places, revision } = await readWaiters([prefix], async (ranges) =>
+        readRanges(client, ranges, options),
+      )
       const [first] = places.toSorted((a, b) => a.createRevision - b.createRevision)
       if (first === undefined) return { kv: undefined, revision }
-      const answer = await client.range({ key: first.key }, options)
-      const [found] = answer.kvs
-      if (found?.createRevision === first.createRevision) return { kv: found, revision: answer.header?.revision ?? 0 }
+      const response = await client.range({ key: first.key }, options)
+      const [found] = response.kvs
+      if (found?.createRevision === first.createRevision) return { kv: found, revision: response.header?.revision ?? 0 }
     }
   }
 
@@ -85,11 +87,16 @@ export function createElection(host: CoordinationHost, name: Bytes): Election {
     return { leader, revision }
   }
 
-  const proclaim = async (place: WaiterKey, lease: bigint, value: Uint8Array, options?: CallOptions): Promise<void> => {
-    const put = { ...PUT_DEFAULTS, key: place.key, value, lease }
-    const request = { compare: [stillExists(place).compare], success: [{ type: 'put', put }] as const, failure: [] }
+  const proclaim = async (
+    waiter: WaiterKey,
+    lease: bigint,
+    value: Uint8Array,
+    options?: CallOptions,
+  ): Promise<void> => {
+    const put = { ...PUT_DEFAULTS, key: waiter.key, value, lease }
+    const request = { compare: [stillExists(waiter).compare], success: [{ type: 'put', put }] as const, failure: [] }
     const { succeeded } = await client.txn(request, options)
-    if (!succeeded) throw new SkeinError(failure('lease-lost', `${text(place.key)} does not lead any more`))
+    if (!succeeded) throw new SkeinError(failure('lease-lost', `${text(waiter.key)} does not lead any more`))
   }
 
   return {
@@ -104,13 +111,13 @@ export function createElection(host: CoordinationHost, name: Bytes): Election {
         waits: true,
         // A caller-supplied lease may already have a candidate key, which keeps its place in the queue but gets this
         // value.
-        onTurn: async (place, signal) => proclaim(place, options.lease?.id ?? 0n, bytes, { signal }),
+        onTurn: async (waiter, signal) => proclaim(waiter, options.lease?.id ?? 0n, bytes, { signal }),
       })
       if (held === undefined) throw new SkeinError(failure('internal', 'a waiting candidate was turned away'))
-      const place = { key: held.held.compare.key, token: held.token }
+      const waiter = { key: held.held.compare.key, token: held.token }
       return {
         ...held,
-        proclaim: async (next, callOptions) => proclaim(place, held.lease, toBytes('the value', next), callOptions),
+        proclaim: async (next, callOptions) => proclaim(waiter, held.lease, toBytes('the value', next), callOptions),
         resign: () => held.release(),
       }
     },

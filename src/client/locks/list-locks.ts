@@ -57,9 +57,11 @@ export async function lockLines(
   client: StoreCalls,
   given: CallOptions & { readonly prefix?: Bytes; readonly most?: number } = {},
 ): Promise<LockListing> {
-  const { prefix = EMPTY, most = Number.POSITIVE_INFINITY, ...options } = given
+  const { prefix = EMPTY, most: maxLocks = Number.POSITIVE_INFINITY, ...options } = given
   const begin = toBytes('the prefix', prefix)
-  const found = await (begin.length > 0 ? underPrefix(client, begin, most, options) : onLeases(client, most, options))
+  const found = await (begin.length > 0
+    ? underPrefix(client, begin, maxLocks, options)
+    : onLeases(client, maxLocks, options))
   const kvs: KeyValue[] = []
   for (let i = 0; i < found.keys.length; i += KEYS_PER_TXN) {
     const reads = found.keys.slice(i, i + KEYS_PER_TXN).map(readKey)
@@ -83,22 +85,22 @@ function isContender(kv: Pick<KeyValue, 'key' | 'lease'>): boolean {
 async function underPrefix(
   client: StoreCalls,
   prefix: Uint8Array,
-  most: number,
+  maxLocks: number,
   options: CallOptions,
 ): Promise<ContenderKeys> {
-  const limit = Number.isFinite(most) ? { limit: most } : {}
+  const limit = Number.isFinite(maxLocks) ? { limit: maxLocks } : {}
   const keys: Uint8Array[] = []
   let seen = 0
   for await (const { key, lease } of client.scan({ prefix, keysOnly: true, ...limit, ...options })) {
     seen++
     if (isContender({ key, lease })) keys.push(key)
   }
-  return { keys, hidden: 0, more: seen === most }
+  return { keys, hidden: 0, more: seen === maxLocks }
 }
 
-async function onLeases(client: StoreCalls, most: number, options: CallOptions): Promise<ContenderKeys> {
+async function onLeases(client: StoreCalls, maxLocks: number, options: CallOptions): Promise<ContenderKeys> {
   const leases = await client.leases(options)
-  const some = leases.slice(0, most)
+  const some = leases.slice(0, maxLocks)
   let hidden = 0
   const keys = await mapInBatches(some, async (lease) => {
     try {
@@ -113,11 +115,11 @@ async function onLeases(client: StoreCalls, most: number, options: CallOptions):
   return { keys: keys.flat(), hidden, more: leases.length > some.length }
 }
 
-async function mapInBatches<T, R>(items: readonly T[], ask: (item: T) => Promise<R>): Promise<readonly R[]> {
-  const answers: R[] = []
+async function mapInBatches<T, R>(items: readonly T[], request: (item: T) => Promise<R>): Promise<readonly R[]> {
+  const results: R[] = []
   for (let i = 0; i < items.length; i += CONCURRENCY)
-    answers.push(...(await Promise.all(items.slice(i, i + CONCURRENCY).map(ask))))
-  return answers
+    results.push(...(await Promise.all(items.slice(i, i + CONCURRENCY).map(request))))
+  return results
 }
 
 function readKey(key: Uint8Array): Operation<KeyValue | undefined> {
@@ -133,15 +135,15 @@ async function contenderOf(
   { key, lease, createRevision, value }: KeyValue,
   options: CallOptions,
 ): Promise<{ readonly lock: string; readonly contender: Contender }> {
-  const whole = latin1(key.subarray(0, key.lastIndexOf(SLASH)))
-  const isShared = whole.endsWith(SHARED)
-  const said = readValue(text(value))
+  const path = latin1(key.subarray(0, key.lastIndexOf(SLASH)))
+  const isShared = path.endsWith(SHARED)
+  const parsed = readValue(text(value))
   // Only locks from Skein 0.3.0 and later have the client's name in their value.
-  const isNamed = said.sinceMs !== undefined && said.by !== undefined
+  const isNamed = parsed.sinceMs !== undefined && parsed.by !== undefined
   const holder = isNamed ? undefined : (await client.leaseTimeToLive(lease, options))?.name
   return {
-    lock: isShared ? whole.slice(0, -SHARED.length) : whole,
-    contender: { key, lease, token: createRevision, isShared, ...said, holder },
+    lock: isShared ? path.slice(0, -SHARED.length) : path,
+    contender: { key, lease, token: createRevision, isShared, ...parsed, holder },
   }
 }
 
@@ -157,8 +159,8 @@ function readValue(value: string): Pick<Contender, 'sinceMs' | 'by'> {
 
 /** Splits a lock's contenders into holders (the oldest, or all readers ahead of the first writer) and waiters. */
 function queueOf(name: string, all: readonly Contender[]): LockQueue {
-  const line = all.toSorted((a, b) => a.token - b.token)
-  const alone = line.findIndex(({ isShared }) => !isShared)
-  const holders = alone < 0 ? line.length : Math.max(1, alone)
-  return { name: fromLatin1(name), holders: line.slice(0, holders), waiting: line.slice(holders) }
+  const byToken = all.toSorted((a, b) => a.token - b.token)
+  const exclusive = byToken.findIndex(({ isShared }) => !isShared)
+  const holders = exclusive < 0 ? byToken.length : Math.max(1, exclusive)
+  return { name: fromLatin1(name), holders: byToken.slice(0, holders), waiting: byToken.slice(holders) }
 }

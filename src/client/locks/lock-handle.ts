@@ -47,16 +47,16 @@ export interface Held {
  * Creates the handle for an acquired lock. Releasing takes one write: either delete the key and pool the lease, or
  * revoke the lease.
  */
-export function heldOf(
+export function createHandle(
   host: CoordinationHost,
-  place: WaiterKey,
+  waiter: WaiterKey,
   { lease, isOwn }: HolderLease,
   ttlSeconds: number = DEFAULT_TTL_SECONDS,
 ): Held {
-  const { world, client, leaving, spares } = host
+  const { world, client, keyCleanup, leasePool } = host
   const controller = new AbortController()
   const onLost = (): void => controller.abort(lease.signal.reason)
-  const off = world.signals.on(lease.signal, onLost)
+  const unsubscribe = world.signals.on(lease.signal, onLost)
   if (lease.signal.aborted) onLost()
   /** Once the application has read the lease id it may have attached keys, so the lease must be revoked, not pooled. */
   let isLeaseExposed = false
@@ -64,35 +64,39 @@ export function heldOf(
   /** Releases the lock by deleting its key and pools the lease, so that the next lock can reuse it. */
   const leaveLease = async (): Promise<void> => {
     try {
-      await leave(client, place)
+      await leave(client, waiter)
     } catch (error) {
       if (isTransient(error)) throw error
       return lease.revoke()
     }
-    spares.keep(ttlSeconds, lease)
+    leasePool.keep(ttlSeconds, lease)
   }
   /** Releases the lock. `deleting` resolves with whether an in-flight `releaseWith` already deleted the lock's key. */
   const leaveAll = async (deleting?: Promise<boolean>): Promise<void> => {
-    off()
-    const isSpare =
-      isOwn && !isLeaseExposed && place.hadUnknownOutcome !== true && !lease.signal.aborted && spares.wants(ttlSeconds)
+    unsubscribe()
+    const isPoolable =
+      isOwn &&
+      !isLeaseExposed &&
+      waiter.hadUnknownOutcome !== true &&
+      !lease.signal.aborted &&
+      leasePool.wants(ttlSeconds)
     if (!controller.signal.aborted) controller.abort(new SkeinError(failure('cancelled', 'it was released')))
     let attempts = 0
     // Await the `releaseWith` transaction inside the key cleanup, so that reacquiring the same lock waits for it.
-    await leaving.leave(place.key, lease, async () => {
+    await keyCleanup.leave(waiter.key, lease, async () => {
       const isDeleted = deleting !== undefined && (await deleting)
-      if (!isOwn) return isDeleted ? undefined : leave(client, place)
-      if (isDeleted && isSpare) return spares.keep(ttlSeconds, lease)
+      if (!isOwn) return isDeleted ? undefined : leave(client, waiter)
+      if (isDeleted && isPoolable) return leasePool.keep(ttlSeconds, lease)
       // If the first deletion of the lock's key fails, revoke the lease to be sure that the key is gone.
-      return isSpare && attempts++ === 0 ? leaveLease() : lease.revoke()
+      return isPoolable && attempts++ === 0 ? leaveLease() : lease.revoke()
     })
   }
   /** Release only once: afterwards the pooled lease may belong to another lock. */
   let released: Promise<void> | undefined
   const release = (): Promise<void> => (released ??= leaveAll())
   const releaseWith = async (operations: readonly Operation<unknown>[], options?: CallOptions): Promise<Committed> => {
-    if (released !== undefined) throw notHeld(place)
-    const committed = commitAndDelete(client, place, operations, options)
+    if (released !== undefined) throw notHeld(waiter)
+    const committed = commitAndDelete(client, waiter, operations, options)
     released = leaveAll(
       committed.then(
         () => true,
@@ -103,14 +107,14 @@ export function heldOf(
     return committed
   }
   return {
-    key: text(place.key),
-    token: place.token,
+    key: text(waiter.key),
+    token: waiter.token,
     signal: controller.signal,
     get lease() {
       isLeaseExposed = true
       return lease.id
     },
-    held: stillExists(place),
+    held: stillExists(waiter),
     release,
     releaseWith: releaseWith as Held['releaseWith'],
     [Symbol.asyncDispose]: release,
@@ -121,18 +125,18 @@ type Committed = { readonly revision: number; readonly results: readonly unknown
 
 async function commitAndDelete(
   client: CoordinationHost['client'],
-  place: WaiterKey,
+  waiter: WaiterKey,
   operations: readonly Operation<unknown>[],
   options: CallOptions | undefined,
 ): Promise<Committed> {
   checkOperations(operations)
-  const deletion = { request: deletionOf(place.key), read: () => undefined }
+  const deletion = { request: deletionOf(waiter.key), read: () => undefined }
   const { succeeded, revision, results } = await client
     .txn()
-    .if(stillExists(place))
+    .if(stillExists(waiter))
     .do(...operations, deletion)
     .commit(options)
-  if (!succeeded) throw notHeld(place)
+  if (!succeeded) throw notHeld(waiter)
   return { revision, results: results.slice(0, -1) }
 }
 

@@ -92,8 +92,8 @@ test('a candidate that cannot publish its value does not become leader', async (
     const host = {
       world: around,
       client: { ...client, txn },
-      leaving: createKeyCleanup(around),
-      spares: createLeasePool(around),
+      keyCleanup: createKeyCleanup(around),
+      leasePool: createLeasePool(around),
     }
     const election = createElection(host, 'election')
     await assert.rejects(election.campaign('value', { lease }), { code: 'no-leader' })

@@ -9,7 +9,7 @@ import { toBytes, type Bytes } from '../bytes.ts'
 import { waiterKey } from '../../protocol/wire/index.ts'
 import type { Lease } from '../lease-types.ts'
 import type { CoordinationHost, BlockingPrefixes, WaiterKey } from './wait-queue.ts'
-import { heldOf, type Held } from './lock-handle.ts'
+import { createHandle, type Held } from './lock-handle.ts'
 import { awaitTurn, enter, isTurn, deleteIfCreatedAfter, revisionNow } from './wait-queue.ts'
 import { startHold, type HoldOptions, type WaitOptions } from '../wait-scope.ts'
 
@@ -23,8 +23,8 @@ export type Lock = Held
 export type LockName = { readonly name: Bytes; readonly isShared: boolean }
 
 /** Acquires the lock, waiting if necessary. */
-export async function lock(host: CoordinationHost, wanted: LockName, options: LockOptions = {}): Promise<Lock> {
-  const held = await acquire(host, { ...contestOf(host, wanted), options, waits: true })
+export async function lock(host: CoordinationHost, request: LockName, options: LockOptions = {}): Promise<Lock> {
+  const held = await acquire(host, { ...acquireRequestOf(host, request), options, waits: true })
   if (held === undefined) throw new SkeinError(failure('internal', 'a blocking acquire returned without the lock'))
   return held
 }
@@ -32,16 +32,16 @@ export async function lock(host: CoordinationHost, wanted: LockName, options: Lo
 /** Acquires the lock if it is free, else resolves with undefined. */
 export async function tryLock(
   host: CoordinationHost,
-  wanted: LockName,
+  request: LockName,
   options: LockOptions = {},
 ): Promise<Lock | undefined> {
-  return acquire(host, { ...contestOf(host, wanted), options, waits: false })
+  return acquire(host, { ...acquireRequestOf(host, request), options, waits: false })
 }
 
 const SHARED = 'read/'
 
 /** Builds a lock request. Shared holders use their own key prefix, so that they wait for exclusive holders only. */
-function contestOf(
+function acquireRequestOf(
   { world }: CoordinationHost,
   { name, isShared }: LockName,
 ): Pick<AcquireRequest, 'what' | 'prefix' | 'before' | 'value'> {
@@ -50,10 +50,10 @@ function contestOf(
   // The lock key's value (request time and client name) is only informational, for listing locks.
   const since = String(Math.round(world.clock.wallMs()))
   const value = utf8(world.name === undefined ? since : `${since} ${world.name}`)
-  const contest = { what: `waiting for the lock ${text(nameBytes)}`, value }
+  const base = { what: `waiting for the lock ${text(nameBytes)}`, value }
   const all = concatBytes([nameBytes, utf8('/')])
   const shared = concatBytes([all, utf8(SHARED)])
-  return isShared ? { ...contest, prefix: shared, before: [all] } : { ...contest, prefix: all, before: [all, shared] }
+  return isShared ? { ...base, prefix: shared, before: [all] } : { ...base, prefix: all, before: [all, shared] }
 }
 
 export type AcquireRequest = {
@@ -70,60 +70,60 @@ export type AcquireRequest = {
   /**
    * Runs once the lock is acquired with a caller-supplied lease, whose key may be older. A rejection fails `acquire`.
    */
-  readonly onTurn?: (place: WaiterKey, signal: AbortSignal) => Promise<void>
+  readonly onTurn?: (waiter: WaiterKey, signal: AbortSignal) => Promise<void>
 }
 
 /** Acquires a lock: joins its wait queue and waits until no older key is left. Leaves the queue on failure. */
-export async function acquire(host: CoordinationHost, wanted: AcquireRequest): Promise<Held | undefined> {
-  const { lease, ttlSeconds = DEFAULT_TTL_SECONDS } = wanted.options
-  const spare = lease === undefined ? host.spares.take(ttlSeconds) : undefined
+export async function acquire(host: CoordinationHost, request: AcquireRequest): Promise<Held | undefined> {
+  const { lease, ttlSeconds = DEFAULT_TTL_SECONDS } = request.options
+  const pooledLease = lease === undefined ? host.leasePool.take(ttlSeconds) : undefined
   try {
-    return await acquireWith(host, wanted, spare)
+    return await acquireWith(host, request, pooledLease)
   } catch (error) {
     // The pooled lease was revoked or expired unnoticed: retry with a new one.
-    const isGone = error instanceof SkeinError && error.code === 'lease-not-found'
-    if (spare === undefined || !isGone) throw error
-    return acquireWith(host, wanted, undefined)
+    const isLeaseGone = error instanceof SkeinError && error.code === 'lease-not-found'
+    if (pooledLease === undefined || !isLeaseGone) throw error
+    return acquireWith(host, request, undefined)
   }
 }
 
 async function acquireWith(
   host: CoordinationHost,
-  wanted: AcquireRequest,
-  spare: Lease | undefined,
+  request: AcquireRequest,
+  pooledLease: Lease | undefined,
 ): Promise<Held | undefined> {
-  const { world, client, leaving } = host
-  const { what, options } = wanted
-  const { scope, ground } = await startHold(world, client, what, options, spare)
-  const key = waiterKey(wanted.prefix, ground.lease.id)
+  const { world, client, keyCleanup } = host
+  const { what, options } = request
+  const { scope, holderLease } = await startHold(world, client, what, options, pooledLease)
+  const key = waiterKey(request.prefix, holderLease.lease.id)
   /** With a caller-supplied lease: the revision when this call began. An older lock key belongs to another call. */
   let beganAt: number | undefined
   const giveUp = async (): Promise<void> => {
     const since = beganAt
     if (since !== undefined)
-      await leaving.leave(key, ground.lease, async () => deleteIfCreatedAfter(client, key, since))
-    await ground.giveBack()
+      await keyCleanup.leave(key, holderLease.lease, async () => deleteIfCreatedAfter(client, key, since))
+    await holderLease.release()
   }
   try {
-    await leaving.awaitDeletion(key, scope.signal)
+    await keyCleanup.awaitDeletion(key, scope.signal)
     if (options.lease !== undefined) beganAt = await scope.retry(() => revisionNow(client, key, scope.signal))
-    const place = await enter(client, { key, value: wanted.value, before: wanted.before }, ground, scope.signal)
+    const waiter = await enter(client, { key, value: request.value, before: request.before }, holderLease, scope.signal)
     // The caller may have aborted while its key in the lock's wait queue was being created.
     if (scope.signal.aborted) throw scope.signal.reason
-    if (place.isFirst !== true) {
-      if (wanted.waits) await awaitTurn(client, place, wanted.before, scope)
-      else if (!(await isTurn(client, place, wanted.before, scope.signal))) {
+    if (waiter.isFirst !== true) {
+      if (request.waits) await awaitTurn(client, waiter, request.before, scope)
+      else if (!(await isTurn(client, waiter, request.before, scope.signal))) {
         await giveUp()
         return undefined
       }
     }
-    if (options.lease !== undefined) await wanted.onTurn?.(place, scope.signal)
-    return heldOf(host, place, ground, options.ttlSeconds)
+    if (options.lease !== undefined) await request.onTurn?.(waiter, scope.signal)
+    return createHandle(host, waiter, holderLease, options.ttlSeconds)
   } catch (error) {
     // Determine why acquiring failed before the cleanup, which revokes the lease and would mask the cause.
-    const why = withKeyInError(scope.explain(error), key)
+    const cause = withKeyInError(scope.explain(error), key)
     await giveUp()
-    throw why
+    throw cause
   } finally {
     scope.end()
   }

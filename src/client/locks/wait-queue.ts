@@ -23,8 +23,8 @@ import type { CallOptions } from '../rpc/index.ts'
 export type CoordinationHost = {
   readonly world: ClientEnvironment
   readonly client: StoreCalls
-  readonly leaving: KeyCleanup
-  readonly spares: LeasePool
+  readonly keyCleanup: KeyCleanup
+  readonly leasePool: LeasePool
 }
 
 /** Maximum attempts to create the waiter's key when outcomes are unknown. */
@@ -111,21 +111,21 @@ export type BlockingPrefixes = readonly Uint8Array[]
 export async function readWaiters(
   prefixes: BlockingPrefixes,
   read: (ranges: readonly RangeRequest[]) => Promise<Read>,
-): Promise<{ readonly places: readonly KeyValue[]; readonly revision: number }> {
-  const places: KeyValue[] = []
+): Promise<{ readonly waiters: readonly KeyValue[]; readonly revision: number }> {
+  const waiters: KeyValue[] = []
   let revision: number | undefined
   let open = prefixes.map((prefix) => ({ prefix, page: firstPage(prefix) }))
   while (open.length > 0) {
-    const answer = await read(open.map(({ page }) => page))
-    revision ??= answer.revision
+    const response = await read(open.map(({ page }) => page))
+    revision ??= response.revision
     open = open.flatMap(({ prefix, page }, i) => {
-      const kvs = answer.found[i]?.kvs ?? []
-      places.push(...kvs.filter((kv) => isWaiterKey(prefix, kv)))
+      const kvs = response.found[i]?.kvs ?? []
+      waiters.push(...kvs.filter((kv) => isWaiterKey(prefix, kv)))
       const next = nextPage(prefix, page, kvs)
       return next === undefined ? [] : [{ prefix, page: next }]
     })
   }
-  return { places, revision: revision ?? 0 }
+  return { waiters, revision: revision ?? 0 }
 }
 
 type Read = { readonly found: readonly Pick<RangeResponse, 'kvs' | 'count'>[]; readonly revision: number }
@@ -135,9 +135,9 @@ export async function readRanges(
   client: StoreCalls,
   ranges: readonly RangeRequest[],
   options: CallOptions | undefined,
-  place?: WaiterKey,
+  waiter?: WaiterKey,
 ): Promise<Read> {
-  const compare = place === undefined ? [] : [stillExists(place).compare]
+  const compare = waiter === undefined ? [] : [stillExists(waiter).compare]
   const { succeeded, header, responses } = await client.txn(
     { compare, success: ranges.map(rangeOp), failure: [] },
     options,
@@ -151,12 +151,12 @@ export async function readRanges(
 /** Waits until no older waiter is left. Rejects with `lease-lost` if this client's key is gone. */
 export async function awaitTurn(
   client: StoreCalls,
-  place: WaiterKey,
+  waiter: WaiterKey,
   before: BlockingPrefixes,
   scope: Scope,
 ): Promise<void> {
   for (;;) {
-    const found = await scope.retry(() => readPredecessor(client, place, before, scope.signal))
+    const found = await scope.retry(() => readPredecessor(client, waiter, before, scope.signal))
     if (found.kv === undefined) return
     await nextChange(client, { key: found.kv.key }, found.revision, scope.signal, true)
   }
@@ -165,23 +165,23 @@ export async function awaitTurn(
 /** Whether no older waiter is left, without waiting. */
 export async function isTurn(
   client: StoreCalls,
-  place: WaiterKey,
+  waiter: WaiterKey,
   before: BlockingPrefixes,
   signal: AbortSignal,
 ): Promise<boolean> {
-  return (await readPredecessor(client, place, before, signal)).kv === undefined
+  return (await readPredecessor(client, waiter, before, signal)).kv === undefined
 }
 
 async function readPredecessor(
   client: StoreCalls,
-  place: WaiterKey,
+  waiter: WaiterKey,
   before: BlockingPrefixes,
   signal: AbortSignal,
 ): Promise<{ readonly kv: KeyValue | undefined; readonly revision: number }> {
-  const { places, revision } = await readWaiters(before, async (ranges) =>
-    readRanges(client, ranges, { signal }, place),
+  const { waiters, revision } = await readWaiters(before, async (ranges) =>
+    readRanges(client, ranges, { signal }, waiter),
   )
-  return { kv: predecessorOf(places, place.token), revision }
+  return { kv: predecessorOf(waiters, waiter.token), revision }
 }
 
 /** Returns the store's current revision. Any key created later has a higher one. */
@@ -202,10 +202,10 @@ export async function deleteIfCreatedAfter(client: StoreCalls, key: Uint8Array, 
 }
 
 /** Deletes the waiter's key, unless it has been recreated since. */
-export async function leave(client: StoreCalls, place: WaiterKey): Promise<void> {
+export async function leave(client: StoreCalls, waiter: WaiterKey): Promise<void> {
   await client.txn({
-    compare: [stillExists(place).compare],
-    success: [deletionOf(place.key)],
+    compare: [stillExists(waiter).compare],
+    success: [deletionOf(waiter.key)],
     failure: [],
   })
 }

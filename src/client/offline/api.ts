@@ -12,7 +12,7 @@ import {
   toBase64,
   utf8,
 } from '../../platform/base/index.ts'
-import type { SharedDevice } from './device.ts'
+import type { SharedOfflineClient } from './device.ts'
 import { keyOf, splitKey, setKey } from './keys.ts'
 import type { EntryKey, RejectedWrite, Store } from './types.ts'
 
@@ -146,7 +146,7 @@ function encodeValue<T>(codec: TextCodec<T>, value: T, warn: Warn | undefined): 
 }
 
 export function createEdge(
-  device: SharedDevice,
+  client: SharedOfflineClient,
   store: Pick<Store, 'kept'>,
   listeners: Set<() => void>,
   warn?: Warn,
@@ -155,11 +155,11 @@ export function createEdge(
   const close = async (isForgotten: boolean): Promise<void> => {
     isClosed = true
     return new Promise((resolve) => {
-      device.close(resolve, isForgotten)
+      client.close(resolve, isForgotten)
     })
   }
   const write = (
-    cell: EntryKey,
+    entryKey: EntryKey,
     kind: 'put' | 'remove' | 'add',
     what: { value?: string; amount?: bigint },
     names: readonly string[] = [],
@@ -167,10 +167,10 @@ export function createEdge(
     if (kind !== 'remove') for (const name of names) rejectLoneSurrogate(name)
     // A write after close would be visible, but never stored or sent.
     if (isClosed) throw new SkeinError(failure('invalid-request', 'this device was closed'))
-    let isKept: boolean | undefined
+    let isPersisted: boolean | undefined
     const waiting: (() => void)[] = []
-    const id = device.write({ cell, kind, ...what }, (isStored) => {
-      isKept = isStored
+    const id = client.write({ cell: entryKey, kind, ...what }, (isStored) => {
+      isPersisted = isStored
       for (const settle of waiting) settle()
     })
     return {
@@ -178,24 +178,24 @@ export function createEdge(
       get kept() {
         return new Promise<void>((resolve, reject) => {
           const settle = (): void => {
-            if (isKept === true) resolve()
+            if (isPersisted === true) resolve()
             else reject(new SkeinError(failure('disk-failed', 'the storage of this device has failed')))
           }
-          if (isKept === undefined) waiting.push(settle)
+          if (isPersisted === undefined) waiting.push(settle)
           else settle()
         })
       },
       get sent() {
         return new Promise<void>((resolve, reject) => {
-          const look = (): void => {
-            const outcome = device.outcomeOf(id)
+          const checkOutcome = (): void => {
+            const outcome = client.outcomeOf(id)
             if (outcome === undefined) return
-            listeners.delete(look)
+            listeners.delete(checkOutcome)
             if (outcome === true) resolve()
             else reject(new SkeinError(failure('permission-denied', outcome.why)))
           }
-          listeners.add(look)
-          look()
+          listeners.add(checkOutcome)
+          checkOutcome()
         })
       },
     }
@@ -208,59 +208,59 @@ export function createEdge(
 
   return {
     register: <T>(name: string, codec: TextCodec<T> = TEXT as unknown as TextCodec<T>) => {
-      const cell = keyOf('REGISTER', named(name))
+      const entryKey = keyOf('REGISTER', named(name))
       const read = ({ value }: { readonly value: string }): T => codec.parse(decoded(value))
       return {
         get value() {
-          const [latest] = device.shown(cell).values
+          const [latest] = client.visibleEntry(entryKey).values
           return latest && read(latest)
         },
         get values() {
-          return device.shown(cell).values.map(read)
+          return client.visibleEntry(entryKey).values.map(read)
         },
-        put: (value: T) => write(cell, 'put', { value: toBase64(utf8(encodeValue(codec, value, warn))) }, [name]),
-        delete: () => write(cell, 'remove', {}),
+        put: (value: T) => write(entryKey, 'put', { value: toBase64(utf8(encodeValue(codec, value, warn))) }, [name]),
+        delete: () => write(entryKey, 'remove', {}),
       }
     },
     counter(name) {
-      const cell = keyOf('COUNTER', named(name))
+      const entryKey = keyOf('COUNTER', named(name))
       return {
         get value() {
-          return Number(device.shown(cell).sum)
+          return Number(client.visibleEntry(entryKey).sum)
         },
         add(by = 1) {
           assertNotPromise('the number', by)
-          if (Number.isSafeInteger(by)) return write(cell, 'add', { amount: BigInt(by) }, [name])
+          if (Number.isSafeInteger(by)) return write(entryKey, 'add', { amount: BigInt(by) }, [name])
           throw new SkeinError(
             failure('invalid-request', `a counter counts whole numbers below 2^53, not ${String(by)}`),
           )
         },
-        delete: () => write(cell, 'remove', {}),
+        delete: () => write(entryKey, 'remove', {}),
       }
     },
     set(name) {
-      const cellAt = (element: string): EntryKey => keyOf('SET', named(name), named(element))
-      const has = (cell: EntryKey): boolean => device.shown(cell).values.length > 0
+      const entryKeyOf = (element: string): EntryKey => keyOf('SET', named(name), named(element))
+      const has = (entryKey: EntryKey): boolean => client.visibleEntry(entryKey).values.length > 0
       return {
         get values() {
-          return device
-            .cellsOf(setKey(named(name)))
+          return client
+            .keysOf(setKey(named(name)))
             .filter(has)
-            .map((cell) => decoded(splitKey(cell).element))
+            .map((entryKey) => decoded(splitKey(entryKey).element))
             .toSorted()
         },
-        has: (element) => has(cellAt(element)),
-        add: (element) => write(cellAt(element), 'put', {}, [name, element]),
-        delete: (element) => write(cellAt(element), 'remove', {}),
+        has: (element) => has(entryKeyOf(element)),
+        add: (element) => write(entryKeyOf(element), 'put', {}, [name, element]),
+        delete: (element) => write(entryKeyOf(element), 'remove', {}),
       }
     },
     get state() {
-      const { state, trouble, unsent } = device
+      const { state, trouble, unsent } = client
       return {
         online: state.isOnline,
         ...(trouble !== undefined && { trouble }),
         unsent,
-        refused: Array.from(state.refused.values(), (one) => refusalOf(device, one)),
+        refused: Array.from(state.rejected.values(), (item) => rejectionOf(client, item)),
         storage: state.hasFailed ? 'memory' : store.kept,
       }
     },
@@ -268,9 +268,9 @@ export function createEdge(
       listeners.add(changed)
       return () => void listeners.delete(changed)
     },
-    connect: () => device.connect(),
+    connect: () => client.connect(),
     async forget({ force = false } = {}) {
-      const { unsent } = device
+      const { unsent } = client
       if (unsent > 0 && !force)
         throw new SkeinError(failure('invalid-request', `${unsent} writes are not sent yet, and would be lost`))
       return close(true)
@@ -279,7 +279,7 @@ export function createEdge(
   }
 }
 
-function refusalOf(device: SharedDevice, { id, write, why }: RejectedWrite): EdgeRefusal {
+function rejectionOf(client: SharedOfflineClient, { id, write, why }: RejectedWrite): EdgeRefusal {
   const { type, name, element } = splitKey(write.cell)
   const value = type === 'COUNTER' ? write.amount : decoded(type === 'SET' ? element : write.value)
   return {
@@ -287,6 +287,6 @@ function refusalOf(device: SharedDevice, { id, write, why }: RejectedWrite): Edg
     name: decoded(name),
     value: write.kind === 'remove' ? undefined : value,
     why,
-    dismiss: () => device.dismiss(id),
+    dismiss: () => client.dismiss(id),
   }
 }

@@ -1,7 +1,7 @@
 /** Groups pending writes into batches and builds their push requests. */
 import { localName, writeNameOf } from './cache.ts'
 import { stage, type Records } from './records.ts'
-import type { DeviceState } from './state.ts'
+import type { OfflineState } from './state.ts'
 import { senderOf, setSender } from './client-ids.ts'
 import type { Batch, Name, LocalWrite, PullUpdate, PushRequest, PushWrite, WriteDot } from './types.ts'
 
@@ -13,7 +13,7 @@ const MAX_BATCH_CHARACTERS = 786_432
 export type Target = Pick<PullUpdate, 'life' | 'server' | 'door'>
 
 /** Builds the next batch of writes to push, if any. After a local storage failure it takes only in-memory writes. */
-export function nextBatch(state: DeviceState, { life, server, door }: Target, records: Records): Batch | undefined {
+export function nextBatch(state: OfflineState, { life, server, door }: Target, records: Records): Batch | undefined {
   const ids: number[] = []
   let size = 0
   for (const write of state.writes.values()) {
@@ -32,12 +32,12 @@ export function nextBatch(state: DeviceState, { life, server, door }: Target, re
   return batch
 }
 
-export function requestOf(state: DeviceState, { ids, ...batch }: Batch): PushRequest {
+export function requestOf(state: OfflineState, { ids, ...batch }: Batch): PushRequest {
   const sent = ids.flatMap((id) => state.writes.get(id) ?? [])
   return { ...batch, writes: sent.map((write) => toPushWrite(state, write, ids)) }
 }
 
-function toPushWrite(state: DeviceState, write: LocalWrite, ids: readonly number[]): PushWrite {
+function toPushWrite(state: OfflineState, write: LocalWrite, ids: readonly number[]): PushWrite {
   const { cell, kind, value, amount, timeMs } = write
   const names: WriteDot[] = []
   const own: number[] = []
@@ -54,7 +54,7 @@ function toPushWrite(state: DeviceState, write: LocalWrite, ids: readonly number
  * batch is replaced by its own context.
  */
 export function causalContextOf(
-  { writes }: Pick<DeviceState, 'writes'>,
+  { writes }: Pick<OfflineState, 'writes'>,
   write: LocalWrite,
   ids: readonly number[],
 ): { readonly names: ReadonlySet<Name>; readonly waiting: readonly LocalWrite[] } {

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict'
 import { createMachines, trackTimers, type Machines } from '../../replication/crdt/machine.testkit.ts'
 import type { Timer } from '../../platform/world/index.ts'
-import type { SharedDevice } from './device.ts'
+import type { SharedOfflineClient } from './device.ts'
 import { remoteOf, type Network } from './device.testkit.ts'
 import { visibleOf } from './invariants.testkit.ts'
 import type { Sharing } from './tabs-platform.ts'
@@ -17,7 +17,7 @@ import type { Remote } from './types.ts'
 const OPENS_MS = 7
 
 export type Tab = {
-  readonly device: SharedDevice
+  readonly device: SharedOfflineClient
   isVisible: boolean
   readonly isFrozen: boolean
   /** Freezes the tab, queueing its messages. `isTold`: the page receives freeze and resume events. */

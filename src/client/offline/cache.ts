@@ -8,10 +8,10 @@ export interface EntryCache {
   readonly cells: ReadonlyMap<EntryKey, readonly EntryValue[]>
   readonly seen: ReadonlyMap<string, number>
   /** The keys under a prefix that have cached values or pending writes. */
-  cellsOf(prefix: EntryKey): readonly EntryKey[]
-  shown(cell: EntryKey): VisibleEntry
+  keysOf(prefix: EntryKey): readonly EntryKey[]
+  visibleEntry(entryKey: EntryKey): VisibleEntry
   /** The pending local writes to a CRDT entry, oldest first. */
-  pendingWrites(cell: EntryKey): Iterable<LocalWrite>
+  pendingWrites(entryKey: EntryKey): Iterable<LocalWrite>
   includes(name: Name): boolean
   /** Applies a complete update from the pull stream to the cache. Returns the keys of deleted entries. */
   applyUpdate(
@@ -24,12 +24,12 @@ export interface EntryCache {
   clear(): void
 }
 
-export const nameOf = ({ run, number }: WriteDot): Name => `${run}/${number}`
+export const nameOf = ({ run: actorId, number }: WriteDot): Name => `${actorId}/${number}`
 export const localName = (id: number): Name => `~${id}`
 
 export function writeNameOf(name: Name): WriteDot | undefined {
-  const [run = '', number] = name.split('/')
-  return number === undefined ? undefined : { run, number: Number(number) }
+  const [actorId = '', number] = name.split('/')
+  return number === undefined ? undefined : { run: actorId, number: Number(number) }
 }
 
 export function createEntryCache(): EntryCache {
@@ -37,46 +37,47 @@ export function createEntryCache(): EntryCache {
   const seen = new Map<string, number>()
   /** Pending local writes by CRDT entry and write id, in order, with each entry's highest write id. */
   const own = new Map<EntryKey, { readonly writes: Map<number, LocalWrite>; readonly last: number }>()
-  const laid = (cell: EntryKey): Iterable<LocalWrite> => own.get(cell)?.writes.values() ?? []
+  const withPendingWrites = (entryKey: EntryKey): Iterable<LocalWrite> => own.get(entryKey)?.writes.values() ?? []
 
   return {
     cells,
     seen,
-    cellsOf: (prefix) =>
-      Array.from(new Set([...cells.keys(), ...own.keys()])).filter((cell) => cell.startsWith(prefix)),
-    shown(cell) {
-      let values = cells.get(cell) ?? []
+    keysOf: (prefix) =>
+      Array.from(new Set([...cells.keys(), ...own.keys()])).filter((entryKey) => entryKey.startsWith(prefix)),
+    visibleEntry(entryKey) {
+      let values = cells.get(entryKey) ?? []
       let added = 0n
-      for (const write of laid(cell)) {
+      for (const write of withPendingWrites(entryKey)) {
         if (write.kind === 'add') {
           added += BigInt(write.amount)
           continue
         }
         const name = write.name ?? localName(write.id)
-        values = values.filter((one) => !write.seen.includes(one.name))
+        values = values.filter((item) => !write.seen.includes(item.name))
         if (write.kind === 'put') values = [{ name, value: write.value, timeMs: write.timeMs, sum: 0n }, ...values]
         // Deleting a counter discards earlier increments.
         else added = 0n
       }
-      return { values, sum: values.reduce((sum, one) => sum + one.sum, added) }
+      return { values, sum: values.reduce((sum, item) => sum + item.sum, added) }
     },
-    pendingWrites: laid,
+    pendingWrites: withPendingWrites,
     includes(name) {
       const write = writeNameOf(name)
       return write !== undefined && (seen.get(write.run) ?? 0) >= write.number
     },
     applyUpdate(changed, dots, isReset) {
-      const gone: EntryKey[] = []
+      const removedKeys: EntryKey[] = []
       if (isReset) {
         seen.clear()
-        for (const cell of Array.from(cells.keys())) if (!changed.has(cell) && cells.delete(cell)) gone.push(cell)
+        for (const entryKey of Array.from(cells.keys()))
+          if (!changed.has(entryKey) && cells.delete(entryKey)) removedKeys.push(entryKey)
       }
-      for (const { run, number } of dots) seen.set(run, Math.max(number, seen.get(run) ?? 0))
-      for (const [cell, values] of changed) {
-        if (values.length > 0) cells.set(cell, values)
-        else if (cells.delete(cell)) gone.push(cell)
+      for (const { run: actorId, number } of dots) seen.set(actorId, Math.max(number, seen.get(actorId) ?? 0))
+      for (const [entryKey, values] of changed) {
+        if (values.length > 0) cells.set(entryKey, values)
+        else if (cells.delete(entryKey)) removedKeys.push(entryKey)
       }
-      return gone
+      return removedKeys
     },
     addPending(write) {
       const { writes, last } = own.get(write.cell) ?? { writes: new Map<number, LocalWrite>(), last: 0 }
@@ -85,10 +86,10 @@ export function createEntryCache(): EntryCache {
       const ordered = isLate ? new Map(Array.from(writes).sort(([a], [b]) => a - b)) : writes
       own.set(write.cell, { writes: ordered, last: Math.max(last, write.id) })
     },
-    removePending({ cell, id }) {
-      const writes = own.get(cell)?.writes
+    removePending({ cell: entryKey, id }) {
+      const writes = own.get(entryKey)?.writes
       writes?.delete(id)
-      if (writes?.size === 0) own.delete(cell)
+      if (writes?.size === 0) own.delete(entryKey)
     },
     clear() {
       cells.clear()

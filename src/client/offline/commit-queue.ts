@@ -15,15 +15,15 @@ export function withCommitQueue(store: Store): Store {
   const next = (): void => {
     sent = waiting
     waiting = []
-    if (sent.length > 0) store.commit(mergeCommits(sent), answered)
+    if (sent.length > 0) store.commit(mergeCommits(sent), onCommitted)
   }
-  const answered = (isStored: boolean | undefined): void => {
+  const onCommitted = (isStored: boolean | undefined): void => {
     const given = sent
-    const left = isStored === true ? [] : waiting
+    const remaining = isStored === true ? [] : waiting
     if (isStored !== true) waiting = []
     // A commit started from a completion callback stays queued until all callbacks of this commit have run.
     for (const { done } of given) done(isStored)
-    for (const { done } of left) done(false)
+    for (const { done } of remaining) done(false)
     next()
   }
   /**

@@ -8,11 +8,11 @@ import { text, toBase64, utf8 } from '../../platform/base/index.ts'
 import { sumOf } from '../../replication/crdt/index.ts'
 import { createMachines, type Machines } from '../../replication/crdt/machine.testkit.ts'
 import { drawsOf, SEED } from '../../replication/crdt/random.testkit.ts'
-import { openDevice, type Device } from './device.ts'
+import { openOfflineClient, type OfflineClient } from './device.ts'
 import { createTestStore, heldAt, remoteOf, replacedIn, type Network, type TestStore } from './device.testkit.ts'
 import { watched } from './invariants.testkit.ts'
 import { keyOf } from './keys.ts'
-import type { DeviceState } from './state.ts'
+import type { OfflineState } from './state.ts'
 import type { EntryKey } from './types.ts'
 
 const SEEDS = Number(process.env['SKEIN_SEEDS'] ?? 140)
@@ -25,7 +25,7 @@ type Person = {
   readonly network: Network
   readonly store: TestStore
   readonly keep: string
-  device: Device
+  device: OfflineClient
   /** Starts a new session. `between` runs after the previous one has closed. */
   restart(between: () => void): void
   cut(): void
@@ -51,21 +51,21 @@ function openPerson(
     },
   }
   let life = 0
-  const open = (): Device => {
+  const open = (): OfflineClient => {
     life++
     const own = life
     const remote = remoteOf(machines, network)
     person.cut = () => remote.cut()
-    let opened: Device | undefined
+    let opened: OfflineClient | undefined
     const clock = machines.clock(() => own === life)
     const watch = watched(store, () => opened)
     person.check = () => void (isWatched && watch.check())
-    const surroundings = { clock, random: machines.random, store: watch.store, remote }
+    const environment = { clock, random: machines.random, store: watch.store, remote }
     const changed = (): void => {
       if (isWatched) watch.changed()
-      for (const { write } of opened?.state.refused.values() ?? []) handedBack.add(write.value)
+      for (const { write } of opened?.state.rejected.values() ?? []) handedBack.add(write.value)
     }
-    openDevice(surroundings, { person: 'ann', keep: [keep], changed }, (device) => {
+    openOfflineClient(environment, { person: 'ann', keep: [keep], changed }, (device) => {
       assert.ok(typeof device !== 'string')
       opened = device
     })
@@ -78,7 +78,7 @@ function openPerson(
     network,
     store,
     keep,
-    device: undefined as unknown as Device,
+    device: undefined as unknown as OfflineClient,
     cut() {},
     check() {},
     restart(between) {
@@ -116,8 +116,8 @@ function runHistory(seed: number, storesFail: 'never' | 'at once' | 'later', isL
   /** Unsent in-memory writes lost in a crash. */
   const lost = new Set<string>()
 
-  const textsIn = (device: Device, key: EntryKey): readonly string[] =>
-    device.shown(key).values.map(({ value }) => decoded(value))
+  const textsIn = (device: OfflineClient, key: EntryKey): readonly string[] =>
+    device.visibleEntry(key).values.map(({ value }) => decoded(value))
   const write = (): void => {
     const { device, keep } = at()
     const name = `${keep}${pick(2)}`
@@ -134,7 +134,7 @@ function runHistory(seed: number, storesFail: 'never' | 'at once' | 'later', isL
     assert.deepEqual(textsIn(device, key), isText ? [value] : [], 'a write is shown at once')
   }
   const restart = (person: Person): void => {
-    const { hasFailed, batch, writes } = person.device.state as DeviceState
+    const { hasFailed, batch, writes } = person.device.state as OfflineState
     // The batch's outcome would be unknown, and so would the expected totals.
     if (hasFailed && batch !== undefined) return
     const { store } = person
@@ -216,7 +216,7 @@ function runHistory(seed: number, storesFail: 'never' | 'at once' | 'later', isL
   const problems: string[] = []
   for (const { device } of people) {
     if (device.unsent > 0) problems.push(`${device.unsent} writes were never sent: ${device.trouble}`)
-    if (storesFail === 'never') for (const { why } of device.state.refused.values()) problems.push(`refused: ${why}`)
+    if (storesFail === 'never') for (const { why } of device.state.rejected.values()) problems.push(`refused: ${why}`)
   }
   let counted = 0
   const gone = replacedIn(written, (value) => !lost.has(value) && !handedBack.has(encoded(value)))

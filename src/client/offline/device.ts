@@ -6,9 +6,9 @@ import { knownTo, markUnstored, currentNames } from './push-responses.ts'
 import { createPullStream, type PullStream } from './pull.ts'
 import { stage, type Records } from './records.ts'
 import { createPushLoop } from './push.ts'
-import type { DeviceSettings, DeviceState } from './state.ts'
+import type { OfflineSettings, OfflineState } from './state.ts'
 import { commit } from './persistence.ts'
-import type { EntryKey, Name, LocalWrite, RejectedWrite, DeviceEnvironment, WriteKind } from './types.ts'
+import type { EntryKey, Name, LocalWrite, RejectedWrite, OfflineEnvironment, WriteKind } from './types.ts'
 
 export type WriteRequest = {
   readonly cell: EntryKey
@@ -22,13 +22,13 @@ export type WriteRequest = {
 }
 
 /** The offline client's internal interface, the same in the leader browser tab and in follower tabs. */
-export interface SharedDevice {
-  readonly state: Pick<DeviceState, 'isOnline' | 'hasFailed' | 'refused'>
+export interface SharedOfflineClient {
+  readonly state: Pick<OfflineState, 'isOnline' | 'hasFailed' | 'rejected'>
   readonly trouble: PullStream['trouble']
   /** The number of local writes that no server has accepted yet. */
   readonly unsent: number
-  shown(cell: EntryKey): VisibleEntry
-  cellsOf(prefix: EntryKey): readonly EntryKey[]
+  visibleEntry(entryKey: EntryKey): VisibleEntry
+  keysOf(prefix: EntryKey): readonly EntryKey[]
   /** Applies the write locally at once, and calls back when persisting it succeeds or fails. */
   write(asked: WriteRequest, kept: (isStored: boolean) => void): number
   /** A write's outcome: undefined while it is pending, true once a server accepted it, or else its rejection. */
@@ -42,8 +42,8 @@ export interface SharedDevice {
 }
 
 /** An offline client that talks to the servers itself, unlike a follower tab, which goes through the leader tab. */
-export interface Device extends SharedDevice {
-  readonly state: SharedDevice['state'] & Pick<DeviceState, 'mirror' | 'writes'>
+export interface OfflineClient extends SharedOfflineClient {
+  readonly state: SharedOfflineClient['state'] & Pick<OfflineState, 'cache' | 'writes'>
   /**
    * Unsent writes that exist only in memory, plus those in `ids`, whose commit is pending. Their causal contexts refer
    * to writes by tab and sequence number, because the next leader tab assigns new write ids.
@@ -51,55 +51,56 @@ export interface Device extends SharedDevice {
   memoryOnlyWrites(ids: readonly number[]): readonly LocalWrite[]
 }
 
-export function openDevice(
-  surroundings: DeviceEnvironment,
-  options: DeviceSettings,
-  done: (device: Device | 'other-person' | 'unreadable') => void,
+export function openOfflineClient(
+  environment: OfflineEnvironment,
+  options: OfflineSettings,
+  done: (client: OfflineClient | 'other-person' | 'unreadable') => void,
 ): void {
-  const ordered = { ...surroundings, store: withCommitQueue(surroundings.store) }
-  openState(ordered, options, (state) => done(typeof state === 'string' ? state : deviceOf(state)))
+  const ordered = { ...environment, store: withCommitQueue(environment.store) }
+  openState(ordered, options, (state) => done(typeof state === 'string' ? state : createOfflineClient(state)))
 }
 
-function deviceOf(state: DeviceState): Device {
-  const { clock, watchNetwork } = state.surroundings
-  const sending = createPushLoop(state, {
-    refresh: () => pulling.again(),
-    onTimeout: (sinceMs) => pulling.onPushTimeout(sinceMs),
+function createOfflineClient(state: OfflineState): OfflineClient {
+  const { clock, watchNetwork } = state.environment
+  const pushLoop = createPushLoop(state, {
+    refresh: () => pullStream.again(),
+    onTimeout: (sinceMs) => pullStream.onPushTimeout(sinceMs),
   })
-  const pulling = createPullStream(state, (news, isBack) => sending.heard(news, isBack))
+  const pullStream = createPullStream(state, (news, isReconnected) => pushLoop.onUpdate(news, isReconnected))
   const connect = (isOther = false): void => {
-    pulling.now(isOther)
-    if (isOther) sending.again()
+    pullStream.now(isOther)
+    if (isOther) pushLoop.again()
   }
   const unwatch = watchNetwork?.(() => connect(true))
   return {
     state,
     get trouble() {
-      return pulling.trouble
+      return pullStream.trouble
     },
     get unsent() {
       let count = 0
       for (const { name } of state.writes.values()) if (name === undefined) count++
       return count
     },
-    shown: (cell) => state.mirror.shown(cell),
-    cellsOf: (prefix) => state.mirror.cellsOf(prefix),
+    visibleEntry: (entryKey) => state.cache.visibleEntry(entryKey),
+    keysOf: (prefix) => state.cache.keysOf(prefix),
     memoryOnlyWrites(ids) {
       const sent = new Set(state.batch?.ids)
       const left = [...Array.from(state.unstored).filter((id) => !sent.has(id)), ...ids]
       const own = left.flatMap((id) => state.writes.get(id) ?? [])
       return own.filter(({ name }) => name === undefined).map((write) => withTabNames(state, write))
     },
-    write({ cell, kind, value = '', amount = 0n, from, seen: shown }, kept) {
+    write({ cell: entryKey, kind, value = '', amount = 0n, from, seen: shown }, kept) {
       const id = state.identity.nextId
       state.identity = { ...state.identity, nextId: id + 1 }
-      const names = shown?.flatMap((name) => currentNames(state, name)) ?? visibleContext(state.mirror, { cell, kind })
+      const names =
+        shown?.flatMap((name) => currentNames(state, name)) ?? visibleContext(state.cache, { cell: entryKey, kind })
       const seen = knownTo(kind, names)
       const timeMs = Math.max(0, Math.floor(clock.wallMs()))
-      const own: LocalWrite = { id, cell, kind, value, amount: String(amount), timeMs, seen }
+      const own: LocalWrite = { id, cell: entryKey, kind, value, amount: String(amount), timeMs, seen }
       const write = from === undefined ? own : { ...own, from }
       state.writes.set(id, write)
-      state.mirror.addPending(write)
+      state.cache.addPending(write)
       const records: Records = new Map()
       stage.identity(records, state.identity)
       stage.write(records, write)
@@ -107,14 +108,14 @@ function deviceOf(state: DeviceState): Device {
       commit(state, records, (isStored) => {
         if (isStored !== true) markUnstored(state, id, isStored === undefined)
         kept(isStored === true)
-        sending.pump()
+        pushLoop.pump()
       })
       state.changed()
       return id
     },
     outcomeOf: (id) => outcomeIn(state, id),
     dismiss(id) {
-      if (!state.refused.delete(id)) return
+      if (!state.rejected.delete(id)) return
       const records: Records = new Map()
       stage.notRefused(records, id)
       commit(state, records)
@@ -124,9 +125,9 @@ function deviceOf(state: DeviceState): Device {
     close(done, isForgotten = false) {
       state.isClosed = true
       unwatch?.()
-      sending.close()
-      pulling.close()
-      const { store } = state.surroundings
+      pushLoop.close()
+      pullStream.close()
+      const { store } = state.environment
       const end = (): void => store.close(done)
       // The push loop and pull stream are closed by now, so nothing is stored after local storage is cleared.
       if (isForgotten) store.clear(end)
@@ -136,15 +137,15 @@ function deviceOf(state: DeviceState): Device {
 }
 
 export function outcomeIn(
-  { writes, refused }: Pick<DeviceState, 'writes' | 'refused'>,
+  { writes, rejected: refused }: Pick<OfflineState, 'writes' | 'rejected'>,
   id: number,
-): ReturnType<SharedDevice['outcomeOf']> {
+): ReturnType<SharedOfflineClient['outcomeOf']> {
   const write = writes.get(id)
   if (write !== undefined) return write.name === undefined ? undefined : true
   return refused.get(id) ?? true
 }
 
-function withTabNames({ writes }: DeviceState, write: LocalWrite): LocalWrite {
+function withTabNames({ writes }: OfflineState, write: LocalWrite): LocalWrite {
   const seen = write.seen.map((name) => {
     const from = name.startsWith('~') ? writes.get(Number(name.slice(1)))?.from : undefined
     return from === undefined ? name : `~${from}`
@@ -154,9 +155,12 @@ function withTabNames({ writes }: DeviceState, write: LocalWrite): LocalWrite {
 
 /** The causal context of a new write: all visible values of the entry. Increments do not replace each other. */
 export function visibleContext(
-  mirror: EntryCache,
-  { cell, kind }: Pick<WriteRequest, 'cell' | 'kind'>,
+  cache: EntryCache,
+  { cell: entryKey, kind }: Pick<WriteRequest, 'cell' | 'kind'>,
 ): readonly Name[] {
-  const added = Array.from(mirror.pendingWrites(cell)).filter((write) => write.kind === 'add' && kind !== 'add')
-  return [...mirror.shown(cell).values.map(({ name }) => name), ...added.map(({ id, name }) => name ?? localName(id))]
+  const added = Array.from(cache.pendingWrites(entryKey)).filter((write) => write.kind === 'add' && kind !== 'add')
+  return [
+    ...cache.visibleEntry(entryKey).values.map(({ name }) => name),
+    ...added.map(({ id, name }) => name ?? localName(id)),
+  ]
 }

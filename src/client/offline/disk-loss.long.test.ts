@@ -11,7 +11,7 @@ import { createMachines, type Machine, type Machines } from '../../replication/c
 import { drawsOf, SEED } from '../../replication/crdt/random.testkit.ts'
 import { createDeviceWrites, type DeviceWrites } from '../../lab/scenarios/offline-client-model.ts'
 import type { DottedValue } from '../../protocol/wire/index.ts'
-import { openDevice, type Device } from './device.ts'
+import { openOfflineClient, type OfflineClient } from './device.ts'
 import { cellAt, createTestStore, remoteOf, type Network } from './device.testkit.ts'
 import { keyOf } from './keys.ts'
 import type { EntryKey } from './types.ts'
@@ -28,7 +28,12 @@ type Told = {
   /** Once set, the network drops no more requests. */
   readonly mended: { isSo: boolean }
 }
-type Person = { readonly name: string; readonly network: Network; readonly device: Device; readonly cut: () => void }
+type Person = {
+  readonly name: string
+  readonly network: Network
+  readonly device: OfflineClient
+  readonly cut: () => void
+}
 
 function openPerson({ machines, random, writes, mended }: Told, name: string): Person {
   const network: Network = {
@@ -40,14 +45,14 @@ function openPerson({ machines, random, writes, mended }: Told, name: string): P
     },
   }
   const remote = remoteOf(machines, network)
-  const surroundings = {
+  const environment = {
     clock: machines.clock(() => true),
     random: machines.random,
     store: createTestStore(),
     remote: writes.listen(name, remote),
   }
-  let opened: Device | undefined
-  openDevice(surroundings, { person: name, keep: ['a/'], changed() {} }, (device) => {
+  let opened: OfflineClient | undefined
+  openOfflineClient(environment, { person: name, keep: ['a/'], changed() {} }, (device) => {
     assert.ok(typeof device !== 'string')
     opened = device
   })
@@ -81,7 +86,7 @@ function write({ machines, random, writes }: Told, { name: person, device }: Per
   const cell = keyOf(kind === 'add' ? 'COUNTER' : 'REGISTER', name)
   const value = toBase64(utf8(`v${number}`))
   const what = { add: String(number), put: value, remove: String(Math.floor(machines.nowMs)) }[kind]
-  writes.add({ kind, name, what, person, seen: device.shown(cell).values })
+  writes.add({ kind, name, what, person, seen: device.visibleEntry(cell).values })
   const asked = { add: { amount: BigInt(number) }, put: { value }, remove: {} }[kind]
   device.write({ cell, kind, ...asked }, () => undefined)
 }
@@ -89,7 +94,7 @@ function write({ machines, random, writes }: Told, { name: person, device }: Per
 function problemsOf({ machines, writes }: Told, people: readonly Person[]): readonly string[] {
   const problems = people.flatMap(({ device }) => [
     ...(device.unsent > 0 ? [`${device.unsent} writes were never sent: ${device.trouble}`] : []),
-    ...Array.from(device.state.refused.values(), ({ why }) => `refused: ${why}`),
+    ...Array.from(device.state.rejected.values(), ({ why }) => `refused: ${why}`),
   ])
   for (const name of NAMES) {
     const [counter, register] = [keyOf('COUNTER', name), keyOf('REGISTER', name)]
@@ -103,8 +108,8 @@ function problemsOf({ machines, writes }: Told, people: readonly Person[]): read
       })),
       ...people.map(({ name: by, device }) => ({
         by,
-        sum: device.shown(counter).sum,
-        values: device.shown(register).values.map(({ value }) => value),
+        sum: device.visibleEntry(counter).sum,
+        values: device.visibleEntry(register).values.map(({ value }) => value),
       })),
     ]
     for (const one of shown) {

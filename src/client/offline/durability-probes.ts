@@ -4,7 +4,7 @@
  */
 import { jitteredBackoffMs } from '../../platform/base/index.ts'
 import type { Timer } from '../../platform/world/index.ts'
-import type { DeviceState } from './state.ts'
+import type { OfflineState } from './state.ts'
 
 /** Backoff between durability probes. The cap is high because a replica may be down for days. */
 const PROBE_BACKOFF = { firstMs: 3_000, longestMs: 600_000 } as const
@@ -16,8 +16,8 @@ export interface DurabilityProbes {
   close(): void
 }
 
-export function createDurabilityProbes(state: DeviceState, ask: () => void): DurabilityProbes {
-  const { clock, random } = state.surroundings
+export function createDurabilityProbes(state: OfflineState, probe: () => void): DurabilityProbes {
+  const { clock, random } = state.environment
   let check: Timer | undefined
   let checks = 0
   return {
@@ -26,7 +26,7 @@ export function createDurabilityProbes(state: DeviceState, ask: () => void): Dur
       if (check !== undefined || !hasWritesAtRisk(state)) return
       check = clock.setTimer(jitteredBackoffMs(PROBE_BACKOFF, checks++, random.fraction()), () => {
         check = undefined
-        ask()
+        probe()
       })
     },
     reset() {
@@ -39,11 +39,11 @@ export function createDurabilityProbes(state: DeviceState, ask: () => void): Dur
 }
 
 /** Whether any local write may exist on only one server's disk. */
-export const hasWritesAtRisk = (state: DeviceState): boolean =>
-  hasUnconfirmedWrites(state) || (state.kept.size > 0 && !state.hasFailed)
+export const hasWritesAtRisk = (state: OfflineState): boolean =>
+  hasUnconfirmedWrites(state) || (state.retained.size > 0 && !state.hasFailed)
 
 /** Whether an accepted write with a known batch number has not come back in the pull stream yet. */
-export function hasUnconfirmedWrites({ writes, unstored, hasFailed }: DeviceState): boolean {
+export function hasUnconfirmedWrites({ writes, unstored, hasFailed }: OfflineState): boolean {
   for (const { id, name, batch } of writes.values())
     if (name !== undefined && batch !== undefined && unstored.has(id) === hasFailed) return true
   return false

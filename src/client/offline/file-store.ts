@@ -13,14 +13,14 @@ const MIN_COMPACTION_BYTES = 262_144
 const COMPACTION_RATIO = 4
 
 type Changes = ReadonlyMap<string, string | undefined>
-type Place = Pick<World, 'disk' | 'checksum'> & {
+type Location = Pick<World, 'disk' | 'checksum'> & {
   readonly directory: string
   /** The size beyond which the file is neither read nor written. Default: `MAX_FILE_BYTES`. */
   readonly limitBytes?: number
 }
 type Step = (done: () => void) => void
 
-type RecordFile = Place & {
+type RecordFile = Location & {
   readonly path: string
   /** The records known to be durable. */
   readonly records: Map<string, string>
@@ -34,17 +34,17 @@ type RecordFile = Place & {
 }
 
 /** Opens the file-backed store. Fails with `data-in-use` if another process has locked the directory. */
-export function openRecordFile(place: Place, done: (opened: Result<Store>) => void): void {
-  const { disk, directory } = place
-  disk.makeDirectory(directory, (made) => {
-    if (!made.ok) return done(made)
-    return disk.lock(directory, (locked) => done(locked.ok ? ok(storeIn(place, locked.value)) : locked))
+export function openRecordFile(location: Location, done: (opened: Result<Store>) => void): void {
+  const { disk, directory } = location
+  disk.makeDirectory(directory, (onCreated) => {
+    if (!onCreated.ok) return done(onCreated)
+    return disk.lock(directory, (locked) => done(locked.ok ? ok(storeIn(location, locked.value)) : locked))
   })
 }
 
-function storeIn(place: Place, lock: DirectoryLock): Store {
-  const path = `${place.directory}/${FILE}`
-  const state: RecordFile = { ...place, path, records: new Map(), file: undefined, isUncertain: false, endBytes: 0 }
+function storeIn(location: Location, lock: DirectoryLock): Store {
+  const path = `${location.directory}/${FILE}`
+  const state: RecordFile = { ...location, path, records: new Map(), file: undefined, isUncertain: false, endBytes: 0 }
   /** A queue that runs the store's file operations one at a time. */
   const steps: Step[] = []
   const run = (): void =>
@@ -98,7 +98,7 @@ function storeIn(place: Place, lock: DirectoryLock): Store {
   }
 }
 
-const limitOf = ({ limitBytes = MAX_FILE_BYTES }: Place): number => limitBytes
+const limitOf = ({ limitBytes = MAX_FILE_BYTES }: Location): number => limitBytes
 
 function closeFile(state: RecordFile, done: () => void): void {
   const { file } = state
@@ -129,12 +129,13 @@ function commit(state: RecordFile, changes: Changes, done: (isStored: boolean | 
     apply(state.records, changes)
     done(true)
   }
-  const isWasteful = state.endBytes > MIN_COMPACTION_BYTES && sizeOf(state.records) < state.endBytes / COMPACTION_RATIO
+  const needsCompaction =
+    state.endBytes > MIN_COMPACTION_BYTES && sizeOf(state.records) < state.endBytes / COMPACTION_RATIO
   const ended = (error: Failure | undefined): void => (error === undefined ? stored() : fail(state, error, done))
   const line = lineOf(state, changes)
   const addLine = (): void => append(state, line, ended)
   if (state.isUncertain || state.endBytes + line.length > limitOf(state)) return rewrite(state, changes, ended)
-  if (!isWasteful) return addLine()
+  if (!needsCompaction) return addLine()
   // If the disk has no space for a compacted copy of the file, appending the commit may still succeed.
   return rewrite(state, changes, (error) => (error?.code === 'disk-full' ? addLine() : ended(error)))
 }
@@ -147,8 +148,8 @@ function fail(state: RecordFile, { code }: Failure, done: (isStored: boolean | u
     return done(undefined)
   }
   if (state.isUncertain || file === undefined) return done(false)
-  return file.truncate(endBytes, (cut) => {
-    if (!cut.ok) return fail(state, cut.error, done)
+  return file.truncate(endBytes, (truncate) => {
+    if (!truncate.ok) return fail(state, truncate.error, done)
     return file.datasync((synced) => (synced.ok ? done(false) : fail(state, synced.error, done)))
   })
 }
@@ -198,12 +199,12 @@ function sizeOf(records: ReadonlyMap<string, string>): number {
 }
 
 /** Line format: hex checksum, a space, and the changes as JSON, where `null` deletes a record. */
-function lineOf({ checksum }: Place, changes: Changes): Uint8Array {
+function lineOf({ checksum }: Location, changes: Changes): Uint8Array {
   const json = JSON.stringify(Array.from(changes, ([name, value]) => [name, value ?? null]))
   return utf8(`${checksum(utf8(json)).toString(16)} ${json}\n`)
 }
 
-function changesIn({ checksum }: Place, line: Uint8Array): Changes | undefined {
+function changesIn({ checksum }: Location, line: Uint8Array): Changes | undefined {
   const blank = line.indexOf(32)
   const json = line.subarray(blank + 1)
   if (blank < 1 || checksum(json).toString(16) !== text(line.subarray(0, blank))) return undefined

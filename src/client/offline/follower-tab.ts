@@ -2,7 +2,7 @@
  * A follower tab. The leader tab talks to the servers and broadcasts each store change. A follower applies these
  * changes, and overlays its own writes until the leader has stored them.
  */
-import type { Device } from './device.ts'
+import type { OfflineClient } from './device.ts'
 import { createEntryCache, localName } from './cache.ts'
 import { readRecords } from './records.ts'
 import { messageOf, sharedName, type BroadcastChanges, type TabMessage, type PendingWrite } from './tab-messages.ts'
@@ -10,7 +10,7 @@ import type { Name, LocalWrite, RejectedWrite } from './types.ts'
 
 export type Status = { isOnline: boolean; hasFailed: boolean; trouble: string | undefined }
 
-export type Follower = Pick<Device, 'state' | 'trouble' | 'unsent' | 'dismiss' | 'connect'> & {
+export type Follower = Pick<OfflineClient, 'state' | 'trouble' | 'unsent' | 'dismiss' | 'connect'> & {
   /** Applies the record changes broadcast by the leader tab. `isStored` is false if it could not persist them. */
   take(changes: BroadcastChanges, isStored: boolean): void
   /** Applies a write locally and forwards it to the leader tab. */
@@ -40,39 +40,39 @@ export function createFollower({
   waiting,
   nowMs,
   send,
-  onAccepted: had,
+  onAccepted: initialRecords,
 }: FollowerOptions): Follower {
-  const mirror = createEntryCache()
+  const cache = createEntryCache()
   const writes = new Map<number, LocalWrite>()
-  const refused = new Map<number, RejectedWrite>()
+  const rejected = new Map<number, RejectedWrite>()
 
   const store = (name: string, text: string | undefined, isStored = true): void => {
     const [kind = '', id = ''] = name.split(' ')
     const stored = readRecords(new Map(text === undefined ? [] : [[name, text]]))
-    if (kind === 'cell') mirror.applyUpdate(new Map([[id, stored.cells.get(id) ?? []]]), [], false)
+    if (kind === 'cell') cache.applyUpdate(new Map([[id, stored.cells.get(id) ?? []]]), [], false)
     else if (kind === 'refused') {
-      refused.delete(Number(id))
-      for (const one of stored.refused) refused.set(one.id, one)
+      rejected.delete(Number(id))
+      for (const item of stored.refused) rejected.set(item.id, item)
     } else if (kind === 'write') {
       const before = writes.get(Number(id))
-      if (before !== undefined) mirror.removePending(before)
+      if (before !== undefined) cache.removePending(before)
       writes.delete(Number(id))
       for (const write of stored.writes) {
         writes.set(write.id, write)
-        mirror.addPending(write)
+        cache.addPending(write)
         arrived(write, isStored)
         if (write.name !== undefined) rename(localName(write.id), write.name)
       }
     }
   }
   const arrived = ({ id, from }: LocalWrite, isStored: boolean): void => {
-    const [maker, text] = from?.split(':') ?? []
+    const [authorTab, text] = from?.split(':') ?? []
     const number = Number(text)
-    const write = maker === tab ? waiting.get(number) : undefined
+    const write = authorTab === tab ? waiting.get(number) : undefined
     if (write === undefined) return
-    mirror.removePending(laid(write))
+    cache.removePending(overlay(write))
     rename(sharedName(tab, number), localName(id))
-    had(number, id, isStored)
+    initialRecords(number, id, isStored)
   }
   /**
    * When a write gets a new id, updates the causal contexts of later writes, which would otherwise not overwrite it.
@@ -82,24 +82,24 @@ export function createFollower({
       if (!write.seen.includes(from)) continue
       const now = { ...write, seen: write.seen.map((name) => (name === from ? to : name)) }
       waiting.set(write.number, now)
-      mirror.addPending(laid(now))
+      cache.addPending(overlay(now))
     }
   }
-  const laid = (write: PendingWrite): LocalWrite => ({
+  const overlay = (write: PendingWrite): LocalWrite => ({
     ...messageOf(tab, write, waiting).write,
     id: PENDING_ID_OFFSET + write.number,
     timeMs: nowMs(),
     name: sharedName(tab, write.number),
   })
   const add = (write: PendingWrite): void => {
-    mirror.addPending(laid(write))
+    cache.addPending(overlay(write))
     send(messageOf(tab, write, waiting))
   }
 
   for (const [name, text] of records) store(name, text)
   for (const write of waiting.values()) add(write)
   return {
-    state: Object.assign(status, { refused, mirror, writes }),
+    state: Object.assign(status, { rejected, cache, writes }),
     get trouble() {
       return status.trouble
     },
@@ -114,7 +114,7 @@ export function createFollower({
     },
     add,
     dismiss(id) {
-      refused.delete(id)
+      rejected.delete(id)
       send({ type: 'dismiss', id })
     },
     connect: () => send({ type: 'connect' }),

@@ -14,7 +14,7 @@ export type RequestLines = (
     readonly token: string
     readonly body: string
   },
-  heard: {
+  handlers: {
     readonly onLine: (line: string) => void
     /** Called when the request completes. `status` is the HTTP status, or undefined if the response was incomplete. */
     readonly onEnd: (status: number | undefined, why: string) => void
@@ -43,9 +43,9 @@ export function createHttpRemote({ url, person, ask, token }: HttpRemoteOptions)
     onEnd: (why: string) => void,
   ): (() => void) => {
     let cancel: (() => void) | undefined
-    let isOver = false
+    let isFinished = false
     token(isRefused, (fresh, why = '') => {
-      if (isOver) return undefined
+      if (isFinished) return undefined
       if (fresh === undefined) return onEnd(`the application gave no token${why === '' ? '' : `: ${why}`}`)
       isRefused = false
       cancel = ask(
@@ -65,41 +65,41 @@ export function createHttpRemote({ url, person, ask, token }: HttpRemoteOptions)
       return undefined
     })
     return () => {
-      isOver = true
+      isFinished = true
       cancel?.()
     }
   }
 
   return {
-    pull({ keep, seen }, heard, ended) {
-      let isOver = false
+    pull({ keep, seen }, handlers, ended) {
+      let isFinished = false
       const end = (why: string): void => {
-        if (isOver) return
-        isOver = true
+        if (isFinished) return
+        isFinished = true
         stop()
         ended(why)
       }
-      const hear = (line: string): void => {
-        const said: PullLine | undefined = parse(line)
-        if (said?.result !== undefined) heard(decodeUpdate(said.result))
+      const onMessage = (line: string): void => {
+        const parsed: PullLine | undefined = parse(line)
+        if (parsed?.result !== undefined) handlers(decodeUpdate(parsed.result))
         else {
           // Refresh the auth token after a pull error: it may have expired, or grant less than a new one would.
           isRefused = true
-          end(said?.error?.message ?? 'the answer is not from a server of Skein')
+          end(parsed?.error?.message ?? 'the answer is not from a server of Skein')
         }
       }
-      const stop = open('pull', { prefixes: keep.map((prefix) => toBase64(utf8(prefix))), seen }, hear, end)
+      const stop = open('pull', { prefixes: keep.map((prefix) => toBase64(utf8(prefix))), seen }, onMessage, end)
       return () => {
-        isOver = true
+        isFinished = true
         stop()
       }
     },
     push(request, done) {
-      let answer: PushResponse | undefined
-      const hear = (line: string): void => {
-        answer = decodePushResponse(parse(line))
+      let response: PushResponse | undefined
+      const onMessage = (line: string): void => {
+        response = decodePushResponse(parse(line))
       }
-      return open('push', encodePush(request), hear, (why) => done(answer ?? { type: 'failed', why }))
+      return open('push', encodePush(request), onMessage, (why) => done(response ?? { type: 'failed', why }))
     },
   }
 }
@@ -156,11 +156,11 @@ function decodeUpdate({ life = '0', server = '0', door = '0', cells = [], seen =
 function decodeEntry({ type = 'REGISTER', name = '', map = '', element = '', values = [] }: EntryJson): EntryUpdate {
   return {
     cell: joinKey({ type, name, map, element }),
-    values: values.map((one) => ({
-      name: nameOf(writeName(one)),
-      value: one.value ?? '',
-      timeMs: Number(one.time_ms ?? 0),
-      sum: BigInt(one.sum ?? 0),
+    values: values.map((item) => ({
+      name: nameOf(writeName(item)),
+      value: item.value ?? '',
+      timeMs: Number(item.time_ms ?? 0),
+      sum: BigInt(item.sum ?? 0),
     })),
   }
 }
@@ -181,24 +181,24 @@ function encodePush({ life, server, door, attempt, device, number, writes }: Pus
   }
 }
 
-function decodePushResponse(said: PushJson | undefined): PushResponse | undefined {
-  if (said === undefined || said.code !== undefined) return undefined
-  switch (said.outcome ?? 'TAKEN') {
+function decodePushResponse(parsed: PushJson | undefined): PushResponse | undefined {
+  if (parsed === undefined || parsed.code !== undefined) return undefined
+  switch (parsed.outcome ?? 'TAKEN') {
     case 'TAKEN':
       return {
         type: 'taken',
-        results: (said.results ?? []).map(({ refusal, ...name }) => ({
+        results: (parsed.results ?? []).map(({ refusal, ...name }) => ({
           name: name.run === undefined ? undefined : nameOf(writeName(name)),
           refusal,
         })),
-        isAlone: said.alone ?? false,
+        isAlone: parsed.alone ?? false,
       }
     case 'BEHIND':
       return {
         type: 'behind',
-        known: Number(said.known ?? 0),
-        isWhole: said.whole ?? false,
-        lacking: (said.lacking ?? []).map((name) => nameOf(writeName(name))),
+        known: Number(parsed.known ?? 0),
+        isWhole: parsed.whole ?? false,
+        lacking: (parsed.lacking ?? []).map((name) => nameOf(writeName(name))),
       }
     case 'COPIED':
       return { type: 'copied' }

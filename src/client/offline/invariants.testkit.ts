@@ -1,18 +1,18 @@
 /** Invariants of the offline client, checked between test steps. */
 import assert from 'node:assert/strict'
-import type { Device, SharedDevice } from './device.ts'
+import type { OfflineClient, SharedOfflineClient } from './device.ts'
 import { readRecords } from './records.ts'
-import type { DeviceState } from './state.ts'
+import type { OfflineState } from './state.ts'
 import type { Store } from './types.ts'
 
 /** Serializes the client's visible state. */
-export function visibleOf(device: SharedDevice): string {
+export function visibleOf(device: SharedOfflineClient): string {
   const { state, trouble, unsent } = device
-  const cells = device.cellsOf('').flatMap((cell) => {
-    const { values, sum } = device.shown(cell)
+  const cells = device.keysOf('').flatMap((cell) => {
+    const { values, sum } = device.visibleEntry(cell)
     return values.length === 0 && sum === 0n ? [] : `${cell} ${sum} ${values.map(({ value }) => value).join()}`
   })
-  return [state.isOnline, state.hasFailed, trouble, unsent, ...state.refused.keys(), ...cells.toSorted()].join('\n')
+  return [state.isOnline, state.hasFailed, trouble, unsent, ...state.rejected.keys(), ...cells.toSorted()].join('\n')
 }
 
 export type Watched = {
@@ -24,7 +24,7 @@ export type Watched = {
 }
 
 /** `deviceOf` returns undefined until the client is open. */
-export function watched(store: Store, deviceOf: () => Device | undefined): Watched {
+export function watched(store: Store, deviceOf: () => OfflineClient | undefined): Watched {
   const records = new Map<string, string>()
   let commits = 0
   let told: string | undefined
@@ -52,7 +52,7 @@ export function watched(store: Store, deviceOf: () => Device | undefined): Watch
     },
     check() {
       const device = deviceOf()
-      const state = device?.state as DeviceState | undefined
+      const state = device?.state as OfflineState | undefined
       if (device === undefined || state === undefined || state.isClosed) return
       told ??= visibleOf(device)
       assert.equal(visibleOf(device), told, 'the program was not told of a change')
@@ -63,18 +63,18 @@ export function watched(store: Store, deviceOf: () => Device | undefined): Watch
 }
 
 /** A write that is both cached and pending would be counted twice. */
-function assertCountedOnce({ writes, kept, mirror }: DeviceState): void {
+function assertCountedOnce({ writes, retained: kept, cache }: OfflineState): void {
   for (const { id, name, cell } of writes.values()) {
-    assert.ok(name === undefined || !mirror.includes(name), `write ${id} is shown twice`)
+    assert.ok(name === undefined || !cache.includes(name), `write ${id} is shown twice`)
     assert.ok(
-      !kept.has(id) && Array.from(mirror.pendingWrites(cell)).some((one) => one.id === id),
+      !kept.has(id) && Array.from(cache.pendingWrites(cell)).some((one) => one.id === id),
       `write ${id} is not shown`,
     )
   }
 }
 
-function assertStored(state: DeviceState, records: ReadonlyMap<string, string>): void {
-  const { identity, batch, mirror, recovery, formerNames } = state
+function assertStored(state: OfflineState, records: ReadonlyMap<string, string>): void {
+  const { identity, batch, cache, recovery, formerNames } = state
   const stored = readRecords(records)
   const byId = <T extends { readonly id: number }>(all: Map<number, T>): T[] =>
     Array.from(all.values()).sort((a, b) => a.id - b.id)
@@ -82,11 +82,11 @@ function assertStored(state: DeviceState, records: ReadonlyMap<string, string>):
     identity,
     // During session recovery the batch is persisted only at the end.
     batch: recovery === undefined ? batch : stored.batch,
-    seen: Array.from(mirror.seen, ([run, number]) => ({ run, number })),
-    cells: mirror.cells,
+    seen: Array.from(cache.seen, ([run, number]) => ({ run, number })),
+    cells: cache.cells,
     writes: Array.from(state.writes.values()),
-    kept: byId(state.kept),
-    refused: byId(state.refused),
+    kept: byId(state.retained),
+    refused: byId(state.rejected),
     formerNames,
   }
   assert.equal(textOf(stored), textOf(inMemory), 'the store differs from the memory')

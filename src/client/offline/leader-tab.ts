@@ -2,10 +2,10 @@
  * The leader tab, which holds the lock: it talks to the servers, owns the store and accepts all tabs' writes. Once its
  * term is over, callbacks still in flight have no effect.
  */
-import { openDevice, type Device } from './device.ts'
+import { openOfflineClient, type OfflineClient } from './device.ts'
 import { localName } from './cache.ts'
 import { readRecords } from './records.ts'
-import type { DeviceSettings } from './state.ts'
+import type { OfflineSettings } from './state.ts'
 import { sharedName, type SharedWrite } from './tab-messages.ts'
 import type { TabsOptions } from './tabs-platform.ts'
 import type { Name, Store } from './types.ts'
@@ -19,7 +19,7 @@ export type Leadership = {
   /** The leadership term, incremented by each new leader tab. */
   term: number
   /** The leader tab's offline client. Undefined until local storage is open. */
-  device: Device | undefined
+  device: OfflineClient | undefined
   isOver: boolean
   /** The sequence number of each tab's last write that the leader tab accepted (`taken`) and persisted (`stored`). */
   readonly taken: Map<string, number>
@@ -34,19 +34,19 @@ export type Leadership = {
 
 export type LeaderEvents = {
   /** Called once the leader tab's client is open, or with undefined if the browser could not open local storage. */
-  readonly opened: (device: Device | undefined) => void
+  readonly opened: (client: OfflineClient | undefined) => void
   readonly onCommit: (changes: ReadonlyMap<string, string | undefined>, isStored: boolean) => void
   /** Called if another tab starts a new leadership term although this tab holds the leader lock. */
   readonly overtaken: () => void
 }
 
 export function startLeadership(
-  { sharing, ...surroundings }: TabsOptions,
-  settings: DeviceSettings,
+  { sharing, ...environment }: TabsOptions,
+  settings: OfflineSettings,
   release: () => void,
   events: LeaderEvents,
 ): Leadership {
-  const lead: Leadership = {
+  const leadership: Leadership = {
     release,
     term: 0,
     device: undefined,
@@ -60,32 +60,32 @@ export function startLeadership(
   // Closing the leader tab's client must not close local storage: the tab still reads it as a follower.
   const kept: Store = { ...store, close: (ended) => ended() }
   const broadcastCommit = (changes: ReadonlyMap<string, string | undefined>, isStored: boolean): void => {
-    if (lead.isOver) return
-    recordChanges(lead, changes, isStored)
+    if (leadership.isOver) return
+    recordChanges(leadership, changes, isStored)
     events.onCommit(changes, isStored)
   }
-  const opened = (device: Device | string): void => {
-    if (typeof device !== 'string') lead.device = device
-    if (lead.isOver) endLeadership(lead)
-    else events.opened(lead.device)
+  const opened = (client: OfflineClient | string): void => {
+    if (typeof client !== 'string') leadership.device = client
+    if (leadership.isOver) endLeadership(leadership)
+    else events.opened(leadership.device)
   }
   const begun = (term: number): void => {
-    if (lead.isOver) return
-    lead.term = term
+    if (leadership.isOver) return
+    leadership.term = term
     store.load((records) => {
-      if (lead.isOver) return
-      recordChanges(lead, records ?? new Map(), true)
-      for (const [tab, number] of lead.stored) lead.taken.set(tab, number)
-      const { writes, formerNames } = readRecords(lead.records)
-      for (const [name, { from }] of formerNames) lead.names.set(`~${from}`, name)
-      for (const { id, from } of writes) if (from !== undefined) lead.names.set(`~${from}`, localName(id))
-      openDevice({ ...surroundings, store: kept, onCommit: broadcastCommit }, settings, opened)
+      if (leadership.isOver) return
+      recordChanges(leadership, records ?? new Map(), true)
+      for (const [tab, number] of leadership.stored) leadership.taken.set(tab, number)
+      const { writes, formerNames } = readRecords(leadership.records)
+      for (const [name, { from }] of formerNames) leadership.names.set(`~${from}`, name)
+      for (const { id, from } of writes) if (from !== undefined) leadership.names.set(`~${from}`, localName(id))
+      openOfflineClient({ ...environment, store: kept, onCommit: broadcastCommit }, settings, opened)
     })
   }
   store.begin(begun, () => {
-    if (!lead.isOver) events.overtaken()
+    if (!leadership.isOver) events.overtaken()
   })
-  return lead
+  return leadership
 }
 
 function recordChanges(
@@ -101,24 +101,24 @@ function recordChanges(
 }
 
 /** Ends this tab's leadership. Local storage rejects its outstanding commits once another tab starts a term. */
-export function endLeadership(lead: Leadership): void {
-  lead.isOver = true
-  lead.device?.close(() => undefined)
-  lead.release()
+export function endLeadership(leadership: Leadership): void {
+  leadership.isOver = true
+  leadership.device?.close(() => undefined)
+  leadership.release()
 }
 
 /** Applies a tab's write in the leader tab. Returns its id, or undefined if it is a duplicate or out of order. */
 export function acceptWrite(
-  { device, taken, names }: Leadership,
+  { device: client, taken, names }: Leadership,
   { type, tab, number, write }: SharedWrite,
   kept: (isStored: boolean) => void = () => undefined,
 ): number | undefined {
   const last = taken.get(tab) ?? 0
-  if (device === undefined || number <= last || (type === 'later' && number > last + 1)) return undefined
+  if (client === undefined || number <= last || (type === 'later' && number > last + 1)) return undefined
   taken.set(tab, number)
   const { cell, kind, value, amount } = write
   const seen = write.seen.map((name) => names.get(name) ?? name)
-  const id = device.write({ cell, kind, value, amount: BigInt(amount), from: `${tab}:${number}`, seen }, kept)
+  const id = client.write({ cell, kind, value, amount: BigInt(amount), from: `${tab}:${number}`, seen }, kept)
   names.set(sharedName(tab, number), localName(id))
   const [oldest] = names.keys()
   if (names.size > MAX_NAMES && oldest !== undefined) names.delete(oldest)

@@ -2,30 +2,30 @@
 import { createEntryCache } from './cache.ts'
 import { stage, readRecords, type Records } from './records.ts'
 import { newSender, fallbackSenderOf } from './client-ids.ts'
-import type { DeviceSettings, DeviceState } from './state.ts'
+import type { OfflineSettings, OfflineState } from './state.ts'
 import { commit } from './persistence.ts'
-import type { DeviceEnvironment } from './types.ts'
+import type { OfflineEnvironment } from './types.ts'
 
 /** How long acknowledged writes are kept for resending. After a year, servers can no longer deduplicate them. */
 const MAX_RETENTION_MS = 180 * 86_400_000
 
 /** Loads the client's state. Rejects local data of another user, whose pending writes must not be sent as this one. */
 export function openState(
-  surroundings: DeviceEnvironment,
-  { person, keep, changed }: DeviceSettings,
-  done: (state: DeviceState | 'other-person' | 'unreadable') => void,
+  environment: OfflineEnvironment,
+  { person, keep, changed }: OfflineSettings,
+  done: (state: OfflineState | 'other-person' | 'unreadable') => void,
 ): void {
-  surroundings.store.load((records) => {
+  environment.store.load((records) => {
     if (records === undefined) return done('unreadable')
     const stored = readRecords(records)
-    const identity = stored.identity ?? { ...newSender(surroundings), person, keep, nextId: 1 }
+    const identity = stored.identity ?? { ...newSender(environment), person, keep, nextId: 1 }
     if (identity.person !== person) return done('other-person')
-    const state: DeviceState = {
-      surroundings,
-      mirror: createEntryCache(),
+    const state: OfflineState = {
+      environment,
+      cache: createEntryCache(),
       writes: new Map(stored.writes.map((write) => [write.id, write])),
-      kept: new Map(stored.kept.map((write) => [write.id, write])),
-      refused: new Map(stored.refused.map((one) => [one.id, one])),
+      retained: new Map(stored.kept.map((write) => [write.id, write])),
+      rejected: new Map(stored.refused.map((item) => [item.id, item])),
       formerNames: stored.formerNames,
       identity,
       batch: stored.batch,
@@ -41,18 +41,18 @@ export function openState(
       changed,
     }
     const isSame = identity.keep.length === keep.length && keep.every((prefix) => identity.keep.includes(prefix))
-    if (isSame) state.mirror.applyUpdate(stored.cells, stored.seen, false)
-    for (const write of stored.writes) state.mirror.addPending(write)
+    if (isSame) state.cache.applyUpdate(stored.cells, stored.seen, false)
+    for (const write of stored.writes) state.cache.addPending(write)
     const fresh: Records = new Map()
-    const oldestMs = surroundings.clock.wallMs() - MAX_RETENTION_MS
+    const oldestMs = environment.clock.wallMs() - MAX_RETENTION_MS
     for (const { id, timeMs } of stored.kept) {
       if (timeMs >= oldestMs) continue
-      state.kept.delete(id)
+      state.retained.delete(id)
       stage.notKept(fresh, id)
     }
     if (!isSame) {
       // The subscribed name prefixes changed: drop the cache, and pull everything again.
-      for (const cell of stored.cells.keys()) stage.cell(fresh, cell, [])
+      for (const entryKey of stored.cells.keys()) stage.cell(fresh, entryKey, [])
       stage.seen(fresh, new Map())
     }
     state.identity = { ...identity, keep }

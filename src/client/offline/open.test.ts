@@ -6,7 +6,7 @@ import { toBase64, utf8 } from '../../platform/base/index.ts'
 import { createMachines } from '../../replication/crdt/machine.testkit.ts'
 import { drawsOf } from '../../replication/crdt/random.testkit.ts'
 import { createTestStore } from './device.testkit.ts'
-import { validateDeviceOptions, openOn, type RequestLines, type DeviceOptions, type Edge } from './index.ts'
+import { validateOfflineOptions, openOn, type RequestLines, type DeviceOptions, type Edge } from './index.ts'
 import type { Platform } from './open.ts'
 
 type Call = Parameters<RequestLines>[0] & Parameters<RequestLines>[1] & { isEnded: boolean }
@@ -56,9 +56,9 @@ async function open(more: Partial<Platform> = {}, options: Partial<DeviceOptions
 }
 
 test('options of the wrong type are rejected', () => {
-  validateDeviceOptions(OPTIONS)
+  validateOfflineOptions(OPTIONS)
   for (const wrong of [{ url: undefined }, { person: 7 }, { keep: [] }, { keep: 'a' }, { keep: ['a', 1] }])
-    assert.throws(() => validateDeviceOptions({ ...OPTIONS, ...wrong } as unknown as DeviceOptions), INVALID)
+    assert.throws(() => validateOfflineOptions({ ...OPTIONS, ...wrong } as unknown as DeviceOptions), INVALID)
 })
 
 test('another user’s store, or an unreadable one, is rejected, left unchanged and closed', async () => {

@@ -1,12 +1,12 @@
 /** Opens an offline client on a given platform and returns its public API. */
 import { callback, failure, messageOf, SkeinError, throttleWarnings, type Warn } from '../../platform/base/index.ts'
 import { withPolling } from './polling.ts'
-import { openDevice, type SharedDevice } from './device.ts'
+import { openOfflineClient, type SharedOfflineClient } from './device.ts'
 import { createEdge, type Edge } from './api.ts'
 import { createHttpRemote, type RequestLines } from './http-remote.ts'
 import type { Sharing } from './tabs-platform.ts'
 import { openTabs } from './tabs.ts'
-import type { DeviceEnvironment } from './types.ts'
+import type { OfflineEnvironment } from './types.ts'
 
 /** The options of an offline client on every platform. */
 export type DeviceOptions = {
@@ -20,7 +20,7 @@ export type DeviceOptions = {
   readonly token: () => string | Promise<string>
 }
 
-export type Platform = Pick<DeviceEnvironment, 'clock' | 'random' | 'store' | 'watchNetwork'> & {
+export type Platform = Pick<OfflineEnvironment, 'clock' | 'random' | 'store' | 'watchNetwork'> & {
   readonly ask: RequestLines
   /** Poll for changes instead of streaming them, because the browser's tabs cannot share one connection. */
   readonly isBrief?: boolean
@@ -33,16 +33,18 @@ export type Platform = Pick<DeviceEnvironment, 'clock' | 'random' | 'store' | 'w
 }
 
 /** Throws `invalid-request` for invalid options. Call it before opening local storage, which would otherwise leak. */
-export function validateDeviceOptions({ url, person, keep }: DeviceOptions): void {
-  const areTexts = [url, person, ...(Array.isArray(keep) ? keep : [undefined])].every((one) => typeof one === 'string')
-  if (areTexts && keep.length > 0) return
+export function validateOfflineOptions({ url, person, keep }: DeviceOptions): void {
+  const areStrings = [url, person, ...(Array.isArray(keep) ? keep : [undefined])].every(
+    (item) => typeof item === 'string',
+  )
+  if (areStrings && keep.length > 0) return
   const why = 'a device needs the strings url and person, and in keep a list of prefixes, such as ["user/ann/"]'
   throw new SkeinError(failure('invalid-request', why))
 }
 
 export async function openOn(platform: Platform, { url, person, keep, token }: DeviceOptions): Promise<Edge> {
-  const { clock, random, ask, store, sharing, watchNetwork, isBrief = false, keptLater } = platform
-  const calls = createHttpRemote({ url, person, ask, token: cachedToken(token) })
+  const { clock, random, ask: fetchToken, store, sharing, watchNetwork, isBrief = false, keptLater } = platform
+  const calls = createHttpRemote({ url, person, ask: fetchToken, token: cachedToken(token) })
   const remote = isBrief ? withPolling(calls, clock) : calls
   const listeners = new Set<() => void>()
   const changed = (): void => {
@@ -51,18 +53,18 @@ export async function openOn(platform: Platform, { url, person, keep, token }: D
   const notify = callback(platform.warn, 'a subscriber of this device', (listener: () => void) => listener())
   void keptLater?.then(changed)
   return new Promise((resolve, reject) => {
-    const opened = (device: SharedDevice | 'other-person' | 'unreadable'): void => {
-      if (typeof device !== 'string')
-        return resolve(createEdge(device, store, listeners, throttleWarnings(platform.warn)))
+    const opened = (client: SharedOfflineClient | 'other-person' | 'unreadable'): void => {
+      if (typeof client !== 'string')
+        return resolve(createEdge(client, store, listeners, throttleWarnings(platform.warn)))
       store.close(() => undefined)
-      const isOther = device === 'other-person'
-      const why = isOther ? 'this store has another person’s writes' : 'the stored data cannot be read'
-      return reject(new SkeinError(failure(isOther ? 'permission-denied' : 'data-corrupt', why)))
+      const isOtherUser = client === 'other-person'
+      const why = isOtherUser ? 'this store has another person’s writes' : 'the stored data cannot be read'
+      return reject(new SkeinError(failure(isOtherUser ? 'permission-denied' : 'data-corrupt', why)))
     }
     const options = { person, keep, changed }
-    const surroundings = { clock, random, remote, watchNetwork }
-    if (sharing === undefined) openDevice({ ...surroundings, store }, options, opened)
-    else openTabs({ ...surroundings, sharing }, options, opened)
+    const environment = { clock, random, remote, watchNetwork }
+    if (sharing === undefined) openOfflineClient({ ...environment, store }, options, opened)
+    else openTabs({ ...environment, sharing }, options, opened)
   })
 }
 
@@ -70,12 +72,12 @@ export async function openOn(platform: Platform, { url, person, keep, token }: D
 const nameOf = (value: unknown): string =>
   value === undefined || value === null ? String(value) : `another ${typeof value}`
 
-function cachedToken(ask: DeviceOptions['token']): Parameters<typeof createHttpRemote>[0]['token'] {
+function cachedToken(fetchToken: DeviceOptions['token']): Parameters<typeof createHttpRemote>[0]['token'] {
   let last: string | undefined
   return (isRefused, done) => {
     if (last !== undefined && !isRefused) return done(last)
-    const answered = async (): Promise<string> => ask()
-    answered().then(
+    const requestToken = async (): Promise<string> => fetchToken()
+    requestToken().then(
       (token: unknown) => {
         if (typeof token !== 'string') return done(undefined, `its function returned ${nameOf(token)}, not a string`)
         last = token

@@ -84,9 +84,9 @@ test('each increment is stored, sent or rejected exactly once, whatever fails du
           Array.from(writes).reduce((sum, { amount }) => sum + Number(amount), 0)
         assert.equal(stage.device.state.hasFailed, health === 'broken', title)
         const stored = Number(
-          play({ ...createTestStore(), load: (done) => store.load(done) }, false).device.shown(LIKES).sum,
+          play({ ...createTestStore(), load: (done) => store.load(done) }, false).device.visibleEntry(LIKES).sum,
         )
-        const handedBack = sumOf(Array.from(stage.device.state.refused.values(), ({ write }) => write))
+        const handedBack = sumOf(Array.from(stage.device.state.rejected.values(), ({ write }) => write))
         stage.changeNetwork()
         stage.hear({})
         const sent = sumOf(stage.sent[0]?.writes ?? [])

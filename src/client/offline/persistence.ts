@@ -6,15 +6,15 @@ import { dropRetained } from './retained-writes.ts'
 import { markUnstored, withoutBatch } from './push-responses.ts'
 import { stage, type Records } from './records.ts'
 import { isFallbackKnown, renewedIdentity, fallbackSenderOf } from './client-ids.ts'
-import type { DeviceState } from './state.ts'
+import type { OfflineState } from './state.ts'
 
 /** Commits records to local storage. `done` gets true if stored, false if not, undefined if the outcome is unknown. */
 export function commit(
-  state: DeviceState,
+  state: OfflineState,
   records: Records,
   done: (isStored: boolean | undefined) => void = () => undefined,
 ): void {
-  const { store, onCommit } = state.surroundings
+  const { store, onCommit } = state.environment
   if (records.size === 0) return done(!state.hasFailed)
   const ended = (isStored: boolean | undefined): void => {
     if (isStored !== true) markFailed(state, records, isStored === undefined)
@@ -24,7 +24,7 @@ export function commit(
   return state.hasFailed ? ended(false) : store.commit(records, ended)
 }
 
-function markFailed(state: DeviceState, records: Records, isUncertain: boolean): void {
+function markFailed(state: OfflineState, records: Records, isUncertain: boolean): void {
   if (isUncertain) state.lacking = undefined
   for (const [name, text] of records) state.lacking?.set(name, text)
   if (state.hasFailed || state.isClosed) return
@@ -34,7 +34,7 @@ function markFailed(state: DeviceState, records: Records, isUncertain: boolean):
 }
 
 /** Retries writing to failed local storage, in case a full disk has space again. No push may be in flight. */
-export function recover(state: DeviceState, done: () => void): void {
+export function recover(state: OfflineState, done: () => void): void {
   const { lacking, unstored } = state
   if (lacking === undefined) return done()
   const tried = Array.from(unstored)
@@ -42,7 +42,7 @@ export function recover(state: DeviceState, done: () => void): void {
   stage.identity(records, state.identity)
   stage.batch(records, undefined)
   state.lacking = new Map()
-  return state.surroundings.store.commit(records, (isStored) => {
+  return state.environment.store.commit(records, (isStored) => {
     if (isStored === true) {
       for (const id of tried) unstored.delete(id)
       return leaveFallback(state, done)
@@ -57,7 +57,7 @@ export function recover(state: DeviceState, done: () => void): void {
  * Switches from the fallback client id to a new id once local storage has recovered. Otherwise, after a restart, the
  * client would see that the fallback id was used and assume that it had sent writes that it never stored.
  */
-function leaveFallback(state: DeviceState, done: () => void): void {
+function leaveFallback(state: OfflineState, done: () => void): void {
   const isKnown = isFallbackKnown(state)
   const next = renewedIdentity(state, isKnown)
   const before = new Map(state.lacking)
@@ -67,7 +67,7 @@ function leaveFallback(state: DeviceState, done: () => void): void {
   dropRetained(state, records)
   for (const write of state.writes.values()) stage.write(records, withoutBatch(write))
   state.lacking = new Map()
-  state.surroundings.store.commit(records, (isStored) => {
+  state.environment.store.commit(records, (isStored) => {
     if (isStored === true) {
       for (const id of tried) state.unstored.delete(id)
       resumePersistence(state, next)
@@ -83,7 +83,7 @@ function leaveFallback(state: DeviceState, done: () => void): void {
 }
 
 /** Resumes writing to local storage after a failure, starting with the changes made during its recovery. */
-function resumePersistence(state: DeviceState, next: ReturnType<typeof renewedIdentity>): void {
+function resumePersistence(state: OfflineState, next: ReturnType<typeof renewedIdentity>): void {
   const records = new Map(state.lacking)
   const tried = Array.from(state.unstored)
   Object.assign(state, { hasFailed: false, substitute: undefined, lacking: new Map() })

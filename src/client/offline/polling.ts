@@ -10,27 +10,27 @@ const POLL_INTERVAL_MS = 2_000
 export function withPolling(remote: Remote, clock: Pick<World['clock'], 'setTimer'>): Remote {
   return {
     push: (request, done) => remote.push(request, done),
-    pull({ keep, seen }, heard, ended) {
-      const known = new Map(seen.map(({ run, number }) => [run, number]))
+    pull({ keep, seen }, onUpdate, ended) {
+      const known = new Map(seen.map(({ run: actorId, number }) => [actorId, number]))
       let stop = (): void => undefined
-      const ask = (): void => {
-        const so = { keep, seen: Array.from(known, ([run, number]) => ({ run, number })) }
+      const poll = (): void => {
+        const so = { keep, seen: Array.from(known, ([actorId, number]) => ({ run: actorId, number })) }
         stop = remote.pull(
           so,
-          (news) => {
-            if (news.reset) known.clear()
-            for (const { run, number } of news.seen) known.set(run, number)
-            if (news.whole) {
+          (update) => {
+            if (update.reset) known.clear()
+            for (const { run: actorId, number } of update.seen) known.set(actorId, number)
+            if (update.whole) {
               stop()
-              const timer = clock.setTimer(POLL_INTERVAL_MS, ask)
+              const timer = clock.setTimer(POLL_INTERVAL_MS, poll)
               stop = () => timer.cancel()
             }
-            heard(news)
+            onUpdate(update)
           },
           ended,
         )
       }
-      ask()
+      poll()
       return () => stop()
     },
   }

@@ -7,7 +7,7 @@ import { stage, type Records } from './records.ts'
 import { rejectAll } from './push-responses.ts'
 import { renewedIdentity } from './client-ids.ts'
 import { createBackoff } from './backoff.ts'
-import type { DeviceState } from './state.ts'
+import type { OfflineState } from './state.ts'
 import { commit } from './persistence.ts'
 import type { EntryKey, EntryValue, PullUpdate, WriteDot } from './types.ts'
 
@@ -46,16 +46,19 @@ type PartialUpdate = {
 const emptyUpdate = (): PartialUpdate => ({ cells: new Map(), seen: [], isReset: false })
 
 /** Opens the pull stream. `heard` gets each message, with `isBack` true for the first one after being offline. */
-export function createPullStream(state: DeviceState, heard: (update: PullUpdate, isBack: boolean) => void): PullStream {
-  const { clock, remote } = state.surroundings
-  let part = emptyUpdate()
+export function createPullStream(
+  state: OfflineState,
+  onUpdate: (update: PullUpdate, isReconnected: boolean) => void,
+): PullStream {
+  const { clock, remote } = state.environment
+  let partial = emptyUpdate()
   let stop: (() => void) | undefined
   let timer: Timer | undefined
-  const pause = createBackoff(state.surroundings)
+  const pause = createBackoff(state.environment)
   let firstMessageTimeoutMs = FIRST_MESSAGE_TIMEOUT_MS
   let trouble: string | undefined
   let openedMs = 0
-  let heardMs = 0
+  let lastReceivedMs = 0
   /** Whether the program was suspended since the pull stream's last message. */
   let wasLate = false
 
@@ -63,8 +66,8 @@ export function createPullStream(state: DeviceState, heard: (update: PullUpdate,
     timer?.cancel()
     pause.end()
     if (state.isClosed || stop !== undefined) return
-    part = emptyUpdate()
-    const seen = Array.from(state.mirror.seen, ([run, number]) => ({ run, number }))
+    partial = emptyUpdate()
+    const seen = Array.from(state.cache.seen, ([actorId, number]) => ({ run: actorId, number }))
     openedMs = clock.monotonicMs()
     listen(firstMessageTimeoutMs)
     firstMessageTimeoutMs = Math.min(IDLE_TIMEOUT_MS, firstMessageTimeoutMs * 2)
@@ -76,7 +79,7 @@ export function createPullStream(state: DeviceState, heard: (update: PullUpdate,
     timer = clock.setTimer(forMs, () => {
       if (wasLate || clock.monotonicMs() < latestMs) return silent()
       wasLate = true
-      return again()
+      return reconnect()
     })
   }
   const silent = (): void => {
@@ -85,62 +88,62 @@ export function createPullStream(state: DeviceState, heard: (update: PullUpdate,
   }
   const ended = (why: string): void => {
     stop = undefined
-    const isNews = state.isOnline || trouble !== why
+    const hasChanges = state.isOnline || trouble !== why
     trouble = why
     timer?.cancel()
     if (state.isClosed) return
     pause.begin(open, state.writes.size > 0 ? MAX_PENDING_BACKOFF_MS : undefined)
     state.isOnline = false
-    if (isNews) state.changed()
+    if (hasChanges) state.changed()
   }
   const onMessage = (update: PullUpdate): void => {
     if (state.isClosed) return
     listen(IDLE_TIMEOUT_MS)
     pause.reset()
     firstMessageTimeoutMs = FIRST_MESSAGE_TIMEOUT_MS
-    heardMs = clock.monotonicMs()
+    lastReceivedMs = clock.monotonicMs()
     wasLate = false
     trouble = undefined
-    const { life = update.life } = state.identity
-    if (life !== update.life) return resetForGeneration(update.life)
-    const isBack = !state.isOnline
-    const isNews = isBack || update.whole
+    const { life: generation = update.life } = state.identity
+    if (generation !== update.life) return resetForGeneration(update.life)
+    const isReconnected = !state.isOnline
+    const hasChanges = isReconnected || update.whole
     state.isOnline = true
-    if (update.reset) part = { ...emptyUpdate(), isReset: true }
-    for (const { cell, values } of update.cells) part.cells.set(cell, values)
-    part.seen = [...part.seen, ...update.seen]
+    if (update.reset) partial = { ...emptyUpdate(), isReset: true }
+    for (const { cell: entryKey, values } of update.cells) partial.cells.set(entryKey, values)
+    partial.seen = [...partial.seen, ...update.seen]
     if (update.whole) applyUpdate(update.life)
-    heard(update, isBack)
-    if (isNews) state.changed()
+    onUpdate(update, isReconnected)
+    if (hasChanges) state.changed()
   }
-  const applyUpdate = (life: string): void => {
+  const applyUpdate = (generation: string): void => {
     const records: Records = new Map()
-    const { cells, seen, isReset } = part
-    part = emptyUpdate()
-    for (const cell of state.mirror.applyUpdate(cells, seen, isReset)) stage.cell(records, cell, [])
-    for (const [cell, values] of cells) stage.cell(records, cell, values)
-    if (seen.length > 0 || isReset) stage.seen(records, state.mirror.seen)
+    const { cells, seen, isReset } = partial
+    partial = emptyUpdate()
+    for (const entryKey of state.cache.applyUpdate(cells, seen, isReset)) stage.cell(records, entryKey, [])
+    for (const [entryKey, values] of cells) stage.cell(records, entryKey, values)
+    if (seen.length > 0 || isReset) stage.seen(records, state.cache.seen)
     reconcileWrites(state, records)
     if (state.identity.life === undefined) {
-      state.identity = { ...state.identity, life }
+      state.identity = { ...state.identity, life: generation }
       stage.identity(records, state.identity)
     }
     commit(state, records)
   }
-  const resetForGeneration = (life: string): void => {
+  const resetForGeneration = (generation: string): void => {
     const records: Records = new Map()
     rejectAll(state, records)
-    for (const cell of state.mirror.applyUpdate(new Map(), [], true)) stage.cell(records, cell, [])
-    stage.seen(records, state.mirror.seen)
+    for (const entryKey of state.cache.applyUpdate(new Map(), [], true)) stage.cell(records, entryKey, [])
+    stage.seen(records, state.cache.seen)
     // The new space may be another site's, which has this client's record: it would take a reused number for a duplicate.
-    state.identity = { ...state.identity, ...renewedIdentity(state, false), life }
+    state.identity = { ...state.identity, ...renewedIdentity(state, false), life: generation }
     stage.identity(records, state.identity)
     commit(state, records)
     state.changed()
     // Restart the pull stream: it was opened with the version vector of the deleted space of the same name.
-    again()
+    reconnect()
   }
-  const again = (): void => {
+  const reconnect = (): void => {
     stop?.()
     stop = undefined
     open()
@@ -152,13 +155,13 @@ export function createPullStream(state: DeviceState, heard: (update: PullUpdate,
       pause.reset()
       firstMessageTimeoutMs = FIRST_MESSAGE_TIMEOUT_MS
       const isOld = !state.isOnline && clock.monotonicMs() - openedMs > MIN_ATTEMPT_MS
-      if (isOther || isOld) again()
+      if (isOther || isOld) reconnect()
       else if (stop === undefined) open()
     },
     onPushTimeout(sinceMs) {
-      if (stop !== undefined && heardMs < sinceMs) silent()
+      if (stop !== undefined && lastReceivedMs < sinceMs) silent()
     },
-    again,
+    again: reconnect,
     get trouble() {
       return trouble
     },

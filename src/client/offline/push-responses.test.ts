@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { createTestStore } from './device.testkit.ts'
 import { createEdge } from './api.ts'
 import { add, LIKES, play, put, refusals, shown, TITLE } from './scripted-remote.testkit.ts'
-import type { DeviceState } from './state.ts'
+import type { OfflineState } from './state.ts'
 import type { Store } from './types.ts'
 
 test('an accepted write stays visible until cached, and later writes refer to its dot', () => {
@@ -47,16 +47,16 @@ test('a cloned client rejects pending increments, whose outcome is unknown', () 
     stage.sent[1]?.writes.map(({ kind }) => kind),
     ['put'],
   )
-  const [refused] = stage.device.state.refused.values()
+  const [refused] = stage.device.state.rejected.values()
   assert.match(refused?.why ?? '', /outcome-unknown/)
-  assert.equal(stage.device.shown(LIKES).sum, 0n)
+  assert.equal(stage.device.visibleEntry(LIKES).sum, 0n)
 })
 
 test('pending writes are not sent to a recreated space', () => {
   const stage = play()
   put(stage, 'b25l')
   stage.hear({ life: '2' })
-  assert.deepEqual([stage.device.state.refused.size, shown(stage), stage.sent.length], [1, [], 1])
+  assert.deepEqual([stage.device.state.rejected.size, shown(stage), stage.sent.length], [1, [], 1])
 })
 
 test('a client takes a new id in another space, which may have replicated its record from another site', () => {
@@ -224,10 +224,10 @@ test('after a store failure, new writes use the fallback id and stored ones are 
     first?.writes.map(({ amount, value }) => `${amount}${value}`),
     ['4', '0b25l'],
   )
-  const { identity } = stage.device.state as DeviceState
+  const { identity } = stage.device.state as OfflineState
   assert.notEqual(first?.device, identity.device)
   stage.answer({ type: 'taken', results: [{ name: '5/1' }, { name: '5/2' }] })
-  assert.deepEqual([stage.sent.length, stage.device.unsent, stage.device.shown(LIKES).sum], [1, 1, 7n])
+  assert.deepEqual([stage.sent.length, stage.device.unsent, stage.device.visibleEntry(LIKES).sum], [1, 1, 7n])
   put(stage, 'dHdv')
   assert.deepEqual([stage.sent[1]?.device, stage.sent[1]?.number], [first?.device, 2])
 
@@ -339,7 +339,7 @@ test('the client resumes persisting when a full store has space again', () => {
   assert.equal(stage.device.state.hasFailed, false)
   assert.deepEqual([stage.sent[1]?.number, stage.sent[1]?.device === stage.sent[0]?.device], [1, false])
   const next = play(store)
-  assert.deepEqual([next.device.shown(LIKES).sum, next.device.unsent], [3n, 1])
+  assert.deepEqual([next.device.visibleEntry(LIKES).sum, next.device.unsent], [3n, 1])
   next.answer({ type: 'behind', known: 0, isWhole: true, lacking: [] })
   assert.deepEqual(next.sent[1], stage.sent[1], 'the batch under way is repeated')
 })

@@ -3,7 +3,7 @@ import { causalContextOf } from './batches.ts'
 import { confirmWrite, requeueRetained, dropRetained, removePending } from './retained-writes.ts'
 import { localName, writeNameOf } from './cache.ts'
 import { stage, type Records } from './records.ts'
-import type { DeviceState } from './state.ts'
+import type { OfflineState } from './state.ts'
 import { isFallback, newSender, renewedIdentity, senderOf, setSender, fallbackSenderOf } from './client-ids.ts'
 import type { Batch, FormerName, Name, LocalWrite, PushResponse, PushResult } from './types.ts'
 
@@ -19,28 +19,28 @@ export const REJECTION_REASONS = {
 } as const
 
 export function applyPushResponse(
-  state: DeviceState,
+  state: OfflineState,
   batch: Batch,
-  answer: Exclude<PushResponse, { readonly type: 'failed' }>,
+  response: Exclude<PushResponse, { readonly type: 'failed' }>,
   records: Records,
 ): void {
   state.batch = undefined
-  switch (answer.type) {
+  switch (response.type) {
     case 'taken':
-      setSender(state, batch.device, { number: batch.number, ...(answer.isAlone !== true && { safe: batch.number }) })
-      if (answer.isAlone !== true && !isFallback(state, batch.device)) dropRetained(state, records)
-      for (const [place, id] of batch.ids.entries())
-        applyWriteResult(state, batch, id, answer.results[place] ?? {}, records)
+      setSender(state, batch.device, { number: batch.number, ...(response.isAlone !== true && { safe: batch.number }) })
+      if (response.isAlone !== true && !isFallback(state, batch.device)) dropRetained(state, records)
+      for (const [index, id] of batch.ids.entries())
+        applyWriteResult(state, batch, id, response.results[index] ?? {}, records)
       return undefined
     case 'behind':
-      if (!answer.isWhole) return undefined
+      if (!response.isWhole) return undefined
       // Resend the batches that the servers lost. They get new dots, so only other clients' lost writes stay missing.
-      if (answer.known < lastAcceptedBatch(batch)) resendLost(state, batch.device, answer.known, records)
-      for (const name of answer.lacking) dropLostDependency(state, name, records)
+      if (response.known < lastAcceptedBatch(batch)) resendLost(state, batch.device, response.known, records)
+      for (const name of response.lacking) dropLostDependency(state, name, records)
       return undefined
     case 'copied':
       // The client id is in use elsewhere. A fallback id just needs replacing: no one else has its in-memory writes.
-      if (isFallback(state, batch.device)) return setSender(state, batch.device, newSender(state.surroundings))
+      if (isFallback(state, batch.device)) return setSender(state, batch.device, newSender(state.environment))
       renewClientId(state, records)
       // A client with a copy of this local storage may have sent the pending increments too: their outcome is unknown.
       for (const { id, kind, name } of Array.from(state.writes.values()))
@@ -50,7 +50,7 @@ export function applyPushResponse(
     case 'other-life':
       return rejectAll(state, records)
     default:
-      return answer satisfies never
+      return response satisfies never
   }
 }
 
@@ -58,7 +58,7 @@ export function applyPushResponse(
 const lastAcceptedBatch = ({ number, ids }: Batch): number => (ids.length === 0 ? number : number - 1)
 
 function applyWriteResult(
-  state: DeviceState,
+  state: OfflineState,
   { number, ids }: Batch,
   id: number,
   { name, refusal }: PushResult,
@@ -74,14 +74,14 @@ function applyWriteResult(
     return write.kind === 'add' ? rejectWrite(state, id, REJECTION_REASONS.deleted, records) : drop(state, id, records)
   rename(state, write, [localName(id), [name]], records)
   const named = { ...write, name, batch: number }
-  return state.mirror.includes(name) ? confirmWrite(state, named, records) : change(state, named, records)
+  return state.cache.includes(name) ? confirmWrite(state, named, records) : change(state, named, records)
 }
 
 /**
  * Handles a write that failed to persist. An increment that may be stored anyway is rejected: a restart would resend
  * it.
  */
-export function markUnstored(state: DeviceState, id: number, isUncertain: boolean): void {
+export function markUnstored(state: OfflineState, id: number, isUncertain: boolean): void {
   const write = state.writes.get(id)
   if (write === undefined || write.name !== undefined) return undefined
   if (!isUncertain || write.kind !== 'add') return void state.unstored.add(id)
@@ -89,14 +89,14 @@ export function markUnstored(state: DeviceState, id: number, isUncertain: boolea
   return state.changed()
 }
 
-function change(state: DeviceState, write: LocalWrite, records: Records): void {
+function change(state: OfflineState, write: LocalWrite, records: Records): void {
   state.writes.set(write.id, write)
-  state.mirror.addPending(write)
+  state.cache.addPending(write)
   stage.write(records, write)
 }
 
 /** Removes a lost write from causal contexts, which would otherwise wait forever for a replica that has it. */
-function dropLostDependency(state: DeviceState, lost: Name, records: Records): void {
+function dropLostDependency(state: OfflineState, lost: Name, records: Records): void {
   for (const write of state.writes.values()) {
     if (write.name !== undefined || !write.seen.includes(lost)) continue
     change(state, { ...write, seen: write.seen.filter((name) => name !== lost) }, records)
@@ -105,7 +105,7 @@ function dropLostDependency(state: DeviceState, lost: Name, records: Records): v
 
 /** Replaces a write's id in the causal contexts of later writes: by its dot, or if rejected by its own context. */
 function rename(
-  state: DeviceState,
+  state: OfflineState,
   { id, cell, from }: LocalWrite,
   [before, names]: readonly [Name, readonly Name[]],
   records: Records,
@@ -115,14 +115,14 @@ function rename(
     recordRename(state, id, before === localName(id) ? { from, names } : undefined, records)
     recordRename(state, id - MAX_FORMER_NAMES, undefined, records)
   }
-  for (const write of Array.from(state.mirror.pendingWrites(cell))) {
+  for (const write of Array.from(state.cache.pendingWrites(cell))) {
     if (!write.seen.includes(before)) continue
     const seen = write.seen.flatMap((name) => (name === before ? names : [name]))
     change(state, { ...write, seen: knownTo(write.kind, seen) }, records)
   }
 }
 
-function recordRename({ formerNames }: DeviceState, id: number, now: FormerName | undefined, records: Records): void {
+function recordRename({ formerNames }: OfflineState, id: number, now: FormerName | undefined, records: Records): void {
   const name = localName(id)
   if (now === undefined) formerNames.delete(name)
   else formerNames.set(name, now)
@@ -136,42 +136,43 @@ export const knownTo = (kind: LocalWrite['kind'], names: readonly Name[]): reado
   kind === 'add' ? names.filter((name) => writeNameOf(name) !== undefined) : names
 
 /** Resolves a write's former local id, which another tab may still use, to the ids that have replaced it. */
-export const currentNames = (state: DeviceState, name: Name): readonly Name[] =>
-  state.formerNames.get(name)?.names.flatMap((one) => currentNames(state, one)) ?? [name]
+export const currentNames = (state: OfflineState, name: Name): readonly Name[] =>
+  state.formerNames.get(name)?.names.flatMap((item) => currentNames(state, item)) ?? [name]
 
-export function drop(state: DeviceState, id: number, records: Records): void {
+export function drop(state: OfflineState, id: number, records: Records): void {
   const write = state.writes.get(id)
   if (write !== undefined) removePending(state, write, records)
 }
 
-function rejectWrite(state: DeviceState, id: number, why: string, records: Records): void {
+function rejectWrite(state: OfflineState, id: number, why: string, records: Records): void {
   const write = state.writes.get(id)
   if (write === undefined) return
   drop(state, id, records)
   rename(state, write, [localName(id), write.seen], records)
-  const refused = { id, write, why }
-  state.refused.set(id, refused)
-  stage.refused(records, refused)
+  const rejected = { id, write, why }
+  state.rejected.set(id, rejected)
+  stage.refused(records, rejected)
 }
 
 /** Resends the acknowledged writes of batches after number `known`, which no replica has after a disk loss. */
-function resendLost(state: DeviceState, device: string, known: number, records: Records): void {
-  const isUnstored = isFallback(state, device)
+function resendLost(state: OfflineState, clientId: string, known: number, records: Records): void {
+  const isUnstored = isFallback(state, clientId)
   const isLost = ({ batch = 0 }: LocalWrite): boolean => !isUnstored && batch > known
-  requeueRetained(state, Array.from(state.kept.values()).filter(isLost), records)
+  requeueRetained(state, Array.from(state.retained.values()).filter(isLost), records)
   for (const id of Array.from(state.writes.keys())) {
     // Read the write again: an earlier iteration may have changed its causal context.
     const { name, batch = 0, ...write } = state.writes.get(id) as LocalWrite
     if (name === undefined || batch <= known || state.unstored.has(id) !== isUnstored) continue
-    change(state, { ...write, seen: write.seen.filter((one) => one !== name) }, records)
+    change(state, { ...write, seen: write.seen.filter((item) => item !== name) }, records)
     rename(state, write, [name, [localName(write.id)]], records)
   }
-  if (known > 0 || isUnstored) setSender(state, device, { number: known, safe: Math.min(known, senderOf(state).safe) })
+  if (known > 0 || isUnstored)
+    setSender(state, clientId, { number: known, safe: Math.min(known, senderOf(state).safe) })
   else renewClientId(state, records)
 }
 
 /** Assigns a new client id, whose batch numbers start at one. `isKnown`: servers know the fallback client id. */
-function renewClientId(state: DeviceState, records: Records, isKnown = false): void {
+function renewClientId(state: OfflineState, records: Records, isKnown = false): void {
   state.identity = { ...state.identity, ...renewedIdentity(state, isKnown) }
   dropRetained(state, records)
   for (const write of Array.from(state.writes.values()))
@@ -184,7 +185,7 @@ export const withoutBatch = ({ batch: _batch, ...write }: LocalWrite): LocalWrit
 /**
  * If the client kept writing after local storage failed in an earlier run, rejects stored puts it may have overwritten.
  */
-export function resolveEarlierSession(state: DeviceState, records: Records): void {
+export function resolveEarlierSession(state: OfflineState, records: Records): void {
   const { before = 0, isWhole = false } = state.recovery ?? {}
   state.recovery = undefined
   renewClientId(state, records, true)
@@ -194,7 +195,7 @@ export function resolveEarlierSession(state: DeviceState, records: Records): voi
   for (const write of Array.from(state.writes.values())) {
     if (write.kind !== 'put' || write.name !== undefined || write.id >= before) continue
     const { names } = causalContextOf(state, write, [])
-    const held = state.mirror.cells.get(write.cell) ?? []
+    const held = state.cache.cells.get(write.cell) ?? []
     // A server value with the same content and timestamp means that this write was already sent before the restart.
     const same = held.find(({ value, timeMs }) => value === write.value && timeMs === write.timeMs)
     // An entry without values does not prove that the put was never sent: a later deletion leaves no trace.
@@ -208,7 +209,7 @@ export function resolveEarlierSession(state: DeviceState, records: Records): voi
 }
 
 /** Rejects all pending writes: they must not reach a recreated space of the same name. */
-export function rejectAll(state: DeviceState, records: Records): void {
+export function rejectAll(state: OfflineState, records: Records): void {
   state.batch = undefined
   for (const id of Array.from(state.writes.keys())) rejectWrite(state, id, REJECTION_REASONS.otherLife, records)
   dropRetained(state, records)

@@ -1,19 +1,19 @@
 /** Sends one push request (a batch of offline writes) at a time, with a timeout. */
-import type { PushResponse, PushRequest, DeviceEnvironment } from './types.ts'
+import type { PushResponse, PushRequest, OfflineEnvironment } from './types.ts'
 
 /** Initial push timeout, doubled on each expiry. Servers respond within 3 s, but the link may be slow. */
 const PUSH_TIMEOUT_MS = 10_000
 const MAX_PUSH_TIMEOUT_MS = 120_000
 
 export interface TimedPush {
-  readonly push: (request: PushRequest, done: (answer: PushResponse) => void) => void
+  readonly push: (request: PushRequest, done: (response: PushResponse) => void) => void
   /** Aborts the push in flight and reports it as failed. */
   readonly giveUp: () => void
 }
 
 /** Adds a timeout to push requests. `onTimeout` gets the time at which the timed-out request started. */
 export function createTimedPush(
-  { clock, remote }: Pick<DeviceEnvironment, 'clock' | 'remote'>,
+  { clock, remote }: Pick<OfflineEnvironment, 'clock' | 'remote'>,
   onTimeout: (sinceMs: number) => void,
 ): TimedPush {
   let timeoutMs = PUSH_TIMEOUT_MS
@@ -22,15 +22,15 @@ export function createTimedPush(
     push(request, done) {
       const sinceMs = clock.monotonicMs()
       let stop = (): void => undefined
-      let isOver = false
-      const end = (answer: PushResponse): void => {
-        if (isOver) return
-        isOver = true
+      let isFinished = false
+      const end = (response: PushResponse): void => {
+        if (isFinished) return
+        isFinished = true
         timer.cancel()
-        done(answer)
+        done(response)
       }
       giveUp = () => {
-        if (isOver) return
+        if (isFinished) return
         stop()
         end({ type: 'failed', why: 'there was no answer' })
       }
@@ -39,9 +39,9 @@ export function createTimedPush(
         giveUp()
         onTimeout(sinceMs)
       })
-      stop = remote.push(request, (answer) => {
-        if (answer.type !== 'failed') timeoutMs = PUSH_TIMEOUT_MS
-        end(answer)
+      stop = remote.push(request, (response) => {
+        if (response.type !== 'failed') timeoutMs = PUSH_TIMEOUT_MS
+        end(response)
       })
     },
     giveUp: () => giveUp(),

@@ -8,7 +8,7 @@ import { resolveEarlierSession, applyPushResponse } from './push-responses.ts'
 import { createTimedPush } from './push-timeout.ts'
 import { createBackoff } from './backoff.ts'
 import { stage, type Records } from './records.ts'
-import type { DeviceState, SessionRecovery } from './state.ts'
+import type { OfflineState, SessionRecovery } from './state.ts'
 import { isFallback, senderOf } from './client-ids.ts'
 import { commit, recover } from './persistence.ts'
 import type { Batch, PullUpdate, PushResponse } from './types.ts'
@@ -26,7 +26,7 @@ export interface PushLoop {
   /**
    * Sends new batches to the server that sent this pull update. `isBack` is true if the client was offline until now.
    */
-  heard(from: Target & Pick<PullUpdate, 'whole'>, isBack: boolean): void
+  onUpdate(from: Target & Pick<PullUpdate, 'whole'>, isReconnected: boolean): void
   /** Aborts and retries the push in flight, after a network change. */
   again(): void
   close(): void
@@ -38,20 +38,20 @@ type Link = {
   readonly onTimeout: (sinceMs: number) => void
 }
 
-export function createPushLoop(state: DeviceState, { refresh, onTimeout }: Link): PushLoop {
-  const { clock } = state.surroundings
+export function createPushLoop(state: OfflineState, { refresh, onTimeout }: Link): PushLoop {
+  const { clock } = state.environment
   let target: Target | undefined
   let isBusy = false
-  const pause = createBackoff(state.surroundings)
+  const pause = createBackoff(state.environment)
   /** When to next retry writing to local storage after it failed. */
   let retryMs = 0
   /** How many startup recovery queries were inconclusive because a replica was unreachable. */
   let inconclusive = 0
-  const { push, giveUp } = createTimedPush(state.surroundings, onTimeout)
+  const { push, giveUp } = createTimedPush(state.environment, onTimeout)
 
   /** Pushes the next batch. With `isProbe`, sends a durability probe if there are no pending writes. */
   const pump = (isProbe = false): void => {
-    if (isBusy || pause.isOn() || state.isClosed) return
+    if (isBusy || pause.isWaiting() || state.isClosed) return
     // Recovering local storage changes the client id, so it waits until startup recovery has queried the servers.
     const maySettle = state.hasFailed && state.batch === undefined && state.recovery === undefined
     if (maySettle && clock.monotonicMs() >= retryMs) {
@@ -86,21 +86,21 @@ export function createPushLoop(state: DeviceState, { refresh, onTimeout }: Link)
   const send = (): void => {
     const { batch } = state
     if (batch === undefined || state.isClosed) return void (isBusy = false)
-    return push(requestOf(state, batch), (answer) => {
+    return push(requestOf(state, batch), (response) => {
       isBusy = false
       if (state.isClosed || state.batch !== batch) return undefined
-      if (answer.type === 'failed') return wait()
-      if (answer.type !== 'behind') pause.reset()
-      if (answer.type === 'taken') checks.reset()
-      if (handleResponse(state, batch, answer)) refresh()
+      if (response.type === 'failed') return wait()
+      if (response.type !== 'behind') pause.reset()
+      if (response.type === 'taken') checks.reset()
+      if (handleResponse(state, batch, response)) refresh()
       // Back off if the replica is behind, that is, lacks earlier writes that the batch depends on.
-      return answer.type === 'behind' ? wait() : pump()
+      return response.type === 'behind' ? wait() : pump()
     })
   }
   /** Asks whether the servers still have this client's writes. A failed or inconclusive probe is repeated later. */
   const probe = (from: Target): void => {
     const { device, attempt, number } = senderOf(state)
-    const asked: Batch = { ...from, device, attempt, number, ids: [] }
+    const request: Batch = { ...from, device, attempt, number, ids: [] }
     const records: Records = new Map()
     stage.identity(records, state.identity)
     isBusy = true
@@ -108,10 +108,10 @@ export function createPushLoop(state: DeviceState, { refresh, onTimeout }: Link)
     return commit(state, records, (isStored) => {
       isBusy = isStored === true || isFallback(state, device)
       if (!isBusy) return pump()
-      return push(requestOf(state, asked), (answer) => {
+      return push(requestOf(state, request), (response) => {
         isBusy = false
         if (state.isClosed) return undefined
-        if (answer.type !== 'failed' && handleResponse(state, asked, answer)) refresh()
+        if (response.type !== 'failed' && handleResponse(state, request, response)) refresh()
         return pump()
       })
     })
@@ -124,13 +124,13 @@ export function createPushLoop(state: DeviceState, { refresh, onTimeout }: Link)
     const { ids: _ids, ...sent } = batch ?? { ...from, device: '', attempt: 1, ids: [] }
     const about = recovery.about === 'run' ? { ...from, device: recovery.fallbackSender, attempt: 1 } : sent
     isBusy = true
-    push({ ...about, number: NEVER_REACHED, writes: [] }, (answer) => {
+    push({ ...about, number: NEVER_REACHED, writes: [] }, (response) => {
       isBusy = false
       if (state.isClosed || state.recovery !== recovery) return undefined
-      if (answer.type === 'failed') return wait()
-      const known = answer.type === 'behind' ? answer.known : 0
+      if (response.type === 'failed') return wait()
+      const known = response.type === 'behind' ? response.known : 0
       // An unreachable replica may have writes sent before the restart. Wait only briefly: it may be down for days.
-      const isWhole = answer.type !== 'behind' || answer.isWhole
+      const isWhole = response.type !== 'behind' || response.isWhole
       if (recovery.about === 'run' && !isWhole && inconclusive++ < MAX_INCONCLUSIVE) return wait()
       const updated = recovery.about === 'run' ? { ...recovery, door: from.door, isWhole } : recovery
       if (recovery.about === 'run' && known === 0 && recovery.door === undefined) state.recovery = undefined
@@ -156,17 +156,17 @@ export function createPushLoop(state: DeviceState, { refresh, onTimeout }: Link)
 
   return {
     pump,
-    heard(from, isBack) {
+    onUpdate(from, isReconnected) {
       const isOther = target?.server !== from.server || target.door !== from.door
       const { life, server, door } = from
       target = { life, server, door }
       const { recovery, batch } = state
-      const isAnswer = from.whole && recovery?.about === 'news' && batch === undefined
-      if (isAnswer && recovery.door !== door) {
+      const isConclusive = from.whole && recovery?.about === 'news' && batch === undefined
+      if (isConclusive && recovery.door !== door) {
         // The pull stream moved to another replica, which may lack the writes sent before the restart: query it too.
         inconclusive = 0
         state.recovery = { ...recovery, about: 'run' }
-      } else if (isAnswer) {
+      } else if (isConclusive) {
         const records: Records = new Map()
         resolveEarlierSession(state, records)
         stage.batch(records, undefined)
@@ -175,7 +175,7 @@ export function createPushLoop(state: DeviceState, { refresh, onTimeout }: Link)
       }
       // Probe durability soon if the server changed or restarted: it may have lost this client's writes.
       if (isOther) checks.reset()
-      return isOther || isBack ? pumpNow() : pump()
+      return isOther || isReconnected ? pumpNow() : pump()
     },
     again() {
       giveUp()
@@ -190,20 +190,20 @@ export function createPushLoop(state: DeviceState, { refresh, onTimeout }: Link)
 
 /** Applies and persists a push response. Returns whether the pull stream must restart. */
 function handleResponse(
-  state: DeviceState,
+  state: OfflineState,
   batch: Batch,
-  answer: Exclude<PushResponse, { readonly type: 'failed' }>,
+  response: Exclude<PushResponse, { readonly type: 'failed' }>,
 ): boolean {
   const records: Records = new Map()
-  applyPushResponse(state, batch, answer, records)
+  applyPushResponse(state, batch, response, records)
   stage.identity(records, state.identity)
   stage.batch(records, state.batch)
   commit(state, records)
   state.changed()
   // The push may have been addressed to a replica's old incarnation, which it rejects after a restart.
-  const isStale = answer.type === 'behind' && answer.isWhole && answer.lacking.length === 0
+  const isStale = response.type === 'behind' && response.isWhole && response.lacking.length === 0
   // The servers have writes that the cache lacks. For unsubscribed names, only a new pull stream confirms them
   // promptly.
-  const isThere = answer.type === 'taken' && batch.ids.length === 0 && hasUnconfirmedWrites(state)
+  const isThere = response.type === 'taken' && batch.ids.length === 0 && hasUnconfirmedWrites(state)
   return state.recovery !== undefined || isStale || isThere
 }

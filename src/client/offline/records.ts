@@ -29,8 +29,8 @@ export const stage = {
   identity: (to: Records, identity: Identity): unknown => to.set('identity', JSON.stringify(identity)),
   batch: (to: Records, batch: Batch | undefined): unknown => to.set('batch', batch && JSON.stringify(batch)),
   seen: (to: Records, seen: ReadonlyMap<string, number>): unknown => to.set('seen', JSON.stringify(Array.from(seen))),
-  cell: (to: Records, cell: EntryKey, values: readonly EntryValue[]): unknown =>
-    to.set(`cell ${cell}`, values.length === 0 ? undefined : JSON.stringify(values, withSums)),
+  cell: (to: Records, entryKey: EntryKey, values: readonly EntryValue[]): unknown =>
+    to.set(`cell ${entryKey}`, values.length === 0 ? undefined : JSON.stringify(values, withSums)),
   write: (to: Records, write: LocalWrite): unknown => to.set(`write ${write.id}`, JSON.stringify(write)),
   noWrite: (to: Records, id: number): unknown => to.set(`write ${id}`, undefined),
   kept: (to: Records, write: LocalWrite): unknown => to.set(`kept ${write.id}`, JSON.stringify(write)),
@@ -48,7 +48,7 @@ function withSums(_key: string, value: unknown): unknown {
 }
 
 export function readRecords(records: ReadonlyMap<string, string>): Stored {
-  const one = (name: string): unknown => {
+  const record = (name: string): unknown => {
     const text = records.get(name)
     return text === undefined ? undefined : JSON.parse(text)
   }
@@ -72,9 +72,12 @@ export function readRecords(records: ReadonlyMap<string, string>): Stored {
   }
   const byId = (a: { readonly id: number }, b: { readonly id: number }): number => a.id - b.id
   return {
-    identity: one('identity') as Identity | undefined,
-    batch: one('batch') as Batch | undefined,
-    seen: ((one('seen') ?? []) as readonly [string, number][]).map(([run, number]) => ({ run, number })),
+    identity: record('identity') as Identity | undefined,
+    batch: record('batch') as Batch | undefined,
+    seen: ((record('seen') ?? []) as readonly [string, number][]).map(([actorId, number]) => ({
+      run: actorId,
+      number,
+    })),
     cells,
     writes: writes.sort(byId),
     kept: kept.sort(byId),

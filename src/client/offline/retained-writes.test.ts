@@ -50,7 +50,7 @@ test('a batch has at most 64 writes, and fits into a request', () => {
 test('an update is applied only once complete, and dropped if its stream breaks', () => {
   const stage = play()
   const other = keyOf('REGISTER', 'other')
-  const cells = (): readonly string[] => stage.device.cellsOf('').toSorted()
+  const cells = (): readonly string[] => stage.device.keysOf('').toSorted()
   stage.hear({ cells: [holding(other, '4/1')], seen: upTo(1, '4'), whole: false })
   stage.cut()
   stage.device.connect()
@@ -82,7 +82,7 @@ test('a recreated space resets the cache and batch numbers, whether a push or pu
     assert.deepEqual(refusals(stage), ['put dHdv the space was deleted and recreated'])
     if (isAnswered) stage.hear({ life: '2' })
     else stage.answer(taken('5/3'))
-    assert.deepEqual([stage.device.cellsOf(''), [...stage.streams][0]?.seen], [[], []])
+    assert.deepEqual([stage.device.keysOf(''), [...stage.streams][0]?.seen], [[], []])
     stage.hear({ life: '2' })
     stage.run(10_000)
     put(stage, 'bmV3')
@@ -273,7 +273,7 @@ test('writes accepted under an old client id are not retained, probed or rejecte
     assert.deepEqual([stage.sent[2]?.number, afterLoss(stage)], [1, []])
     stage.hear(news)
     stage.run(20_000)
-    assert.deepEqual([stage.sent.length, refusals(stage), stage.device.shown(LIKES).sum], [3, [], 1n])
+    assert.deepEqual([stage.sent.length, refusals(stage), stage.device.visibleEntry(LIKES).sum], [3, [], 1n])
   }
 })
 

@@ -5,7 +5,7 @@
 import { fromBase64, startsWith, utf8 } from '../../platform/base/index.ts'
 import { splitKey } from './keys.ts'
 import { stage, type Records } from './records.ts'
-import type { DeviceState } from './state.ts'
+import type { OfflineState } from './state.ts'
 import type { EntryKey, Name, LocalWrite } from './types.ts'
 
 /**
@@ -14,7 +14,7 @@ import type { EntryKey, Name, LocalWrite } from './types.ts'
 const MAX_RETAINED_WRITES = 4_096
 
 /** Removes a pending write once the cache has it, and retains it for resending if it may be on one replica only. */
-export function confirmWrite(state: DeviceState, write: LocalWrite, records: Records): void {
+export function confirmWrite(state: OfflineState, write: LocalWrite, records: Records): void {
   const { id, batch = 0 } = write
   // A write is retained for resending only if it was persisted locally and its batch is not known to be replicated.
   const isAlone = batch > state.identity.safe && !state.unstored.has(id)
@@ -23,32 +23,32 @@ export function confirmWrite(state: DeviceState, write: LocalWrite, records: Rec
 }
 
 /** Reconciles pending and retained writes with the cache. Call it after each cache update. */
-export function reconcileWrites(state: DeviceState, records: Records): void {
-  const { writes, kept, mirror } = state
+export function reconcileWrites(state: OfflineState, records: Records): void {
+  const { writes, retained, cache } = state
   for (const write of Array.from(writes.values()))
-    if (write.name !== undefined && mirror.includes(write.name)) confirmWrite(state, write, records)
+    if (write.name !== undefined && cache.includes(write.name)) confirmWrite(state, write, records)
   const lost: LocalWrite[] = []
-  for (const write of Array.from(kept.values()))
-    if (write.name !== undefined && mirror.includes(write.name)) keep(state, write, records)
+  for (const write of Array.from(retained.values()))
+    if (write.name !== undefined && cache.includes(write.name)) keep(state, write, records)
     else lost.push(write)
   requeueRetained(state, lost, records)
 }
 
 /** Drops all writes retained for resending: they are replicated, or their durability can no longer be checked. */
-export function dropRetained({ kept }: Pick<DeviceState, 'kept'>, records: Records): void {
-  for (const id of kept.keys()) stage.notKept(records, id)
-  kept.clear()
+export function dropRetained({ retained }: Pick<OfflineState, 'retained'>, records: Records): void {
+  for (const id of retained.keys()) stage.notKept(records, id)
+  retained.clear()
 }
 
 /** Queues acknowledged writes that the servers lost for resending, in their original order. */
-export function requeueRetained(state: DeviceState, some: readonly LocalWrite[], records: Records): void {
-  const { writes, kept, mirror } = state
+export function requeueRetained(state: OfflineState, some: readonly LocalWrite[], records: Records): void {
+  const { writes, retained, cache } = state
   if (some.length === 0) return
   for (const write of some) {
-    kept.delete(write.id)
+    retained.delete(write.id)
     stage.notKept(records, write.id)
     writes.set(write.id, write)
-    mirror.addPending(write)
+    cache.addPending(write)
     stage.write(records, write)
   }
   const ordered = Array.from(writes.values()).sort((a, b) => a.id - b.id)
@@ -56,50 +56,53 @@ export function requeueRetained(state: DeviceState, some: readonly LocalWrite[],
   for (const write of ordered) writes.set(write.id, write)
 }
 
-export function removePending({ writes, unstored, mirror }: DeviceState, write: LocalWrite, records: Records): void {
+export function removePending({ writes, unstored, cache }: OfflineState, write: LocalWrite, records: Records): void {
   writes.delete(write.id)
   unstored.delete(write.id)
-  mirror.removePending(write)
+  cache.removePending(write)
   stage.noWrite(records, write.id)
 }
 
-function keep(state: DeviceState, write: LocalWrite, records: Records): void {
-  const { kept, mirror } = state
-  const { id, cell } = write
-  const held = new Set(mirror.cells.get(cell)?.map(({ name }) => name))
-  const now = isSubscribed(state, cell) ? residualWrite(write, held) : write
-  if (now === kept.get(id)) return
+function keep(state: OfflineState, write: LocalWrite, records: Records): void {
+  const { retained, cache } = state
+  const { id, cell: entryKey } = write
+  const held = new Set(cache.cells.get(entryKey)?.map(({ name }) => name))
+  const now = isSubscribed(state, entryKey) ? residualWrite(write, held) : write
+  if (now === retained.get(id)) return
   if (now === undefined) {
-    kept.delete(id)
+    retained.delete(id)
     stage.notKept(records, id)
   } else {
-    kept.set(id, now)
+    retained.set(id, now)
     stage.kept(records, now)
-    const [oldest = id] = kept.keys()
-    if (kept.size <= MAX_RETAINED_WRITES) return
-    kept.delete(oldest)
+    const [oldest = id] = retained.keys()
+    if (retained.size <= MAX_RETAINED_WRITES) return
+    retained.delete(oldest)
     stage.notKept(records, oldest)
   }
 }
 
 /** Whether the entry is under a subscribed prefix. A client may also write outside its prefixes. */
-function isSubscribed({ identity }: DeviceState, cell: EntryKey): boolean {
-  const name = fromBase64(splitKey(cell).name)
+function isSubscribed({ identity }: OfflineState, entryKey: EntryKey): boolean {
+  const name = fromBase64(splitKey(entryKey).name)
   return name !== undefined && identity.keep.some((prefix) => startsWith(name, utf8(prefix)))
 }
 
 /** Binds an increment to its counter generation, so that deleting the counter also discards the increment. */
-function withCounterGeneration({ mirror }: DeviceState, write: LocalWrite): LocalWrite {
-  const { kind, name, cell, seen } = write
+function withCounterGeneration({ cache }: OfflineState, write: LocalWrite): LocalWrite {
+  const { kind, name, cell: entryKey, seen } = write
   if (kind !== 'add' || seen.length > 0) return write
-  const generations = mirror.cells.get(cell)?.map((life) => life.name) ?? []
-  return { ...write, seen: generations.filter((life) => life === name || !generations.includes(name ?? '')) }
+  const generations = cache.cells.get(entryKey)?.map((generation) => generation.name) ?? []
+  return {
+    ...write,
+    seen: generations.filter((generation) => generation === name || !generations.includes(name ?? '')),
+  }
 }
 
 /** The part of a write to redo if it is lost, given the values that its entry now holds. */
 function residualWrite(write: LocalWrite, held: ReadonlySet<Name>): LocalWrite | undefined {
   const { kind, name = '', seen } = write
-  if (kind === 'add') return seen.some((life) => held.has(life)) ? write : undefined
+  if (kind === 'add') return seen.some((generation) => held.has(generation)) ? write : undefined
   if (kind === 'remove' || held.has(name)) return write
   // The put's value was since overwritten or deleted. If it is lost, redo only its removal of the older values.
   return { ...write, kind: 'remove', value: '' }

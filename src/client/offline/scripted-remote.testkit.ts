@@ -4,18 +4,18 @@ import { crc32, utf8 } from '../../platform/base/index.ts'
 import { createMachines, trackTimers } from '../../replication/crdt/machine.testkit.ts'
 import { drawsOf } from '../../replication/crdt/random.testkit.ts'
 import type { Timer } from '../../platform/world/index.ts'
-import { openDevice, type Device } from './device.ts'
+import { openOfflineClient, type OfflineClient } from './device.ts'
 import { createTestStore } from './device.testkit.ts'
 import { watched } from './invariants.testkit.ts'
 import { keyOf } from './keys.ts'
-import type { EntryKey, PullUpdate, PushResponse, PushRequest, Remote, Store, DeviceEnvironment } from './types.ts'
+import type { EntryKey, PullUpdate, PushResponse, PushRequest, Remote, Store, OfflineEnvironment } from './types.ts'
 
 export const TITLE: EntryKey = keyOf('REGISTER', 'title')
 export const LIKES: EntryKey = keyOf('COUNTER', 'likes')
 const HELLO = { life: '1', server: '7', door: '9', cells: [], seen: [], reset: false, whole: true }
 
 export type Stage = {
-  readonly device: Device
+  readonly device: OfflineClient
   readonly sent: PushRequest[]
   hear(news: Partial<PullUpdate>): void
   /** Closes the pull stream. */
@@ -47,7 +47,7 @@ export function play(store: Store = createTestStore(), isOnline = true, keep: re
   let end = (_why: string): void => undefined
   let done = (_answer: PushResponse): void => undefined
   let isSending = false
-  let device: Device | undefined
+  let device: OfflineClient | undefined
   let changeNetwork = (): void => undefined
   const counts = { pulls: 0, changes: 0, ended: 0 }
   const streams = new Set<Parameters<Remote['pull']>[0]>()
@@ -102,8 +102,8 @@ export function play(store: Store = createTestStore(), isOnline = true, keep: re
     act()
     watch.check()
   }
-  const surroundings: DeviceEnvironment = { clock, random: machines.random, store: watch.store, remote, watchNetwork }
-  openDevice(surroundings, { person: 'ann', keep, changed }, (opened) => {
+  const environment: OfflineEnvironment = { clock, random: machines.random, store: watch.store, remote, watchNetwork }
+  openOfflineClient(environment, { person: 'ann', keep, changed }, (opened) => {
     assert.ok(typeof opened !== 'string')
     device = opened
   })
@@ -139,5 +139,6 @@ export const put = ({ device }: Stage, value: string): number =>
 export const add = ({ device }: Stage, amount: bigint): number =>
   device.write({ cell: LIKES, kind: 'add', amount }, () => undefined)
 export const refusals = ({ device }: Stage): readonly string[] =>
-  Array.from(device.state.refused.values(), ({ write, why }) => `${write.kind} ${write.value} ${why}`)
-export const shown = ({ device }: Stage): readonly string[] => device.shown(TITLE).values.map(({ value }) => value)
+  Array.from(device.state.rejected.values(), ({ write, why }) => `${write.kind} ${write.value} ${why}`)
+export const shown = ({ device }: Stage): readonly string[] =>
+  device.visibleEntry(TITLE).values.map(({ value }) => value)

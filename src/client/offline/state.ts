@@ -9,7 +9,7 @@ import type {
   LocalWrite,
   RejectedWrite,
   Sender,
-  DeviceEnvironment,
+  OfflineEnvironment,
 } from './types.ts'
 
 /**
@@ -31,14 +31,14 @@ export type SessionRecovery = {
   readonly isWhole?: boolean
 }
 
-export type DeviceState = {
-  readonly surroundings: DeviceEnvironment
-  readonly mirror: EntryCache
+export type OfflineState = {
+  readonly environment: OfflineEnvironment
+  readonly cache: EntryCache
   /** Local writes that the cache does not include yet, in order. Those that a server accepted have a dot in `name`. */
   readonly writes: Map<number, LocalWrite>
   /** Acknowledged writes known to be on one replica only. They are resent if its disk is lost. */
-  readonly kept: Map<number, LocalWrite>
-  readonly refused: Map<number, RejectedWrite>
+  readonly retained: Map<number, LocalWrite>
+  readonly rejected: Map<number, RejectedWrite>
   /** Maps the former local ids of browser tabs' writes to their ids after a server accepted them. */
   readonly formerNames: Map<Name, FormerName>
   identity: Identity
@@ -59,4 +59,8 @@ export type DeviceState = {
   readonly changed: () => void
 }
 
-export type DeviceSettings = { readonly person: string; readonly keep: readonly string[]; readonly changed: () => void }
+export type OfflineSettings = {
+  readonly person: string
+  readonly keep: readonly string[]
+  readonly changed: () => void
+}

@@ -77,9 +77,9 @@ test('a rejected write appears in all tabs, and any of them can dismiss it', () 
     browser.open()
     settle(browser)
     browser.tabs[place]?.device.dismiss(outcome.id)
-    assert.equal(browser.tabs[place]?.device.state.refused.size, 0)
+    assert.equal(browser.tabs[place]?.device.state.rejected.size, 0)
     settle(browser)
-    assert.deepEqual([second.device.state.refused.size, second.device.shown(TITLE).values], [0, []])
+    assert.deepEqual([second.device.state.rejected.size, second.device.visibleEntry(TITLE).values], [0, []])
   }
 })
 
@@ -202,7 +202,7 @@ test('when one tab clears the store, the others notify subscribers, drop writes 
     like(other, (isStored) => told.push(isStored))
     browser.run(20_000)
     assert.deepEqual([told, other.told, other.device.state.isOnline], [[false], visibleOf(other.device), false])
-    assert.deepEqual([other.holds(), deleting.holds(), other.device.cellsOf('')], [[], [], []])
+    assert.deepEqual([other.holds(), deleting.holds(), other.device.keysOf('')], [[], [], []])
   }
 })
 
@@ -216,7 +216,7 @@ test('messages from an earlier leader’s term are ignored', () => {
   say({ type: 'changed', term: 1, changes: [[`cell ${TITLE}`, cell]], isStored: true })
   say({ type: 'leads', term: 1, isOnline: false, hasFailed: true, trouble: 'old', taken: [] })
   settle(browser)
-  assert.deepEqual([leads(second), third.device.trouble, third.device.cellsOf('')], [true, undefined, []])
+  assert.deepEqual([leads(second), third.device.trouble, third.device.keysOf('')], [true, undefined, []])
 })
 
 test('a late clear notification does not delete a new tab’s writes', () => {
@@ -250,7 +250,7 @@ test('a follower tab shows only its last put, whether or not earlier ones are st
   for (let everyMs = 0.5; everyMs < 12; everyMs += 0.5) {
     const [browser, , second] = begin()
     loseNetwork(browser)
-    const texts = (): readonly string[] => second.device.shown(TITLE).values.map(({ value }) => value)
+    const texts = (): readonly string[] => second.device.visibleEntry(TITLE).values.map(({ value }) => value)
     for (const value of ['YQ==', 'Yg==', 'Yw==', 'ZA==']) {
       put(second, value)
       browser.machines.onTurn = () => assert.deepEqual(texts(), [value])
@@ -273,7 +273,7 @@ test('an in-memory increment counts once, whenever its tab loses leadership', ()
     browser.run(15_000)
     first.thaw()
     settle(browser, 30_000)
-    assert.deepEqual([likesAtServer(browser), first.device.shown(LIKES).sum], [1, 1n], `after ${ms} ms`)
+    assert.deepEqual([likesAtServer(browser), first.device.visibleEntry(LIKES).sum], [1, 1n], `after ${ms} ms`)
   }
 })
 
@@ -298,7 +298,7 @@ test('a resumed tab reloads the store, even if it received no broadcast', () => 
     browser.said.some(({ type }) => type === 'leads'),
     'it is told anew whether there is a connection',
   )
-  assert.deepEqual([second.device.shown(TITLE).values.length, second.told], [1, visibleOf(second.device)])
+  assert.deepEqual([second.device.visibleEntry(TITLE).values.length, second.told], [1, visibleOf(second.device)])
 })
 
 test('a former leader tab learns the new leader’s status at once, even if hidden', () => {
@@ -318,7 +318,7 @@ test('another tab’s writes are accepted in order and deduplicated', () => {
     const write = { cell: LIKES, kind: 'add', value: '', amount: String(10 ** number), seen: [] } as const
     say({ type: number === 1 ? 'write' : 'later', tab: 'other', number, write })
     browser.run(100)
-    return Number(first.device.shown(LIKES).sum)
+    return Number(first.device.visibleEntry(LIKES).sum)
   })
   assert.deepEqual(sums, [0, 0, 10, 10, 110, 110, 1_110])
 })

@@ -40,7 +40,7 @@ function tell(seed: number): readonly string[] {
   const closed = new Map<Tab, boolean>()
   const at = (): Tab | undefined => tabs[pick(tabs.length)]
   const textsIn = ({ device }: Tab, cell: EntryKey): readonly string[] =>
-    device.shown(cell).values.map(({ value }) => value)
+    device.visibleEntry(cell).values.map(({ value }) => value)
 
   const write = (): void => {
     const tab = at()

@@ -1,5 +1,5 @@
 /** What the tabs of one origin share: a store, a lock and a broadcast channel. */
-import type { Store, DeviceEnvironment } from './types.ts'
+import type { Store, OfflineEnvironment } from './types.ts'
 
 export type Sharing = {
   /**
@@ -8,10 +8,10 @@ export type Sharing = {
   readonly store: Store & { begin(done: (term: number) => void, overtaken: () => void): void }
   /** Requests the leader lock, or steals it if `isTaken`. `lost` is called if another tab steals it. */
   readonly lock: (isTaken: boolean, held: (release: () => void) => void, lost: () => void) => () => void
-  readonly channel: { post(message: unknown): void; listen(heard: (message: unknown) => void): void; close(): void }
+  readonly channel: { post(message: unknown): void; listen(listener: (message: unknown) => void): void; close(): void }
   readonly isVisible: () => boolean
   /** Reports when the browser freezes and resumes this tab. Returns a function that unsubscribes. */
   readonly watchSleep: (asleep: () => void, awake: () => void) => () => void
 }
 
-export type TabsOptions = Omit<DeviceEnvironment, 'store' | 'onCommit'> & { readonly sharing: Sharing }
+export type TabsOptions = Omit<OfflineEnvironment, 'store' | 'onCommit'> & { readonly sharing: Sharing }

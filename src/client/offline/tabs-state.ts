@@ -3,13 +3,13 @@ import { toHex } from '../../platform/base/index.ts'
 import type { Timer } from '../../platform/world/index.ts'
 import type { Follower, Status } from './follower-tab.ts'
 import type { Leadership } from './leader-tab.ts'
-import type { DeviceSettings } from './state.ts'
+import type { OfflineSettings } from './state.ts'
 import type { TabsOptions } from './tabs-platform.ts'
 import type { Changed, PendingWrite } from './tab-messages.ts'
 
 export type Tabs = {
   readonly context: TabsOptions
-  readonly options: DeviceSettings
+  readonly options: OfflineSettings
   /** This tab's random id. */
   readonly tab: string
   /** This tab's writes that are not yet confirmed as stored. They survive leader changes. */
@@ -18,11 +18,11 @@ export type Tabs = {
   readonly ids: Map<number, number>
   lastNumber: number
   /** Set once this tab holds the leader lock. It keeps reading as a follower until its own client is open. */
-  lead: Leadership | undefined
+  leadership: Leadership | undefined
   follower: Follower | undefined
   /** The leader tab's last reported status. */
   readonly status: Status
-  heardMs: number
+  lastHeartbeatMs: number
   term: number
   /** The leader tab's broadcasts received while this tab loads local storage, to be replayed afterwards. */
   missed: Changed[] | undefined
@@ -36,7 +36,7 @@ export type Tabs = {
   unwatch: () => void
 }
 
-export function newTabs(context: TabsOptions, options: DeviceSettings): Tabs {
+export function newTabs(context: TabsOptions, options: OfflineSettings): Tabs {
   const { clock, random } = context
   return {
     context,
@@ -45,10 +45,10 @@ export function newTabs(context: TabsOptions, options: DeviceSettings): Tabs {
     waiting: new Map(),
     ids: new Map(),
     lastNumber: 0,
-    lead: undefined,
+    leadership: undefined,
     follower: undefined,
     status: { isOnline: false, hasFailed: false, trouble: undefined },
-    heardMs: clock.monotonicMs(),
+    lastHeartbeatMs: clock.monotonicMs(),
     term: 0,
     missed: undefined,
     timer: undefined,

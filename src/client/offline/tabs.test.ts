@@ -8,7 +8,7 @@ import { heldAt } from './device.testkit.ts'
 import { LIKES, TITLE } from './scripted-remote.testkit.ts'
 import type { TabMessage } from './tab-messages.ts'
 
-const likes = ({ device }: Tab): number => Number(device.shown(LIKES).sum)
+const likes = ({ device }: Tab): number => Number(device.visibleEntry(LIKES).sum)
 const likesAtServer = ({ machines }: TestBrowser): number => Number(sumOf(heldAt(machines, 0, LIKES)))
 const like = ({ device }: Tab, kept: (isStored: boolean) => void = () => undefined): number =>
   device.write({ cell: LIKES, kind: 'add', amount: 1n }, kept)
@@ -162,7 +162,7 @@ test('when one tab clears the store, the others show and send nothing', () => {
   browser.run(1_000)
   assert.deepEqual([isEnded, browser.records.size], [true, 0])
   for (const tab of [tabs[0], tabs[2]]) {
-    assert.deepEqual(tab?.device.shown(TITLE).values, [])
+    assert.deepEqual(tab?.device.visibleEntry(TITLE).values, [])
     assert.match(tab?.device.trouble ?? '', /another page has deleted everything/)
     if (tab !== undefined) like(tab)
   }
@@ -182,7 +182,7 @@ test('a tab that opens during a clear starts empty', () => {
     browser.run(ms)
     const second = browser.open()
     browser.run(15_000)
-    assert.deepEqual(second.device.shown(TITLE).values, [], `after ${ms} ms`)
+    assert.deepEqual(second.device.visibleEntry(TITLE).values, [], `after ${ms} ms`)
     let isStored = false
     like(second, (isKept) => (isStored = isKept))
     browser.run(100)

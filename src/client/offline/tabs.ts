@@ -8,11 +8,11 @@
  * Guarantees: (1) each tab's write is stored exactly once; (2) a tab that lost the lock stores nothing more; (3) a tab
  * closes only after its writes are stored.
  */
-import { outcomeIn, visibleContext, type Device, type SharedDevice } from './device.ts'
+import { outcomeIn, visibleContext, type OfflineClient, type SharedOfflineClient } from './device.ts'
 import { createFollower, type Follower } from './follower-tab.ts'
 import { endLeadership, startLeadership, acceptWrite, type Leadership } from './leader-tab.ts'
 import type { TabsOptions } from './tabs-platform.ts'
-import type { DeviceSettings } from './state.ts'
+import type { OfflineSettings } from './state.ts'
 import type { Changed, LeaderStatus, TabMessage, PendingWrite } from './tab-messages.ts'
 import { messageOf, sharedName } from './tab-messages.ts'
 import { newTabs, type Tabs } from './tabs-state.ts'
@@ -24,8 +24,8 @@ const LEADER_TIMEOUT_MS = 2_000
 
 export function openTabs(
   context: TabsOptions,
-  options: DeviceSettings,
-  done: (device: SharedDevice | 'unreadable') => void,
+  options: OfflineSettings,
+  done: (client: SharedOfflineClient | 'unreadable') => void,
 ): void {
   const { sharing } = context
   const tabs = newTabs(context, options)
@@ -39,12 +39,13 @@ export function openTabs(
       () => onFreeze(tabs),
       () => onResume(tabs),
     )
-    return done(sharedDeviceOf(tabs))
+    return done(sharedClientOf(tabs))
   })
 }
 
 const post = ({ context }: Tabs, message: TabMessage): void => context.sharing.channel.post(message)
-const roleOf = ({ lead, follower }: Tabs): Omit<Follower, 'take' | 'add'> => lead?.device ?? (follower as Follower)
+const roleOf = ({ leadership, follower }: Tabs): Omit<Follower, 'take' | 'add'> =>
+  leadership?.device ?? (follower as Follower)
 
 /** Becomes a follower: shows the stored records and forwards pending writes to the leader tab. */
 function follow(tabs: Tabs, records: ReadonlyMap<string, string>): void {
@@ -89,19 +90,19 @@ function completeWrite(tabs: Tabs, number: number, isStored: boolean): void {
   if (tabs.waiting.size === 0 && tabs.closing.length > 0) end(tabs, false)
 }
 
-function lead(tabs: Tabs, release: () => void): Leadership | undefined {
+function leadership(tabs: Tabs, release: () => void): Leadership | undefined {
   // The leader lock may be granted after this tab was closed or frozen; release it then.
-  if (tabs.isClosed || tabs.isAsleep || tabs.lead !== undefined) {
+  if (tabs.isClosed || tabs.isAsleep || tabs.leadership !== undefined) {
     release()
     return undefined
   }
   const { context, options } = tabs
   const now = startLeadership(context, { ...options, changed: () => changed(tabs) }, release, {
-    opened(device) {
-      if (device === undefined) return unreadable(tabs, now)
+    opened(client) {
+      if (client === undefined) return unreadable(tabs, now)
       tabs.follower = undefined
       tabs.missed = undefined
-      for (const one of Array.from(tabs.waiting.values())) acceptOwnWrite(tabs, now, one)
+      for (const item of Array.from(tabs.waiting.values())) acceptOwnWrite(tabs, now, item)
       return changed(tabs)
     },
     onCommit: (changes, isStored) =>
@@ -113,14 +114,14 @@ function lead(tabs: Tabs, release: () => void): Leadership | undefined {
       context.clock.setTimer(LEADER_TIMEOUT_MS, () => requestLeaderLock(tabs))
     },
   })
-  tabs.lead = now
+  tabs.leadership = now
   return now
 }
 
 /** Accepts one of the leader tab's own writes. */
-function acceptOwnWrite(tabs: Tabs, to: Leadership, one: PendingWrite): void {
-  const { number } = one
-  const id = acceptWrite(to, messageOf(tabs.tab, one, tabs.waiting), (isStored) => {
+function acceptOwnWrite(tabs: Tabs, to: Leadership, item: PendingWrite): void {
+  const { number } = item
+  const id = acceptWrite(to, messageOf(tabs.tab, item, tabs.waiting), (isStored) => {
     if (!to.isOver) completeWrite(tabs, number, isStored)
   })
   if (id === undefined) completeWrite(tabs, number, true)
@@ -128,20 +129,20 @@ function acceptOwnWrite(tabs: Tabs, to: Leadership, one: PendingWrite): void {
 }
 
 function changed(tabs: Tabs): void {
-  if (tabs.lead !== undefined) broadcastStatus(tabs, tabs.lead)
+  if (tabs.leadership !== undefined) broadcastStatus(tabs, tabs.leadership)
   tabs.options.changed()
 }
 
-function broadcastStatus(tabs: Tabs, { term, stored, device }: Leadership): void {
-  if (device === undefined) return
-  const { state, trouble } = device
+function broadcastStatus(tabs: Tabs, { term, stored, device: client }: Leadership): void {
+  if (client === undefined) return
+  const { state, trouble } = client
   const { isOnline, hasFailed } = state
   post(tabs, { type: 'leads', term, isOnline, hasFailed, trouble, taken: Array.from(stored) })
 }
 
 /** Handles a leader tab that cannot open local storage: releases the leader lock and requests it again later. */
 function unreadable(tabs: Tabs, now: Leadership): void {
-  tabs.lead = undefined
+  tabs.leadership = undefined
   endLeadership(now)
   const trouble = 'the browser does not open the storage of this page. Reload the page if this persists'
   Object.assign(tabs.status, { isOnline: false, trouble })
@@ -152,7 +153,7 @@ function unreadable(tabs: Tabs, now: Leadership): void {
 }
 
 function onMessage(tabs: Tabs, message: TabMessage): void {
-  const { lead: own, follower, isClosed } = tabs
+  const { leadership: own, follower, isClosed } = tabs
   if (isClosed) return undefined
   if (message.type === 'forgotten')
     return own === undefined && follower === undefined ? undefined : onStoreCleared(tabs)
@@ -185,7 +186,7 @@ function onLeaderMessage(tabs: Tabs, message: Changed | LeaderStatus): void {
   // Reload on a new term: the previous leader tab may have closed before broadcasting all that it stored.
   if (term > tabs.term) read(tabs)
   tabs.term = term
-  tabs.heardMs = tabs.context.clock.monotonicMs()
+  tabs.lastHeartbeatMs = tabs.context.clock.monotonicMs()
   if (message.type === 'leads') return onLeaderStatus(tabs, message)
   tabs.missed?.push(message)
   tabs.follower?.take(message.changes, message.isStored)
@@ -200,7 +201,7 @@ function onLeaderStatus(tabs: Tabs, { isOnline, hasFailed, trouble, taken }: Lea
   // The leader tab stored writes that are still pending here, so this tab missed a broadcast: reload local storage.
   if (all.some(({ number }) => number <= last)) return read(tabs)
   // Resend pending writes, which a new leader tab has not seen.
-  for (const one of all) post(tabs, messageOf(tab, one, waiting))
+  for (const item of all) post(tabs, messageOf(tab, item, waiting))
   return tabs.options.changed()
 }
 
@@ -208,7 +209,7 @@ function onLeaderStatus(tabs: Tabs, { isOnline, hasFailed, trouble, taken }: Lea
 function onStoreCleared(tabs: Tabs): void {
   for (const number of Array.from(tabs.waiting.keys())) completeWrite(tabs, number, false)
   if (!tabs.isClosed) end(tabs, false)
-  tabs.lead = undefined
+  tabs.leadership = undefined
   Object.assign(tabs.status, {
     isOnline: false,
     trouble: 'another page has deleted everything that this device keeps',
@@ -219,24 +220,24 @@ function onStoreCleared(tabs: Tabs): void {
 
 /** Requests the lock that makes this tab the leader. With `isTaken`, steals it from the current leader tab. */
 function requestLeaderLock(tabs: Tabs, isTaken = false): void {
-  if (tabs.isClosed || tabs.isAsleep || tabs.lead !== undefined) return
+  if (tabs.isClosed || tabs.isAsleep || tabs.leadership !== undefined) return
   tabs.cancelLock()
   let own: Leadership | undefined
   const lost = (): void => {
-    if (tabs.lead === own) stepDown(tabs)
+    if (tabs.leadership === own) stepDown(tabs)
     requestLeaderLock(tabs)
   }
-  tabs.cancelLock = tabs.context.sharing.lock(isTaken, (release) => (own = lead(tabs, release)), lost)
+  tabs.cancelLock = tabs.context.sharing.lock(isTaken, (release) => (own = leadership(tabs, release)), lost)
 }
 
 /** Turns the leader tab into a follower. Its unstored writes are forwarded to the next leader tab. */
 function stepDown(tabs: Tabs): void {
-  const { lead: own, status } = tabs
+  const { leadership: own, status } = tabs
   if (own === undefined) return undefined
-  tabs.lead = undefined
-  const { device, records } = own
-  if (device === undefined) return endLeadership(own)
-  reclaimWrites(tabs, device, records)
+  tabs.leadership = undefined
+  const { device: client, records } = own
+  if (client === undefined) return endLeadership(own)
+  reclaimWrites(tabs, client, records)
   endLeadership(own)
   status.isOnline = false
   follow(tabs, records)
@@ -250,17 +251,17 @@ function catchUp(tabs: Tabs): void {
 }
 
 /** Turns writes that only this tab has back into pending writes for the next leader tab. */
-function reclaimWrites(tabs: Tabs, device: Device, records: Leadership['records']): void {
+function reclaimWrites(tabs: Tabs, client: OfflineClient, records: Leadership['records']): void {
   const { tab, waiting, ids } = tabs
   const names = new Map<Name, Name>()
   const own = Array.from(waiting.keys())
-  for (const write of device.memoryOnlyWrites(own.flatMap((number) => ids.get(number) ?? []))) {
+  for (const write of client.memoryOnlyWrites(own.flatMap((number) => ids.get(number) ?? []))) {
     const { id, amount, from } = write
-    const number = own.find((one) => ids.get(one) === id) ?? ++tabs.lastNumber
+    const number = own.find((item) => ids.get(item) === id) ?? ++tabs.lastNumber
     names.set(`~${from}`, sharedName(tab, number))
     const seen = write.seen.map((name) => names.get(name) ?? name)
-    const asked = { ...write, amount: BigInt(amount) }
-    waiting.set(number, { asked, number, kept() {}, ...waiting.get(number), seen })
+    const request = { ...write, amount: BigInt(amount) }
+    waiting.set(number, { asked: request, number, kept() {}, ...waiting.get(number), seen })
     // Forget the write's id: the next leader tab assigns a new one.
     ids.delete(number)
     records.delete(`write ${id}`)
@@ -271,7 +272,7 @@ function reclaimWrites(tabs: Tabs, device: Device, records: Leadership['records'
  * Gives up leadership before the browser freezes this tab, unless local storage failed and data is only in its memory.
  */
 function onFreeze(tabs: Tabs): void {
-  if (tabs.isClosed || tabs.lead?.device?.state.hasFailed === true) return
+  if (tabs.isClosed || tabs.leadership?.device?.state.hasFailed === true) return
   tabs.isAsleep = true
   tabs.cancelLock()
   stepDown(tabs)
@@ -280,7 +281,7 @@ function onFreeze(tabs: Tabs): void {
 /** Catches up after the browser unfreezes this tab, which may have missed the leader tab's broadcasts. */
 function onResume(tabs: Tabs): void {
   if (tabs.isClosed) return
-  if (tabs.lead?.device === undefined) catchUp(tabs)
+  if (tabs.leadership?.device === undefined) catchUp(tabs)
   if (!tabs.isAsleep) return
   tabs.isAsleep = false
   requestLeaderLock(tabs)
@@ -293,15 +294,15 @@ function onResume(tabs: Tabs): void {
 function monitorLeader(tabs: Tabs): void {
   const { clock, sharing } = tabs.context
   const isNeeded = (): boolean =>
-    !tabs.isClosed && tabs.lead === undefined && (sharing.isVisible() || tabs.closing.length > 0)
+    !tabs.isClosed && tabs.leadership === undefined && (sharing.isVisible() || tabs.closing.length > 0)
   const [oldest = 0] = tabs.waiting.keys()
   tabs.timer = clock.setTimer(LEADER_CHECK_INTERVAL_MS, () => {
-    const askedMs = clock.monotonicMs()
+    const requestedMs = clock.monotonicMs()
     const isStuck = (): boolean => tabs.waiting.has(oldest)
-    if (isNeeded() && (isStuck() || askedMs - tabs.heardMs > LEADER_CHECK_INTERVAL_MS)) {
+    if (isNeeded() && (isStuck() || requestedMs - tabs.lastHeartbeatMs > LEADER_CHECK_INTERVAL_MS)) {
       post(tabs, { type: 'who-leads' })
       clock.setTimer(LEADER_TIMEOUT_MS, () => {
-        if (isNeeded() && (isStuck() || tabs.heardMs < askedMs)) requestLeaderLock(tabs, true)
+        if (isNeeded() && (isStuck() || tabs.lastHeartbeatMs < requestedMs)) requestLeaderLock(tabs, true)
       })
     }
     if (!tabs.isClosed) monitorLeader(tabs)
@@ -311,7 +312,7 @@ function monitorLeader(tabs: Tabs): void {
 /** Shuts this tab's client down. `isForgotten` also clears the store. */
 function end(tabs: Tabs, isForgotten: boolean): void {
   const { channel, store } = tabs.context.sharing
-  const { lead: own, closing } = tabs
+  const { leadership: own, closing } = tabs
   tabs.isClosed = true
   tabs.timer?.cancel()
   tabs.unwatch()
@@ -328,7 +329,7 @@ function end(tabs: Tabs, isForgotten: boolean): void {
 }
 
 /** The offline client's interface, delegating to this tab's current role (leader or follower). */
-function sharedDeviceOf(tabs: Tabs): SharedDevice {
+function sharedClientOf(tabs: Tabs): SharedOfflineClient {
   const { tab, waiting, ids } = tabs
   return {
     get state() {
@@ -340,19 +341,19 @@ function sharedDeviceOf(tabs: Tabs): SharedDevice {
     get unsent() {
       return roleOf(tabs).unsent
     },
-    shown: (cell) => roleOf(tabs).state.mirror.shown(cell),
-    cellsOf: (prefix) => roleOf(tabs).state.mirror.cellsOf(prefix),
-    write(asked, kept) {
+    visibleEntry: (entryKey) => roleOf(tabs).state.cache.visibleEntry(entryKey),
+    keysOf: (prefix) => roleOf(tabs).state.cache.keysOf(prefix),
+    write(request, kept) {
       const number = ++tabs.lastNumber
       if (tabs.isClosed) {
         kept(false)
         return number
       }
-      const one = { asked, number, seen: visibleContext(roleOf(tabs).state.mirror, asked), kept }
-      waiting.set(number, one)
-      if (tabs.lead?.device !== undefined) acceptOwnWrite(tabs, tabs.lead, one)
+      const item = { asked: request, number, seen: visibleContext(roleOf(tabs).state.cache, request), kept }
+      waiting.set(number, item)
+      if (tabs.leadership?.device !== undefined) acceptOwnWrite(tabs, tabs.leadership, item)
       else {
-        tabs.follower?.add(one)
+        tabs.follower?.add(item)
         tabs.options.changed()
       }
       return number
@@ -363,7 +364,7 @@ function sharedDeviceOf(tabs: Tabs): SharedDevice {
       // Also search by originating tab: a leader tab may have stored the write and closed before broadcasting its id.
       const all = (): LocalWrite[] => [
         ...state.writes.values(),
-        ...Array.from(state.refused.values(), ({ write }) => write),
+        ...Array.from(state.rejected.values(), ({ write }) => write),
       ]
       const id = ids.get(number) ?? all().find(({ from }) => from === `${tab}:${number}`)?.id ?? 0
       const outcome = outcomeIn(state, id)

@@ -128,14 +128,14 @@ export interface Remote {
   /** Opens the stream of server changes. Returns a function that cancels it, after which `ended` is not called. */
   pull(
     ask: { readonly keep: readonly string[]; readonly seen: readonly WriteDot[] },
-    heard: (news: PullUpdate) => void,
+    heard: (update: PullUpdate) => void,
     ended: (why: string) => void,
   ): () => void
   /** Sends a batch of writes. Returns a function that cancels the request; `done` may still be called after that. */
-  push(request: PushRequest, done: (answer: PushResponse) => void): () => void
+  push(request: PushRequest, done: (response: PushResponse) => void): () => void
 }
 
-export type DeviceEnvironment = Pick<World, 'clock' | 'random'> & {
+export type OfflineEnvironment = Pick<World, 'clock' | 'random'> & {
   readonly store: Store
   readonly remote: Remote
   /** Calls back when the machine's network may have changed. Returns a function that unsubscribes. */

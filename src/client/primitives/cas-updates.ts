@@ -13,7 +13,7 @@ import type { StoreCalls } from '../store-calls.ts'
 import type { View } from '../watches/view-types.ts'
 
 /** The result of applying a change to a value. If `next` is undefined, the value stays as it is. */
-export type Step<T, Answer> = { readonly next: T | undefined; readonly answer: Answer }
+export type Step<T, Answer> = { readonly next: T | undefined; readonly result: Answer }
 
 export type Change<T, Answer> = {
   readonly step: (current: T | undefined) => Step<T, Answer>
@@ -31,7 +31,7 @@ export type Change<T, Answer> = {
 }
 
 /** A compare-and-swap update's return value, and the results of its extra operations (empty if nothing changed). */
-export type Changed<Answer> = { readonly answer: Answer; readonly results: readonly unknown[] }
+export type Changed<Answer> = { readonly result: Answer; readonly results: readonly unknown[] }
 
 /** Thrown when a rate limit's key is used by another limit, or its state lives under another key. */
 export class Displaced extends Error {}
@@ -39,7 +39,7 @@ export class Displaced extends Error {}
 /** A value to write, with its TTL settings and accompanying operations. */
 type NewValue = {
   readonly value: unknown
-  readonly lasts: Omit<Change<unknown, unknown>, 'step'>
+  readonly settings: Omit<Change<unknown, unknown>, 'step'>
   readonly operations: readonly Operation<unknown>[]
 }
 
@@ -79,50 +79,52 @@ export type CasDependencies = {
   readonly pause: (attempt: number) => Promise<void>
 }
 
-export function createCasUpdater(parts: CasDependencies): CasUpdater {
-  const cells = new Map<string, CachedKey<unknown>>()
+export function createCasUpdater(dependencies: CasDependencies): CasUpdater {
+  const cachedKeys = new Map<string, CachedKey<unknown>>()
   const nameOf = (key: Uint8Array, { name }: Pick<Codec<unknown>, 'name'>): string =>
     JSON.stringify([name, latin1(key)])
   return {
     async change(key, codec, change) {
       const name = nameOf(key, codec)
-      const cell = cells.get(name) ?? createCachedKey(parts, parts.client.with({ codec, prefix: key }) as View<unknown>)
-      if (cells.size >= MAX_CACHED_KEYS) cells.clear()
-      cells.set(name, cell)
-      const done = await cell.change(change as Change<unknown, unknown>)
+      const cachedKey =
+        cachedKeys.get(name) ??
+        createCachedKey(dependencies, dependencies.client.with({ codec, prefix: key }) as View<unknown>)
+      if (cachedKeys.size >= MAX_CACHED_KEYS) cachedKeys.clear()
+      cachedKeys.set(name, cachedKey)
+      const done = await cachedKey.change(change as Change<unknown, unknown>)
       if ('error' in done) throw done.error
       return done as never
     },
-    forget: (key, codec) => void cells.delete(nameOf(key, codec)),
+    forget: (key, codec) => void cachedKeys.delete(nameOf(key, codec)),
   }
 }
 
 /** Creates the cache entry and update batcher for one key, which is the view's prefix. */
-function createCachedKey(parts: CasDependencies, view: View<unknown>): CachedKey<unknown> {
-  const cell: CachedKey<unknown> = {
+function createCachedKey(dependencies: CasDependencies, view: View<unknown>): CachedKey<unknown> {
+  const cachedKey: CachedKey<unknown> = {
     known: undefined,
     readMs: Number.NEGATIVE_INFINITY,
-    change: createBatcher(async (changes) => inTurn(splitIntoTransactions(changes)), MAX_CHANGES),
+    change: createBatcher(async (changes) => applyInOrder(splitIntoTransactions(changes)), MAX_CHANGES),
   }
-  const inTurn = async (lists: readonly Changes[]): Promise<readonly ChangeOutcome[]> => {
+  const applyInOrder = async (lists: readonly Changes[]): Promise<readonly ChangeOutcome[]> => {
     const outcomes: (readonly ChangeOutcome[])[] = []
     for (const changes of lists) outcomes.push(await together(changes))
     return outcomes.flat()
   }
   const together = async (changes: Changes): Promise<readonly ChangeOutcome[]> => {
     try {
-      return await changeAll(parts, view, cell, changes)
+      return await changeAll(dependencies, view, cachedKey, changes)
     } catch (error) {
       // Drop the key's cached value after an error: it may be undecodable, and another client may fix it.
-      cell.known = undefined
+      cachedKey.known = undefined
       // If the transaction is rejected, bisect the batch, so that no update fails because of another's operations.
       const isShared = changes.length > 1 && changes.some(({ operations = [] }) => operations.length > 0)
       if (!isShared || !isTxnRejection(error)) return changes.map(() => ({ error }))
       const half = changes.length >> 1
-      return inTurn([changes.slice(0, half), changes.slice(half)])
+      return applyInOrder([changes.slice(0, half), changes.slice(half)])
     }
   }
-  return cell
+  return cachedKey
 }
 
 type Changes = readonly Change<unknown, unknown>[]
@@ -150,26 +152,26 @@ function keysOf(operations: readonly Operation<unknown>[]): readonly string[] | 
 }
 
 async function changeAll(
-  parts: CasDependencies,
+  dependencies: CasDependencies,
   view: View<unknown>,
-  cell: CachedKey<unknown>,
+  cachedKey: CachedKey<unknown>,
   changes: Changes,
 ): Promise<readonly ChangeOutcome[]> {
-  const { client, nowMs, pause } = parts
-  const lasts = changes.find(({ ttlSeconds }) => ttlSeconds !== undefined) ?? {}
+  const { client, nowMs, pause } = dependencies
+  const settings = changes.find(({ ttlSeconds }) => ttlSeconds !== undefined) ?? {}
   const read = async (): Promise<void> => {
-    cell.known = (await merged(client).read(view.op.get(''))).result
-    cell.readMs = nowMs()
+    cachedKey.known = (await merged(client).read(view.op.get(''))).result
+    cachedKey.readMs = nowMs()
   }
-  if (cell.known === undefined) await read()
+  if (cachedKey.known === undefined) await read()
   for (let attempt = 1; attempt <= ATTEMPTS; attempt++) {
-    const { value, done, operations } = runSteps(cell.known?.value, changes)
+    const { value, done, operations } = runSteps(cachedKey.known?.value, changes)
     if (value === undefined) {
-      if (nowMs() - cell.readMs < FRESH_MS) return done
+      if (nowMs() - cachedKey.readMs < FRESH_MS) return done
       await read()
       continue
     }
-    const results = await write(parts, view, cell, { value, lasts, operations: operations.flat() })
+    const results = await write(dependencies, view, cachedKey, { value, settings, operations: operations.flat() })
     if (results !== undefined) return withResults(done, operations, results)
     await pause(attempt)
   }
@@ -186,10 +188,10 @@ function runSteps(
   const toRun: (readonly Operation<unknown>[])[] = changes.map(() => [])
   const done = changes.map(({ step, operations }, i): ChangeOutcome => {
     try {
-      const { next, answer } = step(value ?? current)
+      const { next, result: answer } = step(value ?? current)
       value = next ?? value
       if (next !== undefined && operations !== undefined) toRun[i] = operations
-      return { answer, results: [] }
+      return { result: answer, results: [] }
     } catch (error) {
       return { error }
     }
@@ -217,10 +219,10 @@ function withResults(
 async function write(
   { client, ttlLeases, nowMs }: CasDependencies,
   view: View<unknown>,
-  cell: CachedKey<unknown>,
-  { value, lasts: { ttlSeconds, isRenewed, onlyIf = [] }, operations }: NewValue,
+  cachedKey: CachedKey<unknown>,
+  { value, settings: { ttlSeconds, isRenewed, onlyIf = [] }, operations }: NewValue,
 ): Promise<readonly unknown[] | undefined> {
-  const { known } = cell
+  const { known } = cachedKey
   const commit = async (lease?: Lease) => {
     // Without a new lease, an existing key keeps its own and thus its expiry.
     const options = lease === undefined ? { ignoreLease: known !== undefined } : { lease }
@@ -235,12 +237,13 @@ async function write(
     return { result, revision: result.revision }
   }
   // Invalidate the key's cached value before writing, in case the write's outcome is unknown.
-  cell.known = undefined
+  cachedKey.known = undefined
   const isTimed = ttlSeconds !== undefined && (known === undefined || isRenewed === true)
   const { result, revision } = await (isTimed ? ttlLeases.withLease(ttlSeconds, commit) : commit())
-  cell.known = result.succeeded ? { value, modRevision: revision } : result.results[0]
-  cell.readMs = nowMs()
+  cachedKey.known = result.succeeded ? { value, modRevision: revision } : result.results[0]
+  cachedKey.readMs = nowMs()
   // The transaction failed although the key is still missing, so one of the caller's `onlyIf` compares failed.
-  if (!result.succeeded && known === undefined && cell.known === undefined && onlyIf.length > 0) throw new Displaced()
+  if (!result.succeeded && known === undefined && cachedKey.known === undefined && onlyIf.length > 0)
+    throw new Displaced()
   return result.succeeded ? result.results.slice(1) : undefined
 }

@@ -21,7 +21,7 @@ async function chosen(...differences: readonly (number | undefined)[]): Promise<
     },
   }))
   const time = createClusterTime({ clock }, connections)
-  await time.heard()
+  await time.synced()
   return time.wallMs() - OWN_MS
 }
 

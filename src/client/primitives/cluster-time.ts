@@ -15,7 +15,7 @@ export interface ClusterTime {
   /** The cluster's current time, in Unix milliseconds. */
   wallMs(): number
   /** Resolves once a majority of servers has reported its time, or after a second at most. */
-  heard(): Promise<void>
+  synced(): Promise<void>
 }
 
 const SYNC_INTERVAL_MS = 10_000
@@ -32,62 +32,62 @@ export function createClusterTime(
 ): ClusterTime {
   /** Each server's clock offset from this client's monotonic clock. */
   const offsets: (number | undefined)[] = connections.map(() => undefined)
-  let askedMs = Number.NEGATIVE_INFINITY
-  let resolveHeard = (): void => undefined
-  const heard = new Promise<void>((resolve) => (resolveHeard = resolve))
+  let requestedMs = Number.NEGATIVE_INFINITY
+  let resolveSynced = (): void => undefined
+  const synced = new Promise<void>((resolve) => (resolveSynced = resolve))
 
-  const askOne = async (connection: Pick<ServerConnection, 'call'>, place: number): Promise<void> =>
+  const sampleServer = async (connection: Pick<ServerConnection, 'call'>, serverIndex: number): Promise<void> =>
     new Promise((resolve) => {
       const beganMs = clock.monotonicMs()
-      const hear = (ended: CallResult): void => {
+      const onResponse = (ended: CallResult): void => {
         const serverMs = timeOf(ended)
         const endedMs = clock.monotonicMs()
         const offset = serverMs === undefined ? undefined : serverMs - (beganMs + endedMs) / 2
-        const known = offsets[place]
+        const known = offsets[serverIndex]
         // Ignore offset changes within the round-trip error. Otherwise the time would step back now and then, and a
         // caller retrying after `retryAfterMs` would be rejected again.
         const isSame =
           offset !== undefined &&
           known !== undefined &&
           Math.abs(offset - known) <= (endedMs - beganMs) / 2 + RESOLUTION_MS
-        if (!isSame) offsets[place] = offset
+        if (!isSame) offsets[serverIndex] = offset
         resolve()
       }
       // Do not ask an etcd server for its time: it does not implement Skein's Describe RPC.
       const metadata = (server: unknown) => (server === undefined ? undefined : new Map<string, string>())
       const deadlineMs = beganMs + TIMEOUT_MS
-      connection.call({ path: DESCRIBE_PATH, message: EMPTY, metadata, deadlineMs }, hear)
+      connection.call({ path: DESCRIBE_PATH, message: EMPTY, metadata, deadlineMs }, onResponse)
     })
-  const ask = (): void => {
+  const sampleServers = (): void => {
     const nowMs = clock.monotonicMs()
-    if (nowMs - askedMs < SYNC_INTERVAL_MS) return
-    askedMs = nowMs
+    if (nowMs - requestedMs < SYNC_INTERVAL_MS) return
+    requestedMs = nowMs
     let ended = 0
-    for (const [place, connection] of connections.entries())
-      void askOne(connection, place).then(() => {
+    for (const [serverIndex, connection] of connections.entries())
+      void sampleServer(connection, serverIndex).then(() => {
         ended++
         const reported = offsets.filter((offset) => offset !== undefined).length
-        if (reported > connections.length / 2 || ended === connections.length) resolveHeard()
+        if (reported > connections.length / 2 || ended === connections.length) resolveSynced()
       })
   }
 
   return {
     wallMs() {
-      ask()
+      sampleServers()
       const reported = offsets.filter((offset) => offset !== undefined).toSorted((a, b) => a - b)
       const middle = reported[Math.floor(reported.length / 2)]
       if (middle === undefined) return clock.wallMs()
-      const alike = reported.filter((offset) => Math.abs(offset - middle) < MAX_SKEW_MS).length
-      return alike > connections.length / 2 ? clock.monotonicMs() + middle : clock.wallMs()
+      const agreeing = reported.filter((offset) => Math.abs(offset - middle) < MAX_SKEW_MS).length
+      return agreeing > connections.length / 2 ? clock.monotonicMs() + middle : clock.wallMs()
     },
-    async heard() {
-      ask()
-      await heard
+    async synced() {
+      sampleServers()
+      await synced
     },
   }
 }
 
 function timeOf({ status, message }: CallResult): number | undefined {
-  const answer = status.code === GRPC_STATUS.ok ? DESCRIBE_RESPONSE.decode(message ?? EMPTY) : undefined
-  return answer?.ok === true ? answer.value.wallMs : undefined
+  const response = status.code === GRPC_STATUS.ok ? DESCRIBE_RESPONSE.decode(message ?? EMPTY) : undefined
+  return response?.ok === true ? response.value.wallMs : undefined
 }

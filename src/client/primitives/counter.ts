@@ -58,7 +58,7 @@ function checked(value: number): number {
   return value
 }
 
-function whole(value: number): number {
+function checkInteger(value: number): number {
   assertNotPromise('the number', value)
   if (Number.isSafeInteger(value)) return value
   throw new SkeinError(failure('invalid-request', `a counter counts whole numbers below 2^53, not ${String(value)}`))
@@ -96,13 +96,18 @@ async function abortably(
   }
 }
 
-export function createCounter(world: ClientEnvironment, client: StoreCalls, cells: CasUpdater, name: Bytes): Counter {
+export function createCounter(
+  world: ClientEnvironment,
+  client: StoreCalls,
+  casUpdater: CasUpdater,
+  name: Bytes,
+): Counter {
   const codec = countOf(text(toBytes('the name', name)))
   const view = client.with({ codec })
   return {
     get: async (options) => unwrapCollision(view.get(name, options).then((found) => found?.value ?? 0)),
     async add(by = 1, options = {}) {
-      whole(by)
+      checkInteger(by)
       checkTypes(options)
       const { ttlSeconds, signal, timeoutMs } = options
       if (ttlSeconds === undefined && (signal !== undefined || timeoutMs !== undefined)) {
@@ -114,19 +119,19 @@ export function createCounter(world: ClientEnvironment, client: StoreCalls, cell
         return value
       }
       const step = (count = 0): Step<number, number> => {
-        const sum = whole(count + by)
-        return { next: sum, answer: sum }
+        const sum = checkInteger(count + by)
+        return { next: sum, result: sum }
       }
       const change = async (given: typeof step): Promise<number> =>
-        (await unwrapCollision(cells.change(toBytes('the name', name), codec, { ttlSeconds, step: given }))).answer
+        (await unwrapCollision(casUpdater.change(toBytes('the name', name), codec, { ttlSeconds, step: given }))).result
       return signal === undefined && timeoutMs === undefined ? change(step) : abortably(world, options, step, change)
     },
     async compareAndSet(expected, next, options) {
       const is = view.when(name)
-      const put = view.op.put(name, whole(next))
+      const put = view.op.put(name, checkInteger(next))
       const outcome = await client
         .txn()
-        .if(is.value.equals(whole(expected)))
+        .if(is.value.equals(checkInteger(expected)))
         .do(view.op.put(name, next, { ignoreLease: true }))
         .commit(options)
       if (outcome.succeeded || expected !== 0) return outcome.succeeded

@@ -13,7 +13,7 @@ function callerOf(rate: RateLimit, first?: Usage) {
   const rule = ruleOf(rate)
   let use = first
   return (nowMs: number, cost = 1): Allowance => {
-    const { next, answer } = rule(use, nowMs, cost)
+    const { next, result: answer } = rule(use, nowMs, cost)
     use = next ?? use
     return answer
   }
@@ -57,13 +57,13 @@ test('a call is allowed after retryAfterMs, and not before', () => {
       let nowMs = START_MS
       for (const [pauseMs, cost] of calls) {
         nowMs += Math.floor(pauseMs / limit)
-        const { next, answer } = rule(use, nowMs, cost)
+        const { next, result: answer } = rule(use, nowMs, cost)
         use = next ?? use
         if (answer.allowed) continue
         const { retryAfterMs } = answer
         assert.ok(retryAfterMs > 0 && retryAfterMs <= 2 * WINDOW_MS)
-        assert.ok(rule(use, nowMs + retryAfterMs, cost).answer.allowed, `${kind}, after ${retryAfterMs} ms`)
-        assert.ok(!rule(use, nowMs + retryAfterMs - 3, cost).answer.allowed, `${kind}, before ${retryAfterMs} ms`)
+        assert.ok(rule(use, nowMs + retryAfterMs, cost).result.allowed, `${kind}, after ${retryAfterMs} ms`)
+        assert.ok(!rule(use, nowMs + retryAfterMs - 3, cost).result.allowed, `${kind}, before ${retryAfterMs} ms`)
       }
     }),
     { seed: 1, numRuns: 300 },

@@ -71,16 +71,16 @@ function skewOf(windowMs: number): number {
 }
 
 function allow(use: Usage, remaining: number): Step<Usage, Allowance> {
-  return { next: use, answer: { allowed: true, remaining: Math.max(0, Math.floor(remaining)), retryAfterMs: 0 } }
+  return { next: use, result: { allowed: true, remaining: Math.max(0, Math.floor(remaining)), retryAfterMs: 0 } }
 }
 
 function deny(remaining: number, retryAfterMs: number): Step<Usage, Allowance> {
-  const answer = {
+  const allowanceOf = {
     allowed: false,
     remaining: Math.max(0, Math.floor(remaining)),
     retryAfterMs: Math.max(1, Math.ceil(retryAfterMs)),
   }
-  return { next: undefined, answer }
+  return { next: undefined, result: allowanceOf }
 }
 
 /** The start of the current window. A client with a faster clock may already have started the next one. */
@@ -98,13 +98,13 @@ function fixed({ limit, windowMs }: RateLimit): Rule {
 }
 
 /** A group of calls in the sliding window log, recorded under one timestamp. */
-type Note = { readonly ms: number; readonly count: number }
+type UsageRecord = { readonly ms: number; readonly count: number }
 
 /** Sliding window log: counts the calls of the last `windowMs`. */
 function sliding({ limit, windowMs }: RateLimit): Rule {
   return (use, nowMs, cost) => {
     const latestMs = nowMs + skewOf(windowMs)
-    const recent = notesOf(use, nowMs, windowMs).filter(({ ms }) => ms > nowMs - windowMs && ms <= latestMs)
+    const recent = recordsOf(use, nowMs, windowMs).filter(({ ms }) => ms > nowMs - windowMs && ms <= latestMs)
     const left = limit - sum(recent)
     if (cost > left) {
       let free = left
@@ -114,41 +114,47 @@ function sliding({ limit, windowMs }: RateLimit): Rule {
       }
       return deny(left, windowMs)
     }
-    const notes = withCalls(recent, Math.floor(nowMs), cost, limit <= MAX_EXACT_LIMIT ? 0 : windowMs / SUB_WINDOWS)
+    const records = withCalls(recent, Math.floor(nowMs), cost, limit <= MAX_EXACT_LIMIT ? 0 : windowMs / SUB_WINDOWS)
     const atMs = Math.floor(nowMs / windowMs) * windowMs
-    const used = sum(notes.filter(({ ms }) => ms >= atMs))
-    const times = notes.map(({ ms }) => ms)
-    const before = sum(notes) - used
+    const used = sum(records.filter(({ ms }) => ms >= atMs))
+    const times = records.map(({ ms }) => ms)
+    const before = sum(records) - used
     if (limit <= MAX_EXACT_LIMIT) return allow({ atMs, used, before, times }, left - cost)
     // Scale up the previous window's count, because older clients weight it by the remaining fraction of the window.
     const all = Math.ceil((before * windowMs) / (atMs + windowMs - nowMs))
-    return allow({ atMs, used, before: all, times, counts: notes.map(({ count }) => count) }, left - cost)
+    return allow({ atMs, used, before: all, times, counts: records.map(({ count }) => count) }, left - cost)
   }
 }
 
-const sum = (notes: readonly Note[]): number => notes.reduce((all, { count }) => all + count, 0)
+const sum = (records: readonly UsageRecord[]): number => records.reduce((all, { count }) => all + count, 0)
 
 /** Adds calls to the sliding window log, grouped by sub-window of length `partMs`, or individually if that is 0. */
-function withCalls(notes: readonly Note[], ms: number, cost: number, partMs: number): readonly Note[] {
-  const partOf = (note: Note): number => Math.floor(note.ms / partMs)
-  const same = partMs === 0 ? undefined : notes.find((note) => partOf(note) === Math.floor(ms / partMs))
+function withCalls(
+  records: readonly UsageRecord[],
+  ms: number,
+  cost: number,
+  subWindowMs: number,
+): readonly UsageRecord[] {
+  const subWindowOf = (record: UsageRecord): number => Math.floor(record.ms / subWindowMs)
+  const same =
+    subWindowMs === 0 ? undefined : records.find((record) => subWindowOf(record) === Math.floor(ms / subWindowMs))
   const added =
-    partMs === 0
+    subWindowMs === 0
       ? Array.from({ length: cost }, () => ({ ms, count: 1 }))
       : [{ ms: Math.max(ms, same?.ms ?? 0), count: cost + (same?.count ?? 0) }]
-  return [...notes.filter((note) => note !== same), ...added].toSorted((a, b) => a.ms - b.ms)
+  return [...records.filter((record) => record !== same), ...added].toSorted((a, b) => a.ms - b.ms)
 }
 
 /** Reads the sliding window log. Older clients store only counts, so their calls are assumed to be evenly spread. */
-function notesOf(use: Usage | undefined, nowMs: number, windowMs: number): readonly Note[] {
+function recordsOf(use: Usage | undefined, nowMs: number, windowMs: number): readonly UsageRecord[] {
   if (use === undefined) return []
   const { atMs, used, before = 0, times, counts } = use
   if (times !== undefined) return times.map((ms, i) => ({ ms, count: counts?.[i] ?? 1 }))
-  const spread = (count: number, fromMs: number, toMs: number): readonly Note[] => {
-    const parts = Math.min(count, SUB_WINDOWS)
-    return Array.from({ length: parts }, (_, i) => ({
-      ms: fromMs + ((toMs - fromMs) * (i + 1)) / (parts + 1),
-      count: Math.floor(((i + 1) * count) / parts) - Math.floor((i * count) / parts),
+  const spread = (count: number, fromMs: number, toMs: number): readonly UsageRecord[] => {
+    const subWindows = Math.min(count, SUB_WINDOWS)
+    return Array.from({ length: subWindows }, (_, i) => ({
+      ms: fromMs + ((toMs - fromMs) * (i + 1)) / (subWindows + 1),
+      count: Math.floor(((i + 1) * count) / subWindows) - Math.floor((i * count) / subWindows),
     }))
   }
   return [

@@ -42,13 +42,13 @@ function isAmbiguous({ name, subject }: Subject): boolean {
   return name.includes('/') || subject.includes('/') || subject.includes(OWN)
 }
 
-function ownPlaceOf(subject: Subject): Omit<LimitKey, 'onlyIf'> {
+function ownKeyOf(subject: Subject): Omit<LimitKey, 'onlyIf'> {
   return { key: ownKey(subject), codec: usageCodec(subject, [subject.name, subject.subject]) }
 }
 
 /** The key to try first for a subject's usage. It must not be created while the subject's fallback key exists. */
 export function primaryKey(subject: Subject): LimitKey {
-  if (subject.subject.includes(OWN)) return { ...ownPlaceOf(subject), onlyIf: [] }
+  if (subject.subject.includes(OWN)) return { ...ownKeyOf(subject), onlyIf: [] }
   const key = sharedKey(subject)
   const owner = isAmbiguous(subject) ? subject.name : undefined
   const onlyIf = owner === undefined ? [] : [when(codecs.bytes, ownKey(subject)).missing()]
@@ -59,17 +59,17 @@ export function primaryKey(subject: Subject): LimitKey {
 export async function resolveKey(client: StoreCalls, subject: Subject): Promise<LimitKey> {
   const [shared, own] = [sharedKey(subject), ownKey(subject)]
   const owner: Owner = [subject.name, subject.subject]
-  const [taken, there] = await client.with({ codec: codecs.bytes }).getMany([shared, own])
-  const ownPlace = ownPlaceOf(subject)
+  const [taken, existing] = await client.with({ codec: codecs.bytes }).getMany([shared, own])
+  const ownLimitKey = ownKeyOf(subject)
   // Do not recreate the fallback key after it expires: the primary key may be free by then.
-  if (there !== undefined && isOwnedBy(readUsage(there.bytes), owner))
-    return { ...ownPlace, onlyIf: [when(codecs.bytes, own).exists()] }
-  const isAsNow = (key: Uint8Array, found: Entry<Uint8Array> | undefined): Comparison =>
+  if (existing !== undefined && isOwnedBy(readUsage(existing.bytes), owner))
+    return { ...ownLimitKey, onlyIf: [when(codecs.bytes, own).exists()] }
+  const isUnchanged = (key: Uint8Array, found: Entry<Uint8Array> | undefined): Comparison =>
     when(codecs.bytes, key).createRevision.equals(found?.createRevision ?? 0)
   if (taken === undefined || isOwnedBy(readUsage(taken.bytes), subject.name))
-    return { ...primaryKey(subject), onlyIf: [isAsNow(own, there)] }
-  if (there === undefined) return { ...ownPlace, onlyIf: [isAsNow(shared, taken)] }
-  const [first, second] = [taken, there].map(({ key }) => `the key ${key}`)
+    return { ...primaryKey(subject), onlyIf: [isUnchanged(own, existing)] }
+  if (existing === undefined) return { ...ownLimitKey, onlyIf: [isUnchanged(shared, taken)] }
+  const [first, second] = [taken, existing].map(({ key }) => `the key ${key}`)
   throw collisionError(`the rate limit ${subject.name} for ${subject.subject}`, `${first} and ${second}`)
 }
 
@@ -77,11 +77,11 @@ export async function resolveKey(client: StoreCalls, subject: Subject): Promise<
 export async function deleteUsage(client: StoreCalls, subject: Subject, options?: CallOptions): Promise<void> {
   if (!isAmbiguous(subject)) return void (await client.delete(sharedKey(subject), options))
   const view = client.with({ codec: codecs.bytes })
-  const places: readonly (readonly [Uint8Array, Owner])[] = [
+  const limitKeys: readonly (readonly [Uint8Array, Owner])[] = [
     [sharedKey(subject), subject.name],
     [ownKey(subject), [subject.name, subject.subject]],
   ]
-  for (const [key, owner] of places) {
+  for (const [key, owner] of limitKeys) {
     const found = await view.get(key, options)
     if (found === undefined || !isOwnedBy(readUsage(found.bytes), owner)) continue
     const isSame = view.when(key).createRevision.equals(found.createRevision)

@@ -45,7 +45,7 @@ export interface RateLimiter {
 
 export type LimiterDependencies = {
   readonly client: StoreCalls
-  readonly cells: CasUpdater
+  readonly casUpdater: CasUpdater
   readonly names: Names
   readonly time: ClusterTime
 }
@@ -55,7 +55,7 @@ const MAX_MOVED = 1_000
 const ATTEMPTS = 16
 
 export function createRateLimiter(
-  { client, cells, names, time }: LimiterDependencies,
+  { client, casUpdater, names, time }: LimiterDependencies,
   name: Bytes,
   rate: RateLimit,
 ): RateLimiter {
@@ -72,17 +72,17 @@ export function createRateLimiter(
   const nameBytes = toBytes('the name', name)
   const label = text(nameBytes)
   const callerOf = (subject: string): string => (by === 'address' ? networkOf(subject) : subject)
-  const asked = (subject: string) => ({ name: label, nameBytes, subject: callerOf(subject) })
+  const requested = (subject: string) => ({ name: label, nameBytes, subject: callerOf(subject) })
   /** The resolved key of each subject that had a collision. */
   const moved = new Map<string, LimitKey>()
   const count = async (subject: string, change: Change<Usage, Allowance>): Promise<Changed<Allowance>> => {
-    const place = moved.get(subject) ?? primaryKey(asked(subject))
-    return unwrapCollision(cells.change(place.key, place.codec, { ...change, onlyIf: place.onlyIf }))
+    const limitKey = moved.get(subject) ?? primaryKey(requested(subject))
+    return unwrapCollision(casUpdater.change(limitKey.key, limitKey.codec, { ...change, onlyIf: limitKey.onlyIf }))
   }
   const move = async (subject: string): Promise<void> => {
-    const place = await resolveKey(client, asked(subject))
+    const limitKey = await resolveKey(client, requested(subject))
     if (moved.size >= MAX_MOVED) moved.clear()
-    moved.set(subject, place)
+    moved.set(subject, limitKey)
   }
   const decide = ruleOf({ ...rate, kind })
   const take = async (
@@ -99,7 +99,7 @@ export function createRateLimiter(
       )
     encodeWritableName('the subject', subject)
     names.useKey(`the rate limit ${label} for ${callerOf(subject)}`, `${label}/${callerOf(subject)}`)
-    await time.heard()
+    await time.synced()
     const change: Change<Usage, Allowance> = {
       // Keep the rate limit state for two windows, because calls in the previous window still count.
       ttlSeconds: Math.ceil((2 * windowMs) / 1_000),
@@ -117,17 +117,17 @@ export function createRateLimiter(
     }
   }
   return {
-    take: async (subject, cost = 1) => (await take(subject, cost, [])).answer,
+    take: async (subject, cost = 1) => (await take(subject, cost, [])).result,
     async takeWith(subject, operations, cost = 1) {
       checkOperations(operations)
-      const { answer, results } = await take(subject, cost, [...operations])
+      const { result: answer, results } = await take(subject, cost, [...operations])
       return (answer.allowed ? { ...answer, results } : answer) as never
     },
     async reset(subject, options) {
-      await deleteUsage(client, asked(subject), options)
+      await deleteUsage(client, requested(subject), options)
       // Invalidate the cached usage, or this client would keep rejecting the subject for a second after the reset.
-      for (const place of [primaryKey(asked(subject)), moved.get(subject)])
-        if (place !== undefined) cells.forget(place.key, place.codec)
+      for (const limitKey of [primaryKey(requested(subject)), moved.get(subject)])
+        if (limitKey !== undefined) casUpdater.forget(limitKey.key, limitKey.codec)
     },
   }
 }

@@ -54,9 +54,9 @@ const MAX_TTL_SECONDS = 999_999_999
 /** A session's TTL in seconds, or `over` if its cookie has expired, which is one way to log out. */
 function ttlOf({ cookie }: SessionData, ttlSeconds: number): number | 'over' {
   // Each request resets the cookie's age, so use the original max age, which is also the same for all sessions.
-  const lifeMs = cookie?.originalMaxAge ?? cookie?.maxAge ?? Number.NaN
-  if (lifeMs <= 0 || (cookie?.maxAge ?? 1) <= 0) return 'over'
-  return lifeMs > 0 ? Math.min(Math.ceil(lifeMs / 1_000), MAX_TTL_SECONDS) : ttlSeconds
+  const maxAgeMs = cookie?.originalMaxAge ?? cookie?.maxAge ?? Number.NaN
+  if (maxAgeMs <= 0 || (cookie?.maxAge ?? 1) <= 0) return 'over'
+  return maxAgeMs > 0 ? Math.min(Math.ceil(maxAgeMs / 1_000), MAX_TTL_SECONDS) : ttlSeconds
 }
 
 /**
@@ -91,8 +91,8 @@ export function sessionStore<Store extends object>(
     await leases.withLease(ttl, async (lease) => {
       const put = sessions.op.put(id, data, { lease })
       if (!stored.has(data)) return merged(client).write(put)
-      const isThere = sessions.when(id).exists()
-      return merged(client).write(sessions.txn().if(isThere).do(put).nested())
+      const exists = sessions.when(id).exists()
+      return merged(client).write(sessions.txn().if(exists).do(put).nested())
     })
     stored.add(data)
   }
@@ -107,7 +107,7 @@ export function sessionStore<Store extends object>(
   }
 
   const notify = callback(merged(client).warn, 'the answer to a session', (done: () => void) => done())
-  const answer = <T>(call: Promise<T>, done: NodeCallback<T> | undefined): void => {
+  const toCallback = <T>(call: Promise<T>, done: NodeCallback<T> | undefined): void => {
     void call.then(
       (value) => notify(() => done?.(undefined, value)),
       (error) => notify(() => done?.(error)),
@@ -122,12 +122,12 @@ export function sessionStore<Store extends object>(
   const count = async (): Promise<number> => (await client.range({ prefix, countOnly: true })).count
   const clear = async (): Promise<void> => void (await sessions.deleteRange({}))
   const store: SessionStore = {
-    get: (id, done) => answer(find(id), done),
-    set: (id, data, done) => answer(save(id, data), done),
-    destroy: (id, done) => answer(destroy(id), done),
-    touch: (id, data, done) => answer(renew(id, data), done),
-    length: (done) => answer(count(), done),
-    clear: (done) => answer(clear(), done),
+    get: (id, done) => toCallback(find(id), done),
+    set: (id, data, done) => toCallback(save(id, data), done),
+    destroy: (id, done) => toCallback(destroy(id), done),
+    touch: (id, data, done) => toCallback(renew(id, data), done),
+    length: (done) => toCallback(count(), done),
+    clear: (done) => toCallback(clear(), done),
   }
   // Cast away `abstract`: the base class only lacks the methods assigned here.
   const whole: Store & SessionStore & Loading = Object.assign(new (base as new () => Store)(), store)

@@ -182,7 +182,7 @@ function queueOf<T, R>(parts: QueueDependencies, known: KnownQueue, codec: Codec
   return {
     async push(value: T, options: CallOptions & PushOptions & WithOutcome = {}) {
       const bytes = encode(value)
-      if (options.delayMs !== undefined) await parts.time.heard()
+      if (options.delayMs !== undefined) await parts.time.synced()
       const pushed = await pusher.push(bytes, options)
       return (options.withOutcome === true ? pushed : pushed.id) as never
     },
@@ -196,7 +196,7 @@ function queueOf<T, R>(parts: QueueDependencies, known: KnownQueue, codec: Codec
         value: encode(value),
         options: { ...shared, ...each?.(value, i) },
       }))
-      if (pushes.some(({ options }) => options.delayMs !== undefined)) await parts.time.heard()
+      if (pushes.some(({ options }) => options.delayMs !== undefined)) await parts.time.synced()
       return pusher.pushMany(pushes, { ...(signal && { signal }), ...(timeoutMs !== undefined && { timeoutMs }) })
     },
     get: async (id, options) => getJob({ client, records }, codec, id, options),

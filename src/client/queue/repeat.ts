@@ -78,7 +78,7 @@ export function repeatJob(repeating: Repeating, name: string, schedule: Schedule
     while (!signal.aborted) {
       try {
         await step()
-        return trouble.isOver()
+        return trouble.recovered()
       } catch (error) {
         if (signal.aborted) return
         trouble.report(error)
@@ -87,7 +87,7 @@ export function repeatJob(repeating: Repeating, name: string, schedule: Schedule
     }
   }
   const run = async (): Promise<void> => {
-    await time.heard()
+    await time.synced()
     const beganMs = time.wallMs()
     let noted: TickState | undefined
     let awaitedMs: number | undefined

@@ -45,7 +45,7 @@ export async function releaseLeaseIfIdle(session: Session): Promise<void> {
   const { ground } = session
   session.forget()
   session.ground = undefined
-  await ground?.giveBack()
+  await ground?.release()
 }
 
 /** Schedules the release of an unused lease. Call it whenever the last job or waiting worker may be gone. */
@@ -71,5 +71,5 @@ export async function leaseInFullStore(session: Session): Promise<HolderLease> {
     .do({ request, read: () => undefined })
     .commit()
   const lease = await client.adoptLease(id)
-  return { lease, isOwn: true, giveBack: async () => lease.revoke().catch(() => undefined) }
+  return { lease, isOwn: true, release: async () => lease.revoke().catch(() => undefined) }
 }

@@ -148,7 +148,7 @@ async function runWorker(work: Work): Promise<void> {
         holds.filter((hold) => hold !== undefined),
       )
       failures = 0
-      trouble.isOver()
+      trouble.recovered()
     } catch (error) {
       if (stopping.aborted) break
       if (isClosed(error)) return

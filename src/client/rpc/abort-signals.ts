@@ -8,11 +8,11 @@ export interface Signals {
 }
 
 export function createSignals(): Signals {
-  const heard = new WeakMap<AbortSignal, { readonly callbacks: Set<() => void>; readonly notify: () => void }>()
+  const subscriptions = new WeakMap<AbortSignal, { readonly callbacks: Set<() => void>; readonly notify: () => void }>()
   return {
     on(signal, callback) {
       if (signal === undefined || signal.aborted) return () => undefined
-      let listener = heard.get(signal)
+      let listener = subscriptions.get(signal)
       if (listener === undefined) {
         const callbacks = new Set<() => void>()
         const notify = (): void => {
@@ -20,7 +20,7 @@ export function createSignals(): Signals {
           for (const call of Array.from(callbacks)) if (callbacks.delete(call)) call()
         }
         listener = { callbacks, notify }
-        heard.set(signal, listener)
+        subscriptions.set(signal, listener)
       }
       const { callbacks, notify } = listener
       // Wrap the callback, since the same function may be registered twice.

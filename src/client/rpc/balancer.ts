@@ -21,9 +21,9 @@ export interface Balancer {
   /** Returns the index of a server not in `avoid`, or undefined if there is none. */
   pick(avoid: ReadonlySet<number>): number | undefined
   /** Whether the server may be preferred: not ejected, not slow, and without too many in-flight calls. */
-  isFit(serverIndex: number): boolean
+  isAvailable(serverIndex: number): boolean
   began(serverIndex: number): void
-  ended(serverIndex: number, fate: AttemptOutcome, latencyMs: number): void
+  ended(serverIndex: number, outcome: AttemptOutcome, latencyMs: number): void
   /** Ejects a server outside of an attempt's completion: it is silent, or a stream broke. */
   failed(serverIndex: number): void
   /** For each server, true unless it is ejected from load balancing after a failure. */
@@ -53,7 +53,7 @@ type Server = {
   inFlight: number
   /** The server's consecutive failures, which lengthen its ejection. */
   failures: number
-  outUntilMs: number | undefined
+  ejectedUntilMs: number | undefined
   isProbed: boolean
 }
 
@@ -63,41 +63,41 @@ export function createBalancer(world: World, count: number, probe: Probe): Balan
     measuredMs: 0,
     inFlight: 0,
     failures: 0,
-    outUntilMs: undefined,
+    ejectedUntilMs: undefined,
     isProbed: false,
   }))
   const at = (serverIndex: number): Server => servers[serverIndex] as Server
 
-  const faded = ({ latencyMs, measuredMs }: Server, nowMs: number): number =>
+  const decayedLatencyMs = ({ latencyMs, measuredMs }: Server, nowMs: number): number =>
     latencyMs * Math.exp((measuredMs - nowMs) / DECAY_MS)
 
   const cost = (server: Server, nowMs: number): number =>
-    faded(server, nowMs) * (server.inFlight + 1) + server.inFlight / 1_000
+    decayedLatencyMs(server, nowMs) * (server.inFlight + 1) + server.inFlight / 1_000
 
   const eject = (server: Server, nowMs: number): void => {
     // Do not extend a running ejection: concurrent calls that fail together count as one failure.
-    if (server.outUntilMs !== undefined && server.outUntilMs > nowMs) return
-    server.outUntilMs = nowMs + jitteredBackoffMs(EJECTIONS, server.failures++, world.random.fraction())
+    if (server.ejectedUntilMs !== undefined && server.ejectedUntilMs > nowMs) return
+    server.ejectedUntilMs = nowMs + jitteredBackoffMs(EJECTIONS, server.failures++, world.random.fraction())
   }
 
   const readmit = (server: Server): void => {
     server.failures = 0
-    server.outUntilMs = undefined
+    server.ejectedUntilMs = undefined
   }
 
   const measure = (server: Server, latencyMs: number, nowMs: number): void => {
-    const before = faded(server, nowMs)
+    const before = decayedLatencyMs(server, nowMs)
     server.latencyMs = Math.max(latencyMs, before + WEIGHT * (latencyMs - before))
     server.measuredMs = nowMs
   }
 
   const probeEjected = (nowMs: number): void => {
     for (const [serverIndex, server] of servers.entries()) {
-      if (server.outUntilMs === undefined || server.outUntilMs > nowMs || server.isProbed) continue
+      if (server.ejectedUntilMs === undefined || server.ejectedUntilMs > nowMs || server.isProbed) continue
       server.isProbed = true
       probe(serverIndex, (isHealthy) => {
         server.isProbed = false
-        if (server.outUntilMs === undefined) return
+        if (server.ejectedUntilMs === undefined) return
         if (isHealthy) readmit(server)
         else eject(server, world.clock.monotonicMs())
       })
@@ -108,45 +108,45 @@ export function createBalancer(world: World, count: number, probe: Probe): Balan
     const nowMs = world.clock.monotonicMs()
     probeEjected(nowMs)
     const free = servers.map((_, serverIndex) => serverIndex).filter((serverIndex) => !avoid.has(serverIndex))
-    const well = free.filter((serverIndex) => at(serverIndex).outUntilMs === undefined)
-    if (well.length === 0) {
+    const healthy = free.filter((serverIndex) => at(serverIndex).ejectedUntilMs === undefined)
+    if (healthy.length === 0) {
       // All candidates are ejected. Pick the server whose health probe is due first, as the most likely to have
       // recovered.
-      const probedAtMs = (serverIndex: number): number => at(serverIndex).outUntilMs ?? 0
+      const probedAtMs = (serverIndex: number): number => at(serverIndex).ejectedUntilMs ?? 0
       return free.sort((a, b) => probedAtMs(a) - probedAtMs(b))[0]
     }
-    const first = Math.floor(world.random.fraction() * well.length)
-    const step = 1 + Math.floor(world.random.fraction() * (well.length - 1))
+    const first = Math.floor(world.random.fraction() * healthy.length)
+    const step = 1 + Math.floor(world.random.fraction() * (healthy.length - 1))
     // Sort the two sampled servers, so that equal costs favour the endpoint listed first.
-    const drawn = [first, (first + step) % well.length].sort((a, b) => a - b)
-    const [one, other] = drawn.map((i) => well[i] as number) as [number, number]
-    return cost(at(other), nowMs) < cost(at(one), nowMs) ? other : one
+    const sampled = [first, (first + step) % healthy.length].sort((a, b) => a - b)
+    const [candidate, other] = sampled.map((i) => healthy[i] as number) as [number, number]
+    return cost(at(other), nowMs) < cost(at(candidate), nowMs) ? other : candidate
   }
 
   return {
     pick,
-    isFit(serverIndex) {
+    isAvailable(serverIndex) {
       const server = at(serverIndex)
-      const isQuick = faded(server, world.clock.monotonicMs()) < SLOW_MS
-      return server.outUntilMs === undefined && server.inFlight < MAX_PREFERRED && isQuick
+      const isQuick = decayedLatencyMs(server, world.clock.monotonicMs()) < SLOW_MS
+      return server.ejectedUntilMs === undefined && server.inFlight < MAX_PREFERRED && isQuick
     },
     began: (serverIndex) => void at(serverIndex).inFlight++,
-    ended(serverIndex, fate, latencyMs) {
+    ended(serverIndex, outcome, latencyMs) {
       const server = at(serverIndex)
       const nowMs = world.clock.monotonicMs()
       server.inFlight--
-      if (fate === 'answered') {
+      if (outcome === 'answered') {
         measure(server, latencyMs, nowMs)
         readmit(server)
-      } else if (fate === 'refused') readmit(server)
-      else if (fate === 'failed') eject(server, nowMs)
+      } else if (outcome === 'refused') readmit(server)
+      else if (outcome === 'failed') eject(server, nowMs)
       // Another server answered first, so this one's latency is unknown. Double its estimate, to avoid it for a while.
-      else if (fate === 'outrun')
+      else if (outcome === 'outrun')
         measure(server, Math.min(MAX_LATENCY_MS, 2 * Math.max(latencyMs, server.latencyMs)), nowMs)
     },
     failed: (serverIndex) => eject(at(serverIndex), world.clock.monotonicMs()),
     get healthy() {
-      return servers.map(({ outUntilMs }) => outUntilMs === undefined)
+      return servers.map(({ ejectedUntilMs: outUntilMs }) => outUntilMs === undefined)
     },
   }
 }

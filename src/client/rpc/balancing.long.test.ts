@@ -193,10 +193,10 @@ test('hedging: waits for the p95 once known, and hedges one read in ten', () => 
   const budget = createBudget(simulation.process('client').world, { capacity: 2, perSecond: 0, perSuccess: 0.1 })
   const hedging = createHedging(true, budget)
   assert.equal(hedging.delayMs(), undefined)
-  while (hedging.may()) continue
-  for (let i = 1; i <= 96; i++) hedging.answered(i)
+  while (hedging.tryHedge()) continue
+  for (let i = 1; i <= 96; i++) hedging.recordLatency(i)
   assert.equal(hedging.delayMs(), 92)
-  assert.deepEqual([hedging.may(), hedging.may(), hedging.may()], [true, true, false])
+  assert.deepEqual([hedging.tryHedge(), hedging.tryHedge(), hedging.tryHedge()], [true, true, false])
   assert.equal(createHedging({ afterMs: 7 }, budget).delayMs(), 7)
   assert.equal(createHedging(false, budget).delayMs(), undefined)
 })

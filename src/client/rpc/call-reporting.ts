@@ -3,7 +3,7 @@ import { callback, SkeinError } from '../../platform/base/index.ts'
 import type { CallReport } from './options.ts'
 import type { Call, Calls } from './calls.ts'
 
-export function observed(calls: Calls, onCall: ((report: CallReport) => void) | undefined): Calls {
+export function withCallReports(calls: Calls, onCall: ((report: CallReport) => void) | undefined): Calls {
   if (onCall === undefined) return calls
   const { clock, warn } = calls.world
   const report = callback(warn, 'the function onCall', onCall)
@@ -16,9 +16,9 @@ export function observed(calls: Calls, onCall: ((report: CallReport) => void) | 
         error,
       })
     try {
-      const answer = await calls.call(rpc, options)
+      const response = await calls.call(rpc, options)
       notify()
-      return answer
+      return response
     } catch (error) {
       if (error instanceof SkeinError) notify(error)
       throw error

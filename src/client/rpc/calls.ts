@@ -43,7 +43,7 @@ export type Call = <T>(rpc: Rpc<T>, options: ReadOptions | undefined) => Promise
 export type CallAt = <T>(endpoint: Address, rpc: Rpc<T>, options: CallOptions | undefined) => Promise<T>
 
 /** A connection to one server, either shared or temporary. Call `release` when done. */
-export type Borrowed = { readonly to: ServerConnection; readonly release: () => void }
+export type BorrowedConnection = { readonly to: ServerConnection; readonly release: () => void }
 
 export interface Calls {
   readonly world: World
@@ -57,11 +57,11 @@ export interface Calls {
   readonly direct: DirectRouting | undefined
   readonly resendWrites: boolean
   readonly credentials: Credentials
-  readonly asker: Invoker
+  readonly invoker: Invoker
   readonly call: Call
   readonly callAt: CallAt
   /** Borrows the client's connection to this server, or opens a temporary one. */
-  connectionTo(endpoint: Address): Borrowed
+  connectionTo(endpoint: Address): BorrowedConnection
   /** Creates a separate set of lazy connections to the same endpoints, in order. The caller closes them. */
   newConnections(): readonly ServerConnection[]
   /**
@@ -106,7 +106,7 @@ export function createCalls(world: World, options: CallsOptions): Calls {
     world.clock.monotonicMs() + (call?.timeoutMs ?? options.timeoutMs ?? DEFAULT_TIMEOUT_MS)
 
   const credentials = createCredentials(base, options.auth, (path, message) =>
-    asker.ask({ path, message, writes: false, deadlineMs: deadlineOf(undefined), isOpen: true }),
+    invoker.invoke({ path, message, writes: false, deadlineMs: deadlineOf(undefined), isOpen: true }),
   )
   const balancer = createBalancer(world, connections.length, probeOf(world, connections))
   const { resendWrites = true } = options
@@ -120,25 +120,25 @@ export function createCalls(world: World, options: CallsOptions): Calls {
     retries: createBudget(world, RETRIES),
     hedging: createHedging(options.hedgeReads ?? false, createBudget(world, HEDGES)),
   }
-  const asker = createInvoker(world, { ...shared, connections, firstServer })
+  const invoker = createInvoker(world, { ...shared, connections, firstServer })
 
-  const askingOf = ({ path, message, writes }: Rpc<unknown>, callOptions: ReadOptions | undefined): CallRequest => {
+  const requestOf = ({ path, message, writes }: Rpc<unknown>, callOptions: ReadOptions | undefined): CallRequest => {
     checkTypes(callOptions)
     const trustsClocks = !writes && callOptions?.trustClocks === true
     return { path, message, writes, trustsClocks, deadlineMs: deadlineOf(callOptions), signal: callOptions?.signal }
   }
-  const connectionTo = (endpoint: Address): Borrowed => {
+  const connectionTo = (endpoint: Address): BorrowedConnection => {
     const address = checkedEndpoint(endpoint)
-    const known = connections.find((connection) => connection.address === address)
-    if (known !== undefined) return { to: known, release: () => undefined }
+    const cached = connections.find((connection) => connection.address === address)
+    if (cached !== undefined) return { to: cached, release: () => undefined }
     const to = connect(address)
     return { to, release: () => to.close() }
   }
 
   const callWith =
-    (asker: Invoker, cluster: KnownCluster): Call =>
+    (invoker: Invoker, cluster: KnownCluster): Call =>
     async (rpc, callOptions) => {
-      const response = decoded(rpc.decode(await asker.ask(askingOf(rpc, callOptions))))
+      const response = decoded(rpc.decode(await invoker.invoke(requestOf(rpc, callOptions))))
       cluster.observe(response)
       return response
     }
@@ -153,22 +153,22 @@ export function createCalls(world: World, options: CallsOptions): Calls {
     direct,
     resendWrites,
     credentials,
-    asker,
+    invoker,
     deadlineOf,
     connectionTo,
     newConnections,
-    call: callWith(asker, cluster),
+    call: callWith(invoker, cluster),
     over(others, first) {
       const own = {
         cluster: createKnownCluster(world.clock),
-        asker: createInvoker(world, { ...shared, connections: others, firstServer: first }),
+        invoker: createInvoker(world, { ...shared, connections: others, firstServer: first }),
       }
-      return { ...calls, ...own, connections: others, firstServer: first, call: callWith(own.asker, own.cluster) }
+      return { ...calls, ...own, connections: others, firstServer: first, call: callWith(own.invoker, own.cluster) }
     },
     async callAt(endpoint, rpc, callOptions) {
       const { to, release } = connectionTo(endpoint)
       try {
-        const end = await asker.askOne(to, askingOf(rpc, callOptions))
+        const end = await invoker.invokeAt(to, requestOf(rpc, callOptions))
         if (!end.ok) throw new SkeinError(end.verdict.error)
         return decoded(rpc.decode(end.value))
       } finally {
@@ -186,16 +186,16 @@ export function createCalls(world: World, options: CallsOptions): Calls {
 /** Chooses the routing policy for a call's first attempt; undefined if any server will do. */
 function routingPolicyOf(
   world: World,
-  parts: RolesDependencies & Pick<Calls, 'resendWrites' | 'direct'>,
+  dependencies: RolesDependencies & Pick<Calls, 'resendWrites' | 'direct'>,
   { staysAtServer }: CallsOptions,
 ): FirstServer | undefined {
-  const hasChoice = parts.connections.length > 1
-  const space = parts.metadata.get(SPACE_METADATA) ?? 'default'
-  if (space === 'default') return hasChoice ? createLeaderRouting(world, parts) : undefined
-  const roles = createRoles(world, parts)
-  const routing = hasChoice ? createReplicaRouting(world, { ...parts, roles }) : undefined
-  if (staysAtServer === true) return routing && createStickyRouting(world, parts.balancer, routing)
-  return parts.direct?.over(routing, { ...parts, roles }) ?? routing
+  const hasChoice = dependencies.connections.length > 1
+  const space = dependencies.metadata.get(SPACE_METADATA) ?? 'default'
+  if (space === 'default') return hasChoice ? createLeaderRouting(world, dependencies) : undefined
+  const roles = createRoles(world, dependencies)
+  const routing = hasChoice ? createReplicaRouting(world, { ...dependencies, roles }) : undefined
+  if (staysAtServer === true) return routing && createStickyRouting(world, dependencies.balancer, routing)
+  return dependencies.direct?.over(routing, { ...dependencies, roles }) ?? routing
 }
 
 /**
@@ -211,7 +211,7 @@ function probeOf(world: World, connections: readonly ServerConnection[]): Probe 
     const deadlineMs = world.clock.monotonicMs() + PROBE_TIMEOUT_MS
     connections[serverIndex]?.call({ ...PROBE, metadata: () => PROBE.metadata, deadlineMs }, (ended) => {
       const verdict = ended.status.code === GRPC_STATUS.ok ? undefined : classifyFailure('', ended, false)
-      done(ended.outcome === 'answered' && verdict?.isAnswer !== false)
+      done(ended.outcome === 'answered' && verdict?.isServerHealthy !== false)
     })
   }
 }
@@ -236,7 +236,7 @@ export function streamServersOf(calls: Calls, requireLeader: boolean, atLeader =
         done(requireLeader ? new Map([...metadata, ['hasleader', 'true']]) : metadata)
       })
     },
-    renew: (why, isVague) => credentials.renew(why, used, isVague),
+    renew: (cause, isAmbiguous) => credentials.renew(cause, used, isAmbiguous),
   }
 }
 

@@ -20,11 +20,11 @@ export type Verdict = {
   readonly error: Failure
   readonly mayHaveEffect: boolean
   /** `elsewhere`: retry on another server now. `later`: retry after a backoff. `never`: do not retry. */
-  readonly again: 'never' | 'elsewhere' | 'later'
+  readonly retry: 'never' | 'elsewhere' | 'later'
   /** If every server returns this kind of error, the call fails fast instead of retrying until its deadline. */
-  readonly isHopeless: boolean
+  readonly failsFast: boolean
   /** The server is healthy, and rejected only this call. */
-  readonly isAnswer: boolean
+  readonly isServerHealthy: boolean
   /** Every server would return the same error, so watches and leases must fail instead of retrying. */
   readonly isFinal: boolean
 }
@@ -39,34 +39,34 @@ export function classifyFailure(address: string, ended: CallResult, writes: bool
   const message = text.includes(address) ? text : `${address}: ${text}`
   if (outcome === 'not-processed') {
     const error = withTlsHint(failure('unreachable', `no server answers at ${address}: ${status.message}`, details))
-    const isHopeless = !(ended.isFromProxy === true && isTransientProxyError(status))
-    return { error, mayHaveEffect: false, again: 'elsewhere', isHopeless, isAnswer: false, isFinal: false }
+    const failsFast = !(ended.isFromProxy === true && isTransientProxyError(status))
+    return { error, mayHaveEffect: false, retry: 'elsewhere', failsFast, isServerHealthy: false, isFinal: false }
   }
   if (outcome === 'unknown' && !writes && status.message.includes(TOO_LARGE)) {
     // The response exceeds the client's size limit, and would from any server.
     const error = { ...failure('request-too-large', message, details), hint: FEWER_KEYS }
-    return { error, mayHaveEffect: false, again: 'never', isHopeless: false, isAnswer: true, isFinal: false }
+    return { error, mayHaveEffect: false, retry: 'never', failsFast: false, isServerHealthy: true, isFinal: false }
   }
   if (outcome === 'unknown') {
     const code = writes ? 'outcome-unknown' : (LOST[status.code] ?? 'connection-lost')
     const error = withTlsHint(failure(code, message, details))
-    const again = code === 'too-many-requests' ? 'later' : 'elsewhere'
-    return { error, mayHaveEffect: writes, again, isHopeless: false, isAnswer: false, isFinal: false }
+    const retry = code === 'too-many-requests' ? 'later' : 'elsewhere'
+    return { error, mayHaveEffect: writes, retry, failsFast: false, isServerHealthy: false, isFinal: false }
   }
-  const { code, isCertain, isFromServer: isServers } = classifyStatus(status)
+  const { code, isCertain, isFromServer } = classifyStatus(status)
   const moved = status.metadata?.get(MOVED_METADATA)
-  const about = isServers ? { ...details, ...(moved !== undefined && { moved }) } : { ...details, maybeProxy: true }
+  const about = isFromServer ? { ...details, ...(moved !== undefined && { moved }) } : { ...details, maybeProxy: true }
   const mayHaveEffect = writes && !isCertain
-  const again = mayHaveEffect ? 'elsewhere' : againAfter(code, isServers)
+  const retry = mayHaveEffect ? 'elsewhere' : retryModeOf(code, isFromServer)
   return {
     error: rejectionError(mayHaveEffect ? 'outcome-unknown' : code, code, message, { status, details: about, writes }),
     mayHaveEffect,
-    again,
-    isHopeless: isServers
+    retry,
+    failsFast: isFromServer
       ? (code === 'no-leader' && ended.isNew !== true) || code === 'disk-full'
       : !isTransientProxyError(status),
-    isAnswer: again === 'never' || (isServers && code !== 'no-leader' && code !== 'stopping'),
-    isFinal: isServers && ENDS_STREAMS.has(code),
+    isServerHealthy: retry === 'never' || (isFromServer && code !== 'no-leader' && code !== 'stopping'),
+    isFinal: isFromServer && ENDS_STREAMS.has(code),
   }
 }
 
@@ -91,7 +91,7 @@ function isTransientProxyError({ code, httpStatus }: GrpcStatus): boolean {
   return code === GRPC_STATUS.unavailable || code === GRPC_STATUS.unknown || code === GRPC_STATUS.internal
 }
 
-type Said = {
+type RejectionContext = {
   readonly status: GrpcStatus
   readonly details: NonNullable<Failure['details']>
   readonly writes: boolean
@@ -100,9 +100,9 @@ type Said = {
 /** Builds the error for a rejected call. `said` is the server's error code, and `code` the one to report. */
 function rejectionError(
   code: FailureCode,
-  said: FailureCode,
+  reportedCode: FailureCode,
   message: string,
-  { status, details, writes }: Said,
+  { status, details, writes }: RejectionContext,
 ): Failure {
   const { httpStatus } = status
   if (httpStatus !== undefined) {
@@ -112,21 +112,21 @@ function rejectionError(
   const detail = status.metadata?.get('skein-detail')
   const reported = failure(code, detail === undefined ? message : `${message}: ${decodeGrpcMessage(detail)}`, details)
   const error = code === 'certificate-refused' ? withTlsHint(reported) : reported
-  const way = code === said ? hintFor(code, error.message, writes) : undefined
-  if (way !== undefined) return { ...error, hint: way }
-  if (code !== 'outcome-unknown' || said !== 'quota-exceeded') return error
+  const specificHint = code === reportedCode ? hintFor(code, error.message, writes) : undefined
+  if (specificHint !== undefined) return { ...error, hint: specificHint }
+  if (code !== 'outcome-unknown' || reportedCode !== 'quota-exceeded') return error
   const hint = `Read the key to find out whether the write took effect. ${failure('quota-exceeded', '').hint}`
   return { ...error, hint }
 }
 
 /** Errors to retry after a backoff. Those in `ELSEWHERE` are retried on another server; all others are final. */
-const LATER: ReadonlySet<FailureCode> = new Set<FailureCode>([
+const RETRY_LATER: ReadonlySet<FailureCode> = new Set<FailureCode>([
   'too-many-requests',
   'transfer-in-progress',
   'not-leader',
   'part-full',
 ])
-const ELSEWHERE: ReadonlySet<FailureCode> = new Set<FailureCode>([
+const RETRY_ELSEWHERE: ReadonlySet<FailureCode> = new Set<FailureCode>([
   'space-elsewhere',
   'stopping',
   'no-leader',
@@ -137,9 +137,9 @@ const ELSEWHERE: ReadonlySet<FailureCode> = new Set<FailureCode>([
   'connection-lost',
 ])
 
-function againAfter(code: FailureCode, isServers: boolean): Verdict['again'] {
+function retryModeOf(code: FailureCode, isFromServer: boolean): Verdict['retry'] {
   // Retry a proxy's error at another endpoint, which may bypass the proxy. Only `request-too-large` is final.
-  if (!isServers) return code === 'request-too-large' ? 'never' : 'elsewhere'
-  if (LATER.has(code)) return 'later'
-  return ELSEWHERE.has(code) ? 'elsewhere' : 'never'
+  if (!isFromServer) return code === 'request-too-large' ? 'never' : 'elsewhere'
+  if (RETRY_LATER.has(code)) return 'later'
+  return RETRY_ELSEWHERE.has(code) ? 'elsewhere' : 'never'
 }

@@ -24,7 +24,7 @@ export interface KnownCluster {
   resetRevision(revision: number): void
 }
 
-type Answer = { readonly header?: ResponseHeader }
+type ResponseWithHeader = { readonly header?: ResponseHeader }
 
 export function createKnownCluster(clock: Pick<Clock, 'monotonicMs'>): KnownCluster {
   let last: KnownRevision = { clusterId: 0n, revision: 0 }
@@ -41,7 +41,7 @@ export function createKnownCluster(clock: Pick<Clock, 'monotonicMs'>): KnownClus
       return lastMs
     },
     observe(response) {
-      const { header } = response as Answer
+      const { header } = response as ResponseWithHeader
       // Member and alarm responses have no revision.
       if (header === undefined || header.revision <= 0) return
       last = header

@@ -37,19 +37,19 @@ export interface ServerConnection {
    * Sends a unary call and calls `done` once, with `not-processed` if it was never sent. The returned function cancels
    * it without calling `done`, and returns whether the server may have received it.
    */
-  call(asked: UnaryRequest, done: (ended: CallResult) => void): () => boolean
+  call(request: UnaryRequest, done: (ended: CallResult) => void): () => boolean
   /**
    * Opens a stream, or fails at the deadline. `opened` precedes all handlers, and `onEnd` is called once unless the
    * stream is cancelled. Returns a cancel function, which also works before it is open.
    */
-  stream(asked: StreamRequest, opened: (stream: OpenStream) => void, handlers: StreamHandlers): () => void
+  stream(request: StreamRequest, opened: (stream: OpenStream) => void, handlers: StreamHandlers): () => void
   /**
    * Connects if needed and reports the server's identity: undefined on a timeout or a non-Skein server. Not reported to
    * `onCall`.
    */
-  meet(deadlineMs: number, done: (server: ServerIdentity) => void): void
+  ensureHandshake(deadlineMs: number, done: (server: ServerIdentity) => void): void
   /** Repeats the handshake (identity and applied index) before the next call. */
-  forgetIntroduction(): void
+  resetHandshake(): void
   close(): void
 }
 
@@ -87,20 +87,20 @@ export function createServerConnection(
     address,
     tls,
     dialTimeoutMs,
-    introduction: { address, timeoutMs: space === undefined ? dialTimeoutMs : SPACE_MS, metadata },
+    handshakeOptions: { address, timeoutMs: space === undefined ? dialTimeoutMs : SPACE_MS, metadata },
     state: { type: 'idle' },
     waiting: [],
     transports: new Set(),
-    turnedAwayInARow: 0,
+    consecutiveRejections: 0,
     hasServed: false,
   }
   return {
     address,
-    call: (asked, done) => call(endpoint, asked, done),
-    stream: (asked, opened, handlers) => stream(endpoint, asked, opened, handlers),
+    call: (request, done) => call(endpoint, request, done),
+    stream: (request, opened, handlers) => stream(endpoint, request, opened, handlers),
     ready: () => (endpoint.state.type === 'ready' && endpoint.waiting.length === 0 ? endpoint.state.server : undefined),
-    meet: (deadlineMs, done) => identify(endpoint, deadlineMs, done),
-    forgetIntroduction() {
+    ensureHandshake: (deadlineMs, done) => identify(endpoint, deadlineMs, done),
+    resetHandshake() {
       if (endpoint.state.type === 'ready') startHandshake(endpoint, endpoint.state.transport, endpoint.state.server)
     },
     close() {
@@ -112,19 +112,19 @@ export function createServerConnection(
 }
 
 /** The result of an unsent call, if the server responds and its handshake still waits for a replica of the space. */
-function stillSearching({ state, address, introduction }: Endpoint): CallResult | undefined {
+function stillSearching({ state, address, handshakeOptions: introduction }: Endpoint): CallResult | undefined {
   const status = state.type === 'introducing' && !state.isSilent ? notFound(address, introduction.metadata) : undefined
   return status && { status, outcome: 'answered', message: undefined }
 }
 
-function call(endpoint: Endpoint, asked: UnaryRequest, done: (ended: CallResult) => void): () => boolean {
+function call(endpoint: Endpoint, request: UnaryRequest, done: (ended: CallResult) => void): () => boolean {
   const { world, address } = endpoint
   let settled = false
   let cancel: (() => void) | undefined
   let slow: Timer | undefined
-  let sentAgain = 0
-  const carried = new Map<string, string>()
-  const span = world.tracing?.client(asked.path, address, (name, value) => void carried.set(name, value))
+  let resends = 0
+  const tracedMetadata = new Map<string, string>()
+  const span = world.tracing?.client(request.path, address, (name, value) => void tracedMetadata.set(name, value))
   const settle = (ended: CallResult): void => {
     if (settled) return
     settled = true
@@ -133,8 +133,8 @@ function call(endpoint: Endpoint, asked: UnaryRequest, done: (ended: CallResult)
     span?.end(ended.status.code, ended.status.message)
     done(ended)
   }
-  const fail = (why: Failure, instead?: GrpcStatus): void => settle(unsent(why, instead))
-  const timer = world.clock.setTimer(Math.max(0, asked.deadlineMs - world.clock.monotonicMs()), () => {
+  const fail = (cause: Failure, instead?: GrpcStatus): void => settle(unsent(cause, instead))
+  const timer = world.clock.setTimer(Math.max(0, request.deadlineMs - world.clock.monotonicMs()), () => {
     const wasSent = cancel !== undefined
     cancel?.()
     endpoint.waiting = endpoint.waiting.filter((entry) => entry.fail !== fail)
@@ -149,17 +149,17 @@ function call(endpoint: Endpoint, asked: UnaryRequest, done: (ended: CallResult)
   const start = (transport: Transport): boolean => {
     if (settled) return true
     const server = endpoint.state.type === 'ready' ? endpoint.state.server : undefined
-    const metadata = asked.metadata(server)
+    const metadata = request.metadata(server)
     if (metadata === undefined) {
       fail(failure('unreachable', `${address} is not a server of the cluster that the write was first sent to`))
       return true
     }
-    const timeoutMs = Math.max(1, asked.deadlineMs - world.clock.monotonicMs())
-    const { path, message, onSilent } = asked
-    const all = carried.size === 0 ? metadata : new Map([...metadata, ...carried])
-    cancel = transport.open({ path, metadata: all, message, timeoutMs, onSilent }, (answer) => {
-      if (answer.outcome === 'not-processed' && !settled && sentAgain++ < MAX_RESENDS) return sendAgain(transport)
-      const ended = flagNewSpace(endpoint, server, answer)
+    const timeoutMs = Math.max(1, request.deadlineMs - world.clock.monotonicMs())
+    const { path, message, onSilent } = request
+    const all = tracedMetadata.size === 0 ? metadata : new Map([...metadata, ...tracedMetadata])
+    cancel = transport.open({ path, metadata: all, message, timeoutMs, onSilent }, (onResult) => {
+      if (onResult.outcome === 'not-processed' && !settled && resends++ < MAX_RESENDS) return resend(transport)
+      const ended = flagNewSpace(endpoint, server, onResult)
       repeatHandshakeIfNeeded(endpoint, transport, ended)
       settle(ended)
     })
@@ -168,7 +168,7 @@ function call(endpoint: Endpoint, asked: UnaryRequest, done: (ended: CallResult)
   }
   const wait = (): void => {
     endpoint.waiting.push({ start, fail })
-    const { onSlow } = asked
+    const { onSlow } = request
     if (onSlow !== undefined) slow = world.clock.setTimer(SLOW_AFTER_MS, () => onSlow(stillSearching(endpoint)))
     if (endpoint.state.type === 'idle') dial(endpoint)
     else pump(endpoint)
@@ -177,7 +177,7 @@ function call(endpoint: Endpoint, asked: UnaryRequest, done: (ended: CallResult)
    * Proxies recycle connections and refuse calls that race with that. No server saw those, so even writes are resent
    * transparently.
    */
-  const sendAgain = (transport: Transport): void => {
+  const resend = (transport: Transport): void => {
     cancel = undefined
     transport.retire()
     wait()
@@ -199,7 +199,10 @@ function call(endpoint: Endpoint, asked: UnaryRequest, done: (ended: CallResult)
   return withdraw
 }
 
-function stream(endpoint: Endpoint, ...[asked, opened, handlers]: Parameters<ServerConnection['stream']>): () => void {
+function stream(
+  endpoint: Endpoint,
+  ...[request, opened, handlers]: Parameters<ServerConnection['stream']>
+): () => void {
   const { world, address } = endpoint
   let isSettled = false
   let open: OpenStream | undefined
@@ -210,15 +213,15 @@ function stream(endpoint: Endpoint, ...[asked, opened, handlers]: Parameters<Ser
     endpoint.waiting = endpoint.waiting.filter((entry) => entry.fail !== fail)
     return true
   }
-  const fail = (why: Failure, instead?: GrpcStatus): void => {
-    if (settle()) handlers.onEnd(unsent(why, instead))
+  const fail = (cause: Failure, instead?: GrpcStatus): void => {
+    if (settle()) handlers.onEnd(unsent(cause, instead))
   }
-  const timer = world.clock.setTimer(Math.max(0, asked.deadlineMs - world.clock.monotonicMs()), () =>
+  const timer = world.clock.setTimer(Math.max(0, request.deadlineMs - world.clock.monotonicMs()), () =>
     fail(failure('unreachable', `${address} did not answer in time`)),
   )
   const start = (transport: Transport): boolean => {
     if (isSettled) return true
-    open = transport.stream(asked.path, asked.metadata, {
+    open = transport.stream(request.path, request.metadata, {
       onMessage: handlers.onMessage,
       onWritable: handlers.onWritable,
       onEnd(ended) {

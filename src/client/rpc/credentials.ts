@@ -33,7 +33,7 @@ export interface Credentials {
    * Whether a new auth token may fix this error; if so, invalidates the token in the metadata `used`. Set `isVague` if
    * the server does not distinguish an unknown token from a missing permission.
    */
-  renew(why: Failure, used: Metadata, isVague?: boolean): boolean
+  renew(cause: Failure, used: Metadata, isAmbiguous?: boolean): boolean
 }
 
 /** etcd's error text for a login while authentication is disabled. Calls then need no auth token. */
@@ -56,11 +56,11 @@ export function createCredentials(
 
   const authenticated = async (of: UserOptions): Promise<Metadata> => {
     try {
-      const answer = await authenticate(
+      const response = await authenticate(
         AUTHENTICATE_PATH,
         AUTHENTICATE_REQUEST.encode({ name: of.username, password: of.password }),
       )
-      const decoded = AUTHENTICATE_RESPONSE.decode(answer)
+      const decoded = AUTHENTICATE_RESPONSE.decode(response)
       if (!decoded.ok) throw new SkeinError(decoded.error)
       return new Map([...base, ['token', decoded.value.token]])
     } catch (error) {
@@ -87,9 +87,9 @@ export function createCredentials(
       current = await fetching
       return current
     },
-    renew(why, used, isVague = false) {
-      if (user === undefined) return CHANGED_USERS.test(why.message)
-      if (!isVague && !UNKNOWN_TOKEN.test(why.message) && !CHANGED_USERS.test(why.message)) return false
+    renew(cause, used, isAmbiguous = false) {
+      if (user === undefined) return CHANGED_USERS.test(cause.message)
+      if (!isAmbiguous && !UNKNOWN_TOKEN.test(cause.message) && !CHANGED_USERS.test(cause.message)) return false
       // Discard the auth token only if it is still the rejected one: a concurrent call may already have replaced it.
       if (current === used) current = undefined
       return true

@@ -8,7 +8,7 @@ import { classifyStatus } from './error-status.ts'
 import { createTransport, type CallResult, type Transport } from './transport.ts'
 
 /** The server counts as unreachable after this many consecutive connections close before any call. */
-const MAX_TURNED_AWAY = 3
+const MAX_REJECTED_CONNECTIONS = 3
 
 /** The suffix of the transport's error message for an orderly close by the peer. */
 const ENDED = 'ended the connection'
@@ -16,7 +16,7 @@ const ENDED = 'ended the connection'
 /** A queued call or stream. `instead` is the proxy's or server's status that failed the handshake. */
 export type Waiting = {
   readonly start: (transport: Transport) => boolean
-  readonly fail: (why: Failure, instead?: GrpcStatus) => void
+  readonly fail: (cause: Failure, instead?: GrpcStatus) => void
 }
 
 type ConnectionState =
@@ -34,14 +34,14 @@ export type Endpoint = {
   readonly tls: TlsOptions | undefined
   /** The timeout for establishing the connection. The handshake that follows has its own. */
   readonly dialTimeoutMs: number
-  readonly introduction: HandshakeOptions
+  readonly handshakeOptions: HandshakeOptions
   /** The state of the connection for new calls. */
   state: ConnectionState
   /** Unsent calls and streams, in FIFO order. */
   waiting: Waiting[]
   /** The endpoint's current HTTP/2 connection, and older ones that are still draining their calls. */
   readonly transports: Set<Transport>
-  turnedAwayInARow: number
+  consecutiveRejections: number
   /** Whether a handshake with this endpoint has ever succeeded. */
   hasServed: boolean
 }
@@ -56,10 +56,10 @@ export function pump(endpoint: Endpoint): void {
   }
 }
 
-export function failWaiting(endpoint: Endpoint, why: Failure, instead?: GrpcStatus): void {
+export function failWaiting(endpoint: Endpoint, cause: Failure, instead?: GrpcStatus): void {
   const failed = endpoint.waiting
   endpoint.waiting = []
-  for (const call of failed) call.fail(why, instead)
+  for (const call of failed) call.fail(cause, instead)
 }
 
 export function dial(endpoint: Endpoint): void {
@@ -84,11 +84,11 @@ function connected(endpoint: Endpoint, connection: Connection): Transport['handl
   const scheme = tls === undefined ? 'http' : 'https'
   const transport: Transport = createTransport(world, { address, scheme }, connection, {
     onRoom: () => pump(endpoint),
-    onOver: () => void endpoint.transports.delete(transport),
+    onClosed: () => void endpoint.transports.delete(transport),
     onClosing(reason) {
       const { state: way } = endpoint
       if (way.type === 'introducing' && way.transport === transport) {
-        if (reason === undefined) return turnedAway(endpoint, transport)
+        if (reason === undefined) return onRejected(endpoint, transport)
         endpoint.state = { type: 'idle' }
         lose(endpoint, reason)
       } else if (way.type === 'ready' && way.transport === transport) {
@@ -111,48 +111,53 @@ export function startHandshake(endpoint: Endpoint, transport: Transport, known: 
   const onSilent = (): void => {
     if (isCurrent()) endpoint.state = { type: 'introducing', transport, isSilent: true }
   }
-  const isAsked = handshake(endpoint.world, transport, { ...endpoint.introduction, onSilent }, (introduction) => {
-    if (!isCurrent()) return
-    if (introduction.type === 'turned-away') return turnedAway(endpoint, transport)
-    if (introduction.type === 'serves') return isReady(endpoint, transport, introduction.server)
-    endpoint.state = { type: 'idle' }
-    transport.retire()
-    const { why, instead } = introduction
-    lose(endpoint, why, instead)
-  })
-  if (!isAsked) isReady(endpoint, transport, known)
+  const wasRequested = handshake(
+    endpoint.world,
+    transport,
+    { ...endpoint.handshakeOptions, onSilent },
+    (handshakeOptions) => {
+      if (!isCurrent()) return
+      if (handshakeOptions.type === 'turned-away') return onRejected(endpoint, transport)
+      if (handshakeOptions.type === 'serves') return isReady(endpoint, transport, handshakeOptions.server)
+      endpoint.state = { type: 'idle' }
+      transport.retire()
+      const { why: cause, instead } = handshakeOptions
+      lose(endpoint, cause, instead)
+    },
+  )
+  if (!wasRequested) isReady(endpoint, transport, known)
 }
 
 function isReady(endpoint: Endpoint, transport: Transport, server: ServerIdentity): void {
   if (server !== undefined) transport.isSkein()
   endpoint.state = { type: 'ready', transport, server }
-  endpoint.turnedAwayInARow = 0
+  endpoint.consecutiveRejections = 0
   endpoint.hasServed = true
   pump(endpoint)
 }
 
 /** Redials after a connection refused calls, as happens when a proxy recycles it. */
-function turnedAway(endpoint: Endpoint, transport: Transport): void {
+function onRejected(endpoint: Endpoint, transport: Transport): void {
   endpoint.state = { type: 'idle' }
   transport.retire()
-  if (++endpoint.turnedAwayInARow > MAX_TURNED_AWAY)
+  if (++endpoint.consecutiveRejections > MAX_REJECTED_CONNECTIONS)
     giveUp(endpoint, failure('connection-lost', `${endpoint.address} ends each connection`))
   else if (endpoint.waiting.length > 0) dial(endpoint)
 }
 
 /** Fails the queued calls. If the very first connection was closed silently, checks for a TLS mismatch first. */
-function lose(endpoint: Endpoint, why: Failure, instead?: GrpcStatus): void {
-  if (instead === undefined && !endpoint.hasServed && why.message.endsWith(ENDED)) giveUp(endpoint, why)
-  else failWaiting(endpoint, why, instead)
+function lose(endpoint: Endpoint, cause: Failure, instead?: GrpcStatus): void {
+  if (instead === undefined && !endpoint.hasServed && cause.message.endsWith(ENDED)) giveUp(endpoint, cause)
+  else failWaiting(endpoint, cause, instead)
 }
 
 /**
  * Fails the queued calls after the server closed connections without a response. A TLS server does that to plaintext
  * clients, so probe with TLS to give a better error.
  */
-function giveUp(endpoint: Endpoint, why: Failure): void {
+function giveUp(endpoint: Endpoint, cause: Failure): void {
   const { world, address, tls, dialTimeoutMs: timeoutMs } = endpoint
-  if (tls !== undefined) return failWaiting(endpoint, why)
+  if (tls !== undefined) return failWaiting(endpoint, cause)
   endpoint.state = { type: 'dialling' }
   world.network.dial(address, { timeoutMs, tls: {} }, (result) => {
     if (result.ok) result.value.reset()
@@ -160,7 +165,7 @@ function giveUp(endpoint: Endpoint, why: Failure): void {
     endpoint.state = { type: 'idle' }
     // A certificate error also proves that the server speaks TLS.
     const speaksTls = result.ok || result.error.message.includes('TLS certificate')
-    failWaiting(endpoint, speaksTls ? failure('unreachable', `${address}: ${TLS_CAUSES.speaksTls}`) : why)
+    failWaiting(endpoint, speaksTls ? failure('unreachable', `${address}: ${TLS_CAUSES.speaksTls}`) : cause)
     return undefined
   })
 }
@@ -175,18 +180,18 @@ const FIRST_ENTRY = 1
  * Flags a `no-leader` error from a new space, whose first election is worth waiting for. (Available spaces always
  * report index 0.) `server` is the handshake from when the call was sent, as another may have started since.
  */
-export function flagNewSpace({ introduction }: Endpoint, server: ServerIdentity, ended: CallResult): CallResult {
+export function flagNewSpace({ handshakeOptions }: Endpoint, server: ServerIdentity, ended: CallResult): CallResult {
   const isNew = server?.appliedIndex === FIRST_ENTRY
-  if (!isNew || !introduction.metadata.has(SPACE_METADATA)) return ended
+  if (!isNew || !handshakeOptions.metadata.has(SPACE_METADATA)) return ended
   return ended.status.metadata?.get('skein-code') === 'no-leader' ? { ...ended, isNew } : ended
 }
 
 /** Repeats the handshake after a proxy's error, since a different server may be behind it afterwards. */
 export function repeatHandshakeIfNeeded(endpoint: Endpoint, transport: Transport, { status, isNew }: CallResult): void {
   if (status.code === GRPC_STATUS.ok) return
-  const { isFromServer: isServers, code } = classifyStatus(status)
+  const { isFromServer, code } = classifyStatus(status)
   // Also repeat the handshake for a missing or new space: the next write needs its current identity to open a session.
-  const isDoubtful = !isServers || code === 'space-unknown' || isNew === true
-  if (isDoubtful && endpoint.state.type === 'ready' && endpoint.state.transport === transport)
+  const isUncertain = !isFromServer || code === 'space-unknown' || isNew === true
+  if (isUncertain && endpoint.state.type === 'ready' && endpoint.state.transport === transport)
     startHandshake(endpoint, transport, endpoint.state.server)
 }

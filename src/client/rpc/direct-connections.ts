@@ -20,11 +20,11 @@ export type DirectServer = {
 }
 
 /** Asks a member for its address and process id through an endpoint. Calls `done` within a bounded time. */
-export type Introduce = (done: (server: ServerIdentity) => void) => void
+export type Handshake = (done: (server: ServerIdentity) => void) => void
 
 export interface DirectConnections {
   /** The member's connection if it is ready. Otherwise starts connecting, unless that has failed recently. */
-  to(member: bigint, introduce: Introduce): DirectServer | undefined
+  to(member: bigint, handshake: Handshake): DirectServer | undefined
   close(): void
 }
 
@@ -36,14 +36,14 @@ const MAX_CONNECTING = 8
 /** Bounds the file descriptors. Further servers are reached through the endpoints. */
 const MAX_CONNECTIONS = 512
 
-type DirectLine = {
+type DirectLink = {
   readonly dialled: DialledConnection
   readonly processId: bigint
   readonly server: DirectServer
   inFlight: number
   isUsed: boolean
 }
-type Member = { line: DirectLine | undefined; failures: number; dialAtMs: number }
+type Member = { link: DirectLink | undefined; failures: number; dialAtMs: number }
 
 export function createDirectConnections(
   { clock, random }: Pick<World, 'clock' | 'random'>,
@@ -51,7 +51,7 @@ export function createDirectConnections(
 ): DirectConnections {
   const members = new Map<bigint, Member>()
   /** All open connections, including those that are being verified or are draining. */
-  const lines = new Map<DirectLine, Member>()
+  const links = new Map<DirectLink, Member>()
   let connecting = 0
   let sweep: Timer | undefined
   let isClosed = false
@@ -60,78 +60,78 @@ export function createDirectConnections(
     member.dialAtMs = clock.monotonicMs() + jitteredBackoffMs(REDIALS, member.failures++, random.fraction())
   }
   /** Closes the connection once its calls have completed. */
-  const retire = (line: DirectLine, member: Member): void => {
-    if (member.line === line) member.line = undefined
-    if (line.inFlight === 0 && lines.delete(line)) line.dialled.close()
+  const retire = (link: DirectLink, member: Member): void => {
+    if (member.link === link) member.link = undefined
+    if (link.inFlight === 0 && links.delete(link)) link.dialled.close()
   }
   const closeIdle = (): void => {
-    for (const [line, member] of lines) {
-      if (!line.isUsed && line.inFlight === 0) retire(line, member)
-      line.isUsed = false
+    for (const [link, member] of links) {
+      if (!link.isUsed && link.inFlight === 0) retire(link, member)
+      link.isUsed = false
     }
-    sweep = lines.size === 0 ? undefined : clock.setTimer(IDLE_MS, closeIdle)
+    sweep = links.size === 0 ? undefined : clock.setTimer(IDLE_MS, closeIdle)
   }
 
-  const open = (member: Member, address: Address, processId: bigint): DirectLine => {
+  const open = (member: Member, address: Address, processId: bigint): DirectLink => {
     const dialled = connect(address)
     const failed = (): void => {
-      if (member.line === line) backOff(member)
-      retire(line, member)
+      if (member.link === link) backOff(member)
+      retire(link, member)
     }
     const server: DirectServer = {
       connection: pinned(dialled, processId),
       failed,
       began() {
-        line.inFlight++
-        line.isUsed = true
+        link.inFlight++
+        link.isUsed = true
       },
       ended(outcome) {
-        line.inFlight--
+        link.inFlight--
         if (outcome === 'answered') member.failures = 0
-        if (outcome === 'failed' || member.line !== line) failed()
+        if (outcome === 'failed' || member.link !== link) failed()
       },
     }
-    const line: DirectLine = { dialled, processId, server, inFlight: 0, isUsed: true }
-    lines.set(line, member)
+    const link: DirectLink = { dialled, processId, server, inFlight: 0, isUsed: true }
+    links.set(link, member)
     sweep ??= clock.setTimer(IDLE_MS, closeIdle)
-    return line
+    return link
   }
 
-  const dial = (id: bigint, member: Member, introduce: Introduce): void => {
+  const dial = (id: bigint, member: Member, handshake: Handshake): void => {
     connecting++
     member.dialAtMs = Number.POSITIVE_INFINITY
-    const finish = (line: DirectLine | undefined): void => {
+    const finish = (link: DirectLink | undefined): void => {
       connecting--
-      member.line = line
+      member.link = link
       backOff(member)
     }
-    introduce((introduced) => {
-      const { memberId, address, processId } = { ...introduced }
+    handshake((identity) => {
+      const { memberId, address, processId } = { ...identity }
       const isUsable = memberId === id && address !== undefined && addressProblem(address) === undefined
       if (isClosed || !isUsable || processId === undefined) return finish(undefined)
-      const line = open(member, address, processId)
-      return line.dialled.meet(clock.monotonicMs() + HANDSHAKE_MS, (found) => {
-        finish(found?.processId === processId ? line : undefined)
-        if (member.line !== line) retire(line, member)
+      const link = open(member, address, processId)
+      return link.dialled.ensureHandshake(clock.monotonicMs() + HANDSHAKE_MS, (found) => {
+        finish(found?.processId === processId ? link : undefined)
+        if (member.link !== link) retire(link, member)
       })
     })
   }
 
   return {
-    to(id, introduce) {
+    to(id, handshake) {
       let member = members.get(id)
-      if (member === undefined) members.set(id, (member = { line: undefined, failures: 0, dialAtMs: -Infinity }))
-      const { line } = member
-      if (line !== undefined && line.dialled.ready()?.processId === line.processId) return line.server
+      if (member === undefined) members.set(id, (member = { link: undefined, failures: 0, dialAtMs: -Infinity }))
+      const { link } = member
+      if (link !== undefined && link.dialled.ready()?.processId === link.processId) return link.server
       if (isClosed || clock.monotonicMs() < member.dialAtMs) return undefined
-      if (line !== undefined) retire(line, member)
-      if (connecting < MAX_CONNECTING && lines.size < MAX_CONNECTIONS) dial(id, member, introduce)
+      if (link !== undefined) retire(link, member)
+      if (connecting < MAX_CONNECTING && links.size < MAX_CONNECTIONS) dial(id, member, handshake)
       return undefined
     },
     close() {
       isClosed = true
       sweep?.cancel()
-      for (const { dialled } of lines.keys()) dialled.close()
+      for (const { dialled } of links.keys()) dialled.close()
     },
   }
 }
@@ -140,9 +140,9 @@ export function createDirectConnections(
 function pinned(connection: ServerConnection, processId: bigint): ServerConnection {
   return {
     ...connection,
-    call: (asked, done) =>
+    call: (request, done) =>
       connection.call(
-        { ...asked, metadata: (server) => (server?.processId === processId ? asked.metadata(server) : undefined) },
+        { ...request, metadata: (server) => (server?.processId === processId ? request.metadata(server) : undefined) },
         done,
       ),
   }

@@ -124,7 +124,7 @@ function poolFinding(found: bigint) {
   const pool = createDirectConnections(simulation.process('app').world, () => {
     counts.dialled++
     const fake: Partial<DialledConnection> = {
-      meet: (_deadlineMs, done) => done(identity(found)),
+      ensureHandshake: (_deadlineMs, done) => done(identity(found)),
       ready: () => identity(found),
       close: () => void counts.closed++,
     }

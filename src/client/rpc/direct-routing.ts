@@ -5,7 +5,7 @@
 import type { Address, World } from '../../platform/world/index.ts'
 import type { DialledConnection, ServerConnection } from './connection.ts'
 import type { Credentials } from './credentials.ts'
-import { createDirectConnections, type DirectServer, type Introduce } from './direct-connections.ts'
+import { createDirectConnections, type DirectServer, type Handshake } from './direct-connections.ts'
 import { describe, type Roles, type RolesDependencies } from './server-roles.ts'
 import type { FirstServer } from './sticky-routing.ts'
 
@@ -25,7 +25,7 @@ export interface DirectRouting {
 
 /** A short-lived program would spend more on connecting than it saves. */
 const DIAL_AFTER_CALLS = 50
-const INTRODUCE_MS = 2_000
+const HANDSHAKE_TIMEOUT_MS = 2_000
 
 export function createDirectRouting(
   world: World,
@@ -38,25 +38,25 @@ export function createDirectRouting(
   return {
     over(endpoints, { connections, balancer, roles, resendWrites, address = (shared) => shared }) {
       let last: { readonly shared: DirectServer; readonly addressed: DirectServer } | undefined
-      const introduce: Introduce = (done) => {
+      const handshake: Handshake = (done) => {
         // A follower would describe itself instead of forwarding the call.
         const followers = new Set(roles.known.flatMap((role, serverIndex) => (role === 'follows' ? [serverIndex] : [])))
         const endpoint = connections[balancer.pick(followers) ?? 0]
         if (endpoint === undefined || credentials.metadata === undefined) return done(undefined)
-        return describe(endpoint, credentials.metadata, world.clock.monotonicMs() + INTRODUCE_MS, done)
+        return describe(endpoint, credentials.metadata, world.clock.monotonicMs() + HANDSHAKE_TIMEOUT_MS, done)
       }
       return {
         first: (writes, trustsClocks) => endpoints?.first(writes, trustsClocks),
         direct(writes, trustsClocks = false) {
           if (calls++ < DIAL_AFTER_CALLS) return undefined
-          roles.ask()
+          roles.refresh()
           const { known } = roles
           // Only an endpoint without a replica can introduce the leader.
           if (!known.includes('none') || known.includes('leads')) return undefined
           const needsLeader = writes ? resendWrites : trustsClocks
           if (!needsLeader && known.includes('follows')) return undefined
           const leader = roles.leader()
-          const shared = leader === undefined ? undefined : pool.to(leader, introduce)
+          const shared = leader === undefined ? undefined : pool.to(leader, handshake)
           if (shared === undefined) return undefined
           if (last?.shared !== shared)
             last = { shared, addressed: { ...shared, connection: address(shared.connection) } }

@@ -41,9 +41,9 @@ export function hintFor(code: FailureCode, message: string, writes: boolean): st
   if (code === 'quota-exceeded')
     return FULL_REPLICA.test(message) ? 'Delete values that are not needed, or raise --quota-bytes.' : undefined
   if (code === 'authentication-failed' || code === 'permission-denied')
-    return AUTH_HINTS.find(([said]) => said.test(message))?.[1]
+    return AUTH_HINTS.find(([pattern]) => pattern.test(message))?.[1]
   if (code === 'space-kind' && USERS_OF_STRONG.test(message))
     return 'Give its users roles: skein user and skein role, with --space.'
   if (code !== 'invalid-request') return undefined
-  return HINTS.find(([said]) => said.test(message))?.[1]
+  return HINTS.find(([pattern]) => pattern.test(message))?.[1]
 }

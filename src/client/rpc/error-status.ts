@@ -73,13 +73,13 @@ const CERTAIN: ReadonlySet<number> = new Set([
 ])
 
 /** Error texts that etcd raises before proposing a write to Raft, so it had no effect whatever the gRPC status. */
-const REFUSED = /no leader|not supported for learner|unhealthy cluster|revision in header is old|^bcrypt: /
+const REJECTED = /no leader|not supported for learner|unhealthy cluster|revision in header is old|^bcrypt: /
 
 /**
  * etcd errors after which a write may be applied, although their status means rejection: etcd applies the write that
  * crosses the quota but returns the quota error, and it finds a response too large only after the write.
  */
-const PERHAPS_APPLIED = /database space exceeded|trying to send message larger than max/
+const POSSIBLY_APPLIED = /database space exceeded|trying to send message larger than max/
 
 /** Skein error codes after which a write may already have reached the leader. */
 const UNCERTAIN: ReadonlySet<FailureCode> = new Set<FailureCode>([
@@ -126,7 +126,7 @@ export function classifyStatus(status: GrpcStatus): Rejection {
   const { message } = status
   return {
     code: TEXTS.find(([text]) => message.includes(text))?.[1] ?? CODES[status.code] ?? 'internal',
-    isCertain: (CERTAIN.has(status.code) && !PERHAPS_APPLIED.test(message)) || REFUSED.test(message),
+    isCertain: (CERTAIN.has(status.code) && !POSSIBLY_APPLIED.test(message)) || REJECTED.test(message),
     isFromServer: !ALSO_OF_PROXIES.has(status.code) || ETCD_ERROR_TEXT.test(message),
   }
 }

@@ -27,7 +27,7 @@ export type StreamServers = {
   /** Calls `done` with a new stream's auth metadata, or with the failure. */
   readonly authorize: (done: (metadata: Metadata | Failure) => void) => void
   /** Whether `authorize` will fetch a new auth token after this error. For `isVague`, see `Credentials.renew`. */
-  readonly renew: (why: Failure, isVague?: boolean) => boolean
+  readonly renew: (cause: Failure, isAmbiguous?: boolean) => boolean
 }
 
 export type FailoverHandlers = {
@@ -38,12 +38,12 @@ export type FailoverHandlers = {
   readonly onOpen: () => void
   readonly onMessage: (message: Uint8Array) => void
   /** Called when a server rejects the stream with a transient error. Return true to give up instead of failing over. */
-  readonly givesUp?: (refusal: Failure) => boolean
+  readonly givesUp?: (rejection: Failure) => boolean
   /**
    * The stream broke or failed to open; pending requests get no response. With `refusal` the failure is final, until
    * `open` or `reopen` is called.
    */
-  readonly onLost: (refusal: Failure | undefined) => void
+  readonly onLost: (rejection: Failure | undefined) => void
 }
 
 export interface FailoverStream {
@@ -58,7 +58,7 @@ export interface FailoverStream {
   pause(): void
   resume(): void
   /** Sets the response timeout, after which the stream fails over. Undefined clears it. */
-  expectAnswer(ms: number | undefined): void
+  expectResponse(ms: number | undefined): void
   /** Resets the reconnect backoff. Call it after a successful response. */
   succeeded(): void
   /** Fails over to another server, because this one is silent or violates the protocol. */
@@ -79,7 +79,7 @@ type State = {
   /** The reconnect backoff timer or the response timeout; the stream never needs both. */
   timer: Timer | undefined
   /** The current server's index in `connections`. */
-  place: number | undefined
+  serverIndex: number | undefined
   /** The index of the server that has just failed. */
   avoid: number | undefined
   /** The stream's consecutive failures, which set the reconnect backoff. */
@@ -96,13 +96,13 @@ export function createFailoverStream(servers: StreamServers, handlers: FailoverH
     stream: undefined,
     cancel: undefined,
     timer: undefined,
-    place: undefined,
+    serverIndex: undefined,
     avoid: undefined,
     failures: 0,
     newTokens: 0,
   }
 
-  const drop = (refusal?: Failure): void => {
+  const drop = (rejection?: Failure): void => {
     state.attempt++
     state.timer?.cancel()
     state.cancel?.()
@@ -110,7 +110,7 @@ export function createFailoverStream(servers: StreamServers, handlers: FailoverH
     state.cancel = undefined
     state.stream = undefined
     state.isOpening = false
-    handlers.onLost(refusal)
+    handlers.onLost(rejection)
   }
 
   const openAfterPause = (avoid: number | undefined): void => {
@@ -129,59 +129,59 @@ export function createFailoverStream(servers: StreamServers, handlers: FailoverH
     const { failures } = state
     return failures < connections.length ? 0 : jitteredBackoffMs(BACKOFF, failures, world.random.fraction())
   }
-  const failOver = (): void => openAfterPause(state.place)
+  const failOver = (): void => openAfterPause(state.serverIndex)
   const reopen = (): void => openAfterPause(undefined)
 
-  const refuse = (why: Failure): void => {
+  const reject = (cause: Failure): void => {
     state.newTokens = 0
-    drop(why)
+    drop(cause)
   }
 
   const authorizeAndOpen = (): void => {
     state.isOpening = true
-    const mine = ++state.attempt
+    const thisAttempt = ++state.attempt
     authorize((metadata) => {
-      if (mine !== state.attempt) return
-      if (metadata instanceof Map) return openAt(choose(state.avoid), metadata, mine)
-      const why = metadata as Failure
-      return endsStreams(why) ? refuse(why) : failOver()
+      if (thisAttempt !== state.attempt) return
+      if (metadata instanceof Map) return openAt(choose(state.avoid), metadata, thisAttempt)
+      const cause = metadata as Failure
+      return endsStreams(cause) ? reject(cause) : failOver()
     })
   }
 
-  const openAt = (serverIndex: number, metadata: Metadata, mine: number): void => {
-    state.place = serverIndex
+  const openAt = (serverIndex: number, metadata: Metadata, thisAttempt: number): void => {
+    state.serverIndex = serverIndex
     const connection = connections[serverIndex] as StreamConnection
     const deadlineMs = world.clock.monotonicMs() + handlers.openTimeoutMs()
     const cancel = connection.stream(
       { path: handlers.path, metadata, deadlineMs },
       (opened) => {
-        if (mine !== state.attempt) return opened.cancel()
+        if (thisAttempt !== state.attempt) return opened.cancel()
         state.stream = opened
         state.isOpening = false
         handlers.onOpen()
       },
       {
         onMessage(message) {
-          if (mine === state.attempt) handlers.onMessage(message)
+          if (thisAttempt === state.attempt) handlers.onMessage(message)
         },
         onEnd(ended) {
-          if (mine === state.attempt) afterEnd(connection, ended)
+          if (thisAttempt === state.attempt) afterEnd(connection, ended)
         },
       },
     )
     // The `onOpen` handler may have run synchronously and dropped the new stream; cancel it then.
-    if (mine === state.attempt) state.cancel = cancel
+    if (thisAttempt === state.attempt) state.cancel = cancel
     else cancel()
   }
 
   const afterEnd = (connection: StreamConnection, ended: CallResult): void => {
     state.cancel = undefined
-    const { error, isFinal, isAnswer } = classifyFailure(connection.address, ended, false)
-    if (isFinal && state.newTokens >= MAX_NEW_TOKENS) refuse(error)
+    const { error, isFinal, isServerHealthy } = classifyFailure(connection.address, ended, false)
+    if (isFinal && state.newTokens >= MAX_NEW_TOKENS) reject(error)
     else if (renew(error)) {
       if (isFinal) state.newTokens++
       reopen()
-    } else if (isFinal || (isAnswer && handlers.givesUp?.(error) === true)) refuse(error)
+    } else if (isFinal || (isServerHealthy && handlers.givesUp?.(error) === true)) reject(error)
     else failOver()
   }
 
@@ -190,7 +190,7 @@ export function createFailoverStream(servers: StreamServers, handlers: FailoverH
       return state.stream !== undefined
     },
     get address() {
-      return connections[state.place ?? 0]?.address ?? ''
+      return connections[state.serverIndex ?? 0]?.address ?? ''
     },
     open() {
       if (!state.isOpening && state.stream === undefined) authorizeAndOpen()
@@ -198,7 +198,7 @@ export function createFailoverStream(servers: StreamServers, handlers: FailoverH
     send: (message) => state.stream?.send(message),
     pause: () => state.stream?.pause(),
     resume: () => state.stream?.resume(),
-    expectAnswer(ms) {
+    expectResponse(ms) {
       if (state.stream === undefined) return
       state.timer?.cancel()
       state.timer = ms === undefined ? undefined : world.clock.setTimer(ms, failOver)

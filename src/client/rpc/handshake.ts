@@ -39,32 +39,32 @@ export function handshake(
   world: World,
   transport: Transport,
   { address, timeoutMs, metadata, onSilent }: HandshakeOptions,
-  done: (introduction: HandshakeResult) => void,
+  done: (result: HandshakeResult) => void,
 ): boolean {
-  const late = unreachable(`${address} accepts connections and does not answer`, notFound(address, metadata))
-  const ask = (path: string, answered: (ended: CallResult) => void): boolean => {
+  const timeoutResult = unreachable(`${address} accepts connections and does not answer`, notFound(address, metadata))
+  const send = (path: string, onResponse: (ended: CallResult) => void): boolean => {
     const timer = world.clock.setTimer(timeoutMs, () => {
       cancel?.()
-      done(late)
+      done(timeoutResult)
     })
     const cancel = transport.open({ path, metadata, message: EMPTY, timeoutMs, onSilent }, (ended) => {
       timer.cancel()
       if (ended.outcome === 'not-processed') done({ type: 'turned-away' })
       else if (ended.outcome === 'unknown') done(unreachable(ended.status.message))
-      else answered(ended)
+      else onResponse(ended)
     })
     if (cancel === undefined) timer.cancel()
     return cancel !== undefined
   }
   const serves = (server: ServerIdentity): void => done({ type: 'serves', server })
 
-  return ask(DESCRIBE_PATH, ({ status, message }) => {
+  return send(DESCRIBE_PATH, ({ status, message }) => {
     if (status.code === GRPC_STATUS.ok) {
-      const described = DESCRIBE_RESPONSE.decode(message ?? EMPTY)
-      return serves(described.ok ? described.value : undefined)
+      const description = DESCRIBE_RESPONSE.decode(message ?? EMPTY)
+      return serves(description.ok ? description.value : undefined)
     }
     if (status.code === GRPC_STATUS.unimplemented && status.httpStatus === undefined) return serves(undefined)
-    if (status.code === GRPC_STATUS.deadlineExceeded) return done(late)
+    if (status.code === GRPC_STATUS.deadlineExceeded) return done(timeoutResult)
     // Skein rejects every call if it rejects the client's certificate. Let the application's call report that.
     if (classifyStatus(status).code === 'certificate-refused') return serves(undefined)
     // Treat the handshake as done for an unknown space: the application's call reports that, and the space may exist
@@ -73,7 +73,7 @@ export function handshake(
     // Skein cannot serve the space now (no leader, say). Fail the queued calls and retry the handshake later, rather
     // than misidentify it as etcd.
     if (isFromSkein(status)) return done(unreachable(status.message, status))
-    const isAsked = ask(RANGE_PATH, (second) => {
+    const isAsked = send(RANGE_PATH, (second) => {
       // The peer is a Skein server that was down during the first probe. Mistaking it for etcd would disable write
       // retries.
       if (isFromSkein(second.status)) done({ type: 'turned-away' })

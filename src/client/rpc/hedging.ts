@@ -9,8 +9,8 @@ export interface Hedging {
   /** How long a read waits before it is also sent to a second server; undefined if reads are not hedged. */
   delayMs(): number | undefined
   /** Takes a token from the hedging budget, if there is one. */
-  may(): boolean
-  answered(latencyMs: number): void
+  tryHedge(): boolean
+  recordLatency(latencyMs: number): void
 }
 
 /** `true` hedges reads after the p95 of recent latencies; `afterMs` after a fixed delay. */
@@ -18,7 +18,7 @@ export type HedgeOptions = boolean | { readonly afterMs: number }
 
 const SAMPLES = 256
 /** The p95 read latency is recomputed after this many reads. */
-const LEARN_EVERY = 32
+const UPDATE_EVERY = 32
 const PERCENTILE = 0.95
 const MIN_DELAY_MS = 1
 
@@ -26,25 +26,25 @@ export function createHedging(options: HedgeOptions, budget: Budget): Hedging {
   const samples: number[] = []
   let count = 0
   /** The p95 of recent read latencies; undefined until `LEARN_EVERY` reads have completed. */
-  let learnedMs: number | undefined
+  let percentileMs: number | undefined
 
-  const learn = (): void => {
+  const updateDelay = (): void => {
     const sorted = samples.toSorted((a, b) => a - b)
-    learnedMs = Math.max(MIN_DELAY_MS, sorted[Math.floor(sorted.length * PERCENTILE)] ?? MIN_DELAY_MS)
+    percentileMs = Math.max(MIN_DELAY_MS, sorted[Math.floor(sorted.length * PERCENTILE)] ?? MIN_DELAY_MS)
   }
 
   return {
     delayMs() {
       if (options === false) return undefined
-      return options === true ? learnedMs : options.afterMs
+      return options === true ? percentileMs : options.afterMs
     },
-    may: () => budget.tryTake(),
-    answered(latencyMs) {
+    tryHedge: () => budget.tryTake(),
+    recordLatency(latencyMs) {
       if (options === false) return
       budget.succeeded()
       samples[count % SAMPLES] = latencyMs
       count++
-      if (count % LEARN_EVERY === 0) learn()
+      if (count % UPDATE_EVERY === 0) updateDelay()
     },
   }
 }

@@ -8,8 +8,8 @@
  * Never: imports a feature of the client.
  */
 export type { Signals } from './abort-signals.ts'
-export { observed } from './call-reporting.ts'
-export { createCalls, streamServersOf, type Call, type Calls, type Borrowed, type CallAt } from './calls.ts'
+export { withCallReports } from './call-reporting.ts'
+export { createCalls, streamServersOf, type Call, type Calls, type BorrowedConnection, type CallAt } from './calls.ts'
 export { cancelled, CLOSED } from './cancellation.ts'
 export { classifyFailure } from './classify-error.ts'
 export { isOtherCluster, otherCluster, earlierRevision, otherIdentity, type KnownCluster } from './cluster-identity.ts'

@@ -32,11 +32,11 @@ export type TrackedLease = {
   /** When the next keep-alive is due. */
   dueMs: number
   /** When the outstanding keep-alive was sent on this stream, if there is one. */
-  askedMs: number | undefined
+  requestedMs: number | undefined
   /** If false, the lease is not renewed, but its expiry is still reported. */
-  isKept: boolean
-  readonly lose: (why: Failure) => void
-  readonly onRenewed?: (askedMs: number) => void
+  isKeptAlive: boolean
+  readonly lose: (cause: Failure) => void
+  readonly onRenewed?: (requestedMs: number) => void
 }
 
 export interface LeaseStream {
@@ -45,17 +45,17 @@ export interface LeaseStream {
   /** Stops tracking the lease without reporting it as lost. */
   remove(id: bigint): void
   /** Extends the lease after a renewal that was sent outside this stream at `askedMs`. */
-  confirm(id: bigint, askedMs: number, ttlMs: number): void
+  confirm(id: bigint, requestedMs: number, ttlMs: number): void
   /** Reports the lease as lost, after another call found it gone. */
-  fail(id: bigint, why: Failure): void
+  fail(id: bigint, cause: Failure): void
   /** Reports all leases as lost. */
-  close(why: Failure): void
+  close(cause: Failure): void
 }
 
 type KeepAliveState = {
   readonly clock: Clock
   readonly stream: FailoverStream
-  readonly all: Map<bigint, TrackedLease>
+  readonly leases: Map<bigint, TrackedLease>
   /** Leases with an outstanding keep-alive, in send order, which is also response order. */
   readonly unanswered: Set<TrackedLease>
   /**
@@ -68,26 +68,26 @@ type KeepAliveState = {
 
 export function createLeaseStream(servers: StreamServers): LeaseStream {
   const { clock } = servers.world
-  const all = new Map<bigint, TrackedLease>()
+  const leases = new Map<bigint, TrackedLease>()
   const stream = createFailoverStream(servers, {
     path: '/etcdserverpb.Lease/LeaseKeepAlive',
-    openTimeoutMs: () => Math.max(MIN_TIMEOUT_MS, Math.min(MAX_TIMEOUT_MS, shortestMs(all) * RENEWAL_FRACTION)),
-    isWanted: () => isAnyKept(all),
+    openTimeoutMs: () => Math.max(MIN_TIMEOUT_MS, Math.min(MAX_TIMEOUT_MS, shortestMs(leases) * RENEWAL_FRACTION)),
+    isWanted: () => isAnyKeptAlive(leases),
     onOpen() {
       const nowMs = clock.monotonicMs()
-      for (const lease of all.values()) renewIfDue(kept, lease, nowMs)
+      for (const lease of leases.values()) renewIfDue(state, lease, nowMs)
     },
     onMessage(message) {
-      const answer = LEASE_KEEP_ALIVE_RESPONSE.decode(message)
-      if (answer.ok) onResponse(kept, answer.value)
+      const response = LEASE_KEEP_ALIVE_RESPONSE.decode(message)
+      if (response.ok) onResponse(state, response.value)
       else stream.failOver()
     },
-    onLost: (refusal) => onStreamLost(kept, refusal),
+    onLost: (rejection) => onStreamLost(state, rejection),
   })
-  const kept: KeepAliveState = {
+  const state: KeepAliveState = {
     clock,
     stream,
-    all,
+    leases,
     unanswered: new Set(),
     ignored: new Map(),
     timer: undefined,
@@ -95,140 +95,144 @@ export function createLeaseStream(servers: StreamServers): LeaseStream {
   }
 
   return {
-    has: (id) => all.has(id),
+    has: (id) => leases.has(id),
     add(lease) {
-      if (kept.isClosed) return lease.lose(failure('connection-lost', 'the client is closed'))
-      all.set(lease.id, lease)
-      if (stream.isOpen) renewIfDue(kept, lease, clock.monotonicMs())
-      else if (lease.isKept) stream.open()
-      schedule(kept)
+      if (state.isClosed) return lease.lose(failure('connection-lost', 'the client is closed'))
+      leases.set(lease.id, lease)
+      if (stream.isOpen) renewIfDue(state, lease, clock.monotonicMs())
+      else if (lease.isKeptAlive) stream.open()
+      schedule(state)
     },
-    confirm(id, askedMs, ttlMs) {
-      const lease = all.get(id)
-      if (lease === undefined || askedMs + ttlMs <= lease.validUntilMs) return
+    confirm(id, requestedMs, ttlMs) {
+      const lease = leases.get(id)
+      if (lease === undefined || requestedMs + ttlMs <= lease.validUntilMs) return
       lease.ttlMs = ttlMs
-      lease.validUntilMs = askedMs + ttlMs
+      lease.validUntilMs = requestedMs + ttlMs
     },
-    fail(id, why) {
-      const lease = all.get(id)
-      if (lease !== undefined) lose(all, lease, why)
+    fail(id, cause) {
+      const lease = leases.get(id)
+      if (lease !== undefined) lose(leases, lease, cause)
     },
     remove(id) {
-      if (all.get(id)?.askedMs !== undefined) kept.ignored.set(id, (kept.ignored.get(id) ?? 0) + 1)
-      all.delete(id)
-      if (!isAnyKept(all)) stream.close()
-      schedule(kept)
+      if (leases.get(id)?.requestedMs !== undefined) state.ignored.set(id, (state.ignored.get(id) ?? 0) + 1)
+      leases.delete(id)
+      if (!isAnyKeptAlive(leases)) stream.close()
+      schedule(state)
     },
-    close(why) {
-      kept.isClosed = true
-      unschedule(kept)
+    close(cause) {
+      state.isClosed = true
+      unschedule(state)
       stream.close()
-      for (const lease of Array.from(all.values())) lose(all, lease, why)
+      for (const lease of Array.from(leases.values())) lose(leases, lease, cause)
     },
   }
 }
 
-function isAnyKept(all: KeepAliveState['all']): boolean {
-  for (const lease of all.values()) if (lease.isKept) return true
+function isAnyKeptAlive(leases: KeepAliveState['leases']): boolean {
+  for (const lease of leases.values()) if (lease.isKeptAlive) return true
   return false
 }
 
-function shortestMs(all: KeepAliveState['all']): number {
+function shortestMs(leases: KeepAliveState['leases']): number {
   let shortest = Number.POSITIVE_INFINITY
-  for (const { ttlMs } of all.values()) shortest = Math.min(shortest, ttlMs)
+  for (const { ttlMs } of leases.values()) shortest = Math.min(shortest, ttlMs)
   return shortest
 }
 
-function lose(all: KeepAliveState['all'], lease: TrackedLease, why: Failure): void {
-  if (all.get(lease.id) !== lease) return
-  all.delete(lease.id)
-  lease.lose(why)
+function lose(leases: KeepAliveState['leases'], lease: TrackedLease, cause: Failure): void {
+  if (leases.get(lease.id) !== lease) return
+  leases.delete(lease.id)
+  lease.lose(cause)
 }
 
 /** Handles a lost keep-alive stream: unanswered keep-alives are resent as soon as it reconnects. */
-function onStreamLost({ clock, stream, all, unanswered, ignored }: KeepAliveState, refusal: Failure | undefined): void {
+function onStreamLost(
+  { clock, stream, leases, unanswered, ignored }: KeepAliveState,
+  rejection: Failure | undefined,
+): void {
   const [first] = unanswered
   unanswered.clear()
   ignored.clear()
   const nowMs = clock.monotonicMs()
-  for (const lease of all.values()) {
-    if (lease.askedMs !== undefined) lease.dueMs = nowMs
-    lease.askedMs = undefined
+  for (const lease of leases.values()) {
+    if (lease.requestedMs !== undefined) lease.dueMs = nowMs
+    lease.requestedMs = undefined
   }
-  if (refusal === undefined) return
-  if (refusal.code === 'permission-denied' && first !== undefined) {
+  if (rejection === undefined) return
+  if (rejection.code === 'permission-denied' && first !== undefined) {
     // etcd fails the whole stream if the user cannot write one lease's keys. That is the first unanswered lease.
-    lose(all, first, refusal)
+    lose(leases, first, rejection)
     stream.reopen()
-  } else for (const lease of Array.from(all.values())) if (lease.isKept) lose(all, lease, refusal)
+  } else for (const lease of Array.from(leases.values())) if (lease.isKeptAlive) lose(leases, lease, rejection)
 }
 
 function renewIfDue({ stream, unanswered }: KeepAliveState, lease: TrackedLease, nowMs: number): void {
-  if (!lease.isKept || lease.askedMs !== undefined || lease.dueMs > nowMs) return
-  lease.askedMs = nowMs
+  if (!lease.isKeptAlive || lease.requestedMs !== undefined || lease.dueMs > nowMs) return
+  lease.requestedMs = nowMs
   unanswered.add(lease)
   stream.send(LEASE_KEEP_ALIVE_REQUEST.encode({ id: lease.id }))
 }
 
-function onResponse({ stream, all, unanswered, ignored }: KeepAliveState, answer: LeaseKeepAliveResponse): void {
-  const { id, ttl: ttlSeconds, header } = answer
+function onResponse({ stream, leases, unanswered, ignored }: KeepAliveState, response: LeaseKeepAliveResponse): void {
+  const { id, ttl: ttlSeconds, header } = response
   const toIgnore = ignored.get(id) ?? 0
   if (toIgnore > 0) return void ignored.set(id, toIgnore - 1)
-  const lease = all.get(id)
-  const askedMs = lease?.askedMs
-  if (lease === undefined || askedMs === undefined) return
+  const lease = leases.get(id)
+  const requestedMs = lease?.requestedMs
+  if (lease === undefined || requestedMs === undefined) return
   stream.succeeded()
-  lease.askedMs = undefined
+  lease.requestedMs = undefined
   unanswered.delete(lease)
   const answering = header?.clusterId ?? 0n
   if (isOtherCluster(lease.clusterId, answering))
-    return lose(all, lease, otherCluster(`lease ${id.toString(16)}`, lease.clusterId, answering))
-  if (ttlSeconds <= 0) return lose(all, lease, failure('lease-not-found', `lease ${id.toString(16)} is gone`))
+    return lose(leases, lease, otherCluster(`lease ${id.toString(16)}`, lease.clusterId, answering))
+  if (ttlSeconds <= 0) return lose(leases, lease, failure('lease-not-found', `lease ${id.toString(16)} is gone`))
   lease.ttlMs = ttlSeconds * 1_000
-  lease.validUntilMs = askedMs + lease.ttlMs
-  lease.dueMs = askedMs + lease.ttlMs * RENEWAL_FRACTION
-  lease.onRenewed?.(askedMs)
+  lease.validUntilMs = requestedMs + lease.ttlMs
+  lease.dueMs = requestedMs + lease.ttlMs * RENEWAL_FRACTION
+  lease.onRenewed?.(requestedMs)
 }
 
 /** Timer tick: reports expired leases, sends due keep-alives, and fails over from a silent server. */
-function check(kept: KeepAliveState): void {
-  const { clock, stream, all } = kept
+function check(state: KeepAliveState): void {
+  const { clock, stream, leases } = state
   const nowMs = clock.monotonicMs()
   let isSilent = false
-  for (const lease of Array.from(all.values())) {
+  for (const lease of Array.from(leases.values())) {
     if (lease.validUntilMs <= nowMs) {
-      const why = `no server has renewed lease ${lease.id.toString(16)} within its TTL`
-      lose(all, lease, failure('lease-not-found', why))
+      const cause = `no server has renewed lease ${lease.id.toString(16)} within its TTL`
+      lose(leases, lease, failure('lease-not-found', cause))
     } else if (stream.isOpen) {
       const timeoutMs = Math.max(MIN_TIMEOUT_MS, lease.ttlMs * RENEWAL_FRACTION)
-      if (lease.isKept && lease.askedMs !== undefined && nowMs - lease.askedMs >= timeoutMs) isSilent = true
-      renewIfDue(kept, lease, nowMs)
+      if (lease.isKeptAlive && lease.requestedMs !== undefined && nowMs - lease.requestedMs >= timeoutMs)
+        isSilent = true
+      renewIfDue(state, lease, nowMs)
     }
   }
-  if (kept.isClosed) return
-  if (!isAnyKept(all)) stream.close()
+  if (state.isClosed) return
+  if (!isAnyKeptAlive(leases)) stream.close()
   else if (isSilent) stream.failOver()
-  schedule(kept)
+  schedule(state)
 }
 
 /** Schedules the next tick, no later than the earliest lease expiry. */
-function schedule(kept: KeepAliveState): void {
-  const { clock, all, timer } = kept
-  if (kept.isClosed || all.size === 0) return unschedule(kept)
+function schedule(state: KeepAliveState): void {
+  const { clock, leases, timer } = state
+  if (state.isClosed || leases.size === 0) return unschedule(state)
   const nowMs = clock.monotonicMs()
-  const usualMs = (shortestMs(all) * RENEWAL_FRACTION) / CHECKS_PER_RENEWAL
+  const usualMs = (shortestMs(leases) * RENEWAL_FRACTION) / CHECKS_PER_RENEWAL
   let atMs = nowMs + Math.min(MAX_CHECK_INTERVAL_MS, Math.max(MIN_CHECK_INTERVAL_MS, usualMs))
-  for (const { validUntilMs } of all.values()) atMs = Math.min(atMs, Math.max(nowMs, validUntilMs))
+  for (const { validUntilMs } of leases.values()) atMs = Math.min(atMs, Math.max(nowMs, validUntilMs))
   if (timer !== undefined && timer.atMs <= atMs) return
   timer?.handle.cancel()
   const handle = clock.setTimer(atMs - nowMs, () => {
-    kept.timer = undefined
-    check(kept)
+    state.timer = undefined
+    check(state)
   })
-  kept.timer = { atMs, handle }
+  state.timer = { atMs, handle }
 }
 
-function unschedule(kept: KeepAliveState): void {
-  kept.timer?.handle.cancel()
-  kept.timer = undefined
+function unschedule(state: KeepAliveState): void {
+  state.timer?.handle.cancel()
+  state.timer = undefined
 }

@@ -9,9 +9,9 @@ export interface PingMonitor {
   opened(isUnary: boolean): void
   ended(isUnary: boolean): void
   /** Records that bytes arrived from the server. */
-  heard(nowMs: number): void
+  received(nowMs: number): void
   /** Records a message or trailers from the server, as opposed to a PING ack. */
-  spoke(): void
+  sent(): void
   /** Marks the server as Skein, which does not rate-limit PINGs. */
   isSkein(): void
   stop(): void
@@ -22,7 +22,7 @@ export type PingHandlers = {
   /** The PING is unanswered after `SUSPECT_AFTER_MS`. Called once per period of silence. */
   readonly onSuspect: () => void
   /** The PING is unanswered after `PING_TIMEOUT_MS`. Monitoring stops. */
-  readonly onGone: (silentMs: number) => void
+  readonly onDead: (silentMs: number) => void
 }
 
 /** Send a PING after this much silence while a unary call is open. */
@@ -40,9 +40,9 @@ const PING_TIMEOUT_MS = 2_000
 export function createPingMonitor({ clock }: Pick<World, 'clock'>, handlers: PingHandlers): PingMonitor {
   let open = 0
   let unary = 0
-  let heardMs = clock.monotonicMs()
+  let lastReceivedMs = clock.monotonicMs()
   /** When the outstanding PING was sent. */
-  let askedMs: number | undefined
+  let requestedMs: number | undefined
   /** When the last PING was sent. */
   let pingedMs = Number.NEGATIVE_INFINITY
   let isSuspect = false
@@ -57,10 +57,10 @@ export function createPingMonitor({ clock }: Pick<World, 'clock'>, handlers: Pin
   let timer: Timer | undefined
 
   const dueMs = (): number => {
-    if (askedMs !== undefined) return askedMs + (unary > 0 && !isSuspect ? SUSPECT_AFTER_MS : PING_TIMEOUT_MS)
+    if (requestedMs !== undefined) return requestedMs + (unary > 0 && !isSuspect ? SUSPECT_AFTER_MS : PING_TIMEOUT_MS)
     const quietMs = unary > 0 ? PING_AFTER_MS : isSkein ? PING_STREAMS_AFTER_MS : ETCD_PING_INTERVAL_MS
     const allowedMs = isSkein || hasSpoken ? 0 : pingedMs + ETCD_PING_INTERVAL_MS
-    return Math.max(heardMs + quietMs, allowedMs)
+    return Math.max(lastReceivedMs + quietMs, allowedMs)
   }
 
   /**
@@ -72,20 +72,20 @@ export function createPingMonitor({ clock }: Pick<World, 'clock'>, handlers: Pin
       timer = undefined
       if (open === 0 && !isOwed) return
       const nowMs = clock.monotonicMs()
-      if (nowMs >= dueMs()) act(nowMs)
+      if (nowMs >= dueMs()) onTimer(nowMs)
       schedule()
     })
   }
 
-  const act = (nowMs: number): void => {
-    if (askedMs === undefined) {
-      askedMs = nowMs
+  const onTimer = (nowMs: number): void => {
+    if (requestedMs === undefined) {
+      requestedMs = nowMs
       pingedMs = nowMs
       hasSpoken = false
       handlers.ping()
-    } else if (nowMs >= askedMs + PING_TIMEOUT_MS) {
+    } else if (nowMs >= requestedMs + PING_TIMEOUT_MS) {
       stop()
-      handlers.onGone(nowMs - heardMs)
+      handlers.onDead(nowMs - lastReceivedMs)
     } else {
       isSuspect = true
       handlers.onSuspect()
@@ -101,8 +101,8 @@ export function createPingMonitor({ clock }: Pick<World, 'clock'>, handlers: Pin
     opened(isUnary) {
       if (open === 0 && !isOwed) {
         // The connection was idle until this call, so the server's silence counts only from now.
-        heardMs = Math.max(heardMs, clock.monotonicMs())
-        askedMs = undefined
+        lastReceivedMs = Math.max(lastReceivedMs, clock.monotonicMs())
+        requestedMs = undefined
         isSuspect = false
       }
       isOwed = true
@@ -118,13 +118,13 @@ export function createPingMonitor({ clock }: Pick<World, 'clock'>, handlers: Pin
       open--
       if (isUnary) unary--
     },
-    heard(nowMs) {
-      heardMs = nowMs
-      askedMs = undefined
+    received(nowMs) {
+      lastReceivedMs = nowMs
+      requestedMs = undefined
       isSuspect = false
       isOwed = false
     },
-    spoke: () => void (hasSpoken = true),
+    sent: () => void (hasSpoken = true),
     isSkein: () => void (isSkein = true),
     stop,
   }

@@ -11,7 +11,7 @@ import { createRoles, type RolesDependencies } from './server-roles.ts'
 import type { FirstServer } from './sticky-routing.ts'
 
 /** Re-discover the leader only after this many writes, so that rare writers do not probe more than they write. */
-const ASK_AFTER_WRITES = 50
+const REFRESH_AFTER_WRITES = 50
 
 export function createLeaderRouting(
   world: World,
@@ -23,14 +23,14 @@ export function createLeaderRouting(
     balancer,
     metadata: new Map([...metadata, [SPACE_METADATA, 'default']]),
   })
-  let writes = ASK_AFTER_WRITES
+  let writes = REFRESH_AFTER_WRITES
 
   return {
     first(isWrite, trustsClocks = false) {
       if (!trustsClocks && !(isWrite && resendWrites)) return undefined
-      if (writes++ >= ASK_AFTER_WRITES && roles.ask()) writes = 0
+      if (writes++ >= REFRESH_AFTER_WRITES && roles.refresh()) writes = 0
       const leader = roles.known.indexOf('leads')
-      return leader >= 0 && balancer.isFit(leader) ? leader : undefined
+      return leader >= 0 && balancer.isAvailable(leader) ? leader : undefined
     },
   }
 }

@@ -218,8 +218,8 @@ function chosen(
       return () => false
     },
     stream: () => () => undefined,
-    meet() {},
-    forgetIntroduction() {},
+    ensureHandshake() {},
+    resetHandshake() {},
     close() {},
   }))
   const balancer = createBalancer(world, servers.length, (_place, done) => done(true))

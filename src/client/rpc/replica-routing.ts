@@ -9,7 +9,7 @@ export interface ReplicaRouting {
   /** Returns the index of the server to try first, or undefined for no preference. */
   first(writes: boolean, trustsClocks?: boolean): number | undefined
   /** Returns the indexes of the servers known to have a replica, and of those known not to. */
-  look(): { readonly holders: readonly number[]; readonly others: readonly number[] }
+  refresh(): { readonly holders: readonly number[]; readonly others: readonly number[] }
 }
 
 export type ReplicaRoutingDependencies = Pick<RolesDependencies, 'connections' | 'balancer'> & {
@@ -17,11 +17,11 @@ export type ReplicaRoutingDependencies = Pick<RolesDependencies, 'connections' |
   readonly resendWrites: boolean
 }
 
-export function createReplicaRouting(world: World, parts: ReplicaRoutingDependencies): ReplicaRouting {
-  const { connections, balancer, roles, resendWrites } = parts
+export function createReplicaRouting(world: World, dependencies: ReplicaRoutingDependencies): ReplicaRouting {
+  const { connections, balancer, roles, resendWrites } = dependencies
 
-  const look: ReplicaRouting['look'] = () => {
-    roles.ask()
+  const refresh: ReplicaRouting['refresh'] = () => {
+    roles.refresh()
     const known = roles.known.flatMap((role, serverIndex) => (role === undefined ? [] : [serverIndex]))
     return {
       holders: known.filter((serverIndex) => roles.known[serverIndex] !== 'none'),
@@ -30,20 +30,22 @@ export function createReplicaRouting(world: World, parts: ReplicaRoutingDependen
   }
 
   return {
-    look,
+    refresh,
     first(writes, trustsClocks = false) {
-      const fit = look().holders.filter((serverIndex) => balancer.isFit(serverIndex))
+      const available = refresh().holders.filter((serverIndex) => balancer.isAvailable(serverIndex))
       // Spread writes that are not deduplicated over all replicas: they cannot be retried, so losing the leader would
       // leave all their outcomes unknown.
       const leader =
-        writes && !resendWrites ? undefined : fit.find((serverIndex) => roles.known[serverIndex] === 'leads')
-      if (fit.length < 2 || ((writes || trustsClocks) && leader !== undefined)) return leader ?? fit[0]
+        writes && !resendWrites ? undefined : available.find((serverIndex) => roles.known[serverIndex] === 'leads')
+      if (available.length < 2 || ((writes || trustsClocks) && leader !== undefined)) return leader ?? available[0]
       // For reads, let the balancer choose between the leader and a random follower, in case the leader is busy.
-      const others = fit.filter((serverIndex) => serverIndex !== leader)
+      const others = available.filter((serverIndex) => serverIndex !== leader)
       const other = others[Math.floor(world.random.fraction() * others.length)]
-      const drawn = leader === undefined ? fit : [leader, other]
+      const picked = leader === undefined ? available : [leader, other]
       return balancer.pick(
-        new Set(connections.map((_, serverIndex) => serverIndex).filter((serverIndex) => !drawn.includes(serverIndex))),
+        new Set(
+          connections.map((_, serverIndex) => serverIndex).filter((serverIndex) => !picked.includes(serverIndex)),
+        ),
       )
     },
   }

@@ -48,7 +48,7 @@ function inOrder(count: number): Balancer {
       return undefined
     },
     began: (serverIndex) => void (at = serverIndex),
-    isFit: () => true,
+    isAvailable: () => true,
     ended() {},
     failed() {},
     healthy: [],
@@ -80,13 +80,13 @@ async function asked(
         return () => true
       },
       stream: () => () => {},
-      meet() {},
-      forgetIntroduction() {},
+      ensureHandshake() {},
+      resetHandshake() {},
       close() {},
     }
   })
   return simulation.runAsync(async () => {
-    const asker = createInvoker(world, {
+    const invoker = createInvoker(world, {
       connections,
       resendWrites,
       balancer: inOrder(connections.length),
@@ -98,7 +98,12 @@ async function asked(
     const deadlineMs = world.clock.monotonicMs() + timeoutMs
     const startMs = simulation.nowMs
     try {
-      const value = await asker.ask({ path: '/etcdserverpb.KV/Txn', message: new Uint8Array(0), writes, deadlineMs })
+      const value = await invoker.invoke({
+        path: '/etcdserverpb.KV/Txn',
+        message: new Uint8Array(0),
+        writes,
+        deadlineMs,
+      })
       return { result: text(value), message: '', seen, tookMs: simulation.nowMs - startMs }
     } catch (error) {
       if (!(error instanceof SkeinError)) throw error
@@ -362,12 +367,12 @@ test('calls abandoned in a retry storm leave no debt in the retry budget', async
       return () => true
     },
     stream: () => () => {},
-    meet() {},
-    forgetIntroduction() {},
+    ensureHandshake() {},
+    resetHandshake() {},
     close() {},
   }
   await simulation.runAsync(async () => {
-    const asker = createInvoker(world, {
+    const invoker = createInvoker(world, {
       connections: [server],
       resendWrites: true,
       balancer: inOrder(1),
@@ -379,7 +384,7 @@ test('calls abandoned in a retry storm leave no debt in the retry budget', async
     const read = async (): Promise<string> => {
       const deadlineMs = world.clock.monotonicMs() + 1_000
       return text(
-        await asker.ask({ path: '/etcdserverpb.KV/Txn', message: new Uint8Array(0), writes: false, deadlineMs }),
+        await invoker.invoke({ path: '/etcdserverpb.KV/Txn', message: new Uint8Array(0), writes: false, deadlineMs }),
       )
     }
     const storm = await Promise.allSettled(Array.from({ length: 2_000 }, read))
@@ -407,12 +412,12 @@ test('after a stall that delayed all calls, a lost one is retried at once', asyn
       }
     },
     stream: () => () => {},
-    meet() {},
-    forgetIntroduction() {},
+    ensureHandshake() {},
+    resetHandshake() {},
     close() {},
   })
   await simulation.runAsync(async () => {
-    const asker = createInvoker(world, {
+    const invoker = createInvoker(world, {
       connections: [server('a'), server('b')],
       resendWrites: true,
       balancer: inOrder(2),
@@ -422,7 +427,7 @@ test('after a stall that delayed all calls, a lost one is retried at once', asyn
       hedging: createHedging(false, createBudget(world, { capacity: 0, perSecond: 0, perSuccess: 0 })),
     })
     const ask = async (): Promise<unknown> =>
-      asker.ask({ path: '/etcdserverpb.KV/Txn', message: new Uint8Array(0), writes: true, deadlineMs: 60_000 })
+      invoker.invoke({ path: '/etcdserverpb.KV/Txn', message: new Uint8Array(0), writes: true, deadlineMs: 60_000 })
     await Promise.all(Array.from({ length: 700 }, ask))
     assert.ok(world.clock.monotonicMs() < 2 * stallMs, `${world.clock.monotonicMs()} ms`)
   })
@@ -433,7 +438,7 @@ test('waiting for a token respects the call’s deadline and signal', async () =
   const { world } = simulation.process('client')
   await simulation.runAsync(async () => {
     const never = (): Promise<never> => new Promise(() => {})
-    const asker = createInvoker(world, {
+    const invoker = createInvoker(world, {
       connections: [],
       resendWrites: true,
       balancer: inOrder(0),
@@ -444,7 +449,13 @@ test('waiting for a token respects the call’s deadline and signal', async () =
     })
     const ask = (timeoutMs: number, signal?: AbortSignal): Promise<unknown> => {
       const deadlineMs = world.clock.monotonicMs() + timeoutMs
-      return asker.ask({ path: '/etcdserverpb.KV/Txn', message: new Uint8Array(0), writes: true, deadlineMs, signal })
+      return invoker.invoke({
+        path: '/etcdserverpb.KV/Txn',
+        message: new Uint8Array(0),
+        writes: true,
+        deadlineMs,
+        signal,
+      })
     }
     const given = new AbortController()
     world.clock.setTimer(100, () => given.abort())

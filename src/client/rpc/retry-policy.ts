@@ -27,7 +27,7 @@ import { failure, SkeinError, type Failure } from '../../platform/base/index.ts'
 import type { Metadata } from '../../protocol/http/index.ts'
 import { alwaysWrites, CALL_EFFECTS } from '../../protocol/wire/index.ts'
 import type { World } from '../../platform/world/index.ts'
-import { runAttempts, ENDED, endOf } from './attempts.ts'
+import { runAttempts, CANCELLED_MESSAGE, endOf } from './attempts.ts'
 import { cancelled } from './cancellation.ts'
 import { createWriteTracker } from './write-tracker.ts'
 import type { InvokerDependencies, CallRequest, AttemptResult } from './retry-types.ts'
@@ -44,24 +44,24 @@ const TOKEN_PAUSE_MS = 50
 
 export interface Invoker {
   /** Sends a call with retries and failover. Rejects with `SkeinError`. */
-  ask(asking: CallRequest): Promise<Uint8Array>
+  invoke(request: CallRequest): Promise<Uint8Array>
   /** Fails in-flight calls (sent writes with `outcome-unknown`) and rejects later ones. */
   close(): void
   /** Calls one specific server, retrying only after an auth token refresh. */
-  askOne(connection: ServerConnection, asking: CallRequest): Promise<AttemptResult>
+  invokeAt(connection: ServerConnection, request: CallRequest): Promise<AttemptResult>
 }
 
-export function createInvoker(world: World, parts: InvokerDependencies): Invoker {
-  const { credentials, connections, resendWrites, signals } = parts
+export function createInvoker(world: World, dependencies: InvokerDependencies): Invoker {
+  const { credentials, connections, resendWrites, signals } = dependencies
   const sessions = createSessions(world)
   let isClosed = false
 
   /** Fetches an auth token, within the call's deadline and signal. */
   const fetched = ({ deadlineMs, signal }: CallRequest): Promise<Metadata> =>
     new Promise((resolve, reject) => {
-      const late = failure('unreachable', 'no server accepted the user and the password in time')
+      const timeoutError = failure('unreachable', 'no server accepted the user and the password in time')
       const leftMs = Math.max(0, deadlineMs - world.clock.monotonicMs())
-      const timer = world.clock.setTimer(leftMs, () => reject(new SkeinError(late)))
+      const timer = world.clock.setTimer(leftMs, () => reject(new SkeinError(timeoutError)))
       const unsubscribe = signals.on(signal, () => reject(cancelled('the call', signal)))
       const over = (): void => {
         timer.cancel()
@@ -71,8 +71,8 @@ export function createInvoker(world: World, parts: InvokerDependencies): Invoker
     })
 
   /** Whether to retry a rejected call with a new auth token. `renewals` counts this call's earlier refreshes. */
-  const mayRenew = async (why: Failure, used: Metadata, renewals: number, deadlineMs: number): Promise<boolean> => {
-    if (renewals >= MAX_NEW_TOKENS || !credentials.renew(why, used)) return false
+  const mayRenew = async (cause: Failure, used: Metadata, renewals: number, deadlineMs: number): Promise<boolean> => {
+    if (renewals >= MAX_NEW_TOKENS || !credentials.renew(cause, used)) return false
     if (renewals === 0) return true
     const pauseMs = TOKEN_PAUSE_MS * 2 ** (renewals - 1)
     if (world.clock.monotonicMs() + pauseMs >= deadlineMs) return false
@@ -81,32 +81,32 @@ export function createInvoker(world: World, parts: InvokerDependencies): Invoker
   }
 
   return {
-    async ask(given) {
-      const asking = !given.writes && alwaysWrites(given.path) ? { ...given, writes: true } : given
-      const mayResend = resendWrites && CALL_EFFECTS.get(asking.path) === 'session'
+    async invoke(given) {
+      const request = !given.writes && alwaysWrites(given.path) ? { ...given, writes: true } : given
+      const mayResend = resendWrites && CALL_EFFECTS.get(request.path) === 'session'
       for (let renewals = 0; ; renewals++) {
-        if (asking.signal?.aborted === true) throw cancelled('the call', asking.signal)
-        const own = asking.isOpen === true ? credentials.open : credentials.metadata
-        const metadata = asking.as ?? own ?? (await fetched(asking))
-        const claim = createWriteTracker(sessions, metadata, mayResend)
+        if (request.signal?.aborted === true) throw cancelled('the call', request.signal)
+        const own = request.isOpen === true ? credentials.open : credentials.metadata
+        const metadata = request.as ?? own ?? (await fetched(request))
+        const writeTracker = createWriteTracker(sessions, metadata, mayResend)
         try {
-          return await runAttempts(world, parts, { asking, claim, metadata, isClosed: () => isClosed })
+          return await runAttempts(world, dependencies, { request, writeTracker, metadata, isClosed: () => isClosed })
         } catch (error) {
           // Servers reject a bad auth token before running the call, so even a write can be retried with a new one.
-          const isRefused = error instanceof SkeinError && error.code !== 'outcome-unknown' && asking.as === undefined
-          if (!isRefused || !(await mayRenew(error, metadata, renewals, asking.deadlineMs))) throw error
+          const isRejected = error instanceof SkeinError && error.code !== 'outcome-unknown' && request.as === undefined
+          if (!isRejected || !(await mayRenew(error, metadata, renewals, request.deadlineMs))) throw error
         } finally {
-          claim.release()
+          writeTracker.release()
         }
       }
     },
-    async askOne(connection, asking) {
+    async invokeAt(connection, request) {
       for (let renewals = 0; ; renewals++) {
-        if (asking.signal?.aborted === true) throw cancelled('the call', asking.signal)
-        const metadata = credentials.metadata ?? (await fetched(asking))
-        const end = await attemptOne(signals, connection, asking, metadata)
+        if (request.signal?.aborted === true) throw cancelled('the call', request.signal)
+        const metadata = credentials.metadata ?? (await fetched(request))
+        const end = await attemptOne(signals, connection, request, metadata)
         if (end.ok || end.verdict.mayHaveEffect) return end
-        if (!(await mayRenew(end.verdict.error, metadata, renewals, asking.deadlineMs))) return end
+        if (!(await mayRenew(end.verdict.error, metadata, renewals, request.deadlineMs))) return end
       }
     },
     close() {
@@ -119,21 +119,23 @@ export function createInvoker(world: World, parts: InvokerDependencies): Invoker
 function attemptOne(
   signals: Signals,
   connection: ServerConnection,
-  asking: CallRequest,
+  request: CallRequest,
   metadata: Metadata,
 ): Promise<AttemptResult> {
   return new Promise((resolve) => {
-    const { signal, writes } = asking
+    const { signal, writes } = request
     const onAbort = (): void => {
       const mayHaveEffect = withdraw() && writes
-      const error = mayHaveEffect ? failure('outcome-unknown', ENDED) : failure('cancelled', ENDED)
-      const isNone = { isHopeless: false, isAnswer: false, isFinal: false }
-      resolve({ ok: false, verdict: { error, mayHaveEffect, again: 'never', ...isNone } })
+      const error = mayHaveEffect
+        ? failure('outcome-unknown', CANCELLED_MESSAGE)
+        : failure('cancelled', CANCELLED_MESSAGE)
+      const isNone = { failsFast: false, isServerHealthy: false, isFinal: false }
+      resolve({ ok: false, verdict: { error, mayHaveEffect, retry: 'never', ...isNone } })
     }
     const unsubscribe = signals.on(signal, onAbort)
-    const withdraw = connection.call({ ...asking, metadata: () => metadata }, (ended) => {
+    const withdraw = connection.call({ ...request, metadata: () => metadata }, (ended) => {
       unsubscribe()
-      resolve(endOf(connection, asking, ended))
+      resolve(endOf(connection, request, ended))
     })
   })
 }

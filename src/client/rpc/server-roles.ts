@@ -25,7 +25,7 @@ export interface Roles {
   /** The member id of the space's leader, if known. */
   leader(): bigint | undefined
   /** Polls all healthy servers for their roles if a refresh is due, and returns whether it did. */
-  ask(): boolean
+  refresh(): boolean
 }
 
 const POLL_INTERVAL_MS = 3_000
@@ -40,7 +40,7 @@ export function createRoles(world: World, { connections, balancer, metadata }: R
   return {
     known,
     leader: () => leader,
-    ask() {
+    refresh() {
       const nowMs = world.clock.monotonicMs()
       // Do not poll server roles on the client's first call, so that a one-shot program need not connect to every
       // server.
@@ -72,8 +72,8 @@ export function describe(
   // Do not ask an etcd server: it does not implement Describe.
   const forSkein = (server: ServerIdentity): Metadata | undefined => server && metadata
   connection.call({ path: DESCRIBE_PATH, message: EMPTY, metadata: forSkein, deadlineMs }, ({ status, message }) => {
-    const answer = status.code === GRPC_STATUS.ok ? DESCRIBE_RESPONSE.decode(message ?? EMPTY) : undefined
-    done(answer?.ok === true ? answer.value : undefined)
+    const response = status.code === GRPC_STATUS.ok ? DESCRIBE_RESPONSE.decode(message ?? EMPTY) : undefined
+    done(response?.ok === true ? response.value : undefined)
   })
 }
 

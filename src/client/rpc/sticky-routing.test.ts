@@ -15,7 +15,7 @@ function clientOf(known: Known, draw = 0): FirstServer {
       return known.healthy
     },
   }
-  const copies: ReplicaRouting = { first: () => 0, look: () => known }
+  const copies: ReplicaRouting = { first: () => 0, refresh: () => known }
   return createStickyRouting(
     { random: { fraction: () => draw, bytes: () => new Uint8Array(0) } },
     balancer as Balancer,
@@ -27,13 +27,13 @@ test('sticks to a server until it fails, then to the one that responded', () => 
   const known: Known = { healthy: [true, true, true], holders: [], others: [] }
   const client = clientOf(known, 0.5)
   assert.equal(client.first(true), 1)
-  client.answered?.(1)
+  client.onResponse?.(1)
   known.holders = [0, 1, 2]
   assert.equal(client.first(false), 1)
   known.healthy = [true, false, true]
   assert.equal(client.first(false), 2)
   // The call failed over.
-  client.answered?.(0)
+  client.onResponse?.(0)
   known.healthy = [true, true, true]
   assert.equal(client.first(true), 0)
 })

@@ -18,31 +18,32 @@ export interface FirstServer {
   /** A connection that bypasses the endpoints. If there is one, it is tried instead of `first`. */
   direct?(writes: boolean, trustsClocks?: boolean): DirectServer | undefined
   /** Records that this server answered a call that had no other responsive attempt in flight. */
-  answered?(serverIndex: number): void
+  onResponse?(serverIndex: number): void
 }
 
 export function createStickyRouting(
   world: Pick<World, 'random'>,
   balancer: Balancer,
-  copies: ReplicaRouting,
+  replicas: ReplicaRouting,
 ): FirstServer {
   let last: number | undefined
 
   return {
     first() {
-      const { holders, others } = copies.look()
+      const { holders, others } = replicas.refresh()
       // Call `balancer.pick` even when the server is sticky, because it also triggers health probes of ejected servers.
       const picked = balancer.pick(new Set())
       const { healthy } = balancer
-      const fit = holders.filter((serverIndex) => healthy[serverIndex] === true)
+      const available = holders.filter((serverIndex) => healthy[serverIndex] === true)
       // Do not stick to a server that has no replica of the space: it may forward each call to a different replica.
-      const isGood = last !== undefined && healthy[last] === true && (fit.length === 0 || !others.includes(last))
+      const isGood = last !== undefined && healthy[last] === true && (available.length === 0 || !others.includes(last))
       if (isGood) return last
       // Pick the new sticky server uniformly at random, to spread clients: each sends all its calls to one server.
-      const from = fit.length > 0 ? fit : healthy.flatMap((isHealthy, serverIndex) => (isHealthy ? [serverIndex] : []))
+      const from =
+        available.length > 0 ? available : healthy.flatMap((isHealthy, serverIndex) => (isHealthy ? [serverIndex] : []))
       last = from[Math.floor(world.random.fraction() * from.length)] ?? picked
       return last
     },
-    answered: (serverIndex) => void (last = serverIndex),
+    onResponse: (serverIndex) => void (last = serverIndex),
   }
 }

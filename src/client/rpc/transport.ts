@@ -71,7 +71,7 @@ export type TransportHandlers = {
   /** The connection is draining: no new calls, but open ones may complete. Called once. */
   readonly onClosing: (reason: Failure | undefined) => void
   /** The connection is closed and all its calls have completed. Called once. */
-  readonly onOver: () => void
+  readonly onClosed: () => void
 }
 
 const LIMITS = {
@@ -91,20 +91,20 @@ type SentCall = {
   readonly onEnd: (status: GrpcStatus, outcome: CallOutcome) => void
 }
 
-type Open = {
+type TransportState = {
   readonly world: World
   readonly address: Address
   readonly connection: Connection
   readonly on: TransportHandlers
-  readonly machine: GrpcClientConnection
-  readonly silence: PingMonitor
+  readonly http2: GrpcClientConnection
+  readonly pingMonitor: PingMonitor
   readonly calls: Map<number, SentCall>
   /** True if a flush of the output is scheduled for the end of this event-loop turn. */
   isFlushing: boolean
   /** The socket's send buffer is full. */
   isHeld: boolean
   isClosing: boolean
-  isOver: boolean
+  isClosed: boolean
 }
 
 /** Wraps an open `connection`. The caller must route its events to the result's `handlers`. */
@@ -114,37 +114,37 @@ export function createTransport(
   connection: Connection,
   on: TransportHandlers,
 ): Transport {
-  const open: Open = {
+  const open: TransportState = {
     world,
     address,
     connection,
     on,
-    machine: createGrpcClient(
+    http2: createGrpcClient(
       LIMITS,
       {
         onMessage(id, message) {
-          open.silence.spoke()
+          open.pingMonitor.sent()
           open.calls.get(id)?.onMessage(message)
         },
         onEnd: (id, status, outcome) => ended(open, id, status, outcome),
         onWritable: (id) => open.calls.get(id)?.onWritable?.(),
         onClosing(reason) {
-          takeNoMore(open, reason)
+          stopAccepting(open, reason)
           flush(open)
         },
       },
       address,
       scheme,
     ),
-    silence: createPingMonitor(world, {
+    pingMonitor: createPingMonitor(world, {
       ping() {
-        open.machine.ping(() => {})
+        open.http2.ping(() => {})
         flush(open)
       },
       onSuspect() {
         for (const { onSilent } of Array.from(open.calls.values())) onSilent?.()
       },
-      onGone(silentMs) {
+      onDead(silentMs) {
         connection.reset()
         end(open, failure('connection-lost', `${address} has been silent for ${Math.round(silentMs)} ms`))
       },
@@ -153,82 +153,82 @@ export function createTransport(
     isFlushing: false,
     isHeld: false,
     isClosing: false,
-    isOver: false,
+    isClosed: false,
   }
   return {
     handlers: handlersOf(open),
     open: (request, done) => openCall(open, request, done),
     stream: (path, metadata, handlers) => openStream(open, path, metadata, handlers),
-    isSkein: () => open.silence.isSkein(),
+    isSkein: () => open.pingMonitor.isSkein(),
     retire() {
-      takeNoMore(open, undefined)
+      stopAccepting(open, undefined)
       flush(open)
     },
     close(reason) {
-      if (open.isOver) return
+      if (open.isClosed) return
       connection.close()
       end(open, reason)
     },
   }
 }
 
-function handlersOf(open: Open): ConnectionHandlers {
-  const { world, address, machine, silence } = open
+function handlersOf(open: TransportState): ConnectionHandlers {
+  const { world, address, http2, pingMonitor } = open
   return {
     onData(bytes) {
-      if (open.isOver) return
+      if (open.isClosed) return
       const nowMs = world.clock.monotonicMs()
-      silence.heard(nowMs)
-      machine.receive(bytes, nowMs)
+      pingMonitor.received(nowMs)
+      http2.receive(bytes, nowMs)
       flush(open)
     },
     onDrain() {
-      if (!open.isHeld || open.isOver) return
+      if (!open.isHeld || open.isClosed) return
       open.isHeld = false
-      machine.release()
+      http2.release()
       flush(open)
     },
     onClose: (reason) => end(open, reason ?? failure('connection-lost', `${address} ended the connection`)),
   }
 }
 
-function takeNoMore(open: Open, reason: Failure | undefined): void {
+function stopAccepting(open: TransportState, reason: Failure | undefined): void {
   if (open.isClosing) return
   open.isClosing = true
   open.on.onClosing(reason)
 }
 
-function end(open: Open, reason: Failure): void {
-  if (open.isOver) return
-  open.isOver = true
-  open.silence.stop()
-  takeNoMore(open, reason)
-  open.machine.closed(reason)
-  open.on.onOver()
+function end(open: TransportState, reason: Failure): void {
+  if (open.isClosed) return
+  open.isClosed = true
+  open.pingMonitor.stop()
+  stopAccepting(open, reason)
+  open.http2.closed(reason)
+  open.on.onClosed()
 }
 
 /** Flushes output at the end of the turn, and closes the connection if it has failed or drained. */
-function flush(open: Open): void {
-  if (open.isFlushing || open.isOver) return
+function flush(open: TransportState): void {
+  if (open.isFlushing || open.isClosed) return
   open.isFlushing = true
   open.world.endOfTurn(() => {
     open.isFlushing = false
-    if (open.isOver) return
+    if (open.isClosed) return
     writeOut(open)
-    const { machine, connection, address } = open
-    if (machine.failed === undefined && (!open.isClosing || machine.openCalls > 0)) return
+    const { http2, connection, address } = open
+    if (http2.failed === undefined && (!open.isClosing || http2.openCalls > 0)) return
     connection.close()
-    end(open, machine.failed ?? failure('connection-lost', `${address} takes no more calls on this connection`))
+    end(open, http2.failed ?? failure('connection-lost', `${address} takes no more calls on this connection`))
   })
 }
 
-function writeOut(open: Open): void {
-  const { machine, connection } = open
+function writeOut(open: TransportState): void {
+  const { http2, connection } = open
   if (open.isHeld) return
-  for (let output = machine.takeOutput(); output !== undefined; output = machine.takeOutput()) {
+  for (let output = http2.takeOutput(); output !== undefined; output = http2.takeOutput()) {
     if (connection.write(output) || open.isHeld) continue
     open.isHeld = true
-    machine.hold()
+    http2.hold()
   }
 }
 
@@ -236,45 +236,45 @@ function writeOut(open: Open): void {
  * Opens an HTTP/2 stream for a call. Returns its id, or undefined if the connection is closing or at its stream limit.
  */
 function begin(
-  open: Open,
+  open: TransportState,
   path: string,
   metadata: Metadata,
   timeoutMs: number | undefined,
   call: SentCall,
 ): number | undefined {
-  if (open.isClosing || open.isOver) return undefined
-  const id = open.machine.open(path, metadata, timeoutMs)
+  if (open.isClosing || open.isClosed) return undefined
+  const id = open.http2.open(path, metadata, timeoutMs)
   if (id === undefined) return undefined
   open.calls.set(id, call)
-  open.silence.opened(call.isUnary)
+  open.pingMonitor.opened(call.isUnary)
   return id
 }
 
-function ended(open: Open, id: number, status: GrpcStatus, outcome: CallOutcome): void {
+function ended(open: TransportState, id: number, status: GrpcStatus, outcome: CallOutcome): void {
   const call = open.calls.get(id)
   if (call === undefined) return
-  open.silence.spoke()
+  open.pingMonitor.sent()
   forget(open, id, call)
   call.onEnd(status, outcome)
   open.on.onRoom()
   flush(open)
 }
 
-function cancel(open: Open, id: number): void {
+function cancel(open: TransportState, id: number): void {
   const call = open.calls.get(id)
   if (call === undefined) return
   forget(open, id, call)
-  open.machine.cancel(id)
+  open.http2.cancel(id)
   open.on.onRoom()
   flush(open)
 }
 
-function forget({ calls, silence }: Open, id: number, call: SentCall): void {
+function forget({ calls, pingMonitor }: TransportState, id: number, call: SentCall): void {
   calls.delete(id)
-  silence.ended(call.isUnary)
+  pingMonitor.ended(call.isUnary)
 }
 
-function openCall(open: Open, request: Request, done: (ended: CallResult) => void): (() => void) | undefined {
+function openCall(open: TransportState, request: Request, done: (ended: CallResult) => void): (() => void) | undefined {
   let message: Uint8Array | undefined
   const id = begin(open, request.path, request.metadata, request.timeoutMs, {
     isUnary: true,
@@ -285,13 +285,18 @@ function openCall(open: Open, request: Request, done: (ended: CallResult) => voi
       done({ status, outcome, message: status.code === GRPC_STATUS.ok ? message : undefined }),
   })
   if (id === undefined) return undefined
-  open.machine.sendMessage(id, request.message, true)
+  open.http2.sendMessage(id, request.message, true)
   flush(open)
   return () => cancel(open, id)
 }
 
-function openStream(open: Open, path: string, metadata: Metadata, handlers: StreamHandlers): OpenStream | undefined {
-  const { machine, calls } = open
+function openStream(
+  open: TransportState,
+  path: string,
+  metadata: Metadata,
+  handlers: StreamHandlers,
+): OpenStream | undefined {
+  const { http2, calls } = open
   const id = begin(open, path, metadata, undefined, {
     isUnary: false,
     onSilent: undefined,
@@ -304,18 +309,18 @@ function openStream(open: Open, path: string, metadata: Metadata, handlers: Stre
   return {
     send(message) {
       if (!calls.has(id)) return true
-      const hasRoom = machine.sendMessage(id, message)
+      const hasRoom = http2.sendMessage(id, message)
       flush(open)
       return hasRoom
     },
     halfClose() {
       if (!calls.has(id)) return
-      machine.halfClose(id)
+      http2.halfClose(id)
       flush(open)
     },
-    pause: () => machine.pause(id),
+    pause: () => http2.pause(id),
     resume() {
-      machine.resume(id)
+      http2.resume(id)
       flush(open)
     },
     cancel: () => cancel(open, id),

@@ -32,7 +32,7 @@ export interface Watcher {
   /** The stream was lost. A partly received fragmented batch will be resent in full. */
   onLost(): void
   /** The watch failed permanently; no further callback follows. */
-  onRefused(why: Failure): void
+  onRejected(why: Failure): void
   onClosed(): void
 }
 
@@ -56,7 +56,7 @@ export interface WatchStreams {
  * - `parking`: `cancel` sent for backpressure, response pending.
  * - `parked`: paused, and not on any server.
  */
-type Watched = {
+type WatchState = {
   readonly watcher: Watcher
   state: 'wanted' | 'creating' | 'standing' | 'parking' | 'parked' | 'closed'
   id: number
@@ -66,20 +66,20 @@ type Watched = {
   newTokens: number
 }
 
-type Shared = {
+type SharedStream = {
   readonly servers: StreamServers
   readonly stream: FailoverStream
-  readonly all: Set<Watched>
+  readonly all: Set<WatchState>
   /** Established watches, by server-assigned id. */
-  readonly byId: Map<number, Watched>
+  readonly byId: Map<number, WatchState>
   /** Watches awaiting a `create` response, in request order. */
-  creating: Watched[]
+  creating: WatchState[]
   decode: ReturnType<typeof createWatchDecoder>
 }
 
 export function createWatchStreams(servers: StreamServers): WatchStreams {
   let isClosed = false
-  const shared: Shared = {
+  const shared: SharedStream = {
     servers,
     stream: createFailoverStream(servers, {
       path: '/etcdserverpb.Watch/Watch',
@@ -98,10 +98,10 @@ export function createWatchStreams(servers: StreamServers): WatchStreams {
         if (response.ok) take(shared, response.value)
         else shared.stream.failOver()
       },
-      onLost(refusal) {
+      onLost(rejection) {
         shared.byId.clear()
         shared.creating = []
-        if (refusal !== undefined) return endAll(shared, (watcher) => watcher.onRefused(refusal))
+        if (rejection !== undefined) return endAll(shared, (watcher) => watcher.onRejected(rejection))
         for (const watched of shared.all) {
           const isParked = watched.state === 'parking' || watched.state === 'parked'
           watched.state = isParked && !watched.wantsMore ? 'parked' : 'wanted'
@@ -120,7 +120,7 @@ export function createWatchStreams(servers: StreamServers): WatchStreams {
         watcher.onClosed()
         return { park() {}, resume() {}, close() {} }
       }
-      const watched: Watched = { watcher, state: 'wanted', id: 0, wantsMore: false, newTokens: 0 }
+      const watched: WatchState = { watcher, state: 'wanted', id: 0, wantsMore: false, newTokens: 0 }
       shared.all.add(watched)
       want(shared, watched)
       return {
@@ -137,7 +137,7 @@ export function createWatchStreams(servers: StreamServers): WatchStreams {
   }
 }
 
-function endAll({ all }: Shared, notify: (watcher: Watcher) => void): void {
+function endAll({ all }: SharedStream, notify: (watcher: Watcher) => void): void {
   const ended = [...all]
   all.clear()
   for (const watched of ended) {
@@ -146,22 +146,22 @@ function endAll({ all }: Shared, notify: (watcher: Watcher) => void): void {
   }
 }
 
-function expectCreated({ stream, creating }: Shared): void {
-  stream.expectAnswer(creating.length > 0 ? CREATE_TIMEOUT_MS : undefined)
+function expectCreated({ stream, creating }: SharedStream): void {
+  stream.expectResponse(creating.length > 0 ? CREATE_TIMEOUT_MS : undefined)
 }
 
-function create({ stream, creating }: Shared, watched: Watched): void {
+function create({ stream, creating }: SharedStream, watched: WatchState): void {
   watched.state = 'creating'
   watched.wantsMore = false
   creating.push(watched)
   stream.send(WATCH_REQUEST.encode({ type: 'create', create: watched.watcher.create() }))
 }
 
-function sendCancel({ stream }: Shared, watchId: number): void {
+function sendCancel({ stream }: SharedStream, watchId: number): void {
   stream.send(WATCH_REQUEST.encode({ type: 'cancel', cancel: { watchId } }))
 }
 
-function take(shared: Shared, response: WatchResponse): void {
+function take(shared: SharedStream, response: WatchResponse): void {
   if (response.created) return created(shared, response)
   const watched = shared.byId.get(response.watchId)
   if (watched === undefined) return
@@ -177,7 +177,7 @@ function take(shared: Shared, response: WatchResponse): void {
   onRejected(shared, watched, response)
 }
 
-function created(shared: Shared, response: WatchResponse): void {
+function created(shared: SharedStream, response: WatchResponse): void {
   const { stream, creating, byId } = shared
   const watched = creating.shift()
   expectCreated(shared)
@@ -196,7 +196,7 @@ function created(shared: Shared, response: WatchResponse): void {
   watched.watcher.onCreated(response.header?.revision ?? 0, response.header?.clusterId ?? 0n, response.identity ?? 0n)
 }
 
-function onRejected(shared: Shared, watched: Watched, response: WatchResponse): void {
+function onRejected(shared: SharedStream, watched: WatchState, response: WatchResponse): void {
   const { servers, stream, all } = shared
   const why = rejectionOf(stream.address, response, watched.watcher.create().startRevision)
   if (mayTryNewToken(servers, watched, why, response)) {
@@ -205,29 +205,29 @@ function onRejected(shared: Shared, watched: Watched, response: WatchResponse): 
   }
   all.delete(watched)
   watched.state = 'closed'
-  watched.watcher.onRefused(why)
+  watched.watcher.onRejected(why)
   closeIfUnused(shared)
 }
 
 function mayTryNewToken(
   servers: StreamServers,
-  { newTokens }: Watched,
+  { newTokens }: WatchState,
   why: Failure,
   { watchId }: WatchResponse,
 ): boolean {
   // Before 3.4.22 and 3.5.6, etcd reported an unknown token as "permission denied", and gave the rejected watch an id.
-  const isVague = why.code === 'permission-denied' && watchId !== NO_WATCH && newTokens === 0
-  return newTokens < MAX_NEW_TOKENS && servers.renew(why, isVague)
+  const isAmbiguous = why.code === 'permission-denied' && watchId !== NO_WATCH && newTokens === 0
+  return newTokens < MAX_NEW_TOKENS && servers.renew(why, isAmbiguous)
 }
 
-function want(shared: Shared, watched: Watched): void {
+function want(shared: SharedStream, watched: WatchState): void {
   watched.state = 'wanted'
   if (!shared.stream.isOpen) return shared.stream.open()
   create(shared, watched)
   if (shared.creating.length === 1) expectCreated(shared)
 }
 
-function park(shared: Shared, watched: Watched): void {
+function park(shared: SharedStream, watched: WatchState): void {
   watched.wantsMore = false
   if (watched.state === 'wanted') watched.state = 'parked'
   if (watched.state !== 'standing') return
@@ -235,12 +235,12 @@ function park(shared: Shared, watched: Watched): void {
   sendCancel(shared, watched.id)
 }
 
-function resume(shared: Shared, watched: Watched): void {
+function resume(shared: SharedStream, watched: WatchState): void {
   if (watched.state === 'parked') want(shared, watched)
   else if (watched.state === 'parking') watched.wantsMore = true
 }
 
-function close(shared: Shared, watched: Watched): void {
+function close(shared: SharedStream, watched: WatchState): void {
   if (watched.state === 'closed') return
   if (watched.state === 'standing' || watched.state === 'parking') shared.byId.delete(watched.id)
   if (watched.state === 'standing') sendCancel(shared, watched.id)
@@ -250,7 +250,7 @@ function close(shared: Shared, watched: Watched): void {
 }
 
 /** Closes the stream once it has no watches, to free server memory. */
-function closeIfUnused({ all, stream }: Shared): void {
+function closeIfUnused({ all, stream }: SharedStream): void {
   if (all.size === 0) stream.close()
 }
 

@@ -16,7 +16,7 @@ export interface WriteTracker {
   choose(server: ServerIdentity): Metadata | undefined
   mayHaveEffect(error: Failure): void
   /** Records an attempt that stays in flight during retries. `error` is reported if its outcome stays unknown. */
-  isUnderWay(serverIndex: number, error: Failure): void
+  isInFlight(serverIndex: number, error: Failure): void
   /** Records that the attempt on this server has completed. */
   ended(serverIndex: number): void
   /** Discards a deduplication session that the cluster has evicted. The write's next attempt gets a new one. */
@@ -74,7 +74,7 @@ class SessionWriteTracker implements WriteTracker {
     this.#lost ??= error
   }
 
-  isUnderWay(serverIndex: number, error: Failure): void {
+  isInFlight(serverIndex: number, error: Failure): void {
     this.#underWay ??= new Map()
     if (!this.#underWay.has(serverIndex)) this.#underWay.set(serverIndex, error)
   }

@@ -17,9 +17,9 @@ import type { Interval } from '../bytes.ts'
 import type { Shard } from './shard-map.ts'
 
 /** The keys to watch in one shard, and the start revision. Without one, the watch begins with the next change. */
-export type Start = { readonly part: Shard; readonly keys: Interval; readonly start: number | undefined }
+export type Start = { readonly shard: Shard; readonly keys: Interval; readonly start: number | undefined }
 
-type WatchedShard = { readonly part: Shard; readonly keys: Interval; readonly next: number | undefined }
+type WatchedShard = { readonly shard: Shard; readonly keys: Interval; readonly next: number | undefined }
 
 /** One entry of a watch's resume token: a shard's id, key range and next revision. */
 type ShardPosition = ShardBounds & { readonly id: string; readonly next: number }
@@ -29,7 +29,7 @@ export function tokenOf(watches: Iterable<WatchedShard>): string | undefined {
   const all = Array.from(watches).toSorted((a, b) => compareBytes(a.keys.key, b.keys.key))
   const [first] = all
   if (first === undefined || all.some(({ next }) => next === undefined)) return undefined
-  const items = all.map(({ part, keys, next }) => `${idOf(part)}:${next}:${toBase64(endOf(keys))}`)
+  const items = all.map(({ shard, keys, next }) => `${idOf(shard)}:${next}:${toBase64(endOf(keys))}`)
   return [toBase64(first.keys.key), ...items].join(',')
 }
 
@@ -40,30 +40,30 @@ function endOf({ key, rangeEnd }: Interval): Uint8Array {
 }
 
 /** Whether the shard map has every shard named in a watch's resume token. */
-export function areListed(parts: readonly Shard[], places: readonly ShardPosition[] | undefined): boolean {
-  const ids = new Set(parts.map(idOf))
-  return places?.every(({ id }) => ids.has(id)) ?? true
+export function areListed(shards: readonly Shard[], positions: readonly ShardPosition[] | undefined): boolean {
+  const ids = new Set(shards.map(idOf))
+  return positions?.every(({ id }) => ids.has(id)) ?? true
 }
 
 /** The per-shard starting points of a watch, from its resume token if it has one. */
 export function startsIn(
-  parts: readonly Shard[],
+  shards: readonly Shard[],
   keys: Interval,
-  places: readonly ShardPosition[] | undefined,
+  positions: readonly ShardPosition[] | undefined,
 ): readonly Start[] {
-  if (places === undefined)
-    return parts.flatMap((part) => {
-      const here = intersectBounds(part, keys)
-      return here === undefined ? [] : [{ part, keys: here, start: undefined }]
+  if (positions === undefined)
+    return shards.flatMap((shard) => {
+      const overlap = intersectBounds(shard, keys)
+      return overlap === undefined ? [] : [{ shard, keys: overlap, start: undefined }]
     })
-  const all = { start: places[0]?.start ?? EMPTY, end: places.at(-1)?.end ?? EMPTY }
+  const all = { start: positions[0]?.start ?? EMPTY, end: positions.at(-1)?.end ?? EMPTY }
   if (!covers(all, keys.key, keys.rangeEnd)) throw new SkeinError(TOKEN_MISMATCH)
-  return places.flatMap((place) => {
-    const here = intersectBounds(place, keys)
-    if (here === undefined) return []
-    const part = parts.find((one) => idOf(one) === place.id)
-    if (part === undefined) throw new SkeinError(TOKEN_MISMATCH)
-    return [{ part, keys: here, start: place.next }]
+  return positions.flatMap((position) => {
+    const overlap = intersectBounds(position, keys)
+    if (overlap === undefined) return []
+    const shard = shards.find((candidate) => idOf(candidate) === position.id)
+    if (shard === undefined) throw new SkeinError(TOKEN_MISMATCH)
+    return [{ shard, keys: overlap, start: position.next }]
   })
 }
 
@@ -77,15 +77,15 @@ const idOf = ({ clusterId }: Shard): string => clusterId.toString(16)
 export function readToken(token: string): readonly ShardPosition[] {
   const [first = '', ...items] = token.split(',')
   let start = fromBase64(first)
-  const places: ShardPosition[] = []
+  const positions: ShardPosition[] = []
   for (const item of items) {
     const [, id, next, text = ''] = /^([0-9a-f]{1,16}):(\d{1,16}):([\w+/=]*)$/.exec(item) ?? []
     const end = fromBase64(text)
     if (start === undefined || end === undefined || id === undefined || !Number.isSafeInteger(Number(next))) break
-    places.push({ id, next: Number(next), start, end })
+    positions.push({ id, next: Number(next), start, end })
     start = end
   }
-  if (places.length > 0 && places.length === items.length) return places
+  if (positions.length > 0 && positions.length === items.length) return positions
   throw new SkeinError(
     failure('invalid-request', 'the option after is not a resume token of a watch on a sharded space'),
   )

@@ -8,7 +8,7 @@ import { keysOfTransaction, rejectCrossPartition, type KeyInterval } from '../..
 import { keysOf, toBytes, withBytes } from '../bytes.ts'
 import {
   streamServersOf,
-  observed,
+  withCallReports,
   createWatchStreams,
   type Calls,
   type CallOptions,
@@ -39,9 +39,9 @@ export type OpenShard = {
 export interface Routing {
   readonly keys: PartitionCalls
   /** Returns the RPC layer, KV calls and watch stream for one shard, created on first use. */
-  open(part: Shard): OpenShard
+  open(shard: Shard): OpenShard
   /** Opens a watch on one shard. */
-  watch(part: Shard, options: WatchOptions): Watch
+  watch(shard: Shard, options: WatchOptions): Watch
   close(): void
 }
 
@@ -56,37 +56,37 @@ export function createRouting(
 ): Routing {
   const opened = new Map<string, OpenShard>()
 
-  const open = (part: Shard): OpenShard => {
-    const known = opened.get(part.name)
-    if (known !== undefined) return known
-    const own = observed(callsOfShard(calls, part.name, map.rolesOf(part.name)), onCall)
+  const open = (shard: Shard): OpenShard => {
+    const cached = opened.get(shard.name)
+    if (cached !== undefined) return cached
+    const own = withCallReports(callsOfShard(calls, shard.name, map.rolesOf(shard.name)), onCall)
     const keys: KeyCalls = createKeyCalls(own.call, NO_LEASES, warnOnce, () => keys)
-    const made = { calls: own, keys, watches: createWatchStreams(streamServersOf(own, true)) }
-    opened.set(part.name, made)
-    return made
+    const created = { calls: own, keys, watches: createWatchStreams(streamServersOf(own, true)) }
+    opened.set(shard.name, created)
+    return created
   }
 
   const at = async <T>(
-    asked: readonly KeyInterval[],
+    ranges: readonly KeyInterval[],
     options: CallOptions | undefined,
     run: (keys: KeyCalls, options: CallOptions) => Promise<T>,
   ): Promise<T> => {
-    const refusal = rejectCrossPartition(asked)
-    if (refusal !== undefined) throw new SkeinError(refusal)
-    const [first] = asked
+    const rejection = rejectCrossPartition(ranges)
+    if (rejection !== undefined) throw new SkeinError(rejection)
+    const [first] = ranges
     if (first === undefined) throw new SkeinError(failure('invalid-request', 'a transaction needs at least one key'))
     const deadlineMs = calls.deadlineOf(options)
     const leftMs = (): number => deadlineMs - calls.world.clock.monotonicMs()
     let refreshes = 0
     for (;;) {
       const left = { ...options, timeoutMs: Math.max(1, leftMs()) }
-      const part = await map.at(first.key, left)
+      const shard = await map.at(first.key, left)
       try {
-        return await run(open(part).keys, left)
+        return await run(open(shard).keys, left)
       } catch (error) {
-        const move = redirectIn(error)
-        if (move !== undefined && leftMs() > 0) map.learn(part, move.child)
-        else if (isWrongShard(error) && ++refreshes < MAX_MAP_REFRESHES) map.invalidate(part)
+        const redirect = redirectIn(error)
+        if (redirect !== undefined && leftMs() > 0) map.learn(shard, redirect.child)
+        else if (isWrongShard(error) && ++refreshes < MAX_MAP_REFRESHES) map.invalidate(shard)
         else throw error
       }
     }
@@ -94,8 +94,8 @@ export function createRouting(
 
   return {
     open,
-    watch(part, options) {
-      const { calls: own, keys, watches } = open(part)
+    watch(shard, options) {
+      const { calls: own, keys, watches } = open(shard)
       const host = {
         signals: own.signals,
         cluster: own.cluster,
@@ -108,8 +108,8 @@ export function createRouting(
         at([keysOf(request)], options, async (keys, left) => keys.range(request, left)),
       async put(key, value, options) {
         if (options?.ttlSeconds !== undefined || leaseId(options?.lease) !== 0n) throw new SkeinError(WITHOUT_LEASES)
-        const asked = [keysOf({ key: toBytes('the key', key) })]
-        return at(asked, options, async (keys, left) => keys.put(key, value, { ...options, ...left }))
+        const ranges = [keysOf({ key: toBytes('the key', key) })]
+        return at(ranges, options, async (keys, left) => keys.put(key, value, { ...options, ...left }))
       },
       deleteRange: async (request, options) =>
         at([keysOf(request)], options, async (keys, left) => keys.deleteRange(request, left)),
@@ -120,9 +120,9 @@ export function createRouting(
       }) as KeyCalls['txn'],
     },
     close() {
-      for (const part of opened.values()) {
-        part.watches.close()
-        part.calls.asker.close()
+      for (const shard of opened.values()) {
+        shard.watches.close()
+        shard.calls.invoker.close()
       }
     },
   }
@@ -133,5 +133,5 @@ const WITHOUT_LEASES = failure('space-kind', 'a sharded space has no leases, so 
 const rejectLease = async (): Promise<never> => Promise.reject(new SkeinError(WITHOUT_LEASES))
 const NO_LEASES: Parameters<typeof createKeyCalls>[1] = {
   ttlLeases: { leaseFor: rejectLease, withLease: rejectLease, withLeases: rejectLease },
-  othersLeases: { coversTtl: rejectLease },
+  foreignLeases: { coversTtl: rejectLease },
 }

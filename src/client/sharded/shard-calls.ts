@@ -20,8 +20,8 @@ import {
 type KnownShard = { server: DescribeResponse | undefined }
 
 export function callsOfShard(calls: Calls, name: string, roles: Roles): Calls {
-  const introduction: KnownShard = { server: undefined }
-  const address = (shared: ServerConnection): ServerConnection => connectionTo(shared, name, introduction)
+  const knownShard: KnownShard = { server: undefined }
+  const address = (shared: ServerConnection): ServerConnection => connectionTo(shared, name, knownShard)
   const connections = calls.connections.map(address)
   const { world, balancer, resendWrites } = calls
   const group = { connections, balancer, resendWrites, roles }
@@ -30,16 +30,16 @@ export function callsOfShard(calls: Calls, name: string, roles: Roles): Calls {
 }
 
 /** Wraps a shared connection so that its calls are addressed to one shard. */
-function connectionTo(shared: ServerConnection, name: string, introduction: KnownShard): ServerConnection {
+function connectionTo(shared: ServerConnection, name: string, knownShard: KnownShard): ServerConnection {
   const inShard = (metadata: Metadata): Metadata => new Map([...metadata, [SPACE_METADATA, name]])
 
-  const send = (asked: UnaryRequest, done: (ended: CallResult) => void): (() => boolean) =>
+  const send = (request: UnaryRequest, done: (ended: CallResult) => void): (() => boolean) =>
     shared.call(
       {
-        ...asked,
+        ...request,
         metadata(server) {
           // Never send a shard's call to a non-Skein server, which would run it in its only keyspace.
-          const metadata = server === undefined ? undefined : asked.metadata(introduction.server)
+          const metadata = server === undefined ? undefined : request.metadata(knownShard.server)
           return metadata && inShard(metadata)
         },
       },
@@ -47,17 +47,17 @@ function connectionTo(shared: ServerConnection, name: string, introduction: Know
     )
 
   /** Sends `Describe` to the shard before the first call, because a write's session id must identify the shard. */
-  const introduce = (asked: UnaryRequest, done: (ended: CallResult) => void): (() => boolean) => {
+  const handshakeThenSend = (request: UnaryRequest, done: (ended: CallResult) => void): (() => boolean) => {
     let withdraw = (): boolean => false
     let isWithdrawn = false
-    const question = { ...asked, path: DESCRIBE_PATH, message: EMPTY, metadata: () => NOTHING }
-    const cancel = send(question, (ended) => {
+    const describeRequest = { ...request, path: DESCRIBE_PATH, message: EMPTY, metadata: () => NOTHING }
+    const cancel = send(describeRequest, (ended) => {
       if (isWithdrawn) return
-      const described = describedBy(ended)
+      const description = describedBy(ended)
       // The preliminary `Describe` RPC failed. The application's call was never sent, so it certainly had no effect.
-      if (described?.ok !== true) return done({ ...ended, outcome: unsent(ended) })
-      introduction.server = described.value
-      withdraw = send(asked, done)
+      if (description?.ok !== true) return done({ ...ended, outcome: unsent(ended) })
+      knownShard.server = description.value
+      withdraw = send(request, done)
     })
     return () => {
       isWithdrawn = true
@@ -68,11 +68,11 @@ function connectionTo(shared: ServerConnection, name: string, introduction: Know
 
   return {
     address: shared.address,
-    call: (asked, done) => (introduction.server === undefined ? introduce(asked, done) : send(asked, done)),
-    stream: (asked, opened, handlers) =>
-      shared.stream({ ...asked, metadata: inShard(asked.metadata) }, opened, handlers),
-    meet: shared.meet,
-    forgetIntroduction: () => void (introduction.server = undefined),
+    call: (request, done) => (knownShard.server === undefined ? handshakeThenSend(request, done) : send(request, done)),
+    stream: (request, opened, handlers) =>
+      shared.stream({ ...request, metadata: inShard(request.metadata) }, opened, handlers),
+    ensureHandshake: shared.ensureHandshake,
+    resetHandshake: () => void (knownShard.server = undefined),
     close: () => undefined,
   }
 }

@@ -25,7 +25,7 @@ export interface ShardMap {
   /** Fetches all shards in key order. Falls back to the cached map if no server responds. */
   all(options: CallOptions | undefined): Promise<readonly Shard[]>
   /** Invalidates the cached shard map, unless it has been refreshed since this shard was looked up. */
-  invalidate(part: Shard): void
+  invalidate(shard: Shard): void
   /** Records a split learned from a redirect, which servers may not list yet. */
   learn(parent: Shard, child: Shard): void
   /** Returns each endpoint's role (leader, follower or none) for the shard. */
@@ -44,7 +44,7 @@ export function createShardMap({ world, connections, balancer, call }: Calls, sp
   let known: readonly Shard[] | undefined
   /** The servers' last shard map, without children learned from redirects. */
   let listed: { readonly shards: readonly Shard[]; readonly fingerprint: number } = { shards: [], fingerprint: 0 }
-  let asking: Promise<readonly Shard[]> | undefined
+  let refreshing: Promise<readonly Shard[]> | undefined
   /** True if the shard map may be stale, so the next fetch must ask the servers for an up-to-date one. */
   let isStale = false
   let dueMs: number | undefined
@@ -55,7 +55,7 @@ export function createShardMap({ world, connections, balancer, call }: Calls, sp
   /** Each endpoint's role (leader, follower or none) by shard name, cached from the shard map. */
   const roles = new Map<string, readonly Role[]>()
 
-  const ask = async (options: CallOptions | undefined): Promise<readonly Shard[]> => {
+  const fetchShards = async (options: CallOptions | undefined): Promise<readonly Shard[]> => {
     const fresh = isStale
     isStale = false
     const before = listed
@@ -76,25 +76,25 @@ export function createShardMap({ world, connections, balancer, call }: Calls, sp
     return known
   }
   /** Fetches the shard map. Concurrent callers share one request; if it fails, each retries with its own deadline. */
-  const renew = async (options: CallOptions | undefined): Promise<readonly Shard[]> => {
-    const shared = asking
-    if (shared !== undefined) return shared.catch(async () => ask(options))
-    asking = ask(options)
+  const refresh = async (options: CallOptions | undefined): Promise<readonly Shard[]> => {
+    const shared = refreshing
+    if (shared !== undefined) return shared.catch(async () => fetchShards(options))
+    refreshing = fetchShards(options)
     try {
-      return await asking
+      return await refreshing
     } finally {
-      asking = undefined
+      refreshing = undefined
     }
   }
 
   /** Records the member id behind each healthy connection. */
-  const meet = (): void => {
+  const connectToEndpoints = (): void => {
     const deadlineMs = world.clock.monotonicMs() + TIMEOUT_MS
-    for (const [place, connection] of connections.entries()) {
-      if (balancer.healthy[place] !== true) continue
-      connection.meet(deadlineMs, (server) => {
-        if (members[place] === server?.memberId) return
-        members[place] = server?.memberId
+    for (const [serverIndex, connection] of connections.entries()) {
+      if (balancer.healthy[serverIndex] !== true) continue
+      connection.ensureHandshake(deadlineMs, (server) => {
+        if (members[serverIndex] === server?.memberId) return
+        members[serverIndex] = server?.memberId
         roles.clear()
       })
     }
@@ -110,8 +110,8 @@ export function createShardMap({ world, connections, balancer, call }: Calls, sp
     dueMs ??= nowMs
     if (isFirst || nowMs < dueMs) return false
     dueMs = nowMs + REFRESH_INTERVAL_MS
-    meet()
-    renew(undefined).catch(() => undefined)
+    connectToEndpoints()
+    refresh(undefined).catch(() => undefined)
     return true
   }
 
@@ -121,7 +121,7 @@ export function createShardMap({ world, connections, balancer, call }: Calls, sp
   const all = async (options: CallOptions | undefined): Promise<readonly Shard[]> => {
     isStale = true
     try {
-      return await renew(options)
+      return await refresh(options)
     } catch (error) {
       if (known === undefined || !(error instanceof SkeinError && error.retryable)) throw error
       return known
@@ -134,16 +134,16 @@ export function createShardMap({ world, connections, balancer, call }: Calls, sp
   return {
     all,
     async at(key, options) {
-      const parts = known ?? (await renew(options))
-      return parts[indexOfKey(parts, key)] ?? nothing(space)
+      const shards = known ?? (await refresh(options))
+      return shards[indexOfKey(shards, key)] ?? nothing(space)
     },
     async before(rangeEnd, options) {
-      const parts = known ?? (await renew(options))
+      const shards = known ?? (await refresh(options))
       const isUnbounded = rangeEnd.length === 1 && rangeEnd[0] === 0
-      return parts.findLast(({ start }) => isUnbounded || compareBytes(start, rangeEnd) < 0) ?? nothing(space)
+      return shards.findLast(({ start }) => isUnbounded || compareBytes(start, rangeEnd) < 0) ?? nothing(space)
     },
-    invalidate(part) {
-      if (shardNamed(part.name) !== part) return
+    invalidate(shard) {
+      if (shardNamed(shard.name) !== shard) return
       known = undefined
       isStale = true
       roles.clear()
@@ -162,27 +162,27 @@ export function createShardMap({ world, connections, balancer, call }: Calls, sp
           return found
         },
         leader: () => shardNamed(name)?.leader || undefined,
-        ask: refreshIfDue,
+        refresh: refreshIfDue,
       }
     },
   }
 }
 
 /** The index of the last shard that starts at or before the key. */
-function indexOfKey(parts: readonly Shard[], key: Uint8Array): number {
-  let [low, high] = [0, parts.length]
+function indexOfKey(shards: readonly Shard[], key: Uint8Array): number {
+  let [low, high] = [0, shards.length]
   while (low < high) {
     const middle = (low + high) >>> 1
-    if (compareBytes((parts[middle] as Shard).start, key) <= 0) low = middle + 1
+    if (compareBytes((shards[middle] as Shard).start, key) <= 0) low = middle + 1
     else high = middle
   }
   return low - 1
 }
 
-function roleOf(part: Shard | undefined, member: bigint | undefined): Role {
-  if (part === undefined || member === undefined) return undefined
-  if (part.leader === member) return 'leads'
-  return part.holders.includes(member) ? 'follows' : 'none'
+function roleOf(shard: Shard | undefined, member: bigint | undefined): Role {
+  if (shard === undefined || member === undefined) return undefined
+  if (shard.leader === member) return 'leads'
+  return shard.holders.includes(member) ? 'follows' : 'none'
 }
 
 /** Builds the shard map. Each shard ends where the next starts, since its listed end key may predate a split. */
@@ -200,22 +200,22 @@ export function shardOf({ name, clusterId, leader, copies, partStart: start, par
  * Removes from `children` those that servers now list or whose parent is gone.
  */
 function withChildren(listed: readonly Shard[], children: Map<string, ChildShard>): readonly Shard[] {
-  let parts = listed
-  for (const [name, { parent, part }] of children) {
-    if (parts.some((one) => one.name === name) || !parts.some((one) => one.name === parent)) {
+  let shards = listed
+  for (const [name, { parent, part: shard }] of children) {
+    if (shards.some((candidate) => candidate.name === name) || !shards.some((candidate) => candidate.name === parent)) {
       children.delete(name)
       continue
     }
-    const at = indexOfKey(parts, part.start)
-    const before = parts[at]
-    if (before === undefined || compareBytes(before.start, part.start) === 0) continue
+    const at = indexOfKey(shards, shard.start)
+    const before = shards[at]
+    if (before === undefined || compareBytes(before.start, shard.start) === 0) continue
     const both = [
-      { ...before, end: part.start },
-      { ...part, end: before.end },
+      { ...before, end: shard.start },
+      { ...shard, end: before.end },
     ]
-    parts = parts.toSpliced(at, 1, ...both)
+    shards = shards.toSpliced(at, 1, ...both)
   }
-  return parts
+  return shards
 }
 
 function nothing(space: string): never {

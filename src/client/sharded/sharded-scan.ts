@@ -39,36 +39,44 @@ export function createShardedScan<E>(
 
   async function* pages(): AsyncGenerator<readonly E[], void, undefined> {
     let { key, rangeEnd } = interval
-    let left = options.limit ?? Number.POSITIVE_INFINITY
+    let remaining = options.limit ?? Number.POSITIVE_INFINITY
     let attempts = 0
-    while (left > 0) {
-      const part = await (isReverse ? map.before(rangeEnd, options) : map.at(key, options))
-      const here = intersectBounds(part, { key, rangeEnd })
-      if (here === undefined) return
-      const { keys } = routing.open(part)
+    while (remaining > 0) {
+      const shard = await (isReverse ? map.before(rangeEnd, options) : map.at(key, options))
+      const inShard = intersectBounds(shard, { key, rangeEnd })
+      if (inShard === undefined) return
+      const { keys } = routing.open(shard)
       try {
-        for await (const page of createScan(keys.range, here, { ...options, limit: left }, (kv) => kv).pages()) {
+        for await (const page of createScan(
+          keys.range,
+          inShard,
+          { ...options, limit: remaining },
+          (kv) => kv,
+        ).pages()) {
           yield page.map(wrap)
-          left -= page.length
+          remaining -= page.length
           if (isReverse) rangeEnd = (page.at(-1) as KeyValue).key
           else key = keyAfter((page.at(-1) as KeyValue).key)
           attempts = 0
         }
       } catch (error) {
-        const move = redirectIn(error)
-        if (move === undefined && (!isResumable(error) || ++attempts >= MAX_ATTEMPTS)) throw error
-        if (move !== undefined) map.learn(part, move.child)
-        else if (isWrongShard(error)) map.invalidate(part)
+        const redirect = redirectIn(error)
+        if (redirect === undefined && (!isResumable(error) || ++attempts >= MAX_ATTEMPTS)) throw error
+        if (redirect !== undefined) map.learn(shard, redirect.child)
+        else if (isWrongShard(error)) map.invalidate(shard)
         continue
       }
       // Stop if this shard covers the end of the scanned range: looking up the next shard is needless, and could fail.
       if (isReverse) {
-        if (compareBytes(part.start, key) <= 0) return
-        rangeEnd = part.start
+        if (compareBytes(shard.start, key) <= 0) return
+        rangeEnd = shard.start
       } else {
-        if (part.end.length === 0 || intersectBounds({ start: part.end, end: EMPTY }, { key, rangeEnd }) === undefined)
+        if (
+          shard.end.length === 0 ||
+          intersectBounds({ start: shard.end, end: EMPTY }, { key, rangeEnd }) === undefined
+        )
           return
-        key = part.end
+        key = shard.end
       }
     }
   }

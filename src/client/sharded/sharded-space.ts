@@ -70,7 +70,7 @@ export function openShardedSpace(calls: Calls, name: string, onCall: ClientOptio
   const map = createShardMap(calls, name)
   const warnOnce = createWarnOnce(calls.world.warn)
   const routing = createRouting(calls, map, onCall, warnOnce)
-  const behind = {
+  const dependencies = {
     client: routing.keys,
     pause: createConflictBackoff(calls.world),
     warn: throttleWarnings(calls.world.warn),
@@ -84,7 +84,7 @@ export function openShardedSpace(calls: Calls, name: string, onCall: ClientOptio
     const { prefix, intervalOf, keyOf } = scope.naming
     const entry = (kv: KeyValue): Entry<T> => entryOf(scope.codec, prefix.length, kv)
     return {
-      ...createPartitionView(behind, scope),
+      ...createPartitionView(dependencies, scope),
       scan({ prefix: under, from, to, ...scanOptions } = {}) {
         checkTypes(scanOptions)
         const range = intervalOf(defined({ prefix: under, from, to }))

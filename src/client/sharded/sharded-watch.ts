@@ -35,7 +35,7 @@ export interface ShardedWatch<Batch> extends AsyncIterable<Batch> {
   [Symbol.asyncDispose](): Promise<void>
 }
 
-type Parts = {
+type ShardedWatchDependencies = {
   readonly world: Pick<World, 'clock'>
   readonly map: Pick<ShardMap, 'all' | 'learn'>
   readonly routing: Pick<Routing, 'watch'>
@@ -46,7 +46,7 @@ const MAX_MAP_RETRIES = 9
 const PAUSE_MS = 500
 
 type ShardWatch = {
-  readonly part: Shard
+  readonly shard: Shard
   readonly keys: Interval
   readonly watch: Watch
   /** The revision after the last consumed batch. Undefined until the watch is established. */
@@ -57,10 +57,10 @@ type ShardWatch = {
 type WaitingBatch = { readonly from: ShardWatch; readonly batch: WatchBatch; readonly taken: () => void }
 
 export function openShardedWatch<Batch>(
-  parts: Parts,
+  dependencies: ShardedWatchDependencies,
   interval: Interval,
   options: ShardedWatchOptions,
-  show: (batch: WatchBatch) => Batch,
+  toBatch: (batch: WatchBatch) => Batch,
 ): ShardedWatch<Batch> {
   const { after, ...others } = options
   const waiting: WaitingBatch[] = []
@@ -68,7 +68,7 @@ export function openShardedWatch<Batch>(
   let readers: (() => void)[] = []
   let isClosed = false
   let failed: unknown
-  const begun = deferred()
+  const established = deferred()
 
   const wake = (): void => {
     const woken = readers
@@ -82,7 +82,9 @@ export function openShardedWatch<Batch>(
     failed = error
     waiting.length = 0
     for (const { watch } of watches) watch.close()
-    begun.reject(error ?? new SkeinError(failure('connection-lost', 'the watch was closed before it was established')))
+    established.reject(
+      error ?? new SkeinError(failure('connection-lost', 'the watch was closed before it was established')),
+    )
     wake()
   }
 
@@ -95,44 +97,44 @@ export function openShardedWatch<Batch>(
     }
   }
 
-  const follow = ({ part, keys, start }: Start): void => {
-    const watch = parts.routing.watch(part, {
+  const follow = ({ shard, keys, start }: Start): void => {
+    const watch = dependencies.routing.watch(shard, {
       ...others,
       ...keys,
       ...(start !== undefined && { startRevision: start }),
     })
-    const one: ShardWatch = { part, keys, watch, next: start }
-    watches.add(one)
+    const shardWatch: ShardWatch = { shard, keys, watch, next: start }
+    watches.add(shardWatch)
     const onEstablished = (revision: number): void => {
-      one.next ??= revision + 1
-      if (tokenOf(watches) !== undefined) begun.resolve()
+      shardWatch.next ??= revision + 1
+      if (tokenOf(watches) !== undefined) established.resolve()
     }
     // A shard's watch finishes without an error when the client closes.
-    pump(one).then(
+    pump(shardWatch).then(
       () => end(),
-      (error) => followRedirect(one, error),
+      (error) => followRedirect(shardWatch, error),
     )
     // Ignore a rejection of `started`: the shard watch's iterator throws the same error.
     watch.started.then(onEstablished, () => undefined)
   }
 
   /** Handles a failed shard watch: follows a redirect, or else fails the whole watch. */
-  const followRedirect = (one: ShardWatch, error: unknown): void => {
-    const move = redirectIn(error)
-    if (move === undefined || isClosed) return end(error)
-    parts.map.learn(one.part, move.child)
-    watches.delete(one)
-    for (const start of afterMove(one, move)) follow(start)
+  const followRedirect = (shardWatch: ShardWatch, error: unknown): void => {
+    const redirect = redirectIn(error)
+    if (redirect === undefined || isClosed) return end(error)
+    dependencies.map.learn(shardWatch.shard, redirect.child)
+    watches.delete(shardWatch)
+    for (const start of afterMove(shardWatch, redirect)) follow(start)
   }
 
   const begin = async (): Promise<void> => {
     // Validate the watch's resume token before sending any request.
     const earlier = after === undefined ? undefined : readToken(after)
-    const find = async (moreAsks: number): Promise<readonly Shard[]> => {
-      const all = await parts.map.all({ ...(options.signal && { signal: options.signal }) })
-      if (moreAsks === 0 || isClosed || areListed(all, earlier)) return all
-      await new Promise<void>((resolve) => void parts.world.clock.setTimer(PAUSE_MS, resolve))
-      return find(moreAsks - 1)
+    const find = async (retriesLeft: number): Promise<readonly Shard[]> => {
+      const all = await dependencies.map.all({ ...(options.signal && { signal: options.signal }) })
+      if (retriesLeft === 0 || isClosed || areListed(all, earlier)) return all
+      await new Promise<void>((resolve) => void dependencies.world.clock.setTimer(PAUSE_MS, resolve))
+      return find(retriesLeft - 1)
     }
     const all = await find(MAX_MAP_RETRIES)
     if (!isClosed) for (const start of startsIn(all, interval, earlier)) follow(start)
@@ -146,7 +148,7 @@ export function openShardedWatch<Batch>(
     if (first !== undefined) {
       first.from.next = first.batch.revision + 1
       first.taken()
-      return { done: false, value: show(first.batch) }
+      return { done: false, value: toBatch(first.batch) }
     }
     if (options.signal?.aborted === true) throw cancelled('the watch', options.signal)
     if (failed !== undefined) throw failed
@@ -154,7 +156,7 @@ export function openShardedWatch<Batch>(
   }
 
   return {
-    started: begun.promise,
+    started: established.promise,
     get token() {
       return tokenOf(watches)
     },
@@ -177,20 +179,20 @@ export function openShardedWatch<Batch>(
  * The watches that replace a shard's watch after a split: one on the child shard from its first revision, and one on
  * the parent for the remaining keys from where it stopped.
  */
-function afterMove({ part, keys }: ShardWatch, { child, revision, next }: Redirect): readonly Start[] {
+function afterMove({ shard, keys }: ShardWatch, { child, revision, next }: Redirect): readonly Start[] {
   const isNew = next === 0
   const rest = isNew ? undefined : next
   const begin = isNew ? undefined : revision + 1
   const here = intersectBounds(child, keys)
   // The watched keys lie outside the child shard: it has split again, and will redirect the watch in turn.
-  if (here === undefined) return [{ part: child, keys, start: begin }]
+  if (here === undefined) return [{ shard: child, keys, start: begin }]
   const before = intersectBounds({ start: EMPTY, end: child.start }, keys)
   // Keys beyond the child's range may have moved in an earlier split; the parent will redirect those.
   const after = child.end.length === 0 ? undefined : intersectBounds({ start: child.end, end: EMPTY }, keys)
   return [
-    ...(before === undefined ? [] : [{ part, keys: before, start: rest }]),
-    { part: child, keys: here, start: begin },
-    ...(after === undefined ? [] : [{ part, keys: after, start: rest }]),
+    ...(before === undefined ? [] : [{ shard, keys: before, start: rest }]),
+    { shard: child, keys: here, start: begin },
+    ...(after === undefined ? [] : [{ shard, keys: after, start: rest }]),
   ]
 }
 
@@ -198,9 +200,9 @@ type Deferred = { readonly promise: Promise<void>; resolve(): void; reject(error
 
 function deferred(): Deferred {
   let [resolve, reject]: [() => void, (error: unknown) => void] = [() => undefined, () => undefined]
-  const promise = new Promise<void>((yes, no) => {
-    resolve = yes
-    reject = no
+  const promise = new Promise<void>((onResolve, onReject) => {
+    resolve = onResolve
+    reject = onReject
   })
   // Avoid an unhandled rejection of the watch's `started` promise: its iterator throws the same error.
   promise.catch(() => undefined)

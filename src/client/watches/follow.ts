@@ -32,10 +32,10 @@ async function* updatesOf<T>(
   while (!signal.aborted) {
     try {
       const all = key === undefined ? view.scan({ ...range, signal }) : undefined
-      const one = all === undefined && key !== undefined ? await readOne(view, key, signal) : undefined
-      const entries = all === undefined ? (one?.entries ?? []) : await all.all()
+      const entry = all === undefined && key !== undefined ? await readOne(view, key, signal) : undefined
+      const entries = all === undefined ? (entry?.entries ?? []) : await all.all()
       yield { all: entries }
-      const startRevision = (all?.revision ?? one?.revision ?? 0) + 1
+      const startRevision = (all?.revision ?? entry?.revision ?? 0) + 1
       const where = key === undefined ? range : { key }
       for await (const { events } of view.watch({ ...where, startRevision, signal })) yield { events }
       return
@@ -90,9 +90,9 @@ function follow<T, State>(
 
   async function* states(report: (error: unknown) => void): AsyncGenerator<State, void, void> {
     const values = new Map<string, T>()
-    for await (const news of updatesOf(source, signal)) yield* applied(values, news, stateOf, report)
+    for await (const update of updatesOf(source, signal)) yield* applied(values, update, stateOf, report)
   }
-  const keepUp = async (all: AsyncIterable<State>): Promise<void> => {
+  const followUpdates = async (all: AsyncIterable<State>): Promise<void> => {
     try {
       for await (const state of all) current = state
     } catch (error) {
@@ -103,7 +103,7 @@ function follow<T, State>(
     const all = states(onError)
     const first = await all.next()
     if (first.done !== true) current = first.value
-    void keepUp(all)
+    void followUpdates(all)
   })()
   // Report a failure of the initial read to `onError`, which also avoids an unhandled rejection of `ready`.
   ready.catch(onError)
@@ -122,7 +122,7 @@ function follow<T, State>(
 /** Applies a listing or watch events to the local cache, and yields its state after each change. */
 function* applied<T, State>(
   values: Map<string, T>,
-  news: Update<T>,
+  update: Update<T>,
   stateOf: (values: ReadonlyMap<string, T>) => State,
   report: (error: unknown) => void,
 ): Generator<State, void, void> {
@@ -133,14 +133,14 @@ function* applied<T, State>(
       report(error)
     }
   }
-  if ('all' in news) {
-    const keys = new Set(news.all.map(({ key }) => key))
+  if ('all' in update) {
+    const keys = new Set(update.all.map(({ key }) => key))
     for (const key of values.keys()) if (!keys.has(key)) values.delete(key)
-    for (const entry of news.all) put(entry)
+    for (const entry of update.all) put(entry)
     yield stateOf(values)
     return
   }
-  for (const { type, entry } of news.events) {
+  for (const { type, entry } of update.events) {
     if (type === 'put') put(entry)
     else values.delete(entry.key)
     yield stateOf(values)

@@ -20,11 +20,11 @@ export interface ReadAhead {
 }
 
 export function createReadAhead(server: { readonly park: () => void; readonly resume: () => void }): ReadAhead {
-  let held: { readonly batch: WatchBatch; readonly bytes: number }[] = []
-  let heldEvents = 0
-  let heldBytes = 0
-  let isParked = false
-  let isOver = false
+  let buffered: { readonly batch: WatchBatch; readonly bytes: number }[] = []
+  let bufferedEvents = 0
+  let bufferedBytes = 0
+  let isPaused = false
+  let isEnded = false
   let failed: SkeinError | undefined
   const waiters: BatchWaiter[] = []
 
@@ -37,32 +37,32 @@ export function createReadAhead(server: { readonly park: () => void; readonly re
         return waiter.resolve({ done: false, value: batch })
       }
       const bytes = bytesOf(batch)
-      held.push({ batch, bytes })
-      heldEvents += batch.events.length
-      heldBytes += bytes
-      if (isParked || (heldEvents < MAX_EVENTS && heldBytes < MAX_BYTES)) return
-      isParked = true
+      buffered.push({ batch, bytes })
+      bufferedEvents += batch.events.length
+      bufferedBytes += bytes
+      if (isPaused || (bufferedEvents < MAX_EVENTS && bufferedBytes < MAX_BYTES)) return
+      isPaused = true
       server.park()
     },
     take() {
-      const first = held.shift()
+      const first = buffered.shift()
       if (first === undefined) {
         if (failed !== undefined) return Promise.reject(failed)
-        if (isOver) return Promise.resolve({ done: true, value: undefined })
+        if (isEnded) return Promise.resolve({ done: true, value: undefined })
         return new Promise((resolve, reject) => waiters.push({ resolve, reject }))
       }
-      heldEvents -= first.batch.events.length
-      heldBytes -= first.bytes
+      bufferedEvents -= first.batch.events.length
+      bufferedBytes -= first.bytes
       ahead.nextRevision = first.batch.revision + 1
-      if (isParked && heldEvents < MAX_EVENTS / 2 && heldBytes < MAX_BYTES / 2) {
-        isParked = false
-        if (!isOver) server.resume()
+      if (isPaused && bufferedEvents < MAX_EVENTS / 2 && bufferedBytes < MAX_BYTES / 2) {
+        isPaused = false
+        if (!isEnded) server.resume()
       }
       return Promise.resolve({ done: false, value: first.batch })
     },
-    clear: () => void (held = []),
+    clear: () => void (buffered = []),
     end(error) {
-      isOver = true
+      isEnded = true
       failed = error
       for (const waiter of waiters.splice(0)) {
         if (error === undefined) waiter.resolve({ done: true, value: undefined })

@@ -19,26 +19,26 @@ export function createStartRevision(
   cluster: KnownCluster,
   revisionNow: () => Promise<number | undefined>,
 ): StartRevision {
-  const heard = cluster.reached
+  const observed = cluster.reached
   /**
    * The next revision of a server that was behind this client, kept until it is known whether its cluster was restored.
    */
-  let firstThere: number | undefined
+  let firstAtServer: number | undefined
   return {
     after(revision, clusterId) {
-      if (revision >= heard.revision || isOtherCluster(heard.clusterId, clusterId)) return revision + 1
-      firstThere = revision + 1
-      return heard.revision + 1
+      if (revision >= observed.revision || isOtherCluster(observed.clusterId, clusterId)) return revision + 1
+      firstAtServer = revision + 1
+      return observed.revision + 1
     },
     confirm(restart) {
-      if (firstThere === undefined) return
+      if (firstAtServer === undefined) return
       const settle = (now: number | undefined): void => {
         // If reading the current revision fails, the watch stream will break too, and this check reruns on the next
         // server.
-        if (now === undefined || firstThere === undefined) return
-        const first = firstThere
-        firstThere = undefined
-        if (now >= heard.revision) return
+        if (now === undefined || firstAtServer === undefined) return
+        const first = firstAtServer
+        firstAtServer = undefined
+        if (now >= observed.revision) return
         cluster.resetRevision(now)
         restart(first)
       }

@@ -21,16 +21,16 @@ const UPDATE_ATTEMPTS = 16
 
 export type ViewDependencies = PartitionViewDependencies & { readonly client: KeyCalls & WatchCalls }
 
-export function createView<T>(behind: ViewDependencies, of: ViewScope<T>): View<T> {
-  const { client } = behind
+export function createView<T>(dependencies: ViewDependencies, of: ViewScope<T>): View<T> {
+  const { client } = dependencies
   const { keyOf, intervalOf, prefix } = of.naming
   const entry = (kv: KeyValue): Entry<T> => entryOf(of.codec, prefix.length, kv)
   const view: View<T> = {
-    ...createPartitionView(behind, of),
-    with: (options) => createView(behind, scopeOf(options, of)),
+    ...createPartitionView(dependencies, of),
+    with: (options) => createView(dependencies, scopeOf(options, of)),
     touch: async (key, ttlSeconds, options) => client.touch(keyOf(key), ttlSeconds, options),
-    follow: (key, options = {}) => followKey(view, key, behind, options),
-    followAll: (range = {}, options = {}) => followRange(view, range, behind, options),
+    follow: (key, options = {}) => followKey(view, key, dependencies, options),
+    followAll: (range = {}, options = {}) => followRange(view, range, dependencies, options),
     scan: ({ prefix: under, from, to, ...options } = {}) =>
       createScan(client.range, intervalOf(defined({ prefix: under, from, to })), options, entry),
     watch({ key, prefix: under, from, to, ...options } = {}) {

@@ -68,8 +68,8 @@ async function play(
       )
       return () => (served.isCancelled = true)
     },
-    meet() {},
-    forgetIntroduction() {},
+    ensureHandshake() {},
+    resetHandshake() {},
     close() {},
   }))
   const mux = createWatchStreams({

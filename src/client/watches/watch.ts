@@ -38,7 +38,7 @@ export function openWatch(streams: WatchStreams, host: WatchHost, options: Watch
   const interval = keysOf(options)
   /** The first revision that the watch has not received. Without a start revision, 0 until the watch is established. */
   let next = options.startRevision ?? 0
-  const beginning = createStartRevision(cluster, async () => revisionNow(interval.key))
+  const startPoint = createStartRevision(cluster, async () => revisionNow(interval.key))
   /** True while the watch restarts from an earlier revision. Responses are dropped meanwhile, and will be resent. */
   let isRestarting = false
   /**
@@ -49,7 +49,7 @@ export function openWatch(streams: WatchStreams, host: WatchHost, options: Watch
   /** The random identity of the watched cluster, or 0n until a server has reported it. */
   let identity = 0n
   let subscription: Subscription | undefined
-  const ahead = createReadAhead({ park: () => subscription?.park(), resume: () => subscription?.resume() })
+  const readAhead = createReadAhead({ park: () => subscription?.park(), resume: () => subscription?.resume() })
   let isClosed = false
   let unsubscribe: (() => void) | undefined
   /** The events received so far of a watch response that the server split into fragments. */
@@ -69,10 +69,10 @@ export function openWatch(streams: WatchStreams, host: WatchHost, options: Watch
     const why = error ?? new SkeinError(failure('connection-lost', 'the watch was closed before it was established'))
     start?.reject(why)
     start = undefined
-    ahead.end(error)
+    readAhead.end(error)
   }
   const onAbort = (): void => {
-    ahead.clear()
+    readAhead.clear()
     end(cancelled('the watch', options.signal))
   }
 
@@ -96,7 +96,7 @@ export function openWatch(streams: WatchStreams, host: WatchHost, options: Watch
 
   const restart = (first: number): void => {
     next = first
-    ahead.nextRevision = first
+    readAhead.nextRevision = first
     isRestarting = true
     subscription?.park()
     subscription?.resume()
@@ -118,11 +118,11 @@ export function openWatch(streams: WatchStreams, host: WatchHost, options: Watch
     const last = events.at(-1)
     if (last === undefined) return
     next = last.kv.modRevision + 1
-    ahead.put({ revision: last.kv.modRevision, events })
+    readAhead.put({ revision: last.kv.modRevision, events })
   }
 
   const close = (): void => {
-    ahead.clear()
+    readAhead.clear()
     end(undefined)
   }
 
@@ -134,26 +134,26 @@ export function openWatch(streams: WatchStreams, host: WatchHost, options: Watch
       onCreated(revision, found, foundIdentity) {
         checkCluster(revision, found, foundIdentity)
         isRestarting = false
-        if (next === 0) next = beginning.after(revision, found)
-        beginning.confirm(restart)
-        ahead.nextRevision ??= next
+        if (next === 0) next = startPoint.after(revision, found)
+        startPoint.confirm(restart)
+        readAhead.nextRevision ??= next
         start?.resolve(Math.max(revision, next - 1))
         start = undefined
       },
       onResponse: take,
       onLost: () => (parts = []),
-      onRefused: (why: Failure) => end(new SkeinError(why)),
+      onRejected: (why: Failure) => end(new SkeinError(why)),
       onClosed: close,
     })
   }
   return {
     started,
     get nextRevision() {
-      return ahead.nextRevision
+      return readAhead.nextRevision
     },
     close,
     [Symbol.asyncIterator]: () => ({
-      next: () => ahead.take(),
+      next: () => readAhead.take(),
       return() {
         close()
         return Promise.resolve({ done: true, value: undefined })

@@ -6,11 +6,11 @@
  * were all lost may be missing.
  */
 import { EMPTY, fromBase64, text } from '../../platform/base/index.ts'
-import { createHttpRemote, keyOf, type Device } from '../../client/offline/index.ts'
+import { createHttpRemote, keyOf, type OfflineClient } from '../../client/offline/index.ts'
 import type { SimCluster } from '../cluster.ts'
 
 type Push = ReturnType<typeof createHttpRemote>['push']
-type ShownValues = ReturnType<Device['shown']>['values']
+type ShownValues = ReturnType<OfflineClient['visibleEntry']>['values']
 
 export interface Disks {
   /** The replicas running on healthy disks, with their disk ids. */

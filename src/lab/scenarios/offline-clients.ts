@@ -5,8 +5,8 @@
  */
 import { EMPTY, fromBase64, SkeinError, text, toBase64, utf8 } from '../../platform/base/index.ts'
 import type { AvailableSpace, Client } from '../../client/index.ts'
-import type { Device, Store } from '../../client/offline/index.ts'
-import { createHttpRemote, createMemoryStore, keyOf, openDevice } from '../../client/offline/index.ts'
+import type { OfflineClient, Store } from '../../client/offline/index.ts'
+import { createHttpRemote, createMemoryStore, keyOf, openOfflineClient } from '../../client/offline/index.ts'
 import { drawTopology } from '../topologies.ts'
 import type { Stage } from '../run-case.ts'
 import type { Scenario } from '../scenario.ts'
@@ -27,7 +27,7 @@ const POLL_MS = 250
 
 type Person = {
   readonly store: Store
-  device: Device
+  device: OfflineClient
   /** Index of the server that the client reaches; undefined while offline. */
   at: number | undefined
 }
@@ -48,11 +48,11 @@ type State = {
 
 const personOf = ({ id }: Pick<OperationContext, 'id'>): string => id.slice(0, id.lastIndexOf('-'))
 const spaceOf = (client: Client): AvailableSpace => client.space(OFFLINE_SPACE, { kind: 'available' })
-const textsIn = (device: Device, name: string): readonly string[] =>
-  device.shown(keyOf('REGISTER', name)).values.map(({ value }) => textOf(value))
+const textsIn = (device: OfflineClient, name: string): readonly string[] =>
+  device.visibleEntry(keyOf('REGISTER', name)).values.map(({ value }) => textOf(value))
 const textOf = (value: string): string => text(fromBase64(value) ?? EMPTY)
 
-function open(state: State, turn: OperationContext, store: Store, person: () => Person | undefined): Device {
+function open(state: State, turn: OperationContext, store: Store, person: () => Person | undefined): OfflineClient {
   const { stage } = state
   const { world } = stage.simulation.process(personOf(turn))
   const remote = createHttpRemote({
@@ -71,10 +71,10 @@ function open(state: State, turn: OperationContext, store: Store, person: () => 
       return undefined
     },
   })
-  let opened: Device | undefined
+  let opened: OfflineClient | undefined
   const { clock, random } = world
   const heard = state.writes.listen(personOf(turn), remote)
-  openDevice(
+  openOfflineClient(
     { clock, random, store, remote: heard },
     { person: personOf(turn), keep: ['a/'], changed() {} },
     (device) => {
@@ -82,7 +82,7 @@ function open(state: State, turn: OperationContext, store: Store, person: () => 
     },
   )
   // The cast is safe: the in-memory store calls back synchronously, so the device is already open.
-  return opened as Device
+  return opened as OfflineClient
 }
 
 function begin(state: State, turn: OperationContext): Person {
@@ -124,7 +124,7 @@ function write(
   // Unique amounts, so that a wrong sum identifies the lost or duplicated increment.
   const amount = BigInt(kind === 'add' ? ++state.added : 0)
   const what = { add: String(amount), remove: String(wallMs), put: value }[kind]
-  state.writes.add({ kind, name, what, person: personOf(turn), seen: device.shown(cell).values })
+  state.writes.add({ kind, name, what, person: personOf(turn), seen: device.visibleEntry(cell).values })
   device.write({ cell, kind, amount, ...(kind === 'put' && { value }) }, () => undefined)
   if (kind !== 'put') return
   state.written++
@@ -202,7 +202,7 @@ async function differences(client: Client, state: State): Promise<readonly strin
       const shown = textsIn(device, name).toSorted().join()
       if (shown !== has)
         found.push(`read-your-writes: ${person} shows ${shown} in ${name}, where the servers have ${has}`)
-      const counted = device.shown(keyOf('COUNTER', name)).sum
+      const counted = device.visibleEntry(keyOf('COUNTER', name)).sum
       if (counted !== BigInt(sum))
         found.push(`read-your-writes: ${person} shows ${counted} in ${name}, where the servers have ${sum}`)
     }
@@ -210,8 +210,8 @@ async function differences(client: Client, state: State): Promise<readonly strin
   return found
 }
 
-function troubleOf(person: string, { unsent, trouble = 'connected', state }: Device): readonly string[] {
-  const refused = Array.from(state.refused.values(), ({ why }) => `refused: ${person}: ${why}`)
+function troubleOf(person: string, { unsent, trouble = 'connected', state }: OfflineClient): readonly string[] {
+  const refused = Array.from(state.rejected.values(), ({ why }) => `refused: ${person}: ${why}`)
   return unsent === 0 ? refused : [`unsent: ${person} has ${unsent} writes: ${trouble}`, ...refused]
 }
 

@@ -5,7 +5,13 @@
  */
 import { SkeinError } from '../../platform/base/index.ts'
 import { connectClient, type AvailableSpace, type Client } from '../../client/index.ts'
-import { createHttpRemote, createMemoryStore, keyOf, openDevice, type Device } from '../../client/offline/index.ts'
+import {
+  createHttpRemote,
+  createMemoryStore,
+  keyOf,
+  openOfflineClient,
+  type OfflineClient,
+} from '../../client/offline/index.ts'
 import { joinSpace, markSpace, openAgent, type Agent } from '../../ops/sites/index.ts'
 import type { Dot } from '../../protocol/wire/index.ts'
 import { createSimCluster, type SimCluster } from '../cluster.ts'
@@ -42,7 +48,7 @@ type State = {
   readonly deleted: Set<string>
   readonly tally: { attempted: number; atMars: number; byDevice: number; snapshots: number; agentCrashes: number }
   marker: Dot | undefined
-  device: Device | undefined
+  device: OfflineClient | undefined
 }
 
 const spaceOf = (client: Client): AvailableSpace => client.space(SPACE, { kind: 'available' })
@@ -139,7 +145,7 @@ async function prepare(client: Client, state: State, sleep: (ms: number) => Prom
     token: (_isRefused, done) => done(token),
   })
   const surroundings = { clock: world.clock, random: world.random, store: createMemoryStore(), remote }
-  openDevice(surroundings, { person: 'ann', keep: ['steps'], changed() {} }, (device) => {
+  openOfflineClient(surroundings, { person: 'ann', keep: ['steps'], changed() {} }, (device) => {
     if (typeof device !== 'string') state.device = device
   })
   state.marker = marker

@@ -43,8 +43,8 @@ export function createBlobLeases(
       ttlMs: LEASE_MS,
       validUntilMs: renewedMs + LEASE_MS,
       dueMs: renewedMs + RENEW_MS,
-      askedMs: undefined,
-      isKept: true,
+      requestedMs: undefined,
+      isKeptAlive: true,
       // Uploads under a lost lease fail when they commit.
       lose: () => void (lease.renewedMs = Number.NEGATIVE_INFINITY),
       onRenewed: (requestedMs) => void (lease.renewedMs = requestedMs),

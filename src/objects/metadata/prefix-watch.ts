@@ -74,7 +74,7 @@ export function watchPrefix(
     },
     onLost: () => onConnected(false),
     /** The watch's next revision was compacted, or the space was recreated: list the prefix again. */
-    onRefused() {
+    onRejected() {
       onConnected(false)
       world.clock.setTimer(BACKOFF.firstMs, reading.wake)
     },

@@ -9,7 +9,7 @@ export function resolveAlias<T>(
   [oldName, oldValue]: Named<T>,
   code: FailureCode = 'invalid-request',
 ): T | undefined {
-  const chosen = value ?? oldValue
-  if (JSON.stringify(chosen) === JSON.stringify(oldValue ?? value)) return chosen
+  const resolved = value ?? oldValue
+  if (JSON.stringify(resolved) === JSON.stringify(oldValue ?? value)) return resolved
   throw new SkeinError(failure(code, `${oldName} is the old name of ${name}, and their values differ`))
 }

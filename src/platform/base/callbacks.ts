@@ -7,21 +7,21 @@ import { messageOf } from './thrown.ts'
 import { throttleWarnings, type Warn } from './warnings.ts'
 
 /** Returns a function that reports exceptions of the application callback named `what` as warnings. */
-export function exceptionReporter(warn: Warn | undefined, what: string): (thrown: unknown) => void {
+export function exceptionReporter(warn: Warn | undefined, name: string): (thrown: unknown) => void {
   const emit = throttleWarnings(warn)
-  return (thrown) => emit('callback-failed', `${what} has thrown: ${messageOf(thrown)}`)
+  return (thrown) => emit('callback-failed', `${name} has thrown: ${messageOf(thrown)}`)
 }
 
 /** Wraps an application callback so that exceptions and promise rejections become warnings. */
 export function callback<Args extends readonly unknown[]>(
   warn: Warn | undefined,
-  what: string,
-  given: (...args: Args) => unknown,
+  name: string,
+  userCallback: (...args: Args) => unknown,
 ): (...args: Args) => void {
-  const report = exceptionReporter(warn, what)
+  const report = exceptionReporter(warn, name)
   return (...args) => {
     try {
-      handleRejection(given(...args), report)
+      handleRejection(userCallback(...args), report)
     } catch (thrown) {
       report(thrown)
     }

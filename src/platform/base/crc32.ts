@@ -12,7 +12,7 @@ function makeTables(): Uint32Array[] {
     for (let bit = 0; bit < 8; bit++) value = value & 1 ? (value >>> 1) ^ 0xedb88320 : value >>> 1
     first[byte] = value >>> 0
   }
-  const made = [first]
+  const result = [first]
   let previous = first
   for (let slice = 1; slice < 8; slice++) {
     const next = new Uint32Array(256)
@@ -20,10 +20,10 @@ function makeTables(): Uint32Array[] {
       const value = previous[byte] ?? 0
       next[byte] = (value >>> 8) ^ (first[value & 0xff] ?? 0)
     }
-    made.push(next)
+    result.push(next)
     previous = next
   }
-  return made
+  return result
 }
 
 const [t0, t1, t2, t3, t4, t5, t6, t7] = tables as [

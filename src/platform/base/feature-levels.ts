@@ -146,10 +146,10 @@ export function needsUpgrade(level: number, servers: readonly OldServer[]): Fail
   const old = staying.flatMap((server) =>
     server.level === undefined ? [] : [`${server.name} (${server.version ?? versionAtLevel(server.level)})`],
   )
-  const silent = staying.filter((server) => server.level === undefined).map(({ name }) => name)
+  const unreported = staying.filter((server) => server.level === undefined).map(({ name }) => name)
   const remedies = [
     ...(old.length > 0 ? [`install ${firstVersionWith(level)} or newer on ${list(old)}`] : []),
-    ...(silent.length > 0 ? [`start or remove ${list(silent)}, which has not said what it knows`] : []),
+    ...(unreported.length > 0 ? [`start or remove ${list(unreported)}, which has not said what it knows`] : []),
     ...leaving.map(
       ({ name, id }) =>
         `wait until ${name} (${id}) has left, which was replaced; if its disk is gone: skein member remove ${id} --disk-lost`,

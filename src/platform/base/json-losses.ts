@@ -12,7 +12,7 @@ export type JsonLoss = {
   readonly field: string | undefined
   readonly found: object
   /** The fields of the object that `JSON.stringify` does keep. */
-  readonly kept: readonly string[]
+  readonly keptFields: readonly string[]
 }
 
 /** Object kinds that JSON serializes without loss. */
@@ -23,14 +23,14 @@ const LOSSLESS_KINDS: ReadonlySet<string> = new Set(['Object', 'Array', 'Argumen
  * `JSON.stringify`, which rules out cycles. Objects with `toJSON` are not inspected.
  */
 export function jsonLossIn(value: unknown): JsonLoss | undefined {
-  const open: object[] = []
-  let lost = lossAt(value, undefined, open)
-  while (open.length > 0 && lost?.name !== 'Promise') {
-    const next = open.pop() as Readonly<Record<string, unknown>>
+  const pending: object[] = []
+  let lost = lossAt(value, undefined, pending)
+  while (pending.length > 0 && lost?.name !== 'Promise') {
+    const next = pending.pop() as Readonly<Record<string, unknown>>
     // Avoid `Object.keys` on arrays: creating the index strings would dominate the cost.
     const fields = Array.isArray(next) ? next.keys() : Object.keys(next)
     for (const field of fields) {
-      const found = lossAt(next[field], field, open)
+      const found = lossAt(next[field], field, pending)
       if (found !== undefined && (lost === undefined || found.name === 'Promise')) lost = found
     }
   }
@@ -38,23 +38,24 @@ export function jsonLossIn(value: unknown): JsonLoss | undefined {
 }
 
 /** Reports `found` if `JSON.stringify` would drop its content. Otherwise queues it in `open` for traversal. */
-function lossAt(found: unknown, field: string | number | undefined, open: object[]): JsonLoss | undefined {
+function lossAt(found: unknown, field: string | number | undefined, pending: object[]): JsonLoss | undefined {
   if (typeof found !== 'object' || found === null) return undefined
   const at = field === undefined ? undefined : String(field)
-  if (isAwaitable(found)) return { name: 'Promise', field: at, found, kept: [] }
+  if (isAwaitable(found)) return { name: 'Promise', field: at, found, keptFields: [] }
   if (ArrayBuffer.isView(found) || typeof (found as { readonly toJSON?: unknown }).toJSON === 'function')
     return undefined
   const name = Object.prototype.toString.call(found).slice('[object '.length, -1)
-  const kept = LOSSLESS_KINDS.has(name) ? undefined : Object.keys(found)
-  if (kept !== undefined && (kept.length === 0 || name === 'Error')) return { name, field: at, found, kept }
-  open.push(found)
+  const keptFields = LOSSLESS_KINDS.has(name) ? undefined : Object.keys(found)
+  if (keptFields !== undefined && (keptFields.length === 0 || name === 'Error'))
+    return { name, field: at, found, keptFields }
+  pending.push(found)
   return undefined
 }
 
 /** Builds the warning about a value that JSON loses: what gets stored, and what to store instead. */
-export function describeLoss({ name, field, kept }: JsonLoss): string {
+export function describeLoss({ name, field, keptFields }: JsonLoss): string {
   const where = field === undefined ? 'a value is' : `the field ${field} of a value is`
-  const stored = kept.length === 0 ? '{}' : `an object with only ${kept.join(', ')}`
+  const stored = keptFields.length === 0 ? '{}' : `an object with only ${keptFields.join(', ')}`
   const instead = name === 'Map' || name === 'Set' ? `Array.from(the ${name})` : 'what you need of it'
   return `${where} of the type ${name}, which JSON stores as ${stored}: store ${instead} instead`
 }

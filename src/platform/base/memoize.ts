@@ -14,8 +14,8 @@ export function memoize<From extends object, To extends object>(compute: (from: 
 export function memoizeRecent<Key, Value>(limit: number, compute: (key: Key) => Value): (key: Key) => Value {
   const results = new Map<Key, Value>()
   return (key) => {
-    const known = results.get(key)
-    if (known !== undefined) return known
+    const cached = results.get(key)
+    if (cached !== undefined) return cached
     const result = compute(key)
     if (result === undefined) return result
     if (results.size >= limit) results.delete(results.keys().next().value as Key)

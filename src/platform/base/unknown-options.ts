@@ -30,20 +30,21 @@ const SYNONYMS: Readonly<Record<string, readonly string[]>> = {
 const DEPRECATED: ReadonlySet<string> = new Set(['copies', 'cuts'])
 
 /** Returns an error message for the first unknown option passed to `functionName`, or undefined. */
-export function unknownOption(functionName: string, given: unknown, names: readonly string[]): string | undefined {
-  if (typeof given !== 'object' || given === null) return undefined
-  const unknown = Object.keys(given).find((name) => !names.includes(name))
+export function unknownOption(functionName: string, options: unknown, names: readonly string[]): string | undefined {
+  if (typeof options !== 'object' || options === null) return undefined
+  const unknown = Object.keys(options).find((name) => !names.includes(name))
   if (unknown === undefined) return undefined
   const current = names.filter((name) => !DEPRECATED.has(name))
-  const meant = suggestOption(unknown, current)
-  const hint = meant === undefined ? `there are ${current.join(', ')}` : `did you mean ${meant}?`
+  const suggestion = suggestOption(unknown, current)
+  const hint = suggestion === undefined ? `there are ${current.join(', ')}` : `did you mean ${suggestion}?`
   return `${functionName} has no option ${JSON.stringify(unknown)}; ${hint}`
 }
 
 function suggestOption(unknown: string, names: readonly string[]): string | undefined {
   const word = unknown.toLowerCase()
   /** Strips the unit suffix, so that `ttl`, `ttlMs` and `ttlSeconds` match. */
-  const bare = (name: string): string => name.replace(/(Ms|Seconds)$/, '').toLowerCase()
-  const isMeant = (name: string): boolean => bare(name) === bare(unknown) || SYNONYMS[name]?.includes(word) === true
-  return names.find(isMeant) ?? nearest(unknown, names)
+  const withoutUnit = (name: string): string => name.replace(/(Ms|Seconds)$/, '').toLowerCase()
+  const matches = (name: string): boolean =>
+    withoutUnit(name) === withoutUnit(unknown) || SYNONYMS[name]?.includes(word) === true
+  return names.find(matches) ?? nearest(unknown, names)
 }

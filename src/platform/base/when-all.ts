@@ -6,12 +6,12 @@ import { ok, type Result } from './result.ts'
 export function whenAll(
   count: number,
   done: (result: Result<void, AnyFailure>) => void,
-): (one?: Result<unknown, AnyFailure>) => void {
-  let left = count
+): (outcome?: Result<unknown, AnyFailure>) => void {
+  let remaining = count
   let result: Result<void, AnyFailure> = ok()
   if (count === 0) done(result)
-  return (one) => {
-    if (one?.ok === false && result.ok) result = one
-    if (--left === 0) done(result)
+  return (outcome) => {
+    if (outcome?.ok === false && result.ok) result = outcome
+    if (--remaining === 0) done(result)
   }
 }

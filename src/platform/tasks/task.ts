@@ -54,7 +54,7 @@ export type TaskCounts = {
 export function beginTask(
   { clock, random }: Pick<World, 'clock' | 'random'>,
   counts: TaskCounts,
-  { everyMs, backoff: pauses = backoffFor(everyMs), step }: TaskSpec,
+  { everyMs, backoff: backoff = backoffFor(everyMs), step }: TaskSpec,
 ): Task {
   const { open, running, failing } = counts
   let timer: Timer | undefined
@@ -67,8 +67,8 @@ export function beginTask(
   const run = (): void => {
     timer?.cancel()
     isWakePending = false
-    const beganMs = clock.monotonicMs()
-    running.set(task, beganMs)
+    const startedMs = clock.monotonicMs()
+    running.set(task, startedMs)
     let hasEnded = false
     step((result = ok(), delayMs = everyMs) => {
       if (hasEnded || !open.has(task)) return
@@ -76,7 +76,7 @@ export function beginTask(
       const nowMs = clock.monotonicMs()
       running.delete(task)
       counts.steps++
-      counts.busyMs += nowMs - beganMs
+      counts.busyMs += nowMs - startedMs
       if (result.ok) {
         failures = 0
         failing.delete(task)
@@ -86,7 +86,7 @@ export function beginTask(
       counts.failures++
       counts.lastFailure = { code, message, atMs: nowMs }
       if (!failing.has(task)) failing.set(task, nowMs)
-      return scheduleNext(jitteredBackoffMs(pauses, failures++, random.fraction()))
+      return scheduleNext(jitteredBackoffMs(backoff, failures++, random.fraction()))
     })
   }
   const task: Task = {

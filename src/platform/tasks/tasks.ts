@@ -19,7 +19,7 @@ export type TaskStatus = {
 }
 
 export interface Tasks {
-  begin(plan: TaskSpec): Task
+  begin(spec: TaskSpec): Task
   /** Returns the status of the background tasks, sorted by name. */
   status(): readonly TaskStatus[]
   /** Stops all tasks. Tasks started afterwards never run. */
@@ -31,8 +31,8 @@ export function createTasks(world: Pick<World, 'clock' | 'random'>): Tasks {
   let isClosed = false
 
   const countsOf = (name: string): TaskCounts => {
-    const known = kinds.get(name)
-    if (known !== undefined) return known
+    const existing = kinds.get(name)
+    if (existing !== undefined) return existing
     const counts = { open: new Set<Task>(), running: new Map<Task, number>(), failing: new Map<Task, number>() }
     const kind: TaskCounts = { ...counts, steps: 0, failures: 0, busyMs: 0, lastFailure: undefined }
     kinds.set(name, kind)
@@ -40,8 +40,8 @@ export function createTasks(world: Pick<World, 'clock' | 'random'>): Tasks {
   }
 
   return {
-    begin(plan) {
-      const task = beginTask(world, countsOf(plan.name), plan)
+    begin(spec) {
+      const task = beginTask(world, countsOf(spec.name), spec)
       if (isClosed) task.end()
       return task
     },
@@ -62,7 +62,7 @@ export function createTasks(world: Pick<World, 'clock' | 'random'>): Tasks {
           agoMs: nowMs - lastFailure.atMs,
         },
       }))
-      return all.toSorted((one, other) => (one.name < other.name ? -1 : 1))
+      return all.toSorted((a, b) => (a.name < b.name ? -1 : 1))
     },
     close() {
       isClosed = true

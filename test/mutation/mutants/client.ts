@@ -8,7 +8,11 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     name: 'blob-upload-keeps-dead-server',
     bug: 'a restore sends every retry of a blob to the server that is down',
     edits: [
-      { file: 'src/client/object-backup.ts', text: 'if (!isAnswer) balancer.failed(serverIndex)', replacement: '' },
+      {
+        file: 'src/client/object-backup.ts',
+        text: 'if (!isServerHealthy) balancer.failed(serverIndex)',
+        replacement: '',
+      },
     ],
     test: {
       file: 'src/client/object-backup.test.ts',
@@ -125,7 +129,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/client/watches/watch.ts',
-        text: 'if (next === 0) next = beginning.after(revision, found)',
+        text: 'if (next === 0) next = startPoint.after(revision, found)',
         replacement: 'next = revision + 1',
       },
     ],
@@ -154,7 +158,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/client/leases/leases.ts',
-        text: 'validUntilMs: askedMs + ttlMs,',
+        text: 'validUntilMs: requestedMs + ttlMs,',
         replacement: 'validUntilMs: world.clock.monotonicMs() + ttlMs,',
       },
     ],
@@ -184,7 +188,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/client/locks/lock-handle.ts',
-        text: 'held: stillExists(place),',
+        text: 'held: stillExists(waiter),',
         replacement: 'held: stillExists({ key: new Uint8Array(1), token: 0 }),',
       },
     ],
@@ -299,9 +303,9 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/client/primitives/cas-updates.ts',
-        text: 'cell.known = result.succeeded ? { value, modRevision: revision } : result.results[0]',
+        text: 'cachedKey.known = result.succeeded ? { value, modRevision: revision } : result.results[0]',
         replacement:
-          'cell.known = result.succeeded ? { value, modRevision: revision } : result.results[0] && { value: known?.value, modRevision: result.results[0].modRevision }',
+          'cachedKey.known = result.succeeded ? { value, modRevision: revision } : result.results[0] && { value: known?.value, modRevision: result.results[0].modRevision }',
       },
     ],
     scenario: 'rate-limit',

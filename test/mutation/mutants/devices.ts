@@ -62,7 +62,7 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/client/offline/push-responses.ts',
-        text: 'return state.mirror.includes(name) ? confirmWrite(',
+        text: 'return state.cache.includes(name) ? confirmWrite(',
         replacement: "return name !== '' ? confirmWrite(",
       },
     ],
@@ -101,9 +101,9 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/client/offline/push-responses.ts',
-        text: '      if (answer.known < lastAcceptedBatch(batch)) resendLost(',
+        text: '      if (response.known < lastAcceptedBatch(batch)) resendLost(',
         replacement:
-          '      for (const name of answer.lacking) dropLostDependency(state, name, records)\n      if (answer.known < lastAcceptedBatch(batch)) resendLost(',
+          '      for (const name of response.lacking) dropLostDependency(state, name, records)\n      if (response.known < lastAcceptedBatch(batch)) resendLost(',
       },
     ],
     test: {
@@ -145,9 +145,9 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/client/offline/pull.ts',
-        text: '    if (seen.length > 0 || isReset) stage.seen(records, state.mirror.seen)\n',
+        text: '    if (seen.length > 0 || isReset) stage.seen(records, state.cache.seen)\n',
         replacement:
-          '    const apart: Records = new Map()\n    stage.seen(apart, state.mirror.seen)\n    commit(state, apart)\n',
+          '    const apart: Records = new Map()\n    stage.seen(apart, state.cache.seen)\n    commit(state, apart)\n',
       },
     ],
     test: {
@@ -188,8 +188,8 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/client/offline/device.ts',
-        text: 'store: withCommitQueue(surroundings.store)',
-        replacement: 'store: surroundings.store',
+        text: 'store: withCommitQueue(environment.store)',
+        replacement: 'store: environment.store',
       },
     ],
     test: { file: 'src/client/offline/device.long.test.ts', name: 'slow commits cause no duplicates or lost writes' },

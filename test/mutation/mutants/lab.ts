@@ -196,8 +196,8 @@ export const LAB_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/client/locks/election.ts',
-        text: 'const put = { ...PUT_DEFAULTS, key: place.key, value, lease }',
-        replacement: 'const put = { ...PUT_DEFAULTS, key: place.key, value }',
+        text: 'const put = { ...PUT_DEFAULTS, key: waiter.key, value, lease }',
+        replacement: 'const put = { ...PUT_DEFAULTS, key: waiter.key, value }',
       },
     ],
     test: {

@@ -350,7 +350,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
       {
         file: 'src/client/locks/wait-queue.ts',
         text: 'found.revision, scope.signal, true)',
-        replacement: 'place.token, scope.signal, true)',
+        replacement: 'waiter.token, scope.signal, true)',
       },
     ],
     test: {
@@ -375,7 +375,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/client/locks/wait-queue.ts',
-        text: 'ranges, { signal }, place),\n  )',
+        text: 'ranges, { signal }, waiter),\n  )',
         replacement: 'ranges, { signal }))',
       },
     ],

@@ -50,7 +50,7 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/client/rpc/attempts.ts',
-        text: 'asking.writes ? call.running.keys() : []',
+        text: 'request.writes ? call.running.keys() : []',
         replacement: '[] as number[]',
       },
     ],

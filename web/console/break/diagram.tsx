@@ -24,18 +24,18 @@ export function Diagram({ state, does }: Props): JSX.Element {
       event.preventDefault()
       change()
     }
-    const says = `The link between ${between.join(' and ')} is ${now}: ${NEXT[now]} it`
+    const label = `The link between ${between.join(' and ')} is ${now}: ${NEXT[now]} it`
     return (
       <g
         key={between.join()}
         class={now}
         role="button"
         tabindex={0}
-        aria-label={says}
+        aria-label={label}
         onClick={change}
         onKeyDown={onKeyDown}
       >
-        <title>{says}</title>
+        <title>{label}</title>
         <line {...ends} />
         <line class="wide" {...ends} />
       </g>

@@ -11,7 +11,7 @@ export async function sendCommand(command: BreakCommand): Promise<BreakState> {
   const asked = await fetch(BREAK_PATH, { method: 'POST', body: JSON.stringify(request) }).catch(() => {
     throw new Error('skein up does not run any more.')
   })
-  const answer = (await asked.json()) as BreakResponse
-  if (!answer.ok) throw new Error(answer.message)
-  return answer.state
+  const response = (await asked.json()) as BreakResponse
+  if (!response.ok) throw new Error(response.message)
+  return response.state
 }

@@ -43,9 +43,9 @@ export function ChartRow({ chart, axis, pointed, children }: Props): JSX.Element
         <b>{title}</b>
         <span class="unit">{unit}</span>
         {series.length > 1 &&
-          series.map((one) => (
-            <span key={one.title} class={`key ${one.colour}`}>
-              {one.title}
+          series.map((sery) => (
+            <span key={sery.title} class={`key ${sery.colour}`}>
+              {sery.title}
             </span>
           ))}
       </figcaption>
@@ -57,7 +57,7 @@ export function ChartRow({ chart, axis, pointed, children }: Props): JSX.Element
         ))}
       </svg>
       <div class="track">
-        <svg role="img" aria-label={series.map((one) => summaryOf(one, axis)).join('. ')}>
+        <svg role="img" aria-label={series.map((sery) => summaryOf(sery, axis)).join('. ')}>
           {children}
           {scale.ticks.map((tick) => (
             <line key={tick} class="grid" x2="100%" y1={`${scale.yOf(tick)}%`} y2={`${scale.yOf(tick)}%`} />

@@ -12,7 +12,7 @@ export type Lane = {
 
 /** A server's state in the interval: `down` if it was down at any point, undefined if nothing is recorded. */
 export function stateIn({ stretches }: Lane, { fromMs, toMs }: Axis): LaneState | undefined {
-  const then = stretches.filter((one) => one.fromMs < toMs && one.toMs > fromMs)
+  const then = stretches.filter((stretch) => stretch.fromMs < toMs && stretch.toMs > fromMs)
   return (then.find(({ state }) => state === 'down') ?? then.at(-1))?.state
 }
 
@@ -23,14 +23,18 @@ const FINEST = 1 / 2_000
 export function simplified(stretches: readonly LaneStretch[], { fromMs, toMs }: Axis): readonly LaneStretch[] {
   const last = new Map<LaneState, { readonly state: LaneState; readonly fromMs: number; toMs: number }>()
   const drawn: LaneStretch[] = []
-  for (const one of stretches) {
-    if (one.toMs <= fromMs || one.fromMs >= toMs) continue
-    const before = last.get(one.state)
-    if (before !== undefined && one.fromMs >= before.fromMs && one.fromMs - before.toMs < (toMs - fromMs) * FINEST)
-      before.toMs = Math.max(before.toMs, one.toMs)
+  for (const stretch of stretches) {
+    if (stretch.toMs <= fromMs || stretch.fromMs >= toMs) continue
+    const before = last.get(stretch.state)
+    if (
+      before !== undefined &&
+      stretch.fromMs >= before.fromMs &&
+      stretch.fromMs - before.toMs < (toMs - fromMs) * FINEST
+    )
+      before.toMs = Math.max(before.toMs, stretch.toMs)
     else {
-      const next = { ...one }
-      last.set(one.state, next)
+      const next = { ...stretch }
+      last.set(stretch.state, next)
       drawn.push(next)
     }
   }

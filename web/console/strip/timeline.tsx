@@ -79,7 +79,7 @@ export function Timeline(props: Props): JSX.Element {
   })
   const states = lanes.map((lane) => stateIn(lane, time))
   const moment = atMs !== undefined ? formatTimeOn(axis, atMs) : axis.isRun === true ? 'The end' : 'Now'
-  const told = [
+  const description = [
     ...outages.flatMap(({ fromMs, toMs }, i) =>
       fromMs < time.toMs && toMs > time.fromMs ? `${words?.outage} ${i + 1}` : [],
     ),
@@ -152,7 +152,7 @@ export function Timeline(props: Props): JSX.Element {
             max={steps - 1}
             value={step ?? steps - 1}
             aria-label="Moment"
-            aria-valuetext={`${moment}: ${told.join(', ')}`}
+            aria-valuetext={`${moment}: ${description.join(', ')}`}
             onInput={({ currentTarget }) => choose(Number(currentTarget.value))}
             onBlur={() => choose(undefined)}
           />

@@ -10,7 +10,7 @@ type Clocks = { readonly [Name in 'Date' | 'performance']: { now(): number } }
 
 /** Returns a function that yields the wall clock step in ms since its last call, or 0. */
 export function createClockJumps(clocks: () => Clocks = time): () => number {
-  let knownOffsetMs: number | undefined
+  let lastOffsetMs: number | undefined
   return () => {
     const now = clocks()
     const beforeMs = now.performance.now()
@@ -18,10 +18,10 @@ export function createClockJumps(clocks: () => Clocks = time): () => number {
     // The process can be descheduled between reading the two clocks, which looks like a clock step. A real step is
     // still seen by the next call.
     if (now.performance.now() - beforeMs > READING_MS) return 0
-    knownOffsetMs ??= offsetMs
-    const jumpMs = offsetMs - knownOffsetMs
+    lastOffsetMs ??= offsetMs
+    const jumpMs = offsetMs - lastOffsetMs
     if (Math.abs(jumpMs) <= JUMP_MS) return 0
-    knownOffsetMs = offsetMs
+    lastOffsetMs = offsetMs
     return jumpMs
   }
 }

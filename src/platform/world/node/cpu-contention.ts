@@ -73,7 +73,7 @@ function coresIn(stat: string, status: string): CpuTimes['cores'] {
     const ticks = fields.trim().split(/ +/).map(Number)
     const [, , , idle = 0, ioWait = 0] = ticks
     idleMs += (idle + ioWait) * TICK_MS
-    allMs += ticks.reduce((sum, one) => sum + one, 0) * TICK_MS
+    allMs += ticks.reduce((sum, value) => sum + value, 0) * TICK_MS
   }
   return { idleMs, usedMs: allMs - idleMs }
 }

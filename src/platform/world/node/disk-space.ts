@@ -46,7 +46,7 @@ export function createDiskSpace(root: string): (directory: string) => DiskSpace 
 /** Returns a function that yields the disk space at a path, or undefined if unknown. */
 export function createSpaceReader(sizeOf: SizeOf = sizeByDf): (path: string, done: SpaceFound<DiskSpace>) => void {
   /** Cached block sizes where `bsize` is unreliable. Undefined while the lookup is pending. */
-  const known = new Map<string, number | undefined>()
+  const cached = new Map<string, number | undefined>()
   return (path, done) =>
     fs.statfs(path, (error, stats: BlockStats) => {
       if (error) return done(undefined)
@@ -56,14 +56,14 @@ export function createSpaceReader(sizeOf: SizeOf = sizeByDf): (path: string, don
       if (frsize > 0) return report(frsize)
       if (process.platform !== 'linux' || bsize <= USUAL_BLOCK_BYTES || blocks === 0) return report(bsize)
       // The cache key includes the file system's type and `bsize`: another one may be mounted at this path later.
-      const place = `${stats.type} ${bsize} ${path}`
-      const blockBytes = known.get(place)
+      const existingPath = `${stats.type} ${bsize} ${path}`
+      const blockBytes = cached.get(existingPath)
       if (blockBytes !== undefined) return report(blockBytes)
-      if (known.has(place)) return done(undefined)
-      known.set(place, undefined)
+      if (cached.has(existingPath)) return done(undefined)
+      cached.set(existingPath, undefined)
       return sizeOf(path, (bytes) => {
         const found = bytes === undefined ? assumed(stats) : 2 ** Math.round(Math.log2(bytes / blocks))
-        known.set(place, found)
+        cached.set(existingPath, found)
         report(found)
       })
     })

@@ -18,8 +18,8 @@ export function secretVariable(name: string, variables: Variables = process.env)
 function trimmed(text: string): string {
   const isBlank = (character: string): boolean => plainText(character).trim() === ''
   const characters = Array.from(text)
-  const first = characters.findIndex((one) => !isBlank(one))
-  const last = characters.findLastIndex((one) => !isBlank(one))
+  const first = characters.findIndex((character) => !isBlank(character))
+  const last = characters.findLastIndex((character) => !isBlank(character))
   return first === -1 ? '' : characters.slice(first, last + 1).join('')
 }
 

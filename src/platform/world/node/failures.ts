@@ -37,8 +37,10 @@ export function diskFailure(operation: string, path: string, error: unknown): Fa
 
 /** Describes a failed sync. Never `disk-full`, which is retryable: after a failed sync the disk state is unknown. */
 export function syncFailure(operation: string, path: string, error: unknown): Failure {
-  const said = diskFailure(operation, path, error)
-  return said.code === 'disk-full' ? failure('disk-failed', said.message, said.details) : said
+  const description = diskFailure(operation, path, error)
+  return description.code === 'disk-full'
+    ? failure('disk-failed', description.message, description.details)
+    : description
 }
 
 /** Says why a server cannot listen on an address. */
@@ -71,11 +73,11 @@ export function tlsProblem(error: unknown): string | undefined {
   if (errno === 'CERT_NOT_YET_VALID') return TLS_CAUSES.notYetValid
   if (errno === 'EPROTO' || errno.startsWith('ERR_SSL_')) {
     // Some versions of Node.js name the cause of a TLS error only in its message.
-    const said = `${errno} ${messageOf(error)}`.toUpperCase().replaceAll(' ', '_')
+    const description = `${errno} ${messageOf(error)}`.toUpperCase().replaceAll(' ', '_')
     // A plaintext reply starts with letters, which OpenSSL parses as a version number.
-    if (/WRONG_VERSION_NUMBER|HTTP_REQUEST|PACKET_LENGTH_TOO_LONG/.test(said)) return TLS_CAUSES.speaksNoTls
-    if (/ALERT.*(?:CERTIFICATE|UNKNOWN_CA)/.test(said)) return `${TLS_CAUSES.refusesOurs} (${errno})`
-    if (/PROTOCOL_VERSION|UNSUPPORTED_PROTOCOL|NO_SHARED_CIPHER|ALERT_HANDSHAKE_FAILURE/.test(said))
+    if (/WRONG_VERSION_NUMBER|HTTP_REQUEST|PACKET_LENGTH_TOO_LONG/.test(description)) return TLS_CAUSES.speaksNoTls
+    if (/ALERT.*(?:CERTIFICATE|UNKNOWN_CA)/.test(description)) return `${TLS_CAUSES.refusesOurs} (${errno})`
+    if (/PROTOCOL_VERSION|UNSUPPORTED_PROTOCOL|NO_SHARED_CIPHER|ALERT_HANDSHAKE_FAILURE/.test(description))
       return `${TLS_CAUSES.noVersion} (${errno})`
     return `the TLS handshake failed (${errno})`
   }

@@ -77,13 +77,13 @@ async function claim(
   number: number,
   toSocket: (name: string) => string,
 ): Promise<SocketLock | undefined> {
-  const drawn = temporaryName()
+  const randomName = temporaryName()
   const own = join(directory, numbered(number))
-  const socket = await listen(toSocket(drawn))
+  const socket = await listen(toSocket(randomName))
   let isHolder = false
   try {
-    const isLinked = await unless(['EEXIST', 'ENOENT'], fs.promises.link(join(directory, drawn), own))
-    await remove(join(directory, drawn))
+    const isLinked = await unless(['EEXIST', 'ENOENT'], fs.promises.link(join(directory, randomName), own))
+    await remove(join(directory, randomName))
     if (!isLinked) return undefined
     isHolder = (await highestIn(directory)) === number
     if (!isHolder) await remove(own)
@@ -99,10 +99,10 @@ async function claim(
 async function sweep(directory: string, own: number, toSocket: (name: string) => string): Promise<void> {
   for (const name of await fs.promises.readdir(directory).catch(() => [])) {
     // This may delete a temporary lock socket that is not listening yet. Its process then retries with another name.
-    const isOver = TEMPORARY.test(name)
+    const isReleased = TEMPORARY.test(name)
       ? !(await accepts(toSocket(name)).catch(() => true))
       : NUMBERED.test(name) && numberOf(name) < own - 1
-    if (isOver) await remove(join(directory, name)).catch(() => undefined)
+    if (isReleased) await remove(join(directory, name)).catch(() => undefined)
   }
 }
 

@@ -17,19 +17,19 @@ import type { Turns } from './turns.ts'
 
 const MAX_TIMEOUT_MS = 2 ** 31 - 1
 
-type Where = { readonly host: string; readonly port: number }
+type Destination = { readonly host: string; readonly port: number }
 
 export function createNetwork(turns: Turns, diagnostics: Diagnostics): Network {
   /**
    * TLS credentials, cached by their options. A server's listener and its peer connections share them, so that each
    * problem with the files is logged once.
    */
-  const known = new Map<string, Credentials>()
+  const credentialsCache = new Map<string, Credentials>()
   const credentialsOf = (options: TlsOptions): Credentials => {
     const { cert, key, ca, crl, files, requestClientCert } = options
     const id = JSON.stringify([cert, key, ca, crl, files, requestClientCert === true])
-    const credentials = known.get(id) ?? createCredentials(options, diagnostics)
-    known.set(id, credentials)
+    const credentials = credentialsCache.get(id) ?? createCredentials(options, diagnostics)
+    credentialsCache.set(id, credentials)
     return credentials
   }
 
@@ -38,8 +38,8 @@ export function createNetwork(turns: Turns, diagnostics: Diagnostics): Network {
 
     dial(address, options, opened) {
       if (turns.stopped) return
-      const where = parseAddress(address)
-      if (where === undefined) {
+      const destination = parseAddress(address)
+      if (destination === undefined) {
         const why = failure('unreachable', `cannot connect to "${address}": it is not host:port`, { address })
         turns.later(opened, err(why))
         return
@@ -68,7 +68,7 @@ export function createNetwork(turns: Turns, diagnostics: Diagnostics): Network {
         () => time().setImmediate(() => failDial(new Error(`no answer within ${options.timeoutMs} ms`))),
         Math.min(options.timeoutMs, MAX_TIMEOUT_MS),
       )
-      connect(where, options, credentialsOf, (connecting, revocations) => {
+      connect(destination, options, credentialsOf, (connecting, revocations) => {
         if (connecting instanceof Error) {
           // The failure is delivered later, because the caller may still be inside `dial`.
           time().setImmediate(() => failDial(connecting))
@@ -95,7 +95,7 @@ export function createNetwork(turns: Turns, diagnostics: Diagnostics): Network {
 
 /** Creates a socket and passes it to `done`: at once, unless certificates have to be read from files first. */
 function connect(
-  where: Where,
+  destination: Destination,
   options: DialOptions,
   credentialsOf: (tls: TlsOptions) => Credentials,
   done: (result: net.Socket | Error, revocations: Revocations) => void,
@@ -111,11 +111,11 @@ function connect(
     done(socket, revocations)
   }
   const { tls: tlsOptions } = options
-  if (tlsOptions === undefined) return attempt(() => net.connect({ ...where, noDelay: true }))
+  if (tlsOptions === undefined) return attempt(() => net.connect({ ...destination, noDelay: true }))
   credentialsOf(tlsOptions).load((loaded) => {
     if (loaded instanceof Error) return done(loaded, NO_REVOCATIONS)
-    const servername = tlsOptions.serverName ?? (net.isIP(where.host) === 0 ? where.host : '')
-    const secure = { ...where, secureContext: loaded.context, servername, ALPNProtocols: ['h2'] }
+    const servername = tlsOptions.serverName ?? (net.isIP(destination.host) === 0 ? destination.host : '')
+    const secure = { ...destination, secureContext: loaded.context, servername, ALPNProtocols: ['h2'] }
     return attempt(() => tls.connect(secure), loaded.revocations)
   })
 }

@@ -15,11 +15,11 @@ const host = insideThread()
 if (host !== undefined) {
   yieldToOthers()
   host.onMessage((message) => {
-    const asked = message as HashRequest
+    const request = message as HashRequest
     host.send(
-      asked.type === 'hash'
-        ? bcrypt.hashSync(asked.password, asked.cost)
-        : bcrypt.compareSync(asked.password, asked.hash),
+      request.type === 'hash'
+        ? bcrypt.hashSync(request.password, request.cost)
+        : bcrypt.compareSync(request.password, request.hash),
     )
   })
 }

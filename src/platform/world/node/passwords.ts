@@ -16,16 +16,16 @@ export type HashRequest =
   | { readonly type: 'matches'; readonly password: string; readonly hash: string }
 
 /** A bcrypt thread and its current hash request, which is requeued if the thread exits without answering. */
-type Worker = { readonly thread: Thread; asked: HashJob | undefined; idle: NodeJS.Timeout | undefined }
-type HashJob = { readonly asked: HashRequest; readonly done: (answer: unknown) => void }
+type Worker = { readonly thread: Thread; request: HashJob | undefined; idle: NodeJS.Timeout | undefined }
+type HashJob = { readonly request: HashRequest; readonly done: (response: unknown) => void }
 
 export function createPasswordHashes(turns: Turns): PasswordHashes {
   const workers = new Set<Worker>()
   const waiting: HashJob[] = []
   // Code that was bundled into an application has no separate file for the bcrypt thread, and a CommonJS bundle has no
   // `import.meta` either. Passwords are then hashed in this thread.
-  const here = import.meta.url as string | undefined
-  let hasNoFile = here === undefined
+  const moduleUrl = import.meta.url as string | undefined
+  let hasNoFile = moduleUrl === undefined
 
   const end = (worker: Worker): void => {
     time().clearTimeout(worker.idle)
@@ -35,35 +35,36 @@ export function createPasswordHashes(turns: Turns): PasswordHashes {
   turns.onStop(() => workers.forEach(end))
 
   const start = (): void => {
-    const thread = startThread(new URL('./password-thread.js', here), undefined, {
-      onMessage(answer) {
-        const job = worker.asked
-        worker.asked = undefined
-        if (job !== undefined) turns.enter(job.done, answer)
+    const thread = startThread(new URL('./password-thread.js', moduleUrl), undefined, {
+      onMessage(response) {
+        const job = worker.request
+        worker.request = undefined
+        if (job !== undefined) turns.enter(job.done, response)
         next()
       },
-      onEnd(_why, hasBegun) {
-        hasNoFile ||= !hasBegun && !turns.stopped
+      onEnd(_why, hasStarted) {
+        hasNoFile ||= !hasStarted && !turns.stopped
         workers.delete(worker)
-        if (worker.asked !== undefined) waiting.unshift(worker.asked)
+        if (worker.request !== undefined) waiting.unshift(worker.request)
         next()
       },
     })
-    const worker: Worker = { thread, asked: undefined, idle: undefined }
+    const worker: Worker = { thread, request: undefined, idle: undefined }
     workers.add(worker)
   }
 
   const next = (): void => {
     if (turns.stopped) return
     if (hasNoFile) {
-      for (const { asked, done } of waiting.splice(0)) hashInThisThread(asked, (answer) => turns.enter(done, answer))
+      for (const { request, done } of waiting.splice(0))
+        hashInThisThread(request, (response) => turns.enter(done, response))
       return
     }
     for (const worker of workers) {
-      if (worker.asked !== undefined) continue
-      worker.asked = waiting.shift()
+      if (worker.request !== undefined) continue
+      worker.request = waiting.shift()
       time().clearTimeout(worker.idle)
-      if (worker.asked !== undefined) worker.thread.send(worker.asked.asked)
+      if (worker.request !== undefined) worker.thread.send(worker.request.request)
       else
         worker.idle = time()
           .setTimeout(() => end(worker), IDLE_MS)
@@ -75,21 +76,24 @@ export function createPasswordHashes(turns: Turns): PasswordHashes {
     }
   }
 
-  const ask = (asked: HashRequest, done: (answer: unknown) => void): void => {
-    waiting.push({ asked, done })
+  const submit = (request: HashRequest, done: (response: unknown) => void): void => {
+    waiting.push({ request, done })
     next()
   }
   return {
-    hash: (password, cost, done) => ask({ type: 'hash', password, cost }, (answer) => done(String(answer))),
-    matches: (password, hash, done) => ask({ type: 'matches', password, hash }, (answer) => done(answer === true)),
+    hash: (password, cost, done) => submit({ type: 'hash', password, cost }, (response) => done(String(response))),
+    matches: (password, hash, done) =>
+      submit({ type: 'matches', password, hash }, (response) => done(response === true)),
   }
 }
 
 /** Computes a hash in this thread. bcryptjs does it in small parts, so that the server can do other work in between. */
-function hashInThisThread(asked: HashRequest, done: (answer: unknown) => void): void {
+function hashInThisThread(request: HashRequest, done: (response: unknown) => void): void {
   import('bcryptjs')
     .then(async ({ default: bcrypt }) =>
-      asked.type === 'hash' ? bcrypt.hash(asked.password, asked.cost) : bcrypt.compare(asked.password, asked.hash),
+      request.type === 'hash'
+        ? bcrypt.hash(request.password, request.cost)
+        : bcrypt.compare(request.password, request.hash),
     )
     .then(done, () => done(false))
 }

@@ -24,24 +24,24 @@ export function certificateProblem(
 ): string | undefined {
   const { requestClientCert, allowedCommonNames, allowedHostNames, serverHost } = rules
   const hasNames = allowedCommonNames !== undefined || allowedHostNames !== undefined
-  const isDemanded = requestClientCert === true || hasNames || serverHost !== undefined
-  if (!isDemanded && revocations.serials.size === 0) return undefined
+  const isRequired = requestClientCert === true || hasNames || serverHost !== undefined
+  if (!isRequired && revocations.serials.size === 0) return undefined
   if (!('getPeerX509Certificate' in socket)) return 'does not speak TLS'
   const { authorized, authorizationError } = socket as TLSSocket
   const certificate = (socket as TLSSocket).getPeerX509Certificate()
-  if (certificate === undefined) return isDemanded ? 'shows no certificate' : undefined
-  const which = `certificate ${JSON.stringify(commonNameOf(certificate))} (serial ${certificate.serialNumber})`
+  if (certificate === undefined) return isRequired ? 'shows no certificate' : undefined
+  const description = `certificate ${JSON.stringify(commonNameOf(certificate))} (serial ${certificate.serialNumber})`
   // Despite its declared type Error, `authorizationError` is the name of an OpenSSL verification code.
   const code = String(authorizationError)
-  if (!authorized) return `shows ${which}, which ${REASONS[code] ?? `is not valid (${code})`}`
-  if (isRevoked(certificate, revocations)) return `shows ${which}, which was revoked`
+  if (!authorized) return `shows ${description}, which ${REASONS[code] ?? `is not valid (${code})`}`
+  if (isRevoked(certificate, revocations)) return `shows ${description}, which was revoked`
   if (serverHost !== undefined && !isOfServer(certificate, serverHost))
-    return `shows ${which}, which is not that of a server at ${serverHost}`
+    return `shows ${description}, which is not that of a server at ${serverHost}`
   const isAllowed =
     !hasNames ||
     allowedCommonNames?.includes(commonNameOf(certificate)) === true ||
     allowedHostNames?.some((name) => isFor(certificate, name)) === true
-  return isAllowed ? undefined : `shows ${which}, which has none of the allowed names`
+  return isAllowed ? undefined : `shows ${description}, which has none of the allowed names`
 }
 
 /** OID of extendedKeyUsage's serverAuth (RFC 5280 section 4.2.1.12). */

@@ -41,8 +41,8 @@ export function pemOf(part: PemPart, bytes: Uint8Array): string {
   const elements = binary[0] === SEQUENCE ? elementsOf(binary).flatMap((der) => certificatesOf(der) ?? der) : []
   const [first, ...others] = LABELS[part]
   const asPem = (label: string): string => elements.map((der) => encode(label, der)).join('')
-  const right = others.length === 0 ? first : LABELS[part].find((label) => isKey(part, asPem(label)))
-  return elements.length === 0 ? text : asPem(right ?? first)
+  const matching = others.length === 0 ? first : LABELS[part].find((label) => isKey(part, asPem(label)))
+  return elements.length === 0 ? text : asPem(matching ?? first)
 }
 
 /**

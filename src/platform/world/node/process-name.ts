@@ -12,6 +12,6 @@ const MAX_NAME_CHARS = 60
 export function processName(host: string = os.hostname()): string {
   const service = process.env['OTEL_SERVICE_NAME']?.trim() ?? ''
   const where = host.startsWith(service) ? host : `${service} on ${host}`
-  const shown = where.replaceAll(/[\s\p{Cc}]+/gu, ' ').trim()
-  return `${shown.slice(0, MAX_NAME_CHARS)} (pid ${process.pid})`
+  const name = where.replaceAll(/[\s\p{Cc}]+/gu, ' ').trim()
+  return `${name.slice(0, MAX_NAME_CHARS)} (pid ${process.pid})`
 }

@@ -13,11 +13,11 @@ export type ThreadHandlers = {
    * Called last, when the thread exits. `why` is the error it threw, or names its exit code. `hasBegun` is false if the
    * module failed to load or exited before calling `insideThread`.
    */
-  readonly onEnd: (why: Error, hasBegun: boolean) => void
+  readonly onEnd: (cause: Error, hasStarted: boolean) => void
 }
 
 /** The first message that a worker thread sends, once its module has loaded. */
-const BEGUN = 'skein.thread.begun'
+const STARTED = 'skein.thread.begun'
 
 export interface Thread {
   send(message: unknown): void
@@ -58,9 +58,9 @@ export function startThread(module: URL, data: unknown, handlers: ThreadHandlers
     worker.once('exit', stopListening)
   }
   let thrown: Error | undefined
-  let hasBegun = false
+  let hasStarted = false
   worker.on('message', (message: unknown) => {
-    if (message === BEGUN) hasBegun = true
+    if (message === STARTED) hasStarted = true
     else handlers.onMessage(message)
   })
   worker.on('messageerror', (error) => {
@@ -70,7 +70,9 @@ export function startThread(module: URL, data: unknown, handlers: ThreadHandlers
   worker.on('error', (error) => {
     thrown ??= isError(error) ? error : new Error(String(error))
   })
-  worker.on('exit', (code) => handlers.onEnd(thrown ?? new Error(`the thread ended with exit code ${code}`), hasBegun))
+  worker.on('exit', (code) =>
+    handlers.onEnd(thrown ?? new Error(`the thread ended with exit code ${code}`), hasStarted),
+  )
   return {
     send: (message) => worker.postMessage(message, []),
     async end() {
@@ -118,7 +120,7 @@ export function insideThread():
   })
   // In a worker, `process.exit` ends only that thread.
   exitPort.on('message', () => process.exit()).unref()
-  port.postMessage(BEGUN)
+  port.postMessage(STARTED)
   return {
     data,
     send: (message) => port.postMessage(message),

@@ -19,9 +19,9 @@ export function zone(name: string): OffsetAt | undefined {
     format &&
     ((atMs) => {
       const secondMs = Math.floor(atMs / SECOND_MS) * SECOND_MS
-      const shown: Partial<Record<string, number>> = {}
-      for (const { type, value } of format.formatToParts(secondMs)) shown[type] = Number(value)
-      const { year = 0, month = 1, day = 1, hour = 0, minute = 0, second = 0 } = shown
+      const localFields: Partial<Record<string, number>> = {}
+      for (const { type, value } of format.formatToParts(secondMs)) localFields[type] = Number(value)
+      const { year = 0, month = 1, day = 1, hour = 0, minute = 0, second = 0 } = localFields
       return Date.UTC(year, month - 1, day, hour, minute, second) - secondMs
     })
   )

@@ -35,35 +35,35 @@ export function createCredentials(given: TlsOptions, diagnostics: Diagnostics): 
     return { load: (done) => done((loaded ??= make(cleaned(given), given))) }
   }
 
-  let good: { readonly key: string; readonly loaded: Loaded } | undefined
+  let lastGood: { readonly key: string; readonly loaded: Loaded } | undefined
   /** The error from the last load of the TLS files, and whether it was logged. */
-  let trouble: { readonly key: string; readonly error: Error; isLogged: boolean } | undefined
+  let lastProblem: { readonly key: string; readonly error: Error; isLogged: boolean } | undefined
   let waiting: ((result: Loaded | Error) => void)[] = []
 
   const onUnusable = (key: string, error: Error): Loaded | Error => {
-    if (trouble?.key !== key) {
-      trouble = { key, error, isLogged: false }
-    } else if (!trouble.isLogged) {
+    if (lastProblem?.key !== key) {
+      lastProblem = { key, error, isLogged: false }
+    } else if (!lastProblem.isLogged) {
       // Unusable TLS files are logged only if a second load fails too: during a renewal, certificate and key briefly do
       // not match.
-      trouble.isLogged = true
-      diagnostics.log('warn', 'tls-files-not-usable', { reason: error.message, goesOn: good !== undefined })
+      lastProblem.isLogged = true
+      diagnostics.log('warn', 'tls-files-not-usable', { reason: error.message, goesOn: lastGood !== undefined })
     }
-    return good?.loaded ?? error
+    return lastGood?.loaded ?? error
   }
 
   const loadOrKeepLast = (texts: Texts | Error): Loaded | Error => {
     if (texts instanceof Error) return onUnusable(texts.message, texts)
     const key = JSON.stringify(PARTS.map((part) => texts[part]))
-    if (good?.key === key) {
-      trouble = undefined
-      return good.loaded
+    if (lastGood?.key === key) {
+      lastProblem = undefined
+      return lastGood.loaded
     }
-    const loaded = trouble?.key === key ? trouble.error : make(texts, given)
+    const loaded = lastProblem?.key === key ? lastProblem.error : make(texts, given)
     if (loaded instanceof Error) return onUnusable(key, loaded)
-    if (good !== undefined) diagnostics.log('info', 'tls-files-renewed', describe(loaded))
-    good = { key, loaded }
-    trouble = undefined
+    if (lastGood !== undefined) diagnostics.log('info', 'tls-files-renewed', describe(loaded))
+    lastGood = { key, loaded }
+    lastProblem = undefined
     return loaded
   }
 
@@ -161,7 +161,8 @@ function validitiesOf(cert: string | undefined, ca: string | undefined): readonl
   const read = (text = ''): X509Certificate[] => (text.match(CERTIFICATE) ?? []).map((pem) => new X509Certificate(pem))
   const own = read(cert)
   // Only issuers count: a CA bundle may contain expired, unused certificates.
-  const issuers = own.length === 0 ? [] : read(ca).filter((one) => own.some((issued) => issued.checkIssued(one)))
+  const issuers =
+    own.length === 0 ? [] : read(ca).filter((candidate) => own.some((issued) => issued.checkIssued(candidate)))
   return [...firstToExpire('certificate', own), ...firstToExpire('authority', issuers)]
 }
 

@@ -123,8 +123,8 @@ function tracingOver({ trace, context, propagation, ROOT_CONTEXT }: Api): Tracin
     const [, service = '', method = ''] = path.split('/')
     const whole = `${service}/${method}`
     const old = names.hasOld ? { 'rpc.system': 'grpc', 'rpc.service': service } : {}
-    const asked = { 'rpc.system.name': 'grpc', 'rpc.method': names.isWhole ? whole : method }
-    const span = tracer.startSpan(whole, { kind, attributes: { ...old, ...asked, ...more } }, parent)
+    const attributesOfCall = { 'rpc.system.name': 'grpc', 'rpc.method': names.isWhole ? whole : method }
+    const span = tracer.startSpan(whole, { kind, attributes: { ...old, ...attributesOfCall, ...more } }, parent)
     return span.isRecording() ? span : undefined
   }
 

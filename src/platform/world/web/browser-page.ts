@@ -50,11 +50,11 @@ export function requestLock(
 ): () => void {
   const controller = new AbortController()
   const { signal } = controller
-  let hasIt = false
+  let isHeld = false
   let isReleased = false
   const hold = async (): Promise<void> =>
     new Promise((resolve) => {
-      hasIt = true
+      isHeld = true
       held(() => {
         isReleased = true
         resolve()
@@ -62,16 +62,16 @@ export function requestLock(
     })
   // The Web Locks API rejects an abort signal together with `steal`.
   const options = steal ? { steal: true } : { signal }
-  const ask = (): void => {
+  const request = (): void => {
     browser.navigator?.locks?.request(name, options, hold).catch(() => {
       if (isReleased || signal.aborted) return
-      if (hasIt) lost()
-      else setTimeout(() => signal.aborted || ask(), RETRY_MS)
+      if (isHeld) lost()
+      else setTimeout(() => signal.aborted || request(), RETRY_MS)
     })
   }
-  ask()
+  request()
   return () => {
-    if (!hasIt) controller.abort()
+    if (!isHeld) controller.abort()
   }
 }
 
@@ -120,17 +120,17 @@ export async function persist(): Promise<boolean> {
 /** Calls back whenever the page's network may have changed. Returns a function that stops watching. */
 export function watchNetwork(changed: () => void): () => void {
   let hiddenMs: number | undefined
-  const look = (): void => {
+  const check = (): void => {
     // Use the wall clock: the monotonic one may pause while a phone sleeps.
     const isLong = hiddenMs !== undefined && Math.abs(Date.now() - hiddenMs) > SLEEP_MS
     hiddenMs = isVisible() ? undefined : (hiddenMs ?? Date.now())
     if (isLong && isVisible()) changed()
   }
-  look()
+  check()
   return listenAll([
     [browser, 'online', changed],
     [browser, 'offline', changed],
-    [browser.document, 'visibilitychange', look],
+    [browser.document, 'visibilitychange', check],
     ...resumeListeners(changed),
   ])
 }

@@ -26,18 +26,18 @@ export function createPageClock(): World['clock'] & { runLate(): void } {
         cancel()
         callback()
       }
-      const one = { dueMs: webClock.monotonicMs() + delayMs, run }
+      const entry = { dueMs: webClock.monotonicMs() + delayMs, run }
       const timer = webClock.setTimer(delayMs, run)
       const cancel = (): void => {
         timer.cancel()
-        waiting.delete(one)
+        waiting.delete(entry)
       }
-      waiting.add(one)
+      waiting.add(entry)
       return { cancel }
     },
     runLate() {
       const nowMs = webClock.monotonicMs()
-      for (const one of Array.from(waiting)) if (one.dueMs < nowMs && waiting.has(one)) one.run()
+      for (const entry of Array.from(waiting)) if (entry.dueMs < nowMs && waiting.has(entry)) entry.run()
     },
   }
 }

@@ -72,7 +72,7 @@ export async function connectIndexed(name: string, deleted: () => void): Promise
       leave(database)
       if (newVersion === null) deleted()
     })
-    for (const one of waiting.splice(0)) one(database)
+    for (const waiter of waiting.splice(0)) waiter(database)
   }
   const connect = (done: (database: Database | undefined) => void): void => {
     if (present !== undefined) return done(present)
@@ -86,7 +86,7 @@ export async function connectIndexed(name: string, deleted: () => void): Promise
       let tries = 0
       let isUncertain = false
       const failed = (): void => done(isUncertain ? undefined : false)
-      const again = (): void => {
+      const retry = (): void => {
         const pauseMs = BACKOFF_MS[tries++]
         if (pauseMs === undefined || isClosed) failed()
         else setTimeout(() => connect(attempt), pauseMs)
@@ -95,12 +95,12 @@ export async function connectIndexed(name: string, deleted: () => void): Promise
         const transaction = database && begin(database, mode)
         if (database === undefined || transaction === undefined) {
           if (database !== undefined) leave(database)
-          return again()
+          return retry()
         }
-        let isOver = false
+        let isFinished = false
         const end = (then: () => void): void => {
-          if (isOver) return
-          isOver = true
+          if (isFinished) return
+          isFinished = true
           clearTimeout(timer)
           running.delete(lose)
           then()
@@ -108,7 +108,7 @@ export async function connectIndexed(name: string, deleted: () => void): Promise
         const lost = (): void => {
           leave(database)
           isUncertain = true
-          again()
+          retry()
         }
         const lose = (): void => end(lost)
         const timer = setTimeout(lose, TRANSACTION_TIMEOUT_MS)
@@ -144,10 +144,10 @@ function begin(database: Database, mode: 'readonly' | 'readwrite'): Transaction 
 
 function open(name: string, done: (database: Database | undefined) => void): void {
   const { indexedDB } = globalThis as { readonly indexedDB?: { open(name: string): Request<Database> } }
-  let isOver = false
+  let isFinished = false
   const end = (database?: Database): void => {
-    if (isOver) return database?.close()
-    isOver = true
+    if (isFinished) return database?.close()
+    isFinished = true
     clearTimeout(timer)
     return done(database)
   }

@@ -62,7 +62,7 @@ function recordsIn(connection: IndexedConnection, term: Term): IndexedRecords {
         'readonly',
         (records) => {
           const [names, texts] = [records.getAllKeys(), records.getAll()]
-          found = () => new Map(names.result.map((name, place) => [name, texts.result[place] ?? '']))
+          found = () => new Map(names.result.map((name, index) => [name, texts.result[index] ?? '']))
         },
         (isRead) => {
           const wasNeverReached = term.isPending && term.number === 0
@@ -76,7 +76,7 @@ function recordsIn(connection: IndexedConnection, term: Term): IndexedRecords {
     },
     commit(changes, done) {
       if (term.isDeleted) return done(false)
-      let isOver = false
+      let isFinished = false
       return connection.run(
         'readwrite',
         (records, transaction) => {
@@ -85,14 +85,14 @@ function recordsIn(connection: IndexedConnection, term: Term): IndexedRecords {
             const isGone = present.result === undefined && !term.isPending
             const last = Number(present.result ?? 0)
             const isNext = isGone || (term.isPending && last === term.number - 1)
-            isOver = !isNext && last !== term.number
-            if (isOver) return transaction.abort()
+            isFinished = !isNext && last !== term.number
+            if (isFinished) return transaction.abort()
             if (isNext) records.put(String(term.number), TERM)
             return put(records, isGone ? new Map([...term.records, ...changes]) : changes)
           })
         },
         (isStored) => {
-          if (isOver) return term.overtaken()
+          if (isFinished) return term.overtaken()
           if (isStored === true) {
             term.isPending = false
             for (const [name, text] of changes) {

@@ -21,24 +21,24 @@ export function fetchLines({ url, token, body }: LinesRequest, { onLine, onEnd }
   const { signal } = controller
   const read = async (): Promise<number> => {
     const headers = { authorization: `Bearer ${token}`, 'content-type': 'application/json' }
-    const answer = await fetch(url, { method: 'POST', headers, body, signal })
-    const reader = answer.body?.getReader()
+    const response = await fetch(url, { method: 'POST', headers, body, signal })
+    const reader = response.body?.getReader()
     const decoder = new TextDecoder()
-    const parts: string[] = []
+    const chunks: string[] = []
     for (;;) {
       const { done, value } = (await reader?.read()) ?? { done: true, value: undefined }
       const lines = decoder.decode(value, { stream: !done }).split('\n')
       // The last line is incomplete and continues in the next chunk.
       for (const line of lines.slice(0, -1)) {
-        parts.push(line)
-        if (!signal.aborted) onLine(parts.splice(0).join(''))
+        chunks.push(line)
+        if (!signal.aborted) onLine(chunks.splice(0).join(''))
       }
-      parts.push(lines.at(-1) ?? '')
+      chunks.push(lines.at(-1) ?? '')
       if (done) break
     }
-    const rest = parts.join('')
+    const rest = chunks.join('')
     if (rest !== '' && !signal.aborted) onLine(rest)
-    return answer.status
+    return response.status
   }
   read().then(
     (status) => {
