@@ -12,7 +12,7 @@ test('hints at TLS if the port is open and TLS may be the problem', () => {
     ['its TLS certificate is not trusted (SELF_SIGNED_CERT_IN_CHAIN)', true, /Give the CA that signed/],
     ['its TLS certificate is for other names than this address', true, /subjectAltName/],
     ['the client shows no certificate', true, /Present a certificate that the servers accept: --tls-cert/],
-    ['the key is not the one that the certificate was made with', true, /Give --tls-key the key that belongs/],
+    ['the key is not the private key of the certificate', true, /Give --tls-key the key that belongs/],
   ]
   for (const [reason, speaksTls, hint] of cases) {
     const told = tlsHint(reason, speaksTls)

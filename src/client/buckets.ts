@@ -272,7 +272,7 @@ async function check(
 
 async function keep(call: Call, request: VersioningRequest, options: CallOptions | undefined): Promise<BucketVersions> {
   if (!Number.isSafeInteger(request.days) || request.days < 0)
-    throw new SkeinError(failure('invalid-request', `versions are kept for whole days, not ${request.days}`))
+    throw new SkeinError(failure('invalid-request', `days must be a non-negative integer, not ${request.days}`))
   const message = VERSIONING_REQUEST.encode(request)
   const rpc = { path: FILES_PATHS.keep, message, writes: request.act !== 'show', decode: VERSIONING_RESPONSE.decode }
   const { state, days, rules, flaws } = await call(rpc, options)
@@ -422,7 +422,8 @@ export function createBucketCalls(call: Call): BucketCalls {
     accessKeys: {
       async create(options) {
         const [accessKey] = await invoke(FILES_PATHS.createKey, true, { user: options?.user ?? '' }, options)
-        if (accessKey === undefined) throw new SkeinError(failure('protocol-error', 'the answer has no access key'))
+        if (accessKey === undefined)
+          throw new SkeinError(failure('protocol-error', 'the response to creating an access key contains no key'))
         return { ...keyOf(accessKey), secret: accessKey.secret }
       },
       async revoke(id, options) {

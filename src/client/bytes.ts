@@ -58,7 +58,7 @@ export function keysOf(request: {
   const { key, rangeEnd, prefix } = request
   if (prefix !== undefined) {
     if (key !== undefined || rangeEnd !== undefined)
-      throw new SkeinError(failure('invalid-request', 'give either a prefix, or a key and an end, not both'))
+      throw new SkeinError(failure('invalid-request', 'pass either prefix, or key and rangeEnd, not both'))
     return prefixInterval(toBytes('the prefix', prefix))
   }
   return { key: toBytes('the key', key), rangeEnd: rangeEnd === undefined ? EMPTY : toBytes('the end', rangeEnd) }

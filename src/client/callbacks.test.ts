@@ -101,7 +101,7 @@ clusterTest('a session is stored even if its callback throws', async ({ simulati
   const store = sessionStore(Object, client)
   store.set('ann', { cookie: { originalMaxAge: 60_000 } }, thrower(undefined))
   await simulation.sleep(500)
-  assert.match(warnings.at(-1) ?? '', /^callback-failed: the answer to a session has thrown: undefined/)
+  assert.match(warnings.at(-1) ?? '', /^callback-failed: a callback of the session store has thrown: undefined/)
   const found = await new Promise((resolve) => store.get('ann', (_error, session) => resolve(session)))
   assert.deepEqual(found, { cookie: { originalMaxAge: 60_000 } })
 })

@@ -15,7 +15,7 @@ export function checkOptions(options: ClientOptions): void {
     reject('the option auth needs a username and a password, both strings')
   for (const [name, value] of Object.entries<unknown>(metadata)) {
     if (!/^[\w.-]+$/.test(name))
-      reject(`${JSON.stringify(name)} cannot be a name of metadata: use letters, digits, "-", "_" and "."`)
+      reject(`${JSON.stringify(name)} is not a valid metadata name: use letters, digits, "-", "_" and "."`)
     if (typeof value !== 'string' || /\p{Cc}/u.test(value)) reject(`the metadata ${name} must be a string of one line`)
   }
   if (timeoutMs !== undefined && !(timeoutMs > 0)) reject(`timeoutMs must be above 0, not ${timeoutMs}`)

@@ -155,10 +155,10 @@ test('a malformed endpoint is rejected at once, with the correct form', () => {
     ['http://db:2379', /write db:2379 instead of http:\/\/db:2379$/],
     ['etcd://db:2379', /write db:2379 instead of etcd:\/\/db:2379$/],
     ['::1:2379', /write \[::1\]:2379 instead of ::1:2379/],
-    ['a:2379,b:2379', /several addresses in one text/],
-    ['db:99999', /the port 99999, and the highest there is is 65535/],
-    ['', /an address is empty: is there a comma too many/],
-    [undefined as unknown as string, /a text HOST:PORT, not undefined/],
+    ['a:2379,b:2379', /contains several addresses/],
+    ['db:99999', /the port 99999, but the maximum is 65535/],
+    ['', /an address is empty: check for an extra comma/],
+    [undefined as unknown as string, /a HOST:PORT string, not undefined/],
     ['https://db:2379/', /write db:2379 instead .* give `tls`/],
   ]
   for (const [endpoint, message] of cases)

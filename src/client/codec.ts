@@ -49,7 +49,7 @@ const utf8Text: Codec<string> = {
   },
   decode(raw) {
     const decoded = strictText(raw)
-    if (decoded === undefined) throw new TypeError('these bytes are not UTF-8')
+    if (decoded === undefined) throw new TypeError('the bytes are not valid UTF-8')
     return decoded
   },
 }
@@ -77,7 +77,7 @@ function decodeJson(raw: Uint8Array): unknown {
 
 function encodeJson(value: unknown, warn?: Warn): Uint8Array {
   const encoded = JSON.stringify(value) as string | undefined
-  if (encoded === undefined) throw new TypeError(`JSON has no ${typeof value}`)
+  if (encoded === undefined) throw new TypeError(`a value of type ${typeof value} cannot be serialized as JSON`)
   const loss = jsonLossIn(value)
   if (loss !== undefined) {
     assertNotPromise(loss.field === undefined ? 'it' : `its field ${loss.field}`, loss.found)

@@ -143,7 +143,8 @@ export function createMaintenance(host: MaintenanceHost): Maintenance {
       await host.call({ path: FINISH_UPGRADE_PATH, message: EMPTY, writes: true, decode: () => ok({}) }, options)
     },
     async setVoters(count, options) {
-      if (!Number.isSafeInteger(count) || count < 1) refuse('invalid-request', `a cluster cannot have ${count} voters`)
+      if (!Number.isSafeInteger(count) || count < 1)
+        refuse('invalid-request', `the number of voters must be a positive integer, not ${count}`)
       const message = SET_VOTERS_REQUEST.encode({ count })
       await host.call({ path: SET_VOTERS_PATH, message, writes: true, decode: () => ok({}) }, options)
     },

@@ -95,7 +95,8 @@ async function writeBlob(
 ): Promise<Uint8Array> {
   const serverIndex = balancer.pick(new Set()) ?? 0
   const to = connections[serverIndex]
-  if (to === undefined) throw new SkeinError(failure('unreachable', 'there is no server to ask'))
+  if (to === undefined)
+    throw new SkeinError(failure('unreachable', 'cannot upload the blob: the client has no such endpoint'))
   const metadata = await new Promise<Metadata>((resolve, reject) =>
     authorize((result) => (result instanceof Map ? resolve(result) : reject(new SkeinError(result as never)))),
   )

@@ -46,7 +46,7 @@ async function moveLeader(
     // Prefer a reachable server's rejection to `unreachable`.
     if (rejection === undefined || error.code !== 'unreachable') rejection = error
   }
-  throw new SkeinError(rejection ?? failure('no-leader', 'no endpoint answered'))
+  throw new SkeinError(rejection ?? failure('no-leader', 'cannot move the leader: no endpoint responded'))
 }
 
 export function maintenanceHost(calls: Calls): MaintenanceHost {

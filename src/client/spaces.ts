@@ -197,7 +197,7 @@ export interface SpaceCalls {
 }
 
 function rejectKind(kind: unknown): SkeinError {
-  const why = `the kind of a new space is strong or available, not ${JSON.stringify(kind)}`
+  const why = `the kind of a new space must be strong or available, not ${JSON.stringify(kind)}`
   return new SkeinError(
     failure('invalid-request', kind === 'sharded' || kind === 'wide' ? 'use createSharded for a sharded space' : why),
   )
@@ -217,7 +217,7 @@ function splitsOf(options: NewShardedSpaceOptions | undefined): readonly Uint8Ar
 export function createSpaceCalls(call: Call): SpaceCalls['spaces'] {
   const change = async (path: string, message: Uint8Array, options: CallOptions | undefined): Promise<SpaceInfo> => {
     const [space] = infosOf(await call({ path, message, writes: true, decode: SPACES_RESPONSE.decode }, options))
-    if (space === undefined) throw new SkeinError(failure('protocol-error', 'the answer names no space'))
+    if (space === undefined) throw new SkeinError(failure('protocol-error', 'the server’s response contains no space'))
     return space
   }
   const setPermission = async (invoke: AllowRequest, options: CallOptions | undefined): Promise<void> => {
@@ -267,7 +267,7 @@ export function createSpaceCalls(call: Call): SpaceCalls['spaces'] {
     async allow(name, user, permission, options) {
       const number = permissionToNumber(permission)
       if (number > 0) return setPermission({ name, user, right: number }, options)
-      const rule = 'the permission on a space is read, write or readwrite'
+      const rule = 'the permission on a space must be read, write or readwrite'
       throw new SkeinError(failure('invalid-request', `${rule}, not ${JSON.stringify(permission)}`))
     },
     disallow: async (name, user, options) =>

@@ -39,7 +39,7 @@ clusterTest('every kind of method suggests the intended option', async ({ client
     [() => client.get('a', wrong({ timeout: 5 })), /client.get has .* timeoutMs/],
     [
       () => client.get('a', wrong({ colour: 5 })),
-      /client.get has no option "colour"; there are timeoutMs, signal, seri/,
+      /client.get has no option "colour"; the options are timeoutMs, signal, seri/,
     ],
     [() => texts.put('a', 'b', wrong({ prevKv: true })), /view.put has .* previous/],
     [() => texts.update('a', () => 'b', wrong({ retries: 3 })), /view.update has .* attempts/],
@@ -121,5 +121,5 @@ test('suggests a name by meaning, and none if nothing matches', () => {
   const told = meant.map((name) => unknownOption('f', { [name]: 1 }, names)?.split('; ')[1])
   const ttl = 'did you mean ttlSeconds?'
   const [timeout, signal] = ['did you mean timeoutMs?', 'did you mean signal?']
-  assert.deepEqual(told, [ttl, ttl, ttl, ttl, ttl, timeout, signal, 'there are ttlSeconds, timeoutMs, signal'])
+  assert.deepEqual(told, [ttl, ttl, ttl, ttl, ttl, timeout, signal, 'the options are ttlSeconds, timeoutMs, signal'])
 })

@@ -111,7 +111,7 @@ test('what one tab forgets, no other one shows or fetches again', async () => {
   await until(second, "notes.register('ann/secret').value === 'mine' && notes.state.unsent === 0")
   await second.evaluate('notes.forget()')
   await until(first, "notes.register('ann/secret').value === undefined")
-  assert.match(await first.evaluate('notes.state.trouble'), /deleted everything/)
+  assert.match(await first.evaluate('notes.state.trouble'), /deleted the local data/)
   const stored: readonly string[] = await first.evaluate(`new Promise((resolve) => {
     indexedDB.databases().then(async (all) => {
       const opening = indexedDB.open(all[0].name)

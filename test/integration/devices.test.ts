@@ -120,7 +120,7 @@ test('a forbidden write is rejected with a reason, and blocks no other', async (
 test('a device without a valid token gets no data, and reports why', async () => {
   const wanted: readonly [Partial<EdgeOptions>, RegExp][] = [
     [{ token: () => 'nonsense' }, /no token for devices/],
-    [{ token: () => ({ token: 'in an object' }) as never }, /gave no token: its function returned another object/],
+    [{ token: () => ({ token: 'in an object' }) as never }, /gave no token: it returned another object/],
     [{ keep: ['bob/'] }, /may not read everything/],
     [{ url: `http://${cluster.servers[0]?.address}/skein/missing` }, /no space/],
   ]
@@ -132,7 +132,7 @@ test('a device without a valid token gets no data, and reports why', async () =>
   }
   await assert.rejects(space.deviceToken({ person: '', read: ['a'] }), /name of a person/)
   await assert.rejects(space.deviceToken({ person: 'ann' }), /name `read` or `write`/)
-  await assert.rejects(space.deviceToken({ person: 'ann', read: 'news/' as never }), /lists of prefixes/)
+  await assert.rejects(space.deviceToken({ person: 'ann', read: 'news/' as never }), /arrays of prefixes/)
   await assert.rejects(
     space.deviceToken({ person: 'ann', read: ['a'], ttlSeconds: '5' as never }),
     /ttlSeconds must be/,

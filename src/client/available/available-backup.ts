@@ -67,7 +67,9 @@ export function createAvailableBackup(call: Call, all: AvailableWatches['all']):
         // A watch reset is harmless while the backup has not read any value yet.
         if (change === undefined && changes.length === 0) continue
         if (change === undefined)
-          throw new SkeinError(failure('connection-lost', 'the replica being backed up is lost: restart the backup'))
+          throw new SkeinError(
+            failure('connection-lost', 'the connection to the replica being backed up was lost: restart the backup'),
+          )
         const moreBytes = change.values.reduce((sum, { value }) => sum + value.length, change.element.length)
         if (changes.length === RECORD_CHANGES || (changes.length > 0 && sizeBytes + moreBytes > RECORD_BYTES)) {
           yield AVAILABLE_WATCH_RESPONSE.encode({ changes, token: EMPTY, reset: false })
@@ -84,7 +86,9 @@ export function createAvailableBackup(call: Call, all: AvailableWatches['all']):
       const rpc = { path: AVAILABLE_PATHS.write, message, writes: true, decode: AVAILABLE_WRITE_RESPONSE.decode }
       for (let attempt = 1; attempt <= MAX_ATTEMPTS; attempt++)
         if (((await call(rpc, undefined)).lacking ?? []).length === 0) return
-      throw new SkeinError(failure('timed-out', 'the restored values do not reach the replica that answers'))
+      throw new SkeinError(
+        failure('timed-out', 'cannot confirm the restore: the restored values did not reach the replica in time'),
+      )
     },
     async load(record) {
       const { changes } = unwrap(AVAILABLE_WATCH_RESPONSE.decode(record))
@@ -100,7 +104,7 @@ export function createAvailableBackup(call: Call, all: AvailableWatches['all']):
 }
 
 const OUTCOME_UNKNOWN: Failure = {
-  ...failure('outcome-unknown', 'connections were lost, and values of the backup may be in the space twice'),
+  ...failure('outcome-unknown', 'connections were lost during the restore, so some values may have been applied twice'),
   hint: 'When all servers are up, restore the backup under another name and compare. Keep this space if clients have written to it.',
 }
 

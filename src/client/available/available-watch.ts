@@ -20,7 +20,10 @@ const READ_AHEAD_BYTES = 1024 * 1024
 /** The maximum open watches per client and space. Equals a replica's limit across all its clients. */
 const MAX_WATCHES = 10_000
 const TOO_MANY: Failure = {
-  ...failure('too-many-requests', `this client has ${MAX_WATCHES} watches of the space, and can open no more`),
+  ...failure(
+    'too-many-requests',
+    `cannot open a watch: this client has reached the limit of ${MAX_WATCHES} watches of the space`,
+  ),
   hint: 'Watch the prefix of many names instead of each name.',
 }
 /** Timeout for opening a watch's stream, and for the server's first response on it. */
@@ -232,14 +235,17 @@ function selectionOf({ name, prefix }: Pick<AvailableWatchOptions, 'name' | 'pre
   if (name === undefined) return { name: toBytes('the prefix', prefix ?? ''), prefix: true }
   const bytes = toBytes('the name', name)
   if (prefix === undefined && bytes.length > 0) return { name: bytes, prefix: false }
-  const problem = prefix === undefined ? 'the name must not be empty' : 'give either a name or a prefix, not both'
+  const problem =
+    prefix === undefined ? 'the name to watch must not be empty' : 'watch takes a name or a prefix, not both'
   throw new SkeinError(failure('invalid-request', problem))
 }
 
 function tokenOf(after: string | undefined): Uint8Array {
   const bytes = after === undefined ? EMPTY : fromBase64(after)
   if (bytes !== undefined) return bytes
-  throw new SkeinError(failure('invalid-request', 'the token is not a resume token of a watch'))
+  throw new SkeinError(
+    failure('invalid-request', 'the option after is not a resume token of a watch on an available space'),
+  )
 }
 
 function bytesOf({ name, element, values }: WireChange): number {

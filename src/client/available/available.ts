@@ -194,7 +194,7 @@ export function createAvailableSpace(
     async write(operation, options) {
       const replicas = resolveAlias(['replicas', options?.replicas], ['copies', options?.copies]) ?? 1
       if (!Number.isSafeInteger(replicas) || replicas < 1)
-        throw new SkeinError(failure('invalid-request', `replicas is a number of servers, not ${String(replicas)}`))
+        throw new SkeinError(failure('invalid-request', `replicas must be a positive integer, not ${String(replicas)}`))
       const message = AVAILABLE_WRITE.encode({ operations: [operation], copies: replicas, own: own.names() })
       const rpc = { path: AVAILABLE_PATHS.write, message, writes: true, decode: AVAILABLE_WRITE_RESPONSE.decode }
       const written = await call(rpc, options)
@@ -237,7 +237,9 @@ export function createAvailableSpace(
     checkTypes({ ttlSeconds })
     const prefixes = (prefixList: readonly Bytes[]): readonly Uint8Array[] => {
       if (Array.isArray(prefixList)) return prefixList.map((prefix) => encodeWritableName('a prefix', prefix))
-      throw new SkeinError(failure('invalid-request', 'read and write are lists of prefixes, such as ["user/ann/"]'))
+      throw new SkeinError(
+        failure('invalid-request', 'read and write must be arrays of prefixes, such as ["user/ann/"]'),
+      )
     }
     encodeWritableName('the person', person)
     const message = DEVICE_TOKEN_REQUEST.encode({ person, read: prefixes(read), write: prefixes(write), ttlSeconds })
@@ -288,7 +290,7 @@ function stalenessBoundOf(
   const { atMostStaleMs } = options ?? {}
   if (atMostStaleMs === undefined) return { bounded: false, staleMs: 0 }
   if (Number.isSafeInteger(atMostStaleMs) && atMostStaleMs >= 0) return { bounded: true, staleMs: atMostStaleMs }
-  const rule = 'atMostStaleMs is a whole number of milliseconds'
+  const rule = 'atMostStaleMs must be a whole number of milliseconds'
   throw new SkeinError(failure('invalid-request', `${rule}, not ${String(atMostStaleMs)}`))
 }
 
@@ -320,13 +322,15 @@ function counter(invoke: Invoke, valueName: ValueName): AvailableCounter {
     async add(by = 1, options) {
       assertNotPromise('the number', by)
       if (!Number.isSafeInteger(by))
-        throw new SkeinError(failure('invalid-request', `a counter counts whole numbers below 2^53, not ${String(by)}`))
+        throw new SkeinError(
+          failure('invalid-request', `a counter’s amount must be an integer below 2^53, not ${String(by)}`),
+        )
       return invoke.write(operation(valueName, { amount: BigInt(by), ...ttlOf(options) }), options)
     },
     async get(options) {
       const { sum } = await invoke.read(valueName, options)
       if (isExact(sum)) return Number(sum)
-      const why = `the counter ${JSON.stringify(text(valueName.name))} is at ${sum}, and a number is exact only below 2^53`
+      const why = `the counter ${JSON.stringify(text(valueName.name))} is at ${sum}, too large for a number, which is exact only below 2^53`
       throw new SkeinError(failure('invalid-request', why))
     },
     delete: async (options) => invoke.write(operation(valueName, { action: WRITE_ACTION.remove }), options),

@@ -86,7 +86,7 @@ export function createDeviceCalls(
           // Only the offline client knows its resume position, so a pull cannot fail over once it has delivered data.
           if (rejection !== undefined || isEstablished) end(rejection)
           else if (++failures > servers.connections.length)
-            end(failure('unreachable', 'no server of the cluster has answered'))
+            end(failure('unreachable', 'cannot sync the offline client: no server responded'))
         },
       })
       open.add(end)

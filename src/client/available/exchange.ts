@@ -19,7 +19,7 @@ export interface Exchange {
   close(): void
 }
 
-const LOST = failure('connection-lost', 'the stream to the replica broke')
+const LOST = failure('connection-lost', 'the replication stream to the replica was disconnected')
 const TOO_OLD: Failure = {
   ...failure('unimplemented', 'a server is too old to link sites'),
   hint: 'Upgrade all servers of the cluster to Skein 0.5.0 or later.',
@@ -87,7 +87,10 @@ async function openExchange(streamPool: StreamPool, open: Set<(why: Failure) => 
     onLost(rejected) {
       if (rejected !== undefined || markers !== undefined) end(rejected ?? LOST)
       else if (++attempts >= connections.length + (world.clock.monotonicMs() < slowMs ? MAX_NEW_TOKENS + 1 : 0))
-        end(rejection ?? failure('unreachable', 'no server with a replica of the space answers'))
+        end(
+          rejection ??
+            failure('unreachable', 'cannot open a replication stream: no server with a replica of the space responded'),
+        )
     },
   })
   open.add(end)

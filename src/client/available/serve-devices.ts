@@ -96,7 +96,7 @@ function publicError(cause: Pick<Failure, 'code' | 'message' | 'details'> | unde
   const known = cause && STATUS[cause.code]
   const [http, grpc] = known ?? UNAVAILABLE
   const server = `${String(cause?.details?.['endpoint'])}: `
-  const message = known === undefined ? 'the cluster cannot answer now' : (cause?.message ?? '')
+  const message = known === undefined ? 'the cluster is unavailable' : (cause?.message ?? '')
   return { http, grpc, text: jsonString(message.startsWith(server) ? message.slice(server.length) : message) }
 }
 
@@ -138,7 +138,7 @@ export function serveDevices<Request extends DeviceRequest>(
       const type = call === 'push' ? 'DevicePushRequest' : 'DevicePullRequest'
       const message = value === undefined ? undefined : messageFromJson(type, value)
       if (message?.ok !== true)
-        return sendError(outgoing, message?.error ?? failure('invalid-request', 'this is not JSON'))
+        return sendError(outgoing, message?.error ?? failure('invalid-request', 'the request body is not valid JSON'))
       const token = String(incoming.headers['authorization'] ?? '').replace(/^bearer /i, '')
       return call === 'push'
         ? void push(space, token, message.value, outgoing)
@@ -160,7 +160,7 @@ async function sign(
   } catch (error) {
     const [status] = error instanceof SkeinError ? (STATUS[error.code] ?? UNAVAILABLE) : [500]
     // Log why no device token could be issued, but do not leak the error to the offline client.
-    space.devices.warn?.('SKEIN_DEVICES', `a device gets no token: ${messageOf(error)}`)
+    space.devices.warn?.('SKEIN_DEVICES', `cannot sign a token for an offline client: ${messageOf(error)}`)
     return respond(outgoing, status === 503 ? 503 : 500, 'No token can be signed now.')
   }
 }

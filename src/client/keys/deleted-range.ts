@@ -18,7 +18,7 @@ export function checkDeletedRange(range: unknown, bounds: readonly string[]): vo
     reject(`the range must be an object with ${bounds.join(', ')}`)
   const given = Object.entries(range as object).filter(([name]) => !HARMLESS.has(name))
   const unknown = given.find(([name, value]) => value !== undefined && !bounds.includes(name))
-  if (unknown !== undefined) reject(`a range has ${bounds.join(', ')}, but no ${unknown[0]}`)
+  if (unknown !== undefined) reject(`the range has an unknown field ${unknown[0]}; its fields are ${bounds.join(', ')}`)
   if (given.length > 0 && given.every(([, value]) => value === undefined))
     reject(`${given.map(([name]) => name).join(' and ')} of the range must not be undefined`)
 }

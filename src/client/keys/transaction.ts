@@ -174,13 +174,15 @@ export function isOperation(given: unknown): given is Operation<unknown> {
 /** Throws `invalid-request` unless `given` is an array of operations. */
 export function checkOperations(given: readonly Operation<unknown>[]): void {
   if (!Array.isArray(given))
-    throw new SkeinError(failure('invalid-request', 'operations are given as a list: [view.op.put(key, value)]'))
+    throw new SkeinError(
+      failure('invalid-request', 'the operations must be an array, such as [view.op.put(key, value)]'),
+    )
   for (const operation of given) requestOf(operation)
 }
 
 function requestOf(operation: Operation<unknown>): RequestOp {
   if (isOperation(operation)) return operation.request
-  const message = 'a transaction is made of operations, such as view.op.put(key, value), and was given something else'
+  const message = 'a transaction accepts only operations, such as view.op.put(key, value)'
   throw new SkeinError(failure('invalid-request', message))
 }
 

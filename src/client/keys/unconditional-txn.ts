@@ -14,6 +14,9 @@ export async function commitUnconditionally<const Operations extends readonly Op
     .do(...operations)
     .commit(options)
   // A transaction without a condition cannot fail, but its type does not know that.
-  if (!outcome.succeeded) throw new SkeinError(failure('protocol-error', 'a transaction without a condition failed'))
+  if (!outcome.succeeded)
+    throw new SkeinError(
+      failure('protocol-error', 'the server reported a failed compare for a transaction that has none'),
+    )
   return { revision: outcome.revision, results: outcome.results as ResultsOf<Operations> }
 }

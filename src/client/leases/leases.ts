@@ -79,7 +79,7 @@ export function createLeases(
           if (!(error instanceof SkeinError) || error.code !== 'lease-not-found') throw error
         }
         stream.remove(id)
-        lose(failure('lease-not-found', `lease ${id.toString(16)} was revoked here`))
+        lose(failure('lease-not-found', `lease ${id.toString(16)} was revoked by this client`))
       },
     }
   }
@@ -104,7 +104,9 @@ export function createLeases(
     options: Parameters<LeaseCalls['grantLease']>[1],
   ): Promise<Lease> => {
     if (!Number.isSafeInteger(ttlSeconds))
-      throw new SkeinError(failure('invalid-request', `a lease lasts whole seconds, not ${String(ttlSeconds)}`))
+      throw new SkeinError(
+        failure('invalid-request', `the TTL of a lease must be a whole number of seconds, not ${String(ttlSeconds)}`),
+      )
     const message = LEASE_GRANT_REQUEST.encode({
       ttl: BigInt(ttlSeconds),
       id: options?.id ?? 0n,
@@ -132,12 +134,15 @@ export function createLeases(
     async adoptLease(id, options) {
       const notHeld = (): void => {
         if (stream.has(id))
-          throw new SkeinError(failure('invalid-request', `this client holds lease ${id.toString(16)} already`))
+          throw new SkeinError(
+            failure('invalid-request', `cannot adopt lease ${id.toString(16)}: this client already holds it`),
+          )
       }
       notHeld()
       const requestedMs = world.clock.monotonicMs()
       const { header, ttl, grantedTtl } = await timesOf(id, options)
-      if (ttl < 0) throw new SkeinError(failure('lease-not-found', `there is no lease ${id.toString(16)}`))
+      if (ttl < 0)
+        throw new SkeinError(failure('lease-not-found', `lease ${id.toString(16)} does not exist or has expired`))
       notHeld()
       return held({
         id,

@@ -91,7 +91,9 @@ export function createDoubleBarrier(
   parties: number,
 ): DoubleBarrier {
   if (!(Number.isSafeInteger(parties) && parties > 0))
-    throw new SkeinError(failure('invalid-request', `a double barrier has at least one party, not ${String(parties)}`))
+    throw new SkeinError(
+      failure('invalid-request', `the parties of a double barrier must be a positive integer, not ${String(parties)}`),
+    )
   const all = concatBytes([toBytes('the name', name), utf8('/')])
   const waiters = concatBytes([all, utf8('waiters/')])
   const ready = concatBytes([all, utf8('ready')])
@@ -135,7 +137,7 @@ export function createDoubleBarrier(
     const success: readonly RequestOp[] = [{ type: 'put', put: { ...PUT_DEFAULTS, key: ready } }]
     const { succeeded } = await client.txn({ compare: [stillExists(waiter).compare], success, failure: [] }, { signal })
     if (!succeeded)
-      throw new SkeinError(failure('lease-lost', 'the place at the barrier is gone, and its lease with it'))
+      throw new SkeinError(failure('lease-lost', 'the lease expired or was revoked while waiting at the barrier'))
   }
 
   /** Deletes this party's waiter key. The last party also deletes the `ready` key, to reset the barrier. */

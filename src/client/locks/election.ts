@@ -96,7 +96,8 @@ export function createElection(host: CoordinationHost, name: Bytes): Election {
     const put = { ...PUT_DEFAULTS, key: waiter.key, value, lease }
     const request = { compare: [stillExists(waiter).compare], success: [{ type: 'put', put }] as const, failure: [] }
     const { succeeded } = await client.txn(request, options)
-    if (!succeeded) throw new SkeinError(failure('lease-lost', `${text(waiter.key)} does not lead any more`))
+    if (!succeeded)
+      throw new SkeinError(failure('lease-lost', `cannot proclaim: ${text(waiter.key)} is no longer the leader`))
   }
 
   return {
@@ -113,7 +114,7 @@ export function createElection(host: CoordinationHost, name: Bytes): Election {
         // value.
         onTurn: async (waiter, signal) => proclaim(waiter, options.lease?.id ?? 0n, bytes, { signal }),
       })
-      if (held === undefined) throw new SkeinError(failure('internal', 'a waiting candidate was turned away'))
+      if (held === undefined) throw new SkeinError(failure('internal', 'a campaign returned without the leadership'))
       const waiter = { key: held.held.compare.key, token: held.token }
       return {
         ...held,

@@ -80,7 +80,8 @@ export function createHandle(
       waiter.hadUnknownOutcome !== true &&
       !lease.signal.aborted &&
       leasePool.wants(ttlSeconds)
-    if (!controller.signal.aborted) controller.abort(new SkeinError(failure('cancelled', 'it was released')))
+    if (!controller.signal.aborted)
+      controller.abort(new SkeinError(failure('cancelled', 'the lock or leadership was released')))
     let attempts = 0
     // Await the `releaseWith` transaction inside the key cleanup, so that reacquiring the same lock waits for it.
     await keyCleanup.leave(waiter.key, lease, async () => {
@@ -141,5 +142,5 @@ async function commitAndDelete(
 }
 
 function notHeld({ key }: WaiterKey): SkeinError {
-  return new SkeinError(failure('lease-lost', `${text(key)} is not held any more, so nothing was done`))
+  return new SkeinError(failure('lease-lost', `${text(key)} is no longer held, so the operations were not applied`))
 }

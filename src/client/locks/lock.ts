@@ -46,7 +46,8 @@ function acquireRequestOf(
   { name, isShared }: LockName,
 ): Pick<AcquireRequest, 'what' | 'prefix' | 'before' | 'value'> {
   const nameBytes = toBytes('the name', name)
-  if (nameBytes.length === 0 && !isShared) throw new SkeinError(failure('invalid-request', 'a lock needs a name'))
+  if (nameBytes.length === 0 && !isShared)
+    throw new SkeinError(failure('invalid-request', 'the name of a lock must not be empty'))
   // The lock key's value (request time and client name) is only informational, for listing locks.
   const since = String(Math.round(world.clock.wallMs()))
   const value = utf8(world.name === undefined ? since : `${since} ${world.name}`)

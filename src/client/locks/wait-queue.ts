@@ -79,7 +79,10 @@ export async function enter(
         }
       const [found] = responses
       const kv = found?.type === 'range' ? found.range.kvs[0] : undefined
-      if (kv === undefined) throw new SkeinError(failure('protocol-error', 'a key is neither created nor there'))
+      if (kv === undefined)
+        throw new SkeinError(
+          failure('protocol-error', 'cannot join the wait queue: the server neither created nor returned the key'),
+        )
       return { key, token: kv.createRevision, hadUnknownOutcome: true }
     } catch (error) {
       const isUnknown = error instanceof SkeinError && error.code === 'outcome-unknown'
@@ -143,7 +146,9 @@ export async function readRanges(
     options,
   )
   if (!succeeded)
-    throw new SkeinError(failure('lease-lost', 'the key in the wait queue is gone, and its lease with it'))
+    throw new SkeinError(
+      failure('lease-lost', 'the waiter’s key was deleted from the wait queue: its lease expired or was revoked'),
+    )
   const found = responses.flatMap((response) => (response.type === 'range' ? [response.range] : []))
   return { found, revision: header?.revision ?? 0 }
 }

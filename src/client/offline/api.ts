@@ -166,7 +166,7 @@ export function createEdge(
   ): EdgeWrite => {
     if (kind !== 'remove') for (const name of names) rejectLoneSurrogate(name)
     // A write after close would be visible, but never stored or sent.
-    if (isClosed) throw new SkeinError(failure('invalid-request', 'this device was closed'))
+    if (isClosed) throw new SkeinError(failure('invalid-request', 'this offline client was closed'))
     let isPersisted: boolean | undefined
     const waiting: (() => void)[] = []
     const id = client.write({ cell: entryKey, kind, ...what }, (isStored) => {
@@ -179,7 +179,7 @@ export function createEdge(
         return new Promise<void>((resolve, reject) => {
           const settle = (): void => {
             if (isPersisted === true) resolve()
-            else reject(new SkeinError(failure('disk-failed', 'the storage of this device has failed')))
+            else reject(new SkeinError(failure('disk-failed', 'the write could not be saved: local storage failed')))
           }
           if (isPersisted === undefined) waiting.push(settle)
           else settle()
@@ -202,7 +202,7 @@ export function createEdge(
   }
   const named = (name: string): string => {
     if (typeof name === 'string' && name !== '') return name
-    const why = name === '' ? 'must not be empty' : `is a string, not ${typeof name}`
+    const why = name === '' ? 'must not be empty' : `must be a string, not ${typeof name}`
     throw new SkeinError(failure('invalid-request', `the name of a value ${why}`))
   }
 
@@ -232,7 +232,7 @@ export function createEdge(
           assertNotPromise('the number', by)
           if (Number.isSafeInteger(by)) return write(entryKey, 'add', { amount: BigInt(by) }, [name])
           throw new SkeinError(
-            failure('invalid-request', `a counter counts whole numbers below 2^53, not ${String(by)}`),
+            failure('invalid-request', `a counter’s amount must be an integer below 2^53, not ${String(by)}`),
           )
         },
         delete: () => write(entryKey, 'remove', {}),
@@ -272,7 +272,9 @@ export function createEdge(
     async forget({ force = false } = {}) {
       const { unsent } = client
       if (unsent > 0 && !force)
-        throw new SkeinError(failure('invalid-request', `${unsent} writes are not sent yet, and would be lost`))
+        throw new SkeinError(
+          failure('invalid-request', `${unsent} writes are not sent yet and would be lost: pass force to forget them`),
+        )
       return close(true)
     },
     close: async () => close(false),

@@ -38,8 +38,11 @@ test('a throwing subscriber affects neither the write nor other subscribers', as
   await kept
   await settled()
   assert.ok(heard > 0)
-  assert.ok(warnings.includes('callback-failed: a subscriber of this device has thrown: undefined'), String(warnings))
-  assert.ok(warnings.includes('callback-failed: a subscriber of this device has thrown: the page is gone'))
+  assert.ok(
+    warnings.includes('callback-failed: a subscriber of the offline client has thrown: undefined'),
+    String(warnings),
+  )
+  assert.ok(warnings.includes('callback-failed: a subscriber of the offline client has thrown: the page is gone'))
   await edge.close()
 })
 
@@ -53,10 +56,10 @@ test('the token callback is retried after any kind of failure', async () => {
   ]
   const { edge, asked } = await open(() => (answers.shift() ?? (() => 'good'))())
   await settled()
-  assert.match(edge.state.trouble ?? '', /the application gave no token: something that cannot be read/)
+  assert.match(edge.state.trouble ?? '', /the token function gave no token: something that cannot be read/)
   edge.connect()
   await settled()
-  assert.match(edge.state.trouble ?? '', /the application gave no token: its function returned .*, not a string/)
+  assert.match(edge.state.trouble ?? '', /the token function gave no token: it returned .*, not a string/)
   edge.connect()
   await settled()
   assert.deepEqual(asked, ['good'])

@@ -116,7 +116,7 @@ test('a pull closes once with a reason, and refreshes the token only if it may b
     [({ onEnd }) => onEnd(503, 'busy'), '503: busy', 'old'],
     [({ onEnd }) => onEnd(401, 'who?'), '401: who?', 'new'],
     [({ onLine }) => onLine('{"error":{"message":"the token has expired"}}'), 'the token has expired', 'new'],
-    [({ onLine }) => onLine('<html>'), 'the answer is not from a server of Skein', 'new'],
+    [({ onLine }) => onLine('<html>'), 'the response is not from a Skein server', 'new'],
   ]
   for (const [end, why, token] of ends) {
     const scene = begin()
@@ -147,8 +147,8 @@ test('a cancelled call does not call back, and is not sent if its token was pend
 
 test('a batch without a token fails, and says why', () => {
   for (const [why, told] of [
-    [undefined, 'the application gave no token'],
-    ['logged out', 'the application gave no token: logged out'],
+    [undefined, 'the token function gave no token'],
+    ['logged out', 'the token function gave no token: logged out'],
   ]) {
     const { remote, calls } = begin((_isRefused, done) => done(undefined, why))
     const answers: unknown[] = []

@@ -46,7 +46,7 @@ export function createHttpRemote({ url, person, ask, token }: HttpRemoteOptions)
     let isFinished = false
     token(isRefused, (fresh, why = '') => {
       if (isFinished) return undefined
-      if (fresh === undefined) return onEnd(`the application gave no token${why === '' ? '' : `: ${why}`}`)
+      if (fresh === undefined) return onEnd(`the token function gave no token${why === '' ? '' : `: ${why}`}`)
       isRefused = false
       cancel = ask(
         {
@@ -85,7 +85,7 @@ export function createHttpRemote({ url, person, ask, token }: HttpRemoteOptions)
         else {
           // Refresh the auth token after a pull error: it may have expired, or grant less than a new one would.
           isRefused = true
-          end(parsed?.error?.message ?? 'the answer is not from a server of Skein')
+          end(parsed?.error?.message ?? 'the response is not from a Skein server')
         }
       }
       const stop = open('pull', { prefixes: keep.map((prefix) => toBase64(utf8(prefix))), seen }, onMessage, end)

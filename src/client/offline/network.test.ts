@@ -12,7 +12,7 @@ test('a black-holed link is detected after 10 s with a pending write, which is s
   stage.run(9_900)
   assert.deepEqual([stage.device.state.isOnline, stage.sent.length], [true, 1])
   stage.run(200)
-  assert.deepEqual([stage.device.state.isOnline, stage.device.trouble], [false, 'the servers were silent'])
+  assert.deepEqual([stage.device.state.isOnline, stage.device.trouble], [false, 'no message from the servers in time'])
   // The request is aborted, to free one of the browser's few connections.
   assert.equal(stage.counts.ended, 1)
   stage.run(1_000)

@@ -197,12 +197,12 @@ test('names and numbers that would not round-trip are rejected before writing', 
   const half = '😀'.slice(0, 1)
   const wrong: readonly (readonly [act: () => unknown, message: RegExp])[] = [
     [() => edge.register(''), /must not be empty/],
-    [() => edge.counter(7 as unknown as string), /is a string, not number/],
+    [() => edge.counter(7 as unknown as string), /must be a string, not number/],
     [() => edge.set('a').add(''), /must not be empty/],
     [() => edge.register(half).put('a'), /lone surrogate/],
     [() => edge.counter(half).add(), /lone surrogate/],
     [() => edge.set('a').add(half), /lone surrogate/],
-    [() => edge.counter('a').add(0.5), /whole numbers/],
+    [() => edge.counter('a').add(0.5), /must be an integer/],
     [() => edge.counter('a').add(Promise.resolve(1) as unknown as number), /is a promise/],
   ]
   for (const [act, message] of wrong) assert.throws(act, { ...INVALID, message })

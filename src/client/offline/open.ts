@@ -38,7 +38,7 @@ export function validateOfflineOptions({ url, person, keep }: DeviceOptions): vo
     (item) => typeof item === 'string',
   )
   if (areStrings && keep.length > 0) return
-  const why = 'a device needs the strings url and person, and in keep a list of prefixes, such as ["user/ann/"]'
+  const why = 'url and person must be strings, and keep an array of prefixes, such as ["user/ann/"]'
   throw new SkeinError(failure('invalid-request', why))
 }
 
@@ -50,7 +50,7 @@ export async function openOn(platform: Platform, { url, person, keep, token }: D
   const changed = (): void => {
     for (const listener of Array.from(listeners)) notify(listener)
   }
-  const notify = callback(platform.warn, 'a subscriber of this device', (listener: () => void) => listener())
+  const notify = callback(platform.warn, 'a subscriber of the offline client', (listener: () => void) => listener())
   void keptLater?.then(changed)
   return new Promise((resolve, reject) => {
     const opened = (client: SharedOfflineClient | 'other-person' | 'unreadable'): void => {
@@ -79,7 +79,7 @@ function cachedToken(fetchToken: DeviceOptions['token']): Parameters<typeof crea
     const requestToken = async (): Promise<string> => fetchToken()
     requestToken().then(
       (token: unknown) => {
-        if (typeof token !== 'string') return done(undefined, `its function returned ${nameOf(token)}, not a string`)
+        if (typeof token !== 'string') return done(undefined, `it returned ${nameOf(token)}, not a string`)
         last = token
         return done(token)
       },

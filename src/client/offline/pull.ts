@@ -84,7 +84,7 @@ export function createPullStream(
   }
   const silent = (): void => {
     stop?.()
-    ended('the servers were silent')
+    ended('no message from the servers in time')
   }
   const ended = (why: string): void => {
     stop = undefined

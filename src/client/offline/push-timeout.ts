@@ -32,7 +32,7 @@ export function createTimedPush(
       giveUp = () => {
         if (isFinished) return
         stop()
-        end({ type: 'failed', why: 'there was no answer' })
+        end({ type: 'failed', why: 'the push timed out' })
       }
       const timer = clock.setTimer(timeoutMs, () => {
         timeoutMs = Math.min(MAX_PUSH_TIMEOUT_MS, timeoutMs * 2)

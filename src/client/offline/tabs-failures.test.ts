@@ -181,7 +181,7 @@ test('a tab reports unreadable storage and retries, unless it is closing', () =>
     like(second, (isStored) => told.push(isStored))
     if (isClosing) second.device.close(() => told.push('closed'))
     settle(browser, 1_000)
-    assert.match(second.device.trouble ?? '', /does not open the storage/)
+    assert.match(second.device.trouble ?? '', /cannot open this page’s storage/)
     assert.deepEqual([second.device.state.isOnline, told.splice(0)], [false, isClosing ? [false, 'closed'] : []])
     second.isVisible = false
     browser.storage.isUnreadable = false

@@ -163,7 +163,7 @@ test('when one tab clears the store, the others show and send nothing', () => {
   assert.deepEqual([isEnded, browser.records.size], [true, 0])
   for (const tab of [tabs[0], tabs[2]]) {
     assert.deepEqual(tab?.device.visibleEntry(TITLE).values, [])
-    assert.match(tab?.device.trouble ?? '', /another page has deleted everything/)
+    assert.match(tab?.device.trouble ?? '', /another tab has deleted the local data/)
     if (tab !== undefined) like(tab)
   }
   browser.run(20_000)

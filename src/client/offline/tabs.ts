@@ -144,7 +144,7 @@ function broadcastStatus(tabs: Tabs, { term, stored, device: client }: Leadershi
 function unreadable(tabs: Tabs, now: Leadership): void {
   tabs.leadership = undefined
   endLeadership(now)
-  const trouble = 'the browser does not open the storage of this page. Reload the page if this persists'
+  const trouble = 'the browser cannot open this page’s storage. Reload the page if this persists'
   Object.assign(tabs.status, { isOnline: false, trouble })
   tabs.context.clock.setTimer(LEADER_CHECK_INTERVAL_MS, () => requestLeaderLock(tabs))
   // A closing tab cannot wait for local storage to open, so its pending writes fail.
@@ -212,7 +212,7 @@ function onStoreCleared(tabs: Tabs): void {
   tabs.leadership = undefined
   Object.assign(tabs.status, {
     isOnline: false,
-    trouble: 'another page has deleted everything that this device keeps',
+    trouble: 'another tab has deleted the local data',
   })
   follow(tabs, new Map())
   tabs.options.changed()

@@ -175,7 +175,7 @@ async function changeAll(
     if (results !== undefined) return withResults(done, operations, results)
     await pause(attempt)
   }
-  const message = `others changed ${text(view.when('').exists().compare.key)} before each of ${ATTEMPTS} attempts`
+  const message = `cannot update ${text(view.when('').exists().compare.key)}: another client changed it during each of ${ATTEMPTS} attempts`
   throw new SkeinError(failure('contended', message))
 }
 

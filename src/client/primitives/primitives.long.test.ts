@@ -100,7 +100,7 @@ clusterTest(
     assert.deepEqual([await from('name'), await from('address')], [10, 5])
     assert.throws(
       () => client.rateLimiter('x', { limit: 1, windowMs: 1, by: 'ip' as 'name' }),
-      /by name or address, not "ip"/,
+      /"name" or "address", not "ip"/,
     )
   },
 )

@@ -62,13 +62,20 @@ export function createRateLimiter(
   checkTypes(rate)
   const { limit, windowMs, kind = 'sliding', by = 'name' } = rate
   if (!KINDS.includes(kind))
-    throw new SkeinError(failure('invalid-request', `a rate limit is ${KINDS.join(', ')}, not ${kind}`))
+    throw new SkeinError(
+      failure('invalid-request', `the kind of a rate limit must be one of ${KINDS.join(', ')}, not ${kind}`),
+    )
   if (!(Number.isSafeInteger(limit) && limit > 0 && windowMs > 0 && windowMs < 1e12))
     throw new SkeinError(
-      failure('invalid-request', `a rate limit has a whole limit and a windowMs above 0, not ${limit} and ${windowMs}`),
+      failure(
+        'invalid-request',
+        `a rate limit needs an integer limit and a windowMs above 0, not ${limit} and ${windowMs}`,
+      ),
     )
   if (by !== 'name' && by !== 'address')
-    throw new SkeinError(failure('invalid-request', `a rate limit is by name or address, not ${JSON.stringify(by)}`))
+    throw new SkeinError(
+      failure('invalid-request', `the option by must be "name" or "address", not ${JSON.stringify(by)}`),
+    )
   const nameBytes = toBytes('the name', name)
   const label = text(nameBytes)
   const callerOf = (subject: string): string => (by === 'address' ? networkOf(subject) : subject)
@@ -94,7 +101,7 @@ export function createRateLimiter(
       throw new SkeinError(
         failure(
           'invalid-request',
-          `cost is from 1 to the limit of ${limit}, not ${typeof cost === 'object' ? JSON.stringify(cost) : String(cost)}`,
+          `cost must be from 1 to the limit of ${limit}, not ${typeof cost === 'object' ? JSON.stringify(cost) : String(cost)}`,
         ),
       )
     encodeWritableName('the subject', subject)

@@ -106,7 +106,7 @@ export function sessionStore<Store extends object>(
     await sessions.touch(id, ttl, known && { known })
   }
 
-  const notify = callback(merged(client).warn, 'the answer to a session', (done: () => void) => done())
+  const notify = callback(merged(client).warn, 'a callback of the session store', (done: () => void) => done())
   const toCallback = <T>(call: Promise<T>, done: NodeCallback<T> | undefined): void => {
     void call.then(
       (value) => notify(() => done?.(undefined, value)),

@@ -279,7 +279,8 @@ function afterSlowness(call: RunningCall, serverIndex: number): undefined {
   const attempt = running.get(serverIndex)
   if (attempt === undefined || attempt.isSuspect || call.heldRejection !== undefined || isOnlyServer(call, serverIndex))
     return
-  if (attempt.withdraw() && request.writes) writeTracker.mayHaveEffect(failure('outcome-unknown', 'it was withdrawn'))
+  if (attempt.withdraw() && request.writes)
+    writeTracker.mayHaveEffect(failure('outcome-unknown', 'the write was abandoned after it was sent'))
   writeTracker.ended(serverIndex)
   settle(call, serverIndex, 'failed')
   if (tried.size >= dependencies.connections.length) tried.clear()
@@ -402,7 +403,7 @@ function fail({ request: { signal }, writeTracker }: RunningCall, error: Failure
 function finalError(last: Failure, { open, isRepeatable }: WriteTracker): Failure {
   if (open === undefined || last.code === 'outcome-unknown') return last
   if (last.code === 'part-moved' && isRepeatable) return last
-  return failure('outcome-unknown', `${open.message}; asked again: ${last.message}`, open.details)
+  return failure('outcome-unknown', `${open.message}; the retry failed: ${last.message}`, open.details)
 }
 
 export function endOf(connection: ServerConnection, { writes }: CallRequest, ended: CallResult): AttemptResult {

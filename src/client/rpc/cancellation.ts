@@ -5,7 +5,7 @@ import { failure, SkeinError, type Failure } from '../../platform/base/index.ts'
 export const CLOSED: Failure = {
   ...failure('connection-lost', 'the client is closed'),
   retryable: false,
-  hint: 'Use a client that is open.',
+  hint: 'Create a new client with Skein.connect.',
 }
 
 /** The error for an aborted operation that had no effect. Its `cause` is the signal's reason. */

@@ -107,7 +107,7 @@ function rejectionError(
   const { httpStatus } = status
   if (httpStatus !== undefined) {
     const hint = 'Check the proxy or load balancer at this address, and the servers behind it.'
-    return { ...failure(code, `${message}: this is not an answer of an etcd server`, { ...details, httpStatus }), hint }
+    return { ...failure(code, `${message}: the response is not from Skein or etcd`, { ...details, httpStatus }), hint }
   }
   const detail = status.metadata?.get('skein-detail')
   const reported = failure(code, detail === undefined ? message : `${message}: ${decodeGrpcMessage(detail)}`, details)

@@ -63,7 +63,7 @@ const HINT =
 
 /** The error for an operation (`what`) whose cluster id has changed. */
 export function otherCluster(what: string, expected: bigint, found: bigint): Failure {
-  const text = `${what} began in cluster ${expected.toString(16)}, and cluster ${found.toString(16)} answers now`
+  const text = `${what} began in cluster ${expected.toString(16)}, but the endpoint now belongs to cluster ${found.toString(16)}`
   return { ...failure('wrong-cluster', text, { expected, found }), hint: HINT }
 }
 

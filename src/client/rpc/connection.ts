@@ -194,7 +194,7 @@ function call(endpoint: Endpoint, request: UnaryRequest, done: (ended: CallResul
   }
   if (endpoint.state.type === 'closed') fail(failure('connection-lost', 'the client is closed'))
   else if (endpoint.waiting.length >= MAX_WAITING)
-    fail(failure('too-many-requests', `${MAX_WAITING} calls wait for ${address}`))
+    fail(failure('too-many-requests', `too many calls are queued for ${address}: the limit is ${MAX_WAITING}`))
   else if (endpoint.state.type !== 'ready' || endpoint.waiting.length > 0 || !start(endpoint.state.transport)) wait()
   return withdraw
 }

@@ -141,7 +141,7 @@ function onRejected(endpoint: Endpoint, transport: Transport): void {
   endpoint.state = { type: 'idle' }
   transport.retire()
   if (++endpoint.consecutiveRejections > MAX_REJECTED_CONNECTIONS)
-    giveUp(endpoint, failure('connection-lost', `${endpoint.address} ends each connection`))
+    giveUp(endpoint, failure('connection-lost', `${endpoint.address} closes every connection before it serves a call`))
   else if (endpoint.waiting.length > 0) dial(endpoint)
 }
 

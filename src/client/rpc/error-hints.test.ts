@@ -30,7 +30,7 @@ const CASES: readonly [what: string, call: (client: Client) => Promise<unknown>,
     'a key that a transaction writes twice',
     async (client) => client.txn({ compare: [], success: [put, put], failure: [] }),
     /duplicate key/,
-    /write each key once/,
+    /Write each key at most once/,
   ],
   [
     'too many operations',

@@ -11,7 +11,7 @@ const AUTH_HINTS: readonly (readonly [said: RegExp, way: string])[] = [
 
 const HINTS: readonly (readonly [said: RegExp, way: string])[] = [
   [/key is not provided/, 'Give a key of at least one byte; all keys are those with an empty prefix.'],
-  [/duplicate key given in txn/, 'Let a transaction write each key once; a range that it deletes counts as well.'],
+  [/duplicate key given in txn/, 'Write each key at most once per transaction; a deleted range counts as a write.'],
   [
     /too many operations in txn/,
     'Split the transaction: a branch has at most 128 operations unless the servers say otherwise.',
@@ -23,9 +23,9 @@ const HINTS: readonly (readonly [said: RegExp, way: string])[] = [
     'Put the key with a value and a lease first: `ignoreValue` and `ignoreLease` keep what is there.',
   ],
   [/too large lease TTL/, 'Ask for at most 9,000,000,000 seconds.'],
-  [/the key has \d+ bytes/, 'Give it a shorter name, and keep what is long in the value.'],
-  [/the watched names have \d+ bytes/, 'Watch a shorter prefix: no value has a name that is so long.'],
-  [/user name not found/, 'See which users there are: skein user list.'],
+  [/the key has \d+ bytes/, 'Use a shorter key, and put the long data in the value.'],
+  [/the watched names have \d+ bytes/, 'Watch a shorter prefix: this one exceeds the limit for names.'],
+  [/user name not found/, 'List the users: skein user list.'],
   [/has no permission on the space/, 'See who may use it: skein space users.'],
   [/is no name of a space/, 'Choose a name like `orders` or `orders-2`.'],
 ]

@@ -41,7 +41,7 @@ export function handshake(
   { address, timeoutMs, metadata, onSilent }: HandshakeOptions,
   done: (result: HandshakeResult) => void,
 ): boolean {
-  const timeoutResult = unreachable(`${address} accepts connections and does not answer`, notFound(address, metadata))
+  const timeoutResult = unreachable(`${address} accepts connections but does not answer`, notFound(address, metadata))
   const send = (path: string, onResponse: (ended: CallResult) => void): boolean => {
     const timer = world.clock.setTimer(timeoutMs, () => {
       cancel?.()
@@ -91,7 +91,7 @@ export function handshake(
 export function notFound(address: Address, metadata: Metadata): GrpcStatus | undefined {
   const space = metadata.get(SPACE_METADATA)
   if (space === undefined) return undefined
-  const message = `${address} has found no server in time that has a replica of the space ${space}`
+  const message = `${address} timed out looking for a replica of the space ${space}`
   return { code: GRPC_STATUS.unavailable, message, metadata: new Map([['skein-code', 'no-leader']]) }
 }
 

@@ -186,7 +186,8 @@ function onResponse({ stream, leases, unanswered, ignored }: KeepAliveState, res
   const answering = header?.clusterId ?? 0n
   if (isOtherCluster(lease.clusterId, answering))
     return lose(leases, lease, otherCluster(`lease ${id.toString(16)}`, lease.clusterId, answering))
-  if (ttlSeconds <= 0) return lose(leases, lease, failure('lease-not-found', `lease ${id.toString(16)} is gone`))
+  if (ttlSeconds <= 0)
+    return lose(leases, lease, failure('lease-not-found', `lease ${id.toString(16)} has expired or was revoked`))
   lease.ttlMs = ttlSeconds * 1_000
   lease.validUntilMs = requestedMs + lease.ttlMs
   lease.dueMs = requestedMs + lease.ttlMs * RENEWAL_FRACTION

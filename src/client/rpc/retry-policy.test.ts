@@ -282,7 +282,7 @@ describe('retry policy', () => {
       b: { who: SKEIN, answers: [skeinSays('invalid-request')] },
     })
     assert.equal(result, 'outcome-unknown')
-    assert.match(message, /gone; asked again: .*invalid-request/)
+    assert.match(message, /gone; the retry failed: .*invalid-request/)
   })
 
   test('a lost write is retried until the deadline, even with all servers down', async () => {
@@ -318,7 +318,7 @@ describe('retry policy', () => {
     assert.equal(refused.result, 'invalid-request')
     const open = await asked(true, { a: { who: SKEIN, answers: [ok], tookMs: 4_000 }, b })
     assert.equal(open.result, 'outcome-unknown')
-    assert.match(open.message, /a has not answered yet; asked again: .*invalid-request/)
+    assert.match(open.message, /a has not answered yet; the retry failed: .*invalid-request/)
     assert.ok(open.tookMs < 2_000, `${open.tookMs} ms`)
   })
 

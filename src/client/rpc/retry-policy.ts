@@ -59,7 +59,7 @@ export function createInvoker(world: World, dependencies: InvokerDependencies): 
   /** Fetches an auth token, within the call's deadline and signal. */
   const fetched = ({ deadlineMs, signal }: CallRequest): Promise<Metadata> =>
     new Promise((resolve, reject) => {
-      const timeoutError = failure('unreachable', 'no server accepted the user and the password in time')
+      const timeoutError = failure('unreachable', 'authentication timed out: no server responded')
       const leftMs = Math.max(0, deadlineMs - world.clock.monotonicMs())
       const timer = world.clock.setTimer(leftMs, () => reject(new SkeinError(timeoutError)))
       const unsubscribe = signals.on(signal, () => reject(cancelled('the call', signal)))

@@ -218,7 +218,7 @@ function flush(open: TransportState): void {
     const { http2, connection, address } = open
     if (http2.failed === undefined && (!open.isClosing || http2.openCalls > 0)) return
     connection.close()
-    end(open, http2.failed ?? failure('connection-lost', `${address} takes no more calls on this connection`))
+    end(open, http2.failed ?? failure('connection-lost', `${address} accepts no more calls on this connection`))
   })
 }
 

@@ -257,7 +257,7 @@ function closeIfUnused({ all, stream }: SharedStream): void {
 function rejectionOf(address: string, response: WatchResponse, next: number): Failure {
   const { compactRevision, cancelReason, created, header } = response
   if (compactRevision !== 0) {
-    const text = `revision ${next} was to be watched next, and the store is compacted at ${compactRevision}`
+    const text = `cannot watch from revision ${next}: the store is compacted at ${compactRevision}`
     return failure('compacted', text, { compactRevision })
   }
   const move = redirectFromCancelReason(cancelReason)

@@ -92,6 +92,6 @@ export function readToken(token: string): readonly ShardPosition[] {
 }
 
 const TOKEN_MISMATCH: Failure = {
-  ...failure('wrong-cluster', 'the token is of other keys, of an earlier space, or of another cluster'),
+  ...failure('wrong-cluster', 'the resume token belongs to another key range, a deleted space or another cluster'),
   hint: 'Read the keys again, and watch from there without a token.',
 }

@@ -40,7 +40,7 @@ function createNaming(prefixes: readonly Bytes[]): Naming {
     },
     intervalOf({ prefix: inner, from, to }) {
       if (inner !== undefined && (from !== undefined || to !== undefined))
-        throw new SkeinError(failure('invalid-request', 'a range is a prefix, or from and to, not both'))
+        throw new SkeinError(failure('invalid-request', 'a range takes either prefix, or from and to, not both'))
       if (inner !== undefined) return prefixInterval(under('the prefix', inner))
       const all = prefixInterval(prefix)
       return {

@@ -101,7 +101,12 @@ export function createPartitionView<T>(
         }
         if (attempt >= attempts) {
           const name = JSON.stringify(typeof key === 'string' ? key : Array.from(key))
-          throw new SkeinError(failure('contended', `others changed ${name} before each of ${attempts} attempts`))
+          throw new SkeinError(
+            failure(
+              'contended',
+              `cannot update ${name}: another client changed it during each of ${attempts} attempts`,
+            ),
+          )
         }
         const [found] = outcome.results
         current = found

@@ -181,7 +181,10 @@ describe('multiplexed watch streams', () => {
       streams[0]?.end()
       await settle()
       for (const old of [idle, fromRead, fromFirst])
-        await assert.rejects(next(old), { code: 'wrong-cluster', message: /began in cluster 1, and cluster 2 answers/ })
+        await assert.rejects(next(old), {
+          code: 'wrong-cluster',
+          message: /began in cluster 1, but the endpoint now belongs to cluster 2/,
+        })
       // A read before the change of clusters counts as well.
       await assert.rejects(next(watch('r', 11)), { code: 'wrong-cluster' })
       const anew = watch('f', 1)

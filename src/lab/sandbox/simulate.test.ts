@@ -208,7 +208,10 @@ test('an unknown option is rejected with a suggestion', async () => {
   )
   const acts: readonly [(world: Scene) => void, RegExp][] = [
     [(world) => world.partition('a', 'b', { oneway: true } as object), /no option "oneway"; did you mean oneWay\?/],
-    [(world) => world.process('a').crash({ loud: true } as object), /no option "loud"; there are silent, keepWrites/],
+    [
+      (world) => world.process('a').crash({ loud: true } as object),
+      /no option "loud"; the options are silent, keepWrites/,
+    ],
   ]
   for (const [act, why] of acts) await assert.rejects(lab.simulate(act), failsWith('throws', why))
 })

@@ -122,7 +122,7 @@ function listen(
   }
   const port = where.port === 0 ? station.nextPort++ : where.port
   if (station.listeners.has(port)) {
-    const why = `cannot listen on ${address}: another process already does`
+    const why = `cannot listen on ${address}: the address is already in use`
     soon(network, station, 'accepted', done, err(failure('address-in-use', why, { address })))
     return
   }

@@ -181,7 +181,7 @@ export class SimSocket implements Connection {
     const { other, link } = this
     if (other === undefined || link.blocked) return
     link.carry(0, () => {
-      if (other.host.alive) other.lose('the other side reset it')
+      if (other.host.alive) other.lose('connection reset by peer')
     })
   }
 

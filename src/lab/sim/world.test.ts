@@ -82,7 +82,7 @@ test('a crash resets the peers’ connections', () => {
   const { near, far } = join(simulation, a, b)
   b.crash({ silent: false })
   simulation.run({ untilMs: 2000 })
-  assert.match(near.closed ?? '', /the other side reset it/)
+  assert.match(near.closed ?? '', /connection reset by peer/)
   assert.equal(far.closed, undefined, 'the dead hear nothing')
 })
 

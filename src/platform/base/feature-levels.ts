@@ -149,7 +149,7 @@ export function needsUpgrade(level: number, servers: readonly OldServer[]): Fail
   const unreported = staying.filter((server) => server.level === undefined).map(({ name }) => name)
   const remedies = [
     ...(old.length > 0 ? [`install ${firstVersionWith(level)} or newer on ${list(old)}`] : []),
-    ...(unreported.length > 0 ? [`start or remove ${list(unreported)}, which has not said what it knows`] : []),
+    ...(unreported.length > 0 ? [`start or remove ${list(unreported)}, which has not reported its feature level`] : []),
     ...leaving.map(
       ({ name, id }) =>
         `wait until ${name} (${id}) has left, which was replaced; if its disk is gone: skein member remove ${id} --disk-lost`,

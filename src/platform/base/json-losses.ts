@@ -65,7 +65,5 @@ export function assertNotPromise(what: string, value: unknown): void {
   if (!isAwaitable(value)) return
   // Avoid an unhandled rejection; the caller gets an error anyway.
   handleRejection(value)
-  throw new SkeinError(
-    failure('invalid-request', `${what} is a promise, whose result is not known yet: await it first`),
-  )
+  throw new SkeinError(failure('invalid-request', `${what} is a promise: await it first`))
 }

@@ -36,7 +36,7 @@ export function unknownOption(functionName: string, options: unknown, names: rea
   if (unknown === undefined) return undefined
   const current = names.filter((name) => !DEPRECATED.has(name))
   const suggestion = suggestOption(unknown, current)
-  const hint = suggestion === undefined ? `there are ${current.join(', ')}` : `did you mean ${suggestion}?`
+  const hint = suggestion === undefined ? `the options are ${current.join(', ')}` : `did you mean ${suggestion}?`
   return `${functionName} has no option ${JSON.stringify(unknown)}; ${hint}`
 }
 

@@ -15,16 +15,16 @@ export function parseAddress(address: Address): HostPort | undefined {
 /** Returns an error message with a suggested fix for an invalid address, or undefined. */
 export function addressProblem(address: unknown): string | undefined {
   if (typeof address !== 'string')
-    return `an address is a text HOST:PORT, not ${address === null ? 'null' : typeof address}`
-  if (address === '') return 'an address is empty: is there a comma too many?'
+    return `an address must be a HOST:PORT string, not ${address === null ? 'null' : typeof address}`
+  if (address === '') return 'an address is empty: check for an extra comma'
   const quoted = JSON.stringify(address)
-  if (address !== address.trim()) return `the address ${quoted} has a space before or behind it: leave it out`
-  if (address.includes(',')) return `${quoted} is several addresses in one text: give a list, each as a text of its own`
+  if (address !== address.trim()) return `the address ${quoted} has leading or trailing whitespace: remove it`
+  if (address.includes(',')) return `${quoted} contains several addresses: pass an array with one string for each`
   const [, ipv6Host, port] = /^([\da-f]*:[\da-f:.]*):(\d+)$/i.exec(address) ?? []
   if (ipv6Host !== undefined) return `an IPv6 address needs brackets: write [${ipv6Host}]:${port} instead of ${address}`
   if (parseAddress(address) !== undefined) return undefined
   const portText = /:(\d+)$/.exec(address)?.[1]
-  if (Number(portText) > 65_535) return `${quoted} has the port ${portText}, and the highest there is is 65535`
+  if (Number(portText) > 65_535) return `${quoted} has the port ${portText}, but the maximum is 65535`
   return `${quoted} is not an endpoint; write HOST:PORT, for instance 127.0.0.1:7701`
 }
 

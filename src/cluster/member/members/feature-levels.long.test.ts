@@ -198,7 +198,7 @@ upgradedTest('a feature waits a bounded time for members that have not connected
   third.crash({ silent: false })
   await it.until('two are there', () => first.running !== undefined && second.running !== undefined)
   const began = it.simulation.nowMs
-  assert.match(await need(it, first), /^unimplemented: .*start or remove S3, which has not said what it knows$/)
+  assert.match(await need(it, first), /^unimplemented: .*start or remove S3, which has not reported its feature level$/)
   assert.ok(it.simulation.nowMs - began < 7_000, `after ${it.simulation.nowMs - began} ms`)
   const answer = need(it, second)
   await it.simulation.sleep(1_000)

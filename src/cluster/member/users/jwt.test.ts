@@ -68,8 +68,8 @@ test('unsuitable keys are rejected with the reason', () => {
     return opened.ok ? 'ok' : opened.error.message
   }
   assert.equal(why('HS512', SECRET), 'ok')
-  assert.match(why('none'), /there is no signature method "none"/)
-  assert.match(why('RS256'), /a private or a public key is needed/)
+  assert.match(why('none'), /unknown signature method "none"/)
+  assert.match(why('RS256'), /signatures need a private or public key/)
   assert.match(why('RS256', SECRET), /the private key cannot be read/)
 })
 

@@ -26,7 +26,7 @@ export function opensslCipher(name: string): string | undefined {
 export function cipherList(names: readonly string[]): string {
   const own = names.map((name) => {
     const cipher = opensslCipher(name)
-    if (cipher === undefined) throw new Error(`there is no cipher suite ${JSON.stringify(name)} of TLS 1.2`)
+    if (cipher === undefined) throw new Error(`unknown TLS 1.2 cipher suite ${JSON.stringify(name)}`)
     return cipher
   })
   return [...OF_TLS_13, ...own].join(':')

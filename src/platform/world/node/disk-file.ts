@@ -44,7 +44,7 @@ export function writeAll(fd: number, offset: number, parts: readonly Uint8Array[
 
   function advance(error: NodeJS.ErrnoException | null, written: number): void {
     if (error || written === 0) {
-      settled(error ?? Object.assign(new Error('the system took no byte of it'), { code: 'EIO' }))
+      settled(error ?? Object.assign(new Error('write returned 0 bytes'), { code: 'EIO' }))
       return
     }
     position += written

@@ -49,10 +49,10 @@ export function listenFailure(address: string, error: unknown): Failure {
   const details = { address, errno }
   switch (errno) {
     case 'EADDRINUSE':
-      return failure('address-in-use', `cannot listen on ${address}: another process already does`, details)
+      return failure('address-in-use', `cannot listen on ${address}: the address is already in use`, details)
     case 'EACCES':
     case 'EPERM':
-      return failure('permission-denied', `cannot listen on ${address}: the operating system refuses it`, details)
+      return failure('permission-denied', `cannot listen on ${address}: permission denied`, details)
     case 'EADDRNOTAVAIL':
     case 'ENOTFOUND':
     case 'EAI_AGAIN':
@@ -100,6 +100,6 @@ export function dialFailure(address: string, error: unknown): Failure {
 export function connectionFailure(address: string, error: unknown): Failure {
   const errno = errnoOf(error)
   const why =
-    errno === 'ECONNRESET' || errno === 'EPIPE' ? 'the other side reset it' : (tlsProblem(error) ?? messageOf(error))
+    errno === 'ECONNRESET' || errno === 'EPIPE' ? 'connection reset by peer' : (tlsProblem(error) ?? messageOf(error))
   return withTlsHint(failure('connection-lost', `connection with ${address} ended: ${why}`, { address, errno }))
 }

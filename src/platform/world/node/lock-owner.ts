@@ -45,6 +45,6 @@ export function usedByContainer(path: string, owner: Owner | undefined): Failure
       path,
       ...(owner !== undefined && owner.host !== '' && { host: owner.host }),
     }),
-    hint: 'Wait until that one has exited, or stop it. Each server needs a directory of its own.',
+    hint: 'Stop that server, or wait until it exits. Each server needs its own data directory.',
   }
 }

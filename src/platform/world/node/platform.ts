@@ -14,7 +14,7 @@ export function platformProblem(
   version: string = process.versions.node,
 ): Failure | undefined {
   if (system === 'win32') {
-    const why = 'Node.js cannot sync a directory there, so a power failure could take new files away'
+    const why = 'Node.js cannot sync a directory there, so a power failure could lose new files'
     return {
       ...failure('unsupported-platform', `a server cannot run on Windows: ${why}`),
       hint: 'Run it under WSL2 or in a Linux container. Applications on Windows can connect to it.',

@@ -46,7 +46,7 @@ export async function freePortRange(count: number): Promise<number> {
     const free = await Promise.all(Array.from({ length: count }, (_, i) => isFree(first + 1 + i)))
     if (free.every(Boolean)) return first + 1
   }
-  throw new Error(`there are no ${count} free ports in a row`)
+  throw new Error(`cannot find ${count} consecutive free ports`)
 }
 
 /** Reserves a block of ports until this process exits, and resolves with its first port. */

@@ -11,7 +11,7 @@ const { RSA_PKCS1_PADDING, RSA_PKCS1_PSS_PADDING, RSA_PSS_SALTLEN_AUTO, RSA_PSS_
 export function openSigner({ method, privateKey, publicKey }: SignatureKeys): Result<Signer> {
   const [, family, bits] = /^(HS|RS|PS|ES)(256|384|512)$/.exec(method) ?? []
   if (family === undefined)
-    return invalid(`there is no signature method ${JSON.stringify(method)}: give one like RS256, PS256, ES256 or HS256`)
+    return invalid(`unknown signature method ${JSON.stringify(method)}: use one such as RS256, PS256, ES256 or HS256`)
   const hash = `sha${bits}`
   if (family === 'HS') return privateKey === undefined ? NO_KEY : ok(openSecret(hash, privateKey))
   const signingKey = privateKey === undefined ? undefined : read(() => createPrivateKey(pemOf('key', privateKey)))
@@ -20,7 +20,8 @@ export function openSigner({ method, privateKey, publicKey }: SignatureKeys): Re
   if (given?.ok === false) return invalid(`the public key cannot be read: ${given.error.message}`)
   const verifyingKey = given?.value ?? (signingKey && createPublicKey(signingKey.value))
   if (verifyingKey === undefined) return NO_KEY
-  if (!isOfMethod(verifyingKey, method)) return invalid(`the key is not one for ${method}`)
+  if (!isOfMethod(verifyingKey, method))
+    return invalid(`the type of the key does not match the signature method ${method}`)
   if (signingKey !== undefined && !isPair(signingKey.value, verifyingKey))
     return invalid('the public key and the private key are not a pair')
   return ok(openPair(family, hash, signingKey?.value, verifyingKey))
@@ -73,4 +74,4 @@ function invalid(message: string): Result<never> {
   return err(failure('invalid-request', message))
 }
 
-const NO_KEY = invalid('a private or a public key is needed, and for HS256 and its like a private one')
+const NO_KEY = invalid('signatures need a private or public key; HMAC methods such as HS256 need a private key')

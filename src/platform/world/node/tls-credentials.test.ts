@@ -79,7 +79,7 @@ test('new connections get a renewed certificate, but never a half-written one', 
 
   renameSync(second.cert, used.cert)
   await until('the log tells of the pair that does not match', () =>
-    told.some(({ event, reason }) => event === 'tls-files-not-usable' && /the key is not the one/.test(reason)),
+    told.some(({ event, reason }) => event === 'tls-files-not-usable' && /the key is not the private key/.test(reason)),
   )
   assert.equal(await servedAt(address), 'first')
 

@@ -149,7 +149,7 @@ function make(texts: Texts, given: TlsOptions): Loaded | Error {
   } catch (thrown) {
     const error = thrown instanceof Error ? thrown : new Error(String(thrown))
     return /KEY_VALUES_MISMATCH/.test(String((error as NodeJS.ErrnoException).code))
-      ? new Error('the key is not the one that the certificate was made with')
+      ? new Error('the key is not the private key of the certificate')
       : error
   }
 }

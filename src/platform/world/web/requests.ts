@@ -42,7 +42,7 @@ export function fetchLines({ url, token, body }: LinesRequest, { onLine, onEnd }
   }
   read().then(
     (status) => {
-      if (!signal.aborted) onEnd(status, status === 200 ? 'the server has ended the connection' : 'refused')
+      if (!signal.aborted) onEnd(status, status === 200 ? 'the server closed the connection' : 'refused')
     },
     () => {
       if (!signal.aborted) onEnd(undefined, FAILED)
