@@ -16,8 +16,7 @@ import {
   webRandom,
 } from './platform/world/web/index.ts'
 
-export { SkeinError } from './platform/base/index.ts'
-export type { Failure, FailureCode } from './platform/base/index.ts'
+export { SkeinError, type Failure, type FailureCode } from './platform/base/index.ts'
 export type {
   DeviceOptions,
   Edge,

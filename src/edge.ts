@@ -1,12 +1,11 @@
 /** The `skein/edge` entry point on Node.js: an offline client that stores its data in a directory. */
-import { failure, SkeinError } from './platform/base/index.ts'
+import { refuse, SkeinError } from './platform/base/index.ts'
 import type { DeviceOptions, Edge, Store } from './client/offline/index.ts'
 import { validateOfflineOptions, openOn, openRecordFile } from './client/offline/index.ts'
 import { openNodeWorld, warn, watchAddresses } from './platform/world/node/index.ts'
 import { fetchLines, webClock, webRandom } from './platform/world/web/index.ts'
 
-export { SkeinError } from './platform/base/index.ts'
-export type { Failure, FailureCode } from './platform/base/index.ts'
+export { SkeinError, type Failure, type FailureCode } from './platform/base/index.ts'
 export type {
   DeviceOptions,
   Edge,
@@ -37,8 +36,7 @@ export type EdgeOptions = DeviceOptions & {
  * ```
  */
 export async function openEdge({ directory, ...options }: EdgeOptions): Promise<Edge> {
-  if (directory === undefined)
-    throw new SkeinError(failure('invalid-request', 'on Node.js a device needs the option directory'))
+  if (directory === undefined) refuse('invalid-request', 'on Node.js a device needs the option directory')
   validateOfflineOptions(options)
   const watchNetwork = (changed: () => void): (() => void) => watchAddresses(webClock, changed)
   const platform = { clock: webClock, random: webRandom, ask: fetchLines, watchNetwork, warn }
@@ -49,7 +47,7 @@ export async function openEdge({ directory, ...options }: EdgeOptions): Promise<
 async function openStore(directory: string): Promise<Store> {
   const { disk, checksum } = openNodeWorld({
     onFail({ message }) {
-      throw new SkeinError(failure('internal', message))
+      refuse('internal', message)
     },
   })
   const store = await new Promise<Store>((resolve, reject) => {

@@ -6,7 +6,7 @@
  * process, handles its signals or writes to its console.
  * Never: has logic of its own. It only wires client and server to the Node.js World.
  */
-import { callback, failure, SkeinError } from './platform/base/index.ts'
+import { callback, refuse } from './platform/base/index.ts'
 import type { ClientOptions } from './client/index.ts'
 import { connect } from './connect.ts'
 import type { EmbeddedServer, ServerHandle, SingleServerOptions, StartOptions } from './server/embedded/index.ts'
@@ -48,7 +48,7 @@ function withDefaults(options: StartOptions | SingleServerOptions): StartOptions
   if (options.name !== undefined && options.listen !== undefined) return { ...options, name, listen }
   const missing = (['name', 'listen', 'clusterKey'] as const).filter((option) => options[option] === undefined)
   const message = `a server of a cluster with others needs the option ${missing.join(' and the option ')}`
-  throw new SkeinError(failure('invalid-request', message))
+  refuse('invalid-request', message)
 }
 
 /**

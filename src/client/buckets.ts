@@ -1,5 +1,5 @@
 /** Administers buckets and access keys for the S3 API. Objects are read and written with any S3 client. */
-import { EMPTY, failure, isWellFormedText, SkeinError, text, unknownOption, utf8 } from '../platform/base/index.ts'
+import { EMPTY, isWellFormedText, refuse, text, unknownOption, utf8 } from '../platform/base/index.ts'
 import {
   CHECK_FILES_RESPONSE,
   FILES_RESPONSE,
@@ -272,7 +272,7 @@ async function check(
 
 async function keep(call: Call, request: VersioningRequest, options: CallOptions | undefined): Promise<BucketVersions> {
   if (!Number.isSafeInteger(request.days) || request.days < 0)
-    throw new SkeinError(failure('invalid-request', `days must be a non-negative integer, not ${request.days}`))
+    refuse('invalid-request', `days must be a non-negative integer, not ${request.days}`)
   const message = VERSIONING_REQUEST.encode(request)
   const rpc = { path: FILES_PATHS.keep, message, writes: request.act !== 'show', decode: VERSIONING_RESPONSE.decode }
   const { state, days, rules, flaws } = await call(rpc, options)
@@ -294,9 +294,9 @@ async function changePublicAccess(
   const isObject = typeof given === 'object' && given !== null && !Array.isArray(given)
   const prefix: unknown = isObject && !('prefix' in given) ? '' : given?.prefix
   if (typeof prefix !== 'string' || !isWellFormedText(prefix))
-    throw new SkeinError(failure('invalid-request', `buckets.${method} takes its prefix as { prefix: 'avatars/' }`))
+    refuse('invalid-request', `buckets.${method} takes its prefix as { prefix: 'avatars/' }`)
   const unknown = unknownOption(`buckets.${method}`, given, ['prefix', 'timeoutMs', 'signal'])
-  if (unknown !== undefined) throw new SkeinError(failure('invalid-request', unknown))
+  if (unknown !== undefined) refuse('invalid-request', unknown)
   const message = PUBLIC_ACCESS_REQUEST.encode({ bucket, prefix })
   const rpc = { path: FILES_PATHS[method], message, writes: true, decode: PUBLIC_ACCESS_RESPONSE.decode }
   return (await call(rpc, given)).prefixes
@@ -309,9 +309,7 @@ async function undelete(
   { prefix = '', dryRun = false, expired = false, onExpiration, ...options }: UndeleteOptions,
 ): Promise<readonly string[]> {
   if (!(withinMs >= 0 && withinMs <= Number.MAX_SAFE_INTEGER))
-    throw new SkeinError(
-      failure('invalid-request', `the time to undelete from must be a number of milliseconds, not ${withinMs}`),
-    )
+    refuse('invalid-request', `the time to undelete from must be a number of milliseconds, not ${withinMs}`)
   const keys: string[] = []
   for (let after: Uint8Array = EMPTY; ;) {
     const request = {
@@ -422,8 +420,7 @@ export function createBucketCalls(call: Call): BucketCalls {
     accessKeys: {
       async create(options) {
         const [accessKey] = await invoke(FILES_PATHS.createKey, true, { user: options?.user ?? '' }, options)
-        if (accessKey === undefined)
-          throw new SkeinError(failure('protocol-error', 'the response to creating an access key contains no key'))
+        if (accessKey === undefined) refuse('protocol-error', 'the response to creating an access key contains no key')
         return { ...keyOf(accessKey), secret: accessKey.secret }
       },
       async revoke(id, options) {

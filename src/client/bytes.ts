@@ -1,14 +1,5 @@
 /** Helpers for keys, values and key ranges, which callers pass as bytes or UTF-8 strings. */
-import {
-  asBytes,
-  concatBytes,
-  EMPTY,
-  failure,
-  handleRejection,
-  isAwaitable,
-  SkeinError,
-  utf8,
-} from '../platform/base/index.ts'
+import { asBytes, concatBytes, EMPTY, handleRejection, isAwaitable, refuse, utf8 } from '../platform/base/index.ts'
 
 /** A key, name or raw value. A string is encoded as UTF-8. */
 export type Bytes = Uint8Array | string
@@ -21,7 +12,7 @@ export function toBytes(what: string, value: unknown): Uint8Array {
   handleRejection(value)
   const isPromise = isAwaitable(value)
   const given = isPromise ? 'a promise: await it first' : value === null ? 'null' : typeName(value)
-  throw new SkeinError(failure('invalid-request', `${what} must be a Uint8Array or a string, not ${given}`))
+  refuse('invalid-request', `${what} must be a Uint8Array or a string, not ${given}`)
 }
 
 const typeName = (value: unknown): string => (Array.isArray(value) ? 'an array' : typeof value)
@@ -58,7 +49,7 @@ export function keysOf(request: {
   const { key, rangeEnd, prefix } = request
   if (prefix !== undefined) {
     if (key !== undefined || rangeEnd !== undefined)
-      throw new SkeinError(failure('invalid-request', 'pass either prefix, or key and rangeEnd, not both'))
+      refuse('invalid-request', 'pass either prefix, or key and rangeEnd, not both')
     return prefixInterval(toBytes('the prefix', prefix))
   }
   return { key: toBytes('the key', key), rangeEnd: rangeEnd === undefined ? EMPTY : toBytes('the end', rangeEnd) }

@@ -1,5 +1,5 @@
 /** Validates a client's options, so that misconfiguration fails fast with a clear cause. */
-import { failure, SkeinError } from '../platform/base/index.ts'
+import { refuse } from '../platform/base/index.ts'
 import { checkTypes, type ClientOptions } from './rpc/index.ts'
 
 const MAX_NAME_LENGTH = 100
@@ -29,5 +29,5 @@ function checkName(name: unknown): void {
 }
 
 function reject(message: string): never {
-  throw new SkeinError(failure('invalid-request', message))
+  refuse('invalid-request', message)
 }

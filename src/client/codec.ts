@@ -5,12 +5,13 @@
 import type { Warn } from '../platform/base/index.ts'
 import {
   asBytes,
+  assertNotPromise,
   describeLoss,
   failure,
   handleRejection,
   jsonLossIn,
   messageOf,
-  assertNotPromise,
+  refuse,
   SkeinError,
   strictText,
   text,
@@ -116,7 +117,7 @@ export const codecs: Readonly<{
 export function checkedCodec<T>(what: string, codec: Codec<T> | undefined, warn: Warn | undefined): Codec<T> {
   if (typeof codec?.encode !== 'function' || typeof codec.decode !== 'function') {
     const message = `${what} needs a codec for its values, for instance codecs.json(): it has a name, encode(value) and decode(bytes)`
-    throw new SkeinError(failure('invalid-request', message))
+    refuse('invalid-request', message)
   }
   return {
     name: codec.name,

@@ -1,5 +1,5 @@
 /** Root-only calls to back up and restore a cluster's S3 objects. Applications use the S3 API instead. */
-import { crc32, EMPTY, failure, ok, readU32, SkeinError, type Result } from '../platform/base/index.ts'
+import { crc32, EMPTY, failure, ok, readU32, refuse, SkeinError, type Result } from '../platform/base/index.ts'
 import { GRPC_STATUS, type Metadata } from '../protocol/http/index.ts'
 import {
   PIN_RESPONSE,
@@ -95,8 +95,7 @@ async function writeBlob(
 ): Promise<Uint8Array> {
   const serverIndex = balancer.pick(new Set()) ?? 0
   const to = connections[serverIndex]
-  if (to === undefined)
-    throw new SkeinError(failure('unreachable', 'cannot upload the blob: the client has no such endpoint'))
+  if (to === undefined) refuse('unreachable', 'cannot upload the blob: the client has no such endpoint')
   const metadata = await new Promise<Metadata>((resolve, reject) =>
     authorize((result) => (result instanceof Map ? resolve(result) : reject(new SkeinError(result as never)))),
   )

@@ -1,5 +1,5 @@
 /** The client's calls about the cluster's size. */
-import { failure, SkeinError } from '../platform/base/index.ts'
+import { refuse } from '../platform/base/index.ts'
 import type { ScalingStatus, SetPolicyRequest } from '../protocol/wire/index.ts'
 import { SCALING_PATHS, SCALING_STATUS, SCALING_STATUS_REQUEST, SET_POLICY_REQUEST } from '../protocol/wire/index.ts'
 import type { Call, CallOptions } from './rpc/index.ts'
@@ -42,7 +42,7 @@ export function createScalingCalls(call: Call): ScalingCalls {
     },
     async setPolicy({ min, max, shrinkAfterMs = 0 }, options) {
       if (![min, max, shrinkAfterMs].every((value) => Number.isSafeInteger(value) && value >= 0))
-        throw new SkeinError(failure('invalid-request', 'min, max and shrinkAfterMs must be whole numbers'))
+        refuse('invalid-request', 'min, max and shrinkAfterMs must be whole numbers')
       return change({ policy: { min, max, shrinkAfterMs } }, options)
     },
     clearPolicy: async (options) => change({}, options),

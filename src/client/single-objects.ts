@@ -1,5 +1,5 @@
 /** Calls on one object that need no S3 access key: its versions, deletion, and presigned URLs. */
-import { failure, ok, SkeinError, text, unknownOption, utf8 } from '../platform/base/index.ts'
+import { ok, refuse, text, unknownOption, utf8 } from '../platform/base/index.ts'
 import {
   OBJECT_VERSIONS_RESPONSE,
   PRESIGN_RESPONSE,
@@ -74,7 +74,7 @@ export interface SingleObjectCalls {
 }
 
 const reject = (why: string): never => {
-  throw new SkeinError(failure('invalid-request', why))
+  refuse('invalid-request', why)
 }
 
 /** Elsewhere a mistaken option only causes a warning. Here `{ version }` would delete the current version instead. */
@@ -103,9 +103,9 @@ export function createSingleObjectCalls(call: Call): SingleObjectCalls {
     const rpc = { path: FILES_PATHS.address, message, writes: false, decode: PRESIGN_RESPONSE.decode }
     const response = await call(rpc, options)
     if (uploadOrigin !== '' && !response.isUpload)
-      throw new SkeinError(failure('unimplemented', 'a server older than 0.5.0 cannot presign an upload'))
+      refuse('unimplemented', 'a server older than 0.5.0 cannot presign an upload')
     if (Object.keys(download).length > 0 && response.validSeconds === undefined)
-      throw new SkeinError(failure('unimplemented', 'a server older than 0.6.0 presigns only plain downloads'))
+      refuse('unimplemented', 'a server older than 0.6.0 presigns only plain downloads')
     return response.path
   }
   return {

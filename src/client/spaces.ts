@@ -1,5 +1,5 @@
 /** Administration of spaces (independent keyspaces in one cluster): creation, listing, placement and permissions. */
-import { failure, resolveAlias, SkeinError, DEFAULT_REPLICAS } from '../platform/base/index.ts'
+import { DEFAULT_REPLICAS, failure, refuse, resolveAlias, SkeinError } from '../platform/base/index.ts'
 import {
   SPACES_RESPONSE,
   SPACE_USERS_RESPONSE,
@@ -217,7 +217,7 @@ function splitsOf(options: NewShardedSpaceOptions | undefined): readonly Uint8Ar
 export function createSpaceCalls(call: Call): SpaceCalls['spaces'] {
   const change = async (path: string, message: Uint8Array, options: CallOptions | undefined): Promise<SpaceInfo> => {
     const [space] = infosOf(await call({ path, message, writes: true, decode: SPACES_RESPONSE.decode }, options))
-    if (space === undefined) throw new SkeinError(failure('protocol-error', 'the server’s response contains no space'))
+    if (space === undefined) refuse('protocol-error', 'the server’s response contains no space')
     return space
   }
   const setPermission = async (invoke: AllowRequest, options: CallOptions | undefined): Promise<void> => {
@@ -268,7 +268,7 @@ export function createSpaceCalls(call: Call): SpaceCalls['spaces'] {
       const number = permissionToNumber(permission)
       if (number > 0) return setPermission({ name, user, right: number }, options)
       const rule = 'the permission on a space must be read, write or readwrite'
-      throw new SkeinError(failure('invalid-request', `${rule}, not ${JSON.stringify(permission)}`))
+      refuse('invalid-request', `${rule}, not ${JSON.stringify(permission)}`)
     },
     disallow: async (name, user, options) =>
       setPermission({ name, user, right: permissionToNumber(undefined) }, options),

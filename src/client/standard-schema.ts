@@ -1,5 +1,5 @@
 /** Validation with any library that implements Standard Schema (https://standardschema.dev), version 1. */
-import { failure, handleRejection, isAwaitable, SkeinError } from '../platform/base/index.ts'
+import { handleRejection, isAwaitable, refuse } from '../platform/base/index.ts'
 
 /** A schema of Zod, Valibot, ArkType or another Standard Schema library, whose valid values have the type `T`. */
 export type StandardSchema<T> = {
@@ -33,7 +33,7 @@ export function validatorOf<T>(schema: StandardSchema<T>): (value: unknown) => T
   const standard = (schema as Partial<StandardSchema<T>> | null)?.['~standard']
   if (typeof standard?.validate !== 'function') {
     const message = 'codecs.json takes a Standard Schema, such as a schema of Zod 3.24, Valibot 1 or ArkType 2 or later'
-    throw new SkeinError(failure('invalid-request', message))
+    refuse('invalid-request', message)
   }
   return (value) => {
     const returned = standard.validate(value)

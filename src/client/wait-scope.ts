@@ -2,7 +2,7 @@
  * Cancellation scopes for waits on locks, jobs and barriers. A scope combines an AbortSignal, a timeout and lease loss
  * into one signal, and remembers the cause.
  */
-import { failure, jitteredBackoffMs, SkeinError, DEFAULT_TTL_SECONDS } from '../platform/base/index.ts'
+import { DEFAULT_TTL_SECONDS, failure, jitteredBackoffMs, refuse, SkeinError } from '../platform/base/index.ts'
 import type { World } from '../platform/world/index.ts'
 import type { Lease, LeaseCalls } from './lease-types.ts'
 import { checkTypes, type Signals } from './rpc/index.ts'
@@ -36,7 +36,7 @@ export function checkHold(options: HoldOptions): void {
   const lease: unknown = options.lease
   if (lease === undefined || (typeof lease === 'object' && lease !== null && 'signal' in lease)) return
   const message = 'the option lease must be a lease of this client: see grantLease and adoptLease'
-  throw new SkeinError(failure('invalid-request', message))
+  refuse('invalid-request', message)
 }
 
 export interface Scope {

@@ -31,7 +31,14 @@ const FEATURES: Readonly<Record<string, readonly string[]>> = {
   undo: ['leases', 'keys', 'store-calls.ts', 'queue'],
 }
 /** The files that join the features to one client. No others import them. */
-const JOINS: readonly string[] = ['client.ts', 'coordination-calls.ts', 'index.ts', 'interface.ts', 'option-table.ts']
+const JOINS: readonly string[] = [
+  'client.ts',
+  'coordination-calls.ts',
+  'index.ts',
+  'interface.ts',
+  'option-table.ts',
+  'public-types.ts',
+]
 
 /**
  * Checks signatures and asks notaries by functions that browsers and Node.js share. `proof` is for programs without a
@@ -207,6 +214,8 @@ export const RULES: readonly Rule[] = [
           const target = resolvePath(source.path, specifier)
           const to = moduleOf(target)
           if (to === undefined || to === module || to === '' || target === `src/${to}/index.ts`) return []
+          // The index file also exports what only Skein's own tools may use.
+          if (module === '' && target === 'src/client/public-types.ts') return []
           return [violation(source, at, `${target} is inside ${to}`)]
         })
       }),

@@ -6,7 +6,7 @@
  * A record only overwrites what the receiving replica has seen. That replica must therefore have all earlier records
  * and all earlier attempts at this one, or both writes would survive the merge.
  */
-import { EMPTY, failure, SkeinError, utf8, type Failure, type Result } from '../../platform/base/index.ts'
+import { EMPTY, failure, refuse, SkeinError, utf8, type Failure, type Result } from '../../platform/base/index.ts'
 import type { AvailableOperation, AvailableChange as WireChange, Dot } from '../../protocol/wire/index.ts'
 import {
   AVAILABLE_PATHS,
@@ -67,9 +67,7 @@ export function createAvailableBackup(call: Call, all: AvailableWatches['all']):
         // A watch reset is harmless while the backup has not read any value yet.
         if (change === undefined && changes.length === 0) continue
         if (change === undefined)
-          throw new SkeinError(
-            failure('connection-lost', 'the connection to the replica being backed up was lost: restart the backup'),
-          )
+          refuse('connection-lost', 'the connection to the replica being backed up was lost: restart the backup')
         const moreBytes = change.values.reduce((sum, { value }) => sum + value.length, change.element.length)
         if (changes.length === RECORD_CHANGES || (changes.length > 0 && sizeBytes + moreBytes > RECORD_BYTES)) {
           yield AVAILABLE_WATCH_RESPONSE.encode({ changes, token: EMPTY, reset: false })
@@ -86,9 +84,7 @@ export function createAvailableBackup(call: Call, all: AvailableWatches['all']):
       const rpc = { path: AVAILABLE_PATHS.write, message, writes: true, decode: AVAILABLE_WRITE_RESPONSE.decode }
       for (let attempt = 1; attempt <= MAX_ATTEMPTS; attempt++)
         if (((await call(rpc, undefined)).lacking ?? []).length === 0) return
-      throw new SkeinError(
-        failure('timed-out', 'cannot confirm the restore: the restored values did not reach the replica in time'),
-      )
+      refuse('timed-out', 'cannot confirm the restore: the restored values did not reach the replica in time')
     },
     async load(record) {
       const { changes } = unwrap(AVAILABLE_WATCH_RESPONSE.decode(record))

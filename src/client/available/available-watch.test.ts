@@ -16,7 +16,7 @@ import { createAvailableWatches, type AvailableWatches } from './available-watch
 import { createOwnWrites } from './read-your-writes.ts'
 import { codecs } from '../codec.ts'
 import type { StreamHandlers } from '../rpc/connection.ts'
-import { createSignals } from '../rpc/abort-signals.ts'
+import { createSignals } from '../rpc/cancellation.ts'
 import { createStreamPool } from '../rpc/stream-pool.ts'
 
 /** One stream, as its server sees it. */

@@ -6,7 +6,7 @@
  * (2) if changes may have been missed, `reset` is reported, followed by all existing values; (3) a slow consumer causes
  * backpressure beyond about `READ_AHEAD_CHANGES` or `READ_AHEAD_BYTES`.
  */
-import { EMPTY, failure, fromBase64, SkeinError, toBase64, type Failure } from '../../platform/base/index.ts'
+import { EMPTY, failure, fromBase64, refuse, SkeinError, toBase64, type Failure } from '../../platform/base/index.ts'
 import type { AvailableWatchResponse, AvailableChange as WireChange } from '../../protocol/wire/index.ts'
 import { AVAILABLE_PATHS, AVAILABLE_WATCH_RESPONSE, AVAILABLE_WATCH } from '../../protocol/wire/index.ts'
 import { changeOf, type AvailableChange } from './available-change.ts'
@@ -237,15 +237,13 @@ function selectionOf({ name, prefix }: Pick<AvailableWatchOptions, 'name' | 'pre
   if (prefix === undefined && bytes.length > 0) return { name: bytes, prefix: false }
   const problem =
     prefix === undefined ? 'the name to watch must not be empty' : 'watch takes a name or a prefix, not both'
-  throw new SkeinError(failure('invalid-request', problem))
+  refuse('invalid-request', problem)
 }
 
 function tokenOf(after: string | undefined): Uint8Array {
   const bytes = after === undefined ? EMPTY : fromBase64(after)
   if (bytes !== undefined) return bytes
-  throw new SkeinError(
-    failure('invalid-request', 'the option after is not a resume token of a watch on an available space'),
-  )
+  refuse('invalid-request', 'the option after is not a resume token of a watch on an available space')
 }
 
 function bytesOf({ name, element, values }: WireChange): number {

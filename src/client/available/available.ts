@@ -2,7 +2,7 @@
  * The client API of an available space: CRDT registers, counters, sets and maps. Any one reachable replica serves a
  * call, and writes are replicated asynchronously.
  */
-import { failure, resolveAlias, assertNotPromise, SkeinError, text, type Warn } from '../../platform/base/index.ts'
+import { assertNotPromise, refuse, resolveAlias, text, type Warn } from '../../platform/base/index.ts'
 import type { AvailableOperation, AvailableReadRequest, AvailableReadResponse } from '../../protocol/wire/index.ts'
 import {
   AVAILABLE_PATHS,
@@ -194,7 +194,7 @@ export function createAvailableSpace(
     async write(operation, options) {
       const replicas = resolveAlias(['replicas', options?.replicas], ['copies', options?.copies]) ?? 1
       if (!Number.isSafeInteger(replicas) || replicas < 1)
-        throw new SkeinError(failure('invalid-request', `replicas must be a positive integer, not ${String(replicas)}`))
+        refuse('invalid-request', `replicas must be a positive integer, not ${String(replicas)}`)
       const message = AVAILABLE_WRITE.encode({ operations: [operation], copies: replicas, own: own.names() })
       const rpc = { path: AVAILABLE_PATHS.write, message, writes: true, decode: AVAILABLE_WRITE_RESPONSE.decode }
       const written = await call(rpc, options)
@@ -237,9 +237,7 @@ export function createAvailableSpace(
     checkTypes({ ttlSeconds })
     const prefixes = (prefixList: readonly Bytes[]): readonly Uint8Array[] => {
       if (Array.isArray(prefixList)) return prefixList.map((prefix) => encodeWritableName('a prefix', prefix))
-      throw new SkeinError(
-        failure('invalid-request', 'read and write must be arrays of prefixes, such as ["user/ann/"]'),
-      )
+      refuse('invalid-request', 'read and write must be arrays of prefixes, such as ["user/ann/"]')
     }
     encodeWritableName('the person', person)
     const message = DEVICE_TOKEN_REQUEST.encode({ person, read: prefixes(read), write: prefixes(write), ttlSeconds })
@@ -281,7 +279,7 @@ function ttlOf(options: AvailableWriteOptions | undefined): { readonly ttlMs: nu
   if (ttlSeconds === undefined) return { ttlMs: 0 }
   if (ttlSeconds > 0 && ttlSeconds < 1e9) return { ttlMs: Math.ceil(ttlSeconds * 1_000) }
   const rule = 'ttlSeconds must be above 0 and below 1,000,000,000'
-  throw new SkeinError(failure('invalid-request', `${rule}, not ${String(ttlSeconds)}`))
+  refuse('invalid-request', `${rule}, not ${String(ttlSeconds)}`)
 }
 
 function stalenessBoundOf(
@@ -291,13 +289,13 @@ function stalenessBoundOf(
   if (atMostStaleMs === undefined) return { bounded: false, staleMs: 0 }
   if (Number.isSafeInteger(atMostStaleMs) && atMostStaleMs >= 0) return { bounded: true, staleMs: atMostStaleMs }
   const rule = 'atMostStaleMs must be a whole number of milliseconds'
-  throw new SkeinError(failure('invalid-request', `${rule}, not ${String(atMostStaleMs)}`))
+  refuse('invalid-request', `${rule}, not ${String(atMostStaleMs)}`)
 }
 
 function nonEmptyName(what: string, name: Bytes): Uint8Array {
   const bytes = toBytes(what, name)
   if (bytes.length > 0) return bytes
-  throw new SkeinError(failure('invalid-request', `${what} must not be empty`))
+  refuse('invalid-request', `${what} must not be empty`)
 }
 
 function register<T>(invoke: Invoke, valueName: ValueName, codec: Codec<T>): Register<T> {
@@ -322,16 +320,14 @@ function counter(invoke: Invoke, valueName: ValueName): AvailableCounter {
     async add(by = 1, options) {
       assertNotPromise('the number', by)
       if (!Number.isSafeInteger(by))
-        throw new SkeinError(
-          failure('invalid-request', `a counter’s amount must be an integer below 2^53, not ${String(by)}`),
-        )
+        refuse('invalid-request', `a counter’s amount must be an integer below 2^53, not ${String(by)}`)
       return invoke.write(operation(valueName, { amount: BigInt(by), ...ttlOf(options) }), options)
     },
     async get(options) {
       const { sum } = await invoke.read(valueName, options)
       if (isExact(sum)) return Number(sum)
       const why = `the counter ${JSON.stringify(text(valueName.name))} is at ${sum}, too large for a number, which is exact only below 2^53`
-      throw new SkeinError(failure('invalid-request', why))
+      refuse('invalid-request', why)
     },
     delete: async (options) => invoke.write(operation(valueName, { action: WRITE_ACTION.remove }), options),
   }
@@ -341,7 +337,7 @@ function set<T>(invoke: Invoke, valueName: ValueName, codec: Codec<T>): Availabl
   const elementOf = (element: T): Uint8Array => {
     const value = encodeValue(codec, valueName.name, element)
     if (value.length > 0) return value
-    throw new SkeinError(failure('invalid-request', 'an element of a set must not be empty'))
+    refuse('invalid-request', 'an element of a set must not be empty')
   }
   return {
     async add(element, options) {

@@ -2,7 +2,7 @@
  * HTTP middleware that serves offline clients (devices) from the application's own server: it issues their tokens and
  * proxies their requests, the same ones that a Skein server accepts at `/skein/SPACE/`.
  */
-import { failure, messageOf, SkeinError, type Failure } from '../../platform/base/index.ts'
+import { failure, messageOf, refuse, SkeinError, type Failure } from '../../platform/base/index.ts'
 import { jsonString, JsonWriter, messageFromJson, parseJson } from '../../protocol/etcd/index.ts'
 import type { AvailableSpace, DeviceTokenOptions } from './available.ts'
 import type { DeviceStream } from './device-calls.ts'
@@ -116,7 +116,7 @@ export function serveDevices<Request extends DeviceRequest>(
 ): (request: Request, response: DeviceResponse, next?: unknown) => void {
   if ((space as Partial<AvailableSpace> | undefined)?.devices === undefined) {
     const cause = "devices use an available space: give client.space(NAME, { kind: 'available' })"
-    throw new SkeinError(failure('invalid-request', cause))
+    refuse('invalid-request', cause)
   }
   return (request, response, next) => {
     const incoming = request.raw ?? request

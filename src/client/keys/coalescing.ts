@@ -6,8 +6,7 @@
  */
 import { latin1, SkeinError, type Warn } from '../../platform/base/index.ts'
 import type { RequestOp } from '../../protocol/etcd/index.ts'
-import type { World } from '../../platform/world/index.ts'
-import type { Timer } from '../../platform/world/index.ts'
+import type { World, Timer } from '../../platform/world/index.ts'
 import type { KeyCalls } from './key-types.ts'
 import type { Operation } from './transaction.ts'
 

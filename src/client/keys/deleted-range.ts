@@ -2,14 +2,14 @@
  * Validates the range of a deletion. Elsewhere an unknown option is ignored with a warning; here a misspelt or
  * undefined bound would delete more than the caller meant, so it is an error.
  */
-import { failure, SkeinError } from '../../platform/base/index.ts'
+import { refuse } from '../../platform/base/index.ts'
 import type { Interval } from '../bytes.ts'
 
 /** Options that callers put into the range by mistake, and that do not change what is deleted. */
 const HARMLESS: ReadonlySet<string> = new Set(['timeoutMs', 'signal', 'previous', 'prevKv'])
 
 function reject(message: string): never {
-  throw new SkeinError(failure('invalid-request', `nothing was deleted: ${message}`))
+  refuse('invalid-request', `nothing was deleted: ${message}`)
 }
 
 /** Throws `invalid-request` unless `range` is an object with no other conditions than `bounds`. */

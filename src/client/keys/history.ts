@@ -1,5 +1,5 @@
 /** Reads the change history of keys as an async iterator, with timestamps and, if auth is enabled, users. */
-import { failure, SkeinError } from '../../platform/base/index.ts'
+import { refuse } from '../../platform/base/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
 import type { HistoryChange, HistoryRequest, HistoryResponse } from '../../protocol/wire/index.ts'
 import { HISTORY_RESPONSE, HISTORY_REQUEST, HISTORY_PATH } from '../../protocol/wire/index.ts'
@@ -112,7 +112,7 @@ function firstRequest(options: HistoryOptions): HistoryRequest {
   const { since, withinMs = 0 } = options
   const afterMs = since?.getTime() ?? 0
   if (!(afterMs >= 0 && withinMs >= 0))
-    throw new SkeinError(failure('invalid-request', 'since must be a time after 1970, and withinMs at least 0'))
+    refuse('invalid-request', 'since must be a time after 1970, and withinMs at least 0')
   const isAll = options.key === undefined && options.prefix === undefined
   return {
     ...keysOf(isAll ? { prefix: '' } : options),
@@ -130,7 +130,7 @@ async function readPage(call: Call, request: HistoryRequest, options: CallOption
   const page = await call({ path: HISTORY_PATH, message, writes: false, decode: HISTORY_RESPONSE.decode }, options)
   // An older server ignores these fields instead of rejecting them.
   if ((request.newestFirst || request.boundsOnly) && page.oldestRevision === 0)
-    throw new SkeinError(failure('unimplemented', 'the server cannot search its history: install 0.5.0 or newer'))
+    refuse('unimplemented', 'the server cannot search its history: install 0.5.0 or newer')
   return page
 }
 

@@ -5,7 +5,7 @@
  *
  * The method is `do` rather than etcd's `then`, which would make the builder a thenable.
  */
-import { EMPTY, failure, SkeinError } from '../../platform/base/index.ts'
+import { EMPTY, refuse } from '../../platform/base/index.ts'
 import type { Compare, RequestOp, ResponseOp, TxnRequest, TxnResponse } from '../../protocol/etcd/index.ts'
 import { COMPARE_RESULT, COMPARE_TARGET } from '../../protocol/etcd/index.ts'
 import { encodeValue, type Codec } from '../codec.ts'
@@ -174,16 +174,14 @@ export function isOperation(given: unknown): given is Operation<unknown> {
 /** Throws `invalid-request` unless `given` is an array of operations. */
 export function checkOperations(given: readonly Operation<unknown>[]): void {
   if (!Array.isArray(given))
-    throw new SkeinError(
-      failure('invalid-request', 'the operations must be an array, such as [view.op.put(key, value)]'),
-    )
+    refuse('invalid-request', 'the operations must be an array, such as [view.op.put(key, value)]')
   for (const operation of given) requestOf(operation)
 }
 
 function requestOf(operation: Operation<unknown>): RequestOp {
   if (isOperation(operation)) return operation.request
   const message = 'a transaction accepts only operations, such as view.op.put(key, value)'
-  throw new SkeinError(failure('invalid-request', message))
+  refuse('invalid-request', message)
 }
 
 /** Narrows a transaction operation's response to the expected type, or throws `protocol-error`. */
@@ -193,7 +191,7 @@ export function expected<Kind extends ResponseOp['type']>(
 ): Extract<ResponseOp, { readonly type: Kind }> {
   if (response?.type === kind) return response as Extract<ResponseOp, { readonly type: Kind }>
   const actual = response === undefined ? 'nothing' : response.type
-  throw new SkeinError(failure('protocol-error', `the server answered with ${actual} to an operation ${kind}`))
+  refuse('protocol-error', `the server answered with ${actual} to an operation ${kind}`)
 }
 
 /** Builds compares between a property of a key and an operand. */

@@ -1,5 +1,5 @@
 /** Commits several operations atomically, in a transaction without compares. */
-import { failure, SkeinError } from '../../platform/base/index.ts'
+import { refuse } from '../../platform/base/index.ts'
 import type { Operation, ResultsOf } from './transaction.ts'
 import type { KeyCalls } from './key-types.ts'
 import type { CallOptions } from '../rpc/index.ts'
@@ -15,8 +15,6 @@ export async function commitUnconditionally<const Operations extends readonly Op
     .commit(options)
   // A transaction without a condition cannot fail, but its type does not know that.
   if (!outcome.succeeded)
-    throw new SkeinError(
-      failure('protocol-error', 'the server reported a failed compare for a transaction that has none'),
-    )
+    refuse('protocol-error', 'the server reported a failed compare for a transaction that has none')
   return { revision: outcome.revision, results: outcome.results as ResultsOf<Operations> }
 }

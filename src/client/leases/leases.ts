@@ -1,6 +1,5 @@
 /** The client's lease calls. Granted leases are kept alive by `keep-alive-stream.ts`. */
-import { EMPTY, failure, SkeinError, type Failure, type FailureCode } from '../../platform/base/index.ts'
-import type { LeaseTimeToLiveResponse } from '../../protocol/etcd/index.ts'
+import { EMPTY, failure, refuse, SkeinError, type Failure, type FailureCode } from '../../platform/base/index.ts'
 import {
   LEASE_GRANT_RESPONSE,
   LEASE_LEASES_RESPONSE,
@@ -9,6 +8,7 @@ import {
   LEASE_GRANT_REQUEST,
   LEASE_REVOKE_REQUEST,
   LEASE_TIME_TO_LIVE_REQUEST,
+  type LeaseTimeToLiveResponse,
 } from '../../protocol/etcd/index.ts'
 import { PIN_TTL_SECONDS, pinName, type HistoryPin } from '../../protocol/wire/index.ts'
 import {
@@ -104,9 +104,7 @@ export function createLeases(
     options: Parameters<LeaseCalls['grantLease']>[1],
   ): Promise<Lease> => {
     if (!Number.isSafeInteger(ttlSeconds))
-      throw new SkeinError(
-        failure('invalid-request', `the TTL of a lease must be a whole number of seconds, not ${String(ttlSeconds)}`),
-      )
+      refuse('invalid-request', `the TTL of a lease must be a whole number of seconds, not ${String(ttlSeconds)}`)
     const message = LEASE_GRANT_REQUEST.encode({
       ttl: BigInt(ttlSeconds),
       id: options?.id ?? 0n,
@@ -117,7 +115,7 @@ export function createLeases(
       { path: `${SERVICE}/LeaseGrant`, message, writes: true, decode: LEASE_GRANT_RESPONSE.decode },
       options,
     )
-    if (granted.error !== '') throw new SkeinError(failure('invalid-request', granted.error))
+    if (granted.error !== '') refuse('invalid-request', granted.error)
     const ttlMs = granted.ttl * 1_000
     return held({
       id: granted.id,
@@ -134,15 +132,12 @@ export function createLeases(
     async adoptLease(id, options) {
       const notHeld = (): void => {
         if (stream.has(id))
-          throw new SkeinError(
-            failure('invalid-request', `cannot adopt lease ${id.toString(16)}: this client already holds it`),
-          )
+          refuse('invalid-request', `cannot adopt lease ${id.toString(16)}: this client already holds it`)
       }
       notHeld()
       const requestedMs = world.clock.monotonicMs()
       const { header, ttl, grantedTtl } = await timesOf(id, options)
-      if (ttl < 0)
-        throw new SkeinError(failure('lease-not-found', `lease ${id.toString(16)} does not exist or has expired`))
+      if (ttl < 0) refuse('lease-not-found', `lease ${id.toString(16)} does not exist or has expired`)
       notHeld()
       return held({
         id,

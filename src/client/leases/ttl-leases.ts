@@ -2,7 +2,7 @@
  * Shared leases for keys with a TTL. Keys put within a tenth of the TTL share one lease, so such a put costs about as
  * much as a plain one. A key outlives its TTL by up to a tenth plus one second.
  */
-import { failure, SkeinError } from '../../platform/base/index.ts'
+import { refuse, SkeinError } from '../../platform/base/index.ts'
 import type { Lease, LeaseCalls } from '../lease-types.ts'
 import { checkTypes } from '../rpc/index.ts'
 
@@ -34,7 +34,7 @@ export function checkTtl(ttlSeconds: number): void {
   checkTypes({ ttlSeconds })
   if (ttlSeconds > 0 && ttlSeconds < 1e9) return
   const message = `ttlSeconds must be above 0 and below 1,000,000,000, not ${String(ttlSeconds)}`
-  throw new SkeinError(failure('invalid-request', message))
+  refuse('invalid-request', message)
 }
 
 export function createTtlLeases(grantLease: LeaseCalls['grantLease']): TtlLeases {

@@ -2,7 +2,7 @@
  * Barriers (one key; clients wait for its deletion) and double barriers (N clients enter and leave together).
  * Source: etcd `contrib/recipes/barrier.go`, `double_barrier.go`.
  */
-import { concatBytes, EMPTY, failure, SkeinError, text, utf8 } from '../../platform/base/index.ts'
+import { concatBytes, EMPTY, refuse, text, utf8 } from '../../platform/base/index.ts'
 import { COMPARE_RESULT, COMPARE_TARGET, PUT_DEFAULTS, RANGE_DEFAULTS } from '../../protocol/etcd/index.ts'
 import { waitQueueRange, waiterKey } from '../../protocol/wire/index.ts'
 import type { Compare, RequestOp } from '../../protocol/etcd/index.ts'
@@ -91,9 +91,7 @@ export function createDoubleBarrier(
   parties: number,
 ): DoubleBarrier {
   if (!(Number.isSafeInteger(parties) && parties > 0))
-    throw new SkeinError(
-      failure('invalid-request', `the parties of a double barrier must be a positive integer, not ${String(parties)}`),
-    )
+    refuse('invalid-request', `the parties of a double barrier must be a positive integer, not ${String(parties)}`)
   const all = concatBytes([toBytes('the name', name), utf8('/')])
   const waiters = concatBytes([all, utf8('waiters/')])
   const ready = concatBytes([all, utf8('ready')])
@@ -136,8 +134,7 @@ export function createDoubleBarrier(
   const begin = async (waiter: WaiterKey, signal: AbortSignal): Promise<void> => {
     const success: readonly RequestOp[] = [{ type: 'put', put: { ...PUT_DEFAULTS, key: ready } }]
     const { succeeded } = await client.txn({ compare: [stillExists(waiter).compare], success, failure: [] }, { signal })
-    if (!succeeded)
-      throw new SkeinError(failure('lease-lost', 'the lease expired or was revoked while waiting at the barrier'))
+    if (!succeeded) refuse('lease-lost', 'the lease expired or was revoked while waiting at the barrier')
   }
 
   /** Deletes this party's waiter key. The last party also deletes the `ready` key, to reset the barrier. */

@@ -2,7 +2,7 @@
  * Leader election, compatible with `etcdctl elect`. The candidate with the oldest key leads, and publishes that key's
  * value, such as its address.
  */
-import { concatBytes, failure, SkeinError, text, utf8 } from '../../platform/base/index.ts'
+import { concatBytes, refuse, text, utf8 } from '../../platform/base/index.ts'
 import { isWaiterKey, waitQueueRange } from '../../protocol/wire/index.ts'
 import { PUT_DEFAULTS, SORT_ORDER, SORT_TARGET, type KeyValue } from '../../protocol/etcd/index.ts'
 import { toBytes, type Bytes } from '../bytes.ts'
@@ -96,8 +96,7 @@ export function createElection(host: CoordinationHost, name: Bytes): Election {
     const put = { ...PUT_DEFAULTS, key: waiter.key, value, lease }
     const request = { compare: [stillExists(waiter).compare], success: [{ type: 'put', put }] as const, failure: [] }
     const { succeeded } = await client.txn(request, options)
-    if (!succeeded)
-      throw new SkeinError(failure('lease-lost', `cannot proclaim: ${text(waiter.key)} is no longer the leader`))
+    if (!succeeded) refuse('lease-lost', `cannot proclaim: ${text(waiter.key)} is no longer the leader`)
   }
 
   return {
@@ -114,7 +113,7 @@ export function createElection(host: CoordinationHost, name: Bytes): Election {
         // value.
         onTurn: async (waiter, signal) => proclaim(waiter, options.lease?.id ?? 0n, bytes, { signal }),
       })
-      if (held === undefined) throw new SkeinError(failure('internal', 'a campaign returned without the leadership'))
+      if (held === undefined) refuse('internal', 'a campaign returned without the leadership')
       const waiter = { key: held.held.compare.key, token: held.token }
       return {
         ...held,

@@ -9,7 +9,7 @@ import { createElection } from './election.ts'
 import { connectClient, type Client } from '../index.ts'
 import { createKeyCleanup } from '../leases/key-cleanup.ts'
 import { createLeasePool } from '../leases/lease-pool.ts'
-import { createSignals } from '../rpc/abort-signals.ts'
+import { createSignals } from '../rpc/cancellation.ts'
 import type { CallOptions } from '../rpc/options.ts'
 
 test('cancelling a lock during key creation leaves no key on the caller’s lease', async () => {

@@ -4,7 +4,7 @@
  * A holder can be paused past its lease's expiry, so a lock alone protects nothing. The protected resource must reject
  * fencing tokens older than one it has seen. For data in the same store, add `lock.held` to the transaction's compares.
  */
-import { concatBytes, failure, SkeinError, text, utf8, DEFAULT_TTL_SECONDS } from '../../platform/base/index.ts'
+import { concatBytes, DEFAULT_TTL_SECONDS, failure, refuse, SkeinError, text, utf8 } from '../../platform/base/index.ts'
 import { toBytes, type Bytes } from '../bytes.ts'
 import { waiterKey } from '../../protocol/wire/index.ts'
 import type { Lease } from '../lease-types.ts'
@@ -25,7 +25,7 @@ export type LockName = { readonly name: Bytes; readonly isShared: boolean }
 /** Acquires the lock, waiting if necessary. */
 export async function lock(host: CoordinationHost, request: LockName, options: LockOptions = {}): Promise<Lock> {
   const held = await acquire(host, { ...acquireRequestOf(host, request), options, waits: true })
-  if (held === undefined) throw new SkeinError(failure('internal', 'a blocking acquire returned without the lock'))
+  if (held === undefined) refuse('internal', 'a blocking acquire returned without the lock')
   return held
 }
 
@@ -46,8 +46,7 @@ function acquireRequestOf(
   { name, isShared }: LockName,
 ): Pick<AcquireRequest, 'what' | 'prefix' | 'before' | 'value'> {
   const nameBytes = toBytes('the name', name)
-  if (nameBytes.length === 0 && !isShared)
-    throw new SkeinError(failure('invalid-request', 'the name of a lock must not be empty'))
+  if (nameBytes.length === 0 && !isShared) refuse('invalid-request', 'the name of a lock must not be empty')
   // The lock key's value (request time and client name) is only informational, for listing locks.
   const since = String(Math.round(world.clock.wallMs()))
   const value = utf8(world.name === undefined ? since : `${since} ${world.name}`)

@@ -8,7 +8,7 @@
  * is retried if the outcome is unknown.
  * Source: etcd 3.4 `clientv3/concurrency/key.go`, `mutex.go`; Kleppmann, "How to do distributed locking" (2016).
  */
-import { EMPTY, equalBytes, failure, SkeinError } from '../../platform/base/index.ts'
+import { EMPTY, equalBytes, refuse, SkeinError } from '../../platform/base/index.ts'
 import type { KeyValue, RangeRequest, RangeResponse, RequestOp, ResponseOp } from '../../protocol/etcd/index.ts'
 import { COMPARE_RESULT, COMPARE_TARGET, PUT_DEFAULTS, RANGE_DEFAULTS } from '../../protocol/etcd/index.ts'
 import { createdAt, firstPage, isWaiterKey, predecessorOf, nextPage } from '../../protocol/wire/index.ts'
@@ -80,9 +80,7 @@ export async function enter(
       const [found] = responses
       const kv = found?.type === 'range' ? found.range.kvs[0] : undefined
       if (kv === undefined)
-        throw new SkeinError(
-          failure('protocol-error', 'cannot join the wait queue: the server neither created nor returned the key'),
-        )
+        refuse('protocol-error', 'cannot join the wait queue: the server neither created nor returned the key')
       return { key, token: kv.createRevision, hadUnknownOutcome: true }
     } catch (error) {
       const isUnknown = error instanceof SkeinError && error.code === 'outcome-unknown'
@@ -146,9 +144,7 @@ export async function readRanges(
     options,
   )
   if (!succeeded)
-    throw new SkeinError(
-      failure('lease-lost', 'the waiter’s key was deleted from the wait queue: its lease expired or was revoked'),
-    )
+    refuse('lease-lost', 'the waiter’s key was deleted from the wait queue: its lease expired or was revoked')
   const found = responses.flatMap((response) => (response.type === 'range' ? [response.range] : []))
   return { found, revision: header?.revision ?? 0 }
 }

@@ -1,12 +1,13 @@
 /** The offline client's public API: registers, counters and sets with synchronous reads, and the status of writes. */
 import type { Warn } from '../../platform/base/index.ts'
 import {
+  assertNotPromise,
   describeLoss,
   failure,
   fromBase64,
   isWellFormedText,
   jsonLossIn,
-  assertNotPromise,
+  refuse,
   SkeinError,
   text,
   toBase64,
@@ -129,7 +130,7 @@ const decoded = (value: string): string => text(fromBase64(value) ?? new Uint8Ar
 function rejectLoneSurrogate(name: string): void {
   if (isWellFormedText(name)) return
   const why = `the name ${JSON.stringify(name)} has a lone surrogate, such as half of an emoji`
-  throw new SkeinError(failure('invalid-request', why))
+  refuse('invalid-request', why)
 }
 
 /** Encodes a value. Rejects promises and warns of lossy JSON, before the write is applied. */
@@ -137,7 +138,7 @@ function encodeValue<T>(codec: TextCodec<T>, value: T, warn: Warn | undefined): 
   assertNotPromise('the value', value)
   const written: unknown = codec.stringify(value)
   if (typeof written !== 'string')
-    throw new SkeinError(failure('invalid-request', `the codec returned ${typeof written} for the value, not a string`))
+    refuse('invalid-request', `the codec returned ${typeof written} for the value, not a string`)
   const loss = codec.stringify === JSON.stringify || written === '{}' ? jsonLossIn(value) : undefined
   if (loss === undefined) return written
   assertNotPromise(`the field ${loss.field} of the value`, loss.found)
@@ -166,7 +167,7 @@ export function createEdge(
   ): EdgeWrite => {
     if (kind !== 'remove') for (const name of names) rejectLoneSurrogate(name)
     // A write after close would be visible, but never stored or sent.
-    if (isClosed) throw new SkeinError(failure('invalid-request', 'this offline client was closed'))
+    if (isClosed) refuse('invalid-request', 'this offline client was closed')
     let isPersisted: boolean | undefined
     const waiting: (() => void)[] = []
     const id = client.write({ cell: entryKey, kind, ...what }, (isStored) => {
@@ -203,7 +204,7 @@ export function createEdge(
   const named = (name: string): string => {
     if (typeof name === 'string' && name !== '') return name
     const why = name === '' ? 'must not be empty' : `must be a string, not ${typeof name}`
-    throw new SkeinError(failure('invalid-request', `the name of a value ${why}`))
+    refuse('invalid-request', `the name of a value ${why}`)
   }
 
   return {
@@ -231,9 +232,7 @@ export function createEdge(
         add(by = 1) {
           assertNotPromise('the number', by)
           if (Number.isSafeInteger(by)) return write(entryKey, 'add', { amount: BigInt(by) }, [name])
-          throw new SkeinError(
-            failure('invalid-request', `a counter’s amount must be an integer below 2^53, not ${String(by)}`),
-          )
+          refuse('invalid-request', `a counter’s amount must be an integer below 2^53, not ${String(by)}`)
         },
         delete: () => write(entryKey, 'remove', {}),
       }
@@ -272,9 +271,7 @@ export function createEdge(
     async forget({ force = false } = {}) {
       const { unsent } = client
       if (unsent > 0 && !force)
-        throw new SkeinError(
-          failure('invalid-request', `${unsent} writes are not sent yet and would be lost: pass force to forget them`),
-        )
+        refuse('invalid-request', `${unsent} writes are not sent yet and would be lost: pass force to forget them`)
       return close(true)
     },
     close: async () => close(false),

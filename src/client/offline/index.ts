@@ -9,13 +9,10 @@
  * Source: Zawirski et al., "Write Fast, Read in the Past: Causal Consistency for Client-Side Applications" (2015).
  */
 export type { Edge, EdgeCounter, EdgeRefusal, EdgeRegister, EdgeSet, EdgeState, EdgeWrite, TextCodec } from './api.ts'
-export type { OfflineClient } from './device.ts'
-export { openOfflineClient } from './device.ts'
-export type { RequestLines } from './http-remote.ts'
-export { createHttpRemote } from './http-remote.ts'
+export { openOfflineClient, type OfflineClient } from './device.ts'
+export { createHttpRemote, type RequestLines } from './http-remote.ts'
 export { keyOf } from './keys.ts'
 export { createMemoryStore } from './memory-store.ts'
-export type { DeviceOptions } from './open.ts'
-export { validateOfflineOptions, openOn } from './open.ts'
+export { validateOfflineOptions, openOn, type DeviceOptions } from './open.ts'
 export { openRecordFile } from './file-store.ts'
 export type { Store } from './types.ts'

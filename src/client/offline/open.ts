@@ -1,5 +1,13 @@
 /** Opens an offline client on a given platform and returns its public API. */
-import { callback, failure, messageOf, SkeinError, throttleWarnings, type Warn } from '../../platform/base/index.ts'
+import {
+  callback,
+  failure,
+  messageOf,
+  refuse,
+  SkeinError,
+  throttleWarnings,
+  type Warn,
+} from '../../platform/base/index.ts'
 import { withPolling } from './polling.ts'
 import { openOfflineClient, type SharedOfflineClient } from './device.ts'
 import { createEdge, type Edge } from './api.ts'
@@ -39,7 +47,7 @@ export function validateOfflineOptions({ url, person, keep }: DeviceOptions): vo
   )
   if (areStrings && keep.length > 0) return
   const why = 'url and person must be strings, and keep an array of prefixes, such as ["user/ann/"]'
-  throw new SkeinError(failure('invalid-request', why))
+  refuse('invalid-request', why)
 }
 
 export async function openOn(platform: Platform, { url, person, keep, token }: DeviceOptions): Promise<Edge> {

@@ -2,7 +2,7 @@
  * Batched compare-and-swap for contended keys (counters and rate limits). Updates that arrive during a write are folded
  * into the next one, so hundreds cost a few transactions, and none is lost or applied twice.
  */
-import { failure, latin1, SkeinError, text } from '../../platform/base/index.ts'
+import { latin1, refuse, text } from '../../platform/base/index.ts'
 import type { Codec } from '../codec.ts'
 import { createBatcher } from '../keys/batcher.ts'
 import { isTxnRejection, keysIfMergeable, merged } from '../keys/coalescing.ts'
@@ -176,7 +176,7 @@ async function changeAll(
     await pause(attempt)
   }
   const message = `cannot update ${text(view.when('').exists().compare.key)}: another client changed it during each of ${ATTEMPTS} attempts`
-  throw new SkeinError(failure('contended', message))
+  refuse('contended', message)
 }
 
 /** Applies the updates in order. Returns the value to write (undefined if unchanged) and each update's operations. */

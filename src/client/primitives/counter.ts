@@ -1,5 +1,5 @@
 /** Distributed counters: integers that many clients can update concurrently without lost updates. */
-import { failure, assertNotPromise, SkeinError, text } from '../../platform/base/index.ts'
+import { assertNotPromise, failure, refuse, SkeinError, text } from '../../platform/base/index.ts'
 import { toBytes, type Bytes } from '../bytes.ts'
 import type { CasUpdater, Step } from './cas-updates.ts'
 import { codecs, type Codec } from '../codec.ts'
@@ -61,9 +61,7 @@ function checked(value: number): number {
 function checkInteger(value: number): number {
   assertNotPromise('the number', value)
   if (Number.isSafeInteger(value)) return value
-  throw new SkeinError(
-    failure('invalid-request', `a counter’s amount must be an integer below 2^53, not ${String(value)}`),
-  )
+  refuse('invalid-request', `a counter’s amount must be an integer below 2^53, not ${String(value)}`)
 }
 
 type AddStep = (count?: number) => Step<number, number>

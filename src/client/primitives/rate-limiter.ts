@@ -2,7 +2,7 @@
  * A distributed rate limiter, with one small expiring key per subject. Once a client sees the limit reached, it rejects
  * calls locally for a second.
  */
-import { failure, SkeinError, text } from '../../platform/base/index.ts'
+import { refuse, SkeinError, text } from '../../platform/base/index.ts'
 import { toBytes, type Bytes } from '../bytes.ts'
 import { Displaced, type CasUpdater, type Change, type Changed } from './cas-updates.ts'
 import { checkOperations, type Operation, type ResultsOf } from '../keys/transaction.ts'
@@ -62,20 +62,14 @@ export function createRateLimiter(
   checkTypes(rate)
   const { limit, windowMs, kind = 'sliding', by = 'name' } = rate
   if (!KINDS.includes(kind))
-    throw new SkeinError(
-      failure('invalid-request', `the kind of a rate limit must be one of ${KINDS.join(', ')}, not ${kind}`),
-    )
+    refuse('invalid-request', `the kind of a rate limit must be one of ${KINDS.join(', ')}, not ${kind}`)
   if (!(Number.isSafeInteger(limit) && limit > 0 && windowMs > 0 && windowMs < 1e12))
-    throw new SkeinError(
-      failure(
-        'invalid-request',
-        `a rate limit needs an integer limit and a windowMs above 0, not ${limit} and ${windowMs}`,
-      ),
+    refuse(
+      'invalid-request',
+      `a rate limit needs an integer limit and a windowMs above 0, not ${limit} and ${windowMs}`,
     )
   if (by !== 'name' && by !== 'address')
-    throw new SkeinError(
-      failure('invalid-request', `the option by must be "name" or "address", not ${JSON.stringify(by)}`),
-    )
+    refuse('invalid-request', `the option by must be "name" or "address", not ${JSON.stringify(by)}`)
   const nameBytes = toBytes('the name', name)
   const label = text(nameBytes)
   const callerOf = (subject: string): string => (by === 'address' ? networkOf(subject) : subject)
@@ -98,11 +92,9 @@ export function createRateLimiter(
     operations: readonly Operation<unknown>[],
   ): Promise<Changed<Allowance>> => {
     if (!(Number.isSafeInteger(cost) && cost > 0 && cost <= limit))
-      throw new SkeinError(
-        failure(
-          'invalid-request',
-          `cost must be from 1 to the limit of ${limit}, not ${typeof cost === 'object' ? JSON.stringify(cost) : String(cost)}`,
-        ),
+      refuse(
+        'invalid-request',
+        `cost must be from 1 to the limit of ${limit}, not ${typeof cost === 'object' ? JSON.stringify(cost) : String(cost)}`,
       )
     encodeWritableName('the subject', subject)
     names.useKey(`the rate limit ${label} for ${callerOf(subject)}`, `${label}/${callerOf(subject)}`)

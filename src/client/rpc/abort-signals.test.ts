@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { getEventListeners } from 'node:events'
 import { test } from 'node:test'
-import { createSignals } from './abort-signals.ts'
+import { createSignals } from './cancellation.ts'
 
 test('callbacks share one listener, which is removed with the last unsubscribe', () => {
   const signals = createSignals()

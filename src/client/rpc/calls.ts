@@ -23,7 +23,7 @@ import { createKnownCluster, type KnownCluster } from './cluster-identity.ts'
 import { createLeaderRouting } from './leader-routing.ts'
 import { checkTypes } from './option-type-checks.ts'
 import { createRoles, type RolesDependencies } from './server-roles.ts'
-import { createSignals, type Signals } from './abort-signals.ts'
+import { createSignals, type Signals } from './cancellation.ts'
 import { createStickyRouting, type FirstServer } from './sticky-routing.ts'
 import type { CallOptions, ClientOptions, ReadOptions } from './options.ts'
 

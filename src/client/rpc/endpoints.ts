@@ -1,12 +1,12 @@
 /** Validates endpoints. Surrounding whitespace is allowed, since they often come from a comma-separated variable. */
-import { failure, SkeinError } from '../../platform/base/index.ts'
+import { refuse } from '../../platform/base/index.ts'
 import { addressProblem, type Address } from '../../platform/world/index.ts'
 
 /** Returns the trimmed endpoint. Throws `invalid-request` unless it is `HOST:PORT`. */
 export function checkedEndpoint(given: unknown): Address {
   const endpoint = typeof given === 'string' ? given.trim() : given
   const problem = schemeProblem(endpoint) ?? addressProblem(endpoint)
-  if (problem !== undefined) throw new SkeinError(failure('invalid-request', problem))
+  if (problem !== undefined) refuse('invalid-request', problem)
   return endpoint as Address
 }
 

@@ -4,8 +4,7 @@
  * thus never sent to a dead proxy, whose error would leave its outcome unknown.
  */
 import { EMPTY, failure, type Failure } from '../../platform/base/index.ts'
-import type { DescribeResponse } from '../../protocol/wire/index.ts'
-import { DESCRIBE_RESPONSE, DESCRIBE_PATH, SPACE_METADATA } from '../../protocol/wire/index.ts'
+import { DESCRIBE_RESPONSE, DESCRIBE_PATH, SPACE_METADATA, type DescribeResponse } from '../../protocol/wire/index.ts'
 import { GRPC_STATUS, type GrpcStatus, type Metadata } from '../../protocol/http/index.ts'
 import type { Address, World } from '../../platform/world/index.ts'
 import type { CallResult, Transport } from './transport.ts'

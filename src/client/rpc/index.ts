@@ -7,10 +7,9 @@
  * and sequence number; (2) a call fails over from a dead or silent server within its deadline.
  * Never: imports a feature of the client.
  */
-export type { Signals } from './abort-signals.ts'
+export { cancelled, CLOSED, type Signals } from './cancellation.ts'
 export { withCallReports } from './call-reporting.ts'
 export { createCalls, streamServersOf, type Call, type Calls, type BorrowedConnection, type CallAt } from './calls.ts'
-export { cancelled, CLOSED } from './cancellation.ts'
 export { classifyFailure } from './classify-error.ts'
 export { isOtherCluster, otherCluster, earlierRevision, otherIdentity, type KnownCluster } from './cluster-identity.ts'
 export {

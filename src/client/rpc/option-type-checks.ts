@@ -3,7 +3,7 @@
  *
  * An option name has the same type in every method. Null counts as absent, and unknown options are ignored.
  */
-import { failure, SkeinError } from '../../platform/base/index.ts'
+import { refuse } from '../../platform/base/index.ts'
 
 const isNumber = (value: unknown): boolean => typeof value === 'number' && !Number.isNaN(value)
 const isFunction = (value: unknown): boolean => typeof value === 'function'
@@ -58,5 +58,5 @@ function reject(what: string, wanted: string, value: unknown): never {
   const given =
     typeof value === 'string' || typeof value === 'boolean' ? JSON.stringify(value) : `another ${typeof value}`
   const message = `${what} must be ${wanted}, not ${Number.isNaN(value) ? 'NaN' : given}`
-  throw new SkeinError(failure('invalid-request', message))
+  refuse('invalid-request', message)
 }

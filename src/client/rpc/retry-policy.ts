@@ -28,13 +28,12 @@ import type { Metadata } from '../../protocol/http/index.ts'
 import { alwaysWrites, CALL_EFFECTS } from '../../protocol/wire/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { runAttempts, CANCELLED_MESSAGE, endOf } from './attempts.ts'
-import { cancelled } from './cancellation.ts'
+import { cancelled, type Signals } from './cancellation.ts'
 import { createWriteTracker } from './write-tracker.ts'
 import type { InvokerDependencies, CallRequest, AttemptResult } from './retry-types.ts'
 import type { ServerConnection } from './connection.ts'
 import { MAX_NEW_TOKENS } from './failover-stream.ts'
 import { createSessions } from './sessions.ts'
-import type { Signals } from './abort-signals.ts'
 
 /**
  * Backoff before a call's second auth token refresh, doubling after that. Password checks are deliberately slow, so

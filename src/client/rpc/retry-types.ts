@@ -6,7 +6,7 @@ import type { Budget } from './retry-budget.ts'
 import type { ServerConnection } from './connection.ts'
 import type { Credentials } from './credentials.ts'
 import type { Hedging } from './hedging.ts'
-import type { Signals } from './abort-signals.ts'
+import type { Signals } from './cancellation.ts'
 import type { FirstServer } from './sticky-routing.ts'
 
 export type CallRequest = {

@@ -12,8 +12,7 @@ import type { WatchCreateRequest, WatchResponse } from '../../protocol/etcd/inde
 import { createWatchDecoder, WATCH_REQUEST } from '../../protocol/etcd/index.ts'
 import { GRPC_STATUS } from '../../protocol/http/index.ts'
 import { encodeShardRedirect, redirectFromCancelReason } from '../../protocol/wire/index.ts'
-import type { FailoverStream, StreamServers } from './failover-stream.ts'
-import { createFailoverStream, MAX_NEW_TOKENS } from './failover-stream.ts'
+import { createFailoverStream, MAX_NEW_TOKENS, type FailoverStream, type StreamServers } from './failover-stream.ts'
 import { classifyStatus } from './error-status.ts'
 
 /** Timeout for opening the watch stream, and for the response to each request that creates a watch. */

@@ -9,6 +9,7 @@ import {
   EMPTY,
   failure,
   fromBase64,
+  refuse,
   SkeinError,
   toBase64,
 } from '../../platform/base/index.ts'
@@ -86,9 +87,7 @@ export function readToken(token: string): readonly ShardPosition[] {
     start = end
   }
   if (positions.length > 0 && positions.length === items.length) return positions
-  throw new SkeinError(
-    failure('invalid-request', 'the option after is not a resume token of a watch on a sharded space'),
-  )
+  refuse('invalid-request', 'the option after is not a resume token of a watch on a sharded space')
 }
 
 const TOKEN_MISMATCH: Failure = {

@@ -3,7 +3,7 @@
  * after a shard rejected it without effect. A write with an unknown outcome never moves to another shard, which could
  * not deduplicate it.
  */
-import { failure, SkeinError } from '../../platform/base/index.ts'
+import { failure, refuse, SkeinError } from '../../platform/base/index.ts'
 import { keysOfTransaction, rejectCrossPartition, type KeyInterval } from '../../protocol/wire/index.ts'
 import { keysOf, toBytes, withBytes } from '../bytes.ts'
 import {
@@ -74,7 +74,7 @@ export function createRouting(
     const rejection = rejectCrossPartition(ranges)
     if (rejection !== undefined) throw new SkeinError(rejection)
     const [first] = ranges
-    if (first === undefined) throw new SkeinError(failure('invalid-request', 'a transaction needs at least one key'))
+    if (first === undefined) refuse('invalid-request', 'a transaction needs at least one key')
     const deadlineMs = calls.deadlineOf(options)
     const leftMs = (): number => deadlineMs - calls.world.clock.monotonicMs()
     let refreshes = 0

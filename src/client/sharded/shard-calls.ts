@@ -4,8 +4,7 @@
  */
 import { EMPTY, type Result } from '../../platform/base/index.ts'
 import { GRPC_STATUS, type Metadata } from '../../protocol/http/index.ts'
-import type { DescribeResponse } from '../../protocol/wire/index.ts'
-import { DESCRIBE_RESPONSE, DESCRIBE_PATH, SPACE_METADATA } from '../../protocol/wire/index.ts'
+import { DESCRIBE_RESPONSE, DESCRIBE_PATH, SPACE_METADATA, type DescribeResponse } from '../../protocol/wire/index.ts'
 import {
   createReplicaRouting,
   classifyStatus,

@@ -2,7 +2,7 @@
  * The client's cached shard map: each shard's key range and replicas. It is fetched from any server, refreshed every
  * few seconds while in use, and refetched when a shard rejects a key.
  */
-import { compareBytes, EMPTY, failure, SkeinError, memoize } from '../../platform/base/index.ts'
+import { compareBytes, EMPTY, memoize, refuse, SkeinError } from '../../platform/base/index.ts'
 import type { ShardBounds, SpaceView } from '../../protocol/wire/index.ts'
 import { SPACES_RESPONSE, SHARDS_REQUEST, SPACE_PATHS } from '../../protocol/wire/index.ts'
 import type { Calls, Role, Roles, CallOptions } from '../rpc/index.ts'
@@ -219,5 +219,5 @@ function withChildren(listed: readonly Shard[], children: Map<string, ChildShard
 }
 
 function nothing(space: string): never {
-  throw new SkeinError(failure('protocol-error', `the servers report no shards of the space ${space}`))
+  refuse('protocol-error', `the servers report no shards of the space ${space}`)
 }

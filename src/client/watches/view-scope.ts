@@ -1,5 +1,5 @@
 /** The codec and key prefix of a view, which a nested view extends. */
-import { concatBytes, failure, isAwaitable, SkeinError } from '../../platform/base/index.ts'
+import { concatBytes, isAwaitable, refuse } from '../../platform/base/index.ts'
 import { prefixEnd, prefixInterval, toBytes, type Bytes } from '../bytes.ts'
 import { codecs, type Codec } from '../codec.ts'
 import type { Naming } from '../keys/operations.ts'
@@ -18,7 +18,7 @@ export function scopeOf<T>(options: Partial<ViewOptions<T>>, outer?: ViewScope<u
   // Both options have defaults, so a prefix or a codec in their place would give a view of all keys.
   const isOptions = Object.prototype.toString.call(options) === '[object Object]'
   if (!isOptions || isAwaitable(options) || ('encode' in options && !('codec' in options)))
-    throw new SkeinError(failure('invalid-request', "with takes options, such as with({ prefix: 'user/', codec })"))
+    refuse('invalid-request', "with takes options, such as with({ prefix: 'user/', codec })")
   const { codec = (outer?.codec ?? codecs.json()) as Codec<T>, prefix } = options
   const prefixes = [...(outer?.prefixes ?? []), ...(prefix === undefined ? [] : [prefix])]
   return { codec, prefixes, naming: createNaming(prefixes) }
@@ -40,7 +40,7 @@ function createNaming(prefixes: readonly Bytes[]): Naming {
     },
     intervalOf({ prefix: inner, from, to }) {
       if (inner !== undefined && (from !== undefined || to !== undefined))
-        throw new SkeinError(failure('invalid-request', 'a range takes either prefix, or from and to, not both'))
+        refuse('invalid-request', 'a range takes either prefix, or from and to, not both')
       if (inner !== undefined) return prefixInterval(under('the prefix', inner))
       const all = prefixInterval(prefix)
       return {

@@ -1,5 +1,5 @@
 /** Implements typed views on top of the client's raw KV and watch calls. */
-import { failure, handleRejection, isAwaitable, SkeinError } from '../../platform/base/index.ts'
+import { failure, handleRejection, isAwaitable, refuse, SkeinError } from '../../platform/base/index.ts'
 import type { KeyValue } from '../../protocol/etcd/index.ts'
 import type { Bytes } from '../bytes.ts'
 import { checkedCodec } from '../codec.ts'
@@ -101,12 +101,7 @@ export function createPartitionView<T>(
         }
         if (attempt >= attempts) {
           const name = JSON.stringify(typeof key === 'string' ? key : Array.from(key))
-          throw new SkeinError(
-            failure(
-              'contended',
-              `cannot update ${name}: another client changed it during each of ${attempts} attempts`,
-            ),
-          )
+          refuse('contended', `cannot update ${name}: another client changed it during each of ${attempts} attempts`)
         }
         const [found] = outcome.results
         current = found

@@ -9,7 +9,7 @@ import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import type { ServerConnection, StreamHandlers } from '../rpc/connection.ts'
 import { createKnownCluster, type KnownCluster } from '../rpc/cluster-identity.ts'
 import type { Watch } from '../types.ts'
-import { createSignals } from '../rpc/abort-signals.ts'
+import { createSignals } from '../rpc/cancellation.ts'
 import { openWatch } from './watch.ts'
 import { createWatchStreams } from '../rpc/watch-streams.ts'
 

@@ -1,5 +1,5 @@
 /** Renamed options. The old name keeps working without a warning, but must not contradict the new one. */
-import { failure, SkeinError, type FailureCode } from './failure.ts'
+import { refuse, type FailureCode } from './failure.ts'
 
 type Named<T> = readonly [name: string, value: T | undefined]
 
@@ -11,5 +11,5 @@ export function resolveAlias<T>(
 ): T | undefined {
   const resolved = value ?? oldValue
   if (JSON.stringify(resolved) === JSON.stringify(oldValue ?? value)) return resolved
-  throw new SkeinError(failure(code, `${oldName} is the old name of ${name}, and their values differ`))
+  refuse(code, `${oldName} is the old name of ${name}, and their values differ`)
 }

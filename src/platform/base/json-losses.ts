@@ -2,7 +2,7 @@
  * Detects application values that `JSON.stringify` silently turns into `{}`: promises (a forgotten `await`), Maps,
  * Sets, errors and other objects whose content is not in enumerable fields.
  */
-import { failure, SkeinError } from './failure.ts'
+import { refuse } from './failure.ts'
 import { handleRejection, isAwaitable } from './thenables.ts'
 
 export type JsonLoss = {
@@ -65,5 +65,5 @@ export function assertNotPromise(what: string, value: unknown): void {
   if (!isAwaitable(value)) return
   // Avoid an unhandled rejection; the caller gets an error anyway.
   handleRejection(value)
-  throw new SkeinError(failure('invalid-request', `${what} is a promise: await it first`))
+  refuse('invalid-request', `${what} is a promise: await it first`)
 }

@@ -8,7 +8,5 @@
  * Never: decides what work is needed, or whether this server should do it.
  * Source: Garage's background workers.
  */
-export type { StepDone, Task } from './task.ts'
-export { UNTIL_WOKEN } from './task.ts'
-export type { Tasks, TaskStatus } from './tasks.ts'
-export { createTasks } from './tasks.ts'
+export { UNTIL_WOKEN, type StepDone, type Task } from './task.ts'
+export { createTasks, type Tasks, type TaskStatus } from './tasks.ts'

@@ -27,8 +27,7 @@ export { addressOfUrl, addressProblem, formatAddress, isHostName, isLoopback, pa
 export type { Clock, Timer } from './clock.ts'
 export type { Cpu, CpuSample, CpuWork } from './cpu.ts'
 export type { Diagnostics, LogFields, LogLevel } from './diagnostics.ts'
-export type { DirectoryLock, Disk, DiskFile } from './disk.ts'
-export { LOST_AND_FOUND, SECTOR_BYTES } from './disk.ts'
+export { LOST_AND_FOUND, SECTOR_BYTES, type DirectoryLock, type Disk, type DiskFile } from './disk.ts'
 export type {
   Address,
   CertificateRules,

@@ -1,0 +1,137 @@
+/** The types that `skein` and `skein/client` export. Removing or renaming one breaks applications. */
+export type { FlowSettings, JobDefaults, QueueLimits, StartRate } from '../protocol/wire/index.ts'
+export type { AvailableBackup } from './available/available-backup.ts'
+export type { AvailableChange } from './available/available-change.ts'
+export type { AvailableWatch, AvailableWatchOptions } from './available/available-watch.ts'
+export type {
+  AvailableCounter,
+  AvailableDeleteOptions,
+  AvailableReadOptions,
+  AvailableSet,
+  AvailableSpace,
+  AvailableValues,
+  AvailableWriteOptions,
+  DeviceTokenOptions,
+  Register,
+  ReplicaLag,
+  Written,
+} from './available/available.ts'
+export type {
+  AddListener,
+  Anonymous,
+  DeviceAllowance,
+  DeviceRequest,
+  DeviceResponse,
+  HeaderFields,
+  Outgoing,
+  ServeDevicesOptions,
+} from './available/serve-devices.ts'
+export type {
+  AccessKeyInfo,
+  BucketCalls,
+  BucketCheck,
+  BucketCheckOptions,
+  BucketInfo,
+  BucketPermission,
+  BucketSize,
+  BucketSizeOptions,
+  BucketUser,
+  BucketVersions,
+  ListObjectsOptions,
+  ListedObject,
+  ObjectList,
+  PublicAccessOptions,
+  UndeleteOptions,
+  UnreadableObject,
+} from './buckets.ts'
+export type { Bytes } from './bytes.ts'
+export type { Codec } from './codec.ts'
+export type { CoordinationCalls } from './coordination-calls.ts'
+export type { Client } from './interface.ts'
+export type { Entry } from './keys/entry.ts'
+export type { History, HistoryBounds, HistoryOptions, PastChange } from './keys/history.ts'
+export type { KeyCalls, RangeOf, TouchOptions } from './keys/key-types.ts'
+export type { DeleteOptions, Deletion, Operations, PutOptions, ViewRange } from './keys/operations.ts'
+export type { Scan, ScanOptions } from './keys/scan.ts'
+export type {
+  Comparison,
+  NestedOutcome,
+  Operation,
+  Outcome,
+  Relations,
+  ResultsOf,
+  Transaction,
+  When,
+} from './keys/transaction.ts'
+export type { GrantOptions, Lease, LeaseCalls, LeaseName, LeaseTimes } from './lease-types.ts'
+export type { TtlOptions } from './leases/ttl-leases.ts'
+export type { Barrier, BarrierParticipant, DoubleBarrier } from './locks/barrier.ts'
+export type { Election, Leader, Leadership } from './locks/election.ts'
+export type { Held } from './locks/lock-handle.ts'
+export type { Lock, LockOptions } from './locks/lock.ts'
+export type { Maintenance, SnapshotPart } from './maintenance.ts'
+export type { MemberCalls } from './members.ts'
+export type { AddOptions, Counter } from './primitives/counter.ts'
+export type { Allowance, RateLimit } from './primitives/rate-limit-algorithms.ts'
+export type { AllowanceWith, RateLimiter } from './primitives/rate-limiter.ts'
+export type {
+  Cookie,
+  NodeCallback,
+  SessionData,
+  SessionStore,
+  SessionStoreOptions,
+} from './primitives/session-store.ts'
+export type { DoneJob } from './queue/completed-jobs.ts'
+export type { QueueConfiguration } from './queue/configure.ts'
+export type { JobDetails, JobStatus } from './queue/get-job.ts'
+export type { JobGroup } from './queue/groups.ts'
+export type { IdleWorker } from './queue/idle-workers.ts'
+export type { ActiveJob, DeadJob, DelayedJob, JobCounts, RepeatedJob } from './queue/inspect.ts'
+export type { QueuesOptions } from './queue/list-queues.ts'
+export type { PushManyOptions, PushOptions, PushOutcome } from './queue/push.ts'
+export type { Repetition } from './queue/repeat.ts'
+export type { Schedule } from './queue/schedule.ts'
+export type { KeepTime, QueueSettings } from './queue/settings.ts'
+export type { HandlerResult, Job, JobQueue, RepeatOptions } from './queue/types.ts'
+export type { StopOptions, WorkOptions, Worker } from './queue/worker.ts'
+export type { CallOptions, CallReport, ClientOptions, HedgeOptions, ReadOptions, UserOptions } from './rpc/index.ts'
+export type { ScalingCalls } from './scaling.ts'
+export type { ServerCalls } from './server-calls.ts'
+export type { ShardedScan, ShardedScanOptions } from './sharded/sharded-scan.ts'
+export type { ShardedBatch, ShardedSpace, ShardedView } from './sharded/sharded-space.ts'
+export type { ShardedWatch, ShardedWatchOptions } from './sharded/sharded-watch.ts'
+export type {
+  DeleteObjectOptions,
+  ObjectVersion,
+  ObjectVersionList,
+  ObjectVersionsOptions,
+  PresignOptions,
+  SingleObjectCalls,
+} from './single-objects.ts'
+export type {
+  DrainInfo,
+  NewShardedSpaceOptions,
+  NewSpaceOptions,
+  ReplicaInfo,
+  ShardInfo,
+  SpaceCalls,
+  SpaceInfo,
+  SpaceUser,
+} from './spaces.ts'
+export type { SchemaIssue, SchemaResult, StandardSchema } from './standard-schema.ts'
+export type { StoreCalls } from './store-calls.ts'
+export type { Keys, Watch, WatchBatch, WatchCalls, WatchEvent, WatchOptions, WriteResponse } from './types.ts'
+export type { UndoOptions, UndoResult, UndoneKey } from './undo/types.ts'
+export type { PermissionType, RolePermission, UserCalls } from './users.ts'
+export type { HoldOptions, WaitOptions } from './wait-scope.ts'
+export type {
+  FollowOptions,
+  Following,
+  UpdateOptions,
+  View,
+  ViewEvent,
+  ViewOptions,
+  ViewWatch,
+  ViewWatchOptions,
+} from './watches/view-types.ts'
+export type { PartitionView } from './watches/views.ts'
