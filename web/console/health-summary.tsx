@@ -18,7 +18,12 @@ export function HealthSummary({ health, known }: Props): JSX.Element {
   const all =
     known === undefined
       ? health.findings
-      : withSince(health.findings, { ...known.record, incidents: known.incidents, diskBytesOf: () => undefined })
+      : withSince(health.findings, {
+          ...known.record,
+          answers: known.record.responses,
+          incidents: known.incidents,
+          diskBytesOf: () => undefined,
+        })
   const worst = worstOf(all)
   // The worst finding comes first, so that its fix is directly under the headline.
   const findings = worst === undefined ? all : [worst, ...all.filter((one) => one !== worst)]

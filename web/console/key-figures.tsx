@@ -78,7 +78,7 @@ function marginFigure({ margin: { servers, group, isComplete }, standing }: Heal
 
 /** Covers the last minute, rounded to the range's steps. */
 function trafficMetrics(record: HistoryRecord | undefined): readonly Figure[] {
-  const { responses: responses = [], eventHistory, range: { stepMs } = { stepMs: RECENT_MS } } = record ?? {}
+  const { responses = [], eventHistory, range: { stepMs } = { stepMs: RECENT_MS } } = record ?? {}
   const lengthMs = Math.max(RECENT_MS, stepMs)
   const nowMs = eventHistory?.toMs ?? 0
   const recent = { fromMs: nowMs - lengthMs, toMs: nowMs + stepMs, stepMs }
