@@ -48,7 +48,7 @@ function withDefaults(options: StartOptions | SingleServerOptions): StartOptions
   if (options.name !== undefined && options.listen !== undefined) return { ...options, name, listen }
   const missing = (['name', 'listen', 'clusterKey'] as const).filter((option) => options[option] === undefined)
   const message = `a server of a cluster with others needs the option ${missing.join(' and the option ')}`
-  refuse('invalid-request', message)
+  return refuse('invalid-request', message)
 }
 
 /**

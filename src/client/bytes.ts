@@ -12,7 +12,7 @@ export function toBytes(what: string, value: unknown): Uint8Array {
   handleRejection(value)
   const isPromise = isAwaitable(value)
   const given = isPromise ? 'a promise: await it first' : value === null ? 'null' : typeName(value)
-  refuse('invalid-request', `${what} must be a Uint8Array or a string, not ${given}`)
+  return refuse('invalid-request', `${what} must be a Uint8Array or a string, not ${given}`)
 }
 
 const typeName = (value: unknown): string => (Array.isArray(value) ? 'an array' : typeof value)

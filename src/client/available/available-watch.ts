@@ -237,13 +237,13 @@ function selectionOf({ name, prefix }: Pick<AvailableWatchOptions, 'name' | 'pre
   if (prefix === undefined && bytes.length > 0) return { name: bytes, prefix: false }
   const problem =
     prefix === undefined ? 'the name to watch must not be empty' : 'watch takes a name or a prefix, not both'
-  refuse('invalid-request', problem)
+  return refuse('invalid-request', problem)
 }
 
 function tokenOf(after: string | undefined): Uint8Array {
   const bytes = after === undefined ? EMPTY : fromBase64(after)
   if (bytes !== undefined) return bytes
-  refuse('invalid-request', 'the option after is not a resume token of a watch on an available space')
+  return refuse('invalid-request', 'the option after is not a resume token of a watch on an available space')
 }
 
 function bytesOf({ name, element, values }: WireChange): number {

@@ -237,7 +237,7 @@ export function createAvailableSpace(
     checkTypes({ ttlSeconds })
     const prefixes = (prefixList: readonly Bytes[]): readonly Uint8Array[] => {
       if (Array.isArray(prefixList)) return prefixList.map((prefix) => encodeWritableName('a prefix', prefix))
-      refuse('invalid-request', 'read and write must be arrays of prefixes, such as ["user/ann/"]')
+      return refuse('invalid-request', 'read and write must be arrays of prefixes, such as ["user/ann/"]')
     }
     encodeWritableName('the person', person)
     const message = DEVICE_TOKEN_REQUEST.encode({ person, read: prefixes(read), write: prefixes(write), ttlSeconds })
@@ -279,7 +279,7 @@ function ttlOf(options: AvailableWriteOptions | undefined): { readonly ttlMs: nu
   if (ttlSeconds === undefined) return { ttlMs: 0 }
   if (ttlSeconds > 0 && ttlSeconds < 1e9) return { ttlMs: Math.ceil(ttlSeconds * 1_000) }
   const rule = 'ttlSeconds must be above 0 and below 1,000,000,000'
-  refuse('invalid-request', `${rule}, not ${String(ttlSeconds)}`)
+  return refuse('invalid-request', `${rule}, not ${String(ttlSeconds)}`)
 }
 
 function stalenessBoundOf(
@@ -289,13 +289,13 @@ function stalenessBoundOf(
   if (atMostStaleMs === undefined) return { bounded: false, staleMs: 0 }
   if (Number.isSafeInteger(atMostStaleMs) && atMostStaleMs >= 0) return { bounded: true, staleMs: atMostStaleMs }
   const rule = 'atMostStaleMs must be a whole number of milliseconds'
-  refuse('invalid-request', `${rule}, not ${String(atMostStaleMs)}`)
+  return refuse('invalid-request', `${rule}, not ${String(atMostStaleMs)}`)
 }
 
 function nonEmptyName(what: string, name: Bytes): Uint8Array {
   const bytes = toBytes(what, name)
   if (bytes.length > 0) return bytes
-  refuse('invalid-request', `${what} must not be empty`)
+  return refuse('invalid-request', `${what} must not be empty`)
 }
 
 function register<T>(invoke: Invoke, valueName: ValueName, codec: Codec<T>): Register<T> {
@@ -327,7 +327,7 @@ function counter(invoke: Invoke, valueName: ValueName): AvailableCounter {
       const { sum } = await invoke.read(valueName, options)
       if (isExact(sum)) return Number(sum)
       const why = `the counter ${JSON.stringify(text(valueName.name))} is at ${sum}, too large for a number, which is exact only below 2^53`
-      refuse('invalid-request', why)
+      return refuse('invalid-request', why)
     },
     delete: async (options) => invoke.write(operation(valueName, { action: WRITE_ACTION.remove }), options),
   }
@@ -337,7 +337,7 @@ function set<T>(invoke: Invoke, valueName: ValueName, codec: Codec<T>): Availabl
   const elementOf = (element: T): Uint8Array => {
     const value = encodeValue(codec, valueName.name, element)
     if (value.length > 0) return value
-    refuse('invalid-request', 'an element of a set must not be empty')
+    return refuse('invalid-request', 'an element of a set must not be empty')
   }
   return {
     async add(element, options) {

@@ -181,7 +181,7 @@ export function checkOperations(given: readonly Operation<unknown>[]): void {
 function requestOf(operation: Operation<unknown>): RequestOp {
   if (isOperation(operation)) return operation.request
   const message = 'a transaction accepts only operations, such as view.op.put(key, value)'
-  refuse('invalid-request', message)
+  return refuse('invalid-request', message)
 }
 
 /** Narrows a transaction operation's response to the expected type, or throws `protocol-error`. */
@@ -191,7 +191,7 @@ export function expected<Kind extends ResponseOp['type']>(
 ): Extract<ResponseOp, { readonly type: Kind }> {
   if (response?.type === kind) return response as Extract<ResponseOp, { readonly type: Kind }>
   const actual = response === undefined ? 'nothing' : response.type
-  refuse('protocol-error', `the server answered with ${actual} to an operation ${kind}`)
+  return refuse('protocol-error', `the server answered with ${actual} to an operation ${kind}`)
 }
 
 /** Builds compares between a property of a key and an operand. */

@@ -130,7 +130,7 @@ const decoded = (value: string): string => text(fromBase64(value) ?? new Uint8Ar
 function rejectLoneSurrogate(name: string): void {
   if (isWellFormedText(name)) return
   const why = `the name ${JSON.stringify(name)} has a lone surrogate, such as half of an emoji`
-  refuse('invalid-request', why)
+  return refuse('invalid-request', why)
 }
 
 /** Encodes a value. Rejects promises and warns of lossy JSON, before the write is applied. */
@@ -204,7 +204,7 @@ export function createEdge(
   const named = (name: string): string => {
     if (typeof name === 'string' && name !== '') return name
     const why = name === '' ? 'must not be empty' : `must be a string, not ${typeof name}`
-    refuse('invalid-request', `the name of a value ${why}`)
+    return refuse('invalid-request', `the name of a value ${why}`)
   }
 
   return {
@@ -232,7 +232,7 @@ export function createEdge(
         add(by = 1) {
           assertNotPromise('the number', by)
           if (Number.isSafeInteger(by)) return write(entryKey, 'add', { amount: BigInt(by) }, [name])
-          refuse('invalid-request', `a counter’s amount must be an integer below 2^53, not ${String(by)}`)
+          return refuse('invalid-request', `a counter’s amount must be an integer below 2^53, not ${String(by)}`)
         },
         delete: () => write(entryKey, 'remove', {}),
       }

@@ -176,7 +176,7 @@ async function changeAll(
     await pause(attempt)
   }
   const message = `cannot update ${text(view.when('').exists().compare.key)}: another client changed it during each of ${ATTEMPTS} attempts`
-  refuse('contended', message)
+  return refuse('contended', message)
 }
 
 /** Applies the updates in order. Returns the value to write (undefined if unchanged) and each update's operations. */

@@ -61,7 +61,7 @@ function checked(value: number): number {
 function checkInteger(value: number): number {
   assertNotPromise('the number', value)
   if (Number.isSafeInteger(value)) return value
-  refuse('invalid-request', `a counter’s amount must be an integer below 2^53, not ${String(value)}`)
+  return refuse('invalid-request', `a counter’s amount must be an integer below 2^53, not ${String(value)}`)
 }
 
 type AddStep = (count?: number) => Step<number, number>

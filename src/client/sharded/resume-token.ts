@@ -87,7 +87,7 @@ export function readToken(token: string): readonly ShardPosition[] {
     start = end
   }
   if (positions.length > 0 && positions.length === items.length) return positions
-  refuse('invalid-request', 'the option after is not a resume token of a watch on a sharded space')
+  return refuse('invalid-request', 'the option after is not a resume token of a watch on a sharded space')
 }
 
 const TOKEN_MISMATCH: Failure = {

@@ -11,5 +11,5 @@ export function resolveAlias<T>(
 ): T | undefined {
   const resolved = value ?? oldValue
   if (JSON.stringify(resolved) === JSON.stringify(oldValue ?? value)) return resolved
-  refuse(code, `${oldName} is the old name of ${name}, and their values differ`)
+  return refuse(code, `${oldName} is the old name of ${name}, and their values differ`)
 }

@@ -54,7 +54,7 @@ export type TaskCounts = {
 export function beginTask(
   { clock, random }: Pick<World, 'clock' | 'random'>,
   counts: TaskCounts,
-  { everyMs, backoff: backoff = backoffFor(everyMs), step }: TaskSpec,
+  { everyMs, backoff = backoffFor(everyMs), step }: TaskSpec,
 ): Task {
   const { open, running, failing } = counts
   let timer: Timer | undefined
