@@ -1,8 +1,6 @@
 /** Object content for the object storage benchmark. */
 
 export const MIB = 1_048_576
-/** The size of the background-traffic objects, while the latency of other writes is measured. */
-export const TRAFFIC_BYTES: number = 8 * MIB
 /** The size limit of one `getRandomValues` call. */
 const DRAWN_BYTES = 65_536
 

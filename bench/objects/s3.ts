@@ -1,36 +1,21 @@
 /** A minimal S3 client. It uses keep-alive and unsigned payloads, to take little CPU time from the servers. */
-import { Agent, request as ask } from 'node:http'
+import { Agent, request as httpRequest } from 'node:http'
 import { signedFields, type Signer } from '../../src/objects/s3/index.ts'
 
 export type S3 = {
   readonly put: (name: string, body: Uint8Array) => Promise<void>
   /** Reads the whole object. Rejects if it has another length. */
   readonly get: (name: string, sizeBytes: number) => Promise<void>
-  /** Returns the number of keys in one page of a listing. */
-  readonly list: (after: string, most: number) => Promise<number>
-  /** Requests one ListObjectsV2 page. */
-  readonly page: (parameters: Readonly<Record<string, string>>) => Promise<S3Page>
-  /** Returns the number of versions and delete markers in one ListObjectVersions page. */
-  readonly versions: (parameters: Readonly<Record<string, string>>) => Promise<number>
   readonly makeBucket: () => Promise<void>
   readonly close: () => void
 }
-
-/** `entries` counts objects and common prefixes. `next` is the continuation token, if any. */
-export type S3Page = { readonly entries: number; readonly next: string | undefined }
 
 export type S3Target = { readonly endpoints: readonly string[]; readonly signer: Signer }
 
 type Answer = { readonly sizeBytes: number; readonly text: string }
 
-export const BUCKET = 'bench'
-/** The idle timeout of a request. */
-const PATIENCE_MS = 60_000
-
-const queryOf = (parameters: Readonly<Record<string, string>>): string =>
-  Object.entries(parameters)
-    .map(([name, value]) => `${name}=${encodeURIComponent(value)}`)
-    .join('&')
+const BUCKET = 'bench'
+const IDLE_TIMEOUT_MS = 60_000
 
 /** Sends requests to the endpoints round-robin. */
 export function connectS3({ endpoints, signer }: S3Target): S3 {
@@ -44,23 +29,29 @@ export function connectS3({ endpoints, signer }: S3Target): S3 {
     ])
     const headers = Object.fromEntries(signedFields({ method, path, fields }, signer, Date.now()))
     return new Promise((resolve, reject) => {
-      const request = ask(`http://${host}`, { method, path, headers, agent, timeout: PATIENCE_MS }, (response) => {
-        const isText = response.headers['content-type']?.includes('xml') === true
-        const text: Buffer[] = []
-        let sizeBytes = 0
-        response.on('data', (bytes: Buffer) => {
-          sizeBytes += bytes.length
-          if (isText) text.push(bytes)
-        })
-        response.on('error', reject)
-        response.on('end', () => {
-          const answer = { sizeBytes, text: Buffer.concat(text).toString() }
-          if (response.statusCode === 200) resolve(answer)
-          else reject(new Error(`${method} ${path} was answered with ${response.statusCode}: ${answer.text}`))
-        })
-      })
+      const request = httpRequest(
+        `http://${host}`,
+        { method, path, headers, agent, timeout: IDLE_TIMEOUT_MS },
+        (response) => {
+          const isText = response.headers['content-type']?.includes('xml') === true
+          const text: Buffer[] = []
+          let sizeBytes = 0
+          response.on('data', (bytes: Buffer) => {
+            sizeBytes += bytes.length
+            if (isText) text.push(bytes)
+          })
+          response.on('error', reject)
+          response.on('end', () => {
+            const answer = { sizeBytes, text: Buffer.concat(text).toString() }
+            if (response.statusCode === 200) resolve(answer)
+            else reject(new Error(`${method} ${path} was answered with ${response.statusCode}: ${answer.text}`))
+          })
+        },
+      )
       request.on('error', reject)
-      request.on('timeout', () => request.destroy(new Error(`${method} ${path} was not answered in ${PATIENCE_MS} ms`)))
+      request.on('timeout', () =>
+        request.destroy(new Error(`${method} ${path} was not answered in ${IDLE_TIMEOUT_MS} ms`)),
+      )
       request.end(body)
     })
   }
@@ -72,19 +63,6 @@ export function connectS3({ endpoints, signer }: S3Target): S3 {
       const answer = await send('GET', `/${BUCKET}/${name}`)
       if (answer.sizeBytes !== sizeBytes)
         throw new Error(`${name} has ${answer.sizeBytes} bytes instead of ${sizeBytes}`)
-    },
-    async list(after, most) {
-      const { text } = await send('GET', `/${BUCKET}?list-type=2&max-keys=${most}&start-after=${after}`)
-      return text.split('<Key>').length - 1
-    },
-    async page(parameters) {
-      const { text } = await send('GET', `/${BUCKET}?${queryOf({ 'list-type': '2', ...parameters })}`)
-      const [, next] = /<NextContinuationToken>([^<]+)/.exec(text) ?? []
-      return { entries: text.split(/<Contents>|<CommonPrefixes>/).length - 1, next }
-    },
-    async versions(parameters) {
-      const { text } = await send('GET', `/${BUCKET}?${queryOf({ versions: '', ...parameters })}`)
-      return text.split(/<Version>|<DeleteMarker>/).length - 1
     },
     async makeBucket() {
       await send('PUT', `/${BUCKET}`)

@@ -16,7 +16,7 @@ const PATIENCE_MS = 60_000
 const WARM_UP_PUTS = 10_000
 
 /** Returns the sorted latencies, in milliseconds, of the puts that start before `work` completes. */
-export async function putsDuring(client: Client, work: Promise<unknown>): Promise<readonly number[]> {
+async function putsDuring(client: Client, work: Promise<unknown>): Promise<readonly number[]> {
   const tookMs: number[] = []
   const putting: Promise<void>[] = []
   const watched: { isOver: boolean; failure?: unknown } = { isOver: false }

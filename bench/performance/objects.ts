@@ -36,7 +36,7 @@ export const objects: Section = {
     const scale = effort === 'smoke' ? 1 / 10 : 1
     const rounds = ROUNDS[effort]
     const peers = [await startGarage(), await startMinio()]
-    const stores = [await startSkeinSide([]), ...peers].map((store) => ({ store, s3: connectS3(store) }))
+    const stores = [await startSkeinSide(), ...peers].map((store) => ({ store, s3: connectS3(store) }))
     for (const { s3 } of stores) await s3.makeBucket()
     const table = [[RATE_LEGEND, ...stores.map(({ store }) => store.name), 'ratio']]
     for (const size of SIZES) {
