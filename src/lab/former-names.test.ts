@@ -8,7 +8,8 @@ import { scenarioOf } from './scenario-registry.ts'
 test('a former name selects the renamed scenario, also in a reproducer', () => {
   for (const [former, current] of RENAMED_SCENARIOS) {
     const scenario = scenarioOf(former) ?? assert.fail(former)
-    assert.deepEqual([scenario.name, originalScenarioName(current)], [current, former])
+    assert.deepEqual(scenario, { ...scenarioOf(current), name: former })
+    assert.equal(originalScenarioName(current), former)
     const recorded = { build: 'b', scenario: former, given: scenario.draw(1), problem: '', traceHash: undefined }
     const parsed = parseReproducer(formatReproducer(recorded))
     assert.deepEqual(parsed.ok && [parsed.value.scenario, parsed.value.isEdited], [former, false])

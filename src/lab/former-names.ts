@@ -63,7 +63,10 @@ export const RENAMED_CHECKS: ReadonlyMap<string, string> = new Map([
   ['waits', 'overload'],
 ])
 
+/** Translates a scenario's former name, and returns any other name unchanged. */
 export const currentScenarioName = (name: string): string => RENAMED_SCENARIOS.get(name) ?? name
+
+/** Translates a check's former name, and returns any other name unchanged. */
 export const currentCheckName = (name: string): string => RENAMED_CHECKS.get(name) ?? name
 
 /** A scenario's first name. Random draws and hashes use it, so that renaming a scenario changes no trace. */

@@ -103,9 +103,10 @@ export const SCENARIOS: readonly Scenario[] = [
   MIXED,
 ].map(withDataServers)
 
-/** Returns the scenario of this current or former name, if there is one. */
+/** Returns the scenario of this current or former name, if there is one. Its `name` is the one given. */
 export function scenarioOf(name: string): Scenario | undefined {
-  return SCENARIOS.find((scenario) => scenario.name === currentScenarioName(name))
+  const found = SCENARIOS.find((scenario) => scenario.name === currentScenarioName(name))
+  return found === undefined || found.name === name ? found : { ...found, name }
 }
 
 /**
