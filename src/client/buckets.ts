@@ -1,27 +1,27 @@
 /** Administers buckets and access keys for the S3 API. Objects are read and written with any S3 client. */
 import { EMPTY, isWellFormedText, refuse, text, unknownOption, utf8 } from '../platform/base/index.ts'
 import {
-  CHECK_FILES_RESPONSE,
-  FILES_RESPONSE,
+  CHECK_OBJECTS_RESPONSE,
+  OBJECT_ADMIN_RESPONSE,
   VERSIONING_RESPONSE,
-  LIST_FILES_RESPONSE,
+  LIST_OBJECTS_RESPONSE,
   MEASURE_RESPONSE,
   UNDELETE_RESPONSE,
-  CHECK_FILES_REQUEST,
-  FILES_REQUEST,
+  CHECK_OBJECTS_REQUEST,
+  OBJECT_ADMIN_REQUEST,
   VERSIONING_REQUEST,
-  LIST_FILES_REQUEST,
+  LIST_OBJECTS_REQUEST,
   MEASURE_REQUEST,
   UNDELETE_REQUEST,
-  FILES_PATHS,
+  OBJECT_PATHS,
   permissionToNumber,
   permissionFromNumber,
   PUBLIC_ACCESS_REQUEST,
   PUBLIC_ACCESS_RESPONSE,
   type BucketCounts,
   type Expiration,
-  type FilesEntry,
-  type FilesRequest,
+  type ObjectAdminEntry,
+  type ObjectAdminRequest,
   type ServerBlobStats,
   type VersioningRequest,
   type RuleFlaw,
@@ -259,8 +259,8 @@ async function check(
 ): Promise<BucketCheck> {
   const files: UnreadableObject[] = []
   for (let after: Uint8Array = EMPTY; ;) {
-    const message = CHECK_FILES_REQUEST.encode({ bucket, without, after })
-    const rpc = { path: FILES_PATHS.check, message, writes: false, decode: CHECK_FILES_RESPONSE.decode }
+    const message = CHECK_OBJECTS_REQUEST.encode({ bucket, without, after })
+    const rpc = { path: OBJECT_PATHS.check, message, writes: false, decode: CHECK_OBJECTS_RESPONSE.decode }
     const { files: found, next, ...rest } = await call(rpc, options)
     for (const { version, key, ...file } of found)
       files.push({ ...file, key: text(key), ...(version !== '' && { version }) })
@@ -274,7 +274,7 @@ async function keep(call: Call, request: VersioningRequest, options: CallOptions
   if (!Number.isSafeInteger(request.days) || request.days < 0)
     refuse('invalid-request', `days must be a non-negative integer, not ${request.days}`)
   const message = VERSIONING_REQUEST.encode(request)
-  const rpc = { path: FILES_PATHS.keep, message, writes: request.act !== 'show', decode: VERSIONING_RESPONSE.decode }
+  const rpc = { path: OBJECT_PATHS.keep, message, writes: request.act !== 'show', decode: VERSIONING_RESPONSE.decode }
   const { state, days, rules, flaws } = await call(rpc, options)
   return {
     state: state === 'on' || state === 'off' ? state : 'never',
@@ -298,7 +298,7 @@ async function changePublicAccess(
   const unknown = unknownOption(`buckets.${method}`, given, ['prefix', 'timeoutMs', 'signal'])
   if (unknown !== undefined) refuse('invalid-request', unknown)
   const message = PUBLIC_ACCESS_REQUEST.encode({ bucket, prefix })
-  const rpc = { path: FILES_PATHS[method], message, writes: true, decode: PUBLIC_ACCESS_RESPONSE.decode }
+  const rpc = { path: OBJECT_PATHS[method], message, writes: true, decode: PUBLIC_ACCESS_RESPONSE.decode }
   return (await call(rpc, given)).prefixes
 }
 
@@ -321,7 +321,7 @@ async function undelete(
       after,
     }
     const rpc = {
-      path: FILES_PATHS.undelete,
+      path: OBJECT_PATHS.undelete,
       message: UNDELETE_REQUEST.encode(request),
       writes: !dryRun,
       decode: UNDELETE_RESPONSE.decode,
@@ -339,8 +339,8 @@ async function listObjects(
   bucket: string,
   { prefix = '', after = '', limit = 0, ...options }: ListObjectsOptions,
 ): Promise<ObjectList> {
-  const message = LIST_FILES_REQUEST.encode({ bucket, prefix: utf8(prefix), after: utf8(after), most: limit })
-  const rpc = { path: FILES_PATHS.list, message, writes: false, decode: LIST_FILES_RESPONSE.decode }
+  const message = LIST_OBJECTS_REQUEST.encode({ bucket, prefix: utf8(prefix), after: utf8(after), most: limit })
+  const rpc = { path: OBJECT_PATHS.list, message, writes: false, decode: LIST_OBJECTS_RESPONSE.decode }
   const { entries, next } = await call(rpc, options)
   const infos = entries.map(({ name, sizeBytes, modifiedMs }) =>
     modifiedMs === 0 ? { key: text(name) } : { key: text(name), sizeBytes, modifiedMs },
@@ -356,7 +356,7 @@ async function measure(
   let [files, sizeBytes] = [0, 0]
   for (let after: Uint8Array = EMPTY; ;) {
     const message = MEASURE_REQUEST.encode({ bucket, prefix: utf8(prefix), after })
-    const rpc = { path: FILES_PATHS.measure, message, writes: false, decode: MEASURE_RESPONSE.decode }
+    const rpc = { path: OBJECT_PATHS.measure, message, writes: false, decode: MEASURE_RESPONSE.decode }
     const response = await call(rpc, options)
     files += response.files
     sizeBytes += response.sizeBytes
@@ -369,37 +369,37 @@ export function createBucketCalls(call: Call): BucketCalls {
   const invoke = async (
     path: string,
     writes: boolean,
-    fields: string | Partial<FilesRequest>,
+    fields: string | Partial<ObjectAdminRequest>,
     options: CallOptions | undefined,
-  ): Promise<readonly FilesEntry[]> => {
+  ): Promise<readonly ObjectAdminEntry[]> => {
     const request = { name: '', user: '', right: 0, ...(typeof fields === 'string' ? { name: fields } : fields) }
-    const rpc = { path, message: FILES_REQUEST.encode(request), writes, decode: FILES_RESPONSE.decode }
+    const rpc = { path, message: OBJECT_ADMIN_REQUEST.encode(request), writes, decode: OBJECT_ADMIN_RESPONSE.decode }
     return (await call(rpc, options)).entries
   }
   return {
     buckets: {
       async create(name, options) {
-        await invoke(FILES_PATHS.createBucket, true, name, options)
+        await invoke(OBJECT_PATHS.createBucket, true, name, options)
       },
       async delete(name, options) {
-        await invoke(FILES_PATHS.deleteBucket, true, name, options)
+        await invoke(OBJECT_PATHS.deleteBucket, true, name, options)
       },
       async list(options) {
-        const entries = await invoke(FILES_PATHS.listBuckets, false, '', options)
+        const entries = await invoke(OBJECT_PATHS.listBuckets, false, '', options)
         return entries.map(infoOf)
       },
       async users(bucket, options) {
-        const entries = await invoke(FILES_PATHS.listUsers, false, bucket, options)
+        const entries = await invoke(OBJECT_PATHS.listUsers, false, bucket, options)
         return entries.map(({ name, right: permission }) => ({
           name,
           right: permissionFromNumber(permission) === 'read' ? 'read' : 'readwrite',
         }))
       },
       async allow(name, user, permission, options) {
-        await invoke(FILES_PATHS.allow, true, { name, user, right: permissionToNumber(permission) }, options)
+        await invoke(OBJECT_PATHS.allow, true, { name, user, right: permissionToNumber(permission) }, options)
       },
       async disallow(name, user, options) {
-        await invoke(FILES_PATHS.allow, true, { name, user, right: permissionToNumber(undefined) }, options)
+        await invoke(OBJECT_PATHS.allow, true, { name, user, right: permissionToNumber(undefined) }, options)
       },
       makePublic: (bucket, options) => changePublicAccess(call, 'makePublic', bucket, options),
       makePrivate: (bucket, options) => changePublicAccess(call, 'makePrivate', bucket, options),
@@ -419,15 +419,15 @@ export function createBucketCalls(call: Call): BucketCalls {
     },
     accessKeys: {
       async create(options) {
-        const [accessKey] = await invoke(FILES_PATHS.createKey, true, { user: options?.user ?? '' }, options)
+        const [accessKey] = await invoke(OBJECT_PATHS.createKey, true, { user: options?.user ?? '' }, options)
         if (accessKey === undefined) refuse('protocol-error', 'the response to creating an access key contains no key')
         return { ...keyOf(accessKey), secret: accessKey.secret }
       },
       async revoke(id, options) {
-        await invoke(FILES_PATHS.deleteKey, true, id, options)
+        await invoke(OBJECT_PATHS.deleteKey, true, id, options)
       },
       async list(options) {
-        const entries = await invoke(FILES_PATHS.listKeys, false, '', options)
+        const entries = await invoke(OBJECT_PATHS.listKeys, false, '', options)
         return entries.map(keyOf)
       },
     },
@@ -443,14 +443,14 @@ const infoOf = ({
   oldVersions,
   oldBytes,
   publicPrefixes,
-}: FilesEntry): BucketInfo => ({
+}: ObjectAdminEntry): BucketInfo => ({
   name,
   createdMs,
   ...(countedMs > 0 && { counts: { countedMs, objects, bytes, oldVersions, oldBytes } }),
   ...(publicPrefixes.length > 0 && { publicPrefixes }),
 })
 
-const keyOf = ({ name: id, createdMs, user }: FilesEntry): AccessKeyInfo => ({
+const keyOf = ({ name: id, createdMs, user }: ObjectAdminEntry): AccessKeyInfo => ({
   id,
   createdMs,
   ...(user !== '' && { user }),

@@ -6,7 +6,7 @@ import {
   DELETE_OBJECT_REQUEST,
   OBJECT_VERSIONS_REQUEST,
   PRESIGN_REQUEST,
-  FILES_PATHS,
+  OBJECT_PATHS,
 } from '../protocol/wire/index.ts'
 import type { Call, CallOptions } from './rpc/index.ts'
 import { encodeWritableName } from './well-formed-names.ts'
@@ -100,7 +100,7 @@ export function createSingleObjectCalls(call: Call): SingleObjectCalls {
       ...(inline && { isInline: true }),
     }
     const message = PRESIGN_REQUEST.encode({ bucket, key: utf8(key), host, uploadOrigin, ...download })
-    const rpc = { path: FILES_PATHS.address, message, writes: false, decode: PRESIGN_RESPONSE.decode }
+    const rpc = { path: OBJECT_PATHS.address, message, writes: false, decode: PRESIGN_RESPONSE.decode }
     const response = await call(rpc, options)
     if (uploadOrigin !== '' && !response.isUpload)
       refuse('unimplemented', 'a server older than 0.5.0 cannot presign an upload')
@@ -111,7 +111,7 @@ export function createSingleObjectCalls(call: Call): SingleObjectCalls {
   return {
     async objectVersions(bucket, key, { after = '', limit = 0, ...options } = {}) {
       const message = OBJECT_VERSIONS_REQUEST.encode({ bucket, key: utf8(key), after, most: limit })
-      const rpc = { path: FILES_PATHS.objectVersions, message, writes: false, decode: OBJECT_VERSIONS_RESPONSE.decode }
+      const rpc = { path: OBJECT_PATHS.objectVersions, message, writes: false, decode: OBJECT_VERSIONS_RESPONSE.decode }
       const page = await call(rpc, options)
       const versions = page.versions.map(({ headers, ...rest }) =>
         Object.assign(rest, { headers: Object.fromEntries(headers.map(({ name, value }) => [name, text(value)])) }),
@@ -123,7 +123,7 @@ export function createSingleObjectCalls(call: Call): SingleObjectCalls {
       const { ifMatch, ...options } = given
       const request = { bucket, key: encodeWritableName('the key', key), ifMatch: ifMatch ?? '' }
       const message = DELETE_OBJECT_REQUEST.encode(request)
-      await call({ path: FILES_PATHS.deleteObject, message, writes: true, decode: () => ok(true) }, options)
+      await call({ path: OBJECT_PATHS.deleteObject, message, writes: true, decode: () => ok(true) }, options)
     },
     presign,
     address: presign,

@@ -4,7 +4,7 @@ import {
   createAvailableExchanges,
   createAvailableWatches,
   createDevicePulls,
-  deviceHandlers,
+  offlineHandlers,
   guardedValues,
 } from '../api/etcd/index.ts'
 import { AUTHENTICATE_PATH } from '../protocol/etcd/index.ts'
@@ -42,7 +42,7 @@ export function createAvailableServices(world: World, { tokenClock }: Pick<Serve
       return {
         unary: new Map([
           ...guardedValues(users, availableHandlers(copy, wallMs)),
-          ...deviceHandlers(copy, users, tokenClock),
+          ...offlineHandlers(copy, users, tokenClock),
           ...(login === undefined ? [] : [[AUTHENTICATE_PATH, login] as const]),
         ]),
         streaming: new Map([

@@ -97,9 +97,13 @@ function addFiles(to: Metrics, { stored, damage, refused, roomBytes, lastBackupM
   to.gauge('skein_files_parts', 'Blobs (data of large objects) placed on this server.', stored.blobs)
   to.gauge('skein_files_bytes', 'Size of the blobs placed on this server.', stored.bytes)
   to.gauge('skein_files_late_parts', 'Blobs placed on this server that are still missing or incomplete.', stored.late)
-  to.gauge('skein_files_thin_parts', 'Under-replicated blobs: another replica is missing or unreachable.', stored.thin)
+  to.gauge(
+    'skein_files_thin_parts',
+    'Under-replicated blobs: another replica is missing or unreachable.',
+    stored.underReplicated,
+  )
   const unchecked = 'Placement groups not yet reconciled with their metadata since this server started.'
-  to.gauge('skein_files_unchecked_shards', unchecked, stored.uncheckedShards)
+  to.gauge('skein_files_unchecked_shards', unchecked, stored.uncheckedGroups)
   to.gauge('skein_files_lost_parts', 'Blobs on this server of which no complete replica exists.', stored.lost)
   if (Number.isFinite(roomBytes))
     to.gauge('skein_files_room_bytes', 'Disk space left for blobs, excluding the reserve for the database.', roomBytes)

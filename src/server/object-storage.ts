@@ -165,7 +165,7 @@ const clusterContextOf = (
   server: Server,
 ): Pick<
   S3Context,
-  Knowledge | 'needVersions' | 'needPublicAccess' | 'lacksPublicAccess' | 'lacksHolds' | 'hosts' | 'hasTls'
+  Knowledge | 'needVersions' | 'needPublicAccess' | 'lacksPublicAccess' | 'checkPinsSupported' | 'hosts' | 'hasTls'
 > => ({
   nameCopies: () => server.spaces.membersWithAll(OBJECT_METADATA_SPACE),
   missingNameCopies: () => server.spaces.missingReplicas(OBJECT_METADATA_SPACE),
@@ -176,7 +176,7 @@ const clusterContextOf = (
   needVersions: (untilMs, done) => server.need('bucketVersioning', untilMs, done),
   needPublicAccess: (untilMs, done) => server.need('publicAccess', untilMs, done),
   lacksPublicAccess: () => server.requests.lacks('publicAccess'),
-  lacksHolds: () => server.requests.lacks('backupPins'),
+  checkPinsSupported: () => server.requests.lacks('backupPins'),
   hosts: knownHosts(options, server.requests),
   hasTls: clientTlsOf(options) !== undefined,
 })

@@ -18,7 +18,7 @@ import {
   NAME_LIST_RESPONSE,
   PERMISSIONS_RESPONSE,
 } from '../../protocol/etcd/index.ts'
-import { answer, rejectCall, sessionOf } from './call.ts'
+import { respondWith, rejectCall, sessionOf } from './call.ts'
 
 type AuthRequest = { readonly change: AuthChange; readonly password?: string }
 
@@ -36,7 +36,7 @@ export function authHandlers(requests: Requests): ReadonlyMap<string, UnaryHandl
       if (!session.ok) return rejectCall(call, session.error)
       const { change, password } = toChange(request.value)
       return users.change({ change, password, by: call, session: session.value }, call.deadlineMs, (result) =>
-        answer(requests, call, result),
+        respondWith(requests, call, result),
       )
     }
   const named = (toChange: (names: NamesRequest) => AuthChange): UnaryHandler =>
@@ -49,7 +49,7 @@ export function authHandlers(requests: Requests): ReadonlyMap<string, UnaryHandl
       if (!request.ok) return rejectCall(call, request.error)
       return users.look(call, call.deadlineMs, (result) => {
         const body = result.ok ? find(result.value, request.value) : result
-        answer(requests, call, body.ok ? ok({ body: body.value, revision: requests.status().revision }) : body)
+        respondWith(requests, call, body.ok ? ok({ body: body.value, revision: requests.status().revision }) : body)
       })
     }
   const readingAsRoot = (find: (view: AuthView) => Uint8Array): UnaryHandler =>
@@ -64,7 +64,7 @@ export function authHandlers(requests: Requests): ReadonlyMap<string, UnaryHandl
     const { name, password } = request.value
     return users.login(name, password, call.deadlineMs, (result) => {
       const body = result.ok ? ok(AUTHENTICATE_RESPONSE.encode({ token: result.value })) : result
-      answer(requests, call, body.ok ? ok({ body: body.value, revision: requests.status().revision }) : body)
+      respondWith(requests, call, body.ok ? ok({ body: body.value, revision: requests.status().revision }) : body)
     })
   }
 
@@ -129,8 +129,8 @@ function userGet({ auth, caller }: AuthView, { first: name }: NamesRequest): Res
 /** Users may read the roles granted to them. */
 function roleGet({ auth, caller }: AuthView, { first: name }: NamesRequest): Result<Uint8Array> {
   const refusal = authorizeRoot(auth, caller)
-  const own = caller === undefined ? undefined : auth.user(caller.name)
-  if (refusal !== undefined && own?.roles.includes(name) !== true) return err(refusal)
+  const callerRecord = caller === undefined ? undefined : auth.user(caller.name)
+  if (refusal !== undefined && callerRecord?.roles.includes(name) !== true) return err(refusal)
   const role = auth.role(name)
   return role === undefined ? unknownRole(name) : ok(PERMISSIONS_RESPONSE.encode({ permissions: role.permissions }))
 }

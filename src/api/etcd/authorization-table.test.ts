@@ -6,7 +6,7 @@ import type { GrpcStatus } from '../../protocol/http/index.ts'
 import { ALARM_ACTION, ALARM_REQUEST } from '../../protocol/etcd/index.ts'
 import type { Call, StreamCall, UnaryHandler } from '../listener/index.ts'
 import type { Credentials, Requests } from '../../cluster/member/index.ts'
-import { AVAILABLE_PATHS, DESCRIBE_PATH, FILES_PATHS, SPACE_PATHS } from '../../protocol/wire/index.ts'
+import { AVAILABLE_PATHS, DESCRIBE_PATH, OBJECT_PATHS, SPACE_PATHS } from '../../protocol/wire/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { etcdServices, guardedSpaces, guardedValues } from './index.ts'
 
@@ -193,22 +193,22 @@ function passing(
 
 test('only root manages spaces and object storage, and users manage their own access keys', () => {
   let begun = 0
-  const paths = [...Object.values(SPACE_PATHS), ...Object.values(FILES_PATHS)]
+  const paths = [...Object.values(SPACE_PATHS), ...Object.values(OBJECT_PATHS)]
   const guarded = guardedSpaces(
     requestsOf({ hasClusterUsers: true }),
     paths.map((path) => [path, () => void begun++]),
   )
   const own: readonly string[] = [
-    FILES_PATHS.createKey,
-    FILES_PATHS.deleteKey,
-    FILES_PATHS.listKeys,
-    FILES_PATHS.listBuckets,
-    FILES_PATHS.undelete,
-    FILES_PATHS.list,
-    FILES_PATHS.measure,
-    FILES_PATHS.address,
-    FILES_PATHS.objectVersions,
-    FILES_PATHS.deleteObject,
+    OBJECT_PATHS.createKey,
+    OBJECT_PATHS.deleteKey,
+    OBJECT_PATHS.listKeys,
+    OBJECT_PATHS.listBuckets,
+    OBJECT_PATHS.undelete,
+    OBJECT_PATHS.list,
+    OBJECT_PATHS.measure,
+    OBJECT_PATHS.address,
+    OBJECT_PATHS.objectVersions,
+    OBJECT_PATHS.deleteObject,
   ]
   const seen: readonly string[] = [SPACE_PATHS.list, SPACE_PATHS.parts]
   for (const [path, who] of passing(guarded, () => begun))

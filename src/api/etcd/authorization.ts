@@ -13,7 +13,7 @@ import {
   AVAILABLE_PATHS,
   DESCRIBE_PATH,
   DO_PATH,
-  FILES_PATHS,
+  OBJECT_PATHS,
   FINISH_UPGRADE_PATH,
   SET_VOTERS_PATH,
   FOLLOW_PATH,
@@ -80,7 +80,7 @@ function each(
   return calls.map((call) => [`${service}${call}`, need])
 }
 
-function refusalOf(need: RequiredAccess, { users, clusterUsers }: Requests, by: Credentials): Failure | undefined {
+function rejectionOf(need: RequiredAccess, { users, clusterUsers }: Requests, by: Credentials): Failure | undefined {
   if (need === 'user' || need === 'root') return users.refusal(need, by)
   const hasUsers = clusterUsers.refusal('user', ANONYMOUS) !== undefined
   return need === 'cluster' || hasUsers ? clusterUsers.refusal('root', by) : users.refusal('root', by)
@@ -93,7 +93,7 @@ export function guarded(path: string, requests: Requests, handler: UnaryHandler)
   const need = REQUIRED_ACCESS.get(path) ?? 'root'
   if (need === 'anybody' || need === 'keys') return handler
   return (message, call) => {
-    const refusal = refusalOf(path === ALARM && isAlarmList(message) ? 'user' : need, requests, call)
+    const refusal = rejectionOf(path === ALARM && isAlarmList(message) ? 'user' : need, requests, call)
     if (refusal === undefined) handler(message, call)
     else call.fail(statusFor(path, refusal))
   }
@@ -101,17 +101,17 @@ export function guarded(path: string, requests: Requests, handler: UnaryHandler)
 
 /** RPCs open to any authenticated user, because they touch only the caller's own resources. */
 const SELF_SERVICE_PATHS: ReadonlySet<string> = new Set([
-  FILES_PATHS.createKey,
-  FILES_PATHS.deleteKey,
-  FILES_PATHS.listKeys,
-  FILES_PATHS.listBuckets,
+  OBJECT_PATHS.createKey,
+  OBJECT_PATHS.deleteKey,
+  OBJECT_PATHS.listKeys,
+  OBJECT_PATHS.listBuckets,
   // For the next six RPCs, the space that stores the object metadata checks the caller's bucket permission.
-  FILES_PATHS.undelete,
-  FILES_PATHS.list,
-  FILES_PATHS.measure,
-  FILES_PATHS.address,
-  FILES_PATHS.objectVersions,
-  FILES_PATHS.deleteObject,
+  OBJECT_PATHS.undelete,
+  OBJECT_PATHS.list,
+  OBJECT_PATHS.measure,
+  OBJECT_PATHS.address,
+  OBJECT_PATHS.objectVersions,
+  OBJECT_PATHS.deleteObject,
 ])
 
 /**
@@ -126,10 +126,10 @@ export function guardedSpaces(
   const guard =
     (path: string, handler: UnaryHandler): UnaryHandler =>
     (message, call) =>
-      clusterUsers.look(call, call.deadlineMs, (looked) => {
-        const refusal = looked.ok
+      clusterUsers.look(call, call.deadlineMs, (refreshed) => {
+        const refusal = refreshed.ok
           ? clusterUsers.refusal(SELF_SERVICE_PATHS.has(path) ? 'user' : 'root', call)
-          : looked.error
+          : refreshed.error
         if (refusal === undefined) handler(message, call)
         else call.fail(toStatus(refusal))
       })
@@ -207,7 +207,7 @@ export function guardedStream(
     }
   }
   return (call) => {
-    const refusal = refusalOf(need, requests, call)
+    const refusal = rejectionOf(need, requests, call)
     // Reject at the end of the turn: a gRPC stream must not be finished before its handler returns.
     if (refusal !== undefined) {
       world.endOfTurn(() => call.finish(statusFor(path, refusal)))
@@ -218,7 +218,7 @@ export function guardedStream(
       ...handlers,
       onMessage(message) {
         // Authorize each message again: the caller's permission may have been revoked since the stream opened.
-        const later = refusalOf(need, requests, call)
+        const later = rejectionOf(need, requests, call)
         if (later === undefined) return handlers.onMessage(message)
         // Release the resources that the handler acquired for earlier messages of this stream.
         handlers.onCancel()
@@ -248,9 +248,9 @@ export function unlessFollowing(path: string, requests: Requests, handler: Unary
   return (message, call) => {
     if (requests.refusalOfClients()?.code !== 'restoring') return serve(message, call)
     // The restore may be complete, and this replica behind. Clients do not retry `restoring`.
-    const kept = message.slice()
+    const buffered = message.slice()
     return requests.catchUp(call.deadlineMs, (fresh) =>
-      fresh.ok ? serve(kept, call) : call.fail(toStatus(fresh.error)),
+      fresh.ok ? serve(buffered, call) : call.fail(toStatus(fresh.error)),
     )
   }
 }

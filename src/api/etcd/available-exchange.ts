@@ -18,15 +18,15 @@ import type { World } from '../../platform/world/index.ts'
 const MAX_CHANGES_BYTES = 12_582_912
 
 export interface AvailableExchanges {
-  handler(copy: AvailableReplica, users: ValueUsers): StreamHandler
+  handler(replica: AvailableReplica, users: ValueUsers): StreamHandler
   /** Closes all streams at shutdown. */
   stop(): void
 }
 
 export function createAvailableExchanges(world: Pick<World, 'endOfTurn'>): AvailableExchanges {
-  const open = new Set<(why: Failure) => void>()
+  const open = new Set<(reason: Failure) => void>()
 
-  const serve = (copy: AvailableReplica, users: ValueUsers, call: StreamCall): StreamHandlers => {
+  const serve = (replica: AvailableReplica, users: ValueUsers, call: StreamCall): StreamHandlers => {
     const caller = users.allowed('root', call)
     const reassemble = createReassembler()
     let peer: ExternalPeer | undefined
@@ -37,12 +37,12 @@ export function createAvailableExchanges(world: Pick<World, 'endOfTurn'>): Avail
       peer?.close()
       return open.delete(end)
     }
-    const end = (why: Failure): void => (close() ? call.finish(toStatus(why)) : undefined)
+    const end = (reason: Failure): void => (close() ? call.finish(toStatus(reason)) : undefined)
     open.add(end)
     /** Permissions can be revoked, and a replica that is being moved must take no more writes. */
     const refusal = (): Failure | undefined => {
       if (!caller.ok) return caller.error
-      if (!copy.isServing()) return failure('stopping', 'this replica is being moved')
+      if (!replica.isServing()) return failure('stopping', 'this replica is being moved')
       return users.refusalLater('root', caller.value)
     }
     const send = (message: CrdtMessage): void => {
@@ -51,15 +51,15 @@ export function createAvailableExchanges(world: Pick<World, 'endOfTurn'>): Avail
     }
     const receive = (frame: Uint8Array): void => {
       if (!open.has(end)) return
-      const why = refusal()
-      if (why !== undefined) return end(why)
+      const reason = refusal()
+      if (reason !== undefined) return end(reason)
       if (peer === undefined) return end(failure('invalid-request', 'the server sends the first frame'))
-      const whole = reassemble(frame)
-      if (!whole.ok) return end(whole.error)
-      if (whole.value === undefined) return
-      const message = decodeCrdtMessage(whole.value)
+      const assembled = reassemble(frame)
+      if (!assembled.ok) return end(assembled.error)
+      if (assembled.value === undefined) return
+      const message = decodeCrdtMessage(assembled.value)
       if (!message.ok) return end(failure('invalid-request', message.error.message))
-      if (message.value.type === 'changes' && whole.value.length > MAX_CHANGES_BYTES)
+      if (message.value.type === 'changes' && assembled.value.length > MAX_CHANGES_BYTES)
         return end(failure('invalid-request', `the changes have more than ${MAX_CHANGES_BYTES} bytes`))
       return peer.onMessage(message.value)
     }
@@ -72,13 +72,13 @@ export function createAvailableExchanges(world: Pick<World, 'endOfTurn'>): Avail
     const begin = (markers: Result<readonly Dot[]>): void => {
       if (!open.has(end)) return
       if (!markers.ok) return end(markers.error)
-      const attached = copy.attach({ send, end })
+      const attached = replica.attach({ send, end })
       if (!attached.ok) return end(attached.error)
       peer = attached.value
       call.send(EXCHANGE_FRAME.encode({ fragment: EMPTY, more: false, markers: markers.value }))
     }
     // A gRPC stream must not be finished before its handler returns.
-    world.endOfTurn(() => (caller.ok ? copy.siteMarkers(begin) : end(caller.error)))
+    world.endOfTurn(() => (caller.ok ? replica.siteMarkers(begin) : end(caller.error)))
     return {
       onMessage: (frame) => (isFull || deferred.length > 0 ? void deferred.push(frame) : receive(frame)),
       onHalfClose: () => end(failure('invalid-request', 'the client has closed its side of the stream')),
@@ -92,7 +92,7 @@ export function createAvailableExchanges(world: Pick<World, 'endOfTurn'>): Avail
   }
 
   return {
-    handler: (copy, users) => (call) => serve(copy, users, call),
+    handler: (replica, users) => (call) => serve(replica, users, call),
     stop() {
       for (const end of Array.from(open)) end(failure('stopping', 'this server is shutting down'))
     },

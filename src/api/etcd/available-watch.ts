@@ -30,44 +30,44 @@ export interface AvailableWatches {
 }
 
 export function createAvailableWatches(): AvailableWatches {
-  const open = new Set<(why: Failure) => void>()
+  const open = new Set<(reason: Failure) => void>()
   return {
     handler: (replica, users) => (call) => {
       let watching: Watching | undefined
-      let isAsked = false
-      let isOver = false
+      let hasRequest = false
+      let isClosed = false
       const close = (): boolean => {
-        if (isOver) return false
-        isOver = true
+        if (isClosed) return false
+        isClosed = true
         open.delete(end)
         watching?.close()
         return true
       }
-      const end = (why: Failure): void => {
-        if (close()) call.finish(toStatus(why))
+      const end = (reason: Failure): void => {
+        if (close()) call.finish(toStatus(reason))
       }
       open.add(end)
       // Resolve the auth token now: it may expire before the client sends its watch request.
       users.reading(call)
       return {
         onMessage(message) {
-          if (isAsked || isOver) return
-          isAsked = true
+          if (hasRequest || isClosed) return
+          hasRequest = true
           const spec = specOf(message)
           if (!spec.ok) return end(spec.error)
           const reading = users.reading(call)
           if (!reading.ok) return end(reading.error)
           const refusalNow = reading.value
-          const tell = (news: WatchUpdate): boolean => {
+          const sendUpdate = (update: WatchUpdate): boolean => {
             const refusal = refusalNow()
-            if (refusal === undefined) return call.send(AVAILABLE_WATCH_RESPONSE.encode(toResponse(news)))
+            if (refusal === undefined) return call.send(AVAILABLE_WATCH_RESPONSE.encode(toResponse(update)))
             end(refusal)
             return false
           }
           // Wait for the client's own earlier writes, or the watch would report them as new when they replicate here.
           replica.waitFor(spec.value.own, call.deadlineMs, () => {
-            if (isOver) return
-            const opened = replica.watch(spec.value, { tell, end })
+            if (isClosed) return
+            const opened = replica.watch(spec.value, { tell: sendUpdate, end })
             if (!opened.ok) return end(opened.error)
             watching = opened.value
           })
@@ -104,31 +104,31 @@ function specOf(message: Uint8Array): Result<WatchSpec & { readonly own: readonl
 
 function toResponse({ cells, vector, isReset, nowMs }: WatchUpdate): AvailableWatchResponse {
   return {
-    changes: cells.flatMap((cell) => changeOf(cell, nowMs) ?? []),
+    changes: cells.flatMap((entry) => changeOf(entry, nowMs) ?? []),
     token: vector === undefined ? EMPTY : encodeVector(vector),
     reset: isReset,
   }
 }
 
-function changeOf({ key, held }: CrdtEntry, nowMs: number): AvailableChange | undefined {
-  const place = decodeEntryKey(key)
-  if (place === undefined) return undefined
-  const { type, name, map, element } = place
+function changeOf({ key, held: values }: CrdtEntry, nowMs: number): AvailableChange | undefined {
+  const valueName = decodeEntryKey(key)
+  if (valueName === undefined) return undefined
+  const { type, name, map, element } = valueName
   return {
     type: VALUE_TYPE[type],
     name,
     map,
     element,
-    removed: held.length === 0,
-    values: type === 'register' ? latestFirst(held).map(({ bytes, timeMs }) => ({ value: bytes, timeMs })) : [],
-    sum: type === 'counter' ? sumOf(held) : 0n,
-    leftMs: type === 'counter' ? 0 : remainingTtlMs(held, nowMs),
-    endingSum: type === 'counter' ? sumOf(held.filter(({ endsMs }) => endsMs !== undefined)) : 0n,
+    removed: values.length === 0,
+    values: type === 'register' ? latestFirst(values).map(({ bytes, timeMs }) => ({ value: bytes, timeMs })) : [],
+    sum: type === 'counter' ? sumOf(values) : 0n,
+    leftMs: type === 'counter' ? 0 : remainingTtlMs(values, nowMs),
+    endingSum: type === 'counter' ? sumOf(values.filter(({ endsMs }) => endsMs !== undefined)) : 0n,
   }
 }
 
 /** Remaining TTL in milliseconds, or 0 if the key has no value or a value without expiry. */
-function remainingTtlMs(held: readonly DottedValue[], nowMs: number): number {
-  if (held.length === 0 || held.some(({ endsMs }) => endsMs === undefined)) return 0
-  return Math.max(1, Math.ceil(Math.max(...held.map(({ endsMs = 0 }) => endsMs)) - nowMs))
+function remainingTtlMs(values: readonly DottedValue[], nowMs: number): number {
+  if (values.length === 0 || values.some(({ endsMs }) => endsMs === undefined)) return 0
+  return Math.max(1, Math.ceil(Math.max(...values.map(({ endsMs = 0 }) => endsMs)) - nowMs))
 }

@@ -48,12 +48,12 @@ export function availableHandlers(replica: AvailableReplica, wallMs: () => numbe
     const isRemoval = operations.value.every(({ type }) => type === 'remove')
     const full = isRemoval ? undefined : replica.refusalOfSize(bytes.length)
     if (full !== undefined) return rejectCall(call, full)
-    return afterOwnWrites(replica, request.value.own, call, (lacking) =>
+    return afterOwnWrites(replica, request.value.own, call, (missing) =>
       replica.write(operations.value, (result) => {
         if (!result.ok) return rejectCall(call, result.error)
         const name = result.value
-        const respond = (copies: number): void =>
-          call.respond([AVAILABLE_WRITE_RESPONSE.encode({ copies, name, lacking })])
+        const respond = (replicas: number): void =>
+          call.respond([AVAILABLE_WRITE_RESPONSE.encode({ copies: replicas, name, lacking: missing })])
         return request.value.copies > 1 ? replica.confirm(request.value.copies, respond) : respond(1)
       }),
     )
@@ -61,17 +61,17 @@ export function availableHandlers(replica: AvailableReplica, wallMs: () => numbe
   const read: UnaryHandler = (bytes, call) => {
     const request = AVAILABLE_READ.decode(bytes)
     if (!request.ok) return rejectCall(call, request.error)
-    const place = valueNameOf(request.value)
-    if (!place.ok) return rejectCall(call, place.error)
+    const valueName = valueNameOf(request.value)
+    if (!valueName.ok) return rejectCall(call, valueName.error)
     const { bounded, staleMs, own } = request.value
-    return afterOwnWrites(replica, own, call, (lacking) => {
-      const answer = (): void => find(replica, place.value, request.value, call, lacking)
-      if (!bounded) return answer()
-      return replica.fresh(staleMs, (fresh) => (fresh.ok ? answer() : rejectCall(call, fresh.error)))
+    return afterOwnWrites(replica, own, call, (missing) => {
+      const response = (): void => find(replica, valueName.value, request.value, call, missing)
+      if (!bounded) return response()
+      return replica.fresh(staleMs, (fresh) => (fresh.ok ? response() : rejectCall(call, fresh.error)))
     })
   }
-  const distance: UnaryHandler = (_bytes, call) =>
-    replica.distance((copies) => call.respond([AVAILABLE_LAG.encode({ copies })]))
+  const lag: UnaryHandler = (_bytes, call) =>
+    replica.distance((replicas) => call.respond([AVAILABLE_LAG.encode({ copies: replicas })]))
   const describe: UnaryHandler = (_bytes, call) => {
     const { clusterId, memberId } = replica
     // An available space has no Raft log, so the `appliedIndex` from which client sessions start is reported as 0.
@@ -81,7 +81,7 @@ export function availableHandlers(replica: AvailableReplica, wallMs: () => numbe
   return new Map([
     [AVAILABLE_PATHS.write, write],
     [AVAILABLE_PATHS.read, read],
-    [AVAILABLE_PATHS.distance, distance],
+    [AVAILABLE_PATHS.distance, lag],
     [DESCRIBE_PATH, describe],
   ])
 }
@@ -94,10 +94,10 @@ function afterOwnWrites(
   replica: AvailableReplica,
   own: readonly Dot[] = [],
   call: Call,
-  proceed: (lacking: readonly Dot[]) => void,
+  proceed: (missing: readonly Dot[]) => void,
 ): void {
   if (own.length > MAX_OWN_WRITES) return rejectCall(call, tooManyOwnWrites(own))
-  return replica.waitFor(own, call.deadlineMs, (lacking) => (call.cancelled ? undefined : proceed(lacking)))
+  return replica.waitFor(own, call.deadlineMs, (missing) => (call.cancelled ? undefined : proceed(missing)))
 }
 
 export function tooManyOwnWrites({ length }: readonly Dot[]): Failure {
@@ -106,33 +106,33 @@ export function tooManyOwnWrites({ length }: readonly Dot[]): Failure {
 
 function find(
   replica: AvailableReplica,
-  place: ValueName,
+  valueName: ValueName,
   { element, after }: AvailableReadRequest,
   call: Call,
-  lacking: readonly Dot[],
+  missing: readonly Dot[],
 ): void {
   const respond = (result: Result<AvailableReadResponse>): void => {
     if (!result.ok) return rejectCall(call, result.error)
     return call.respond([
-      AVAILABLE_READ_RESPONSE.encode(lacking.length === 0 ? result.value : { ...result.value, lacking }),
+      AVAILABLE_READ_RESPONSE.encode(missing.length === 0 ? result.value : { ...result.value, lacking: missing }),
     ])
   }
-  if (place.type !== 'set' || element.length > 0) {
-    const cell = encodeEntryKey(place, place.type === 'set' ? element : undefined)
-    if (cell.length > MAX_ENTRY_KEY_BYTES) return rejectCall(call, tooLong(cell))
-    return replica.read(cell, call, (held) => {
-      if (!held.ok) return respond(held)
-      const values = latestFirst(held.value).map(({ bytes, timeMs }) => ({ value: bytes, timeMs }))
-      const isOfSet = place.type === 'set' && values.length > 0
+  if (valueName.type !== 'set' || element.length > 0) {
+    const entryKey = encodeEntryKey(valueName, valueName.type === 'set' ? element : undefined)
+    if (entryKey.length > MAX_ENTRY_KEY_BYTES) return rejectCall(call, tooLong(entryKey))
+    return replica.read(entryKey, call, (stored) => {
+      if (!stored.ok) return respond(stored)
+      const values = latestFirst(stored.value).map(({ bytes, timeMs }) => ({ value: bytes, timeMs }))
+      const isOfSet = valueName.type === 'set' && values.length > 0
       return respond(
-        ok({ values: isOfSet ? [{ value: element, timeMs: 0 }] : values, sum: sumOf(held.value), more: false }),
+        ok({ values: isOfSet ? [{ value: element, timeMs: 0 }] : values, sum: sumOf(stored.value), more: false }),
       )
     })
   }
-  const interval = setElementRange(place, after.length === 0 ? undefined : after)
+  const interval = setElementRange(valueName, after.length === 0 ? undefined : after)
   if (interval.start.length > MAX_ENTRY_KEY_BYTES + 1) return rejectCall(call, tooLong(interval.start))
-  const ask = { ...interval, prefixBytes: encodeEntryKey(place).length, maxBytes: PAGE_BYTES }
-  return replica.list(ask, call, (listed) => {
+  const query = { ...interval, prefixBytes: encodeEntryKey(valueName).length, maxBytes: PAGE_BYTES }
+  return replica.list(query, call, (listed) => {
     if (!listed.ok) return respond(listed)
     const values = listed.value.names.map((value) => ({ value, timeMs: 0 }))
     return respond(ok({ values, sum: 0n, more: listed.value.hasMore }))
@@ -140,7 +140,7 @@ function find(
 }
 
 function operationsOf(
-  asked: readonly AvailableOperation[],
+  requested: readonly AvailableOperation[],
   sizeBytes: number,
   timeMs: number,
 ): Result<readonly Operation[]> {
@@ -148,32 +148,40 @@ function operationsOf(
     return err(
       failure('request-too-large', `the request has ${sizeBytes} bytes, the limit is ${LIMITS.maxRequestBytes}`),
     )
-  if (asked.length > MAX_OPERATIONS)
-    return err(failure('invalid-request', `${asked.length} operations in one request, the limit is ${MAX_OPERATIONS}`))
+  if (requested.length > MAX_OPERATIONS)
+    return err(
+      failure('invalid-request', `${requested.length} operations in one request, the limit is ${MAX_OPERATIONS}`),
+    )
   const operations: Operation[] = []
-  for (const one of asked) {
-    const operation = operationOf(one, timeMs)
+  for (const item of requested) {
+    const operation = operationOf(item, timeMs)
     if (!operation.ok) return operation
     operations.push(operation.value)
   }
   return ok(operations)
 }
 
-export function operationOf(asked: AvailableOperation, timeMs: number): Result<Operation> {
-  const place = valueNameOf(asked)
-  if (!place.ok) return place
-  const { type } = place.value
-  const { action, value, amount, ttlMs } = asked
+export function operationOf(wireOperation: AvailableOperation, timeMs: number): Result<Operation> {
+  const valueName = valueNameOf(wireOperation)
+  if (!valueName.ok) return valueName
+  const { type } = valueName.value
+  const { action, value, amount, ttlMs } = wireOperation
   if (type === 'set' && value.length === 0)
     return err(failure('invalid-request', 'an element of a set must not be empty'))
-  const cell = encodeEntryKey(place.value, type === 'set' ? value : undefined)
-  if (cell.length > MAX_ENTRY_KEY_BYTES) return err(tooLong(cell))
-  if (action === WRITE_ACTION.remove) return ok({ type: 'remove', cell })
+  const entryKey = encodeEntryKey(valueName.value, type === 'set' ? value : undefined)
+  if (entryKey.length > MAX_ENTRY_KEY_BYTES) return err(tooLong(entryKey))
+  if (action === WRITE_ACTION.remove) return ok({ type: 'remove', cell: entryKey })
   if (action !== WRITE_ACTION.put) return err(failure('invalid-request', `there is no action ${action}`))
   if (ttlMs > MAX_TTL_MS) return err(failure('invalid-request', `a time to live of ${ttlMs} ms is too long`))
   const ends = ttlMs === 0 ? {} : { ttlMs }
-  if (type === 'counter') return ok({ type: 'add', cell, amount, ...ends })
-  return ok({ type: 'put', cell, timeMs: type === 'set' ? 0 : timeMs, bytes: type === 'set' ? EMPTY : value, ...ends })
+  if (type === 'counter') return ok({ type: 'add', cell: entryKey, amount, ...ends })
+  return ok({
+    type: 'put',
+    cell: entryKey,
+    timeMs: type === 'set' ? 0 : timeMs,
+    bytes: type === 'set' ? EMPTY : value,
+    ...ends,
+  })
 }
 
 const TYPES: ReadonlyMap<number, CrdtType> = new Map([
@@ -183,13 +191,13 @@ const TYPES: ReadonlyMap<number, CrdtType> = new Map([
 ])
 
 function valueNameOf({ type, name, map }: Pick<AvailableOperation, 'type' | 'name' | 'map'>): Result<ValueName> {
-  const known = TYPES.get(type)
-  if (known === undefined) return err(failure('invalid-request', `there is no type ${type}`))
+  const valueType = TYPES.get(type)
+  if (valueType === undefined) return err(failure('invalid-request', `there is no type ${type}`))
   if (name.length === 0) return err(failure('invalid-request', 'the name of a value must not be empty'))
-  return ok({ type: known, name, map })
+  return ok({ type: valueType, name, map })
 }
 
-function tooLong(cell: Uint8Array): ReturnType<typeof failure> {
+function tooLong(entryKey: Uint8Array): ReturnType<typeof failure> {
   const what = 'the names of a value, its map and its element have'
-  return failure('request-too-large', `${what} ${cell.length} bytes together, the limit is ${MAX_ENTRY_KEY_BYTES}`)
+  return failure('request-too-large', `${what} ${entryKey.length} bytes together, the limit is ${MAX_ENTRY_KEY_BYTES}`)
 }

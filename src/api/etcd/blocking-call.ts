@@ -32,11 +32,11 @@ export function createWaitingService(): WaitingService {
   const handler: WaitingService['handler'] = (decode, begin) => (call) => {
     let leave: (() => void) | undefined
     let isBegun = false
-    let isOver = false
+    let isClosed = false
 
     const close = (): boolean => {
-      if (isOver) return false
-      isOver = true
+      if (isClosed) return false
+      isClosed = true
       open.delete(stop)
       return true
     }
@@ -49,7 +49,7 @@ export function createWaitingService(): WaitingService {
     }
     return {
       onMessage(message) {
-        if (isBegun || isOver) return
+        if (isBegun || isClosed) return
         isBegun = true
         const request = decode(message)
         if (!request.ok) return fail(toStatus(request.error))
@@ -59,9 +59,9 @@ export function createWaitingService(): WaitingService {
         leave = begin({
           request: request.value,
           call,
-          respond(answer) {
+          respond(response) {
             if (!close()) return
-            call.send(answer)
+            call.send(response)
             call.finish({ code: GRPC_STATUS.ok, message: '' })
           },
           fail,

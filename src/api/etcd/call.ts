@@ -34,7 +34,7 @@ export function sessionOf(call: Call): Result<ClientSession | undefined> {
 const NO_SESSION: Result<undefined> = { ok: true, value: undefined }
 
 /** Sends the header and an encoded body, or the error as etcd's gRPC status. */
-export function answer(
+export function respondWith(
   requests: Requests,
   call: Call,
   result: Result<{ readonly body: Uint8Array; readonly revision: number }>,

@@ -13,7 +13,7 @@ import {
   MEMBER_LIST_RESPONSE,
 } from '../../protocol/etcd/index.ts'
 import { MAX_MEMBER_NAME_BYTES, MAX_MEMBER_URL_BYTES, MAX_MEMBER_URLS } from '../../protocol/wire/index.ts'
-import { answer, rejectCall, sessionOf } from './call.ts'
+import { respondWith, rejectCall, sessionOf } from './call.ts'
 
 export function clusterHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler> {
   const memberList: UnaryHandler = (bytes, call) => {
@@ -22,28 +22,33 @@ export function clusterHandlers(requests: Requests): ReadonlyMap<string, UnaryHa
     // etcd 3.4 clients do not set `linearizable` on MemberList, so they get this server's local member list, even
     // without a leader.
     return requests.members(request.value.linearizable === true, call.deadlineMs, (result) => {
-      if (!result.ok) return answer(requests, call, result)
+      if (!result.ok) return respondWith(requests, call, result)
       const members = result.value.members.filter(({ isData }) => isData !== true || request.value.all === true)
       // As in etcd, the MemberList response header has revision 0, because the membership is not part of the key-value
       // store.
-      answer(requests, call, { ok: true, value: { body: MEMBER_LIST_RESPONSE.encode({ members }), revision: 0 } })
+      respondWith(requests, call, { ok: true, value: { body: MEMBER_LIST_RESPONSE.encode({ members }), revision: 0 } })
     })
   }
 
   const changing =
-    <T>(decode: (bytes: Uint8Array) => Result<T>, askOf: (request: T) => Result<MemberChangeRequest>): UnaryHandler =>
+    <T>(
+      decode: (bytes: Uint8Array) => Result<T>,
+      changeOf: (request: T) => Result<MemberChangeRequest>,
+    ): UnaryHandler =>
     (bytes, call) => {
       const request = decode(bytes)
       if (!request.ok) return rejectCall(call, request.error)
-      const ask = askOf(request.value)
-      if (!ask.ok) return rejectCall(call, ask.error)
-      change(ask.value, call)
+      const memberChange = changeOf(request.value)
+      if (!memberChange.ok) return rejectCall(call, memberChange.error)
+      change(memberChange.value, call)
     }
 
-  const change = (ask: MemberChangeRequest, call: Call): void => {
+  const change = (memberChange: MemberChangeRequest, call: Call): void => {
     const session = sessionOf(call)
     if (!session.ok) return rejectCall(call, session.error)
-    requests.changeMembers(ask, session.value, call.deadlineMs, (result) => answer(requests, call, result))
+    requests.changeMembers(memberChange, session.value, call.deadlineMs, (result) =>
+      respondWith(requests, call, result),
+    )
   }
 
   return new Map<string, UnaryHandler>([

@@ -7,7 +7,7 @@ import { describeLevel, err, failure, ok, type Failure, type Result } from '../.
 import type { UnaryHandler } from '../listener/index.ts'
 import type { Requests } from '../../cluster/member/index.ts'
 import { DOWNGRADE_REQUEST, DOWNGRADE_ACTION, DOWNGRADE_RESPONSE } from '../../protocol/etcd/index.ts'
-import { answer, rejectCall } from './call.ts'
+import { respondWith, rejectCall } from './call.ts'
 import { clusterVersion } from './version.ts'
 
 /** The etcd API version of the previous Skein release. */
@@ -31,7 +31,7 @@ export function downgradeHandler(requests: Requests): UnaryHandler {
     return requests.members(true, call.deadlineMs, (confirmed) => {
       if (!confirmed.ok) return rejectCall(call, confirmed.error)
       const validated = isCancel ? err(NO_DOWNGRADE) : validateDowngrade(requests, target)
-      return answer(
+      return respondWith(
         requests,
         call,
         validated.ok ? ok({ body: validated.value, revision: requests.status().revision }) : validated,
@@ -45,11 +45,11 @@ function validateDowngrade(requests: Requests, target: string | undefined): Resu
   const { level } = requests.status()
   if (now !== PREVIOUS_VERSION && target === PREVIOUS_VERSION && level === 0)
     return ok(DOWNGRADE_RESPONSE.encode({ version: `${now}.0` }))
-  const why =
+  const reason =
     level > 0
       ? `the cluster uses ${describeLevel(level)}`
       : `it speaks ${now}, and nothing is older than ${PREVIOUS_VERSION}`
-  return err(named('ErrInvalidDowngradeTargetVersion', `the cluster cannot go back to ${target}: ${why}`))
+  return err(named('ErrInvalidDowngradeTargetVersion', `the cluster cannot go back to ${target}: ${reason}`))
 }
 
 function named(etcd: string, message: string): Failure {

@@ -14,15 +14,15 @@ import { endOf, prefixOf, readOldest } from './wait-queue.ts'
 export function observeHandler(calls: InnerCalls): StreamHandler {
   return (call) => {
     let stop: (() => void) | undefined
-    let isOver = false
+    let isClosed = false
     const end = (status: GrpcStatus): void => {
-      if (isOver) return
-      isOver = true
+      if (isClosed) return
+      isClosed = true
       call.finish(status)
     }
     return {
       onMessage(message) {
-        if (stop !== undefined || isOver) return
+        if (stop !== undefined || isClosed) return
         const request = LEADER_REQUEST.decode(message)
         if (!request.ok) return end(toStatus(request.error))
         stop = follow(calls, call, prefixOf(request.value.name), {
@@ -33,7 +33,7 @@ export function observeHandler(calls: InnerCalls): StreamHandler {
       onHalfClose() {},
       onWritable() {},
       onCancel() {
-        isOver = true
+        isClosed = true
         stop?.()
       },
     }
@@ -47,18 +47,18 @@ type Listener = {
 
 /** Observes an election. Returns a cancel function. */
 function follow(calls: InnerCalls, outer: CallContext, prefix: Uint8Array, { onLeader, onEnd }: Listener): () => void {
-  let isOver = false
+  let isClosed = false
   let stopWatch = (): void => {}
 
-  const look = (): void => {
+  const readLeader = (): void => {
     stopWatch()
-    if (isOver) return
+    if (isClosed) return
     readOldest(
       calls,
       outer,
       prefix,
       (kv, header) => {
-        if (isOver) return
+        if (isClosed) return
         const startRevision = (header?.revision ?? 0) + 1
         if (kv === undefined) return awaitFirst(startRevision)
         onLeader(kv, header)
@@ -73,25 +73,25 @@ function follow(calls: InnerCalls, outer: CallContext, prefix: Uint8Array, { onL
   ): void => {
     stopWatch = calls.watch(outer, range, {
       onEvents,
-      onEnd: (status) => (status.code === GRPC_STATUS.outOfRange ? look() : onEnd(status)),
+      onEnd: (status) => (status.code === GRPC_STATUS.outOfRange ? readLeader() : onEnd(status)),
     })
   }
   /** The election has no leader: wait for the first candidate. */
   const awaitFirst = (startRevision: number): void =>
     watch({ key: prefix, rangeEnd: endOf(prefix), startRevision }, (events) => {
-      if (events.some(({ type }) => type === EVENT_TYPE.put)) look()
+      if (events.some(({ type }) => type === EVENT_TYPE.put)) readLeader()
     })
   const followKey = (key: Uint8Array, startRevision: number): void =>
     watch({ key, rangeEnd: EMPTY, startRevision }, (events, header) => {
       for (const { type, kv } of events) {
-        if (type === EVENT_TYPE.delete) return look()
+        if (type === EVENT_TYPE.delete) return readLeader()
         if (kv !== undefined) onLeader(kv, header)
       }
       return undefined
     })
-  look()
+  readLeader()
   return () => {
-    isOver = true
+    isClosed = true
     stopWatch()
   }
 }

@@ -68,12 +68,12 @@ export function electionStreams(
     ({ request: { name, lease, value }, call, respond, fail }) => {
       const prefix = prefixOf(name)
       let stopWaiting: (() => void) | undefined
-      let isGone = false
+      let isCancelled = false
 
-      const withdraw = (place: Pick<LeaderKey, 'key' | 'rev'>): void =>
-        changeKey(calls, cleanupContext(world, call), place, resigning(place.key), { done() {}, fail() {} })
+      const withdraw = (candidate: Pick<LeaderKey, 'key' | 'rev'>): void =>
+        changeKey(calls, cleanupContext(world, call), candidate, resigning(candidate.key), { done() {}, fail() {} })
 
-      const stand = (lease: bigint): void => {
+      const enter = (lease: bigint): void => {
         const key = keyOf(prefix, lease)
         const range = { ...RANGE_DEFAULTS, key }
         const txn = {
@@ -84,14 +84,14 @@ export function electionStreams(
         calls.txn(
           call,
           txn,
-          ({ header, succeeded, responses: [mine] }) => {
-            const own = mine?.type === 'range' ? mine.range.kvs[0] : undefined
-            const rev = (succeeded ? header?.revision : own?.createRevision) ?? 0
-            if (isGone) return withdraw({ key, rev })
+          ({ header, succeeded, responses: [ownKeyResponse] }) => {
+            const candidateKey = ownKeyResponse?.type === 'range' ? ownKeyResponse.range.kvs[0] : undefined
+            const rev = (succeeded ? header?.revision : candidateKey?.createRevision) ?? 0
+            if (isCancelled) return withdraw({ key, rev })
             const leader = { name, key, rev, lease }
-            if (own === undefined || equalBytes(own.value, value)) return wait(leader, header)
+            if (candidateKey === undefined || equalBytes(candidateKey.value, value)) return wait(leader, header)
             return changeKey(calls, call, leader, proclaiming(key, value, lease), {
-              done: (isThere) => (isThere ? wait(leader, header) : fail(NOT_LEADER)),
+              done: (isPresent) => (isPresent ? wait(leader, header) : fail(NOT_LEADER)),
               fail(status) {
                 withdraw(leader)
                 fail(status)
@@ -102,7 +102,7 @@ export function electionStreams(
         )
       }
       const wait = (leader: LeaderKey, header: ResponseHeader | undefined): void => {
-        if (isGone) return withdraw(leader)
+        if (isCancelled) return withdraw(leader)
         const elected = (): void => respond(CAMPAIGN_RESPONSE.encode({ ...(header && { header }), leader }))
         const end = awaitPredecessors(calls, call, { prefix, revision: leader.rev }, elected, fail)
         stopWaiting = () => {
@@ -111,9 +111,9 @@ export function electionStreams(
         }
         return undefined
       }
-      withLease(calls, call, lease, stand, fail)
+      withLease(calls, call, lease, enter, fail)
       return () => {
-        isGone = true
+        isCancelled = true
         stopWaiting?.()
       }
     },

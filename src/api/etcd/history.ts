@@ -5,7 +5,7 @@ import type { UnaryHandler } from '../listener/index.ts'
 import type { Requests } from '../../cluster/member/index.ts'
 import { RANGE_DEFAULTS } from '../../protocol/etcd/index.ts'
 import { HISTORY_REQUEST, QUOTA_FORECAST, HISTORY_PATH } from '../../protocol/wire/index.ts'
-import { answer, rejectCall } from './call.ts'
+import { respondWith, rejectCall } from './call.ts'
 
 export function historyHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler> {
   const history: UnaryHandler = (bytes, call) => {
@@ -27,10 +27,10 @@ export function historyHandlers(requests: Requests): ReadonlyMap<string, UnaryHa
         hasRoom: (callback) => call.hasRoom(callback),
       },
       (result) => {
-        if (!result.ok || addedBytes === 0) return answer(requests, call, result)
+        if (!result.ok || addedBytes === 0) return respondWith(requests, call, result)
         const { body, revision } = result.value
         return requests.forecastQuota({ addedBytes, pinnedRevision }, (forecast) =>
-          answer(requests, call, ok({ body: concatBytes([body, QUOTA_FORECAST.encode(forecast)]), revision })),
+          respondWith(requests, call, ok({ body: concatBytes([body, QUOTA_FORECAST.encode(forecast)]), revision })),
         )
       },
     )

@@ -14,7 +14,7 @@ export function isProbe(path: string): boolean {
   return /^\/(?:health|version|livez(?:\/\w+)?|readyz(?:\/\w+)?)$/.test(path)
 }
 
-export function httpAnswers(
+export function httpResponses(
   requests: Requests,
   version: string,
   metrics: () => readonly Metric[],

@@ -24,7 +24,7 @@ import { createInnerCalls } from './inner-calls.ts'
 import { jobStreams } from './jobs.ts'
 import { lockHandlers, lockStreams } from './lock.ts'
 import { createWaitingService } from './blocking-call.ts'
-import { httpAnswers, isProbe } from './http.ts'
+import { httpResponses, isProbe } from './http.ts'
 import { kvHandlers } from './kv.ts'
 import { createKeepAliveService, leaseHandlers } from './lease.ts'
 import { maintenanceHandlers } from './maintenance.ts'
@@ -39,7 +39,7 @@ export { createInnerCalls, type InnerCalls, type CallContext } from './inner-cal
 export { availableHandlers } from './available.ts'
 export { createAvailableWatches } from './available-watch.ts'
 export { createDevicePulls } from './offline-pull.ts'
-export { deviceHandlers } from './offline-push.ts'
+export { offlineHandlers } from './offline-push.ts'
 export { scalePage, scalingHandlers } from './scaling.ts'
 export { spaceHandlers } from './spaces.ts'
 export { guardedSpaces, guardedStream, guardedValues } from './authorization.ts'
@@ -70,12 +70,12 @@ export function etcdServices(
     ...maintenanceHandlers(requests),
     ...authHandlers(requests),
   ].map(([path, handler]) => [path, withRequireLeader(requests, guarded(path, requests, handler))] as const)
-  const own = guardedAll(requests, [
+  const skeinServices = guardedAll(requests, [
     ...skeinHandlers(requests, () => world.clock.wallMs()),
     ...historyHandlers(requests),
     [HEALTH_CHECK_PATH, checkHealth],
   ])
-  const unary = new Map<string, UnaryHandler>([...etcd, ...own])
+  const unary = new Map<string, UnaryHandler>([...etcd, ...skeinServices])
   const watch = createWatchService(world, requests, options)
   const snapshots = createSnapshotService(world, requests, options.backups)
   const keepAlive = createKeepAliveService(world, requests)
@@ -109,7 +109,7 @@ export function etcdServices(
   return {
     unary,
     streaming,
-    http: httpAnswers(requests, options.version, options.metrics ?? (() => requests.metrics())),
+    http: httpResponses(requests, options.version, options.metrics ?? (() => requests.metrics())),
     gateway(path, commonName = '') {
       const route = deviceRoute(path)
       if (route !== undefined || !isGatewayPath(path)) return route

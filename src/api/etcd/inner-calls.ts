@@ -40,12 +40,12 @@ export type InnerCalls = {
     message: Uint8Array,
     answered: {
       readonly decode: (bytes: Uint8Array) => Result<T>
-      readonly done: (answer: T) => void
+      readonly done: (response: T) => void
       readonly fail: Fail
     },
   ): void
-  range(outer: CallContext, request: RangeRequest, done: (answer: RangeResponse) => void, fail: Fail): void
-  txn(outer: CallContext, request: TxnRequest, done: (answer: TxnResponse) => void, fail: Fail): void
+  range(outer: CallContext, request: RangeRequest, done: (response: RangeResponse) => void, fail: Fail): void
+  txn(outer: CallContext, request: TxnRequest, done: (response: TxnResponse) => void, fail: Fail): void
   /**
    * Opens an in-process gRPC stream. Responses are delivered asynchronously, so that a callback cannot cancel the
    * stream during a send.
@@ -74,7 +74,7 @@ export type InnerCalls = {
 export type Fail = (status: GrpcStatus) => void
 
 export function createInnerCalls(world: World, handlers: Handlers): InnerCalls {
-  const ask: InnerCalls['ask'] = (outer, method, message, { decode, done, fail }) => {
+  const unary: InnerCalls['ask'] = (outer, method, message, { decode, done, fail }) => {
     const call: Call = {
       metadata: outer.metadata,
       commonName: outer.commonName,
@@ -84,9 +84,9 @@ export function createInnerCalls(world: World, handlers: Handlers): InnerCalls {
       },
       client: outer,
       respond(parts) {
-        const answer = decode(concatBytes(parts))
-        if (answer.ok) done(answer.value)
-        else fail({ code: GRPC_STATUS.internal, message: answer.error.message })
+        const response = decode(concatBytes(parts))
+        if (response.ok) done(response.value)
+        else fail({ code: GRPC_STATUS.internal, message: response.error.message })
       },
       fail: (status) => fail(asUnknown(status)),
       hasRoom: () => true,
@@ -95,14 +95,14 @@ export function createInnerCalls(world: World, handlers: Handlers): InnerCalls {
   }
 
   const stream: InnerCalls['stream'] = (outer, method, { onMessage, onEnd }) => {
-    let isOver = false
-    const later = (hear: () => void): void => world.endOfTurn(() => (isOver ? undefined : hear()))
+    let isClosed = false
+    const later = (deliver: () => void): void => world.endOfTurn(() => (isClosed ? undefined : deliver()))
     const call: StreamCall = {
       metadata: outer.metadata,
       commonName: outer.commonName,
       deadlineMs: outer.deadlineMs,
       get cancelled() {
-        return isOver || outer.cancelled
+        return isClosed || outer.cancelled
       },
       send(message) {
         later(() => onMessage(message))
@@ -111,7 +111,7 @@ export function createInnerCalls(world: World, handlers: Handlers): InnerCalls {
       sendParts: (parts) => call.send(concatBytes(parts)),
       finish: (status) =>
         later(() => {
-          isOver = true
+          isClosed = true
           onEnd(status)
         }),
       pause() {},
@@ -121,23 +121,23 @@ export function createInnerCalls(world: World, handlers: Handlers): InnerCalls {
     return {
       send: (message) => inner?.onMessage(message),
       cancel() {
-        if (isOver) return
-        isOver = true
+        if (isClosed) return
+        isClosed = true
         inner?.onCancel()
       },
     }
   }
 
   return {
-    ask,
+    ask: unary,
     range: (outer, request, done, fail) =>
-      ask(outer, '/etcdserverpb.KV/Range', RANGE_REQUEST.encode(request), {
+      unary(outer, '/etcdserverpb.KV/Range', RANGE_REQUEST.encode(request), {
         decode: RANGE_RESPONSE.decode,
         done,
         fail,
       }),
     txn: (outer, request, done, fail) =>
-      ask(outer, '/etcdserverpb.KV/Txn', TXN_REQUEST.encode(request), { decode: TXN_RESPONSE.decode, done, fail }),
+      unary(outer, '/etcdserverpb.KV/Txn', TXN_REQUEST.encode(request), { decode: TXN_RESPONSE.decode, done, fail }),
     stream,
     watch(outer, range, { onEvents, onEnd }) {
       const open = stream(outer, '/etcdserverpb.Watch/Watch', {

@@ -15,18 +15,18 @@ export function jobStreams(requests: Requests, waiting: WaitingService): Readonl
       return () => undefined
     }
     const leave = (): void => {
-      leaveLine()
-      unheard()
+      stopWaiting()
+      unsubscribe()
     }
     // Without a leader this server may miss new jobs, so the client must wait on another server.
-    const unheard = requests.onLeaderless(() => {
+    const unsubscribe = requests.onLeaderless(() => {
       leave()
       fail(toStatus(failure('no-leader', 'this server knows no leader')))
     })
-    const leaveLine = requests.awaitJob(
+    const stopWaiting = requests.awaitJob(
       queue,
       () => {
-        unheard()
+        unsubscribe()
         respond(EMPTY)
       },
       spare,

@@ -23,7 +23,7 @@ import {
   usesFlowControl,
 } from '../../protocol/etcd/index.ts'
 import { DO_PATH } from '../../protocol/wire/index.ts'
-import { answer, rejectCall, sessionOf } from './call.ts'
+import { respondWith, rejectCall, sessionOf } from './call.ts'
 import { costOfPut, costOfTxn, costsNothing } from './quota-cost.ts'
 import { checkRequestSize } from './request-size.ts'
 import { readOf, serveRange } from './range.ts'
@@ -39,14 +39,14 @@ export function kvHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler
   let heldBytes = 0
 
   /** The write is already applied, so its response may be delayed by backpressure but never replaced by an error. */
-  const answerWrite = (call: Call, result: Result<Answer>): void => {
+  const respondToWrite = (call: Call, result: Result<Answer>): void => {
     const sizeBytes = result.ok ? result.value.body.length : 0
     const mustLeave = sizeBytes <= LARGE_RESPONSE_BYTES || heldBytes + sizeBytes > MAX_HELD_BYTES
     const again = (): void => {
       heldBytes -= sizeBytes
-      answerWrite(call, result)
+      respondToWrite(call, result)
     }
-    if (mustLeave || call.hasRoom(again)) answer(requests, call, result)
+    if (mustLeave || call.hasRoom(again)) respondWith(requests, call, result)
     else heldBytes += sizeBytes
   }
 
@@ -55,13 +55,13 @@ export function kvHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler
       kind: WriteKind,
       cost: (request: T) => number = costsNothing,
       /** Optional hook that delays the response to an applied write until the hook calls `answer`. */
-      settle?: (request: T, answer: () => void) => void,
+      settle?: (request: T, response: () => void) => void,
     ): Use<T> =>
     (request, bytes, call) => {
       const refusal = checkRequestSize(bytes.length, request)
       if (refusal !== undefined) return rejectCall(call, refusal)
       return write(kind, bytes, call, cost(request), (result) => {
-        const respond = (): void => answerWrite(call, result)
+        const respond = (): void => respondToWrite(call, result)
         if (result.ok && settle !== undefined) settle(request, respond)
         else respond()
       })
@@ -80,9 +80,9 @@ export function kvHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler
   }
 
   /** As in etcd, a physical compaction responds only after this server has removed the old versions. */
-  const removed = ({ revision, physical }: CompactionRequest, answer: () => void): void => {
-    if (physical) requests.whenOldVersionsRemoved(revision, answer)
-    else answer()
+  const removed = ({ revision, physical }: CompactionRequest, response: () => void): void => {
+    if (physical) requests.whenOldVersionsRemoved(revision, response)
+    else response()
   }
 
   const range: Use<RangeRequest> = (request, _bytes, call) => serveRange(requests, request, call)
@@ -90,7 +90,7 @@ export function kvHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler
   const writeTxn = writing('txn', costOfTxn)
   const txn: Use<TxnRequest> = (request, bytes, call) => {
     if (isReadOnlyTxn(request))
-      requests.read(readOf(call, request, isSerializable(request)), (result) => answer(requests, call, result))
+      requests.read(readOf(call, request, isSerializable(request)), (result) => respondWith(requests, call, result))
     else writeTxn(request, bytes, call)
   }
 
@@ -99,11 +99,11 @@ export function kvHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler
   const writeDoControlled = writing('doControlled', costOfTxn)
   const doAll: Use<TxnRequest> = (request, bytes, call) => {
     const older = usesBatches(request) ? 'batches' : 'commands'
-    const lack = requests.lacks(usesFlowControl(request) ? 'flowControl' : older)
-    if (lack !== undefined) rejectCall(call, lack)
+    const unsupported = requests.lacks(usesFlowControl(request) ? 'flowControl' : older)
+    if (unsupported !== undefined) rejectCall(call, unsupported)
     else if (requests.lacks('batches') !== undefined) writeDo(request, bytes, call)
     else if (isReadOnlyTxn(request))
-      requests.read(readOf(call, request, false), (result) => answer(requests, call, result))
+      requests.read(readOf(call, request, false), (result) => respondWith(requests, call, result))
     else if (requests.lacks('flowControl') !== undefined) writeDoBatched(request, bytes, call)
     else writeDoControlled(request, bytes, call)
   }

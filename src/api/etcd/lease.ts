@@ -23,7 +23,7 @@ import { GRPC_STATUS } from '../../protocol/http/index.ts'
 import { isPinLeaseId, PIN_TTL_SECONDS, pinnedRevision } from '../../protocol/wire/index.ts'
 import { LEASE_BYTES } from './quota-cost.ts'
 import type { World } from '../../platform/world/index.ts'
-import { answer, header, rejectCall, sessionOf } from './call.ts'
+import { respondWith, header, rejectCall, sessionOf } from './call.ts'
 import { toStatus } from './errors.ts'
 
 const MAX_PENDING_KEEP_ALIVES = 1_000
@@ -50,14 +50,14 @@ export function leaseHandlers(world: World, requests: Requests): ReadonlyMap<str
     if (!decoded.ok) return rejectCall(call, decoded.error)
     const session = sessionOf(call)
     if (!session.ok) return rejectCall(call, session.error)
-    const asked = decoded.value
-    const refusal = refusalOfPin(call, asked.id)
+    const request = decoded.value
+    const refusal = refusalOfPin(call, request.id)
     if (refusal !== undefined) return rejectCall(call, refusal)
-    if (asked.ttl > BigInt(MAX_LEASE_TTL)) {
-      const text = `a lease lasts at most ${MAX_LEASE_TTL} seconds, not ${asked.ttl}`
+    if (request.ttl > BigInt(MAX_LEASE_TTL)) {
+      const text = `a lease lasts at most ${MAX_LEASE_TTL} seconds, not ${request.ttl}`
       return rejectCall(call, failure('invalid-request', text, { etcd: 'ErrLeaseTTLTooLarge' }))
     }
-    const { name = '' } = asked
+    const { name = '' } = request
     if (name.length > MAX_NAME_LENGTH)
       return rejectCall(
         call,
@@ -67,9 +67,9 @@ export function leaseHandlers(world: World, requests: Requests): ReadonlyMap<str
     // diverge.
     const named = requests.lacks('revisionTimes') === undefined ? { name } : {}
     const least = BigInt(requests.minLeaseTtl)
-    const ttl = asked.ttl < least ? least : asked.ttl
+    const ttl = request.ttl < least ? least : request.ttl
     // The quota check may start a compaction, which would remove the very revision that a pin is for.
-    const isPin = isPinLeaseId(asked.id) && pinnedRevision(name) !== undefined && asked.ttl <= PIN_TTL_SECONDS
+    const isPin = isPinLeaseId(request.id) && pinnedRevision(name) !== undefined && request.ttl <= PIN_TTL_SECONDS
     const costBytes = isPin ? 0 : LEASE_BYTES + name.length
     const attempt = (id: bigint, drawsLeft: number): void =>
       requests.write(
@@ -82,12 +82,12 @@ export function leaseHandlers(world: World, requests: Requests): ReadonlyMap<str
           deadlineMs: call.deadlineMs,
         },
         (result) => {
-          const isTaken = !result.ok && result.error.code === 'lease-exists' && asked.id === 0n
+          const isTaken = !result.ok && result.error.code === 'lease-exists' && request.id === 0n
           if (isTaken && drawsLeft > 0) attempt(randomId(), drawsLeft - 1)
-          else answer(requests, call, result)
+          else respondWith(requests, call, result)
         },
       )
-    attempt(asked.id === 0n ? randomId() : asked.id, MAX_ID_RETRIES)
+    attempt(request.id === 0n ? randomId() : request.id, MAX_ID_RETRIES)
   }
 
   const revoke: UnaryHandler = (bytes, call) => {
@@ -105,7 +105,7 @@ export function leaseHandlers(world: World, requests: Requests): ReadonlyMap<str
         session: session.value,
         deadlineMs: call.deadlineMs,
       },
-      (result) => answer(requests, call, result),
+      (result) => respondWith(requests, call, result),
     )
   }
 
@@ -113,7 +113,7 @@ export function leaseHandlers(world: World, requests: Requests): ReadonlyMap<str
     const decoded = LEASE_TIME_TO_LIVE_REQUEST.decode(bytes)
     if (!decoded.ok) return rejectCall(call, decoded.error)
     const { id, keys } = decoded.value
-    requests.leases.timeToLive({ ...questionOf(call), id, keys }, (result) => {
+    requests.leases.timeToLive({ ...queryOf(call), id, keys }, (result) => {
       if (!result.ok) return rejectCall(call, result.error)
       const found = result.value
       const body =
@@ -126,7 +126,7 @@ export function leaseHandlers(world: World, requests: Requests): ReadonlyMap<str
               keys: found.keys,
               ...(found.holder !== undefined && { name: found.holder }),
             })
-      answer(requests, call, {
+      respondWith(requests, call, {
         ok: true,
         value: { body, revision: found?.revision ?? requests.status().revision },
       })
@@ -134,11 +134,11 @@ export function leaseHandlers(world: World, requests: Requests): ReadonlyMap<str
   }
 
   const leases: UnaryHandler = (_bytes, call) => {
-    requests.leases.list(questionOf(call), (result) => {
+    requests.leases.list(queryOf(call), (result) => {
       if (!result.ok) return rejectCall(call, result.error)
       const { leases: found, revision } = result.value
       const body = LEASE_LEASES_RESPONSE.encode({ leases: found.map(({ id, holder = '' }) => ({ id, name: holder })) })
-      answer(requests, call, { ok: true, value: { body, revision } })
+      respondWith(requests, call, { ok: true, value: { body, revision } })
     })
   }
 
@@ -150,7 +150,7 @@ export function leaseHandlers(world: World, requests: Requests): ReadonlyMap<str
   ])
 }
 
-function questionOf(call: Call): {
+function queryOf(call: Call): {
   readonly by: Call
   readonly deadlineMs: number
   readonly cancelled: () => boolean
@@ -167,26 +167,26 @@ export interface KeepAliveService {
 const STOPPING = failure('stopping', 'this server is shutting down')
 
 export function createKeepAliveService(world: World, requests: Requests): KeepAliveService {
-  const streams = new Set<(why: Failure) => void>()
+  const streams = new Set<(reason: Failure) => void>()
   let isStopped = false
 
   const handler: StreamHandler = (call) => {
     let open = 0
-    let isOver = false
+    let isClosed = false
     let isHalfClosed = false
     let isBlocked = false
     let isPaused = false
     const wantsLeader = call.metadata.get('hasleader') === 'true'
 
     const close = (): boolean => {
-      if (isOver) return false
-      isOver = true
+      if (isClosed) return false
+      isClosed = true
       stopListening?.()
       streams.delete(end)
       return true
     }
-    const end = (why: Failure): void => {
-      if (close()) call.finish(toStatus(why))
+    const end = (reason: Failure): void => {
+      if (close()) call.finish(toStatus(reason))
     }
     streams.add(end)
     const stopListening = wantsLeader
@@ -213,21 +213,21 @@ export function createKeepAliveService(world: World, requests: Requests): KeepAl
     // Reject at the end of the turn: a gRPC stream must not be finished before its handler returns.
     if (refusal !== undefined) world.endOfTurn(() => end(refusal))
 
-    const beat = (id: bigint): void => {
+    const renew = (id: bigint): void => {
       // Read the revision before renewing, so that a successful keep-alive never carries a revision after the lease's
       // revocation.
       const head = header(requests, requests.status().revision)
       open++
       pace()
-      const question = {
+      const query = {
         by: call,
         id,
         deadlineMs: call.deadlineMs,
-        cancelled: () => isOver,
+        cancelled: () => isClosed,
       }
-      requests.leases.keepAlive(question, (result) => {
+      requests.leases.keepAlive(query, (result) => {
         open--
-        if (isOver) return
+        if (isClosed) return
         if (!result.ok) return end(result.error)
         const ttl = result.value?.ttl ?? 0
         if (!call.send(concatBytes([head, LEASE_KEEP_ALIVE_RESPONSE.encode({ id, ttl })]))) isBlocked = true
@@ -238,10 +238,10 @@ export function createKeepAliveService(world: World, requests: Requests): KeepAl
 
     return {
       onMessage(message) {
-        if (isOver) return
+        if (isClosed) return
         const decoded = LEASE_KEEP_ALIVE_REQUEST.decode(message)
         if (!decoded.ok) return end(decoded.error)
-        beat(decoded.value.id)
+        renew(decoded.value.id)
       },
       onHalfClose() {
         isHalfClosed = true

@@ -31,20 +31,20 @@ export function lockStreams(
   const lock = waiting.handler(LOCK_REQUEST.decode, ({ request, call, respond, fail }) => {
     const prefix = prefixOf(request.name)
     let stopWaiting: (() => void) | undefined
-    let isGone = false
-    const give = (key: Uint8Array, header: ResponseHeader | undefined): void =>
+    let isCancelled = false
+    const grant = (key: Uint8Array, header: ResponseHeader | undefined): void =>
       respond(LOCK_RESPONSE.encode({ ...(header && { header }), key }))
 
     /**
      * Grants the lock only if the waiter's key still exists: if its lease expired during the wait, another client may
      * hold the lock.
      */
-    const giveIfThere = (key: Uint8Array): void =>
+    const grantIfPresent = (key: Uint8Array): void =>
       calls.range(
         call,
         { ...RANGE_DEFAULTS, key },
         ({ header, kvs }) => {
-          if (kvs.length > 0) give(key, header)
+          if (kvs.length > 0) grant(key, header)
           else fail({ code: GRPC_STATUS.unknown, message: 'mutex: session is expired' })
         },
         fail,
@@ -62,27 +62,28 @@ export function lockStreams(
 
     const enter = (lease: bigint): void => {
       const key = keyOf(prefix, lease)
-      const [own, first] = [{ ...RANGE_DEFAULTS, key }, oldest(prefix)]
+      const [ownKeyRange, first] = [{ ...RANGE_DEFAULTS, key }, oldest(prefix)]
       const put = { ...PUT_DEFAULTS, key, lease }
       const txn = {
         compare: [createdAt(key, 0)],
         success: [{ type: 'put', put } as const, { type: 'range', range: first } as const],
-        failure: [{ type: 'range', range: own } as const, { type: 'range', range: first } as const],
+        failure: [{ type: 'range', range: ownKeyRange } as const, { type: 'range', range: first } as const],
       }
       calls.txn(
         call,
         txn,
-        ({ header, succeeded, responses: [mine, holder] }) => {
-          if (isGone) return withdraw(key)
-          const known = mine?.type === 'range' ? mine.range.kvs[0]?.createRevision : undefined
-          const revision = (succeeded ? header?.revision : known) ?? 0
+        ({ header, succeeded, responses: [ownKeyResponse, holder] }) => {
+          if (isCancelled) return withdraw(key)
+          const existingRevision =
+            ownKeyResponse?.type === 'range' ? ownKeyResponse.range.kvs[0]?.createRevision : undefined
+          const revision = (succeeded ? header?.revision : existingRevision) ?? 0
           const holds = holder?.type === 'range' && holder.range.kvs[0]?.createRevision === revision
-          if (holds) return give(key, header)
+          if (holds) return grant(key, header)
           const end = awaitPredecessors(
             calls,
             call,
             { prefix, revision },
-            () => giveIfThere(key),
+            () => grantIfPresent(key),
             (status) => {
               withdraw(key)
               fail(status)
@@ -99,7 +100,7 @@ export function lockStreams(
     }
     withLease(calls, call, request.lease, enter, fail)
     return () => {
-      isGone = true
+      isCancelled = true
       stopWaiting?.()
     }
   })

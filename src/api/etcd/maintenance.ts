@@ -20,7 +20,7 @@ import {
   MOVE_LEADER_RESPONSE,
   STATUS_RESPONSE,
 } from '../../protocol/etcd/index.ts'
-import { answer, rejectCall, sessionOf } from './call.ts'
+import { respondWith, rejectCall, sessionOf } from './call.ts'
 import { downgradeHandler } from './downgrade.ts'
 import { ETCD_VERSION } from './version.ts'
 
@@ -47,34 +47,34 @@ function slowOrFailingTask({ name, runningMs = 0, failingMs = 0, lastFailure }: 
 
 export function maintenanceHandlers(requests: Requests): ReadonlyMap<string, UnaryHandler> {
   const status: UnaryHandler = (_bytes, call) => {
-    const now = requests.status()
+    const current = requests.status()
     const storage = requests.storage()
     const follows = requests.following()
     const restore = requests.clusterRestore()
     const body = STATUS_RESPONSE.encode({
       version: ETCD_VERSION,
       dbSize: storage.sizeBytes,
-      leader: now.leader ?? 0n,
+      leader: current.leader ?? 0n,
       // Skein reports this server's last durable log index as `raftIndex`, whereas etcd reports its commit index.
-      raftIndex: now.durableIndex,
-      raftTerm: now.term,
-      raftAppliedIndex: now.appliedIndex,
+      raftIndex: current.durableIndex,
+      raftTerm: current.term,
+      raftAppliedIndex: current.appliedIndex,
       errors: [
-        ...(now.leader === undefined ? ['etcdserver: no leader'] : []),
+        ...(current.leader === undefined ? ['etcdserver: no leader'] : []),
         ...(requests.isDiskFull() ? [DISK_FULL_TEXT] : []),
         ...requests.alarms().map(alarmText),
       ],
       dbSizeInUse: storage.inUseBytes,
-      isLearner: now.isLearner,
-      ...(now.role === 'data' && { isData: true }),
-      level: now.level,
+      isLearner: current.isLearner,
+      ...(current.role === 'data' && { isData: true }),
+      level: current.level,
       knownLevel: MAX_SUPPORTED_LEVEL,
       skeinVersion: VERSION,
       tasks: requests.tasks().flatMap(slowOrFailingTask),
       ...(restore && { restore }),
       ...(follows && { following: { ...follows.record, lastsMs: follows.lastsMs, silentMs: follows.silentMs } }),
     })
-    answer(requests, call, { ok: true, value: { body, revision: now.revision } })
+    respondWith(requests, call, { ok: true, value: { body, revision: current.revision } })
   }
 
   const moveLeader: UnaryHandler = (bytes, call) => {
@@ -85,7 +85,7 @@ export function maintenanceHandlers(requests: Requests): ReadonlyMap<string, Una
     }
     requests.moveLeader(memberId(request.value.targetId), call.deadlineMs, (result) => {
       if (!result.ok) return rejectCall(call, result.error)
-      answer(requests, call, {
+      respondWith(requests, call, {
         ok: true,
         value: { body: MOVE_LEADER_RESPONSE.encode({}), revision: requests.status().revision },
       })
@@ -104,24 +104,24 @@ export function maintenanceHandlers(requests: Requests): ReadonlyMap<string, Una
     const session = sessionOf(call)
     if (!session.ok) return rejectCall(call, session.error)
     const write = { kind: 'alarm', by: call, bytes, session: session.value } as const
-    requests.write({ ...write, deadlineMs: call.deadlineMs }, (result) => answer(requests, call, result))
+    requests.write({ ...write, deadlineMs: call.deadlineMs }, (result) => respondWith(requests, call, result))
   }
 
   const hashKv: UnaryHandler = (bytes, call) => {
     const request = HASH_KV_REQUEST.decode(bytes)
     if (!request.ok) return rejectCall(call, request.error)
-    const asked = request.value.revision
+    const revision = request.value.revision
     // Use etcd's hash algorithm only if all members support it: older servers have only Skein's, and HashKV results
     // must be comparable.
     const kind = requests.lacks('snapshots') === undefined ? 'etcd' : 'own'
-    requests.hashKeys(kind, Math.max(0, asked), (result) => {
+    requests.hashKeys(kind, Math.max(0, revision), (result) => {
       if (!result.ok) return rejectCall(call, result.error)
       const { hash, compactedRevision } = result.value
       // As in etcd, HashKV also rejects a revision equal to the compacted revision.
-      if (asked > 0 && asked <= compactedRevision)
-        return rejectCall(call, failure('compacted', `revision ${asked} is compacted`, { etcd: 'ErrCompacted' }))
+      if (revision > 0 && revision <= compactedRevision)
+        return rejectCall(call, failure('compacted', `revision ${revision} is compacted`, { etcd: 'ErrCompacted' }))
       const body = HASH_KV_RESPONSE.encode({ hash, compactRevision: compactedRevision })
-      return answer(requests, call, { ok: true, value: { body, revision: requests.status().revision } })
+      return respondWith(requests, call, { ok: true, value: { body, revision: requests.status().revision } })
     })
   }
 
@@ -129,7 +129,7 @@ export function maintenanceHandlers(requests: Requests): ReadonlyMap<string, Una
     requests.hashKeys('own', 0, (result) => {
       if (!result.ok) return rejectCall(call, result.error)
       const body = HASH_RESPONSE.encode({ hash: result.value.hash })
-      return answer(requests, call, { ok: true, value: { body, revision: result.value.revision } })
+      return respondWith(requests, call, { ok: true, value: { body, revision: result.value.revision } })
     })
 
   const defragment: UnaryHandler = (_bytes, call) =>

@@ -7,7 +7,7 @@ import type { AvailableReplica } from '../../cluster/spaces/index.ts'
 import type { CrdtEntry, DeviceEntry, DevicePullResponse, DeviceToken, Dot } from '../../protocol/wire/index.ts'
 import { DEVICE_PULL, DEVICE_PULL_RESPONSE, VALUE_TYPE } from '../../protocol/wire/index.ts'
 import type { Timer, World } from '../../platform/world/index.ts'
-import { verifyDeviceToken, refusalOfPerson, refusalOfToken, type DeviceUsers } from './offline-push.ts'
+import { verifyOfflineToken, refusalOfPerson, refusalOfToken, type DeviceUsers } from './offline-push.ts'
 import { toStatus } from './errors.ts'
 import type { TokenClock } from '../../cluster/member/index.ts'
 
@@ -22,30 +22,30 @@ export interface DevicePulls {
 }
 
 export function createDevicePulls({ clock }: Pick<World, 'clock'>, tokenClock: TokenClock): DevicePulls {
-  const open = new Set<(why: Failure) => void>()
+  const open = new Set<(reason: Failure) => void>()
   return {
     handler: (replica, users) => (call) => {
       let watching: Watching | undefined
       let silence: Timer | undefined
-      let isOver = false
+      let isClosed = false
       const close = (): boolean => {
-        if (isOver) return false
-        isOver = true
+        if (isClosed) return false
+        isClosed = true
         open.delete(end)
         silence?.cancel()
         watching?.close()
         return true
       }
-      const end = (why: Failure): void => {
-        if (close()) call.finish(toStatus(why))
+      const end = (reason: Failure): void => {
+        if (close()) call.finish(toStatus(reason))
       }
       open.add(end)
 
       const begin = (message: Uint8Array): void => {
-        const token = verifyDeviceToken(replica, users, call.metadata, tokenClock)
-        const asked = token.ok ? specOf(message, token.value) : token
-        if (!token.ok || !asked.ok) return end(asked.ok ? failure('internal', 'no token') : asked.error)
-        const news = createResponseBuilder(replica, asked.value.after)
+        const token = verifyOfflineToken(replica, users, call.metadata, tokenClock)
+        const spec = token.ok ? specOf(message, token.value) : token
+        if (!token.ok || !spec.ok) return end(spec.ok ? failure('internal', 'no token') : spec.error)
+        const buildResponse = createResponseBuilder(replica, spec.value.after)
         const send = (response: DevicePullResponse): boolean => {
           const refusal = refusalOfToken(replica, users, token.value, tokenClock)
           if (refusal !== undefined) {
@@ -53,17 +53,19 @@ export function createDevicePulls({ clock }: Pick<World, 'clock'>, tokenClock: T
             return false
           }
           silence?.cancel()
-          silence = clock.setTimer(HEARTBEAT_MS, () => send(news({ cells: [], vector: undefined, isReset: false })))
+          silence = clock.setTimer(HEARTBEAT_MS, () =>
+            send(buildResponse({ cells: [], vector: undefined, isReset: false })),
+          )
           return call.send(DEVICE_PULL_RESPONSE.encode(response))
         }
-        const opened = replica.watch(asked.value, { tell: (updates) => send(news(updates)), end })
+        const opened = replica.watch(spec.value, { tell: (updates) => send(buildResponse(updates)), end })
         if (!opened.ok) return end(opened.error)
         watching = opened.value
         return undefined
       }
       return {
         onMessage(message) {
-          if (watching === undefined && !isOver) begin(message)
+          if (watching === undefined && !isClosed) begin(message)
         },
         onHalfClose() {
           // The client sends a single request and may half-close at once.
@@ -87,13 +89,14 @@ function specOf(message: Uint8Array, token: DeviceToken): Result<WatchSpec> {
   if (refusal !== undefined) return err(refusal)
   if (prefixes.length === 0 || prefixes.length > MAX_PREFIXES)
     return err(failure('invalid-request', `a device must request 1 to ${MAX_PREFIXES} prefixes`))
-  const forbidden = prefixes.find((prefix) => ![...read, ...write].some((one) => startsWith(prefix, one)))
+  const forbidden = prefixes.find((prefix) => ![...read, ...write].some((allowed) => startsWith(prefix, allowed)))
   if (forbidden !== undefined)
     return err(failure('permission-denied', `${person} may not read everything that is asked for`))
   if (prefixes.some(({ length }) => length > MAX_ENTRY_KEY_BYTES))
     return err(failure('invalid-request', `a name has at most ${MAX_ENTRY_KEY_BYTES} bytes`))
   const widest = prefixes.filter(
-    (one, place) => !prefixes.some((other, at) => startsWith(one, other) && (other.length < one.length || at < place)),
+    (prefix, valueName) =>
+      !prefixes.some((other, at) => startsWith(prefix, other) && (other.length < prefix.length || at < valueName)),
   )
   return ok({
     prefixes: widest.flatMap((name) => prefixesOf({ name, map: EMPTY, prefix: true })),
@@ -104,27 +107,35 @@ function specOf(message: Uint8Array, token: DeviceToken): Result<WatchSpec> {
 
 /** Returns a builder of pull responses. Each carries only the version vector entries that changed since the last. */
 function createResponseBuilder(
-  { clusterId: life, memberId: server, devices }: AvailableReplica,
+  { clusterId: generation, memberId: server, devices }: AvailableReplica,
   after: WatchSpec['after'],
-): (news: Pick<WatchUpdate, 'cells' | 'vector' | 'isReset'>) => DevicePullResponse {
-  let known = new Map(after)
+): (update: Pick<WatchUpdate, 'cells' | 'vector' | 'isReset'>) => DevicePullResponse {
+  let sentVector = new Map(after)
   return ({ cells, vector, isReset }) => {
-    if (isReset) known = new Map()
+    if (isReset) sentVector = new Map()
     const seen: Dot[] = []
     for (const [run, number] of vector ?? []) {
-      if (known.get(run) === number) continue
-      known.set(run, number)
+      if (sentVector.get(run) === number) continue
+      sentVector.set(run, number)
       seen.push({ run, number })
     }
-    const updates = cells.flatMap((cell) => cellOf(cell) ?? [])
-    return { life, server, door: devices.door, cells: updates, seen, whole: vector !== undefined, reset: isReset }
+    const updates = cells.flatMap((entryKey) => entryOf(entryKey) ?? [])
+    return {
+      life: generation,
+      server,
+      door: devices.door,
+      cells: updates,
+      seen,
+      whole: vector !== undefined,
+      reset: isReset,
+    }
   }
 }
 
-function cellOf({ key, held }: CrdtEntry): DeviceEntry | undefined {
-  const place = decodeEntryKey(key)
-  if (place === undefined) return undefined
-  const { type, name, map, element } = place
+function entryOf({ key, held }: CrdtEntry): DeviceEntry | undefined {
+  const valueName = decodeEntryKey(key)
+  if (valueName === undefined) return undefined
+  const { type, name, map, element } = valueName
   const values = latestFirst(held).map(({ dot, bytes, timeMs, shares }) => ({
     run: dot.run,
     number: dot.number,

@@ -37,8 +37,8 @@ const DIGEST_BYTES = 16
 
 export type DeviceUsers = Pick<ValueUsers, 'allowed' | 'refusalLater'>
 
-export function deviceHandlers(
-  copy: AvailableReplica,
+export function offlineHandlers(
+  replica: AvailableReplica,
   users: DeviceUsers,
   clock: TokenClock,
 ): ReadonlyMap<string, UnaryHandler> {
@@ -46,26 +46,26 @@ export function deviceHandlers(
     const request = DEVICE_TOKEN_REQUEST.decode(bytes)
     if (!request.ok) return rejectCall(call, request.error)
     const { person, read, write, ttlSeconds } = request.value
-    const wrong = validateTokenRequest(request.value)
-    if (wrong !== undefined) return rejectCall(call, failure('invalid-request', wrong))
+    const invalid = validateTokenRequest(request.value)
+    if (invalid !== undefined) return rejectCall(call, failure('invalid-request', invalid))
     const caller = users.allowed('read', call)
     const writer = write.length > 0 && caller.ok ? users.allowed('write', call) : caller
     if (!writer.ok) return rejectCall(call, writer.error)
     const { name: user = '', passwordRevision = 0 } = writer.value ?? {}
     const issuedMs = Math.floor(clock.wallMs())
     const endsMs = issuedMs + ttlSeconds * 1_000
-    const said = { life: copy.clusterId, person, read, write, issuedMs, endsMs, user, passwordRevision }
-    return call.respond([DEVICE_TOKEN.encode({ token: copy.deviceTokens.sign(said) })])
+    const claims = { life: replica.clusterId, person, read, write, issuedMs, endsMs, user, passwordRevision }
+    return call.respond([DEVICE_TOKEN.encode({ token: replica.deviceTokens.sign(claims) })])
   }
   const push: UnaryHandler = (bytes, call) => {
     const request = DEVICE_PUSH.decode(bytes)
     if (!request.ok) return rejectCall(call, request.error)
-    const held = verifyDeviceToken(copy, users, call.metadata, clock)
-    const refusal = held.ok
-      ? (refusalOfPerson(held.value, request.value.person) ?? refusalOf(request.value, bytes.length))
-      : held.error
-    if (!held.ok || refusal !== undefined) return rejectCall(call, refusal ?? failure('internal', 'no token'))
-    return applyBatch(copy, held.value, request.value, clock.wallMs(), call)
+    const verified = verifyOfflineToken(replica, users, call.metadata, clock)
+    const refusal = verified.ok
+      ? (refusalOfPerson(verified.value, request.value.person) ?? rejectionOf(request.value, bytes.length))
+      : verified.error
+    if (!verified.ok || refusal !== undefined) return rejectCall(call, refusal ?? failure('internal', 'no token'))
+    return applyBatch(replica, verified.value, request.value, clock.wallMs(), call)
   }
   return new Map([
     [DEVICE_PATHS.token, token],
@@ -74,26 +74,26 @@ export function deviceHandlers(
 }
 
 /** Verifies the call's offline-client token. Errors: authentication-failed, permission-denied. */
-export function verifyDeviceToken(
-  copy: Pick<AvailableReplica, 'clusterId' | 'deviceTokens'>,
+export function verifyOfflineToken(
+  replica: Pick<AvailableReplica, 'clusterId' | 'deviceTokens'>,
   users: Pick<DeviceUsers, 'refusalLater'>,
   metadata: Metadata,
   clock: TokenClock,
 ): Result<DeviceToken> {
   const text = (metadata.get('authorization') ?? '').replace(/^bearer /i, '')
-  const token = text === '' ? undefined : copy.deviceTokens.open(text)
+  const token = text === '' ? undefined : replica.deviceTokens.open(text)
   if (token === undefined) return err(failure('authentication-failed', 'the call has no token for devices'))
-  const refusal = refusalOfToken(copy, users, token, clock)
+  const refusal = refusalOfToken(replica, users, token, clock)
   return refusal === undefined ? ok(token) : err(refusal)
 }
 
 export function refusalOfToken(
-  copy: Pick<AvailableReplica, 'clusterId'>,
+  replica: Pick<AvailableReplica, 'clusterId'>,
   users: Pick<DeviceUsers, 'refusalLater'>,
   { life, issuedMs, endsMs, user, passwordRevision, write }: DeviceToken,
   clock: TokenClock,
 ): Failure | undefined {
-  if (life !== copy.clusterId) return failure('authentication-failed', 'the token is for another space')
+  if (life !== replica.clusterId) return failure('authentication-failed', 'the token is for another space')
   if (hasExpired({ issuedMs, expiresMs: endsMs }, clock.readings()))
     return failure('authentication-failed', 'the token has expired')
   const caller = user === '' ? undefined : { name: user, passwordRevision, revision: passwordRevision }
@@ -101,10 +101,10 @@ export function refusalOfToken(
 }
 
 /** Keeps one person's queued offline writes from being pushed under the token of the device's next user. */
-export function refusalOfPerson({ person }: DeviceToken, asked: string): Failure | undefined {
-  return asked === '' || asked === person
+export function refusalOfPerson({ person }: DeviceToken, claimedUser: string): Failure | undefined {
+  return claimedUser === '' || claimedUser === person
     ? undefined
-    : failure('authentication-failed', `the token is for ${person}, and the device for ${asked}`)
+    : failure('authentication-failed', `the token is for ${person}, and the device for ${claimedUser}`)
 }
 
 function validateTokenRequest({ person, read, write, ttlSeconds }: DeviceTokenRequest): string | undefined {
@@ -116,7 +116,7 @@ function validateTokenRequest({ person, read, write, ttlSeconds }: DeviceTokenRe
   return undefined
 }
 
-function refusalOf({ device, number, attempt, writes }: DevicePushRequest, sizeBytes: number): Failure | undefined {
+function rejectionOf({ device, number, attempt, writes }: DevicePushRequest, sizeBytes: number): Failure | undefined {
   if (sizeBytes > LIMITS.maxRequestBytes)
     return failure('request-too-large', `the request has ${sizeBytes} bytes, the limit is ${LIMITS.maxRequestBytes}`)
   if (writes.length > MAX_WRITES)
@@ -127,14 +127,14 @@ function refusalOf({ device, number, attempt, writes }: DevicePushRequest, sizeB
 }
 
 function applyBatch(
-  copy: AvailableReplica,
+  replica: AvailableReplica,
   token: DeviceToken,
   request: DevicePushRequest,
   nowMs: number,
   call: Call,
 ): void {
   const { life, server, door, attempt, device, number, writes } = request
-  const respond = (answer: Partial<DevicePushResponse>): void =>
+  const respond = (response: Partial<DevicePushResponse>): void =>
     call.respond([
       DEVICE_PUSH_RESPONSE.encode({
         outcome: PUSH_OUTCOME.taken,
@@ -143,29 +143,29 @@ function applyBatch(
         whole: false,
         lacking: [],
         alone: false,
-        ...answer,
+        ...response,
       }),
     ])
-  if (life !== copy.clusterId) return respond({ outcome: PUSH_OUTCOME.otherLife })
-  const isHere = server === copy.memberId
+  if (life !== replica.clusterId) return respond({ outcome: PUSH_OUTCOME.otherLife })
+  const isHere = server === replica.memberId
   // While the server that first received this batch still has a replica, only that server can know whether the batch
   // was accepted.
-  if (!isHere && server !== 0n && copy.isAt(memberId(server)))
+  if (!isHere && server !== 0n && replica.isAt(memberId(server)))
     return rejectCall(call, failure('space-elsewhere', 'another server was asked to take this batch'))
-  const operations = writes.map((write) => allowed(copy, token, write, nowMs))
+  const operations = writes.map((write) => allowed(replica, token, write, nowMs))
   const digest = sha256(concatBytes(writes.map((write) => DEVICE_WRITE.encode(write)))).subarray(0, DIGEST_BYTES)
   const { person } = token
   const batch = { device, person, number, digest, door: isHere ? door : undefined, attempt, operations }
-  return copy.devices.push(batch, call.deadlineMs, (answer) => {
-    if (!answer.ok) return rejectCall(call, answer.error)
-    return respond(toPushResponse(answer.value))
+  return replica.devices.push(batch, call.deadlineMs, (response) => {
+    if (!response.ok) return rejectCall(call, response.error)
+    return respond(toPushResponse(response.value))
   })
 }
 
 const NOTHING: OfflineOperation['operation'] = { type: 'remove', cell: EMPTY }
 
 /** Validates and authorizes one write. A rejected write does not affect the rest of its batch. */
-function allowed(copy: AvailableReplica, token: DeviceToken, write: DeviceWrite, nowMs: number): OfflineOperation {
+function allowed(replica: AvailableReplica, token: DeviceToken, write: DeviceWrite, nowMs: number): OfflineOperation {
   const { name, map, seen, own, timeMs, action, value } = write
   // Clamp the write's timestamp to server time: a client clock years ahead would make its values sort as the newest for
   // years.
@@ -173,22 +173,22 @@ function allowed(copy: AvailableReplica, token: DeviceToken, write: DeviceWrite,
   if (!operation.ok) return { operation: NOTHING, seen: [], own: [], refusal: operation.error.message }
   const first = map.length > 0 ? map : name
   const mayWrite = token.write.some((prefix) => startsWith(first, prefix))
-  const full = action === WRITE_ACTION.remove ? undefined : copy.refusalOfSize(value.length)
+  const full = action === WRITE_ACTION.remove ? undefined : replica.refusalOfSize(value.length)
   const refusal = mayWrite ? full?.message : `${token.person} may not write this`
   return { operation: operation.value as OfflineOperation['operation'], seen, own, refusal }
 }
 
-function toPushResponse(answer: OfflineBatchResult): Partial<DevicePushResponse> {
-  switch (answer.type) {
+function toPushResponse(response: OfflineBatchResult): Partial<DevicePushResponse> {
+  switch (response.type) {
     case 'taken': {
-      const results = answer.results.map(({ name, refusal = '' }) => ({ run: 0n, number: 0, ...name, refusal }))
-      return { results, alone: answer.isAlone }
+      const results = response.results.map(({ name, refusal = '' }) => ({ run: 0n, number: 0, ...name, refusal }))
+      return { results, alone: response.isAlone }
     }
     case 'behind':
-      return { outcome: PUSH_OUTCOME.behind, known: answer.known, whole: answer.isWhole, lacking: answer.lacking }
+      return { outcome: PUSH_OUTCOME.behind, known: response.known, whole: response.isWhole, lacking: response.lacking }
     case 'copied':
       return { outcome: PUSH_OUTCOME.copied }
     default:
-      return answer satisfies never
+      return response satisfies never
   }
 }

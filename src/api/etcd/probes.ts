@@ -38,18 +38,18 @@ export function createProbes(requests: ProbedRequests): Probes {
   const results = new ProbeResults()
   const check = (probe: string, names: readonly CheckName[]): readonly Checked[] =>
     names.map((name) => {
-      const why = CHECKS[name](requests)
-      results.count(probe, name, why === undefined)
-      return { name, why }
+      const reason = CHECKS[name](requests)
+      results.count(probe, name, reason === undefined)
+      return { name, why: reason }
     })
   return {
     metrics: () => results.metrics(),
     answer(path, query) {
       const parameters = new URLSearchParams(query)
       if (path === '/health') {
-        const answer = health(requests, parameters)
-        results.countHealth(answer.status === 200)
-        return answer
+        const response = health(requests, parameters)
+        results.countHealth(response.status === 200)
+        return response
       }
       const isVerbose = parameters.has('verbose')
       for (const [probe, names] of PROBES) {
@@ -76,7 +76,7 @@ export function createProbes(requests: ProbedRequests): Probes {
  */
 function health(requests: ProbedRequests, parameters: URLSearchParams): HttpResponse {
   const overlooked = parameters.getAll('exclude')
-  const alarm = alarmsOf(requests).find((one) => !overlooked.includes(one))
+  const alarm = alarmsOf(requests).find((name) => !overlooked.includes(name))
   const isAlone = parameters.get('serializable') === 'true'
   const reason = alarm === undefined ? (isAlone ? '' : whyUnready(requests)) : `ALARM ${alarm}`
   return {
@@ -98,8 +98,10 @@ function probeResponse(
   isVerbose: boolean,
   isOld: boolean,
 ): HttpResponse {
-  const lines = checked.map(({ name, why }) => (why === undefined ? `[+]${name} ok\n` : `[-]${name} failed: ${why}\n`))
-  const failed = checked.filter(({ why }) => why !== undefined)
+  const lines = checked.map(({ name, why: reason }) =>
+    reason === undefined ? `[+]${name} ok\n` : `[-]${name} failed: ${reason}\n`,
+  )
+  const failed = checked.filter(({ why: reason }) => reason !== undefined)
   if (failed.length === 0) return text(200, `${isVerbose ? lines.join('') : ''}ok\n`)
   const isOnlyUnready = failed.every(({ name }) => name === 'linearizable_read' || name === 'non_learner')
   return text(503, isOld && isOnlyUnready ? `${requests.problem()}\n` : lines.join(''))

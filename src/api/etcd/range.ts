@@ -9,7 +9,7 @@ import { GRPC_STATUS } from '../../protocol/http/index.ts'
 import { RELAY_METADATA, TRUST_CLOCKS_METADATA } from '../../protocol/wire/index.ts'
 import { validateRange, type RangeRest, type RangeSlice } from '../../storage/mvcc/index.ts'
 import type { Call, SlicedResponse, StreamCall, StreamHandler } from '../listener/index.ts'
-import { answer, header, rejectCall } from './call.ts'
+import { respondWith, header, rejectCall } from './call.ts'
 import { toStatus } from './errors.ts'
 
 const USE_RANGE_STREAM = failure('request-too-large', 'the range is too large to forward whole: use RangeStream')
@@ -38,22 +38,22 @@ export function readOf(
 export function serveRange(requests: Requests, request: RangeRequest, call: Call): void {
   const sink = request.rangeEnd.length > 0 && call.respondInSlices ? new UnarySink(requests, call) : undefined
   requests.read(readOf(call, request, request.serializable, sink), (result) =>
-    sink === undefined ? answer(requests, call, result) : sink.end(result),
+    sink === undefined ? respondWith(requests, call, result) : sink.end(result),
   )
 }
 
 export function rangeStreamHandler(requests: Requests): StreamHandler {
   return (call) => {
     const sink = new StreamSink(requests, call)
-    let isAsked = false
+    let hasRequest = false
     const refuse = (message: string): void => {
       call.finish({ code: GRPC_STATUS.internal, message })
       sink.resume()
     }
     return {
       onMessage(message) {
-        if (isAsked) return refuse('RangeStream takes one request')
-        isAsked = true
+        if (hasRequest) return refuse('RangeStream takes one request')
+        hasRequest = true
         const request = RANGE_REQUEST.decode(message)
         if (!request.ok) return sink.end(request)
         const valid = validateRange(request.value)
@@ -62,7 +62,7 @@ export function rangeStreamHandler(requests: Requests): StreamHandler {
         return requests.read(read, (result) => sink.end(result))
       },
       onHalfClose() {
-        if (!isAsked) refuse('the call ended without its message')
+        if (!hasRequest) refuse('the call ended without its message')
       },
       onWritable: () => sink.resume(),
       onCancel: () => sink.resume(),

@@ -89,15 +89,15 @@ export function shardServices(services: ShardServices, access: ShardAccess): Sha
       )
   const guard = (path: string, handler: UnaryHandler): UnaryHandler | undefined => {
     const need = NEEDS.get(path)
-    if (need !== undefined) return guarded((message, call) => refusalOf(users, need(message), call), handler)
+    if (need !== undefined) return guarded((message, call) => rejectionOf(users, need(message), call), handler)
     if (ROOT_PATHS.includes(path)) return guarded((_message, call) => refusalOfRoot(call), handler)
     return AUTH_PATHS.includes(path) ? home.get(path) : undefined
   }
   return {
     unary: new Map(
       Array.from(services.unary).flatMap(([path, handler]) => {
-        const own = guard(path, handler)
-        return own === undefined ? [] : [[path, own] as const]
+        const guardedHandler = guard(path, handler)
+        return guardedHandler === undefined ? [] : [[path, guardedHandler] as const]
       }),
     ),
     streaming: new Map(
@@ -126,7 +126,7 @@ function authorizeWithRefresh(
   })
 }
 
-function refusalOf(users: ValueUsers, needed: readonly Access[], call: Call): Failure | undefined {
+function rejectionOf(users: ValueUsers, needed: readonly Access[], call: Call): Failure | undefined {
   for (const access of needed) {
     const refusal = users.refusal(access, call)
     if (refusal !== undefined) return refusal
@@ -141,20 +141,20 @@ function guardedReadStream(access: ShardAccess, handler: StreamHandler): StreamH
     // Resolve the auth token now: it may expire before the client sends its watch request.
     users.reading(call)
     let refusalNow: (() => Failure | undefined) | undefined
-    let isOver = false
+    let isClosed = false
     let isHalfClosed = false
     /** Requests buffered while authorization is pending. */
     let early: Uint8Array[] | undefined
-    const end = (why: Failure): void => {
-      if (isOver) return
-      isOver = true
+    const end = (reason: Failure): void => {
+      if (isClosed) return
+      isClosed = true
       handlers.onCancel()
-      call.finish(toStatus(why))
+      call.finish(toStatus(reason))
     }
     const maySend = (): boolean => {
       const refusal = refusalNow?.()
       if (refusal !== undefined) end(refusal)
-      return !isOver
+      return !isClosed
     }
     const handlers = handler({
       metadata: call.metadata,
@@ -168,14 +168,14 @@ function guardedReadStream(access: ShardAccess, handler: StreamHandler): StreamH
       send: (message) => maySend() && call.send(message),
       sendParts: (parts) => maySend() && call.sendParts(parts),
       finish(status) {
-        if (isOver) return
-        isOver = true
+        if (isClosed) return
+        isClosed = true
         call.finish(status)
       },
       pause: () => call.pause(),
       resume: () => call.resume(),
     })
-    const look = (): Failure | undefined => {
+    const recheck = (): Failure | undefined => {
       const reading = users.reading(call)
       if (!reading.ok) return reading.error
       refusalNow = reading.value
@@ -188,7 +188,7 @@ function guardedReadStream(access: ShardAccess, handler: StreamHandler): StreamH
         else isHalfClosed = true
       },
       onMessage(message) {
-        if (isOver) return undefined
+        if (isClosed) return undefined
         if (early !== undefined) {
           early.push(message)
           return undefined
@@ -196,12 +196,12 @@ function guardedReadStream(access: ShardAccess, handler: StreamHandler): StreamH
         const messages = [message]
         let isPaused = false
         early = messages
-        authorizeWithRefresh(access, call, look, (refusal) => {
+        authorizeWithRefresh(access, call, recheck, (refusal) => {
           early = undefined
           if (isPaused) call.resume()
           if (refusal !== undefined) return end(refusal)
-          for (const one of messages) if (!isOver) handlers.onMessage(one)
-          if (isHalfClosed && !isOver) handlers.onHalfClose()
+          for (const buffered of messages) if (!isClosed) handlers.onMessage(buffered)
+          if (isHalfClosed && !isClosed) handlers.onHalfClose()
         })
         isPaused = early !== undefined
         if (isPaused) call.pause()

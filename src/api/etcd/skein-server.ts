@@ -77,8 +77,8 @@ export function skeinHandlers(requests: Requests, clockMs: () => number): Readon
   const follow: UnaryHandler = (bytes, call) => {
     const entry = decodeFollowEntry(bytes)
     if (!entry.ok) return rejectCall(call, entry.error)
-    const lacking = requests.lacks('follow')
-    if (lacking !== undefined) return rejectCall(call, lacking)
+    const unsupported = requests.lacks('follow')
+    if (unsupported !== undefined) return rejectCall(call, unsupported)
     const { deadlineMs } = call
     return requests.write({ kind: 'follow', by: call, bytes, session: undefined, deadlineMs }, (result) => {
       if (result.ok) call.respond([result.value.body])
@@ -90,8 +90,8 @@ export function skeinHandlers(requests: Requests, clockMs: () => number): Readon
     if (!entry.ok) return rejectCall(call, entry.error)
     const { type } = entry.value
     if (type === 'reserve') return rejectCall(call, failure('invalid-request', 'only a new space can be reserved'))
-    const lacking = requests.lacks('restores')
-    if (lacking !== undefined) return rejectCall(call, lacking)
+    const unsupported = requests.lacks('restores')
+    if (unsupported !== undefined) return rejectCall(call, unsupported)
     const { deadlineMs } = call
     const costBytes = type === 'records' ? bytes.length : 0
     return requests.write({ kind: 'restore', by: call, bytes, session: undefined, costBytes, deadlineMs }, (result) => {

@@ -9,16 +9,16 @@ const OLDER = failure('unimplemented', 'not every server knows it')
 
 /** Returns the chosen snapshot format, or the error message. */
 function formatFor(metadata: Readonly<Record<string, string>>, { isUpgraded = true } = {}): string {
-  let answer = ''
+  let response = ''
   const requests = {
     storage: () => ({ inUseBytes: 1 }),
     lacks: () => (isUpgraded ? undefined : OLDER),
-    backup: (format: string) => (answer = format),
+    backup: (format: string) => (response = format),
   }
   const { handler } = createSnapshotService({} as never, requests as never, new Set())
-  const call = { metadata: new Map(Object.entries(metadata)), finish: ({ message = '' }) => (answer = message) }
+  const call = { metadata: new Map(Object.entries(metadata)), finish: ({ message = '' }) => (response = message) }
   handler(call as never).onMessage(new Uint8Array())
-  return answer
+  return response
 }
 
 test("etcd's clients get etcd's format, and Skein's get what they ask for", () => {

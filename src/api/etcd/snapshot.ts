@@ -41,8 +41,8 @@ export interface SnapshotService {
  * `user-agent`; Skein's clients never do, and the earliest ones name no format and accept only Skein's.
  */
 function formatFor(metadata: Metadata): BackupFormat {
-  const wanted = metadata.get(FORMAT_METADATA)
-  if (wanted === 'etcd' || wanted === 'skein') return wanted
+  const requested = metadata.get(FORMAT_METADATA)
+  if (requested === 'etcd' || requested === 'skein') return requested
   return metadata.has('user-agent') ? 'etcd' : 'skein'
 }
 
@@ -50,39 +50,39 @@ export function createSnapshotService(world: World, requests: Requests, all: Ope
   const open = new Set<() => void>()
   let isStopped = false
   const handler: StreamHandler = (call) => {
-    let isAsked = false
+    let hasRequest = false
     let backup: Backup | undefined
     let estimateBytes = requests.storage().inUseBytes
-    let isOver = false
+    let isClosed = false
     let isBlocked = false
     let isScheduled = false
     let stallTimer: Timer | undefined
 
     const close = (): void => {
-      isOver = true
+      isClosed = true
       stallTimer?.cancel()
       backup?.close()
       backup = undefined
-      open.delete(giveUp)
-      all.delete(giveUp)
+      open.delete(abort)
+      all.delete(abort)
     }
-    const refuse = (why: Failure): void => {
+    const refuse = (reason: Failure): void => {
       close()
-      call.finish(toStatus(why))
+      call.finish(toStatus(reason))
     }
-    const giveUp = (): void => refuse(STOPPING)
+    const abort = (): void => refuse(STOPPING)
     const wait = (): void => {
       stallTimer?.cancel()
       stallTimer = world.clock.setTimer(STALL_TIMEOUT_MS, () => {
-        if (!isOver) refuse(failure('timed-out', `the client read nothing of the backup for ${STALL_TIMEOUT_MS} ms`))
+        if (!isClosed) refuse(failure('timed-out', `the client read nothing of the backup for ${STALL_TIMEOUT_MS} ms`))
       })
     }
     const pump = (): void => {
-      if (isScheduled || isOver) return
+      if (isScheduled || isClosed) return
       isScheduled = true
       world.endOfTurn(() => {
         isScheduled = false
-        if (!isOver && !isBlocked) sendSome()
+        if (!isClosed && !isBlocked) sendSome()
       })
     }
     const sendSome = (): void => {
@@ -107,18 +107,18 @@ export function createSnapshotService(world: World, requests: Requests, all: Ope
 
     return {
       onMessage() {
-        if (isAsked || isOver) return
-        if (isStopped) return giveUp()
+        if (hasRequest || isClosed) return
+        if (isStopped) return abort()
         if (all.size >= MAX_BACKUPS) return refuse(TOO_MANY)
         const format = formatFor(call.metadata)
-        const lacks = format === 'skein' ? undefined : requests.lacks('snapshots')
-        if (lacks !== undefined && call.metadata.has(FORMAT_METADATA)) return refuse(lacks)
-        isAsked = true
-        open.add(giveUp)
-        all.add(giveUp)
-        requests.backup(lacks === undefined ? format : 'skein', (opened) => {
+        const unsupported = format === 'skein' ? undefined : requests.lacks('snapshots')
+        if (unsupported !== undefined && call.metadata.has(FORMAT_METADATA)) return refuse(unsupported)
+        hasRequest = true
+        open.add(abort)
+        all.add(abort)
+        requests.backup(unsupported === undefined ? format : 'skein', (opened) => {
           // The client may have disconnected while opening the backup waited for a long write to finish.
-          if (isOver) return opened.ok ? opened.value.close() : undefined
+          if (isClosed) return opened.ok ? opened.value.close() : undefined
           if (!opened.ok) return refuse(opened.error)
           backup = opened.value
           return pump()
@@ -138,7 +138,7 @@ export function createSnapshotService(world: World, requests: Requests, all: Ope
     handler,
     stop() {
       isStopped = true
-      for (const giveUp of Array.from(open)) giveUp()
+      for (const abort of Array.from(open)) abort()
     },
   }
 }

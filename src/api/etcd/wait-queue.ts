@@ -72,10 +72,10 @@ function readWaiters(
   calls: InnerCalls,
   outer: CallContext,
   prefix: Uint8Array,
-  done: (places: readonly KeyValue[], header: ResponseHeader | undefined) => void,
+  done: (waiters: readonly KeyValue[], header: ResponseHeader | undefined) => void,
   fail: Fail,
 ): void {
-  const places: KeyValue[] = []
+  const waiters: KeyValue[] = []
   let first: ResponseHeader | undefined
   const read = (page: RangeRequest): void =>
     calls.range(
@@ -83,9 +83,9 @@ function readWaiters(
       page,
       ({ kvs, header }) => {
         first ??= header
-        places.push(...kvs.filter((kv) => isWaiterKey(prefix, kv)))
+        waiters.push(...kvs.filter((kv) => isWaiterKey(prefix, kv)))
         const next = nextPage(prefix, page, kvs)
-        if (next === undefined) done(places, first)
+        if (next === undefined) done(waiters, first)
         else read(next)
       },
       fail,
@@ -108,8 +108,8 @@ export function readOldest(
       calls,
       outer,
       prefix,
-      (places, header) => {
-        const [first] = places.toSorted((a, b) => a.createRevision - b.createRevision)
+      (waiters, header) => {
+        const [first] = waiters.toSorted((a, b) => a.createRevision - b.createRevision)
         if (first === undefined) return done(undefined, header)
         const range = { ...RANGE_DEFAULTS, key: first.key }
         return calls.range(
@@ -141,23 +141,23 @@ export function awaitPredecessors(
   fail: Fail,
 ): () => void {
   let stopWatch = (): void => {}
-  let isOver = false
-  const look = (): void => {
-    if (isOver) return
+  let isClosed = false
+  const check = (): void => {
+    if (isClosed) return
     readWaiters(
       calls,
       outer,
       place.prefix,
-      (places, header) => {
-        if (isOver) return
-        const last = predecessorOf(places, place.revision)
+      (waiters, header) => {
+        if (isClosed) return
+        const last = predecessorOf(waiters, place.revision)
         if (last !== undefined) return watch(last.key, (header?.revision ?? 0) + 1)
-        isOver = true
+        isClosed = true
         done(header)
       },
       (status) => {
-        if (!isOver) fail(status)
-        isOver = true
+        if (!isClosed) fail(status)
+        isClosed = true
       },
     )
   }
@@ -169,20 +169,20 @@ export function awaitPredecessors(
         onEvents(events) {
           if (!events.some(({ type }) => type === EVENT_TYPE.delete)) return
           stopWatch()
-          look()
+          check()
         },
         onEnd(status: GrpcStatus) {
           // The watch's revision was compacted: reread the waiters to see whether the predecessor's key still exists.
-          if (status.code === GRPC_STATUS.outOfRange) return look()
-          if (!isOver) fail(status)
-          isOver = true
+          if (status.code === GRPC_STATUS.outOfRange) return check()
+          if (!isClosed) fail(status)
+          isClosed = true
         },
       },
     )
   }
-  look()
+  check()
   return () => {
-    isOver = true
+    isClosed = true
     stopWatch()
   }
 }

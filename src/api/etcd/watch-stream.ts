@@ -98,7 +98,7 @@ export function openWatches(
         // As in etcd, the response that cancels a compacted watch has no header revision and no cancel reason.
         sendControl(open, 0, { watchId, canceled: true, compactRevision })
       },
-      onSynced: (revision) => answerProgressRequest(open, revision),
+      onSynced: (revision) => handleProgressRequest(open, revision),
       onMoved(watchId, cancelReason) {
         forget(open, watchId)
         sendControl(open, revisionOf(open), { watchId, canceled: true, cancelReason })
@@ -163,10 +163,10 @@ function close(open: OpenWatches): void {
   open.onOver()
 }
 
-export function closeWatches(open: OpenWatches, why: Failure): void {
+export function closeWatches(open: OpenWatches, reason: Failure): void {
   if (open.isOver) return
   close(open)
-  open.call.finish(toStatus(why))
+  open.call.finish(toStatus(reason))
 }
 
 /** Sends progress notifications to idle watches. */
@@ -190,7 +190,7 @@ function sendProgress(open: OpenWatches, watchId: number): void {
 }
 
 /** Clients apply the answer to every watch of the stream, so it waits for the one that starts last. */
-function answerProgressRequest(open: OpenWatches, revision: number): void {
+function handleProgressRequest(open: OpenWatches, revision: number): void {
   let minRevision = 0
   for (const { minProgress } of open.watches.values()) minRevision = Math.max(minRevision, minProgress)
   open.isProgressDeferred = revision < minRevision
@@ -247,21 +247,21 @@ function cancel(open: OpenWatches, watchId: number): void {
 /** Cancels watches whose read permission was revoked. */
 function cancelForbidden(open: OpenWatches, refusal: (watch: Watch) => Failure | undefined): void {
   for (const [watchId, watch] of Array.from(open.watches)) {
-    const why = refusal(watch)
-    if (why === undefined) continue
+    const reason = refusal(watch)
+    if (reason === undefined) continue
     forget(open, watchId)
     if (open.unsent?.watchId === watchId) open.unsent = undefined
     open.source.cancel(watchId)
-    sendControl(open, revisionOf(open), { watchId, canceled: true, cancelReason: reasonOf(why) })
+    sendControl(open, revisionOf(open), { watchId, canceled: true, cancelReason: reasonOf(reason) })
   }
 }
 
 /**
  * The cancel reason of a watch. Auth errors are formatted as Go prints a gRPC error, because etcd sends them that way.
  */
-function reasonOf(why: Failure): string {
-  const { code, message } = why
-  if (code === 'permission-denied' || code === 'authentication-failed') return asGoPrints(toStatus(why))
+function reasonOf(reason: Failure): string {
+  const { code, message } = reason
+  if (code === 'permission-denied' || code === 'authentication-failed') return asGoPrints(toStatus(reason))
   return code === 'invalid-request' ? message : `skein: ${message}`
 }
 

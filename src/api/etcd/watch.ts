@@ -60,7 +60,7 @@ export function createWatchService(world: World, requests: Requests, options: Wa
 
   return {
     handler(call) {
-      const refusal = isStopped ? STOPPING : refusalOf(call, requests)
+      const refusal = isStopped ? STOPPING : rejectionOf(call, requests)
       const stream = openWatches(requests, headers, bodies, call, () => streams.delete(stream))
       streams.add(stream)
       // Reject at the end of the turn: a gRPC stream must not be finished before its handler returns.
@@ -79,32 +79,32 @@ export function createWatchService(world: World, requests: Requests, options: Wa
   }
 }
 
-function refusalOf(call: StreamCall, requests: Requests): Failure | undefined {
+function rejectionOf(call: StreamCall, requests: Requests): Failure | undefined {
   const isAlone = wantsLeader(call) && requests.status().leader === undefined
   return isAlone ? failure('no-leader', 'this server knows no leader') : undefined
 }
 
 /** Caches the encoded response header per revision until the end of the turn. */
 function createHeaders(world: World, requests: Requests): Headers {
-  let known: { readonly revision: number; readonly bytes: Uint8Array } | undefined
+  let cached: { readonly revision: number; readonly bytes: Uint8Array } | undefined
   return (revision) => {
-    if (known?.revision === revision) return known.bytes
-    if (known === undefined) world.endOfTurn(() => (known = undefined))
-    known = { revision, bytes: header(requests, revision) }
-    return known.bytes
+    if (cached?.revision === revision) return cached.bytes
+    if (cached === undefined) world.endOfTurn(() => (cached = undefined))
+    cached = { revision, bytes: header(requests, revision) }
+    return cached.bytes
   }
 }
 
 /** Caches the encoded events until the end of the turn, for watches that deliver the same ones. */
 function createBodies(world: World): Bodies {
-  let known:
+  let cached:
     | { readonly events: readonly WatchEvent[]; readonly prevKv: boolean; readonly bytes: Uint8Array }
     | undefined
   return (events, prevKv) => {
-    if (known !== undefined && known.prevKv === prevKv && isSame(known.events, events)) return known.bytes
-    if (known === undefined) world.endOfTurn(() => (known = undefined))
-    known = { events, prevKv, bytes: concatBytes(events.map((event) => event.encoded(prevKv))) }
-    return known.bytes
+    if (cached !== undefined && cached.prevKv === prevKv && isSame(cached.events, events)) return cached.bytes
+    if (cached === undefined) world.endOfTurn(() => (cached = undefined))
+    cached = { events, prevKv, bytes: concatBytes(events.map((event) => event.encoded(prevKv))) }
+    return cached.bytes
   }
 }
 

@@ -62,8 +62,8 @@ export class CallStats {
     return { done, failed, slow, ms, longestMs, buckets }
   }
 
-  #add(cell: number, more: number): void {
-    this.#cells[cell] = (this.#cells[cell] as number) + more
+  #add(index: number, more: number): void {
+    this.#cells[index] = (this.#cells[index] as number) + more
   }
 }
 

@@ -31,8 +31,8 @@ export function describeRejectedOrigin({ fields }: HttpRequest): string {
   return `it shows a page of ${origin}, which is neither of this cluster nor in --cors`
 }
 
-function forbidden(why: string): HttpReply {
-  return { status: 403, contentType: 'text/plain; charset=utf-8', body: utf8(`${why}\n`) }
+function forbidden(reason: string): HttpReply {
+  return { status: 403, contentType: 'text/plain; charset=utf-8', body: utf8(`${reason}\n`) }
 }
 
 /** The connection context needed to answer a plain HTTP request. */
@@ -50,22 +50,22 @@ export function serveConsole(
   const { console: page, hosts = () => [], cors = [] } = services
   const [path = ''] = request.path.split('?', 1)
   if (page === undefined || !/^\/(?:console(?:\/.*)?)?$/.test(path)) return undefined
-  const answer = path === SOCKET_PATH ? acceptWebSocket(request) : page.answer(request.method, path, request.fields)
-  if (answer === undefined) return undefined
+  const response = path === SOCKET_PATH ? acceptWebSocket(request) : page.answer(request.method, path, request.fields)
+  if (response === undefined) return undefined
   if (!isOwnHost(request.fields.get('host'), hosts)) return rejectHost(connection, logRejection)
-  if (answer.status !== 101) return answer
+  if (response.status !== 101) return response
   if (version === 2) return forbidden('WebSockets need HTTP/1.1 on this server.')
-  const why = page.refusal()
-  if (why !== undefined) return forbidden(why)
+  const reason = page.refusal()
+  if (reason !== undefined) return forbidden(reason)
   // Browsers send the user's client certificate with any page's requests. So with mTLS, ignore the CORS list and
   // require an HTTPS origin.
-  const known = {
+  const knownOrigins = {
     addresses: page.addresses(),
     names: page.names,
     listed: demandsCertificates ? [] : cors,
     needsTls: demandsCertificates,
   }
-  if (isOwnOrigin(request.fields.get('origin'), request.fields.get('host'), known)) return answer
+  if (isOwnOrigin(request.fields.get('origin'), request.fields.get('host'), knownOrigins)) return response
   logRejection(connection.remoteAddress, describeRejectedOrigin(request))
   return forbidden(
     'Pages of this origin may not connect to this server: start it with --cors and the origin to allow them.',

@@ -10,7 +10,7 @@ import { encodedFor, acceptsGzip } from './content-encoding.ts'
 const BODY = utf8('skein_proposals_total 7\n'.repeat(1_000))
 const PAGE: HttpReply = { status: 200, contentType: 'text/javascript', body: BODY, fields: [['etag', '"a"']] }
 
-function answer(fields: Readonly<Record<string, string>>, reply = PAGE): HttpReply {
+function response(fields: Readonly<Record<string, string>>, reply = PAGE): HttpReply {
   const world = openNodeWorld({ onFail: assert.fail })
   try {
     return encodedFor(
@@ -26,7 +26,7 @@ const fieldOf = ({ fields = [] }: HttpReply, name: string): string | undefined =
   fields.find(([one]) => one === name)?.[1]
 
 test('text is gzipped for clients that accept it, with a Vary header', () => {
-  const [zipped, plain] = [answer({ 'accept-encoding': 'gzip, br' }), answer({})]
+  const [zipped, plain] = [response({ 'accept-encoding': 'gzip, br' }), response({})]
   assert.ok(zipped.body.length < BODY.length / 10)
   assert.deepEqual(new Uint8Array(gunzipSync(zipped.body)), BODY)
   assert.deepEqual([fieldOf(zipped, 'content-encoding'), fieldOf(zipped, 'etag')], ['gzip', '"a-gzip"'])
@@ -39,11 +39,11 @@ test('a matching If-None-Match gets no body and the same headers', () => {
     ['gzip', '"a-gzip"'],
     ['', '"a"'],
   ] as const) {
-    const same = answer({ 'accept-encoding': accepted, 'if-none-match': `"old", W/${tag}` })
+    const same = response({ 'accept-encoding': accepted, 'if-none-match': `"old", W/${tag}` })
     assert.deepEqual([same.status, same.body.length, fieldOf(same, 'etag')], [304, 0, tag])
     assert.equal(fieldOf(same, 'vary'), 'accept-encoding')
   }
-  assert.equal(answer({ 'accept-encoding': 'gzip', 'if-none-match': '"a"' }).status, 200)
+  assert.equal(response({ 'accept-encoding': 'gzip', 'if-none-match': '"a"' }).status, 200)
 })
 
 test('small responses, images and errors are not compressed', () => {
@@ -53,7 +53,7 @@ test('small responses, images and errors are not compressed', () => {
     { ...PAGE, contentType: 'image/png' },
     { ...PAGE, status: 404 },
   ])
-    assert.equal(answer(accepts, reply), reply)
+    assert.equal(response(accepts, reply), reply)
 })
 
 test('Accept-Encoding decides whether gzip is allowed', () => {

@@ -45,12 +45,12 @@ export function encodedFor(
 
 /** Returns 304 if If-None-Match matches the response's ETag. */
 function applyIfNoneMatch(reply: HttpReply, tag: string | undefined, fields: HttpRequest['fields']): HttpReply {
-  const asked = fields.get('if-none-match')
-  if (tag === undefined || asked === undefined) return reply
-  const tags = asked.split(',').map((one) => one.trim().replace(/^W\//, ''))
+  const ifNoneMatch = fields.get('if-none-match')
+  if (tag === undefined || ifNoneMatch === undefined) return reply
+  const tags = ifNoneMatch.split(',').map((item) => item.trim().replace(/^W\//, ''))
   if (!tags.includes(tag) && !tags.includes('*')) return reply
-  const kept = (reply.fields ?? []).filter(([name]) => name !== 'content-encoding')
-  return { status: 304, contentType: '', body: EMPTY, fields: kept }
+  const headers = (reply.fields ?? []).filter(([name]) => name !== 'content-encoding')
+  return { status: 304, contentType: '', body: EMPTY, fields: headers }
 }
 
 /** Whether an Accept-Encoding value such as `gzip, deflate;q=0.5, *;q=0` allows gzip. */
@@ -59,8 +59,8 @@ export function acceptsGzip(accepted: string): boolean {
     accepted
       .toLowerCase()
       .split(',')
-      .map((one) => {
-        const [name = '', ...parameters] = one.split(';').map((part) => part.trim())
+      .map((item) => {
+        const [name = '', ...parameters] = item.split(';').map((part) => part.trim())
         const quality = parameters.find((part) => /^q\s*=/.test(part))
         return [name, quality === undefined ? 1 : Number(quality.replace(/^q\s*=\s*/, ''))] as const
       }),

@@ -26,7 +26,7 @@ export function openGatewayCall(
   const calls = new Map<number, OpenCall>()
   const deadlines = createDeadlines(world.clock, calls)
   let call: OpenCall | undefined
-  const answer = createGatewayResponse(world, route, out)
+  const response = createGatewayResponse(world, route, out)
   /**
    * True once no more request messages are accepted: the single request has arrived, or the client sent a malformed
    * message.
@@ -34,7 +34,7 @@ export function openGatewayCall(
   let isInputClosed = false
 
   const host: CallHost = {
-    machine: answer,
+    machine: response,
     nowMs: () => world.clock.monotonicMs(),
     // As in etcd, a client certificate does not authenticate gateway requests; they need a token.
     commonName: undefined,
@@ -50,9 +50,11 @@ export function openGatewayCall(
 
   /** Starts the gRPC call on first use. Returns undefined if the request was rejected instead. */
   const open = (): OpenCall | undefined => {
-    if (call !== undefined || answer.isOver) return call
+    if (call !== undefined || response.isFinished) return call
     if (services.refusal !== undefined || method === undefined) {
-      answer.fail(services.refusal?.() ?? { code: GRPC_STATUS.unimplemented, message: `unknown method ${route.path}` })
+      response.fail(
+        services.refusal?.() ?? { code: GRPC_STATUS.unimplemented, message: `unknown method ${route.path}` },
+      )
       return undefined
     }
     const timeout = request.fields.get('grpc-timeout')
@@ -73,12 +75,15 @@ export function openGatewayCall(
     return call
   }
 
-  const refuse = (why: string): void => {
+  const refuse = (reason: string): void => {
     isInputClosed = true
     // A malformed message in mid-stream only half-closes the call.
     if (call !== undefined) call.onHalfClose()
     else
-      answer.fail({ code: route.isClientStreaming ? GRPC_STATUS.unknown : GRPC_STATUS.invalidArgument, message: why })
+      response.fail({
+        code: route.isClientStreaming ? GRPC_STATUS.unknown : GRPC_STATUS.invalidArgument,
+        message: reason,
+      })
   }
 
   const deliver = (json: string): boolean => {
@@ -86,35 +91,38 @@ export function openGatewayCall(
     if (!message.ok) refuse(message.error.message)
     else if (message.value.length > limits.maxMessageBytes) {
       const sizes = `${message.value.length} vs. ${limits.maxMessageBytes}`
-      answer.fail({ code: GRPC_STATUS.resourceExhausted, message: `grpc: received message larger than max (${sizes})` })
+      response.fail({
+        code: GRPC_STATUS.resourceExhausted,
+        message: `grpc: received message larger than max (${sizes})`,
+      })
     } else open()?.onMessage(message.value)
     isInputClosed ||= !route.isClientStreaming
-    return !isInputClosed && !answer.isOver
+    return !isInputClosed && !response.isFinished
   }
 
   return {
     isOpenEnded: route.isClientStreaming,
     onBody(bytes) {
-      if (isInputClosed || answer.isOver) return
+      if (isInputClosed || response.isFinished) return
       documents.push(bytes, deliver)
       if (documents.heldBytes <= limits.maxMessageBytes * JSON_SIZE) return
-      answer.fail({
+      response.fail({
         code: GRPC_STATUS.resourceExhausted,
         message: `the body is larger than ${documents.heldBytes} bytes`,
       })
     },
     onBodyEnd() {
-      if (answer.isOver) return
+      if (response.isFinished) return
       const rest = isInputClosed ? undefined : documents.end()
       if (rest !== undefined) deliver(rest)
       else if (!isInputClosed && !route.isClientStreaming) deliver('null')
-      if (!answer.isOver && !(isInputClosed && route.isClientStreaming)) open()?.onHalfClose()
+      if (!response.isFinished && !(isInputClosed && route.isClientStreaming)) open()?.onHalfClose()
     },
     onWritable() {
-      if (!answer.writeMore()) call?.onWritable()
+      if (!response.writeMore()) call?.onWritable()
     },
     onCancel() {
-      answer.isOver = true
+      response.isFinished = true
       call?.onCancel()
     },
   }

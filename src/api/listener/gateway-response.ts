@@ -13,7 +13,7 @@ const PART_CHARACTERS = 262_144
 
 export interface GatewayResponse extends CallOutput {
   /** True once the response is complete or the request was cancelled. */
-  isOver: boolean
+  isFinished: boolean
   fail(status: GrpcStatus): void
   /** Continues a large response after backpressure. Returns false if none was waiting. */
   writeMore(): boolean
@@ -32,7 +32,7 @@ export function createGatewayResponse(
   let sliced: ReturnType<GatewayRoute['toJson']> | undefined
 
   const reply = (status: number, json: string): void => {
-    answer.isOver = true
+    response.isFinished = true
     out.reply({ status, contentType: JSON_TYPE, body: utf8(json) })
   }
   const begin = (status: number): void => {
@@ -40,14 +40,14 @@ export function createGatewayResponse(
     hasBegun = true
   }
   const end = (): void => {
-    answer.isOver = true
+    response.isFinished = true
     out.end()
   }
   /** Writes a large JSON response in chunks, as fast as the client reads it. */
   const writeOn = (json: ReturnType<GatewayRoute['toJson']>, part: string): void => {
     const proceed = (): void => {
       next = undefined
-      if (answer.isOver) return
+      if (response.isFinished) return
       const following = json.next(PART_CHARACTERS)
       if (following.ok && following.value !== undefined) writeOn(json, following.value)
       else end()
@@ -59,23 +59,23 @@ export function createGatewayResponse(
     const http = httpStatusOf(code)
     begin(http)
     if (code !== GRPC_STATUS.ok) {
-      const why = `"message":${jsonString(message)},"http_status":"${httpReason(http)}"`
-      out.write(utf8(`{"error":{"grpc_code":${code},"http_code":${http},${why}}}`))
+      const reason = `"message":${jsonString(message)},"http_status":"${httpReason(http)}"`
+      out.write(utf8(`{"error":{"grpc_code":${code},"http_code":${http},${reason}}}`))
     }
     end()
   }
 
   /** The HTTP status is already sent, so a failure can only break the connection. */
   const endSliced = (rest: Result<string | undefined> | undefined): void => {
-    if (answer.isOver) return undefined
-    answer.isOver = true
+    if (response.isFinished) return undefined
+    response.isFinished = true
     if (rest?.ok !== true) return out.abort()
     out.write(utf8(rest.value ?? ''))
     return out.end()
   }
 
-  const answer: GatewayResponse = {
-    isOver: false,
+  const response: GatewayResponse = {
+    isFinished: false,
     fail({ code, message }) {
       const text = jsonString(message)
       reply(httpStatusOf(code), `{"error":${text},"message":${text},"code":${code}}`)
@@ -90,7 +90,7 @@ export function createGatewayResponse(
       const first = json.next(PART_CHARACTERS)
       const second = first.ok ? json.next(PART_CHARACTERS) : first
       if (!first.ok || !second.ok)
-        return answer.fail({ code: GRPC_STATUS.internal, message: 'the answer cannot be written as JSON' })
+        return response.fail({ code: GRPC_STATUS.internal, message: 'the answer cannot be written as JSON' })
       if (second.value === undefined) return reply(200, first.value ?? '')
       begin(200)
       out.write(utf8(first.value ?? ''))
@@ -102,7 +102,7 @@ export function createGatewayResponse(
     },
     writeMessage(_id, parts) {
       const json = sliced?.append(concatBytes(parts))
-      if (answer.isOver) return true
+      if (response.isFinished) return true
       if (json?.ok === true) return out.write(utf8(json.value))
       endSliced(undefined)
       return true
@@ -110,8 +110,8 @@ export function createGatewayResponse(
     finish(_id, status) {
       if (sliced !== undefined) endSliced(status.code === GRPC_STATUS.ok ? sliced.next(PART_CHARACTERS) : undefined)
       else if (route.isServerStreaming) endStream(status)
-      else if (status.code === GRPC_STATUS.ok && only !== undefined) answer.respond(0, only)
-      else answer.fail(status)
+      else if (status.code === GRPC_STATUS.ok && only !== undefined) response.respond(0, only)
+      else response.fail(status)
     },
     sendParts(_id, parts) {
       if (!route.isServerStreaming) {
@@ -126,5 +126,5 @@ export function createGatewayResponse(
     pause: () => out.pause(),
     resume: () => out.resume(),
   }
-  return answer
+  return response
 }

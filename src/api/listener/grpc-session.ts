@@ -39,7 +39,7 @@ export class GrpcSession implements CallHost, Flushable, BacklogConnection, Port
     this.machine = createGrpcServer(context.limits, this.receiving())
     // Only complete responses count toward the unread-output limit: one unread stream must not block other calls.
     this.outputGate = new OutputGate(
-      () => this.isEnded || this.machine.queuedAnswerBytes + context.connection.bufferedBytes() <= MAX_UNREAD_BYTES,
+      () => this.isEnded || this.machine.queuedResponseBytes + context.connection.bufferedBytes() <= MAX_UNREAD_BYTES,
     )
     this.hasRoom = this.outputGate.has
     this.deadlines = createDeadlines(context.world.clock, this.calls)
@@ -48,14 +48,14 @@ export class GrpcSession implements CallHost, Flushable, BacklogConnection, Port
         this.machine.ping(answered)
         this.mark()
       },
-      giveUp: (why) => this.giveUp(why),
+      giveUp: (reason) => this.giveUp(reason),
     })
     this.handlers = {
       onData: (bytes) => this.receive(bytes),
       onDrain: () => this.release(),
       onClose: () => this.finish(),
     }
-    this.keepAlive.heard()
+    this.keepAlive.onReceived()
     this.mark()
   }
 
@@ -121,7 +121,7 @@ export class GrpcSession implements CallHost, Flushable, BacklogConnection, Port
         const isWaiting = request.fields.get('expect')?.toLowerCase() === '100-continue'
         const output = this.outputOf(request.id, isWaiting)
         const exchange = this.context.services.inner?.(request, output) ?? takeRequest(this.context, request, output)
-        if (exchange !== undefined && exchange.asksForBody !== true) output.sendContinue()
+        if (exchange !== undefined && exchange.expectsContinue !== true) output.sendContinue()
         return exchange
       },
     }
@@ -194,7 +194,7 @@ export class GrpcSession implements CallHost, Flushable, BacklogConnection, Port
   private receive(bytes: Uint8Array): void {
     if (this.isEnded) return
     this.context.counters.receivedBytes += bytes.length
-    this.keepAlive.heard()
+    this.keepAlive.onReceived()
     this.arrivedMs = this.nowMs()
     this.machine.receive(bytes, this.arrivedMs)
     this.mark()

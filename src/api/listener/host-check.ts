@@ -15,9 +15,14 @@ export function isOwnHost(host: string | undefined, hosts: () => readonly string
   const [, address, name] = /^(?:\[([\da-f:.]+)\]|([\w.-]+))(?::\d{0,5})?$/i.exec(host) ?? []
   if (address !== undefined) return true
   if (name === undefined) return false
-  const asked = normalizeHost(name)
-  if (!asked.includes('.') || asked.endsWith('.localhost') || /^\d{1,3}(?:\.\d{1,3}){3}$/.test(asked)) return true
-  return hosts().some((own) => normalizeHost(own) === asked)
+  const requestedHost = normalizeHost(name)
+  if (
+    !requestedHost.includes('.') ||
+    requestedHost.endsWith('.localhost') ||
+    /^\d{1,3}(?:\.\d{1,3}){3}$/.test(requestedHost)
+  )
+    return true
+  return hosts().some((ownHost) => normalizeHost(ownHost) === requestedHost)
 }
 
 /** etcd's `--host-whitelist`: the host, without its port, must be listed exactly. Without a list all are allowed. */
@@ -49,7 +54,8 @@ export type KnownOrigins = {
  * it equals the origin.
  */
 export function isOwnOrigin(origin: string | undefined, host: string | undefined, known: KnownOrigins): boolean {
-  const [, scheme, place = ''] = /^(https?):\/\/((?:\[[\da-f:.]+\]|[\w.-]+)(?::\d{1,5})?)$/i.exec(origin ?? '') ?? []
+  const [, scheme, authority = ''] =
+    /^(https?):\/\/((?:\[[\da-f:.]+\]|[\w.-]+)(?::\d{1,5})?)$/i.exec(origin ?? '') ?? []
   if (origin === undefined || origin === 'null' || origin === '*') return false
   if (known.listed.includes(origin)) return true
   if (scheme === undefined || (known.needsTls === true && scheme.toLowerCase() !== 'https')) return false
@@ -58,9 +64,12 @@ export function isOwnOrigin(origin: string | undefined, host: string | undefined
     const [, name = '', port = usualPort] = /^(.*?)(?::(\d+))?$/.exec(text) ?? []
     return `${normalizeHost(name) === 'localhost' ? '127.0.0.1' : normalizeHost(name)}:${port}`
   }
-  const asking = normal(place)
-  if ((host !== undefined && asking === normal(host)) || known.addresses.some((one) => asking === normal(one)))
+  const originHost = normal(authority)
+  if (
+    (host !== undefined && originHost === normal(host)) ||
+    known.addresses.some((address) => originHost === normal(address))
+  )
     return true
-  const ports = ['80', '443', ...known.addresses.map((one) => normal(one).replace(/^.*:/, ''))]
-  return known.names.some((name) => ports.some((port) => asking === `${normalizeHost(name)}:${port}`))
+  const ports = ['80', '443', ...known.addresses.map((address) => normal(address).replace(/^.*:/, ''))]
+  return known.names.some((name) => ports.some((port) => originHost === `${normalizeHost(name)}:${port}`))
 }

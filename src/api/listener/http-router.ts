@@ -59,8 +59,8 @@ const PREFLIGHT_OK: HttpReply = { status: 200, contentType: 'text/plain', body: 
 
 /** Returns the CORS headers, as etcd sends them. */
 function corsFields({ cors = [] }: Services, { fields }: HttpRequest): NonNullable<HttpReply['fields']> {
-  const own = fields.get('origin') ?? ''
-  const origin = cors.includes('*') ? '*' : cors.includes(own) ? own : undefined
+  const requestOrigin = fields.get('origin') ?? ''
+  const origin = cors.includes('*') ? '*' : cors.includes(requestOrigin) ? requestOrigin : undefined
   if (origin === undefined) return []
   return [
     ['access-control-allow-methods', 'POST, GET, OPTIONS, PUT, DELETE'],
@@ -85,7 +85,7 @@ function findReply(context: HttpContext, version: 1 | 2, request: HttpRequest): 
   const reply = (): HttpReply => {
     if (request.method === 'OPTIONS' && services.cors !== undefined) return PREFLIGHT_OK
     if (!passesHostCheck(context, request)) return rejectHost(connection, logRejection)
-    return findAnswer(services, version, request)
+    return findResponse(services, version, request)
   }
   return { ...reply(), fields: [NO_SNIFFING, ...corsFields(services, request)] }
 }
@@ -116,10 +116,10 @@ function takeUnsigned(context: HttpContext, request: HttpRequest, out: HttpOutpu
   return objects.read(request, out, () => answerHttp(context, 1, request))
 }
 
-function findAnswer(services: Services, version: 1 | 2, { method, path: target }: HttpRequest): HttpReply {
+function findResponse(services: Services, version: 1 | 2, { method, path: target }: HttpRequest): HttpReply {
   const { path, query } = split(target)
-  const answer = services.http(method, path, query)
-  if (answer !== undefined) return answer
+  const response = services.http(method, path, query)
+  if (response !== undefined) return response
   if (method === 'GET' || method === 'HEAD') return NOT_FOUND
   return version === 2 && method === 'POST' ? WRONG_TYPE : WRONG_METHOD
 }

@@ -187,7 +187,7 @@ export class Http1Session implements Flushable, BacklogConnection, PortSession {
     this.timer?.cancel()
     if (next === undefined) return
     const { world, times, connection } = context
-    const { keepAliveMs, patienceMs } = times
+    const { keepAliveMs, timeoutMs: patienceMs } = times
     const readingMs = this.exchange?.readTimeoutMs ?? patienceMs
     const waitMs = { idle: keepAliveMs, request: patienceMs, read: readingMs }[next]
     this.timer = world.clock.setTimer(waitMs, () => {

@@ -43,7 +43,7 @@ type Unary = (
   message: Buffer,
   metadata: grpc.Metadata,
   options: grpc.CallOptions,
-  done: (error: grpc.ServiceError | null, answer?: Buffer) => void,
+  done: (error: grpc.ServiceError | null, response?: Buffer) => void,
 ) => grpc.ClientUnaryCall
 type TestClient = grpc.Client & {
   readonly Echo: Unary
@@ -76,11 +76,11 @@ before(async () => {
 after(() => world.stop())
 
 function failureOf(
-  call: (done: (error: grpc.ServiceError | null, answer?: Buffer) => void) => void,
+  call: (done: (error: grpc.ServiceError | null, response?: Buffer) => void) => void,
 ): Promise<grpc.ServiceError> {
   return new Promise((resolve, reject) => {
-    call((error, answer) => {
-      if (error === null) reject(new Error(`answered with ${answer?.length} bytes`))
+    call((error, response) => {
+      if (error === null) reject(new Error(`answered with ${response?.length} bytes`))
       else resolve(error)
     })
   })
@@ -98,9 +98,9 @@ describe('@grpc/grpc-js is the client', () => {
   const NONE = new grpc.Metadata()
   const echo = (message: Buffer): Promise<Buffer> =>
     new Promise((resolve, reject) => {
-      client.Echo(message, NONE, {}, (error, answer) => {
-        if (answer === undefined) reject(error ?? new Error('nothing came'))
-        else resolve(answer)
+      client.Echo(message, NONE, {}, (error, response) => {
+        if (response === undefined) reject(error ?? new Error('nothing came'))
+        else resolve(response)
       })
     })
 
@@ -108,7 +108,7 @@ describe('@grpc/grpc-js is the client', () => {
     const sizes = [0, 1, 100, 16_379, 16_384, 65_536, 3_000_000]
     const messages = [...sizes, ...sizes].map((size) => Buffer.alloc(size, size & 0xff))
     const answers = await Promise.all(messages.map(echo))
-    answers.forEach((answer, i) => assert.ok(answer.equals(messages[i] as Buffer), `message ${i}`))
+    answers.forEach((response, i) => assert.ok(response.equals(messages[i] as Buffer), `message ${i}`))
   })
 
   test('an error with message, metadata both ways, binary too', async () => {
@@ -243,9 +243,9 @@ describe('@grpc/grpc-js is the server', () => {
       new Uint8Array(i < 12 ? (sizes[i % 6] as number) : i).fill(i),
     )
     const answers = await Promise.all(messages.map((message) => ask('Echo', message)))
-    answers.forEach((answer, i) => {
-      assert.deepEqual([answer.status.code, answer.status.message, answer.outcome], [0, 'OK', 'answered'])
-      assert.ok(Buffer.from(answer.message ?? utf8('none')).equals(messages[i] as Uint8Array), `message ${i}`)
+    answers.forEach((response, i) => {
+      assert.deepEqual([response.status.code, response.status.message, response.outcome], [0, 'OK', 'answered'])
+      assert.ok(Buffer.from(response.message ?? utf8('none')).equals(messages[i] as Uint8Array), `message ${i}`)
     })
     ask.close()
   })

@@ -6,18 +6,18 @@ import type { Clock, Timer } from '../../platform/world/index.ts'
 
 export class KeepAlive {
   private readonly clock: Clock
-  private readonly times: { readonly keepAliveMs: number; readonly patienceMs: number }
-  private readonly owner: { ask(answered: () => void): void; giveUp(why: string): void }
+  private readonly times: { readonly keepAliveMs: number; readonly timeoutMs: number }
+  private readonly owner: { ask(answered: () => void): void; giveUp(reason: string): void }
   private timer: Timer | undefined
   private blockedTimer: Timer | undefined
-  private lastHeardMs = 0
-  private isAsked = false
+  private lastReceivedMs = 0
+  private isPingPending = false
   private isStopped = false
 
   constructor(
     clock: Clock,
-    times: { readonly keepAliveMs: number; readonly patienceMs: number },
-    owner: { ask(answered: () => void): void; giveUp(why: string): void },
+    times: { readonly keepAliveMs: number; readonly timeoutMs: number },
+    owner: { ask(answered: () => void): void; giveUp(reason: string): void },
   ) {
     this.clock = clock
     this.times = times
@@ -25,21 +25,21 @@ export class KeepAlive {
   }
 
   /** Records that data arrived from the client. */
-  heard(): void {
-    this.lastHeardMs = this.clock.monotonicMs()
+  onReceived(): void {
+    this.lastReceivedMs = this.clock.monotonicMs()
     if (this.timer === undefined && !this.isStopped) this.arm(this.times.keepAliveMs)
   }
 
   /** Records that the socket's send buffer is full, and starts the timeout for the client to read. */
   blocked(): void {
-    this.blockedTimer = this.clock.setTimer(this.times.patienceMs, () => this.owner.giveUp('it does not read'))
+    this.blockedTimer = this.clock.setTimer(this.times.timeoutMs, () => this.owner.giveUp('it does not read'))
   }
 
   unblocked(): void {
     this.blockedTimer?.cancel()
     this.blockedTimer = undefined
     // Restart the idle timeout: the server had paused reading, so it could not have heard the client.
-    this.heard()
+    this.onReceived()
   }
 
   stop(): void {
@@ -54,16 +54,16 @@ export class KeepAlive {
 
   private check(): void {
     if (this.isStopped) return
-    const silentMs = this.clock.monotonicMs() - this.lastHeardMs
+    const silentMs = this.clock.monotonicMs() - this.lastReceivedMs
     if (this.blockedTimer !== undefined || silentMs < this.times.keepAliveMs) {
-      this.isAsked = false
+      this.isPingPending = false
       this.arm(Math.max(1, this.times.keepAliveMs - silentMs))
-    } else if (this.isAsked) this.owner.giveUp('it does not answer')
+    } else if (this.isPingPending) this.owner.giveUp('it does not answer')
     else {
-      this.isAsked = true
-      this.arm(this.times.patienceMs)
+      this.isPingPending = true
+      this.arm(this.times.timeoutMs)
       this.owner.ask(() => {
-        this.isAsked = false
+        this.isPingPending = false
       })
     }
   }

@@ -59,7 +59,7 @@ function connect(world: World, address: string): Promise<GrpcClient> {
         return undefined
       }
       const connection = dialled.value
-      const calls = new Map<number, { readonly bodies: Uint8Array[]; readonly done: (answer: Answer) => void }>()
+      const calls = new Map<number, { readonly bodies: Uint8Array[]; readonly done: (response: Answer) => void }>()
       const writable: number[] = []
       const closing: string[] = []
       let isClosed = false
@@ -392,7 +392,7 @@ test('an idle client is pinged, and stays connected while it answers', () =>
       assert.equal((await one.ask(ECHO, EMPTY)).code, 0)
       assert.equal(port.stats().connections, 1)
     },
-    { keepAliveMs: 1000, patienceMs: 500 },
+    { keepAliveMs: 1000, timeoutMs: 500 },
   ))
 
 test('a partitioned client is detected, and its calls are cancelled', () =>
@@ -408,7 +408,7 @@ test('a partitioned client is detected, and its calls are cancelled', () =>
       assert.equal(port.stats().connections, 0)
       assert.equal(kit.waiting[0]?.cancelled, true)
     },
-    { keepAliveMs: 1000, patienceMs: 500 },
+    { keepAliveMs: 1000, timeoutMs: 500 },
   ))
 
 test('a client that reads nothing gets at most its windows, and times out', () =>
@@ -429,7 +429,7 @@ test('a client that reads nothing gets at most its windows, and times out', () =
       await simulation.sleep(2000)
       assert.equal(port.stats().connections, 0)
     },
-    { keepAliveMs: 1000, patienceMs: 500 },
+    { keepAliveMs: 1000, timeoutMs: 500 },
   ))
 
 test('a client with huge windows that never reads fills the socket and is disconnected', () =>
@@ -450,7 +450,7 @@ test('a client with huge windows that never reads fills the socket and is discon
       await simulation.sleep(500)
       assert.equal(port.stats().connections, 0)
     },
-    { keepAliveMs: 1000, patienceMs: 500 },
+    { keepAliveMs: 1000, timeoutMs: 500 },
   ))
 
 test('large responses wait until the client has read its earlier ones', () =>
@@ -543,7 +543,7 @@ test('HTTP/1.1: a trickling request times out sooner than an idle connection', (
       await simulation.sleep(400)
       assert.equal(port.stats().connections, 0)
     },
-    { keepAliveMs: 1000, patienceMs: 500 },
+    { keepAliveMs: 1000, timeoutMs: 500 },
   ))
 
 // Shutdown

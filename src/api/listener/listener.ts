@@ -87,7 +87,7 @@ export function openPort(
       limits: options.grpc,
       times: {
         keepAliveMs: options.keepAliveMs ?? DEFAULT_KEEP_ALIVE_MS,
-        patienceMs: options.patienceMs ?? DEFAULT_CLIENT_TIMEOUT_MS,
+        timeoutMs: options.timeoutMs ?? DEFAULT_CLIENT_TIMEOUT_MS,
       },
       // The DNS rebinding check applies only to plaintext loopback. Other listeners are exposed deliberately, and with
       // TLS the browser rejects the certificate for a foreign name.

@@ -54,7 +54,7 @@ class CallBase {
   protected readonly host: CallHost
   protected readonly counters: MethodCounters
   private readonly span: Span | undefined
-  private isOver = false
+  private isFinished = false
 
   constructor(host: CallHost, call: GrpcCall, deadlineMs: number, counters: MethodCounters) {
     this.host = host
@@ -70,7 +70,7 @@ class CallBase {
   }
 
   get cancelled(): boolean {
-    return this.isOver || (this.deadlineMs !== Number.POSITIVE_INFINITY && this.host.nowMs() > this.deadlineMs)
+    return this.isFinished || (this.deadlineMs !== Number.POSITIVE_INFINITY && this.host.nowMs() > this.deadlineMs)
   }
 
   get client(): object {
@@ -82,13 +82,13 @@ class CallBase {
   }
 
   protected get isOpen(): boolean {
-    return !this.isOver
+    return !this.isFinished
   }
 
   /** Records the call's completion with a gRPC status code. Returns false if it had already completed. */
   protected close(code: number, message?: string): boolean {
-    if (this.isOver) return false
-    this.isOver = true
+    if (this.isFinished) return false
+    this.isFinished = true
     this.span?.end(code, message)
     this.counters.ended(code)
     this.host.onOver(this.id)

@@ -12,7 +12,7 @@ export interface BacklogConnection {
   giveUp(reason: string): void
 }
 
-type Held = { bytes: number; takenMs: number }
+type PendingOutput = { bytes: number; takenMs: number }
 
 /**
  * A client with fewer unread response bytes than this is never disconnected, because that would free almost no memory.
@@ -22,7 +22,7 @@ const SMALL_BYTES = 65_536
 export class Backlog {
   readonly #clock: Pick<Clock, 'monotonicMs'>
   readonly #maxBytes: number
-  readonly #holders: Map<BacklogConnection, Held> = new Map()
+  readonly #holders: Map<BacklogConnection, PendingOutput> = new Map()
   #totalBytes = 0
 
   constructor(clock: Pick<Clock, 'monotonicMs'>, maxBytes: number) {
@@ -39,29 +39,29 @@ export class Backlog {
    * the total limit.
    */
   holds(holder: BacklogConnection, bytes: number): void {
-    const held = this.#holders.get(holder)
+    const backlog = this.#holders.get(holder)
     if (bytes < SMALL_BYTES) {
-      if (held !== undefined) this.#forget(holder, held)
+      if (backlog !== undefined) this.#forget(holder, backlog)
       return
     }
-    if (held === undefined) this.#holders.set(holder, { bytes, takenMs: this.#clock.monotonicMs() })
+    if (backlog === undefined) this.#holders.set(holder, { bytes, takenMs: this.#clock.monotonicMs() })
     else {
-      if (bytes < held.bytes) held.takenMs = this.#clock.monotonicMs()
-      this.#totalBytes -= held.bytes
-      held.bytes = bytes
+      if (bytes < backlog.bytes) backlog.takenMs = this.#clock.monotonicMs()
+      this.#totalBytes -= backlog.bytes
+      backlog.bytes = bytes
     }
     this.#totalBytes += bytes
     while (this.#totalBytes > this.#maxBytes) this.#endOldest()
   }
 
-  #forget(holder: BacklogConnection, held: Held): void {
+  #forget(holder: BacklogConnection, backlog: PendingOutput): void {
     this.#holders.delete(holder)
-    this.#totalBytes -= held.bytes
+    this.#totalBytes -= backlog.bytes
   }
 
   #endOldest(): void {
-    let oldest: readonly [BacklogConnection, Held] | undefined
-    for (const one of this.#holders) if (oldest === undefined || one[1].takenMs < oldest[1].takenMs) oldest = one
+    let oldest: readonly [BacklogConnection, PendingOutput] | undefined
+    for (const entry of this.#holders) if (oldest === undefined || entry[1].takenMs < oldest[1].takenMs) oldest = entry
     if (oldest === undefined) return
     this.#forget(...oldest)
     oldest[0].giveUp(`it does not read its answers, and all clients together leave ${this.#maxBytes} bytes unread`)

@@ -57,7 +57,7 @@ before(async () => {
         })
         return {
           isOpenEnded: true,
-          asksForBody: true,
+          expectsContinue: true,
           onBody: (bytes: Uint8Array) => void (body += text(bytes)),
           onBodyEnd: () => world.endOfTurn(() => out.reply(replyTo(request, body))),
           onWritable() {},
@@ -84,10 +84,10 @@ const overHttp1 = ({ method, path, fields, body }: Asked): Promise<Heard> =>
     })
     request.on('error', reject)
     request.on('response', (response) => {
-      let answer = ''
-      response.on('data', (bytes) => (answer += bytes))
+      let result = ''
+      response.on('data', (bytes) => (result += bytes))
       response.on('end', () => {
-        resolve({ status: response.statusCode ?? 0, fields: response.headers, body: answer, continued })
+        resolve({ status: response.statusCode ?? 0, fields: response.headers, body: result, continued })
         request.destroy()
       })
     })
@@ -99,7 +99,7 @@ const overHttp2 = ({ method, path, fields, body }: Asked): Promise<Heard> =>
   new Promise((resolve, reject) => {
     const session = connect(`http://${port.address}`)
     let continued = false
-    let answer = ''
+    let response = ''
     let heard: Record<string, unknown> = {}
     const stream = session.request(
       { ':method': method, ':path': path, 'x-signed': '1', ...fields },
@@ -111,9 +111,9 @@ const overHttp2 = ({ method, path, fields, body }: Asked): Promise<Heard> =>
     })
     stream.on('error', reject)
     stream.on('response', (headers) => (heard = headers))
-    stream.on('data', (bytes) => (answer += bytes))
+    stream.on('data', (bytes) => (response += bytes))
     stream.on('end', () => {
-      resolve({ status: Number(heard[':status']), fields: heard, body: answer, continued })
+      resolve({ status: Number(heard[':status']), fields: heard, body: response, continued })
       session.destroy()
     })
     if (fields?.['expect'] === undefined) stream.end(body)
@@ -127,9 +127,9 @@ for (const [version, ask] of [
     const head = await ask({ method: 'HEAD', path: '/head' })
     assert.deepEqual([head.status, head.fields['content-length'], head.body], [200, '1234', ''])
     for (const status of [204, 304]) {
-      const answer = await ask({ method: 'GET', path: `/${status}` })
+      const response = await ask({ method: 'GET', path: `/${status}` })
       assert.deepEqual(
-        [answer.status, answer.fields['content-length'], answer.fields['content-type']],
+        [response.status, response.fields['content-length'], response.fields['content-type']],
         [status, undefined, undefined],
       )
     }

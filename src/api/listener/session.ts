@@ -17,7 +17,7 @@ export interface PortSession {
 /** Counters that all sessions of one protocol share. */
 export type SessionCounters = { openCalls: number; calls: number; receivedBytes: number; sentBytes: number }
 
-export type SessionTimes = { readonly keepAliveMs: number; readonly patienceMs: number }
+export type SessionTimes = { readonly keepAliveMs: number; readonly timeoutMs: number }
 
 export type SessionContext = {
   readonly world: World

@@ -132,7 +132,7 @@ export type ConsolePage = {
 /** The response writer for one HTTP request. */
 export type HttpOutput = {
   reply(reply: HttpReply): void
-  /** Sends `100 Continue`. Needed only by request handlers that set `asksForBody`. */
+  /** Sends `100 Continue`. Needed only by request handlers that set `expectsContinue`. */
   sendContinue(): void
   /** Starts a streamed response. `lengthBytes`, if given, sets Content-Length. */
   begin(head: Omit<HttpReply, 'body'>): void
@@ -237,7 +237,7 @@ export type PortOptions = {
    * A client that does not answer the PING, does not read, or sends a request too slowly is disconnected after this
    * time. The default is 20,000.
    */
-  readonly patienceMs?: number
+  readonly timeoutMs?: number
 }
 
 /** Metrics of one gRPC method since the listener started. */

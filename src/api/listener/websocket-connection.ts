@@ -31,18 +31,18 @@ export function tunnelOverWebSocket(
     return !isFull
   }
 
-  const end = (code: number, why?: string): void => {
+  const end = (code: number, reason?: string): void => {
     if (hasEnded) return
     hasEnded = true
-    outer.write(closeFrame(code, why))
+    outer.write(closeFrame(code, reason))
     outer.close()
   }
 
-  const answer = (): void => {
+  const sendPong = (): void => {
     if (pendingPing === undefined || isFull || hasEnded) return
-    const question = pendingPing
+    const ping = pendingPing
     pendingPing = undefined
-    write(pongFrame(question))
+    write(pongFrame(ping))
   }
 
   const inner: Connection = {
@@ -82,11 +82,11 @@ export function tunnelOverWebSocket(
     onData(bytes) {
       if (hasEnded) return
       reader.receive(bytes)
-      answer()
+      sendPong()
     },
     onDrain() {
       isFull = false
-      answer()
+      sendPong()
       if (!hasEnded) handlers.onDrain()
     },
     onClose(reason) {

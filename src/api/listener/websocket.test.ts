@@ -139,11 +139,11 @@ test('a stopping server sends GOAWAY to its pages', () =>
     await simulation.sleep(50)
     // HTTP/2 asks with a PING whether the client has heard it. The answer has the same bytes, and a flag.
     const [, asked = ''] = one.frames().join('').split('\0\0\b\u0006\0\0\0\0\0')
-    const answer = `\0\0\b\u0006\u0001\0\0\0\0${asked.slice(0, 8)}`
+    const response = `\0\0\b\u0006\u0001\0\0\0\0${asked.slice(0, 8)}`
     one.connection.write(
       clientFrame(
         2,
-        Uint8Array.from(answer, (character) => character.charCodeAt(0)),
+        Uint8Array.from(response, (character) => character.charCodeAt(0)),
       ),
     )
     await simulation.sleep(50)

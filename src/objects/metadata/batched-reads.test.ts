@@ -20,18 +20,18 @@ test('each caller gets its own responses, from sequential transactions within th
     fc.property(asked, fc.nat(5), (questions, failing) => {
       const simulation = createSimulation({ seed: 1 })
       const { world } = simulation.process('a')
-      let [running, reads, answered] = [0, 0, 0]
+      let [running, reads, onResponse] = [0, 0, 0]
       const read = batchReads(world, (ranges, untilMs, done) => {
         assert.equal(++running, 1)
         assert.ok(ranges.length <= MOST && untilMs > simulation.nowMs)
         const isFailing = ++reads === failing
-        const answers = ranges.map(({ key }): RangeResponse => {
+        const responses = ranges.map(({ key }): RangeResponse => {
           const kv = { key, value: key, createRevision: 1, modRevision: 1, version: 1, lease: 0n }
           return { kvs: [kv], more: false, count: 1 }
         })
         world.clock.setTimer(TOOK_MS, () => {
           running--
-          done(isFailing ? LOST : { ok: true, value: answers })
+          done(isFailing ? LOST : { ok: true, value: responses })
         })
       })
       let atMs = 0
@@ -42,17 +42,17 @@ test('each caller gets its own responses, from sequential transactions within th
           read(
             names.map((name) => range(utf8(name))),
             simulation.nowMs + 60_000,
-            (answers) => {
-              answered++
-              if (!answers.ok) return
-              const keys = answers.value.flatMap(({ kvs }) => kvs.map(({ key }) => latin1(key)))
+            (responses) => {
+              onResponse++
+              if (!responses.ok) return
+              const keys = responses.value.flatMap(({ kvs }) => kvs.map(({ key }) => latin1(key)))
               assert.deepEqual(keys, names)
             },
           ),
         )
       }
       simulation.run()
-      assert.deepEqual([answered, running, simulation.findings], [questions.length, 0, []])
+      assert.deepEqual([onResponse, running, simulation.findings], [questions.length, 0, []])
     }),
     { seed: SEED, numRuns: 50 },
   )

@@ -30,13 +30,13 @@ export function batchReads({ endOfTurn }: Pick<World, 'endOfTurn'>, read: Read):
       ranges.push(...(waiting[count++]?.ranges ?? []))
     const batch = waiting.splice(0, count)
     isBusy = true
-    read(ranges, Math.max(...batch.map(({ untilMs }) => untilMs)), (answers) => {
+    read(ranges, Math.max(...batch.map(({ untilMs }) => untilMs)), (responses) => {
       isBusy = false
       endOfTurn(next)
       let from = 0
-      for (const { ranges: own, done } of batch) {
-        done(answers.ok ? ok(answers.value.slice(from, from + own.length)) : answers)
-        from += own.length
+      for (const { ranges: responsesOfRead, done } of batch) {
+        done(responses.ok ? ok(responses.value.slice(from, from + responsesOfRead.length)) : responses)
+        from += responsesOfRead.length
       }
     })
   }

@@ -29,7 +29,7 @@ type Lease = { readonly id: bigint; readonly grantedMs: number; renewedMs: numbe
 
 export function createBlobLeases(
   { clock }: Pick<World, 'clock'>,
-  files: Pick<MetadataSpace, 'grantLease' | 'leases'>,
+  metadata: Pick<MetadataSpace, 'grantLease' | 'leases'>,
 ): BlobLeases {
   /** The lease for new uploads. */
   let newest: Lease | undefined
@@ -37,7 +37,7 @@ export function createBlobLeases(
 
   const keepAlive = (lease: Lease): void => {
     const { id, renewedMs } = lease
-    files.leases.add({
+    metadata.leases.add({
       id,
       clusterId: 0n,
       ttlMs: LEASE_MS,
@@ -57,7 +57,7 @@ export function createBlobLeases(
     return {
       id: lease.id,
       release() {
-        if (isTaken && --lease.users === 0) files.leases.remove(lease.id)
+        if (isTaken && --lease.users === 0) metadata.leases.remove(lease.id)
         isTaken = false
       },
       share: () => share(lease),
@@ -77,7 +77,7 @@ export function createBlobLeases(
       waiting.push(done)
       if (waiting.length > 1) return undefined
       const requestedMs = clock.monotonicMs()
-      return files.grantLease(LEASE_MS / 1_000, untilMs, (id) => {
+      return metadata.grantLease(LEASE_MS / 1_000, untilMs, (id) => {
         const granted = id === undefined ? undefined : { id, grantedMs: requestedMs, renewedMs: requestedMs, users: 0 }
         newest = granted ?? newest
         const waiters = waiting

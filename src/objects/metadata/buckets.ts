@@ -54,14 +54,14 @@ export function parseVersioning(bucket: RangeResponse | undefined): VersioningSt
 
 /** A bucket under restore has the usual record, under a key starting with `e` (`objects/s3/backup-restore/restoring-bucket.ts`). */
 export function restoringKey(key: Uint8Array): Uint8Array {
-  const own = new Uint8Array(key)
-  own.set(fromLatin1('e'))
-  return own
+  const nextKey = new Uint8Array(key)
+  nextKey.set(fromLatin1('e'))
+  return nextKey
 }
-const restoring = <T extends { readonly key: Uint8Array; readonly rangeEnd: Uint8Array }>(one: T): T => ({
-  ...one,
-  key: restoringKey(one.key),
-  rangeEnd: restoringKey(one.rangeEnd),
+const restoring = <T extends { readonly key: Uint8Array; readonly rangeEnd: Uint8Array }>(request: T): T => ({
+  ...request,
+  key: restoringKey(request.key),
+  rangeEnd: restoringKey(request.rangeEnd),
 })
 export const restoringBucketRange = (bucket: string): RangeRequest => restoring(bucketRange(bucket))
 export const restoringBucketIsMissing = (bucket: string): Compare => restoring(bucketIsMissing(bucket))

@@ -6,7 +6,7 @@ import { checkFreedBlobs } from './garbage-check.ts'
 import { encodeBlobList, garbageKey, listKey, type StoredBlob } from './records.ts'
 import { putOp } from './transactions.ts'
 
-const blobOf = (digit: string): StoredBlob => ({ shard: 0, id: digit.repeat(32), sizeBytes: 1 })
+const blobOf = (digit: string): StoredBlob => ({ group: 0, id: digit.repeat(32), sizeBytes: 1 })
 const [OLD, NEW] = [blobOf('1'), blobOf('2')]
 const list = (blob: StoredBlob): RequestOp => putOp(listKey('photos', 'a'), encodeBlobList({ blobs: [blob] }))
 const free = (blob: StoredBlob, name = blob): RequestOp => putOp(garbageKey(name), encodeBlobList({ blobs: [blob] }))

@@ -36,8 +36,8 @@ export type PrefixWatchContext = {
   readonly read: (
     prefix: string,
     untilMs: number,
-    done: (answer: RangeResponse | undefined) => void,
-    most?: number,
+    done: (response: RangeResponse | undefined) => void,
+    limit?: number,
   ) => void
 }
 
@@ -48,7 +48,7 @@ export function watchPrefix(
   { world, tasks, watches, exists, read }: PrefixWatchContext,
   subscriber: PrefixWatcher,
 ): () => void {
-  const { prefix, limit: most, onRead, onChange, onConnected = () => {} } = subscriber
+  const { prefix, limit, onRead, onChange, onConnected = () => {} } = subscriber
   const range = { key: fromLatin1(prefix), rangeEnd: fromLatin1(latin1PrefixEnd(prefix)) }
   let next = 0
   let stop: (() => void) | undefined
@@ -80,17 +80,17 @@ export function watchPrefix(
     },
     onClosed() {},
   }
-  const step = (ended: StepDone): void => {
-    if (!exists()) return ended()
-    const onListed = (answer: RangeResponse | undefined): void => {
-      if (answer === undefined) return ended(err(failure('no-leader', 'object metadata (.files) could not be read')))
-      next = (answer.header?.revision ?? 0) + 1
-      onRead(answer.kvs)
+  const step = (done: StepDone): void => {
+    if (!exists()) return done()
+    const onListed = (response: RangeResponse | undefined): void => {
+      if (response === undefined) return done(err(failure('no-leader', 'object metadata (.files) could not be read')))
+      next = (response.header?.revision ?? 0) + 1
+      onRead(response.kvs)
       const subscription = watches.add(watcher)
       stop = () => subscription.close()
-      return ended(ok(), UNTIL_WOKEN)
+      return done(ok(), UNTIL_WOKEN)
     }
-    return read(prefix, world.clock.monotonicMs() + TIMEOUT_MS, onListed, most)
+    return read(prefix, world.clock.monotonicMs() + TIMEOUT_MS, onListed, limit)
   }
   const reading = tasks.begin({ name: 'read-records-of-files', everyMs: BACKOFF.firstMs, backoff: BACKOFF, step })
   reading.wake()

@@ -93,7 +93,7 @@ export const encodeObjectHead = (head: UnversionedHead & Partial<VersionFields>)
 export type StoredBlob = BlobName & { readonly sizeBytes: number }
 
 export const STORED_BLOB: MessageCodec<StoredBlob> = message('StoredBlob', {
-  shard: uint64Field(1),
+  group: uint64Field(1),
   id: stringField(2),
   sizeBytes: uint64Field(3),
 })
@@ -171,15 +171,15 @@ export const INLINE_CONTENT = 'd/'
 export const contentKey = (bucket: string, key: string): Uint8Array => fromLatin1(`${INLINE_CONTENT}${bucket}/${key}`)
 export const BLOB_LISTS = 'l/'
 export const listKey = (bucket: string, key: string): Uint8Array => fromLatin1(`${BLOB_LISTS}${bucket}/${key}`)
-const groupHex = (shard: number): string => shard.toString(16).padStart(2, '0')
+const groupHex = (group: number): string => group.toString(16).padStart(2, '0')
 export const GROUP_RECORDS = 's/'
-export const placementGroupKey = (shard: number): Uint8Array => fromLatin1(`${GROUP_RECORDS}${groupHex(shard)}`)
+export const placementGroupKey = (group: number): Uint8Array => fromLatin1(`${GROUP_RECORDS}${groupHex(group)}`)
 export const BLOB_RECORDS = 'c/'
-export const groupBlobPrefix = (shard: number): string => `${BLOB_RECORDS}${groupHex(shard)}/`
-export const blobKey = ({ shard, id }: BlobName): Uint8Array => fromLatin1(`${groupBlobPrefix(shard)}${id}`)
+export const groupBlobPrefix = (group: number): string => `${BLOB_RECORDS}${groupHex(group)}/`
+export const blobKey = ({ group, id }: BlobName): Uint8Array => fromLatin1(`${groupBlobPrefix(group)}${id}`)
 export const LOST_BLOBS = 'm/'
-export const lostPrefix = (shard: number): string => `${LOST_BLOBS}${groupHex(shard)}/`
-export const lostKey = ({ shard, id }: BlobName): Uint8Array => fromLatin1(`${lostPrefix(shard)}${id}`)
+export const lostPrefix = (group: number): string => `${LOST_BLOBS}${groupHex(group)}/`
+export const lostKey = ({ group, id }: BlobName): Uint8Array => fromLatin1(`${lostPrefix(group)}${id}`)
 export const GARBAGE = 'g/'
 export const garbageKey = ({ id }: BlobName): Uint8Array => fromLatin1(`${GARBAGE}${id}`)
 

@@ -32,13 +32,13 @@ function open() {
 }
 
 test('the reads of one turn share a transaction, in which each range is read once', () => {
-  const { read, endTurn, sent, answer, results } = open()
+  const { read, endTurn, sent, answer: response, results } = open()
   const bucket = bucketRange('b')
   read([bucket, key('one')])
   read([key('two'), bucket, range(bucket.key)])
   endTurn()
   assert.equal(sent.length, 1)
-  answer(0)
+  response(0)
   assert.deepEqual(results, [
     [0, 1],
     [2, 0, 3],
@@ -46,12 +46,12 @@ test('the reads of one turn share a transaction, in which each range is read onc
 })
 
 test('a read never joins a transaction that has begun, which might miss a later write', () => {
-  const { read, endTurn, sent, answer, results } = open()
+  const { read, endTurn, sent, answer: response, results } = open()
   read([key('one')])
   endTurn()
   read([key('one')])
   endTurn()
-  answer(0)
+  response(0)
   assert.deepEqual([sent.length, results.length], [2, 1])
 })
 

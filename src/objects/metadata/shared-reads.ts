@@ -31,9 +31,9 @@ export function shareReads<Trouble>(
     const batch: Batch<Trouble> = { untilMs, ranges: [], positions: new Map(), readers: [] }
     endOfTurn(() => {
       if (open === batch) open = undefined
-      read(batch.ranges, untilMs, (answers) => {
+      read(batch.ranges, untilMs, (responses) => {
         for (const { positions, done } of batch.readers)
-          done(answers.ok ? ok(positions.map((at) => answers.value[at] as RangeResponse)) : answers)
+          done(responses.ok ? ok(positions.map((at) => responses.value[at] as RangeResponse)) : responses)
       })
     })
     return batch
@@ -43,7 +43,7 @@ export function shareReads<Trouble>(
     if (!ranges.every(isPlain)) return read(ranges, untilMs, done)
     const batch = open !== undefined && fits(open, ranges, untilMs) ? open : begin(untilMs)
     open = batch
-    batch.readers.push({ positions: ranges.map((one) => positionIn(batch, one)), done })
+    batch.readers.push({ positions: ranges.map((range) => positionIn(batch, range)), done })
     return undefined
   }
 }
@@ -62,9 +62,9 @@ const fits = (batch: Batch<never>, ranges: readonly RangeRequest[], untilMs: num
   untilMs >= batch.untilMs &&
   untilMs <= batch.untilMs + DEADLINE_SLACK_MS
 
-function positionIn({ ranges, positions }: Batch<never>, one: RangeRequest): number {
-  const name = `${one.rangeEnd.length} ${latin1(one.key)}`
-  const position = positions.get(name) ?? ranges.push(one) - 1
+function positionIn({ ranges, positions }: Batch<never>, range: RangeRequest): number {
+  const name = `${range.rangeEnd.length} ${latin1(range.key)}`
+  const position = positions.get(name) ?? ranges.push(range) - 1
   positions.set(name, position)
   return position
 }

@@ -16,7 +16,7 @@ test('a write is not retried after its client disconnects', async (t) => {
     },
   })
   t.after(() => world.stop())
-  let [attempts, isGone] = [0, false]
+  let [attempts, isDisconnected] = [0, false]
   const calls: InnerCalls = {
     ask(_outer, _method, _message, { decode, done }) {
       const described = decode(new Uint8Array())
@@ -25,7 +25,7 @@ test('a write is not retried after its client disconnects', async (t) => {
     },
     txn(_outer, _request, _done, fail) {
       attempts++
-      if (attempts === 3) isGone = true
+      if (attempts === 3) isDisconnected = true
       fail(NO_LEADER)
     },
     range: () => assert.fail(),
@@ -35,7 +35,9 @@ test('a write is not retried after its client disconnects', async (t) => {
   const store = createStore({ world, calls, token: () => '' })
   const untilMs = world.clock.monotonicMs() + 60_000
   const code = await new Promise((resolve) =>
-    store.commit(NOTHING, { untilMs, isCancelled: () => isGone }, (result) => resolve(result.ok || result.error.code)),
+    store.commit(NOTHING, { untilMs, isCancelled: () => isDisconnected }, (result) =>
+      resolve(result.ok || result.error.code),
+    ),
   )
   assert.deepEqual([attempts, code], [3, 'ServiceUnavailable'])
 })

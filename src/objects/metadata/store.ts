@@ -62,7 +62,7 @@ export type SpaceStore<Trouble = StoreError> = {
 
 export type MetadataStore = SpaceStore & {
   /** Calls back with the space's generation id, which changes if the space is recreated. */
-  readonly life: (untilMs: number, done: Done<bigint, StoreError>) => void
+  readonly generation: (untilMs: number, done: Done<bigint, StoreError>) => void
 }
 
 export type StoreContext = {
@@ -93,10 +93,10 @@ export function createStore({ world, calls, token }: StoreContext): MetadataStor
   const withRetries = <T>(
     options: CommitOptions,
     done: Done<T, StoreError>,
-    attempt: (answered: (answer: T) => void, failed: (status: GrpcStatus) => void) => void,
+    attempt: (onResponse: (response: T) => void, failed: (status: GrpcStatus) => void) => void,
   ): void =>
     attempt(
-      (answer) => done({ ok: true, value: answer }),
+      (response) => done({ ok: true, value: response }),
       (status) => {
         if (!isTransient(status) || world.clock.monotonicMs() + RETRY_DELAY_MS >= options.untilMs)
           return done(storeErrorOf(status))
@@ -109,12 +109,12 @@ export function createStore({ world, calls, token }: StoreContext): MetadataStor
 
   const describe = (options: CommitOptions, done: Done<DescribeResponse, StoreError>): void => {
     if (server !== undefined) return done(ok(server))
-    return withRetries<DescribeResponse>(options, done, (answered, failed) =>
+    return withRetries<DescribeResponse>(options, done, (onResponse, failed) =>
       calls.ask(outer(options.untilMs), DESCRIBE_PATH, EMPTY, {
         decode: DESCRIBE_RESPONSE.decode,
-        done(answer) {
-          server = answer
-          answered(answer)
+        done(response) {
+          server = response
+          onResponse(response)
         },
         fail: failed,
       }),
@@ -137,7 +137,7 @@ export function createStore({ world, calls, token }: StoreContext): MetadataStor
     let attempts = 0
     let isStale = false
     let mayHaveEffect = false
-    const ended: Done<TxnResponse, StoreError> = (result) => {
+    const onEnd: Done<TxnResponse, StoreError> = (result) => {
       sessions.settle(slot)
       if (result.ok) observeRevision(result.value)
       // If the session was rejected as stale on the first attempt, nothing was written, so retrying under a new session
@@ -145,9 +145,9 @@ export function createStore({ world, calls, token }: StoreContext): MetadataStor
       if (isStale && attempts === 1 && world.clock.monotonicMs() < options.untilMs) store.commit(request, options, done)
       else done(!result.ok && mayHaveEffect ? err({ ...result.error, mayHaveEffect }) : result)
     }
-    withRetries<TxnResponse>(options, ended, (answered, failed) => {
+    withRetries<TxnResponse>(options, onEnd, (onResponse, failed) => {
       attempts++
-      calls.txn(outer(options.untilMs, metadata), request, answered, (status) => {
+      calls.txn(outer(options.untilMs, metadata), request, onResponse, (status) => {
         mayHaveEffect ||= UNCERTAIN.has(codeOf(status))
         isStale = codeOf(status) === 'session-stale'
         if (isStale) {
@@ -160,7 +160,8 @@ export function createStore({ world, calls, token }: StoreContext): MetadataStor
   }
 
   const store: MetadataStore = {
-    life: (untilMs, done) => describe({ untilMs }, (answer) => done(answer.ok ? ok(answer.value.clusterId) : answer)),
+    generation: (untilMs, done) =>
+      describe({ untilMs }, (response) => done(response.ok ? ok(response.value.clusterId) : response)),
     read: (ranges, untilMs, done) =>
       withRetries<TxnResponse>(
         { untilMs },
@@ -168,8 +169,8 @@ export function createStore({ world, calls, token }: StoreContext): MetadataStor
           if (result.ok) observeRevision(result.value)
           done(result.ok ? ok(rangesOf(result.value)) : result)
         },
-        (answered, failed) =>
-          calls.txn(outer(untilMs), { compare: [], success: ranges.map(rangeOp), failure: [] }, answered, failed),
+        (onResponse, failed) =>
+          calls.txn(outer(untilMs), { compare: [], success: ranges.map(rangeOp), failure: [] }, onResponse, failed),
       ),
     commit: (request, options, done) =>
       describe(options, (described) => {

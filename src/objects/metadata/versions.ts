@@ -44,10 +44,10 @@ export const isVersionId = (text: string): boolean => /^[0-9a-f]{24}$/.test(text
  */
 export function nextVersionId(before: string, random: string): string {
   const left = before === '' ? LAST_NUMBER : Number.parseInt(before.slice(0, NUMBER_DIGITS), 16)
-  const own = Math.max(0, left - 1)
+  const countdown = Math.max(0, left - 1)
     .toString(16)
     .padStart(NUMBER_DIGITS, '0')
-  return own + random.slice(0, ID_DIGITS - NUMBER_DIGITS)
+  return countdown + random.slice(0, ID_DIGITS - NUMBER_DIGITS)
 }
 
 type Version = Pick<ObjectHead, 'version' | 'isNull'>
@@ -64,8 +64,8 @@ export type ContentKeys = { readonly value: string; readonly list: string }
  */
 export function contentKeys(name: string, head: Version): ContentKeys {
   if (isNullVersion(head)) return { value: INLINE_CONTENT + name, list: BLOB_LISTS + name }
-  const own = versionSortKey(name, head.version)
-  return { value: VERSION_CONTENT + own, list: VERSION_BLOB_LISTS + own }
+  const sortKey = versionSortKey(name, head.version)
+  return { value: VERSION_CONTENT + sortKey, list: VERSION_BLOB_LISTS + sortKey }
 }
 
 /** A version's sort key within its bucket: by object key, then newest first. */

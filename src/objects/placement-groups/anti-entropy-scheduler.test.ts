@@ -7,19 +7,22 @@ import { blobKey, encodeBlobRecord, encodeLostBlob, lostKey, placementGroupKey }
 import { createTasks } from '../../platform/tasks/index.ts'
 import { type SchedulerContext, createAntiEntropyScheduler } from './anti-entropy-scheduler.ts'
 import { createDeletions } from './deletions.ts'
-import { copyOn, memoryFiles } from './fake-space.testkit.ts'
+import { replicaOn, memoryMetadata } from './fake-space.testkit.ts'
 import { encodePlacementGroup } from './records.ts'
 import { scrub } from './scrubber.ts'
 
 const DAY_MS = 86_400_000
 const SELF = memberId(1n)
-const blobOf = (letter: string, shard = 0): BlobName => ({ shard, id: letter.repeat(32) })
+const blobOf = (letter: string, group = 0): BlobName => ({ group, id: letter.repeat(32) })
 
 /** Placement groups 0 to 39 are on this server, and 40 is not. Chunks are ten bytes. */
 function begin() {
-  const { around, files } = memoryFiles()
-  for (let shard = 0; shard <= 40; shard++)
-    around.plant(placementGroupKey(shard), encodePlacementGroup({ copies: [copyOn(shard < 40 ? 1 : 3), copyOn(2)] }))
+  const { around, metadata: files } = memoryMetadata()
+  for (let group = 0; group <= 40; group++)
+    around.plant(
+      placementGroupKey(group),
+      encodePlacementGroup({ copies: [replicaOn(group < 40 ? 1 : 3), replicaOn(2)] }),
+    )
   const stage = {
     here: [] as ChunkName[],
     /** Injected faults: the peers' error code, and the local disk call that fails. */
@@ -34,12 +37,12 @@ function begin() {
     chunkBytes: 10,
     hasRoom: () => true,
     stateOf: ({ id }) => (id.startsWith('c') ? 'coming' : undefined),
-    list(shard, done) {
-      stage.listed.push(`${shard} at ${around.nowMs / 1_000}`)
+    list(group, done) {
+      stage.listed.push(`${group} at ${around.nowMs / 1_000}`)
       done(
         unless(
           'list',
-          stage.here.filter(({ blob }) => blob.shard === shard),
+          stage.here.filter(({ blob }) => blob.group === group),
         ),
       )
     },
@@ -59,9 +62,9 @@ function begin() {
   const comparisons = createAntiEntropyScheduler({
     world: around.world,
     self: SELF,
-    files,
+    metadata: files,
     chunks: chunks as ChunkStore,
-    inLine: (work, done) => work(done),
+    fetchSlots: (work, done) => work(done),
     readAnywhere: () => ({
       next: (done) => done(stage.others === undefined ? ok(EMPTY) : err(failure(stage.others, 'others'))),
       close() {},
@@ -116,14 +119,14 @@ test('dozens of groups are checked concurrently, and one that falls due meanwhil
   around.onRequest = () => {
     if (begun.push(stage.listed.length) === 1) comparisons.begin(0)
   }
-  for (let shard = 0; shard < 40; shard++) comparisons.begin(shard)
+  for (let group = 0; group < 40; group++) comparisons.begin(group)
   around.settle()
   assert.deepEqual([begun[0], stage.told.length, stage.listed.at(-1)], [32, 41, '0 at 0'])
 })
 
 test('a former replica keeps only lost blobs, and uploads in progress that have a record', () => {
   const { around, stage, comparisons, record } = begin()
-  const [plain, lost, coming, unnamed] = ['a', 'b', 'c', 'cd'].map((name) => ({ shard: 40, id: name.padEnd(32, '0') }))
+  const [plain, lost, coming, unnamed] = ['a', 'b', 'c', 'cd'].map((name) => ({ group: 40, id: name.padEnd(32, '0') }))
   assert.ok(plain && lost && coming && unnamed)
   for (const blob of [plain, lost, coming]) record(blob, 30)
   around.plant(lostKey(lost), encodeLostBlob({ lostBytes: 1, wholeOn: [] }))
@@ -139,18 +142,18 @@ test('a failed chunk removal is reported, and only recent deletions are remember
     const deletions = createDeletions(chunks)
     stage.here = [2, 0].map((number) => ({ blob: blobOf('a', 5), number }))
     stage.fails = fails
-    deletions.note(blobOf('a', 5))
+    deletions.record(blobOf('a', 5))
     const failed: number[] = []
-    for (let i = 0; i < 2; i++) deletions.flush((shard) => failed.push(shard))
+    for (let i = 0; i < 2; i++) deletions.flush((group) => failed.push(group))
     assert.deepEqual([failed, stage.here.length], fails === '' ? [[], 0] : [[5], 2])
     if (fails !== '') continue
-    for (let i = 0; i < 20_000; i++) deletions.note({ shard: 1, id: `${i}` })
+    for (let i = 0; i < 20_000; i++) deletions.record({ group: 1, id: `${i}` })
     assert.deepEqual(
-      [blobOf('a', 5), { shard: 1, id: '0' }].map((blob) => deletions.has(blob)),
+      [blobOf('a', 5), { group: 1, id: '0' }].map((blob) => deletions.has(blob)),
       [false, true],
     )
     assert.deepEqual(
-      [5, 1, 2].map((shard) => deletions.countOf(shard)),
+      [5, 1, 2].map((group) => deletions.countOf(group)),
       [1, 20_000, 0],
     )
   }
@@ -158,8 +161,8 @@ test('a failed chunk removal is reported, and only recent deletions are remember
 
 test('the scrubber reads each committed local blob once a month, even if a response is lost', () => {
   const { around, files, record } = begin()
-  for (let shard = 41; shard < PLACEMENT_GROUPS; shard++)
-    around.plant(placementGroupKey(shard), encodePlacementGroup({ copies: [copyOn(1)] }))
+  for (let group = 41; group < PLACEMENT_GROUPS; group++)
+    around.plant(placementGroupKey(group), encodePlacementGroup({ copies: [replicaOn(1)] }))
   const blobs = [
     blobOf('a', 128),
     blobOf('b', 128),
@@ -176,7 +179,7 @@ test('the scrubber reads each committed local blob once a month, even if a respo
   scrub({
     world,
     self: SELF,
-    files,
+    metadata: files,
     tasks: createTasks(world),
     check: ({ blob }, done) => (checked.push(blob), done()),
   })

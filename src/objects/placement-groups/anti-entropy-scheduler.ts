@@ -16,9 +16,9 @@ const LOST_RETRY_MS = 600_000
 
 export interface AntiEntropyScheduler {
   /** Schedules an anti-entropy pass for the placement group now. */
-  begin(shard: number): void
+  begin(group: number): void
   /** Schedules an anti-entropy pass for the placement group in 30 seconds. */
-  beginLater(shard: number): void
+  beginLater(group: number): void
   close(): void
 }
 
@@ -27,22 +27,22 @@ export type SchedulerContext = AntiEntropyContext & {
   /** Returns all placement groups, for the daily pass. */
   readonly all: () => readonly number[]
   /** Whether the placement map lists the group without this server. */
-  readonly isElsewhere: (shard: number) => boolean
+  readonly isElsewhere: (group: number) => boolean
   /**
    * Counts blob deletions in the placement group. A repair that races a deletion leaves an orphaned chunk, and needs
    * another pass.
    */
-  readonly deletions: (shard: number) => number
-  readonly onBegin: (shard: number) => void
-  readonly onCompared: (shard: number, compared: AntiEntropyResult) => void
+  readonly deletions: (group: number) => number
+  readonly onBegin: (group: number) => void
+  readonly onCompared: (group: number, compared: AntiEntropyResult) => void
 }
 
-export function createAntiEntropyScheduler(given: SchedulerContext): AntiEntropyScheduler {
-  const { world, files, chunks, all, deletions, onBegin, onCompared } = given
+export function createAntiEntropyScheduler(options: SchedulerContext): AntiEntropyScheduler {
+  const { world, metadata, chunks, all, deletions, onBegin, onCompared } = options
   const context = {
-    ...given,
-    files: { ...files, read: batchReads(world, files.read) },
-    inTurn: createSemaphore(MAX_CONCURRENT_FETCHES),
+    ...options,
+    files: { ...metadata, read: batchReads(world, metadata.read) },
+    repairSlots: createSemaphore(MAX_CONCURRENT_FETCHES),
   }
   /** Placement groups due for anti-entropy, in FIFO order. */
   const due = new Set<number>()
@@ -53,59 +53,59 @@ export function createAntiEntropyScheduler(given: SchedulerContext): AntiEntropy
   const planned = new Map<number, number>()
   let isClosed = false
 
-  const begin = (shard: number): void => {
-    due.add(shard)
+  const begin = (group: number): void => {
+    due.add(group)
     world.endOfTurn(next)
   }
   /**
    * Schedules an anti-entropy pass after `delayMs`, unless an earlier one is pending. Otherwise retries would multiply.
    */
-  const later = (shard: number, delayMs: number): void => {
+  const later = (group: number, delayMs: number): void => {
     const atMs = world.clock.monotonicMs() + delayMs
-    if ((planned.get(shard) ?? Number.POSITIVE_INFINITY) <= atMs) return
-    planned.set(shard, atMs)
+    if ((planned.get(group) ?? Number.POSITIVE_INFINITY) <= atMs) return
+    planned.set(group, atMs)
     world.clock.setTimer(delayMs, () => {
-      if (planned.get(shard) !== atMs) return
-      planned.delete(shard)
-      if (!isClosed) begin(shard)
+      if (planned.get(group) !== atMs) return
+      planned.delete(group)
+      if (!isClosed) begin(group)
     })
   }
 
   const next = (): void => {
-    for (const shard of due) {
+    for (const group of due) {
       if (isClosed || comparing.size === MAX_CONCURRENT) return
-      if (comparing.has(shard)) continue
-      due.delete(shard)
-      comparing.add(shard)
-      compare(shard)
+      if (comparing.has(group)) continue
+      due.delete(group)
+      comparing.add(group)
+      compare(group)
     }
   }
 
-  const compare = (shard: number): void => {
-    const deleted = deletions(shard)
-    onBegin(shard)
-    reconcileGroup(context, chunks, shard, (result) => {
-      comparing.delete(shard)
+  const compare = (group: number): void => {
+    const deleted = deletions(group)
+    onBegin(group)
+    reconcileGroup(context, chunks, group, (result) => {
+      comparing.delete(group)
       if (isClosed) return
       world.endOfTurn(next)
-      if (!result.ok) return later(shard, RETRY_MS)
+      if (!result.ok) return later(group, RETRY_MS)
       const compared = result.value
-      const lostBefore = lost.get(shard) ?? 0
-      lost.set(shard, compared.lost)
-      onCompared(shard, compared)
-      if (compared.late > 0) later(shard, RETRY_MS)
+      const lostBefore = lost.get(group) ?? 0
+      lost.set(group, compared.lost)
+      onCompared(group, compared)
+      if (compared.late > 0) later(group, RETRY_MS)
       // Recheck a newly lost blob soon: disk errors can be transient.
-      else if (compared.lost > 0) later(shard, compared.lost > lostBefore ? RETRY_MS : LOST_RETRY_MS)
-      else if (compared.repaired > 0 && deletions(shard) !== deleted) later(shard, RETRY_MS)
+      else if (compared.lost > 0) later(group, compared.lost > lostBefore ? RETRY_MS : LOST_RETRY_MS)
+      else if (compared.repaired > 0 && deletions(group) !== deleted) later(group, RETRY_MS)
     })
   }
 
   const daily = (): void =>
     void world.clock.setTimer(DAY_MS, () => {
-      for (const shard of all()) begin(shard)
+      for (const group of all()) begin(group)
       daily()
     })
   daily()
 
-  return { begin, beginLater: (shard) => later(shard, RETRY_MS), close: () => void (isClosed = true) }
+  return { begin, beginLater: (group) => later(group, RETRY_MS), close: () => void (isClosed = true) }
 }

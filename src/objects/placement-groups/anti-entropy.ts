@@ -17,7 +17,7 @@ import type { World } from '../../platform/world/index.ts'
 
 export type AntiEntropyContext = RepairContext & GroupScanContext & { readonly world: World }
 /** Limits how many placement groups are repaired concurrently. */
-type RepairLimit = { readonly inTurn: Semaphore }
+type RepairLimit = { readonly repairSlots: Semaphore }
 
 /** The result of an anti-entropy pass over one placement group. */
 export type AntiEntropyResult = {
@@ -46,29 +46,29 @@ export const EMPTY_GROUP: Omit<AntiEntropyResult, 'copies'> = {
 }
 
 export function reconcileGroup(
-  context: AntiEntropyContext & RepairLimit & { readonly isElsewhere: (shard: number) => boolean },
+  context: AntiEntropyContext & RepairLimit & { readonly isElsewhere: (group: number) => boolean },
   chunks: ChunkStore,
-  shard: number,
+  group: number,
   done: Done<AntiEntropyResult>,
 ): void {
-  chunks.list(shard, (listed) => {
+  chunks.list(group, (listed) => {
     if (!listed.ok) return done(listed)
     // Nothing to delete or fetch. If the placement map is stale, its update starts another pass.
-    if (listed.value.length === 0 && context.isElsewhere(shard)) return done(ok({ copies: [], ...EMPTY_GROUP }))
-    return readGroup(context, shard, (read) => {
+    if (listed.value.length === 0 && context.isElsewhere(group)) return done(ok({ copies: [], ...EMPTY_GROUP }))
+    return readGroup(context, group, (read) => {
       if (!read.ok) return done(read)
-      const { blobs, isHere, pages } = read.value
+      const { blobs, isHere: isLocal, pages } = read.value
       // A former replica keeps blobs that are marked lost, until the current replicas have recovered them.
-      const isWanted = (note: BlobInfo | undefined): boolean =>
-        note !== undefined && (isHere || note.lost !== undefined)
+      const isWanted = (lossRecord: BlobInfo | undefined): boolean =>
+        lossRecord !== undefined && (isLocal || lossRecord.lost !== undefined)
       // Spare uploads that began before this server left the placement group, so that clients need not resend them.
-      const isComing = (blob: BlobName): boolean => blobs.has(blob.id) && chunks.stateOf(blob) === 'coming'
-      const surplus = listed.value.filter(({ blob }) => !isWanted(blobs.get(blob.id)) && !isComing(blob))
+      const isBeingWritten = (blob: BlobName): boolean => blobs.has(blob.id) && chunks.stateOf(blob) === 'coming'
+      const surplus = listed.value.filter(({ blob }) => !isWanted(blobs.get(blob.id)) && !isBeingWritten(blob))
       return removeAll(chunks, surplus, (removed) => {
         if (!removed.ok) return done(removed)
-        const { copies } = read.value.shard
-        if (!isHere) return done(ok({ copies, ...EMPTY_GROUP }))
-        return repairAll(context, chunks, { shard, read: read.value, listed: listed.value }, (repaired) => {
+        const { copies } = read.value.group
+        if (!isLocal) return done(ok({ copies, ...EMPTY_GROUP }))
+        return repairAll(context, chunks, { group, read: read.value, listed: listed.value }, (repaired) => {
           // A blob record of size 0 means that the upload is still in progress.
           const sizes = Array.from(blobs.values(), ({ sizeBytes }) => sizeBytes).filter((sizeBytes) => sizeBytes > 0)
           const bytes = sizes.reduce((sum, sizeBytes) => sum + sizeBytes, 0)
@@ -79,41 +79,49 @@ export function reconcileGroup(
   })
 }
 
-type GroupInventory = { readonly shard: number; readonly read: GroupBlobs; readonly listed: readonly ChunkName[] }
+type GroupInventory = { readonly group: number; readonly read: GroupBlobs; readonly listed: readonly ChunkName[] }
 
 /** Repairs the placement group's incomplete blobs sequentially, within the concurrency limit. */
 function repairAll(
   context: AntiEntropyContext & RepairLimit,
   chunks: ChunkStore,
-  { shard, read, listed }: GroupInventory,
+  { group, read, listed }: GroupInventory,
   done: (repaired: Pick<AntiEntropyResult, 'late' | 'lost' | 'repaired'>) => void,
 ): void {
-  const here = new Map<string, Set<number>>()
-  for (const { blob, number } of listed) here.set(blob.id, (here.get(blob.id) ?? new Set()).add(number))
-  const incomplete = Array.from(read.blobs, ([id, note]): { asked: BlobState; missing: readonly MissingChunk[] } => {
-    const blob = { shard, id }
-    const missing = missingOf({ blob, sizeBytes: note.sizeBytes }, chunks, here.get(id))
-    return { asked: { blob, note, shard: read.shard }, missing }
-  }).filter(({ asked, missing }) => missing.length > 0 || asked.note.lost !== undefined)
+  const localChunks = new Map<string, Set<number>>()
+  for (const { blob, number } of listed) localChunks.set(blob.id, (localChunks.get(blob.id) ?? new Set()).add(number))
+  const incomplete = Array.from(
+    read.blobs,
+    ([id, lossRecord]): { asked: BlobState; missing: readonly MissingChunk[] } => {
+      const blob = { group, id }
+      const missing = missingOf({ blob, sizeBytes: lossRecord.sizeBytes }, chunks, localChunks.get(id))
+      return { asked: { blob, note: lossRecord, group: read.group }, missing }
+    },
+  ).filter(({ asked, missing }) => missing.length > 0 || asked.note.lost !== undefined)
   // On a full disk, fetching chunks would fail repeatedly. Blobs marked lost are still checked: they may be intact on
   // this server.
   const possible = chunks.hasRoom() ? incomplete : incomplete.filter(({ asked }) => asked.note.lost !== undefined)
   const counts = { whole: 0, late: incomplete.length - possible.length, lost: 0 }
   const report = (): void => done({ late: counts.late, lost: counts.lost, repaired: counts.whole })
-  const repairFrom = (at: number, ended: () => void): void => {
-    const one = possible[at]
-    if (one === undefined) return ended()
-    const go = (missing: readonly MissingChunk[]): void =>
-      repairBlob(context, chunks, { asked: one.asked, missing }, (outcome) => {
+  const repairFrom = (at: number, done: () => void): void => {
+    const candidate = possible[at]
+    if (candidate === undefined) return done()
+    const start = (missing: readonly MissingChunk[]): void =>
+      repairBlob(context, chunks, { asked: candidate.asked, missing }, (outcome) => {
         counts[outcome]++
-        repairFrom(at + 1, ended)
+        repairFrom(at + 1, done)
       })
     // For a lost blob, verify the local chunks too: one that exists may be corrupt.
-    if (one.asked.note.lost === undefined) return go(one.missing)
-    return verifyBlob(context.world, chunks, { blob: one.asked.blob, sizeBytes: one.asked.note.sizeBytes }, go)
+    if (candidate.asked.note.lost === undefined) return start(candidate.missing)
+    return verifyBlob(
+      context.world,
+      chunks,
+      { blob: candidate.asked.blob, sizeBytes: candidate.asked.note.sizeBytes },
+      start,
+    )
   }
   if (possible.length === 0) return report()
-  return context.inTurn<void>((ended) => repairFrom(0, () => ended(ok())), report)
+  return context.repairSlots<void>((done) => repairFrom(0, () => done(ok())), report)
 }
 
 function removeAll(chunks: ChunkStore, surplus: readonly ChunkName[], done: Done<void>): void {

@@ -48,12 +48,12 @@ function begin() {
       : { ok: false, error: failure('no-leader', '') }
     world.clock.setTimer(COMMIT_MS, () => done(result))
   }
-  let shard = 0
+  let group = 0
   const names = createBlobAllocator({
     world,
-    files: { commit } as unknown as Parameters<typeof createBlobAllocator>[0]['files'],
+    metadata: { commit } as unknown as Parameters<typeof createBlobAllocator>[0]['metadata'],
     leases: { take: (_untilMs, done) => done(lease()) },
-    choice: { choose: () => shard++ % 256, isGood: (number) => stage.good(number) },
+    choice: { choose: () => group++ % 256, isGood: (number) => stage.good(number) },
   })
   return stage
 }
@@ -80,8 +80,8 @@ test('a reserved id is not used if its lease is stale or its servers are unreach
   const late = stage.take()
   assert.ok(late.tookMs >= COMMIT_MS && late.named !== undefined)
   stage.isFresh = true
-  const old = stage.take().named?.blob.shard ?? 0
-  stage.good = (shard) => shard > old + 100
+  const old = stage.take().named?.blob.group ?? 0
+  stage.good = (group) => group > old + 100
   assert.ok(stage.take().tookMs >= COMMIT_MS)
 })
 

@@ -25,19 +25,19 @@ export type ReservedBlob = { readonly blob: BlobName; readonly lease: LeaseRef }
 
 export interface BlobAllocator {
   /** Calls back with a reserved blob id, or undefined if its metadata record cannot be written now. */
-  take(done: NameCallback): void
+  take(done: OnReserved): void
   /**
    * Deletes the metadata records of abandoned uploads, retrying until it succeeds: other uploads may keep their shared
    * lease alive for long.
    */
-  giveUp(blobs: readonly BlobName[]): void
+  abandon(blobs: readonly BlobName[]): void
 }
 
-type NameCallback = (named: ReservedBlob | undefined) => void
+type OnReserved = (reserved: ReservedBlob | undefined) => void
 
 export type BlobAllocatorContext = {
   readonly world: Pick<World, 'clock' | 'random' | 'endOfTurn'>
-  readonly files: Pick<MetadataSpace, 'commit'>
+  readonly metadata: Pick<MetadataSpace, 'commit'>
   readonly leases: BlobLeases
   readonly choice: Pick<GroupChooser, 'choose' | 'isGood'>
 }
@@ -51,98 +51,98 @@ function deleteUncommittedOp(blob: BlobName): RequestOp {
   return { type: 'txn', txn: { compare: [isFirstVersion(key)], success: [deleteOp(key)], failure: [] } }
 }
 
-export function createBlobAllocator({ world, files, leases, choice }: BlobAllocatorContext): BlobAllocator {
+export function createBlobAllocator({ world, metadata, leases, choice }: BlobAllocatorContext): BlobAllocator {
   const { clock, random } = world
-  let ready: readonly ReservedBlob[] = []
-  let waiting: readonly NameCallback[] = []
+  let spare: readonly ReservedBlob[] = []
+  let waiting: readonly OnReserved[] = []
   let isReserving = false
   /** The number of blob ids handed out since the idle timer was set. */
   let taken = 0
   let idle: Timer | undefined
   const untilMs = (): number => clock.monotonicMs() + TIMEOUT_MS
 
-  const forget = (names: readonly ReservedBlob[]): void => {
-    if (names.length === 0) return
-    for (const { lease } of names) lease.release()
-    giveUp(names.map(({ blob }) => blob))
+  const forget = (blobNames: readonly ReservedBlob[]): void => {
+    if (blobNames.length === 0) return
+    for (const { lease } of blobNames) lease.release()
+    abandon(blobNames.map(({ blob }) => blob))
   }
 
-  const giveUp = (blobs: readonly BlobName[]): void =>
-    files.commit(
+  const abandon = (blobs: readonly BlobName[]): void =>
+    metadata.commit(
       { compare: [], success: blobs.map(deleteUncommittedOp), failure: [] },
       { untilMs: untilMs() },
       (result) => {
-        if (!result.ok) clock.setTimer(TIMEOUT_MS, () => giveUp(blobs))
+        if (!result.ok) clock.setTimer(TIMEOUT_MS, () => abandon(blobs))
       },
     )
 
   const watchIdle = (): void => {
     idle ??= clock.setTimer(IDLE_MS, () => {
       idle = undefined
-      const surplus = ready.slice(taken)
-      ready = ready.slice(0, taken)
+      const surplus = spare.slice(taken)
+      spare = spare.slice(0, taken)
       taken = 0
       forget(surplus)
-      if (ready.length > 0) watchIdle()
+      if (spare.length > 0) watchIdle()
     })
   }
 
   /** Hands reserved blob ids to waiting uploads, in FIFO order. */
-  const serve = (names: readonly ReservedBlob[]): void => {
-    const served = waiting.slice(0, names.length)
-    waiting = waiting.slice(names.length)
-    ready = [...ready, ...names.slice(served.length)]
-    for (const [at, done] of served.entries()) done(names[at])
+  const serve = (blobNames: readonly ReservedBlob[]): void => {
+    const served = waiting.slice(0, blobNames.length)
+    waiting = waiting.slice(blobNames.length)
+    spare = [...spare, ...blobNames.slice(served.length)]
+    for (const [at, done] of served.entries()) done(blobNames[at])
   }
 
   /** Reserves a blob id for each waiting upload, plus spares if uploads are frequent. */
   const reserve = (): void => {
     const ahead = Math.min(taken - 1, MAX_READY)
-    if (isReserving || (waiting.length === 0 && ready.length * 2 >= ahead)) return
+    if (isReserving || (waiting.length === 0 && spare.length * 2 >= ahead)) return
     isReserving = true
-    const count = Math.min(MAX_BATCH, waiting.length + Math.max(0, ahead - ready.length))
-    const asked = waiting.length
+    const count = Math.min(MAX_BATCH, waiting.length + Math.max(0, ahead - spare.length))
+    const waitingCount = waiting.length
     const fail = (): void => {
       isReserving = false
-      const failed = waiting.slice(0, asked)
-      waiting = waiting.slice(asked)
+      const failed = waiting.slice(0, waitingCount)
+      waiting = waiting.slice(waitingCount)
       for (const done of failed) done(undefined)
       if (waiting.length > 0) reserve()
     }
     leases.take(untilMs(), (lease) => {
       if (lease === undefined) return fail()
-      const shards = Array.from({ length: count }, choice.choose).filter((shard) => shard !== undefined)
-      const names = shards.map((shard) => ({
-        blob: { shard, id: toHex(random.bytes(ID_BYTES)) },
+      const groups = Array.from({ length: count }, choice.choose).filter((group) => group !== undefined)
+      const blobNames = groups.map((group) => ({
+        blob: { group, id: toHex(random.bytes(ID_BYTES)) },
         lease: lease.share(),
       }))
       lease.release()
-      if (names.length === 0) return fail()
-      const success = names.map(({ blob }) => putOp(blobKey(blob), encodeBlobRecord({ sizeBytes: 0 }), lease.id))
-      return files.commit({ compare: [], success, failure: [] }, { untilMs: untilMs() }, (result) => {
+      if (blobNames.length === 0) return fail()
+      const success = blobNames.map(({ blob }) => putOp(blobKey(blob), encodeBlobRecord({ sizeBytes: 0 }), lease.id))
+      return metadata.commit({ compare: [], success, failure: [] }, { untilMs: untilMs() }, (result) => {
         if (!result.ok) {
           // Delete the blob records anyway: the commit may have succeeded although its response was lost.
-          forget(names)
+          forget(blobNames)
           return fail()
         }
         isReserving = false
-        serve(names)
+        serve(blobNames)
         return reserve()
       })
     })
   }
 
   return {
-    giveUp,
+    abandon,
     take(done) {
       taken++
       watchIdle()
-      const at = ready.findIndex(({ blob, lease }) => lease.isFresh() && choice.isGood(blob.shard))
-      const named = ready[at]
-      forget(ready.slice(0, named === undefined ? ready.length : at))
-      ready = named === undefined ? [] : ready.slice(at + 1)
-      if (named === undefined) waiting = [...waiting, done]
-      else world.endOfTurn(() => done(named))
+      const at = spare.findIndex(({ blob, lease }) => lease.isFresh() && choice.isGood(blob.group))
+      const reserved = spare[at]
+      forget(spare.slice(0, reserved === undefined ? spare.length : at))
+      spare = reserved === undefined ? [] : spare.slice(at + 1)
+      if (reserved === undefined) waiting = [...waiting, done]
+      else world.endOfTurn(() => done(reserved))
       reserve()
     },
   }

@@ -5,7 +5,7 @@ import type { BlobName, BlobReader } from '../../storage/blobs/index.ts'
 /** A replica to read from. `onFailure` is called if a read from it fails. */
 export type Source = {
   readonly read: (blob: BlobName, from: number, to: number) => BlobReader
-  readonly onFailure: (why: Failure) => void
+  readonly onFailure: (reason: Failure) => void
 }
 
 /** Error codes that mean the data is lost on that replica. `disk-failed` is an unreadable sector. */
@@ -22,27 +22,27 @@ export function readReplicas(blob: BlobName, from: number, to: number, sources: 
   let at = from
   let current: { readonly source: Source; readonly reading: BlobReader } | undefined
   const failedAt = new Map<Source, number>()
-  let why: Failure | undefined
+  let reason: Failure | undefined
 
   const open = (): typeof current => {
-    const source = sources.find((one) => failedAt.get(one) !== at)
+    const source = sources.find((candidate) => failedAt.get(candidate) !== at)
     return source === undefined ? undefined : { source, reading: source.read(blob, at, to) }
   }
   const read = (done: Done<Uint8Array>): void => {
     current ??= open()
     if (current === undefined)
-      return done(err(why ?? failure('not-found', `no server that has the blob ${blob.id} can be reached`)))
+      return done(err(reason ?? failure('not-found', `no server that has the blob ${blob.id} can be reached`)))
     const { source, reading } = current
     return reading.next((result) => {
       if (result.ok) {
         at += result.value.length
-        why = undefined
+        reason = undefined
         return done(result)
       }
       reading.close()
       current = undefined
       failedAt.set(source, at)
-      if (why === undefined || isDataLoss(why)) why = result.error
+      if (reason === undefined || isDataLoss(reason)) reason = result.error
       source.onFailure(result.error)
       return read(done)
     })

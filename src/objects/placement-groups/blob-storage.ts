@@ -7,10 +7,10 @@ import { UNTIL_WOKEN, type Tasks } from '../../platform/tasks/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { collectMetrics, type BlobMetrics } from './metrics.ts'
 import { collectGarbage } from './garbage-collector.ts'
-import { noteEmptiedServers, passFence, type FenceContext } from './closing.ts'
+import { recordEmptiedServers, passFence, type FenceContext } from './closing.ts'
 import { observeWrites } from './observe-writes.ts'
 import { expirePins } from './pin-expiry.ts'
-import { createInspection, listTallies } from './health.ts'
+import { createInspection, listGroupStats } from './health.ts'
 import { createReconciler, type Reconciler } from './reconciler.ts'
 import { rebalanceGroups, type RebalancerContext } from './rebalancer.ts'
 import { createClosableClock } from './closable-clock.ts'
@@ -28,7 +28,7 @@ import { createMetadataSpace, createBlobLeases } from '../metadata/index.ts'
 
 /** How often a server checks whether the object metadata space has been created. */
 const POLL_MS = 5_000
-const UNREACHED = err(failure('no-leader', 'object metadata (.files) could not be read'))
+const METADATA_UNAVAILABLE = err(failure('no-leader', 'object metadata (.files) could not be read'))
 const TIMEOUT_MS = 10_000
 
 export type BlobStorageContext = MetadataSpaceContext &
@@ -51,7 +51,7 @@ export type BlobStorageContext = MetadataSpaceContext &
     /** Returns the local disk's free space for blobs. */
     readonly roomBytes: () => number
     /** Opens the local chunk store for one generation of the object metadata space. */
-    readonly openChunks: (life: string) => ChunkStore
+    readonly openChunks: (generation: string) => ChunkStore
   }
 
 export type BlobStorage = {
@@ -69,11 +69,11 @@ export type BlobStorage = {
   readonly close: () => void
 }
 
-export function createBlobStorage(given: BlobStorageContext): BlobStorage {
-  const own = createClosableClock(given.world.clock)
-  const context = { ...given, world: { ...given.world, clock: own.clock } }
+export function createBlobStorage(options: BlobStorageContext): BlobStorage {
+  const closableClock = createClosableClock(options.world.clock)
+  const context = { ...options, world: { ...options.world, clock: closableClock.clock } }
   const { world, tasks, self, places, leads, openChunks, roomBytes, store, followers } = context
-  const files = createMetadataSpace(context)
+  const metadata = createMetadataSpace(context)
   const peers = createPeers(context)
   let chunks: ChunkStore | undefined
   let reconciler: Reconciler | undefined
@@ -82,17 +82,17 @@ export function createBlobStorage(given: BlobStorageContext): BlobStorage {
   let isClosed = false
   const ends: (() => void)[] = []
 
-  const fenced = { ...context, passFence: passFence.bind(undefined, { ...context, files }) }
+  const fenced = { ...context, passFence: passFence.bind(undefined, { ...context, metadata }) }
   const map: PlacementMap = createPlacementMap({
     ...fenced,
-    files,
-    onChange(shard, before) {
-      watches?.update([shard])
-      reconciler?.onShard(shard, before)
+    metadata,
+    onChange(group, before) {
+      watches?.update([group])
+      reconciler?.onShard(group, before)
     },
-    onNew(shard) {
-      watches?.update([shard])
-      reconciler?.begin(shard.number)
+    onNew(group) {
+      watches?.update([group])
+      reconciler?.begin(group.number)
     },
     onLoad() {
       watches?.update(map.all())
@@ -109,8 +109,8 @@ export function createBlobStorage(given: BlobStorageContext): BlobStorage {
         repairSources({ world, self, places, peers, map }, here, blob, from / here.chunkBytes),
       )
 
-  const ownTallies = (): BlobStatsResponse => listTallies(reconciler?.tallies, roomBytes())
-  const survey = { self, places, ownTallies, askTallies: peers.tallies }
+  const localStats = (): BlobStatsResponse => listGroupStats(reconciler?.tallies, roomBytes())
+  const survey = { self, places, localStats, fetchStats: peers.tallies }
   const capacity = createCapacityTracker({ ...survey, world, map })
   const onDamage = (blob: BlobName): void => reconciler?.check(blob)
   const onMissing = (blob: BlobName): void => reconciler?.miss(blob)
@@ -123,21 +123,21 @@ export function createBlobStorage(given: BlobStorageContext): BlobStorage {
     if (chunks !== undefined || isClosed) return done(chunks)
     waiting.push(done)
     if (waiting.length > 1) return undefined
-    return store.life(world.clock.monotonicMs() + TIMEOUT_MS, (life) => {
-      if (life.ok && !isClosed) {
-        chunks = observeWrites(openChunks(life.value.toString(16)), (blob) => reconciler?.onWritten(blob))
-        reconciler = createReconciler({ ...context, files, readAnywhere: readAnywhere(chunks), map, chunks })
+    return store.generation(world.clock.monotonicMs() + TIMEOUT_MS, (generation) => {
+      if (generation.ok && !isClosed) {
+        chunks = observeWrites(openChunks(generation.value.toString(16)), (blob) => reconciler?.onWritten(blob))
+        reconciler = createReconciler({ ...context, metadata, readAnywhere: readAnywhere(chunks), map, chunks })
         const working = [
-          collectGarbage({ ...context, files }),
-          expirePins({ world, tasks, files, leads, leastRoomBytes: capacity.minFreeBytes }),
+          collectGarbage({ ...context, metadata }),
+          expirePins({ world, tasks, metadata, leads, leastRoomBytes: capacity.minFreeBytes }),
           rebalanceGroups({ ...fenced, map, capacities: capacity }),
         ]
         ends.push(reconciler.close, ...working.map(({ end }) => end))
         map.start()
-        watches = watchBlobs({ self, files, map, expected: context.expected, reconciler })
+        watches = watchBlobs({ self, metadata, map, expected: context.expected, reconciler })
         watches.update(map.all())
         ends.push(watches.close)
-        ends.push(...followers.map(files.follow))
+        ends.push(...followers.map(metadata.follow))
       }
       const waiters = waiting
       waiting = []
@@ -149,42 +149,42 @@ export function createBlobStorage(given: BlobStorageContext): BlobStorage {
   const opening = tasks.begin({
     name: 'open-files',
     everyMs: POLL_MS,
-    step(ended) {
-      if (!files.exists()) return ended()
-      return open((opened) => ended(opened === undefined ? UNREACHED : ok(), UNTIL_WOKEN))
+    step(done) {
+      if (!metadata.exists()) return done()
+      return open((opened) => done(opened === undefined ? METADATA_UNAVAILABLE : ok(), UNTIL_WOKEN))
     },
   })
 
-  const noting = noteEmptiedServers({ ...context, files, isOn: map.isOn })
-  noting.wake()
+  const emptiedTask = recordEmptiedServers({ ...context, metadata, isOn: map.isOn })
+  emptiedTask.wake()
 
   return {
     blobs: createBlobs({
       world,
       self,
-      files,
+      metadata,
       map,
-      leases: createBlobLeases(world, files),
+      leases: createBlobLeases(world, metadata),
       peers,
       places,
       open,
       onDamage,
     }),
-    services: chunkServices({ ...context, open, ownTallies, onDamage, onMissing }),
-    inspect: createInspection({ ...survey, world, files, expected: context.expected }),
+    services: chunkServices({ ...context, open, localStats, onDamage, onMissing }),
+    inspect: createInspection({ ...survey, world, metadata, expected: context.expected }),
     metrics: () => collectMetrics(map, reconciler, context),
     hasFiles: map.isOn,
     mayHaveFiles: map.mayBeOn,
-    onClosing: noting.wake,
+    onClosing: emptiedTask.wake,
     look: opening.wake,
     close() {
       isClosed = true
       opening.end()
-      noting.end()
+      emptiedTask.end()
       map.close()
-      files.close()
+      metadata.close()
       for (const end of ends) end()
-      own.close()
+      closableClock.close()
     },
   }
 }

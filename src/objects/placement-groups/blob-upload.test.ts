@@ -5,7 +5,7 @@ import { memberId } from '../../platform/base/index.ts'
 import type { BlobEvents, BlobWriter } from '../../storage/blobs/index.ts'
 import { createBlobUpload, type ReplicatedUpload } from './blob-upload.ts'
 
-const BLOB = { shard: 1, id: '0'.repeat(32) }
+const BLOB = { group: 1, id: '0'.repeat(32) }
 const PIECE_BYTES = 10
 
 /** A replica whose disk stalls until the test resumes it. */

@@ -18,7 +18,7 @@ const TIMEOUT_MS = 60_000
  */
 export type Target = {
   readonly id: MemberId
-  readonly begin: (blob: BlobName, heard: BlobEvents) => BlobWriter
+  readonly begin: (blob: BlobName, events: BlobEvents) => BlobWriter
 }
 
 /**
@@ -31,7 +31,7 @@ export const PIECE_BYTES = 262_144
  * Whether a blob is durable, given the replicas that have it (`having`) and those that have or are still receiving it
  * (`going`). Can change if the placement group moves during the upload.
  */
-export type IsDurable = (having: readonly MemberId[], going: readonly MemberId[]) => boolean
+export type IsDurable = (holders: readonly MemberId[], candidates: readonly MemberId[]) => boolean
 type ReplicaWrite = { readonly target: Target; writer: BlobWriter | undefined; isFull: boolean; isDone: boolean }
 
 export interface ReplicatedUpload extends Omit<BlobWriter, 'finish'> {
@@ -43,7 +43,7 @@ export interface ReplicatedUpload extends Omit<BlobWriter, 'finish'> {
   /** Starts sending the blob to the target replicas. Data written earlier is buffered until then. */
   open(blob: BlobName, targets: readonly Target[], isEnough: IsDurable, pieceBytes?: number): void
   /** Fails the upload if it cannot start, such as when no placement group is writable. */
-  fail(why: Failure): void
+  fail(reason: Failure): void
 }
 
 export function createBlobUpload(
@@ -52,11 +52,11 @@ export function createBlobUpload(
 ): ReplicatedUpload {
   let replicas: readonly ReplicaWrite[] | undefined
   let isEnough: IsDurable = () => false
-  let early: Uint8Array[] = []
-  let earlyBytes = 0
+  let buffered: Uint8Array[] = []
+  let bufferedBytes = 0
   let pieces: Coalescer | undefined
   let isFull = false
-  let isOver = false
+  let isFinished = false
   let finished: Parameters<ReplicatedUpload['finish']>[0] | undefined
   let stalled: Timer | undefined
 
@@ -66,31 +66,31 @@ export function createBlobUpload(
   const areEnough = (some: readonly ReplicaWrite[]): boolean => isEnough(idsOf(some), idsOf(some))
 
   const stop = (): void => {
-    isOver = true
-    early = []
-    earlyBytes = 0
+    isFinished = true
+    buffered = []
+    bufferedBytes = 0
     pieces?.clear()
     stalled?.cancel()
   }
-  const fail = (why: Failure): void => {
-    if (isOver) return
+  const fail = (reason: Failure): void => {
+    if (isFinished) return
     stop()
     for (const replica of active()) replica.writer?.drop()
-    onFailure(why)
+    onFailure(reason)
   }
   /** Completes the upload once enough replicas have the blob. The others finish in the background. */
   const conclude = (): void => {
-    if (isOver || finished === undefined) return
+    if (isFinished || finished === undefined) return
     const ready = active().filter(({ isDone }) => isDone)
     const isSafe = isEnough(idsOf(ready), idsOf(active()))
     if (!isSafe && ready.length < active().length) return
     stop()
     finished(idsOf(ready), isSafe)
   }
-  const dropReplica = (replica: ReplicaWrite, why: Failure): void => {
+  const dropReplica = (replica: ReplicaWrite, reason: Failure): void => {
     replica.writer = undefined
-    if (isOver) return
-    if (!areEnough(active())) return fail(why)
+    if (isFinished) return
+    if (!areEnough(active())) return fail(reason)
     resume()
     conclude()
   }
@@ -102,11 +102,11 @@ export function createBlobUpload(
       // If all replicas are stalled, none can be singled out as the slow one.
       const late = slow.length === active().length ? [] : slow
       for (const replica of late) {
-        if (isOver || !areEnough(active().filter((one) => one !== replica))) continue
+        if (isFinished || !areEnough(active().filter((other) => other !== replica))) continue
         replica.writer?.drop()
         dropReplica(replica, STALLED)
       }
-      if (isOver || !isFull) return undefined
+      if (isFinished || !isFull) return undefined
       return stalledMs < TIMEOUT_MS ? watchStall(stalledMs + STALL_MS) : fail(STALLED)
     })
   }
@@ -137,13 +137,13 @@ export function createBlobUpload(
   return {
     get waitingBytes() {
       return (
-        earlyBytes +
+        bufferedBytes +
         (pieces?.waitingBytes ?? 0) +
         Math.max(0, ...active().map(({ writer }) => writer?.waitingBytes ?? 0))
       )
     },
     open(blob, targets, durabilityCheck, pieceBytes = PIECE_BYTES) {
-      if (isOver) return undefined
+      if (isFinished) return undefined
       isEnough = durabilityCheck
       const ids = targets.map(({ id }) => id)
       if (!isEnough(ids, ids)) return fail(TOO_FEW)
@@ -154,14 +154,14 @@ export function createBlobUpload(
             replica.isFull = false
             resume()
           },
-          onFailure: (why) => dropReplica(replica, why),
+          onFailure: (reason) => dropReplica(replica, reason),
         })
         return replica
       })
       pieces = createCoalescer(pieceBytes, send)
-      const first = early
-      early = []
-      earlyBytes = 0
+      const first = buffered
+      buffered = []
+      bufferedBytes = 0
       for (const bytes of first) pieces.push(bytes)
       if (finished !== undefined) return finishAll()
       if (first.length === 0) return undefined
@@ -171,13 +171,13 @@ export function createBlobUpload(
     },
     fail,
     write(bytes) {
-      if (isOver) return true
+      if (isFinished) return true
       if (pieces !== undefined) {
         pieces.push(bytes)
         return !isFull
       }
-      early.push(bytes)
-      earlyBytes += bytes.length
+      buffered.push(bytes)
+      bufferedBytes += bytes.length
       isFull = true
       return false
     },
@@ -186,7 +186,7 @@ export function createBlobUpload(
       if (replicas !== undefined) finishAll()
     },
     drop() {
-      if (isOver) return
+      if (isFinished) return
       stop()
       for (const replica of active()) replica.writer?.drop()
     },

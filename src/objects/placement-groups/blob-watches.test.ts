@@ -18,7 +18,7 @@ test('a server of a large cluster watches only its own placement groups, and com
   let servers = 3
   const watches = watchBlobs({
     self: memberId(1n),
-    files: {
+    metadata: {
       follow(watcher) {
         watchers.add(watcher)
         return () => void watchers.delete(watcher)

@@ -19,19 +19,19 @@ export interface BlobWatches {
 
 type BlobWatchesContext = {
   readonly self: MemberId
-  readonly files: Pick<MetadataSpace, 'follow'>
+  readonly metadata: Pick<MetadataSpace, 'follow'>
   readonly map: Pick<PlacementMap, 'all'>
   readonly expected: () => number
   readonly reconciler: Pick<Reconciler, 'onBlob' | 'compare' | 'compareAll'>
 }
 
-export function watchBlobs({ self, files, map, expected, reconciler }: BlobWatchesContext): BlobWatches {
+export function watchBlobs({ self, metadata, map, expected, reconciler }: BlobWatchesContext): BlobWatches {
   const stops = new Map<number | 'all', () => void>()
   let isClosed = false
 
   // Each watch lists only one record at first, because the anti-entropy pass that follows lists them itself.
   const start = (key: number | 'all', prefix: string, onRead: () => void): void => {
-    if (!stops.has(key)) stops.set(key, files.follow({ prefix, limit: 1, onRead, onChange: reconciler.onBlob }))
+    if (!stops.has(key)) stops.set(key, metadata.follow({ prefix, limit: 1, onRead, onChange: reconciler.onBlob }))
   }
   const stop = (key: number | 'all'): void => {
     stops.get(key)?.()

@@ -6,11 +6,11 @@ import type { BlobEvents, BlobName, Blobs, BlobWriter } from '../../storage/blob
 import { createSimulation } from '../../lab/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { createBlobs, type BlobsContext } from './blobs.ts'
-import { memoryFiles } from './fake-space.testkit.ts'
+import { memoryMetadata } from './fake-space.testkit.ts'
 import type { PlacementGroup } from './records.ts'
 
 /** Placement groups are on servers 1, 2 and 3, or on 3, 4 and 5. */
-const serversOf = (shard: number): readonly bigint[] => (shard % 2 === 0 ? [1n, 2n, 3n] : [3n, 4n, 5n])
+const serversOf = (group: number): readonly bigint[] => (group % 2 === 0 ? [1n, 2n, 3n] : [3n, 4n, 5n])
 const shardOf = (number: number): PlacementGroup => ({
   number,
   revision: 7,
@@ -32,7 +32,7 @@ function blobsWith(world: World, peers: object, more: object = {}): Blobs {
       commit: (_request: unknown, _patience: unknown, done: (result: unknown) => void) =>
         done(ok({ succeeded: true, responses: [] })),
     },
-    map: { get: shardOf, whenMade: (done: (made: unknown) => void) => done(ok()) },
+    map: { get: shardOf, whenCreated: (done: (made: unknown) => void) => done(ok()) },
     leases: { take: (_untilMs: number, done: (lease: unknown) => void) => done(lease) },
     peers,
     places: () => [1n, 2n, 3n, 4n, 5n].map((id) => ({ server: memberId(id), address: String(id), awayMs: 0 })),
@@ -80,7 +80,7 @@ test('a reader closed before the chunk store opens sends no requests to peers', 
   const blobs = blobsWith(world, peers, {
     open: (done: (own: undefined) => void) => waiting.push(() => done(undefined)),
   })
-  const readings = [0, 1].map(() => blobs.read({ shard: 0, id: '0'.repeat(32) }, 0, 3))
+  const readings = [0, 1].map(() => blobs.read({ group: 0, id: '0'.repeat(32) }, 0, 3))
   for (const reading of readings) reading.next(() => {})
   readings[0]?.close()
   for (const open of waiting) open()
@@ -89,7 +89,7 @@ test('a reader closed before the chunk store opens sends no requests to peers', 
 
 test('an upload always releases its lease, and deletes its record unless it finished', () => {
   for (const end of ['dropped at once', 'dropped', 'refused', 'finished'] as const) {
-    const { around, files } = memoryFiles()
+    const { around, metadata: files } = memoryMetadata()
     const held = new Set<object>()
     const share = (): object => {
       const lease = { id: 1n, share, isFresh: () => true, release: () => held.delete(lease) }
@@ -107,7 +107,7 @@ test('an upload always releases its lease, and deletes its record unless it fini
       onFailure: ({ code }) => told.push(code),
     })
     blob.write(Uint8Array.of(1, 2, 3))
-    if (end === 'finished') blob.finish(({ sizeBytes, shardRevision }) => told.push(sizeBytes, shardRevision))
+    if (end === 'finished') blob.finish(({ sizeBytes, groupRevision }) => told.push(sizeBytes, groupRevision))
     if (end !== 'dropped at once') around.settle()
     // Callers always drop an upload at the end, even while its commit is in flight.
     if (end !== 'refused') blob.drop()

@@ -23,7 +23,7 @@ const MIN_PIECES = 16
 export type BlobsContext = {
   readonly world: World
   readonly self: MemberId
-  readonly files: MetadataSpace
+  readonly metadata: MetadataSpace
   readonly map: PlacementMap
   readonly leases: BlobLeases
   readonly peers: Peers
@@ -42,36 +42,36 @@ type ServerView = Pick<BlobsContext, 'self' | 'places'>
  */
 function isDurableIn(
   context: ServerView,
-  shard: PlacementGroupRecord,
-  having: readonly MemberId[],
-  going: readonly MemberId[] = having,
-  tried: readonly MemberId[] = having,
+  group: PlacementGroupRecord,
+  holders: readonly MemberId[],
+  candidates: readonly MemberId[] = holders,
+  tried: readonly MemberId[] = holders,
 ): boolean {
-  return isDurable(shard, having, () => {
+  return isDurable(group, holders, () => {
     const reached = writableServers(context)
     // A replica added since the upload began counts as available for the blob. One whose write failed does not.
     const isNew = ({ id, server }: GroupReplica): boolean => reached.has(server) && !tried.includes(id)
-    return [...going, ...shard.copies.filter(isNew).map(({ id }) => id)]
+    return [...candidates, ...group.copies.filter(isNew).map(({ id }) => id)]
   })
 }
 
 /** Checks durability against the current replica set, which may have changed since the upload began. */
 const durabilityCheck =
   (context: ServerView & Pick<BlobsContext, 'map'>, blob: BlobName, targets: readonly Target[]): IsDurable =>
-  (having, going) => {
-    const shard = context.map.get(blob.shard)
+  (holders, candidates) => {
+    const group = context.map.get(blob.group)
     const tried = targets.map(({ id }) => id)
-    return shard !== undefined && isDurableIn(context, shard, having, going, tried)
+    return group !== undefined && isDurableIn(context, group, holders, candidates, tried)
   }
 
 export function createBlobs(context: BlobsContext): Blobs {
-  const { world, self, files, map, leases, open, onDamage } = context
+  const { world, self, metadata, map, leases, open, onDamage } = context
   const untilMs = (): number => world.clock.monotonicMs() + TIMEOUT_MS
 
   const choice = createGroupChooser(context)
-  const names = createBlobAllocator({ world, files, leases, choice })
+  const names = createBlobAllocator({ world, metadata, leases, choice })
 
-  const giveUp = (blob: BlobName): void => names.giveUp([blob])
+  const giveUp = (blob: BlobName): void => names.abandon([blob])
 
   const discard = ({ blob, lease }: ReservedBlob): void => {
     lease.release()
@@ -81,30 +81,31 @@ export function createBlobs(context: BlobsContext): Blobs {
   const begin: Blobs['begin'] = ({ onRoom, onFailure }) => {
     /** The upload's blob id and lease, set once the blob's metadata record has been written. */
     let named: ReservedBlob | undefined
-    let isOver = false
+    let isFinished = false
     let sizeBytes = 0
     const abandon = (): void => {
-      if (isOver) return
-      isOver = true
+      if (isFinished) return
+      isFinished = true
       if (named !== undefined) discard(named)
     }
-    const fail = (why: Failure): void => {
+    const fail = (reason: Failure): void => {
       abandon()
-      onFailure(why)
+      onFailure(reason)
     }
     const upload = createBlobUpload(world, { onRoom, onFailure: fail })
-    open((own) =>
-      map.whenMade((made) => {
-        if (isOver) return undefined
-        if (!made.ok) return upload.fail(made.error)
+    open((localChunks) =>
+      map.whenCreated((reserved) => {
+        if (isFinished) return undefined
+        if (!reserved.ok) return upload.fail(reserved.error)
         return names.take((taken) => {
           // The client has disconnected. Delete the blob's record now: other uploads may keep its lease alive for long.
-          if (isOver) return taken === undefined ? undefined : discard(taken)
+          if (isFinished) return taken === undefined ? undefined : discard(taken)
           named = taken
-          const shard = taken === undefined ? undefined : map.get(taken.blob.shard)
-          if (taken === undefined || shard === undefined) return upload.fail(TOO_FEW_SERVERS)
-          const targets = targetsOf(context, choice, shard, own)
-          const pieceBytes = own === undefined ? undefined : Math.min(PIECE_BYTES, own.chunkBytes / MIN_PIECES)
+          const group = taken === undefined ? undefined : map.get(taken.blob.group)
+          if (taken === undefined || group === undefined) return upload.fail(TOO_FEW_SERVERS)
+          const targets = targetsOf(context, choice, group, localChunks)
+          const pieceBytes =
+            localChunks === undefined ? undefined : Math.min(PIECE_BYTES, localChunks.chunkBytes / MIN_PIECES)
           return upload.open(taken.blob, targets, durabilityCheck(context, taken.blob, targets), pieceBytes)
         })
       }),
@@ -119,12 +120,12 @@ export function createBlobs(context: BlobsContext): Blobs {
       },
       finish: (done) =>
         upload.finish((copies, isSafe) => {
-          const shard = named === undefined ? undefined : map.get(named.blob.shard)
-          if (named === undefined || shard === undefined || isOver) return undefined
+          const group = named === undefined ? undefined : map.get(named.blob.group)
+          if (named === undefined || group === undefined || isFinished) return undefined
           const { blob, lease } = named
-          const written = { ...blob, sizeBytes, copies, shardRevision: shard.revision }
+          const written = { ...blob, sizeBytes, copies, groupRevision: group.revision }
           const end = (): void => {
-            isOver = true
+            isFinished = true
             lease.release()
           }
           if (isSafe) {
@@ -132,7 +133,7 @@ export function createBlobs(context: BlobsContext): Blobs {
             return done(written)
           }
           return relocate(written, (copy) => {
-            if (isOver) return copy === undefined ? undefined : giveUp(copy)
+            if (isFinished) return copy === undefined ? undefined : giveUp(copy)
             end()
             return copy === undefined ? onFailure(TOO_FEW_SERVERS) : done(copy)
           })
@@ -151,11 +152,12 @@ export function createBlobs(context: BlobsContext): Blobs {
     return {
       next(done) {
         if (reading !== undefined) return reading.next(done)
-        return open((own) =>
-          map.whenMade(() => {
+        return open((localChunks) =>
+          map.whenCreated(() => {
             if (isClosed) return undefined
-            const isHere = map.get(blob.shard)?.copies.some(({ server }) => server === self) === true
-            const here = isHere && own !== undefined ? [{ read: own.read, onFailure: () => onDamage(blob) }] : []
+            const isLocal = map.get(blob.group)?.copies.some(({ server }) => server === self) === true
+            const here =
+              isLocal && localChunks !== undefined ? [{ read: localChunks.read, onFailure: () => onDamage(blob) }] : []
             reading = readReplicas(blob, from, to, [...here, ...remoteReplicas(context, blob)])
             return reading.next(done)
           }),
@@ -170,32 +172,32 @@ export function createBlobs(context: BlobsContext): Blobs {
 
   /** Copies the blob to a new blob in a freshly chosen placement group, and abandons the original. */
   const relocate = (blob: WrittenBlob, done: (copy: WrittenBlob | undefined) => void): void =>
-    open((own) => {
+    open((localChunks) => {
       const end = (copy: WrittenBlob | undefined): void => {
         giveUp(blob)
         done(copy)
       }
-      if (own === undefined) return end(undefined)
+      if (localChunks === undefined) return end(undefined)
       // Ask every server: those that have the blob may have left its placement group.
-      const reading = readReplicas(blob, 0, blob.sizeBytes, repairSources(context, own, blob, 0))
+      const reading = readReplicas(blob, 0, blob.sizeBytes, repairSources(context, localChunks, blob, 0))
       return copyBlob(begin, reading, (copy) => end(copy.ok ? copy.value : undefined))
     })
 
-  const secure: Blobs['secure'] = (blob, done) => {
-    const ranges = [range(placementGroupKey(blob.shard)), range(blobKey(blob))]
-    files.read(ranges, untilMs(), (answers) => {
-      const [stored, record] = answers.ok ? answers.value : []
-      const shard = groupIn(stored)
-      if (shard === undefined || record?.kvs.length !== 1 || shard.revision === blob.shardRevision) {
+  const secure: Blobs['ensureReplicated'] = (blob, done) => {
+    const ranges = [range(placementGroupKey(blob.group)), range(blobKey(blob))]
+    metadata.read(ranges, untilMs(), (responses) => {
+      const [stored, record] = responses.ok ? responses.value : []
+      const group = groupIn(stored)
+      if (group === undefined || record?.kvs.length !== 1 || group.revision === blob.groupRevision) {
         giveUp(blob)
         return done(undefined)
       }
-      if (isDurableIn(context, shard, blob.copies)) return done({ ...blob, shardRevision: shard.revision })
+      if (isDurableIn(context, group, blob.copies)) return done({ ...blob, groupRevision: group.revision })
       return relocate(blob, done)
     })
   }
 
-  return { begin, giveUp, read, secure }
+  return { begin, abandon: giveUp, read, ensureReplicated: secure }
 }
 
 const TOO_FEW_SERVERS = failure('no-leader', 'too few servers that could store the content can be reached')

@@ -21,28 +21,28 @@ function begin() {
     /** The servers and replica states of the only placement group. */
     copies: [[1, 'stays']] as (readonly [number, string])[],
   }
-  const tallies = (number: number): BlobStatsResponse | undefined => {
+  const stats = (number: number): BlobStatsResponse | undefined => {
     const room = state.room.get(number)
-    const tally = { shard: 7, blobs: 1, bytes: 100 + number, late: 0, lost: 0 }
-    return room === undefined ? undefined : { roomAndOne: Number.isFinite(room) ? room + 1 : 0, shards: [tally] }
+    const stats = { group: 7, blobs: 1, bytes: 100 + number, late: 0, lost: 0 }
+    return room === undefined ? undefined : { roomAndOne: Number.isFinite(room) ? room + 1 : 0, groups: [stats] }
   }
-  const shard = () => ({ number: 7, copies: state.copies.map(([on, phase]) => ({ server: server(on), state: phase })) })
+  const group = () => ({ number: 7, copies: state.copies.map(([on, phase]) => ({ server: server(on), state: phase })) })
   const capacities = createCapacityTracker({
     world: { clock: { monotonicMs: () => state.nowMs } },
-    map: { all: () => [shard()], get: (number: number) => (number === 7 ? shard() : undefined) },
+    map: { all: () => [group()], get: (number: number) => (number === 7 ? group() : undefined) },
     self: server(1),
     places: () => [1, 2, 3].map((number) => ({ server: server(number), awayMs: 0, address: number })),
-    ownTallies: () => tallies(1),
-    askTallies(address: number, untilMs: number, done: (told: BlobStatsResponse | undefined) => void) {
+    localStats: () => stats(1),
+    fetchStats(address: number, untilMs: number, done: (told: BlobStatsResponse | undefined) => void) {
       // The poll timeout must be short, because it blocks rebalancing.
       assert.ok(untilMs > state.nowMs && untilMs <= state.nowMs + 2_000)
       state.asked++
-      done(tallies(address))
+      done(stats(address))
     },
   } as unknown as CapacityContext)
   const ask = (): Capacity => {
     const told: Capacity[] = []
-    capacities.ask((room) => void told.push(room))
+    capacities.poll((room) => void told.push(room))
     assert.ok(told[0] !== undefined && told.length === 1)
     return told[0]
   }

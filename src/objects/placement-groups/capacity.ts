@@ -15,7 +15,7 @@ export type CapacityTracker = {
    * Calls back with each server's free space and each placement group's size, polling the servers unless the cache is
    * fresh.
    */
-  readonly ask: (done: (room: Capacity) => void) => void
+  readonly poll: (done: (room: Capacity) => void) => void
   /** Calls back with the free space of the fullest server. */
   readonly minFreeBytes: (done: (bytes: number) => void) => void
 }
@@ -28,58 +28,60 @@ export type CapacityContext = SurveyContext & {
 const UNLIMITED = Number.POSITIVE_INFINITY
 
 /** A replica that was joining a server when its free space was polled. */
-type JoiningReplica = { readonly shard: number; readonly server: MemberId }
+type JoiningReplica = { readonly group: number; readonly server: MemberId }
 
 export function createCapacityTracker(context: CapacityContext): CapacityTracker {
   const { world, map } = context
   /** The last reported free space of each server, kept through short outages. */
   const capacities = new Map<MemberId, number>()
   const sizes = new Map<GroupId, number>()
-  let askedMs = Number.NEGATIVE_INFINITY
-  let coming: readonly JoiningReplica[] = []
+  let polledMs = Number.NEGATIVE_INFINITY
+  let joiningReplicas: readonly JoiningReplica[] = []
 
-  const sizeOf = (shard: GroupId): number => sizes.get(shard) ?? 0
-  const isJoining = ({ shard, server }: JoiningReplica): boolean =>
-    map.get(shard)?.copies.some((replica) => replica.server === server && replica.state === 'joining') === true
+  const sizeOf = (group: GroupId): number => sizes.get(group) ?? 0
+  const isJoining = ({ group, server }: JoiningReplica): boolean =>
+    map.get(group)?.copies.some((replica) => replica.server === server && replica.state === 'joining') === true
 
   const room = (): Capacity => {
     const left = new Map(capacities)
     // Subtract from the free space the replicas that finished joining since the poll. The placement planner accounts
     // for those still joining.
-    for (const one of coming)
-      if (!isJoining(one)) left.set(one.server, (left.get(one.server) ?? UNLIMITED) - sizeOf(groupId(one.shard)))
+    for (const joiner of joiningReplicas)
+      if (!isJoining(joiner))
+        left.set(joiner.server, (left.get(joiner.server) ?? UNLIMITED) - sizeOf(groupId(joiner.group)))
     return { sizeOf, of: (server) => left.get(server) ?? UNLIMITED }
   }
 
-  const record = (answers: Survey): void => {
+  const record = (responses: Survey): void => {
     const members = new Set(context.places().map(({ server }) => server))
     deleteWhere(capacities, (server) => !members.has(server))
-    const heard = new Map<GroupId, number>()
-    for (const [server, { roomAndOne, shards }] of answers) {
+    const reportedSizes = new Map<GroupId, number>()
+    for (const [server, { roomAndOne, groups }] of responses) {
       capacities.set(server, roomAndOne === 0 ? UNLIMITED : roomAndOne - 1)
-      for (const { shard, bytes } of shards) heard.set(groupId(shard), Math.max(bytes, heard.get(groupId(shard)) ?? 0))
+      for (const { group, bytes } of groups)
+        reportedSizes.set(groupId(group), Math.max(bytes, reportedSizes.get(groupId(group)) ?? 0))
     }
-    for (const [shard, bytes] of heard) sizes.set(shard, bytes)
+    for (const [group, bytes] of reportedSizes) sizes.set(group, bytes)
   }
 
-  const ask: CapacityTracker['ask'] = (done) => {
+  const poll: CapacityTracker['poll'] = (done) => {
     const nowMs = world.clock.monotonicMs()
-    if (nowMs < askedMs + FRESH_MS) return done(room())
+    if (nowMs < polledMs + FRESH_MS) return done(room())
     const joining = map
       .all()
       .flatMap(({ number, copies }) =>
-        copies.flatMap(({ server, state }) => (state === 'joining' ? [{ shard: number, server }] : [])),
+        copies.flatMap(({ server, state }) => (state === 'joining' ? [{ group: number, server }] : [])),
       )
-    return pollAll(context, nowMs + TIMEOUT_MS, (answers) => {
-      record(answers)
-      askedMs = nowMs
-      coming = joining
+    return pollAll(context, nowMs + TIMEOUT_MS, (responses) => {
+      record(responses)
+      polledMs = nowMs
+      joiningReplicas = joining
       done(room())
     })
   }
 
   return {
-    ask,
-    minFreeBytes: (done) => ask(({ of }) => done(Math.min(...context.places().map(({ server }) => of(server))))),
+    poll,
+    minFreeBytes: (done) => poll(({ of }) => done(Math.min(...context.places().map(({ server }) => of(server))))),
   }
 }

@@ -13,17 +13,17 @@ export function createClosableClock(clock: Clock): ClosableClock {
       setTimer(delayMs, callback) {
         if (isClosed) return { cancel() {} }
         const timer = clock.setTimer(delayMs, () => {
-          timers.delete(own)
+          timers.delete(closableTimer)
           callback()
         })
-        const own: Timer = {
+        const closableTimer: Timer = {
           cancel() {
-            timers.delete(own)
+            timers.delete(closableTimer)
             timer.cancel()
           },
         }
-        timers.add(own)
-        return own
+        timers.add(closableTimer)
+        return closableTimer
       },
     },
     close() {

@@ -4,21 +4,21 @@ import { test } from 'node:test'
 import { memberId, ok, type AnyFailure, type MemberId, type Result } from '../../platform/base/index.ts'
 import { createTasks } from '../../platform/tasks/index.ts'
 import { GROUP_RECORDS } from '../metadata/index.ts'
-import { noteEmptiedServers, passFence, type FenceContext } from './closing.ts'
-import { copyOn, memoryFiles } from './fake-space.testkit.ts'
+import { recordEmptiedServers, passFence, type FenceContext } from './closing.ts'
+import { replicaOn, memoryMetadata } from './fake-space.testkit.ts'
 import { createChanges } from './replica-set-changes.ts'
 
 const CLOSED = memberId(4n)
 const CLOSED_AT = 20
 
 function open() {
-  const { around, files } = memoryFiles()
+  const { around, metadata: files } = memoryMetadata()
   const { world } = around
   const noted: MemberId[] = []
   const refreshed: number[] = []
   const contextAt = (index: number): FenceContext => ({
     world,
-    files,
+    metadata: files,
     closings: {
       index: () => index,
       pending: () => (index >= CLOSED_AT && noted.length === 0 ? [{ id: CLOSED, reopenings: 0 }] : []),
@@ -37,7 +37,7 @@ function open() {
     },
     /** The leader's cached map never shows the replica. */
     close(index: number): void {
-      const task = noteEmptiedServers({
+      const task = recordEmptiedServers({
         ...contextAt(index),
         tasks: createTasks(world),
         leads: () => true,
@@ -50,10 +50,10 @@ function open() {
     /** Returns whether the closed server has got the replica. */
     place(fence: number): boolean {
       const change = createChanges(world, files)
-      change({ number: 0, revision: 0, copies: [] }, [copyOn(4)], () => undefined, fence)
+      change({ number: 0, revision: 0, copies: [] }, [replicaOn(4)], () => undefined, fence)
       around.pass(200)
       let count = 0
-      files.range(GROUP_RECORDS, around.nowMs + 1_000, (answer) => (count = answer?.kvs.length ?? 0))
+      files.range(GROUP_RECORDS, around.nowMs + 1_000, (response) => (count = response?.kvs.length ?? 0))
       around.pass(200)
       return count > 0
     },

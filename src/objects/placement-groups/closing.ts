@@ -31,7 +31,7 @@ type ClosedServers = {
 
 export type FenceContext = {
   readonly world: Pick<World, 'clock'>
-  readonly files: Pick<MetadataSpace, 'exists' | 'read' | 'commit' | 'range'>
+  readonly metadata: Pick<MetadataSpace, 'exists' | 'read' | 'commit' | 'range'>
   readonly closings: ClosedServers
   /** Calls back once the local metadata is current. */
   readonly refresh: (deadlineMs: number, done: Done<void>) => void
@@ -42,9 +42,9 @@ type Fence = { readonly index: number; readonly revision: number }
 const untilMs = ({ world }: FenceContext): number => world.clock.monotonicMs() + TIMEOUT_MS
 
 function readFence(context: FenceContext, done: Done<Fence, AnyFailure>): void {
-  context.files.read([range(FENCE_KEY)], untilMs(context), (answers) => {
-    if (!answers.ok) return done(answers)
-    const stored = answers.value[0]?.kvs[0]
+  context.metadata.read([range(FENCE_KEY)], untilMs(context), (responses) => {
+    if (!responses.ok) return done(responses)
+    const stored = responses.value[0]?.kvs[0]
     return done(
       ok({ index: stored === undefined ? 0 : Number(latin1(stored.value)), revision: stored?.modRevision ?? 0 }),
     )
@@ -67,9 +67,9 @@ function raiseFence(context: FenceContext, index: number, done: Done<void, AnyFa
     if (!fence.ok) return done(fence)
     const put = putOp(FENCE_KEY, fromLatin1(`${Math.max(index, fence.value.index)}`))
     const request = { compare: [unchanged(FENCE_KEY, fence.value.revision)], success: [put], failure: [] }
-    return context.files.commit(request, { untilMs: untilMs(context), frees: true }, (answer) => {
-      if (!answer.ok) return done(answer)
-      return answer.value.succeeded ? done(ok()) : raiseFence(context, index, done)
+    return context.metadata.commit(request, { untilMs: untilMs(context), frees: true }, (response) => {
+      if (!response.ok) return done(response)
+      return response.value.succeeded ? done(ok()) : raiseFence(context, index, done)
     })
   })
 }
@@ -82,23 +82,23 @@ export type ClosingContext = FenceContext & {
 }
 
 /** Starts the task that notes empty servers. Wake it after each change of the members or the catalogue. */
-export function noteEmptiedServers(context: ClosingContext): Task {
-  const { tasks, files, closings, leads, isOn } = context
-  const step = (ended: StepDone): void => {
-    const pending = files.exists() ? closings.pending() : []
-    if (pending.length === 0) return ended(ok(), UNTIL_WOKEN)
-    if (!leads()) return ended(ok(), POLL_MS)
+export function recordEmptiedServers(context: ClosingContext): Task {
+  const { tasks, metadata, closings, leads, isOn } = context
+  const step = (done: StepDone): void => {
+    const pending = metadata.exists() ? closings.pending() : []
+    if (pending.length === 0) return done(ok(), UNTIL_WOKEN)
+    if (!leads()) return done(ok(), POLL_MS)
     const likely = pending.filter(({ id }) => !isOn(id))
-    if (likely.length === 0) return ended(ok(), LEADER_POLL_MS)
+    if (likely.length === 0) return done(ok(), LEADER_POLL_MS)
     return raiseFence(context, closings.index(), (raised) => {
-      if (!raised.ok) return ended(raised)
-      return files.range(GROUP_RECORDS, untilMs(context), (answer) => {
-        if (answer === undefined) return ended(err(UNREAD))
-        const records = answer.kvs.map(({ value }) => decodePlacementGroup(value))
-        const empty = likely.filter(({ id }) => records.every((one) => one.ok && !hasReplicaOn(one.value, id)))
-        if (empty.length === 0) return ended(ok(), POLL_MS)
-        const noted = whenAll(empty.length, (result) => ended(result, LEADER_POLL_MS))
-        return empty.forEach((closing) => closings.noteEmptied(closing, noted))
+      if (!raised.ok) return done(raised)
+      return metadata.range(GROUP_RECORDS, untilMs(context), (response) => {
+        if (response === undefined) return done(err(UNREAD))
+        const records = response.kvs.map(({ value }) => decodePlacementGroup(value))
+        const empty = likely.filter(({ id }) => records.every((record) => record.ok && !hasReplicaOn(record.value, id)))
+        if (empty.length === 0) return done(ok(), POLL_MS)
+        const onRecorded = whenAll(empty.length, (result) => done(result, LEADER_POLL_MS))
+        return empty.forEach((closing) => closings.noteEmptied(closing, onRecorded))
       })
     })
   }

@@ -19,7 +19,7 @@ export const hasReplicaOn = ({ copies }: PlacementGroupRecord, server: MemberId)
  */
 export function createDrainCheck(
   { clock, endOfTurn }: Pick<World, 'clock' | 'endOfTurn'>,
-  files: Pick<MetadataSpace, 'exists' | 'range'>,
+  metadata: Pick<MetadataSpace, 'exists' | 'range'>,
   isOn: (server: MemberId) => boolean,
 ): (server: MemberId) => boolean {
   /** For each server, the start time of the last placement map read that found no replicas on it. */
@@ -28,31 +28,31 @@ export function createDrainCheck(
    * Servers whose drain check is in flight. Tracked per server, so that one that still has replicas cannot block others
    * from leaving.
    */
-  const asking = new Set<MemberId>()
+  const checking = new Set<MemberId>()
 
-  const ask = (server: MemberId): void => {
-    if (asking.has(server)) return
-    asking.add(server)
-    const askedMs = clock.monotonicMs()
-    const untilMs = askedMs + TIMEOUT_MS
-    deleteWhere(emptyMs, (other) => askedMs - (emptyMs.get(other) ?? 0) >= EMPTY_MS)
+  const check = (server: MemberId): void => {
+    if (checking.has(server)) return
+    checking.add(server)
+    const requestedMs = clock.monotonicMs()
+    const untilMs = requestedMs + TIMEOUT_MS
+    deleteWhere(emptyMs, (other) => requestedMs - (emptyMs.get(other) ?? 0) >= EMPTY_MS)
     // Defer the metadata read, because the caller may be in the middle of an event-loop turn.
     endOfTurn(() =>
-      files.range(GROUP_RECORDS, untilMs, (answer) => {
-        asking.delete(server)
-        const records = answer?.kvs.map(({ value }) => decodePlacementGroup(value))
+      metadata.range(GROUP_RECORDS, untilMs, (response) => {
+        checking.delete(server)
+        const records = response?.kvs.map(({ value }) => decodePlacementGroup(value))
         const isEmpty = records?.every((record) => record.ok && !hasReplicaOn(record.value, server)) === true
-        if (isEmpty) emptyMs.set(server, askedMs)
+        if (isEmpty) emptyMs.set(server, requestedMs)
         else emptyMs.delete(server)
       }),
     )
   }
 
   return (server) => {
-    if (!files.exists()) return false
-    const askedMs = emptyMs.get(server) ?? Number.NEGATIVE_INFINITY
-    if (clock.monotonicMs() - askedMs < EMPTY_MS && !isOn(server)) return false
-    ask(server)
+    if (!metadata.exists()) return false
+    const requestedMs = emptyMs.get(server) ?? Number.NEGATIVE_INFINITY
+    if (clock.monotonicMs() - requestedMs < EMPTY_MS && !isOn(server)) return false
+    check(server)
     return true
   }
 }

@@ -6,7 +6,7 @@ import { type MetadataSpace, prefixRange } from '../metadata/index.ts'
 import { FakeEnvironment } from '../s3/fake-environment.testkit.ts'
 import type { GroupReplica } from './records.ts'
 
-export const copyOn = (server: number, state: GroupReplica['state'] = 'stays'): GroupReplica => ({
+export const replicaOn = (server: number, state: GroupReplica['state'] = 'stays'): GroupReplica => ({
   id: memberId(BigInt(server + 100)),
   server: memberId(BigInt(server)),
   state,
@@ -15,9 +15,9 @@ export const copyOn = (server: number, state: GroupReplica['state'] = 'stays'): 
 })
 
 /** An in-memory metadata space and clock, which assert deadlines and transaction limits. */
-export function memoryFiles(): { readonly around: FakeEnvironment; readonly files: MetadataSpace } {
+export function memoryMetadata(): { readonly around: FakeEnvironment; readonly metadata: MetadataSpace } {
   const around = new FakeEnvironment()
-  const files: Partial<MetadataSpace> = {
+  const metadata: Partial<MetadataSpace> = {
     ...(around.store as Pick<MetadataSpace, 'read' | 'commit'>),
     exists: () => true,
     range: (prefix, untilMs, done) =>
@@ -25,7 +25,7 @@ export function memoryFiles(): { readonly around: FakeEnvironment; readonly file
         done(read.ok ? (read.value[0] ?? assert.fail()) : undefined),
       ),
   }
-  return { around, files: files as MetadataSpace }
+  return { around, metadata: metadata as MetadataSpace }
 }
 
 export const storedAs = (key: Uint8Array, value: Uint8Array): KeyValue => {

@@ -31,14 +31,14 @@ test('chunk fetches are bounded in concurrency and complete, for many blobs and 
   }
   const chunks = createChunkStore(world, 'files', SIZES)
   const blobs = Array.from({ length: 8 }, (_, i) => ({
-    blob: { shard: i, id: String(i).repeat(32) },
+    blob: { group: i, id: String(i).repeat(32) },
     sizeBytes: 4_096,
   }))
-  const long = { blob: { shard: 9, id: '9'.repeat(32) }, sizeBytes: 8 * 4_096 }
+  const long = { blob: { group: 9, id: '9'.repeat(32) }, sizeBytes: 8 * 4_096 }
   const missing = [...blobs, long].flatMap((one) => missingOf(one, chunks, undefined))
   let tookMs = 0
   const beganMs = simulation.nowMs
-  fetchAll({ readAnywhere, inLine: createSemaphore(MAX_CONCURRENT_FETCHES) }, chunks, missing, (unfetched) => {
+  fetchAll({ readAnywhere, fetchSlots: createSemaphore(MAX_CONCURRENT_FETCHES) }, chunks, missing, (unfetched) => {
     assert.deepEqual(unfetched, { lost: [], late: [] })
     tookMs = simulation.nowMs - beganMs
   })
@@ -56,16 +56,16 @@ test('a fetch that fails midway leaves nothing behind, and can be retried', () =
   const simulation = createSimulation({ seed: 1 })
   const { world, disk } = simulation.process('a')
   const chunks = createChunkStore(world, 'files', SIZES)
-  const blob = { shard: 1, id: '1'.repeat(32) }
+  const blob = { group: 1, id: '1'.repeat(32) }
   const missing = missingOf({ blob, sizeBytes: 2_048 }, chunks, undefined)
   let isWell = false
   const readAnywhere = (_blob: unknown, from: number, to: number): BlobReader => {
-    const answers = [ok(new Uint8Array(1_024)), isWell ? ok(new Uint8Array(to - from - 1_024)) : LOST, ok(EMPTY)]
-    return { next: (done) => world.endOfTurn(() => done(answers.shift() ?? LOST)), close() {} }
+    const responses = [ok(new Uint8Array(1_024)), isWell ? ok(new Uint8Array(to - from - 1_024)) : LOST, ok(EMPTY)]
+    return { next: (done) => world.endOfTurn(() => done(responses.shift() ?? LOST)), close() {} }
   }
   const fetched = (): number => {
     let left = -1
-    fetchAll({ readAnywhere, inLine: createSemaphore(1) }, chunks, missing, ({ late }) => (left = late.length))
+    fetchAll({ readAnywhere, fetchSlots: createSemaphore(1) }, chunks, missing, ({ late }) => (left = late.length))
     simulation.run({ untilMs: simulation.nowMs + 1_000 })
     return left
   }

@@ -14,7 +14,7 @@ export type FetchingContext = {
   /** Reads a blob from all servers that may have it. */
   readonly readAnywhere: (blob: BlobName, from: number, to: number) => BlobReader
   /** Limits concurrent chunk fetches across all callers. */
-  readonly inLine: Semaphore
+  readonly fetchSlots: Semaphore
 }
 
 /**
@@ -41,7 +41,7 @@ export function missingOf(
   return missing
 }
 
-/** Fetches missing chunks from other servers, with concurrency limited by the semaphore `inLine`. */
+/** Fetches missing chunks from other servers, with concurrency limited by the semaphore `fetchSlots`. */
 export function fetchAll(
   context: FetchingContext,
   chunks: ChunkStore,
@@ -49,15 +49,15 @@ export function fetchAll(
   done: (unfetched: Unfetched) => void,
 ): void {
   const outcomes = new Map<MissingChunk, FetchOutcome>()
-  const having = (outcome: FetchOutcome): readonly MissingChunk[] =>
-    missing.filter((one) => outcomes.get(one) === outcome)
-  const end = (): void => done({ lost: having('lost'), late: having('late') })
+  const chunksWith = (outcome: FetchOutcome): readonly MissingChunk[] =>
+    missing.filter((missingChunk) => outcomes.get(missingChunk) === outcome)
+  const end = (): void => done({ lost: chunksWith('lost'), late: chunksWith('late') })
   if (missing.length === 0) return end()
-  for (const one of missing)
-    context.inLine<FetchOutcome>(
-      (ended) => fetchChunk(context, chunks, one, (outcome) => ended(ok(outcome))),
+  for (const missingChunk of missing)
+    context.fetchSlots<FetchOutcome>(
+      (done) => fetchChunk(context, chunks, missingChunk, (outcome) => done(ok(outcome))),
       (result) => {
-        outcomes.set(one, result.ok ? result.value : 'late')
+        outcomes.set(missingChunk, result.ok ? result.value : 'late')
         if (outcomes.size === missing.length) end()
       },
     )

@@ -25,11 +25,11 @@ test('a thousand deleted objects are freed within seconds after the grace period
   const entries = new Map<string, KeyValue>()
   for (let at = 0; at < 1000; at++) {
     const id = String(at).padStart(32, '0')
-    const value = encodeBlobList({ blobs: [{ shard: 1, id, sizeBytes: 100_000 }] })
+    const value = encodeBlobList({ blobs: [{ group: 1, id, sizeBytes: 100_000 }] })
     const key = `${GARBAGE}${id}`
     entries.set(key, { key: fromLatin1(key), value, createRevision: 1, modRevision: 1, version: 1, lease: 0n })
   }
-  const files: Pick<GarbageContext['files'], 'read' | 'commit'> = {
+  const files: Pick<GarbageContext['metadata'], 'read' | 'commit'> = {
     read(ranges, _untilMs, done) {
       const [asked] = ranges
       const from = asked === undefined ? '' : latin1(asked.key)
@@ -45,7 +45,7 @@ test('a thousand deleted objects are freed within seconds after the grace period
     },
   }
   const tasks = createTasks(world)
-  collectGarbage({ world, tasks, files: files as GarbageContext['files'], leads: () => true }).wake()
+  collectGarbage({ world, tasks, metadata: files as GarbageContext['metadata'], leads: () => true }).wake()
   simulation.run({ untilMs: simulation.nowMs + FREE_AFTER_MS - 1_000 })
   assert.equal(entries.size, 1000)
   simulation.run({ untilMs: simulation.nowMs + 66_000 })
@@ -57,13 +57,13 @@ test('blobs deleted after a pin was created stay until it is released', () => {
   const simulation = createSimulation({ seed: 1 })
   const { world } = simulation.process('a')
   const stored = (name: string, revision: number): KeyValue => {
-    const value = encodeBlobList({ blobs: [{ shard: 1, id: name.slice(GARBAGE.length), sizeBytes: 1 }] })
+    const value = encodeBlobList({ blobs: [{ group: 1, id: name.slice(GARBAGE.length), sizeBytes: 1 }] })
     return { key: fromLatin1(name), value, createRevision: revision, modRevision: revision, version: 1, lease: 0n }
   }
   const garbage = [stored(`${GARBAGE}before`, 5), stored(`${GARBAGE}after`, 9)]
   let holds = [stored('h/backup', 7)]
   const freed: string[] = []
-  const files: Pick<GarbageContext['files'], 'read' | 'commit'> = {
+  const files: Pick<GarbageContext['metadata'], 'read' | 'commit'> = {
     read: (ranges, _untilMs, done) =>
       done(ok(ranges.map((_, at) => ({ kvs: at === 0 ? garbage : holds, more: false, count: 0 })))),
     commit({ success }, _patience, done) {
@@ -72,7 +72,7 @@ test('blobs deleted after a pin was created stay until it is released', () => {
     },
   }
   const tasks = createTasks(world)
-  collectGarbage({ world, tasks, files: files as GarbageContext['files'], leads: () => true }).wake()
+  collectGarbage({ world, tasks, metadata: files as GarbageContext['metadata'], leads: () => true }).wake()
   simulation.run({ untilMs: simulation.nowMs + 3 * FREE_AFTER_MS })
   assert.deepEqual([freed.includes(`${GARBAGE}before`), freed.includes(`${GARBAGE}after`)], [true, false])
   holds = []
@@ -87,8 +87,8 @@ test('blobs stay if their garbage entry is removed after the collector has read 
   const { space } = contentSpace()
   const write = (success: readonly RequestOp[]): void =>
     space.store.commit({ compare: [], success, failure: [] }, { untilMs: 0 }, () => {})
-  const adopted = { shard: 1, id: 'a'.repeat(32), sizeBytes: 1 }
-  const garbage = { shard: 1, id: 'b'.repeat(32), sizeBytes: 1 }
+  const adopted = { group: 1, id: 'a'.repeat(32), sizeBytes: 1 }
+  const garbage = { group: 1, id: 'b'.repeat(32), sizeBytes: 1 }
   for (const blob of [adopted, garbage])
     write([putOp(blobKey(blob), encodeBlobRecord(blob)), putOp(garbageKey(blob), encodeBlobList({ blobs: [blob] }))])
   space.settle()
@@ -100,7 +100,7 @@ test('blobs stay if their garbage entry is removed after the collector has read 
     },
   }
   const tasks = createTasks(world)
-  collectGarbage({ world, tasks, files: racing as GarbageContext['files'], leads: () => true }).wake()
+  collectGarbage({ world, tasks, metadata: racing as GarbageContext['metadata'], leads: () => true }).wake()
   while (simulation.nowMs < 2 * FREE_AFTER_MS) {
     simulation.run({ untilMs: simulation.nowMs + 10_000 })
     space.settle()

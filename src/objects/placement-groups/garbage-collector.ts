@@ -35,13 +35,13 @@ const TIMEOUT_MS = 15_000
 export type GarbageContext = Pick<GroupScanContext, 'pageRecords'> & {
   readonly world: Pick<World, 'clock'>
   readonly tasks: Tasks
-  readonly files: MetadataSpace
+  readonly metadata: MetadataSpace
   /** Whether this server leads the object metadata space. */
   readonly leads: () => boolean
 }
 
 export function collectGarbage(context: GarbageContext): Task {
-  const { world, tasks, files, leads, pageRecords = PAGE } = context
+  const { world, tasks, metadata, leads, pageRecords = PAGE } = context
   const { clock } = world
   /**
    * When this leader first saw each deleted object's garbage entry, on its monotonic clock: other servers' clocks may
@@ -52,11 +52,11 @@ export function collectGarbage(context: GarbageContext): Task {
   const pageFrom = (from: string): RangeRequest =>
     range(fromLatin1(from), fromLatin1(latin1PrefixEnd(GARBAGE)), pageRecords)
 
-  const scan = (from: string, seen: Set<string>, ended: StepDone): void =>
+  const scan = (from: string, seen: Set<string>, done: StepDone): void =>
     // Garbage entries and backup pins are read at one revision, so a pin created later cannot cover these entries.
-    files.read([pageFrom(from), prefixRange(PINS)], untilMs(), (answers) => {
-      if (!answers.ok) return ended(answers)
-      const [listed, pins] = answers.value
+    metadata.read([pageFrom(from), prefixRange(PINS)], untilMs(), (responses) => {
+      if (!responses.ok) return done(responses)
+      const [listed, pins] = responses.value
       const entries = listed?.kvs ?? []
       const pinnedFrom = Math.min(...(pins?.kvs ?? []).map(({ createRevision }) => createRevision))
       const old: KeyValue[] = []
@@ -72,10 +72,10 @@ export function collectGarbage(context: GarbageContext): Task {
       // Free all garbage entries concurrently, because cross-region writes are slow.
       const freed = whenAll(old.length, (result) => {
         const last = entries.at(-1)
-        if (!result.ok) return ended(result)
-        if (last !== undefined && entries.length === pageRecords) return scan(`${latin1(last.key)}\0`, seen, ended)
+        if (!result.ok) return done(result)
+        if (last !== undefined && entries.length === pageRecords) return scan(`${latin1(last.key)}\0`, seen, done)
         for (const name of seenMs.keys()) if (!seen.has(name)) seenMs.delete(name)
-        return ended()
+        return done()
       })
       for (const entry of old) {
         if (labChecksEnabled()) checkGarbageEntry(entry.key, entry.value)
@@ -93,7 +93,7 @@ export function collectGarbage(context: GarbageContext): Task {
     const records = blobs.slice(0, BLOBS_PER_TXN).flatMap((blob) => [blobKey(blob), lostKey(blob)])
     const success = [...records, ...(isLast ? [entry.key] : [])].map(deleteOp)
     const compare = [unchanged(entry.key, entry.modRevision)]
-    files.commit({ compare, success, failure: [] }, { untilMs: untilMs() }, (response) => {
+    metadata.commit({ compare, success, failure: [] }, { untilMs: untilMs() }, (response) => {
       if (!response.ok) return done(response)
       if (!response.value.succeeded) {
         // A rewritten entry gets a new grace period.
@@ -104,10 +104,10 @@ export function collectGarbage(context: GarbageContext): Task {
     })
   }
 
-  const step = (ended: StepDone): void => {
-    if (leads()) return scan(GARBAGE, new Set(), ended)
+  const step = (done: StepDone): void => {
+    if (leads()) return scan(GARBAGE, new Set(), done)
     seenMs.clear()
-    return ended()
+    return done()
   }
   return tasks.begin({ name: 'free-deleted-files', everyMs: POLL_MS, step })
 }

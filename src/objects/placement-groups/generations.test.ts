@@ -13,15 +13,15 @@ import { encodeBlobRecord, blobKey, placementGroupKey } from '../metadata/index.
 
 const SELF: MemberId = memberId(1n)
 const NO_LEADER = err(failure('no-leader', 'nobody leads'))
-const BLOB = { shard: 5, id: 'b'.repeat(32) }
+const BLOB = { group: 5, id: 'b'.repeat(32) }
 
 test('a server deletes no blobs of another generation of the metadata space', () => {
   const simulation = createSimulation({ seed: 1 })
   const { world, disk } = simulation.process('a')
   const run = (): void => void simulation.run({ untilMs: simulation.nowMs + 20_000 })
-  const shards = Array.from({ length: PLACEMENT_GROUPS }, (_, shard) =>
+  const groups = Array.from({ length: PLACEMENT_GROUPS }, (_, group) =>
     storedAs(
-      placementGroupKey(shard),
+      placementGroupKey(group),
       encodePlacementGroup({ copies: [{ id: SELF, server: SELF, state: 'stays', reason: 'created' }] }),
     ),
   )
@@ -41,10 +41,10 @@ test('a server deletes no blobs of another generation of the metadata space', ()
       store: {
         // A starting server often finds no leader at first, and must retry.
         life: (_untilMs: number, done: (life: unknown) => void) => done(asked++ === 0 ? NO_LEADER : ok(life)),
-        read: readingOf([...shards, ...blobs]),
+        read: readingOf([...groups, ...blobs]),
       },
       calls: {
-        range: (_outer: unknown, _request: unknown, done: (answer: unknown) => void) => done({ header, kvs: shards }),
+        range: (_outer: unknown, _request: unknown, done: (response: unknown) => void) => done({ header, kvs: groups }),
         stream: () => ({ send() {}, cancel() {} }),
       },
       token: () => '',

@@ -8,7 +8,7 @@ import { createGroupChooser, type GroupChooserContext } from './group-chooser.ts
 
 const server = (number: number) => memberId(BigInt(number + 1))
 /** Placement group N has replicas on servers N, N + 1 and N + 2, modulo 5. */
-const serversOf = (shard: number): readonly number[] => [0, 1, 2].map((at) => (shard + at) % 5)
+const serversOf = (group: number): readonly number[] => [0, 1, 2].map((at) => (group + at) % 5)
 const shardOf = (number: number): PlacementGroup => ({
   number,
   revision: 1,
@@ -24,8 +24,8 @@ function begin(unable: Readonly<Record<number, object>>) {
   const choice = createGroupChooser(context as unknown as GroupChooserContext)
   /** The servers of the chosen placement groups. */
   const chosen = (): readonly number[] => {
-    const shards = Array.from({ length: 40 }, () => choice.choose())
-    return [...new Set(shards.flatMap((shard) => (shard === undefined ? [] : serversOf(shard))))].sort((a, b) => a - b)
+    const groups = Array.from({ length: 40 }, () => choice.choose())
+    return [...new Set(groups.flatMap((group) => (group === undefined ? [] : serversOf(group))))].sort((a, b) => a - b)
   }
   return { choice, chosen, pass: (ms: number) => simulation.run({ untilMs: simulation.nowMs + ms }) }
 }

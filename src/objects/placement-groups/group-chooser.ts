@@ -25,7 +25,7 @@ export interface GroupChooser {
   /** Returns a placement group that can take a blob now, or undefined. */
   choose(): number | undefined
   /** Whether a previously chosen placement group is still as good as a fresh choice. */
-  isGood(shard: number): boolean
+  isGood(group: number): boolean
   /** Records that a server rejected a blob with `disk-full`. */
   onFull(server: MemberId): void
 }
@@ -41,17 +41,17 @@ export function writableServers({ self, places }: Pick<GroupChooserContext, 'sel
  * Counts the placement group's replicas that are not on `servers`. Infinity if those on `servers` cannot make a blob
  * durable.
  */
-function missingOn(shard: PlacementGroup | undefined, servers: ReadonlySet<MemberId>): number {
-  if (shard === undefined) return Number.POSITIVE_INFINITY
-  const able = shard.copies.flatMap(({ id, server }) => (servers.has(server) ? [id] : []))
-  return isDurable(shard, able, () => able) ? shard.copies.length - able.length : Number.POSITIVE_INFINITY
+function missingOn(group: PlacementGroup | undefined, servers: ReadonlySet<MemberId>): number {
+  if (group === undefined) return Number.POSITIVE_INFINITY
+  const writable = group.copies.flatMap(({ id, server }) => (servers.has(server) ? [id] : []))
+  return isDurable(group, writable, () => writable) ? group.copies.length - writable.length : Number.POSITIVE_INFINITY
 }
 
 /**
  * A sampled placement group. `missing` counts its unwritable replicas, and is infinity if the others cannot make a blob
  * durable.
  */
-type Choice = { readonly shard: number; readonly missing: number; readonly servers: ReadonlySet<MemberId> }
+type Choice = { readonly group: number; readonly missing: number; readonly servers: ReadonlySet<MemberId> }
 
 export function createGroupChooser(context: GroupChooserContext): GroupChooser {
   const { world, map } = context
@@ -59,30 +59,32 @@ export function createGroupChooser(context: GroupChooserContext): GroupChooser {
   const fullUntilMs = new Map<MemberId, number>()
 
   const chooseFrom = (servers: ReadonlySet<MemberId>): Choice => {
-    let best: Choice = { shard: 0, missing: Number.POSITIVE_INFINITY, servers }
+    let best: Choice = { group: 0, missing: Number.POSITIVE_INFINITY, servers }
     for (let i = 0; i < TRIES && best.missing > 0; i++) {
-      const shard = Math.floor(world.random.fraction() * PLACEMENT_GROUPS)
-      const missing = missingOn(map.get(shard), servers)
-      if (missing < best.missing) best = { shard, missing, servers }
+      const group = Math.floor(world.random.fraction() * PLACEMENT_GROUPS)
+      const missing = missingOn(map.get(group), servers)
+      if (missing < best.missing) best = { group, missing, servers }
     }
     return best
   }
   const find = (): Choice => {
     const reached = writableServers(context)
     const nowMs = world.clock.monotonicMs()
-    const roomy = chooseFrom(new Set(Array.from(reached).filter((server) => (fullUntilMs.get(server) ?? 0) <= nowMs)))
+    const withSpace = chooseFrom(
+      new Set(Array.from(reached).filter((server) => (fullUntilMs.get(server) ?? 0) <= nowMs)),
+    )
     // If too few servers have free space, use full ones too, so that the client gets `disk-full`.
-    return Number.isFinite(roomy.missing) ? roomy : chooseFrom(reached)
+    return Number.isFinite(withSpace.missing) ? withSpace : chooseFrom(reached)
   }
 
   return {
     choose() {
-      const { shard, missing } = find()
-      return Number.isFinite(missing) ? shard : undefined
+      const { group, missing } = find()
+      return Number.isFinite(missing) ? group : undefined
     },
-    isGood(shard) {
+    isGood(group) {
       const { missing, servers } = find()
-      return missingOn(map.get(shard), servers) <= missing
+      return missingOn(map.get(group), servers) <= missing
     },
     onFull(server) {
       const nowMs = world.clock.monotonicMs()

@@ -25,7 +25,7 @@ const PAGE = 250
 export type GroupScanContext = {
   readonly world: Pick<World, 'clock'>
   readonly self: MemberId
-  readonly files: Pick<MetadataSpace, 'read'>
+  readonly metadata: Pick<MetadataSpace, 'read'>
   /** The page size of metadata scans. Tests lower it to exercise pagination. */
   readonly pageRecords?: number | undefined
 }
@@ -38,7 +38,7 @@ export type ReadPages = readonly { readonly after: string; readonly revision: nu
 
 /** A placement group's blobs, by id. `isHere` is whether this server is a replica. */
 export type GroupBlobs = {
-  readonly shard: PlacementGroupRecord & { readonly revision: number }
+  readonly group: PlacementGroupRecord & { readonly revision: number }
   readonly isHere: boolean
   readonly blobs: ReadonlyMap<string, BlobInfo>
   readonly pages: ReadPages
@@ -50,7 +50,7 @@ type PageStart = { readonly kind: RecordKind; readonly from: string }
 
 /** Reads all blob records and loss markers of a placement group. */
 export function readGroup(context: GroupScanContext, number: number, done: Done<GroupBlobs>): void {
-  const { world, self, files, pageRecords = PAGE } = context
+  const { world, self, metadata, pageRecords = PAGE } = context
   const records = new Map<string, Omit<BlobInfo, 'lost'>>()
   const lost = new Map<string, BlobInfo['lost']>()
   const read: ReadPages[number][] = []
@@ -63,27 +63,27 @@ export function readGroup(context: GroupScanContext, number: number, done: Done<
       range(fromLatin1(from), fromLatin1(latin1PrefixEnd(kind.prefix)), pageRecords),
     )
     const ranges = [range(placementGroupKey(number)), ...pages]
-    return files.read(ranges, world.clock.monotonicMs() + TIMEOUT_MS, (answers) => {
-      if (!answers.ok) return done(err(failure('no-leader', answers.error.message)))
-      const [first, ...others] = answers.value
-      const shard = groupIn(first)
+    return metadata.read(ranges, world.clock.monotonicMs() + TIMEOUT_MS, (responses) => {
+      if (!responses.ok) return done(err(failure('no-leader', responses.error.message)))
+      const [first, ...others] = responses.value
+      const group = groupIn(first)
       // Without the placement group's record its replica set is unknown: fail, so that anti-entropy deletes no chunks.
-      if (shard === undefined)
+      if (group === undefined)
         return done(err(failure('not-found', `nothing is known of the placement group ${number}`)))
       // The placement group's replica set changed between pages, so restart the scan.
-      if (revision !== 0 && revision !== shard.revision) return readGroup(context, number, done)
+      if (revision !== 0 && revision !== group.revision) return readGroup(context, number, done)
       const left = open.flatMap(({ kind, from }, at): readonly PageStart[] => {
         // A page's start key is the previous page's last blob id plus a zero byte.
         if (kind === blobs)
           read.push({ after: from.slice(kind.prefix.length, -1), revision: others[at]?.header?.revision ?? 0 })
         const stored = others[at]?.kvs ?? []
-        for (const one of stored) kind.take(latin1(one.key).slice(kind.prefix.length), one)
+        for (const pair of stored) kind.take(latin1(pair.key).slice(kind.prefix.length), pair)
         const last = stored.at(-1)
         return last !== undefined && stored.length === pageRecords ? [{ kind, from: `${latin1(last.key)}\0` }] : []
       })
-      if (left.length > 0) return page(left, shard.revision)
+      if (left.length > 0) return page(left, group.revision)
       const all = new Map(Array.from(records, ([id, record]) => [id, { ...record, lost: lost.get(id) }]))
-      return done(ok({ shard, isHere: shard.copies.some(({ server }) => server === self), blobs: all, pages: read }))
+      return done(ok({ group, isHere: group.copies.some(({ server }) => server === self), blobs: all, pages: read }))
     })
   }
   page(
@@ -97,25 +97,25 @@ export function readGroup(context: GroupScanContext, number: number, done: Done<
  * fails.
  */
 export function readBlobState(
-  { world, files }: GroupScanContext,
+  { world, metadata }: GroupScanContext,
   blob: BlobName,
-  done: (asked: BlobState | undefined) => void,
+  done: (state: BlobState | undefined) => void,
 ): void {
-  const ranges = [range(placementGroupKey(blob.shard)), range(blobKey(blob)), range(lostKey(blob))]
-  files.read(ranges, world.clock.monotonicMs() + TIMEOUT_MS, (answers) => {
-    if (!answers.ok) return done(undefined)
-    const [first, record, lost] = answers.value
-    const shard = groupIn(first)
+  const ranges = [range(placementGroupKey(blob.group)), range(blobKey(blob)), range(lostKey(blob))]
+  metadata.read(ranges, world.clock.monotonicMs() + TIMEOUT_MS, (responses) => {
+    if (!responses.ok) return done(undefined)
+    const [first, record, lost] = responses.value
+    const group = groupIn(first)
     const [stored] = record?.kvs ?? []
     const [loss] = lost?.kvs ?? []
-    if (shard === undefined || stored === undefined) return done(undefined)
-    return done({ blob, shard, note: { ...blobIn(stored), lost: loss === undefined ? undefined : lossIn(loss) } })
+    if (group === undefined || stored === undefined) return done(undefined)
+    return done({ blob, group, note: { ...blobIn(stored), lost: loss === undefined ? undefined : lossIn(loss) } })
   })
 }
 
 /** Decodes a placement group record from a range response. */
-export function groupIn(answer: RangeResponse | undefined): GroupBlobs['shard'] | undefined {
-  const [stored] = answer?.kvs ?? []
+export function groupIn(response: RangeResponse | undefined): GroupBlobs['group'] | undefined {
+  const [stored] = response?.kvs ?? []
   const record = stored === undefined ? undefined : decodePlacementGroup(stored.value)
   return stored !== undefined && record?.ok === true ? { ...record.value, revision: stored.modRevision } : undefined
 }

@@ -12,7 +12,7 @@ import { storedAs } from './fake-space.testkit.ts'
 import { createGroupStats, type GroupStats } from './group-stats.ts'
 
 const SIZES = { chunkBytes: 40, blockBytes: 10 }
-const blobOf = (number: number): BlobName => ({ shard: number % 2, id: String(number).repeat(32) })
+const blobOf = (number: number): BlobName => ({ group: number % 2, id: String(number).repeat(32) })
 const recordOf = (number: number, sizeBytes: number | undefined): KeyValue | undefined =>
   sizeBytes === undefined ? undefined : storedAs(blobKey(blobOf(number)), encodeBlobRecord({ sizeBytes }))
 
@@ -21,20 +21,20 @@ test('incrementally updated statistics match a fresh anti-entropy pass', () => {
   const change = fc.record({ blob: fc.nat(5), sizeBytes: fc.constantFrom(undefined, 0, 0, 7, 300) })
   fc.assert(
     fc.property(fc.array(change, { maxLength: 40 }), fc.nat(40), (changes, comparedAt) => {
-      const tallies = createGroupStats()
+      const stats = createGroupStats()
       const records = new Map<number, number>()
       for (const [at, { blob, sizeBytes }] of changes.entries()) {
         const own = Array.from(records).filter(([other]) => other % 2 === 0)
         const sizes = own.map(([, size]) => size).filter((size) => size > 0)
         const expected = { blobs: sizes.length, bytes: sizes.reduce((sum, size) => sum + size, 0), late: 2, lost: 1 }
-        if (at === comparedAt) tallies.set(0, { ...expected, pages: [{ after: '', revision: at }] })
-        assert.deepEqual(tallies.get(0), at < comparedAt ? undefined : expected)
+        if (at === comparedAt) stats.set(0, { ...expected, pages: [{ after: '', revision: at }] })
+        assert.deepEqual(stats.get(0), at < comparedAt ? undefined : expected)
         const [before, after] = [recordOf(blob, records.get(blob)), recordOf(blob, sizeBytes)]
-        tallies.change(blob % 2, { id: blobOf(blob).id, revision: at + 1, before, after })
+        stats.change(blob % 2, { id: blobOf(blob).id, revision: at + 1, before, after })
         if (sizeBytes === undefined) records.delete(blob)
         else records.set(blob, sizeBytes)
       }
-      assert.equal(tallies.get(1), undefined)
+      assert.equal(stats.get(1), undefined)
     }),
     { seed: SEED },
   )
@@ -53,25 +53,25 @@ test('each change is counted once, however scan pages and watch events interleav
         const sizes = [0, 1, 2, 3, 4, 5].map((blob) => sizeAt(blob, revisionOf(blob)) ?? 0).filter((size) => size > 0)
         return { blobs: sizes.length, bytes: sizes.reduce((sum, size) => sum + size, 0), late: 0, lost: 0 }
       }
-      const tallies = createGroupStats()
+      const stats = createGroupStats()
       const hear = (from: number, to: number): void => {
         for (const [at, { blob, sizeBytes }] of Array.from(changes.entries()).slice(from, to)) {
           const [before, after] = [recordOf(blob, sizeAt(blob, at)), recordOf(blob, sizeBytes)]
-          tallies.change(0, { id: blobOf(blob).id, revision: at + 1, before, after })
+          stats.change(0, { id: blobOf(blob).id, revision: at + 1, before, after })
         }
       }
-      const ended = Math.max(began, heard)
+      const done = Math.max(began, heard)
       const pages = [
         { after: '', revision: first },
         { after: blobOf(2).id, revision: second },
       ]
       hear(0, began)
-      tallies.begin(0)
-      hear(began, ended)
-      tallies.set(0, { ...count((blob) => (blob <= 2 ? first : second)), pages })
-      hear(ended, changes.length)
+      stats.begin(0)
+      hear(began, done)
+      stats.set(0, { ...count((blob) => (blob <= 2 ? first : second)), pages })
+      hear(done, changes.length)
       assert.deepEqual(
-        tallies.get(0),
+        stats.get(0),
         count(() => changes.length),
       )
     }),
@@ -94,7 +94,7 @@ test('deleted blobs are removed whether complete or in progress, and all others 
     }
     simulation.run({ untilMs: simulation.nowMs + seed * 0.4 })
     const gone = numbers.filter((number) => (seed >> (number % 5)) % 2 === 1)
-    for (const number of gone) deletions.note(blobOf(number))
+    for (const number of gone) deletions.record(blobOf(number))
     deletions.flush(() => assert.fail('the disk works'))
     simulation.run()
     const left = new Set(disk.files().map(({ path }) => path.slice('files/00/'.length)))

@@ -26,14 +26,14 @@ export interface GroupStatsTable {
    * Marks the start of an anti-entropy pass. Later changes to blob records are buffered, because the pass may miss
    * them.
    */
-  begin(shard: number): void
+  begin(group: number): void
   /**
    * Stores the blob counts of an anti-entropy pass: undefined if this server is not a replica of the placement group.
    */
-  set(shard: number, compared: (GroupStats & Pick<AntiEntropyResult, 'pages'>) | undefined): void
-  change(shard: number, change: BlobChange): void
+  set(group: number, compared: (GroupStats & Pick<AntiEntropyResult, 'pages'>) | undefined): void
+  change(group: number, change: BlobChange): void
   /** A placement group's blob counts; undefined if it has had no anti-entropy pass since startup. */
-  get(shard: number): GroupStats | undefined
+  get(group: number): GroupStats | undefined
 }
 
 /** The effect of one blob record change on a placement group's blob and byte counts. */
@@ -45,38 +45,38 @@ const sizeOf = (record: KeyValue | undefined): number => {
 }
 
 export function createGroupStats(): GroupStatsTable {
-  const shards = new Map<number, { readonly tally: GroupStats; readonly pages: ReadPages }>()
+  const groups = new Map<number, { readonly tally: GroupStats; readonly pages: ReadPages }>()
   /** Changes to each placement group since its current anti-entropy pass began. */
   const meanwhile = new Map<number, Difference[]>()
 
-  const add = (shard: number, { id, revision, blobs, bytes }: Difference): void => {
-    const counted = shards.get(shard)
+  const add = (group: number, { id, revision, blobs, bytes }: Difference): void => {
+    const counted = groups.get(group)
     if (counted === undefined) return
-    const { tally, pages } = counted
+    const { tally: stats, pages } = counted
     if (revision <= (pages.findLast(({ after }) => after < id)?.revision ?? 0)) return
-    const sums = { blobs: Math.max(0, tally.blobs + blobs), bytes: Math.max(0, tally.bytes + bytes) }
-    shards.set(shard, { tally: { ...tally, ...sums }, pages })
+    const sums = { blobs: Math.max(0, stats.blobs + blobs), bytes: Math.max(0, stats.bytes + bytes) }
+    groups.set(group, { tally: { ...stats, ...sums }, pages })
   }
 
   return {
-    begin: (shard) => void meanwhile.set(shard, []),
-    set(shard, compared) {
-      const differences = meanwhile.get(shard) ?? []
-      meanwhile.delete(shard)
-      shards.delete(shard)
+    begin: (group) => void meanwhile.set(group, []),
+    set(group, compared) {
+      const differences = meanwhile.get(group) ?? []
+      meanwhile.delete(group)
+      groups.delete(group)
       if (compared === undefined) return
       const { blobs, bytes, late, lost, pages } = compared
-      shards.set(shard, { tally: { blobs, bytes, late, lost }, pages })
-      for (const difference of differences) add(shard, difference)
+      groups.set(group, { tally: { blobs, bytes, late, lost }, pages })
+      for (const difference of differences) add(group, difference)
     },
-    change(shard, { id, revision, before, after }) {
+    change(group, { id, revision, before, after }) {
       const [had, has] = [sizeOf(before), sizeOf(after)]
       if (had === has) return
       // A blob record of size 0 means that the upload is still in progress.
       const difference = { id, revision, blobs: Math.sign(has) - Math.sign(had), bytes: has - had }
-      meanwhile.get(shard)?.push(difference)
-      add(shard, difference)
+      meanwhile.get(group)?.push(difference)
+      add(group, difference)
     },
-    get: (shard) => shards.get(shard)?.tally,
+    get: (group) => groups.get(group)?.tally,
   }
 }

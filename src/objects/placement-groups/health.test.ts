@@ -13,8 +13,8 @@ const copyOn = (server: number, state: ReplicaPhase = 'stays'): GroupReplica => 
   const id = memberId(BigInt(server))
   return { id, server: id, state, reason: 'created' }
 }
-const tally = (shard: number, told: Partial<PlacementGroupStats> = {}): PlacementGroupStats => ({
-  shard,
+const groupStats = (group: number, told: Partial<PlacementGroupStats> = {}): PlacementGroupStats => ({
+  group,
   blobs: 2,
   bytes: 70,
   late: 0,
@@ -32,30 +32,30 @@ type Told = {
 /** Runs the inspection on the first server, which polls the others. */
 function inspect(
   servers: readonly Told[],
-  shards: readonly (readonly GroupReplica[])[],
+  groups: readonly (readonly GroupReplica[])[],
   without: readonly bigint[] = [],
 ) {
   const asked: number[] = []
-  const tallies = ({ roomBytes = 1e9, shards: known = [] }: Told): BlobStatsResponse => ({
+  const stats = ({ roomBytes = 1e9, shards: known = [] }: Told): BlobStatsResponse => ({
     roomAndOne: roomBytes + 1,
-    shards: known,
+    groups: known,
   })
   const health: (BlobHealth | undefined)[] = []
   createInspection({
     self: memberId(1n),
     places: () => servers.map(({ awayMs = 0 }, i) => ({ server: memberId(BigInt(i + 1)), awayMs, address: i + 1 })),
-    ownTallies: () => tallies(servers[0] ?? {}),
-    askTallies(address: number, _untilMs: number, done: (told: BlobStatsResponse | undefined) => void) {
+    localStats: () => stats(servers[0] ?? {}),
+    fetchStats(address: number, _untilMs: number, done: (told: BlobStatsResponse | undefined) => void) {
       asked.push(address)
       const told = servers[address - 1] ?? {}
-      done(told.isSilent === true ? undefined : tallies(told))
+      done(told.isSilent === true ? undefined : stats(told))
     },
     world: { clock: { monotonicMs: () => NOW_MS } },
     files: {
       exists: () => true,
-      range: (_prefix: string, _untilMs: number, done: (answer: unknown) => void) =>
+      range: (_prefix: string, _untilMs: number, done: (response: unknown) => void) =>
         done({
-          kvs: shards.map((copies, shard) => storedAs(placementGroupKey(shard), encodePlacementGroup({ copies }))),
+          kvs: groups.map((copies, group) => storedAs(placementGroupKey(group), encodePlacementGroup({ copies }))),
         }),
     },
     expected: () => servers.length,
@@ -69,7 +69,7 @@ function inspect(
 const WHOLE = { isAway: false, parts: 2, bytes: 70, late: 0, unchecked: 0, isFull: false }
 
 test('a full server is reported, whether or not it holds blobs', () => {
-  const having = { shards: [tally(0)] }
+  const having = { shards: [groupStats(0)] }
   const { seen, endangered, missing } = inspect(
     [having, { ...having, roomBytes: 0 }, having, { roomBytes: 0 }, {}],
     [[copyOn(1), copyOn(2), copyOn(3)]],
@@ -88,7 +88,7 @@ test('a full server is reported, whether or not it holds blobs', () => {
 })
 
 test('blobs count as late on joining or unreachable replicas, and as unchecked before anti-entropy', () => {
-  const having = { shards: [tally(0)] }
+  const having = { shards: [groupStats(0)] }
   const { asked, seen, away } = inspect(
     [having, {}, {}, { awayMs: 1 }, { isSilent: true }],
     [[copyOn(1), copyOn(2), copyOn(3, 'joining'), copyOn(4), copyOn(5)]],
@@ -116,19 +116,19 @@ test('blobs count as late on joining or unreachable replicas, and as unchecked b
 
 test('a placement group is at risk if no complete replica remains without the given servers', () => {
   const told = [
-    { shards: [tally(0), tally(1), tally(2)] },
-    { shards: [tally(0), tally(1, { late: 1 })] },
-    { shards: [tally(2)] },
+    { shards: [groupStats(0), groupStats(1), groupStats(2)] },
+    { shards: [groupStats(0), groupStats(1, { late: 1 })] },
+    { shards: [groupStats(2)] },
   ]
-  const shards = [
+  const groups = [
     [copyOn(1), copyOn(2)],
     [copyOn(1), copyOn(2)],
     [copyOn(1), copyOn(3, 'joining')],
   ]
-  assert.deepEqual(inspect(told, shards).endangered, [])
-  assert.deepEqual(inspect(told, shards, [1n]).endangered, [1, 2])
-  assert.deepEqual(inspect(told, shards, [2n]).endangered, [])
-  assert.deepEqual(inspect(told, shards, [1n, 2n]).endangered, [0, 1, 2])
+  assert.deepEqual(inspect(told, groups).endangered, [])
+  assert.deepEqual(inspect(told, groups, [1n]).endangered, [1, 2])
+  assert.deepEqual(inspect(told, groups, [2n]).endangered, [])
+  assert.deepEqual(inspect(told, groups, [1n, 2n]).endangered, [0, 1, 2])
   // Each placement group has two blobs, and could have one more replica on the third server.
-  assert.equal(inspect(told, shards).missing, 3 * 2)
+  assert.equal(inspect(told, groups).missing, 3 * 2)
 })

@@ -44,7 +44,7 @@ async function uploadWhileDraining(b: Harness, path: string, body: Uint8Array): 
   const client = operatorOf(b)
   const { servers } = b.cluster
   let status: number | undefined
-  void b.ask(0, { method: 'PUT', path, body, pauseMs: 1_500 }).then((answer) => void (status = answer.status))
+  void b.ask(0, { method: 'PUT', path, body, pauseMs: 1_500 }).then((response) => void (status = response.status))
   const receivers = (): readonly SimServer[] => servers.filter((server) => filesOf(server).length > 0)
   await until(b, 'three receivers', () => receivers().length === 3)
   const [staying = assert.fail(), ...drained] = receivers()

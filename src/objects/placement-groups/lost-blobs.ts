@@ -21,14 +21,14 @@ export type BlobInfo = {
 export type LossContext = {
   readonly world: Pick<World, 'clock'>
   readonly self: MemberId
-  readonly files: Pick<MetadataSpace, 'commit'>
+  readonly metadata: Pick<MetadataSpace, 'commit'>
 }
 
 /** The metadata records of a blob and its placement group, as read before repair asks other servers for the blob. */
 export type BlobState = {
   readonly blob: BlobName
   readonly note: BlobInfo
-  readonly shard: PlacementGroupRecord & { readonly revision: number }
+  readonly group: PlacementGroupRecord & { readonly revision: number }
 }
 
 /**
@@ -37,45 +37,47 @@ export type BlobState = {
  */
 export function recordLoss(
   context: LossContext,
-  asked: BlobState,
+  state: BlobState,
   lostBytes: number,
-  done: (isNoted: boolean) => void,
+  done: (isRecorded: boolean) => void,
 ): void {
   const { self } = context
-  const { lost } = asked.note
+  const { lost } = state.note
   const wholeOn = lost?.wholeOn.filter((server) => server !== self) ?? []
   if (lost?.lostBytes === lostBytes && lost.wholeOn.length === wholeOn.length) return done(true)
-  return change(context, asked, { lostBytes, wholeOn }, done)
+  return change(context, state, { lostBytes, wholeOn }, done)
 }
 
 /** Records that this server has recovered a lost blob. The loss marker is deleted once enough replicas have it. */
-export function recordRecovery(context: LossContext, asked: BlobState, done: (isNoted: boolean) => void): void {
+export function recordRecovery(context: LossContext, state: BlobState, done: (isRecorded: boolean) => void): void {
   const { self } = context
-  const { note, shard } = asked
-  if (note.lost === undefined) return done(true)
-  const whole = completeReplicas(shard).map(({ server }) => server)
-  const others = note.lost.wholeOn.filter((server) => server !== self && whole.some((one) => one === server))
-  const isSafe = others.length + 1 >= requiredReplicas(shard)
-  if (!isSafe && note.lost.wholeOn.includes(self)) return done(true)
-  return change(context, asked, isSafe ? undefined : { ...note.lost, wholeOn: [...others, self] }, done)
+  const { note: lossRecord, group } = state
+  if (lossRecord.lost === undefined) return done(true)
+  const completeServers = completeReplicas(group).map(({ server }) => server)
+  const others = lossRecord.lost.wholeOn.filter(
+    (server) => server !== self && completeServers.some((complete) => complete === server),
+  )
+  const isSafe = others.length + 1 >= requiredReplicas(group)
+  if (!isSafe && lossRecord.lost.wholeOn.includes(self)) return done(true)
+  return change(context, state, isSafe ? undefined : { ...lossRecord.lost, wholeOn: [...others, self] }, done)
 }
 
 function change(
-  { world, files }: LossContext,
-  { blob, note, shard }: BlobState,
+  { world, metadata }: LossContext,
+  { blob, note: lossRecord, group }: BlobState,
   lost: LostBlob | undefined,
-  done: (isNoted: boolean) => void,
+  done: (isRecorded: boolean) => void,
 ): void {
   const request = {
     compare: [
-      unchanged(blobKey(blob), note.revision),
-      unchanged(placementGroupKey(blob.shard), shard.revision),
-      unchanged(lostKey(blob), note.lost?.revision ?? 0),
+      unchanged(blobKey(blob), lossRecord.revision),
+      unchanged(placementGroupKey(blob.group), group.revision),
+      unchanged(lostKey(blob), lossRecord.lost?.revision ?? 0),
     ],
     success: [lost === undefined ? deleteOp(lostKey(blob)) : putOp(lostKey(blob), encodeLostBlob(lost))],
     failure: [],
   }
-  files.commit(request, { untilMs: world.clock.monotonicMs() + TIMEOUT_MS }, (result) =>
+  metadata.commit(request, { untilMs: world.clock.monotonicMs() + TIMEOUT_MS }, (result) =>
     done(result.ok && result.value.succeeded),
   )
 }

@@ -7,8 +7,8 @@ const OBJECTS = 10
 clusterTest('on eight servers, a replica fetches the blobs that it missed', { servers: 8, seed: 1 }, async (b) => {
   const chunks = (): number => b.cluster.servers.flatMap(filesOf).length
   const put = async (at: number): Promise<void> => {
-    const answer = await b.ask(0, { method: 'PUT', path: `/photos/${at}`, body: contentOf(4_000, at) })
-    assert.equal(answer.status, 200)
+    const response = await b.ask(0, { method: 'PUT', path: `/photos/${at}`, body: contentOf(4_000, at) })
+    assert.equal(response.status, 200)
   }
   await put(0)
   await b.simulation.sleep(3_000)

@@ -8,11 +8,11 @@ import type { PlacementMap } from './placement-map.ts'
 import type { GroupStats } from './group-stats.ts'
 
 /**
- * `thin` counts under-replicated local blobs. `uncheckedShards` counts local placement groups without an anti-entropy
+ * `underReplicated` counts under-replicated local blobs. `uncheckedGroups` counts local placement groups without an anti-entropy
  * pass yet.
  */
 export type BlobMetrics = {
-  readonly stored: GroupStats & { readonly thin: number; readonly uncheckedShards: number }
+  readonly stored: GroupStats & { readonly underReplicated: number; readonly uncheckedGroups: number }
   readonly damage: Damage
   /**
    * The placement group that tolerates the fewest further server failures. Undefined until the first object is stored
@@ -33,24 +33,24 @@ export function collectMetrics(
   reconciler: Pick<Reconciler, 'tallies' | 'damage'> | undefined,
   { self, places, expected }: BlobMetricsContext,
 ): BlobMetrics {
-  const stored = { blobs: 0, bytes: 0, late: 0, lost: 0, thin: 0, uncheckedShards: 0 }
+  const stored = { blobs: 0, bytes: 0, late: 0, lost: 0, underReplicated: 0, uncheckedGroups: 0 }
   const reached = new Set(places().flatMap(({ server, awayMs }) => (awayMs === 0 ? [server] : [])))
   const possible = Math.min(DEFAULT_REPLICAS, expected())
   let weakest: BlobMetrics['weakest']
-  for (const shard of map.all()) {
-    const replicas = completeReplicas(shard)
+  for (const group of map.all()) {
+    const replicas = completeReplicas(group)
     const margin = failureMargin('one', replicas.length, replicas.filter(({ server }) => reached.has(server)).length)
-    if (weakest === undefined || margin < weakest.margin) weakest = { number: shard.number, margin }
-    const tally = reconciler?.tallies.get(shard.number)
-    if (tally === undefined) {
-      if (shard.copies.some(({ server }) => server === self)) stored.uncheckedShards++
+    if (weakest === undefined || margin < weakest.margin) weakest = { number: group.number, margin }
+    const stats = reconciler?.tallies.get(group.number)
+    if (stats === undefined) {
+      if (group.copies.some(({ server }) => server === self)) stored.uncheckedGroups++
       continue
     }
-    stored.blobs += tally.blobs
-    stored.bytes += tally.bytes
-    stored.late += tally.late
-    stored.lost += tally.lost
-    if (reachableReplicas(shard, reached) < possible) stored.thin += tally.blobs
+    stored.blobs += stats.blobs
+    stored.bytes += stats.bytes
+    stored.late += stats.late
+    stored.lost += stats.lost
+    if (reachableReplicas(group, reached) < possible) stored.underReplicated += stats.blobs
   }
   return { stored, weakest, damage: reconciler?.damage ?? { found: 0, repaired: 0 } }
 }

@@ -30,7 +30,7 @@ clusterTest(
     const first = await b.ask(0, { method: 'PUT', path: '/photos/first', body: contentOf(20_000, 99) })
     assert.equal(first.status, 200)
     // The last bytes arrive after two servers have been drained in turn.
-    let ended = 0
+    let done = 0
     const uploads = Array.from({ length: UPLOADS }, async (_, salt) => {
       const body = contentOf(SIZE_BYTES, salt)
       const { status } = await b.ask(salt % 2, {
@@ -40,13 +40,13 @@ clusterTest(
         pieceBytes: 4096,
         pauseMs: 1_200,
       })
-      ended++
+      done++
       return status
     })
     await passBy(b, 2)
     await passBy(b, 3)
-    assert.equal(ended, 0, 'the uploads should last longer than the moves')
-    await until(b, 'the ends of all uploads', () => ended === UPLOADS)
+    assert.equal(done, 0, 'the uploads should last longer than the moves')
+    await until(b, 'the ends of all uploads', () => done === UPLOADS)
     assert.deepEqual(new Set(await Promise.all(uploads)), new Set([200]))
     for (let salt = 0; salt < UPLOADS; salt++)
       assert.deepEqual((await b.ask(0, { method: 'GET', path: path(salt) })).body, contentOf(SIZE_BYTES, salt))

@@ -18,7 +18,7 @@ test('a read during shutdown fails without crashing the server', () => {
     lineTo: () => ({ connection, release: () => void released++ }),
   })
   const codes: (string | undefined)[] = []
-  const reading = peers.read('S2:2379', { shard: 1, id: '0'.repeat(32) }, 0, 10)
+  const reading = peers.read('S2:2379', { group: 1, id: '0'.repeat(32) }, 0, 10)
   reading.next((read) => void codes.push(read.ok ? undefined : read.error.code))
   simulation.run()
   reading.close()
@@ -33,7 +33,7 @@ test('a peer’s write result is handled once, and releases its connection once'
     ['end', 'failed'],
   ] as const) {
     const heard: string[] = []
-    const lines: { onMessage(message: Uint8Array): void; onEnd(ended: unknown): void }[] = []
+    const lines: { onMessage(message: Uint8Array): void; onEnd(done: unknown): void }[] = []
     const connection = {
       stream(_asked: unknown, opened: (stream: object) => void, handlers: (typeof lines)[number]) {
         lines.push(handlers)
@@ -44,7 +44,7 @@ test('a peer’s write result is handled once, and releases its connection once'
     const lineTo = () => ({ connection, release: () => void heard.push('released') })
     const peers = createPeers({ world, token: () => '', lineTo } as unknown as Parameters<typeof createPeers>[0])
     const events = { onRoom() {}, onFailure: () => void heard.push('failed') }
-    const writer = peers.write('S2:2379', { shard: 1, id: '0'.repeat(32) }, events)
+    const writer = peers.write('S2:2379', { group: 1, id: '0'.repeat(32) }, events)
     writer.write(Uint8Array.of(1, 2, 3))
     writer.finish(() => void heard.push('kept'))
     const [line] = lines

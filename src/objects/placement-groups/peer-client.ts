@@ -20,7 +20,7 @@ const READ_BYTES = 262_144
 const MAX_WAITING_BYTES = 524_288
 
 export type Peers = {
-  readonly write: (server: Address, blob: BlobName, heard: BlobEvents) => BlobWriter
+  readonly write: (server: Address, blob: BlobName, events: BlobEvents) => BlobWriter
   readonly read: (server: Address, blob: BlobName, from: number, to: number) => BlobReader
   /** Fetches a server's statistics per placement group. Calls back with undefined on failure or timeout. */
   readonly tallies: (server: Address, untilMs: number, done: (response: BlobStatsResponse | undefined) => void) => void
@@ -40,16 +40,16 @@ export function createPeers({ world, token, lineTo }: PeersContext): Peers {
       const { connection, release } = lineTo(server)
       let stream: OpenStream | undefined
       /** Blob data buffered until the gRPC stream to the peer opens. */
-      let early: Uint8Array[] = []
+      let buffered: Uint8Array[] = []
       /** The sizes of unacknowledged messages. The peer acknowledges each one. */
       let sent: number[] = []
       let waitingBytes = 0
       let isFull = false
       let finished: (() => void) | undefined
-      let isOver = false
+      let isFinished = false
       const end = (): void => {
-        isOver = true
-        early = []
+        isFinished = true
+        buffered = []
         sent = []
         waitingBytes = 0
         release()
@@ -65,21 +65,21 @@ export function createPeers({ world, token, lineTo }: PeersContext): Peers {
         (opened) => {
           stream = opened
           opened.send(BLOB_RANGE.encode({ ...blob, from: 0, to: 0 }))
-          for (const bytes of early) opened.send(bytes)
-          early = []
+          for (const bytes of buffered) opened.send(bytes)
+          buffered = []
           if (finished !== undefined) opened.halfClose()
         },
         {
           onMessage(message) {
-            if (isOver) return
+            if (isFinished) return
             if (message.length === 0) return taken()
             end()
             finished?.()
           },
-          onEnd(ended) {
-            if (isOver) return
+          onEnd(done) {
+            if (isFinished) return
             end()
-            onFailure(failureOf(server, ended))
+            onFailure(failureOf(server, done))
           },
         },
       )
@@ -88,10 +88,10 @@ export function createPeers({ world, token, lineTo }: PeersContext): Peers {
           return waitingBytes
         },
         write(bytes) {
-          if (isOver) return true
+          if (isFinished) return true
           waitingBytes += bytes.length
           sent.push(bytes.length)
-          if (stream === undefined) early.push(bytes)
+          if (stream === undefined) buffered.push(bytes)
           else stream.send(bytes)
           isFull = waitingBytes >= MAX_WAITING_BYTES
           return !isFull
@@ -101,7 +101,7 @@ export function createPeers({ world, token, lineTo }: PeersContext): Peers {
           stream?.halfClose()
         },
         drop() {
-          if (isOver) return
+          if (isFinished) return
           end()
           cancel()
         },
@@ -117,15 +117,15 @@ export function createPeers({ world, token, lineTo }: PeersContext): Peers {
           const { connection, release } = lineTo(server)
           /** Marks the read RPC as finished and releases its connection. Returns false if it had already finished. */
           const isFirst = (): boolean => {
-            if (settle !== own) return false
+            if (settle !== abandonIfFirst) return false
             settle = undefined
             release()
             return true
           }
           let abandon = (): unknown => undefined
-          const own = (): void => void (isFirst() && abandon())
+          const abandonIfFirst = (): void => void (isFirst() && abandon())
           // Set `settle` before starting the RPC: on a closed connection, `connection.call` completes synchronously.
-          settle = own
+          settle = abandonIfFirst
           abandon = connection.call(
             {
               path: BLOB_PATHS.read,
@@ -135,10 +135,10 @@ export function createPeers({ world, token, lineTo }: PeersContext): Peers {
               // Fail fast on a silent peer, so that the read fails over to another replica.
               onSilent: () => isFirst() && done(err(failure('connection-lost', `${server} does not answer`))),
             },
-            (ended) => {
+            (stepDone) => {
               if (!isFirst()) return undefined
-              const { message } = ended
-              if (message === undefined || message.length === 0) return done(err(failureOf(server, ended)))
+              const { message } = stepDone
+              if (message === undefined || message.length === 0) return done(err(failureOf(server, stepDone)))
               at += message.length
               return done(ok(message))
             },
@@ -150,19 +150,19 @@ export function createPeers({ world, token, lineTo }: PeersContext): Peers {
     },
 
     tallies(server, untilMs, done) {
-      const ask = (isFirst: boolean): void => {
+      const requestRange = (isFirst: boolean): void => {
         const { connection, release } = lineTo(server)
         const request = { path: BLOB_PATHS.tallies, metadata, message: EMPTY, deadlineMs: untilMs }
         connection.call(request, ({ message, outcome }) => {
           release()
           // Retry the statistics RPC once: after a peer reboots, only the next call reveals that the old connection is
           // dead.
-          if (isFirst && outcome === 'unknown' && world.clock.monotonicMs() < untilMs) return ask(false)
+          if (isFirst && outcome === 'unknown' && world.clock.monotonicMs() < untilMs) return requestRange(false)
           const response = message === undefined ? undefined : BLOB_STATS_RESPONSE.decode(message)
           return done(response?.ok === true ? response.value : undefined)
         })
       }
-      ask(true)
+      requestRange(true)
     },
   }
 }

@@ -21,7 +21,7 @@ export type ServingContext = {
   /** Calls back with the local chunk store, or undefined if it cannot be opened now. */
   readonly open: (done: (chunks: ChunkStore | undefined) => void) => void
   /** Returns this server's statistics per placement group. */
-  readonly ownTallies: () => BlobStatsResponse
+  readonly localStats: () => BlobStatsResponse
   /** Called when a peer's read finds the local replica corrupt. */
   readonly onDamage: (blob: BlobName) => void
   /** Called when a peer's read finds a chunk missing locally. */
@@ -36,48 +36,48 @@ const CLOSED = failure('no-leader', 'this server does not know yet which blobs i
 /** Validates the blob name strictly, because it becomes a file path. */
 function rangeIn(message: Uint8Array): Result<BlobRange> {
   const range = BLOB_RANGE.decode(message)
-  if (!range.ok || (range.value.shard < PLACEMENT_GROUPS && /^[0-9a-f]{32}$/.test(range.value.id))) return range
+  if (!range.ok || (range.value.group < PLACEMENT_GROUPS && /^[0-9a-f]{32}$/.test(range.value.id))) return range
   return err(failure('invalid-request', 'there is no such blob'))
 }
 
-export function chunkServices({ world, isServer, open, ownTallies, ...found }: ServingContext): ChunkServices {
+export function chunkServices({ world, isServer, open, localStats, ...found }: ServingContext): ChunkServices {
   const read: UnaryHandler = (message, call) => {
     if (!isServer(call.metadata.get('token'))) return call.fail(toStatus(NOT_A_PEER))
-    const asked = rangeIn(message)
-    if (!asked.ok) return call.fail(toStatus(asked.error))
+    const range = rangeIn(message)
+    if (!range.ok) return call.fail(toStatus(range.error))
     return open((chunks) => {
       if (chunks === undefined) return call.fail(toStatus(CLOSED))
-      const { shard, id, from, to } = asked.value
-      const reading = chunks.read(asked.value, from, to)
+      const { group, id, from, to } = range.value
+      const reading = chunks.read(range.value, from, to)
       return reading.next((read) => {
         reading.close()
         if (read.ok) return call.respond([read.value])
         // Repair the local replica now: the reading peer just fails over, and the next scrub may be a month away.
-        if (read.error.code === 'not-found') found.onMissing({ shard, id })
-        else if (isDataLoss(read.error)) found.onDamage({ shard, id })
+        if (read.error.code === 'not-found') found.onMissing({ group, id })
+        else if (isDataLoss(read.error)) found.onDamage({ group, id })
         return call.fail(toStatus(read.error))
       })
     })
   }
 
-  const tallies: UnaryHandler = (_message, call) => {
-    if (isServer(call.metadata.get('token'))) call.respond([BLOB_STATS_RESPONSE.encode(ownTallies())])
+  const stats: UnaryHandler = (_message, call) => {
+    if (isServer(call.metadata.get('token'))) call.respond([BLOB_STATS_RESPONSE.encode(localStats())])
     else call.fail(toStatus(NOT_A_PEER))
   }
 
   const write: StreamHandler = (call) => {
     let writer: BlobWriter | undefined
-    let isOver = false
-    let isWhole = false
+    let isFinished = false
+    let isComplete = false
     /** Blob data buffered until the local chunk store is open. */
-    let early: Uint8Array[] = []
+    let buffered: Uint8Array[] = []
     let isNamed = false
     /** The number of data messages from the peer that are not yet acknowledged. */
     let unacked = 0
-    const fail = (why: Failure): void => {
-      if (isOver) return
-      isOver = true
-      call.finish(toStatus(why))
+    const fail = (reason: Failure): void => {
+      if (isFinished) return
+      isFinished = true
+      call.finish(toStatus(reason))
     }
     const isAllowed = isServer(call.metadata.get('token'))
     if (!isAllowed) world.endOfTurn(() => fail(NOT_A_PEER))
@@ -92,8 +92,8 @@ export function chunkServices({ world, isServer, open, ownTallies, ...found }: S
     }
     const finish = (): void =>
       writer?.finish(() => {
-        if (isOver) return
-        isOver = true
+        if (isFinished) return
+        isFinished = true
         call.send(DONE)
         call.finish({ code: GRPC_STATUS.ok, message: '' })
       })
@@ -101,34 +101,34 @@ export function chunkServices({ world, isServer, open, ownTallies, ...found }: S
       const name = rangeIn(message)
       if (!name.ok) return fail(name.error)
       return open((chunks) => {
-        if (isOver) return undefined
+        if (isFinished) return undefined
         if (chunks === undefined) return fail(CLOSED)
-        const { shard, id } = name.value
-        writer = chunks.begin({ shard, id }, { onRoom: acknowledge, onFailure: fail })
-        const first = early
-        early = []
+        const { group, id } = name.value
+        writer = chunks.begin({ group, id }, { onRoom: acknowledge, onFailure: fail })
+        const first = buffered
+        buffered = []
         for (const bytes of first) take(writer, bytes)
-        return isWhole ? finish() : undefined
+        return isComplete ? finish() : undefined
       })
     }
     return {
       onMessage(message) {
-        if (isOver || !isAllowed) return undefined
+        if (isFinished || !isAllowed) return undefined
         if (!isNamed) {
           isNamed = true
           return begin(message)
         }
-        if (writer === undefined) early.push(message)
+        if (writer === undefined) buffered.push(message)
         else take(writer, message)
         return undefined
       },
       onHalfClose() {
-        isWhole = true
-        if (!isOver) finish()
+        isComplete = true
+        if (!isFinished) finish()
       },
       onWritable() {},
       onCancel() {
-        isOver = true
+        isFinished = true
         writer?.drop()
       },
     }
@@ -137,7 +137,7 @@ export function chunkServices({ world, isServer, open, ownTallies, ...found }: S
   return {
     unary: new Map([
       [BLOB_PATHS.read, read],
-      [BLOB_PATHS.tallies, tallies],
+      [BLOB_PATHS.tallies, stats],
     ]),
     streaming: new Map([[BLOB_PATHS.write, write]]),
   }

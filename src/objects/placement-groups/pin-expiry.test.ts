@@ -28,7 +28,7 @@ function begin(names: readonly string[]) {
     const { modRevision = 0 } = holds.get(latin1(key).slice(PINS.length)) ?? {}
     return operand?.type === 'mod' && operand.revision === modRevision
   }
-  const files: Pick<PinExpiryContext['files'], 'read' | 'commit'> = {
+  const files: Pick<PinExpiryContext['metadata'], 'read' | 'commit'> = {
     read: (ranges, untilMs, done) => readingOf([...holds.values()])(ranges, untilMs, done),
     commit({ compare, success }, _patience, done) {
       state.beforeCommit()
@@ -43,7 +43,7 @@ function begin(names: readonly string[]) {
   expirePins({
     world,
     tasks,
-    files: files as PinExpiryContext['files'],
+    metadata: files as PinExpiryContext['metadata'],
     leads: () => state.leads,
     leastRoomBytes: (done) => done(state.roomBytes),
   }).wake()

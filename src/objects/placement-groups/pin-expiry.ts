@@ -27,36 +27,36 @@ export type PinExpiryContext = Omit<GarbageContext, 'world'> & {
 /** A backup pin's mod revision, and when this server first saw that revision. */
 type SeenPin = { readonly modRevision: number; readonly sinceMs: number }
 
-export function expirePins({ world, tasks, files, leads, leastRoomBytes }: PinExpiryContext): Task {
+export function expirePins({ world, tasks, metadata, leads, leastRoomBytes }: PinExpiryContext): Task {
   const { clock, diagnostics } = world
   let seen: ReadonlyMap<string, SeenPin> = new Map()
 
-  const step = (ended: StepDone): void => {
+  const step = (stepDone: StepDone): void => {
     if (!leads()) {
       seen = new Map()
-      return ended()
+      return stepDone()
     }
     const untilMs = clock.monotonicMs() + TIMEOUT_MS
-    return files.read([prefixRange(PINS)], untilMs, (answers) => {
-      if (!answers.ok) return ended(answers)
+    return metadata.read([prefixRange(PINS)], untilMs, (responses) => {
+      if (!responses.ok) return stepDone(responses)
       const nowMs = clock.monotonicMs()
       seen = new Map(
-        (answers.value[0]?.kvs ?? []).map(({ key, modRevision }) => {
+        (responses.value[0]?.kvs ?? []).map(({ key, modRevision }) => {
           const before = seen.get(latin1(key))
           return [latin1(key), before?.modRevision === modRevision ? before : { modRevision, sinceMs: nowMs }]
         }),
       )
-      if (seen.size === 0) return ended()
+      if (seen.size === 0) return stepDone()
       return leastRoomBytes((roomBytes) => {
         const isFull = roomBytes < MIN_FREE_BYTES
         const over = Array.from(seen).filter(([, { sinceMs }]) => isFull || nowMs - sinceMs >= ABANDONED_MS)
         if (isFull) diagnostics.log('warn', 'backup-ended-for-room', { roomBytes })
-        const done = whenAll(over.length, ended)
+        const done = whenAll(over.length, stepDone)
         for (const [name, { modRevision }] of over) {
           const key = fromLatin1(name)
           // Compare the mod revision, because the backup may have renewed its pin concurrently.
           const compare = isFull ? [] : [unchanged(key, modRevision)]
-          files.commit({ compare, success: [deleteOp(key)], failure: [] }, { untilMs }, (deleted) =>
+          metadata.commit({ compare, success: [deleteOp(key)], failure: [] }, { untilMs }, (deleted) =>
             done(deleted.ok ? ok() : deleted),
           )
         }

@@ -30,9 +30,9 @@ type Stage = { record: KeyValue; isReached: boolean }
 const mapOf = (world: World, stage: Stage): PlacementMap =>
   createPlacementMap({
     world,
-    files: {
+    metadata: {
       exists: () => true,
-      range: (_prefix: string, _untilMs: number, done: (answer: unknown) => void) =>
+      range: (_prefix: string, _untilMs: number, done: (response: unknown) => void) =>
         void world.clock.setTimer(5, () =>
           done(stage.isReached ? { kvs: [stage.record], more: false, count: 1 } : undefined),
         ),
@@ -41,7 +41,7 @@ const mapOf = (world: World, stage: Stage): PlacementMap =>
         onHearing?.(true)
         return () => {}
       },
-    } as unknown as Parameters<typeof createPlacementMap>[0]['files'],
+    } as unknown as Parameters<typeof createPlacementMap>[0]['metadata'],
     places: () => [],
     need() {},
     passFence() {},

@@ -22,7 +22,7 @@ const TIMEOUT_MS = 10_000
 export interface PlacementMap {
   /** Starts watching the placement group records, if the object metadata space exists. */
   start(): void
-  get(shard: number): PlacementGroup | undefined
+  get(group: number): PlacementGroup | undefined
   all(): readonly PlacementGroup[]
   /**
    * Whether the cached placement map has a replica on the given server. Conservatively true while the map's watch is
@@ -35,29 +35,29 @@ export interface PlacementMap {
    */
   mayBeOn(server: MemberId): boolean
   /** Calls back once all placement group records exist, creating them if needed. */
-  whenMade(done: (result: Result<void>) => void): void
+  whenCreated(done: (result: Result<void>) => void): void
   readonly change: ChangeReplicas
   close(): void
 }
 
 export type PlacementMapContext = {
   readonly world: World
-  readonly files: MetadataSpace
+  readonly metadata: MetadataSpace
   readonly places: () => readonly AddressedServer[]
   readonly need: (what: GatedFeature, deadlineMs: number, done: (result: Result<void>) => void) => void
   /** See `closing.ts`. */
   readonly passFence: (done: Done<number, AnyFailure>) => void
   /** Called when a known placement group changes. */
-  readonly onChange: (shard: PlacementGroup, before: PlacementGroupRecord) => void
+  readonly onChange: (group: PlacementGroup, before: PlacementGroupRecord) => void
   /** Called for a placement group created after the initial load. */
-  readonly onNew: (shard: PlacementGroup) => void
+  readonly onNew: (group: PlacementGroup) => void
   /** Called after the placement map's initial load, and after each reload that follows missed watch events. */
   readonly onLoad: () => void
 }
 
 export function createPlacementMap({
   world,
-  files,
+  metadata,
   places,
   need,
   passFence,
@@ -65,12 +65,12 @@ export function createPlacementMap({
   onNew,
   onLoad,
 }: PlacementMapContext): PlacementMap {
-  const shards = new Map<number, PlacementGroup>()
+  const groups = new Map<number, PlacementGroup>()
   /** Whether the placement map's initial load is complete. */
   let isRead = false
   let isWatching = false
   let waiting: ((result: Result<void>) => void)[] = []
-  let isMaking = false
+  let isCreating = false
   let isClosed = false
   let stop: (() => void) | undefined
   const untilMs = (): number => world.clock.monotonicMs() + TIMEOUT_MS
@@ -84,21 +84,21 @@ export function createPlacementMap({
   const take = (stored: KeyValue): void => {
     const number = Number.parseInt(latin1(stored.key).slice(GROUP_RECORDS.length), 16)
     const record = decodePlacementGroup(stored.value)
-    if (!record.ok || (shards.get(number)?.revision ?? 0) >= stored.modRevision) return
-    const shard = { ...record.value, number, revision: stored.modRevision }
-    const before = shards.get(number)
-    shards.set(number, shard)
-    if (before !== undefined) onChange(shard, before)
-    else if (isRead) onNew(shard)
+    if (!record.ok || (groups.get(number)?.revision ?? 0) >= stored.modRevision) return
+    const group = { ...record.value, number, revision: stored.modRevision }
+    const before = groups.get(number)
+    groups.set(number, group)
+    if (before !== undefined) onChange(group, before)
+    else if (isRead) onNew(group)
   }
 
-  const look = (): void => {
-    if (stop !== undefined || isClosed || !files.exists()) return
-    stop = files.follow({
+  const startWatching = (): void => {
+    if (stop !== undefined || isClosed || !metadata.exists()) return
+    stop = metadata.follow({
       prefix: GROUP_RECORDS,
       onRead(stored) {
         isRead = false
-        for (const one of stored) take(one)
+        for (const pair of stored) take(pair)
         isRead = true
         onLoad()
         settle()
@@ -107,46 +107,46 @@ export function createPlacementMap({
         if (!isDeleted) take(stored)
         settle()
       },
-      onConnected: (hears) => void (isWatching = hears),
+      onConnected: (onChange) => void (isWatching = onChange),
     })
   }
 
   const settle = (): void => {
-    if (shards.size === PLACEMENT_GROUPS) notify(ok())
-    else if (waiting.length > 0) make()
+    if (groups.size === PLACEMENT_GROUPS) notify(ok())
+    else if (waiting.length > 0) createGroups()
   }
 
   /** Creates the missing placement group records. If several servers race, the first wins. */
-  const make = (): void => {
-    if (isMaking || !isRead) return
-    isMaking = true
-    const ended = (result: Result<void>): void => {
-      isMaking = false
+  const createGroups = (): void => {
+    if (isCreating || !isRead) return
+    isCreating = true
+    const done = (result: Result<void>): void => {
+      isCreating = false
       if (!result.ok) notify(result)
       // The fence may have failed a transaction, and then no watch event follows.
       else if (waiting.length > 0) world.clock.setTimer(RETRY_MS, settle)
     }
     need('blobs', untilMs(), (allowed) => {
-      if (!allowed.ok) return ended(allowed)
-      const missing = Array.from({ length: PLACEMENT_GROUPS }, (_, shard) => shard).filter(
-        (shard) => !shards.has(shard),
+      if (!allowed.ok) return done(allowed)
+      const missing = Array.from({ length: PLACEMENT_GROUPS }, (_, group) => group).filter(
+        (group) => !groups.has(group),
       )
       return passFence((fence) => {
-        if (!fence.ok) return ended(err(failure('no-leader', fence.error.message)))
-        return makeSome(missing, Array.from(shards.values()), fence.value, ended)
+        if (!fence.ok) return done(err(failure('no-leader', fence.error.message)))
+        return createBatch(missing, Array.from(groups.values()), fence.value, done)
       })
     })
   }
 
-  const makeSome = (
+  const createBatch = (
     missing: readonly number[],
-    known: readonly PlacementGroupRecord[],
+    existing: readonly PlacementGroupRecord[],
     fence: number,
     done: (result: Result<void>) => void,
   ): void => {
     const now = missing.slice(0, MAX_BATCH)
     if (now.length === 0) return done(ok())
-    const all = Array.from(known)
+    const all = Array.from(existing)
     for (let i = 0; i < now.length; i++) {
       const copies = placeNew(DEFAULT_REPLICAS, places(), all).map((server) => ({
         id: randomReplicaId(world),
@@ -158,39 +158,39 @@ export function createPlacementMap({
       all.push({ copies })
     }
     const request = {
-      compare: [...now.map((shard) => unchanged(placementGroupKey(shard), 0)), unchanged(FENCE_KEY, fence)],
-      success: now.map((shard, at) =>
-        putOp(placementGroupKey(shard), encodePlacementGroup(all[known.length + at] as PlacementGroupRecord)),
+      compare: [...now.map((group) => unchanged(placementGroupKey(group), 0)), unchanged(FENCE_KEY, fence)],
+      success: now.map((group, at) =>
+        putOp(placementGroupKey(group), encodePlacementGroup(all[existing.length + at] as PlacementGroupRecord)),
       ),
       failure: [],
     }
-    return files.commit(request, { untilMs: untilMs() }, (made) => {
-      if (!made.ok) return done(err(failure('no-leader', made.error.message)))
-      return makeSome(missing.slice(MAX_BATCH), all, fence, done)
+    return metadata.commit(request, { untilMs: untilMs() }, (created) => {
+      if (!created.ok) return done(err(failure('no-leader', created.error.message)))
+      return createBatch(missing.slice(MAX_BATCH), all, fence, done)
     })
   }
 
-  const all = (): readonly PlacementGroup[] => Array.from(shards.values())
+  const all = (): readonly PlacementGroup[] => Array.from(groups.values())
 
   const isOn = (server: MemberId): boolean => {
-    if (isRead && isWatching) return all().some((shard) => hasReplicaOn(shard, server))
-    world.endOfTurn(look)
-    return files.exists()
+    if (isRead && isWatching) return all().some((group) => hasReplicaOn(group, server))
+    world.endOfTurn(startWatching)
+    return metadata.exists()
   }
 
   return {
-    start: look,
-    get: (shard) => shards.get(shard),
+    start: startWatching,
+    get: (group) => groups.get(group),
     all,
     isOn,
-    mayBeOn: createDrainCheck(world, files, isOn),
-    whenMade(done) {
-      if (shards.size === PLACEMENT_GROUPS) return done(ok())
+    mayBeOn: createDrainCheck(world, metadata, isOn),
+    whenCreated(done) {
+      if (groups.size === PLACEMENT_GROUPS) return done(ok())
       waiting.push(done)
-      look()
+      startWatching()
       return settle()
     },
-    change: createChanges(world, files),
+    change: createChanges(world, metadata),
     close() {
       isClosed = true
       stop?.()

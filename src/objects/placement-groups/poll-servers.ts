@@ -7,9 +7,9 @@ import type { Address } from '../../platform/world/index.ts'
 export type SurveyContext = {
   readonly self: MemberId
   readonly places: () => readonly AddressedServer[]
-  readonly ownTallies: () => BlobStatsResponse
+  readonly localStats: () => BlobStatsResponse
   /** Fetches a peer's blob statistics. Calls back with undefined if it does not respond. */
-  readonly askTallies: (
+  readonly fetchStats: (
     server: Address,
     untilMs: number,
     done: (reported: BlobStatsResponse | undefined) => void,
@@ -20,19 +20,19 @@ export type SurveyContext = {
 export type Survey = ReadonlyMap<MemberId, BlobStatsResponse>
 
 export function pollAll(
-  { self, places, ownTallies, askTallies }: SurveyContext,
+  { self, places, localStats, fetchStats }: SurveyContext,
   untilMs: number,
   done: (reported: Survey) => void,
 ): void {
-  const reported = new Map([[self, ownTallies()]])
+  const reported = new Map([[self, localStats()]])
   const others = places().filter(({ server, awayMs }) => server !== self && awayMs === 0)
-  const answered = whenAll(others.length, () => done(reported))
+  const onReported = whenAll(others.length, () => done(reported))
   for (const { server, address } of others) {
-    if (address === undefined) answered()
+    if (address === undefined) onReported()
     else
-      askTallies(address, untilMs, (tallies) => {
-        if (tallies !== undefined) reported.set(server, tallies)
-        answered()
+      fetchStats(address, untilMs, (stats) => {
+        if (stats !== undefined) reported.set(server, stats)
+        onReported()
       })
   }
 }

@@ -10,7 +10,7 @@ import { isDataLoss, readReplicas, type Source } from './blob-reader.ts'
 import type { GroupReplica } from './records.ts'
 import { repairSources, remoteReplicas } from './read-sources.ts'
 
-const BLOB = { shard: 1, id: 'a'.repeat(32) }
+const BLOB = { group: 1, id: 'a'.repeat(32) }
 const CONTENT = Uint8Array.from({ length: 12 }, (_, at) => at + 1)
 
 /** A replica that fails with `code` at the offsets in `lacks`. */
@@ -18,12 +18,12 @@ type Copy = { readonly lacks: ReadonlySet<number>; readonly code: FailureCode; r
 
 function reading({ lacks, code, pieceBytes }: Copy, from: number, to: number): BlobReader {
   let at = from
-  let isOver = false
+  let isFinished = false
   return {
     next(done) {
-      assert.ok(!isOver, 'nothing is read after a failure')
+      assert.ok(!isFinished, 'nothing is read after a failure')
       if (at < to && lacks.has(at)) {
-        isOver = true
+        isFinished = true
         return done(err(failure(code, 'it lacks this byte')))
       }
       const first = at
@@ -94,25 +94,25 @@ function checked({ copies, awayMs, silent = [] }: Stage): {
   readonly asked: readonly string[]
 } {
   const asked: string[] = []
-  const answer = (server: string): BlobReader => ({
+  const response = (server: string): BlobReader => ({
     next(done) {
       asked.push(server)
       done(err(failure(silent.includes(server) ? 'connection-lost' : 'not-found', server)))
     },
     close() {},
   })
-  const shard = Object.entries(copies).map(([server, state]) => ({ server: memberId(BigInt(server)), state }))
+  const group = Object.entries(copies).map(([server, state]) => ({ server: memberId(BigInt(server)), state }))
   const context = {
     world: { endOfTurn: (run: () => void) => run() },
     self: memberId(SELF),
-    map: { get: () => ({ copies: shard }) },
-    peers: { read: (address: string) => answer(address) },
+    map: { get: () => ({ copies: group }) },
+    peers: { read: (address: string) => response(address) },
     places: () =>
       Object.entries(awayMs).map(
         ([server, away]) => ({ server: memberId(BigInt(server)), address: server, awayMs: away }) as AddressedServer,
       ),
   } as unknown as Parameters<typeof repairSources>[0]
-  const own = { read: () => answer('1') } as unknown as ChunkStore
+  const own = { read: () => response('1') } as unknown as ChunkStore
   const code = readAll(repairSources(context, own, BLOB, 0), 0, 3)
   asked.sort()
   const others = remoteReplicas(context, BLOB).length

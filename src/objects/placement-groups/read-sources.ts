@@ -24,7 +24,7 @@ export type SourcesContext = {
 
 /** The blob's remote replicas, reachable ones first. */
 export function remoteReplicas({ self, places, peers, map }: SourcesContext, blob: BlobName): readonly Source[] {
-  const replicas = map.get(blob.shard)?.copies
+  const replicas = map.get(blob.group)?.copies
   return places()
     .flatMap(({ server, address, awayMs }) => {
       const mayHave =
@@ -48,10 +48,10 @@ export function repairSources(
 ): readonly Source[] {
   const { world, self, places, peers, map } = context
   const servers = places()
-  const replicas = map.get(blob.shard)?.copies ?? []
+  const replicas = map.get(blob.group)?.copies ?? []
   const placeOf = (id: MemberId): AddressedServer | undefined => servers.find(({ server }) => server === id)
   const isReached = (place: AddressedServer | undefined): boolean => place?.address !== undefined && place.awayMs === 0
-  const own = sourceOf(chunks.read)
+  const localSource = sourceOf(chunks.read)
   const awaited = replicas
     .filter(
       (replica) =>
@@ -69,7 +69,7 @@ export function repairSources(
   const first = (Number.parseInt(blob.id.slice(0, 8), 16) + Math.floor(chunk)) % Math.max(1, inOrder.length)
   const listed = [...inOrder.slice(first), ...inOrder.slice(0, first)]
   const others = reached.filter(({ isListed }) => !isListed)
-  return [...[...listed, ...others].map(({ source }) => source), own, ...awaited]
+  return [...[...listed, ...others].map(({ source }) => source), localSource, ...awaited]
 }
 
 const sourceOf = (read: Source['read']): Source => ({ read, onFailure() {} })

@@ -13,8 +13,8 @@ import type { CapacityTracker } from './capacity.ts'
 import { needsAntiEntropy, isDurable, fingerprintOf, afterVerified, writableReplicas, unchecked } from './records.ts'
 import { planMoves, type Plan, type PlacementServer } from '../../cluster/placement/index.ts'
 
-const ENDLESS: Pick<CapacityTracker, 'ask'> = {
-  ask: (done) => done({ of: () => Number.POSITIVE_INFINITY, sizeOf: () => 0 }),
+const ENDLESS: Pick<CapacityTracker, 'poll'> = {
+  poll: (done) => done({ of: () => Number.POSITIVE_INFINITY, sizeOf: () => 0 }),
 }
 const passFence = (done: (result: Result<number>) => void): void => done(ok(0))
 const SERVERS = [1n, 2n, 3n, 4n].map(memberId)
@@ -30,8 +30,8 @@ const site = (server: MemberId, more: Partial<PlacementServer> = {}): PlacementS
 
 let ids = 0n
 const drawId = (): MemberId => memberId(++ids)
-const planFor = (sites: readonly PlacementServer[], shards: readonly PlacementGroup[]): readonly Plan[] => {
-  const spaces = shards.map(({ number, copies }) => ({
+const planFor = (sites: readonly PlacementServer[], groups: readonly PlacementGroup[]): readonly Plan[] => {
+  const spaces = groups.map(({ number, copies }) => ({
     number: groupId(number),
     name: '',
     wanted: 3,
@@ -40,7 +40,7 @@ const planFor = (sites: readonly PlacementServer[], shards: readonly PlacementGr
     founders: [],
   }))
   const rules = { ageMs: () => 0, replaceAfterMs: 60_000, isLed: () => true, mostMoves: 64, mayReturn: true }
-  return planMoves({ sites, spaces, drawId, ...rules }, shards.length)
+  return planMoves({ sites, spaces, drawId, ...rules }, groups.length)
 }
 const whole = (...servers: readonly MemberId[]): PlacementGroupRecord => ({
   copies: servers.map((server) => ({ id: drawId(), server, state: 'stays', reason: 'created' })),
@@ -50,15 +50,15 @@ test('all moves off a server that is in every placement group start at once', ()
   const simulation = createSimulation({ seed: 1 })
   const { world } = simulation.process('a')
   const [, , going] = SERVERS as [MemberId, MemberId, MemberId]
-  const shards = Array.from({ length: PLACEMENT_GROUPS }, (_, number) => ({
+  const groups = Array.from({ length: PLACEMENT_GROUPS }, (_, number) => ({
     ...whole(...SERVERS.slice(0, 3)),
     number,
     revision: 1,
   }))
   let writes = 0
   const map = {
-    all: () => shards,
-    get: (number: number) => shards[number],
+    all: () => groups,
+    get: (number: number) => groups[number],
     change(
       { number, revision }: PlacementGroup,
       copies: PlacementGroupRecord['copies'],
@@ -67,14 +67,14 @@ test('all moves off a server that is in every placement group start at once', ()
       writes++
       // Cross-region write latency.
       world.clock.setTimer(170, () => {
-        shards[number] = { number, revision: revision + 1, copies }
+        groups[number] = { number, revision: revision + 1, copies }
         done(ok())
       })
     },
   }
   const sites = SERVERS.slice(0, 3).map((server) => site(server, { isDrained: server === going }))
   const tasks = createTasks(world)
-  const plan = (): readonly Plan[] => planFor(sites, shards)
+  const plan = (): readonly Plan[] => planFor(sites, groups)
   rebalanceGroups({
     world,
     tasks,
@@ -88,7 +88,7 @@ test('all moves off a server that is in every placement group start at once', ()
   simulation.run({ untilMs: simulation.nowMs + 1_000 })
   tasks.close()
   assert.deepEqual(
-    [writes, shards.filter(({ copies }) => copies[2]?.state === 'leaving').length],
+    [writes, groups.filter(({ copies }) => copies[2]?.state === 'leaving').length],
     [PLACEMENT_GROUPS, PLACEMENT_GROUPS],
   )
 })
@@ -96,17 +96,17 @@ test('all moves off a server that is in every placement group start at once', ()
 test('a planner with a stale member list evicts no replica', () => {
   const simulation = createSimulation({ seed: 1 })
   const { world } = simulation.process('a')
-  const shards = [{ ...whole(...SERVERS.slice(1)), number: 0, revision: 1 }]
+  const groups = [{ ...whole(...SERVERS.slice(1)), number: 0, revision: 1 }]
   /** The planner has missed the join of the last server, which already holds a replica. */
   let sites = SERVERS.slice(0, 3).map((server) => site(server))
-  assert.equal(planFor(sites, shards).length, 1)
+  assert.equal(planFor(sites, groups).length, 1)
   let isFed = false
   let writes = 0
   const tasks = createTasks(world)
   rebalanceGroups({
     world,
     tasks,
-    map: { all: () => shards, get: (number) => shards[number], change: () => void writes++ },
+    map: { all: () => groups, get: (number) => groups[number], change: () => void writes++ },
     leads: () => true,
     passFence,
     confirmMembers(done) {
@@ -114,7 +114,7 @@ test('a planner with a stale member list evicts no replica', () => {
       done(isFed ? ok() : err(failure('no-leader', 'no home server answers')))
     },
     capacities: ENDLESS,
-    plan: () => planFor(sites, shards),
+    plan: () => planFor(sites, groups),
   })
   simulation.run({ untilMs: simulation.nowMs + 10_000 })
   isFed = true
@@ -130,7 +130,7 @@ type Step =
 
 /** A model with one placement group. At most one server is drained, and one is down long enough to be replaced. */
 class Model {
-  readonly shard: { copies: PlacementGroupRecord['copies'] } = { copies: whole(...SERVERS.slice(0, 3)).copies }
+  readonly group: { copies: PlacementGroupRecord['copies'] } = { copies: whole(...SERVERS.slice(0, 3)).copies }
   readonly disks = new Map<MemberId, Set<number>>(SERVERS.map((server) => [server, new Set()]))
   readonly found = new Map<MemberId, string>()
   blobs = 0
@@ -154,16 +154,16 @@ class Model {
     const sites = SERVERS.map((server) =>
       site(server, { awayMs: server === this.away ? 1e9 : 0, isDrained: server === this.drained }),
     )
-    const [plan] = planFor(sites, [{ ...this.shard, number: 0, revision: 1 }])
-    if (plan !== undefined) this.shard.copies = plan.copies.map(unchecked)
+    const [plan] = planFor(sites, [{ ...this.group, number: 0, revision: 1 }])
+    if (plan !== undefined) this.group.copies = plan.copies.map(unchecked)
   }
 
   /** Writes a blob, skipping the slowest replica if it is not needed. */
   write(): void {
-    const able = writableReplicas(this.shard).filter(({ server }) => server !== this.away)
+    const able = writableReplicas(this.group).filter(({ server }) => server !== this.away)
     const having = able.length > 2 ? able.filter((_, at) => at !== this.blobs % able.length) : able
     const idsOf = (copies: PlacementGroupRecord['copies']): readonly MemberId[] => copies.map(({ id }) => id)
-    if (!isDurable(this.shard, idsOf(having), () => idsOf(able))) return
+    if (!isDurable(this.group, idsOf(having), () => idsOf(able))) return
     for (const { server } of having) this.disks.get(server)?.add(this.blobs)
     this.blobs++
   }
@@ -171,18 +171,18 @@ class Model {
   look(server: MemberId): void {
     const disk = this.disks.get(server) as Set<number>
     this.found.delete(server)
-    if (this.shard.copies.every((copy) => copy.server !== server)) return disk.clear()
+    if (this.group.copies.every((copy) => copy.server !== server)) return disk.clear()
     for (let blob = 0; blob < this.blobs; blob++) {
       const isReached = SERVERS.some((one) => one !== this.away && this.disks.get(one)?.has(blob) === true)
       if (!isReached) return undefined
       disk.add(blob)
     }
-    return void this.found.set(server, fingerprintOf(this.shard))
+    return void this.found.set(server, fingerprintOf(this.group))
   }
 
   say(server: MemberId): void {
-    if (this.found.get(server) === fingerprintOf(this.shard))
-      this.shard.copies = afterVerified(this.shard, server) ?? this.shard.copies
+    if (this.found.get(server) === fingerprintOf(this.group))
+      this.group.copies = afterVerified(this.group, server) ?? this.group.copies
   }
 
   /** Asserts that each blob is on two disks. */
@@ -218,14 +218,14 @@ test('for any order of drains, failures and returns, each blob is on two disks, 
           for (let server = 0; server < SERVERS.length; server++) model.run({ type, server })
         model.check()
       }
-      const { copies } = model.shard
+      const { copies } = model.group
       assert.deepEqual(
         copies.map(({ state }) => state),
         ['stays', 'stays', 'stays'],
       )
       for (const [server, disk] of model.disks)
         assert.equal(disk.size, copies.some((copy) => copy.server === server) ? model.blobs : 0)
-      assert.ok(copies.every(({ server }) => !needsAntiEntropy(model.shard, model.shard, server)))
+      assert.ok(copies.every(({ server }) => !needsAntiEntropy(model.group, model.group, server)))
     }),
     { seed: SEED, numRuns: 500 },
   )

@@ -36,7 +36,7 @@ export type RebalancerContext = {
   readonly confirmMembers: (done: Done<void>) => void
   /** See `closing.ts`. */
   readonly passFence: (done: Done<number, AnyFailure>) => void
-  readonly capacities: Pick<CapacityTracker, 'ask'>
+  readonly capacities: Pick<CapacityTracker, 'poll'>
   /** Plans the next replica changes. `ageMs` returns how long a replica has been in its replica set. */
   readonly plan: (
     spaces: readonly SpaceRecord[],
@@ -49,8 +49,8 @@ export function rebalanceGroups(context: RebalancerContext): Task {
   const { world, tasks, map, leads, confirmMembers, passFence, capacities, plan } = context
   const { clock } = world
   const listedMs = new Map<MemberId, number>()
-  let noted: readonly PlacementGroup[] = []
-  let askedMs = Number.NEGATIVE_INFINITY
+  let recordedGroups: readonly PlacementGroup[] = []
+  let polledMs = Number.NEGATIVE_INFINITY
 
   const planned = (room?: Capacity): readonly Plan[] => {
     const now = clock.monotonicMs()
@@ -65,41 +65,41 @@ export function rebalanceGroups(context: RebalancerContext): Task {
     return plan(spaces, (replica) => now - (listedMs.get(replica) ?? now), room)
   }
 
-  const noteListed = (shards: readonly PlacementGroup[], now: number): void => {
+  const recordListed = (groups: readonly PlacementGroup[], now: number): void => {
     // Skip an unchanged placement map: every server checks it every two seconds, and it rarely changes.
-    if (shards.length === noted.length && shards.every((shard, at) => shard === noted[at])) return
-    noted = shards
+    if (groups.length === recordedGroups.length && groups.every((group, at) => group === recordedGroups[at])) return
+    recordedGroups = groups
     const listed = new Set<MemberId>()
-    for (const { copies } of shards) for (const { id } of copies) listed.add(id)
+    for (const { copies } of groups) for (const { id } of copies) listed.add(id)
     for (const id of listed) if (!listedMs.has(id)) listedMs.set(id, now)
     for (const id of listedMs.keys()) if (!listed.has(id)) listedMs.delete(id)
   }
 
-  const step = (ended: StepDone): void => {
-    const shards = map.all()
+  const step = (done: StepDone): void => {
+    const groups = map.all()
     const now = clock.monotonicMs()
-    noteListed(shards, now)
-    if (!leads()) return ended()
-    const isMoving = shards.some(({ copies }) => copies.some(({ state }) => state === 'joining'))
-    if (!isMoving && planned().length === 0 && now < askedMs + CAPACITY_POLL_MS) return ended()
-    askedMs = now
-    return capacities.ask((room) =>
+    recordListed(groups, now)
+    if (!leads()) return done()
+    const isMoving = groups.some(({ copies }) => copies.some(({ state }) => state === 'joining'))
+    if (!isMoving && planned().length === 0 && now < polledMs + CAPACITY_POLL_MS) return done()
+    polledMs = now
+    return capacities.poll((room) =>
       confirmMembers((confirmed) => {
-        if (!confirmed.ok) return ended(confirmed)
-        if (planned(room).length === 0) return ended(ok(), isMoving ? MOVING_MS : POLL_MS)
-        return passFence((fence) => (fence.ok ? applyPlans(planned(room), fence.value, ended) : ended(fence)))
+        if (!confirmed.ok) return done(confirmed)
+        if (planned(room).length === 0) return done(ok(), isMoving ? MOVING_MS : POLL_MS)
+        return passFence((fence) => (fence.ok ? applyPlans(planned(room), fence.value, done) : done(fence)))
       }),
     )
   }
 
-  const applyPlans = (plans: readonly Plan[], fence: number, ended: StepDone): void => {
-    if (plans.length === 0) return ended(ok(), MOVING_MS)
-    const done = whenAll(plans.length, (result) => ended(result, WATCH_DELAY_MS))
+  const applyPlans = (plans: readonly Plan[], fence: number, stepDone: StepDone): void => {
+    if (plans.length === 0) return stepDone(ok(), MOVING_MS)
+    const done = whenAll(plans.length, (result) => stepDone(result, WATCH_DELAY_MS))
     for (const { space, copies } of plans) {
-      const shard = map.get(space.number)
+      const group = map.get(space.number)
       // A new replica set invalidates the earlier checks that each replica has all blobs.
-      if (shard === undefined) done()
-      else map.change(shard, copies.map(unchecked), done, fence)
+      if (group === undefined) done()
+      else map.change(group, copies.map(unchecked), done, fence)
     }
     return undefined
   }

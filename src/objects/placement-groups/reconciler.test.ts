@@ -15,7 +15,7 @@ import { encodePlacementGroup, needsAntiEntropy, requiredReplicas, afterVerified
 import { encodeBlobRecord, lostKey, blobKey, placementGroupKey } from '../metadata/index.ts'
 
 const SELF = memberId(1n)
-const BLOB = { shard: 5, id: 'a'.repeat(32) }
+const BLOB = { group: 5, id: 'a'.repeat(32) }
 
 const copy = (server: bigint, state: GroupReplica['state'], isChecked: boolean = false): GroupReplica => ({
   id: memberId(server + 100n),
@@ -54,7 +54,7 @@ function bench(copies: readonly GroupReplica[] = JOINING): {
   const { world, disk } = simulation.process('a')
   const record: PlacementGroupRecord = { copies }
   const kvs = [
-    storedAs(placementGroupKey(BLOB.shard), encodePlacementGroup(record)),
+    storedAs(placementGroupKey(BLOB.group), encodePlacementGroup(record)),
     storedAs(blobKey(BLOB), encodeBlobRecord({ sizeBytes: 3 })),
   ]
   const states: string[] = []
@@ -76,8 +76,8 @@ function bench(copies: readonly GroupReplica[] = JOINING): {
       close() {},
     }
   }
-  let shard = { ...record, number: BLOB.shard, revision: 7 }
-  const files: Pick<ReconcilerContext['files'], 'read' | 'commit'> = {
+  let group = { ...record, number: BLOB.group, revision: 7 }
+  const files: Pick<ReconcilerContext['metadata'], 'read' | 'commit'> = {
     // A stale metadata replica does not have the blob's record yet.
     read(ranges, untilMs, done) {
       result.reads++
@@ -95,8 +95,8 @@ function bench(copies: readonly GroupReplica[] = JOINING): {
     files,
     readAnywhere: read,
     map: {
-      get: () => shard,
-      all: () => [shard],
+      get: () => group,
+      all: () => [group],
       change(_shard: unknown, copies: readonly GroupReplica[], done: (answered: Result<void>) => void) {
         if (result.isReached) states.push(copies.map(({ state }) => state).join())
         done(result.isReached ? ok() : err(failure('no-leader', 'nobody answers')))
@@ -109,10 +109,10 @@ function bench(copies: readonly GroupReplica[] = JOINING): {
   const paths = (): readonly string[] => disk.files().map(({ path }) => path)
   const flip = (): void => assert.notEqual(disk.damage('flip', 'files'), undefined)
   const move = (moved: readonly GroupReplica[]): void => {
-    const before = shard
-    shard = { ...shard, copies: moved }
-    kvs[0] = storedAs(placementGroupKey(BLOB.shard), encodePlacementGroup(shard))
-    reconciler.onShard(shard, before)
+    const before = group
+    group = { ...group, copies: moved }
+    kvs[0] = storedAs(placementGroupKey(BLOB.group), encodePlacementGroup(group))
+    reconciler.onShard(group, before)
   }
   return Object.assign(result, { reconciler, chunks: context.chunks, files: paths, flip, move })
 }
@@ -220,12 +220,12 @@ test('a server with a full disk fetches nothing until it has space', () => {
 
 test('a blob that no server has is marked lost before the replica is promoted', () => {
   // An unreadable sector counts as lost, like a missing file.
-  for (const why of ['not-found', 'data-corrupt', 'disk-failed'] as const) noteLoss(why)
+  for (const reason of ['not-found', 'data-corrupt', 'disk-failed'] as const) noteLoss(reason)
 })
 
-function noteLoss(why: FailureCode): void {
+function noteLoss(reason: FailureCode): void {
   const b = bench()
-  b.other = why
+  b.other = reason
   b.run(20_000)
   const [commit] = b.commits
   assert.deepEqual(

@@ -40,11 +40,11 @@ export interface Reconciler {
   /** Called when a blob or one of its chunks has been written locally. */
   onWritten(blob: BlobName): void
   /** Called for a newly created placement group. */
-  begin(shard: number): void
+  begin(group: number): void
   /** Called when a placement group's replica set changes. */
-  onShard(shard: PlacementGroup, before: PlacementGroupRecord): void
+  onShard(group: PlacementGroup, before: PlacementGroupRecord): void
   /** Runs anti-entropy on one placement group, because watch events may have been missed. */
-  compare(shard: number): void
+  compare(group: number): void
   /** Runs anti-entropy on all placement groups, because watch events may have been missed. */
   compareAll(): void
   /** Verifies a local blob that is suspected to be corrupt, and repairs its bad chunks. */
@@ -54,17 +54,17 @@ export interface Reconciler {
   close(): void
 }
 
-export type ReconcilerContext = Omit<AntiEntropyContext, 'inLine'> & {
+export type ReconcilerContext = Omit<AntiEntropyContext, 'fetchSlots'> & {
   readonly tasks: Tasks
   readonly map: PlacementMap
   readonly chunks: ChunkStore
   readonly scrubMs?: number
 }
 
-export function createReconciler(given: ReconcilerContext): Reconciler {
-  const context = { ...given, inLine: createSemaphore(MAX_CONCURRENT_FETCHES) }
+export function createReconciler(options: ReconcilerContext): Reconciler {
+  const context = { ...options, fetchSlots: createSemaphore(MAX_CONCURRENT_FETCHES) }
   const { world, self, map, chunks } = context
-  const tallies = createGroupStats()
+  const stats = createGroupStats()
   const damage = { found: 0, repaired: 0 }
   let written = new Map<string, SizedBlob>()
   const deletions = createDeletions(chunks)
@@ -73,24 +73,25 @@ export function createReconciler(given: ReconcilerContext): Reconciler {
   /** The ids of blobs being verified or repaired. */
   const checking = new Set<string>()
   /** For each placement group, the replica set under which the local replica was last found complete. */
-  const whole = new Map<number, string>()
+  const verifiedFingerprints = new Map<number, string>()
   let isClosed = false
   let collecting: Timer | undefined
 
-  const isHere = (shard: PlacementGroupRecord | undefined): boolean =>
-    shard?.copies.some(({ server }) => server === self) === true
+  const isLocal = (group: PlacementGroupRecord | undefined): boolean =>
+    group?.copies.some(({ server }) => server === self) === true
 
   /**
    * Records in the placement group that the local replica has all blobs, if a replica move is waiting for that. Returns
    * false if it is not known to have them.
    */
   const reportComplete = (number: number): boolean => {
-    const shard = map.get(number)
-    if (shard === undefined || !isHere(shard) || whole.get(number) !== fingerprintOf(shard)) return false
-    const replicas = afterVerified(shard, self)
+    const group = map.get(number)
+    if (group === undefined || !isLocal(group) || verifiedFingerprints.get(number) !== fingerprintOf(group))
+      return false
+    const replicas = afterVerified(group, self)
     if (replicas !== undefined)
-      map.change(shard, replicas, (answered) => {
-        if (!answered.ok) antiEntropy.beginLater(number)
+      map.change(group, replicas, (onReported) => {
+        if (!onReported.ok) antiEntropy.beginLater(number)
       })
     return true
   }
@@ -98,15 +99,15 @@ export function createReconciler(given: ReconcilerContext): Reconciler {
   const antiEntropy = createAntiEntropyScheduler({
     ...context,
     all: () => map.all().map(({ number }) => number),
-    isElsewhere: (number) => map.get(number) !== undefined && !isHere(map.get(number)),
+    isElsewhere: (number) => map.get(number) !== undefined && !isLocal(map.get(number)),
     deletions: deletions.countOf,
-    onBegin: tallies.begin,
+    onBegin: stats.begin,
     onCompared(number, compared) {
       // If this server became a replica during the anti-entropy pass, that pass checked nothing, so discard its counts.
-      tallies.set(number, isHere(compared) && isHere(map.get(number)) ? compared : undefined)
-      whole.delete(number)
+      stats.set(number, isLocal(compared) && isLocal(map.get(number)) ? compared : undefined)
+      verifiedFingerprints.delete(number)
       if (compared.late > 0) return
-      whole.set(number, fingerprintOf(compared))
+      verifiedFingerprints.set(number, fingerprintOf(compared))
       reportComplete(number)
     },
   })
@@ -117,23 +118,24 @@ export function createReconciler(given: ReconcilerContext): Reconciler {
       collecting = undefined
       const late = Array.from(written.values())
       written = new Map()
-      for (const one of late) if (chunks.stateOf(one.blob) === 'coming') written.set(one.blob.id, one)
+      for (const lateBlob of late)
+        if (chunks.stateOf(lateBlob.blob) === 'coming') written.set(lateBlob.blob.id, lateBlob)
       if (written.size > 0) collect()
-      const missing = late.flatMap((one) =>
-        chunks.stateOf(one.blob) === undefined ? missingOf(one, chunks, undefined) : [],
+      const missing = late.flatMap((lateBlob) =>
+        chunks.stateOf(lateBlob.blob) === undefined ? missingOf(lateBlob, chunks, undefined) : [],
       )
-      const shards = new Map(missing.map(({ chunk }) => [chunk.blob.shard, deletions.countOf(chunk.blob.shard)]))
+      const groups = new Map(missing.map(({ chunk }) => [chunk.blob.group, deletions.countOf(chunk.blob.group)]))
       fetchAll(context, chunks, missing, (unfetched) => {
-        const left = new Set([...unfetched.late, ...unfetched.lost].map(({ chunk }) => chunk.blob.shard))
-        for (const [shard, deleted] of shards)
-          if (left.has(shard) || deletions.countOf(shard) !== deleted) compare(shard)
+        const left = new Set([...unfetched.late, ...unfetched.lost].map(({ chunk }) => chunk.blob.group))
+        for (const [group, deleted] of groups)
+          if (left.has(group) || deletions.countOf(group) !== deleted) compare(group)
       })
       deletions.flush(compare)
     })
   }
 
-  const repair = (asked: BlobState, done: () => void): void => {
-    const { blob, note } = asked
+  const repair = (state: BlobState, done: () => void): void => {
+    const { blob, note } = state
     if (checking.has(blob.id) || isClosed) return done()
     checking.add(blob.id)
     return verifyBlob(world, chunks, { blob, sizeBytes: note.sizeBytes }, (missing, damaged) => {
@@ -141,13 +143,13 @@ export function createReconciler(given: ReconcilerContext): Reconciler {
         checking.delete(blob.id)
         return done()
       }
-      return repairBlob(context, chunks, { asked, missing }, (outcome) => {
+      return repairBlob(context, chunks, { asked: state, missing }, (outcome) => {
         checking.delete(blob.id)
         // Do not count corruption that cannot be repaired yet: it will be found again.
         if (outcome !== 'late') damage.found += damaged
         if (outcome === 'whole') damage.repaired += damaged
         if (damaged > 0) world.diagnostics.log('warn', 'files-damaged', { part: blob.id, chunks: damaged, outcome })
-        compare(blob.shard)
+        compare(blob.group)
         done()
       })
     })
@@ -156,18 +158,18 @@ export function createReconciler(given: ReconcilerContext): Reconciler {
   const checks = scrub({ ...context, check: repair })
 
   return {
-    tallies,
+    tallies: stats,
     damage,
     onBlob({ stored, isDeleted, before }) {
       const [, name = '', id = ''] =
         /^([0-9a-f]{2})\/([0-9a-f]{32})$/.exec(latin1(stored.key).slice(BLOB_RECORDS.length)) ?? []
-      const blob = { shard: Number.parseInt(name, 16), id }
-      if (id !== '' && map.get(blob.shard) === undefined) early.add(blob.shard)
-      if (id === '' || !isHere(map.get(blob.shard))) return
-      tallies.change(blob.shard, { id, revision: stored.modRevision, before, after: isDeleted ? undefined : stored })
+      const blob = { group: Number.parseInt(name, 16), id }
+      if (id !== '' && map.get(blob.group) === undefined) early.add(blob.group)
+      if (id === '' || !isLocal(map.get(blob.group))) return
+      stats.change(blob.group, { id, revision: stored.modRevision, before, after: isDeleted ? undefined : stored })
       if (isDeleted) {
         written.delete(id)
-        deletions.note(blob)
+        deletions.record(blob)
         return collect()
       }
       // Chunks are deleted some time after their record, which is safe only if it never returns.
@@ -180,37 +182,37 @@ export function createReconciler(given: ReconcilerContext): Reconciler {
     onWritten(blob) {
       // A blob that was deleted, or whose placement group moved away, while being written leaves orphaned chunks.
       // Anti-entropy removes them.
-      const now = map.get(blob.shard)
-      if (deletions.has(blob)) compare(blob.shard)
+      const now = map.get(blob.group)
+      if (deletions.has(blob)) compare(blob.group)
       // Delay removing the orphaned blob: the uploading server may still copy it from here to another placement group.
-      else if (now !== undefined && !isHere(now)) antiEntropy.beginLater(blob.shard)
+      else if (now !== undefined && !isLocal(now)) antiEntropy.beginLater(blob.group)
     },
-    begin(shard) {
-      if (early.has(shard)) compare(shard)
-      else if (isHere(map.get(shard))) tallies.set(shard, EMPTY_GROUP)
+    begin(group) {
+      if (early.has(group)) compare(group)
+      else if (isLocal(map.get(group))) stats.set(group, EMPTY_GROUP)
     },
-    onShard(shard, before) {
+    onShard(group, before) {
       // Skip anti-entropy if the replica set change needs nothing from this server, or its replica is already known to
       // be complete.
-      if (needsAntiEntropy(shard, before, self) && !reportComplete(shard.number)) compare(shard.number)
+      if (needsAntiEntropy(group, before, self) && !reportComplete(group.number)) compare(group.number)
     },
     compare,
     compareAll() {
       for (const { number } of map.all()) compare(number)
     },
     check: (blob) =>
-      readBlobState(context, blob, (asked) => {
+      readBlobState(context, blob, (state) => {
         // Skip blobs marked lost: peers that ask each other for one would keep rediscovering its corruption.
-        if (asked !== undefined && asked.note.lost === undefined) repair(asked, () => {})
+        if (state !== undefined && state.note.lost === undefined) repair(state, () => {})
       }),
     miss(blob) {
       // Anti-entropy asks peers for lost blobs. If each miss triggered the peer's own anti-entropy, the servers would
       // loop forever.
-      const isLost = (tallies.get(blob.shard)?.lost ?? 0) > 0
+      const isLost = (stats.get(blob.group)?.lost ?? 0) > 0
       // Ignore a miss on a blob that is still arriving: clients often read while the slowest replica is being written.
       if (isLost || chunks.stateOf(blob) === 'coming') return
       // Delay anti-entropy, since the blob may just have been deleted. It is debounced, so repeated misses add no work.
-      if (isHere(map.get(blob.shard))) antiEntropy.beginLater(blob.shard)
+      if (isLocal(map.get(blob.group))) antiEntropy.beginLater(blob.group)
     },
     close() {
       isClosed = true

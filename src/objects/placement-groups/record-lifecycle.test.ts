@@ -5,7 +5,7 @@ import { err, failure, memberId, ok, type Result, utf8 } from '../../platform/ba
 import { PLACEMENT_GROUPS } from '../../storage/blobs/index.ts'
 import * as records from '../metadata/index.ts'
 import { createTasks } from '../../platform/tasks/index.ts'
-import { copyOn, memoryFiles, storedAs } from './fake-space.testkit.ts'
+import { replicaOn, memoryMetadata, storedAs } from './fake-space.testkit.ts'
 import { collectMetrics } from './metrics.ts'
 import { collectGarbage } from './garbage-collector.ts'
 import { type BlobState, recordLoss, recordRecovery } from './lost-blobs.ts'
@@ -15,29 +15,29 @@ import { createPlacementMap, type PlacementMapContext } from './placement-map.ts
 import { readBlobState, readGroup, type GroupBlobs } from './group-scan.ts'
 
 const SELF = memberId(1n)
-const blobOf = (number: number) => ({ shard: 3, id: String(number).padStart(32, '0'), sizeBytes: 9 })
-const BLOB = { shard: 3, id: blobOf(0).id }
+const blobOf = (number: number) => ({ group: 3, id: String(number).padStart(32, '0'), sizeBytes: 9 })
+const BLOB = { group: 3, id: blobOf(0).id }
 const shardOn = (...servers: readonly number[]): Uint8Array =>
-  encodePlacementGroup({ copies: servers.map((one) => copyOn(one)) })
+  encodePlacementGroup({ copies: servers.map((one) => replicaOn(one)) })
 const placesOf = (...servers: readonly number[]) =>
   servers.map((one) => ({ server: memberId(BigInt(one)), address: `${one}`, awayMs: 0 })) as unknown as ReturnType<
     PlacementMapContext['places']
   >
 
-function withBlobs(count: number): ReturnType<typeof memoryFiles> {
-  const { around, files } = memoryFiles()
+function withBlobs(count: number): ReturnType<typeof memoryMetadata> {
+  const { around, metadata: files } = memoryMetadata()
   around.plant(records.placementGroupKey(3), shardOn(1, 2, 3))
   for (let i = 0; i < count; i++) {
     around.plant(records.blobKey(blobOf(i)), records.encodeBlobRecord({ sizeBytes: 9 }))
     if (i % 2 === 1) around.plant(records.lostKey(blobOf(i)), records.encodeLostBlob({ lostBytes: i, wholeOn: [] }))
   }
-  return { around, files }
+  return { around, metadata: files }
 }
 
 test('a group scan returns all blobs and loss markers, with the final replica set', () => {
   for (const event of ['none', 'moves', 'lost', 'damaged'])
     for (const at of [0, 1, 2]) {
-      const { around, files } = withBlobs(502)
+      const { around, metadata: files } = withBlobs(502)
       let questions = 0
       around.onRequest = () => {
         if (questions++ !== at || event === 'none') return 'answered'
@@ -45,7 +45,7 @@ test('a group scan returns all blobs and loss markers, with the final replica se
         return event === 'lost' ? 'lost before' : 'answered'
       }
       const told: Result<GroupBlobs>[] = []
-      readGroup({ world: around.world, self: SELF, files }, 3, (read) => told.push(read))
+      readGroup({ world: around.world, self: SELF, metadata: files }, 3, (read) => told.push(read))
       around.settle()
       const [read = assert.fail(), ...more] = told
       assert.deepEqual([read.ok, more], [event === 'none' || event === 'moves', []])
@@ -60,8 +60,8 @@ test('a group scan returns all blobs and loss markers, with the final replica se
 })
 
 test('a loss marker is written only if the records are unchanged, and stays until two servers have the blob', () => {
-  const { around, files } = withBlobs(1)
-  const contextOf = (server: number) => ({ world: around.world, self: memberId(BigInt(server)), files })
+  const { around, metadata: files } = withBlobs(1)
+  const contextOf = (server: number) => ({ world: around.world, self: memberId(BigInt(server)), metadata: files })
   const once = <T>(start: (done: (told: T) => void) => void): T => {
     const told: T[] = []
     start((one) => told.push(one))
@@ -98,18 +98,18 @@ test('a loss marker is written only if the records are unchanged, and stays unti
     [note(1, 5), note(2, 5), note(1), note(1), note(1, 5), note(2), note(3)],
     ['5 on 9', '5 on 9 as before', '5 on 1', '5 on 1 as before', '5 on ', '5 on 2', 'undefined on undefined'],
   )
-  assert.deepEqual([state(blobOf(7)), state({ ...BLOB, shard: 4 })], [undefined, undefined])
+  assert.deepEqual([state(blobOf(7)), state({ ...BLOB, group: 4 })], [undefined, undefined])
   around.onRequest = () => 'lost before'
   assert.equal(state(), undefined)
 })
 
 test('an object with many blobs is fully freed after ten minutes under one leader, whichever response is lost', () => {
   for (const lost of [0, 1, 2, 3, 4, 'none']) {
-    const { around, files } = withBlobs(151)
+    const { around, metadata: files } = withBlobs(151)
     const blobs = Array.from({ length: 150 }, (_, i) => blobOf(i))
     around.plant(records.garbageKey(BLOB), records.encodeBlobList({ blobs }))
     let leads = true
-    collectGarbage({ world: around.world, tasks: createTasks(around.world), files, leads: () => leads })
+    collectGarbage({ world: around.world, tasks: createTasks(around.world), metadata: files, leads: () => leads })
     const leftAfter = (ms: number): readonly number[] => (
       around.pass(ms),
       ['c/', 'm/', 'g/'].map((one) => around.space.under(one).length)
@@ -131,23 +131,23 @@ test('an object with many blobs is fully freed after ten minutes under one leade
 
 /** A placement map whose watch events the test controls. */
 function mapOf(servers: readonly number[], more: Partial<PlacementMapContext> = {}) {
-  const { around, files } = memoryFiles()
+  const { around, metadata: files } = memoryMetadata()
   const heard: string[] = []
   const followers = new Set<records.PrefixWatcher>()
   const follow = (follower: records.PrefixWatcher) => (followers.add(follower), () => void followers.delete(follower))
   const map = createPlacementMap({
     world: around.world,
-    files: { ...files, follow },
+    metadata: { ...files, follow },
     places: () => placesOf(...servers),
     need: (_what, untilMs, done) => done(untilMs <= around.nowMs + 15_000 ? ok() : assert.fail()),
     passFence: (done) => done(ok(0)),
-    onChange: (shard, before) => heard.push(`${shard.number} from ${before.copies.length} to ${shard.copies.length}`),
+    onChange: (group, before) => heard.push(`${group.number} from ${before.copies.length} to ${group.copies.length}`),
     onNew: ({ number }) => heard.push(`new ${number}`),
     onLoad: () => heard.push('load'),
     ...more,
   })
-  const whenMade = (): void => map.whenMade((made) => heard.push(made.ok ? 'made' : made.error.code))
-  return { around, map, heard, followers, whenMade }
+  const whenCreated = (): void => map.whenCreated((made) => heard.push(made.ok ? 'made' : made.error.code))
+  return { around, map, heard, followers, whenCreated }
 }
 
 test('the first upload creates all placement groups once, evenly spread, or fails with the reason', () => {
@@ -159,31 +159,31 @@ test('the first upload creates all placement groups once, evenly spread, or fail
     [[1], older, 'unimplemented'],
     [[1], {}, 'no-leader'],
   ] as const) {
-    const { around, heard, followers, whenMade } = mapOf(servers, more)
+    const { around, heard, followers, whenCreated } = mapOf(servers, more)
     around.onRequest = () => 'lost before'
-    whenMade()
+    whenCreated()
     for (const { onRead } of followers) onRead([])
     around.settle()
-    whenMade()
+    whenCreated()
     around.settle()
     assert.deepEqual([heard, around.space.under('')], [['load', code, code], []])
   }
-  const { around, map, heard, followers, whenMade } = mapOf([1, 2, 3, 4])
+  const { around, map, heard, followers, whenCreated } = mapOf([1, 2, 3, 4])
   let questions = 0
   around.onRequest = () => void questions++
-  for (let i = 0; i < 2; i++) whenMade()
+  for (let i = 0; i < 2; i++) whenCreated()
   around.settle()
   const [follower = assert.fail(), ...others] = followers
   assert.deepEqual([questions, others], [0, []])
   follower.onRead([])
-  whenMade()
+  whenCreated()
   around.settle()
   assert.deepEqual([questions, heard], [4, ['load']])
   for (const [key, value] of around.space.under('s/'))
     follower.onChange({ stored: storedAs(utf8(key), value), isDeleted: false, before: undefined })
-  whenMade()
+  whenCreated()
   assert.deepEqual(heard.slice(PLACEMENT_GROUPS), [`new ${PLACEMENT_GROUPS - 1}`, 'made', 'made', 'made', 'made'])
-  const copies = map.all().flatMap((shard) => shard.copies)
+  const copies = map.all().flatMap((group) => group.copies)
   assert.deepEqual(
     [1n, 2n, 3n, 4n].map((id) => copies.filter(({ server }) => server === id).length),
     [192, 192, 192, 192],
@@ -225,31 +225,31 @@ test('the placement map ignores older records, and reports a server as empty onl
 
 test('metrics sum over placement groups, and count blobs with unreachable or incomplete replicas as under-replicated', () => {
   const all = [
-    [copyOn(1), copyOn(2)],
-    [copyOn(1), copyOn(3)],
-    [copyOn(1), copyOn(2, 'joining')],
-    [copyOn(1)],
-    [copyOn(2)],
+    [replicaOn(1), replicaOn(2)],
+    [replicaOn(1), replicaOn(3)],
+    [replicaOn(1), replicaOn(2, 'joining')],
+    [replicaOn(1)],
+    [replicaOn(2)],
   ]
   const map = { all: () => all.map((copies, number) => ({ copies, number, revision: 1 })) }
-  const get = (shard: number) => (shard < 3 ? { blobs: 10 ** shard, bytes: 5, late: 2, lost: 1 } : undefined)
+  const get = (group: number) => (group < 3 ? { blobs: 10 ** group, bytes: 5, late: 2, lost: 1 } : undefined)
   const places = () => Array.from(placesOf(1, 2, 3), (place, at) => ({ ...place, awayMs: at === 2 ? 1 : 0 }))
   const context = { self: SELF, places, expected: () => 2 }
   const damage = { found: 2, repaired: 1 }
   assert.deepEqual(collectMetrics(map, { tallies: { get }, damage }, context), {
-    stored: { blobs: 111, bytes: 15, late: 6, lost: 3, thin: 110, uncheckedShards: 1 },
+    stored: { blobs: 111, bytes: 15, late: 6, lost: 3, underReplicated: 110, uncheckedGroups: 1 },
     weakest: { number: 1, margin: 0 },
     damage,
   })
   assert.deepEqual(collectMetrics(map, undefined, context), {
-    stored: { blobs: 0, bytes: 0, late: 0, lost: 0, thin: 0, uncheckedShards: 4 },
+    stored: { blobs: 0, bytes: 0, late: 0, lost: 0, underReplicated: 0, uncheckedGroups: 4 },
     weakest: { number: 1, margin: 0 },
     damage: { found: 0, repaired: 0 },
   })
 })
 
 test('a closed clock fires no timers and does not keep the process alive', () => {
-  const { around } = memoryFiles()
+  const { around } = memoryMetadata()
   const { clock, close } = createClosableClock(around.world.clock)
   const ran: number[] = []
   const timers = [1, 2, 3].map((ms) => clock.setTimer(ms, () => ran.push(ms)))

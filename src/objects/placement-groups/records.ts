@@ -38,10 +38,10 @@ export const encodePlacementGroup = ({ copies }: PlacementGroupRecord): Uint8Arr
   PLACEMENT_GROUP.encode({ copies: copies.map((replica) => ({ ...replica, isChecked: replica.isChecked === true })) })
 
 export function decodePlacementGroup(bytes: Uint8Array): Result<PlacementGroupRecord> {
-  const shard = PLACEMENT_GROUP.decode(bytes)
-  if (!shard.ok) return shard
+  const group = PLACEMENT_GROUP.decode(bytes)
+  if (!group.ok) return group
   return ok({
-    copies: shard.value.copies.map((replica) => ({
+    copies: group.value.copies.map((replica) => ({
       id: memberId(replica.id),
       server: memberId(replica.server),
       state: replica.state as ReplicaPhase,
@@ -74,13 +74,13 @@ export const requiredReplicas = (record: PlacementGroupRecord): number =>
  */
 export function isDurable(
   record: PlacementGroupRecord,
-  having: readonly MemberId[],
-  able: () => readonly MemberId[],
+  holders: readonly MemberId[],
+  writable: () => readonly MemberId[],
 ): boolean {
-  const taking = writableReplicas(record)
-  const count = (ids: readonly MemberId[]): number => taking.filter(({ id }) => ids.includes(id)).length
-  const needed = requiredReplicas(record) < MIN_SAFE_REPLICAS ? Math.max(1, count(able())) : MIN_SAFE_REPLICAS
-  return count(having) >= Math.min(MIN_SAFE_REPLICAS, needed)
+  const accepting = writableReplicas(record)
+  const count = (ids: readonly MemberId[]): number => accepting.filter(({ id }) => ids.includes(id)).length
+  const needed = requiredReplicas(record) < MIN_SAFE_REPLICAS ? Math.max(1, count(writable())) : MIN_SAFE_REPLICAS
+  return count(holders) >= Math.min(MIN_SAFE_REPLICAS, needed)
 }
 
 /**
@@ -96,11 +96,11 @@ export const fingerprintOf = ({ copies }: PlacementGroupRecord): string =>
  * after enough others have passed anti-entropy again.
  */
 export function afterVerified({ copies }: PlacementGroupRecord, self: MemberId): readonly GroupReplica[] | undefined {
-  const own = copies.find(({ server }) => server === self)
-  if (own?.state === 'joining') return markCaughtUp(copies, own).map(unchecked)
+  const localReplica = copies.find(({ server }) => server === self)
+  if (localReplica?.state === 'joining') return markCaughtUp(copies, localReplica).map(unchecked)
   const isLeft = copies.some(({ state }) => state === 'leaving') && !copies.some(({ state }) => state === 'joining')
-  if (!isLeft || own?.state !== 'stays' || own.isChecked === true) return undefined
-  const checked = copies.map((replica) => (replica === own ? { ...replica, isChecked: true } : replica))
+  if (!isLeft || localReplica?.state !== 'stays' || localReplica.isChecked === true) return undefined
+  const checked = copies.map((replica) => (replica === localReplica ? { ...replica, isChecked: true } : replica))
   const staying = checked.filter(({ state }) => state === 'stays')
   const isDurable =
     staying.filter(({ isChecked }) => isChecked === true).length >= Math.min(MIN_SAFE_REPLICAS, staying.length)
@@ -116,9 +116,9 @@ export function needsAntiEntropy(
   before: PlacementGroupRecord,
   self: MemberId,
 ): boolean {
-  const own = copies.find(({ server }) => server === self)
-  if (own === undefined) return before.copies.some(({ server }) => server === self)
-  return own.state === 'joining' || afterVerified({ copies }, self) !== undefined
+  const localReplica = copies.find(({ server }) => server === self)
+  if (localReplica === undefined) return before.copies.some(({ server }) => server === self)
+  return localReplica.state === 'joining' || afterVerified({ copies }, self) !== undefined
 }
 
 export const unchecked = (replica: GroupReplica): GroupReplica => ({ ...replica, isChecked: false })

@@ -14,11 +14,11 @@ const CONTENT = Uint8Array.of(1, 2, 3, 4, 5)
 /** `readingOf` gives this revision to all records. */
 const REVISION = 7
 const WRITTEN: WrittenBlob = {
-  shard: 3,
+  group: 3,
   id: 'a'.repeat(32),
   sizeBytes: CONTENT.length,
   copies: [1n, 2n, 3n].map(memberId),
-  shardRevision: 5,
+  groupRevision: 5,
 }
 
 const shardOn = (number: number, servers: readonly bigint[]): PlacementGroup => ({
@@ -39,7 +39,7 @@ function secure(blob: WrittenBlob, servers: readonly bigint[], hasRecord: boolea
   const simulation = createSimulation({ seed: 1 })
   const { world } = simulation.process('a')
   const records = [
-    storedAs(placementGroupKey(blob.shard), encodePlacementGroup(shardOn(blob.shard, servers))),
+    storedAs(placementGroupKey(blob.group), encodePlacementGroup(shardOn(blob.group, servers))),
     ...(hasRecord ? [storedAs(blobKey(blob), encodeBlobRecord({ sizeBytes: 0 }))] : []),
   ]
   const givenUp: string[] = []
@@ -79,8 +79,8 @@ function secure(blob: WrittenBlob, servers: readonly bigint[], hasRecord: boolea
     self: memberId(9n),
     files: { commit, read: readingOf(records) },
     map: {
-      get: (number: number) => shardOn(number, number === blob.shard ? servers : [4n, 5n, 6n]),
-      whenMade: (done: (made: unknown) => void) => done(ok()),
+      get: (number: number) => shardOn(number, number === blob.group ? servers : [4n, 5n, 6n]),
+      whenCreated: (done: (made: unknown) => void) => done(ok()),
     },
     leases: { take: (_untilMs: number, done: (lease: unknown) => void) => done(lease) },
     peers: { write, read },
@@ -89,7 +89,7 @@ function secure(blob: WrittenBlob, servers: readonly bigint[], hasRecord: boolea
     onDamage: () => assert.fail(),
   } as unknown as BlobsContext)
   const told: (WrittenBlob | undefined)[] = []
-  blobs.secure(blob, (secured) => void told.push(secured))
+  blobs.ensureReplicated(blob, (secured) => void told.push(secured))
   simulation.run({ untilMs: simulation.nowMs + 60_000 })
   assert.equal(told.length, 1)
   for (const bytes of sent.values()) assert.deepEqual(bytes, CONTENT)
@@ -99,7 +99,7 @@ function secure(blob: WrittenBlob, servers: readonly bigint[], hasRecord: boolea
 test('a blob is committed only if it is durable on the current replicas, and is relocated otherwise', () => {
   const old = latin1(blobKey(WRITTEN))
   // Two of the blob's servers are still replicas.
-  const same = { ...WRITTEN, shardRevision: REVISION }
+  const same = { ...WRITTEN, groupRevision: REVISION }
   assert.deepEqual(secure(WRITTEN, [1n, 2n, 4n], true), { blob: same, givenUp: [], sent: 0 })
   // Only one is still a replica, so the blob is copied.
   const copied = secure(WRITTEN, [1n, 5n, 6n], true)

@@ -118,7 +118,7 @@ clusterTest(
     await drainOf(b, going)
     await until(
       b,
-      'the shard has moved',
+      'the group has moved',
       () => b.cluster.servers.every((server) => server === going || filesOf(server).length === 2),
       300_000,
     )
@@ -154,7 +154,7 @@ clusterTest('a replaced server’s blobs count as missing until its replacement 
     await b.simulation.sleep(1_000)
   }
   b.cluster.join('N1')
-  const isWhole = (): boolean => b.cluster.servers.filter((server) => filesOf(server).length === 3).length === 4
+  const isComplete = (): boolean => b.cluster.servers.filter((server) => filesOf(server).length === 3).length === 4
   const endMs = b.simulation.nowMs + 120_000
   for (let check = await checked(b); !isWell(check); check = await checked(b)) {
     assert.ok(
@@ -163,7 +163,7 @@ clusterTest('a replaced server’s blobs count as missing until its replacement 
     )
     await b.simulation.sleep(50)
   }
-  assert.ok(isWhole(), 'all is said to be well before the new server has the files')
+  assert.ok(isComplete(), 'all is said to be well before the new server has the files')
 })
 
 clusterTest('after a full restart no replica counts as complete before anti-entropy', { seed: 17 }, async (b) => {
@@ -175,12 +175,12 @@ clusterTest('after a full restart no replica counts as complete before anti-entr
   await b.simulation.call((done) => first.process.world.disk.syncDirectory(path.replace(/\/[^/]*$/, ''), done))
   for (const server of b.cluster.servers) server.crash()
   for (const server of b.cluster.servers) server.start()
-  const answers: boolean[] = []
+  const responses: boolean[] = []
   while (filesOf(first).length < 3) {
-    answers.push(await checked(b).then(isWell, () => false))
+    responses.push(await checked(b).then(isWell, () => false))
     await b.simulation.sleep(10)
   }
-  assert.ok(answers.length > 0 && !answers.includes(true), answers.join())
+  assert.ok(responses.length > 0 && !responses.includes(true), responses.join())
 })
 
 clusterTest('a server with a wrong clock keeps storing blobs', { seed: 15 }, async (b) => {

@@ -12,17 +12,17 @@ export type RepairOutcome = 'whole' | 'lost' | 'late'
 export function repairBlob(
   context: RepairContext,
   chunks: ChunkStore,
-  { asked, missing }: { readonly asked: BlobState; readonly missing: readonly MissingChunk[] },
+  { asked: state, missing }: { readonly asked: BlobState; readonly missing: readonly MissingChunk[] },
   done: (outcome: RepairOutcome) => void,
 ): void {
   fetchAll(context, chunks, missing, ({ lost, late }) => {
     if (late.length > 0) return done('late')
-    if (lost.length === 0) return recordRecovery(context, asked, (isNoted) => done(isNoted ? 'whole' : 'late'))
+    if (lost.length === 0) return recordRecovery(context, state, (isRecorded) => done(isRecorded ? 'whole' : 'late'))
     const lostBytes = lost.reduce((sum, { from, to }) => sum + to - from, 0)
-    return recordLoss(context, asked, lostBytes, (isNoted) => {
-      if (isNoted && asked.note.lost === undefined)
-        context.world.diagnostics.log('error', 'files-lost', { part: asked.blob.id, bytes: lostBytes })
-      done(isNoted ? 'lost' : 'late')
+    return recordLoss(context, state, lostBytes, (isRecorded) => {
+      if (isRecorded && state.note.lost === undefined)
+        context.world.diagnostics.log('error', 'files-lost', { part: state.blob.id, bytes: lostBytes })
+      done(isRecorded ? 'lost' : 'late')
     })
   })
 }

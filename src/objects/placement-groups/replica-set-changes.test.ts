@@ -8,7 +8,7 @@ import type { PlacementGroup } from './records.ts'
 import { createChanges } from './replica-set-changes.ts'
 
 const id = memberId(1n)
-const shard = (number: number): PlacementGroup => ({
+const group = (number: number): PlacementGroup => ({
   number,
   revision: 7,
   copies: [{ id, server: id, state: 'stays', reason: 'created' }],
@@ -18,7 +18,7 @@ test('concurrent changes share a transaction, each with its own compare, and non
   const simulation = createSimulation({ seed: 1 })
   const { world } = simulation.process('a')
   const sent: (readonly RequestOp[])[] = []
-  let answers = 0
+  let responses = 0
   const change = createChanges(world, {
     commit({ success }, _patience, done) {
       sent.push(success)
@@ -26,10 +26,10 @@ test('concurrent changes share a transaction, each with its own compare, and non
     },
   })
   // Two changes target the first placement group.
-  for (const number of [0, 0, 1, 2]) change(shard(number), [], (answered) => void (answers += Number(answered.ok)))
+  for (const number of [0, 0, 1, 2]) change(group(number), [], (answered) => void (responses += Number(answered.ok)))
   simulation.run({ untilMs: simulation.nowMs + 1_000 })
   const conditions = sent.map((ops) =>
     ops.map((op) => (op.type === 'txn' ? op.txn.compare.map(({ key }) => latin1(key)).join() : op.type)),
   )
-  assert.deepEqual([conditions, answers], [[['s/00', 's/01', 's/02'], ['s/00']], 4])
+  assert.deepEqual([conditions, responses], [[['s/00', 's/01', 's/02'], ['s/00']], 4])
 })

@@ -17,14 +17,14 @@ const TIMEOUT_MS = 10_000
  * `done` gets an error only if the request itself failed.
  */
 export type ChangeReplicas = (
-  shard: PlacementGroup,
+  group: PlacementGroup,
   copies: PlacementGroupRecord['copies'],
   done: Done<unknown, AnyFailure>,
   fence?: number,
 ) => void
 
 type Change = {
-  readonly shard: PlacementGroup
+  readonly group: PlacementGroup
   readonly copies: PlacementGroupRecord['copies']
   readonly done: Done<unknown, AnyFailure>
   readonly fence: number | undefined
@@ -32,7 +32,7 @@ type Change = {
 
 export function createChanges(
   { clock, endOfTurn }: Pick<World, 'clock' | 'endOfTurn'>,
-  files: Pick<MetadataSpace, 'commit'>,
+  metadata: Pick<MetadataSpace, 'commit'>,
 ): ChangeReplicas {
   let waiting: readonly Change[] = []
 
@@ -41,24 +41,24 @@ export function createChanges(
     // compare-and-swap will then fail.
     const first = new Map<number, Change>()
     for (const change of waiting)
-      if (first.size < MAX_BATCH && !first.has(change.shard.number)) first.set(change.shard.number, change)
+      if (first.size < MAX_BATCH && !first.has(change.group.number)) first.set(change.group.number, change)
     const now = new Set(first.values())
     waiting = waiting.filter((change) => !now.has(change))
     if (waiting.length > 0) endOfTurn(send)
     const request = { compare: [], success: Array.from(now, changeOp), failure: [] }
-    files.commit(request, { untilMs: clock.monotonicMs() + TIMEOUT_MS, frees: true }, (answered) => {
+    metadata.commit(request, { untilMs: clock.monotonicMs() + TIMEOUT_MS, frees: true }, (answered) => {
       for (const { done } of now) done(answered)
     })
   }
 
-  return (shard, copies, done, fence) => {
-    waiting = [...waiting, { shard, copies, done, fence }]
+  return (group, copies, done, fence) => {
+    waiting = [...waiting, { group, copies, done, fence }]
     if (waiting.length === 1) endOfTurn(send)
   }
 }
 
 /** Each replica set change is a nested txn, so that a conflict on one placement group does not fail the batch. */
-function changeOp({ shard: { number, revision }, copies, fence }: Change): RequestOp {
+function changeOp({ group: { number, revision }, copies, fence }: Change): RequestOp {
   const key = placementGroupKey(number)
   const txn = {
     compare: [unchanged(key, revision), ...(fence === undefined ? [] : [unchanged(FENCE_KEY, fence)])],

@@ -25,12 +25,12 @@ export function verifyBlob(
   const missing: MissingChunk[] = []
   let damaged = 0
   const next = (at: number): void => {
-    const one = all[at]
-    if (one === undefined) return done(missing, damaged)
+    const chunk = all[at]
+    if (chunk === undefined) return done(missing, damaged)
     const beganMs = clock.monotonicMs()
-    return readThrough(chunks, one, (why) => {
-      if (why !== undefined) missing.push(one)
-      if (why !== undefined && why.code !== 'not-found') damaged++
+    return readThrough(chunks, chunk, (reason) => {
+      if (reason !== undefined) missing.push(chunk)
+      if (reason !== undefined && reason.code !== 'not-found') damaged++
       clock.setTimer((clock.monotonicMs() - beganMs) * SLEEP_FACTOR, () => next(at + 1))
     })
   }
@@ -41,7 +41,7 @@ export function verifyBlob(
 function readThrough(
   chunks: ChunkStore,
   { chunk, from, to }: MissingChunk,
-  done: (why: Failure | undefined) => void,
+  done: (reason: Failure | undefined) => void,
 ): void {
   const reading = chunks.read(chunk.blob, from, to)
   const next = (): void =>
@@ -58,23 +58,23 @@ export type ScrubbingContext = GroupScanContext & {
   /** The duration of one full scrub cycle. */
   readonly scrubMs?: number
   /** Verifies one blob, and repairs it if it is corrupt. */
-  readonly check: (asked: BlobState, done: () => void) => void
+  readonly check: (state: BlobState, done: () => void) => void
 }
 
 /** Scrubs placement groups in order from a random start, so that a server that restarts often still covers them all. */
 export function scrub(context: ScrubbingContext): Task {
   const { world, tasks, scrubMs = SCRUB_MS, check } = context
-  let shard = Math.floor(world.random.fraction() * PLACEMENT_GROUPS)
-  const step = (ended: StepDone): void =>
-    readGroup(context, shard, (read) => {
-      if (!read.ok) return ended(read)
+  let group = Math.floor(world.random.fraction() * PLACEMENT_GROUPS)
+  const step = (done: StepDone): void =>
+    readGroup(context, group, (read) => {
+      if (!read.ok) return done(read)
       const blobs = read.value.isHere ? Array.from(read.value.blobs).filter(([, { sizeBytes }]) => sizeBytes > 0) : []
       const next = (at: number): void => {
-        const [id, note] = blobs[at] ?? []
-        if (id !== undefined && note !== undefined)
-          return check({ blob: { shard, id }, note, shard: read.value.shard }, () => next(at + 1))
-        shard = (shard + 1) % PLACEMENT_GROUPS
-        return ended()
+        const [id, lossRecord] = blobs[at] ?? []
+        if (id !== undefined && lossRecord !== undefined)
+          return check({ blob: { group, id }, note: lossRecord, group: read.value.group }, () => next(at + 1))
+        group = (group + 1) % PLACEMENT_GROUPS
+        return done()
       }
       return next(0)
     })

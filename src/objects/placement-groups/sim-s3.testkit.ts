@@ -47,10 +47,10 @@ export function askS3(
       const connection = opened.value
       const blobs: Uint8Array[] = []
       let at = 0
-      let isOver = false
+      let isFinished = false
       const timer = world.clock.setTimer(patienceMs, () => connection.reset())
       const send = (): void => {
-        if (at >= body.length || isOver) return
+        if (at >= body.length || isFinished) return
         const piece = body.slice(at, at + pieceBytes)
         at += piece.length
         const hasRoom = connection.write(piece)
@@ -63,7 +63,7 @@ export function askS3(
         onData: (bytes) => void blobs.push(bytes.slice()),
         onDrain: () => (pauseMs > 0 ? undefined : send()),
         onClose() {
-          isOver = true
+          isFinished = true
           timer.cancel()
           resolve(answerIn(concatBytes(blobs)))
         },

@@ -16,12 +16,12 @@ import type { GrpcStatus } from '../../protocol/http/index.ts'
 import type { Call, StreamCall, StreamHandlers } from '../../api/listener/index.ts'
 import { BLOB_STATS_RESPONSE } from '../../protocol/wire/index.ts'
 import { createBlobUpload } from './blob-upload.ts'
-import { memoryFiles } from './fake-space.testkit.ts'
+import { memoryMetadata } from './fake-space.testkit.ts'
 import { createPeers, type PeersContext } from './peer-client.ts'
 import { chunkServices } from './peer-handlers.ts'
 
-const BLOB = { shard: 1, id: '0'.repeat(32) }
-const TALLIES = { shards: [], roomAndOne: 5 }
+const BLOB = { group: 1, id: '0'.repeat(32) }
+const TALLIES = { groups: [], roomAndOne: 5 }
 const pieceOf = (number: number): Uint8Array => new Uint8Array(262_144).fill(number)
 
 /** A disk that accepts data only when the test allows it. */
@@ -46,7 +46,7 @@ function slowDisk() {
 
 /** Two connected servers. Each message, and opening the peer's chunk store, takes one turn. */
 function begin(read: (from: number) => Result<Uint8Array> = () => assert.fail(), isOpen = true) {
-  const { around } = memoryFiles()
+  const { around } = memoryMetadata()
   const { world, later } = around
   const disk = slowDisk()
   const open = { lines: 0, readings: 0, calls: 0 }
@@ -58,7 +58,7 @@ function begin(read: (from: number) => Result<Uint8Array> = () => assert.fail(),
     world,
     isServer: (token) => token === 'secret',
     open: (done) => later(() => later(() => done(isOpen ? (chunks as ChunkStore) : undefined))),
-    ownTallies: () => TALLIES,
+    localStats: () => TALLIES,
     onDamage() {},
     onMissing() {},
   })
@@ -72,7 +72,7 @@ function begin(read: (from: number) => Result<Uint8Array> = () => assert.fail(),
     stream(
       { path, metadata }: Asked,
       opened: (stream: object) => void,
-      to: { onMessage: StreamHandlers['onMessage']; onEnd: (ended: object) => void },
+      to: { onMessage: StreamHandlers['onMessage']; onEnd: (done: object) => void },
     ) {
       const call = {
         metadata,
@@ -88,13 +88,13 @@ function begin(read: (from: number) => Result<Uint8Array> = () => assert.fail(),
       )
       return () => later(() => other.onCancel())
     },
-    call({ path, metadata, message, deadlineMs }: Asked, ended: (answer: object) => void) {
+    call({ path, metadata, message, deadlineMs }: Asked, done: (response: object) => void) {
       assert.ok(deadlineMs > around.nowMs && deadlineMs <= around.nowMs + 15_000)
       open.calls++
       const call = {
         metadata: typeof metadata === 'function' ? metadata() : metadata,
-        respond: (parts: Uint8Array[]) => ended({ message: concatBytes(parts), status: { code: 0, message: '' } }),
-        fail: (status: GrpcStatus) => ended({ status }),
+        respond: (parts: Uint8Array[]) => done({ message: concatBytes(parts), status: { code: 0, message: '' } }),
+        fail: (status: GrpcStatus) => done({ status }),
       }
       later(() => unary.get(path)?.(message, call as unknown as Call))
       return () => open.calls--
@@ -185,7 +185,7 @@ test('a read resumes at its offset, reports errors, and releases its connection 
   assert.deepEqual([readAll('internal'), readAll(undefined, false)], [['connection-lost'], ['connection-lost']])
   const { around, open, peers } = begin()
   const told: unknown[] = []
-  peers.tallies('other', 1_000, (tallies) => told.push(tallies && BLOB_STATS_RESPONSE.encode(tallies)))
+  peers.tallies('other', 1_000, (stats) => told.push(stats && BLOB_STATS_RESPONSE.encode(stats)))
   around.settle()
   assert.deepEqual([told, open.lines], [[BLOB_STATS_RESPONSE.encode(TALLIES)], 0])
 })

@@ -17,24 +17,24 @@ export type TargetsContext = {
 export function targetsOf(
   { self, places, peers }: TargetsContext,
   { onFull }: Pick<GroupChooser, 'onFull'>,
-  shard: PlacementGroupRecord,
-  own: Pick<ChunkStore, 'begin'> | undefined,
+  group: PlacementGroupRecord,
+  localChunks: Pick<ChunkStore, 'begin'> | undefined,
 ): readonly Target[] {
-  const noting =
+  const trackingFull =
     (server: MemberId, begin: Target['begin']): Target['begin'] =>
-    (blob, heard) =>
+    (blob, events) =>
       begin(blob, {
-        ...heard,
-        onFailure(why) {
-          if (why.code === 'disk-full') onFull(server)
-          heard.onFailure(why)
+        ...events,
+        onFailure(reason) {
+          if (reason.code === 'disk-full') onFull(server)
+          events.onFailure(reason)
         },
       })
-  return writableReplicas(shard).flatMap(({ id, server }): Target[] => {
-    if (server === self) return own === undefined ? [] : [{ id, begin: noting(self, own.begin) }]
-    const place = places().find((one) => one.server === server)
+  return writableReplicas(group).flatMap(({ id, server }): Target[] => {
+    if (server === self) return localChunks === undefined ? [] : [{ id, begin: trackingFull(self, localChunks.begin) }]
+    const place = places().find((candidate) => candidate.server === server)
     if (place?.address === undefined || place.awayMs > 0) return []
     const { address } = place
-    return [{ id, begin: noting(server, (blob, heard) => peers.write(address, blob, heard)) }]
+    return [{ id, begin: trackingFull(server, (blob, events) => peers.write(address, blob, events)) }]
   })
 }

@@ -89,13 +89,16 @@ export function listKeys(
   untilMs: number,
   done: Done<readonly AccessKey[], S3Error>,
 ): void {
-  store.read([prefixRange(ACCESS_KEYS)], untilMs, (answers) => {
-    if (!answers.ok) return done(answers)
+  store.read([prefixRange(ACCESS_KEYS)], untilMs, (responses) => {
+    if (!responses.ok) return done(responses)
     return done(
       ok(
-        (answers.value[0]?.kvs ?? []).map((stored) => {
-          const made = decodeCreation(stored.value)
-          return { id: latin1(stored.key).slice(ACCESS_KEYS.length), createdMs: made.ok ? made.value.createdMs : 0 }
+        (responses.value[0]?.kvs ?? []).map((stored) => {
+          const creation = decodeCreation(stored.value)
+          return {
+            id: latin1(stored.key).slice(ACCESS_KEYS.length),
+            createdMs: creation.ok ? creation.value.createdMs : 0,
+          }
         }),
       ),
     )

@@ -3,11 +3,11 @@ import { sha256 } from '@noble/hashes/sha2.js'
 import { err, failure, latin1, ok, utf8, type Done, type Result } from '../../platform/base/index.ts'
 import { toStatus } from '../../api/etcd/index.ts'
 import type { Call, UnaryHandler } from '../../api/listener/index.ts'
-import type { FilesEntry, FilesRequest } from '../../protocol/wire/index.ts'
+import type { ObjectAdminEntry, ObjectAdminRequest } from '../../protocol/wire/index.ts'
 import {
-  FILES_REQUEST,
-  FILES_RESPONSE,
-  FILES_PATHS,
+  OBJECT_ADMIN_REQUEST,
+  OBJECT_ADMIN_RESPONSE,
+  OBJECT_PATHS,
   NO_COUNTS,
   permissionToNumber,
   permissionFromNumber,
@@ -16,7 +16,7 @@ import type { World } from '../../platform/world/index.ts'
 import { POLICIES, prefixRange, publicPrefixesIn } from '../metadata/index.ts'
 import type { S3Users } from './authorization.ts'
 import { accessKeyId, addKey, ID_RANDOM_BYTES, listKeys, ownerOf, revokeKey, type KeyOwner } from './access-keys.ts'
-import { makeBucket, readBuckets, removeBucket, type Bucket } from './buckets.ts'
+import { addBucket, readBuckets, removeBucket, type Bucket } from './buckets.ts'
 import { addGrant, readableBy, readGrants, removeGrant } from './grants.ts'
 import type { S3Error } from './errors.ts'
 import { countsIn, countsRange } from './lifecycle/bucket-usage.ts'
@@ -33,46 +33,54 @@ export type HandlersContext = {
   readonly users: S3Users
 }
 
-type FilesCall = FilesRequest & {
+type AdminCall = ObjectAdminRequest & {
   readonly untilMs: number
   readonly call: Call
   /** The authenticated user who made the RPC; undefined if auth is disabled. */
   readonly caller: ReturnType<S3Users['callerOf']>
 }
-type AdminOperation = (context: HandlersContext, asked: FilesCall, done: Done<readonly FilesEntry[]>) => void
+type AdminOperation = (context: HandlersContext, adminCall: AdminCall, done: Done<readonly ObjectAdminEntry[]>) => void
 
 export function adminHandlers(context: HandlersContext): ReadonlyMap<string, UnaryHandler> {
   const { world, users } = context
   const handler =
     (run: AdminOperation, createsSpace: boolean): UnaryHandler =>
     (message, call) => {
-      const request = FILES_REQUEST.decode(message)
+      const request = OBJECT_ADMIN_REQUEST.decode(message)
       if (!request.ok) return call.fail(toStatus(request.error))
       const untilMs = Math.min(call.deadlineMs, world.clock.monotonicMs() + TIMEOUT_MS)
-      const answer: Done<readonly FilesEntry[]> = (result) => {
-        if (result.ok) call.respond([FILES_RESPONSE.encode({ entries: result.value })])
+      const respond: Done<readonly ObjectAdminEntry[]> = (result) => {
+        if (result.ok) call.respond([OBJECT_ADMIN_RESPONSE.encode({ entries: result.value })])
         else call.fail(toStatus(result.error))
       }
-      const req = (): void => run(context, { ...request.value, untilMs, call, caller: users.callerOf(call) }, answer)
+      const req = (): void => run(context, { ...request.value, untilMs, call, caller: users.callerOf(call) }, respond)
       if (!createsSpace) return req()
       return context.prepare(untilMs, (ready) => (ready.ok ? req() : call.fail(toStatus(ready.error))))
     }
   return new Map([
-    [FILES_PATHS.createBucket, handler(createBucket, true)],
-    [FILES_PATHS.deleteBucket, handler(deleteBucket, false)],
-    [FILES_PATHS.listBuckets, handler(listBuckets, false)],
-    [FILES_PATHS.createKey, handler(createKey, true)],
-    [FILES_PATHS.deleteKey, handler(deleteKey, false)],
-    [FILES_PATHS.listKeys, handler(listAllKeys, false)],
-    [FILES_PATHS.allow, handler(allow, false)],
-    [FILES_PATHS.listUsers, handler(listUsers, false)],
+    [OBJECT_PATHS.createBucket, handler(createBucket, true)],
+    [OBJECT_PATHS.deleteBucket, handler(deleteBucket, false)],
+    [OBJECT_PATHS.listBuckets, handler(listBuckets, false)],
+    [OBJECT_PATHS.createKey, handler(createKey, true)],
+    [OBJECT_PATHS.deleteKey, handler(deleteKey, false)],
+    [OBJECT_PATHS.listKeys, handler(listAllKeys, false)],
+    [OBJECT_PATHS.allow, handler(allow, false)],
+    [OBJECT_PATHS.listUsers, handler(listUsers, false)],
   ])
 }
 
-const ENTRY: FilesEntry = { name: '', createdMs: 0, secret: '', user: '', right: 0, publicPrefixes: [], ...NO_COUNTS }
+const ENTRY: ObjectAdminEntry = {
+  name: '',
+  createdMs: 0,
+  secret: '',
+  user: '',
+  right: 0,
+  publicPrefixes: [],
+  ...NO_COUNTS,
+}
 
 const createBucket: AdminOperation = ({ world: { clock }, store }, { name, untilMs }, done) =>
-  makeBucket({ clock, store }, { bucket: name, untilMs }, emptyResult(done))
+  addBucket({ clock, store }, { bucket: name, untilMs }, emptyResult(done))
 
 const deleteBucket: AdminOperation = ({ store }, { name, untilMs }, done) =>
   removeBucket({ store }, { bucket: name, untilMs }, emptyResult(done))
@@ -81,18 +89,24 @@ const listBuckets: AdminOperation = ({ store, users }, { untilMs, caller }, done
   const respond = (buckets: Result<readonly Bucket[], S3Error>): void => {
     // Before the first bucket or access key, the object metadata space may not exist.
     if (!buckets.ok || buckets.value.length === 0) return done(listed(buckets, () => []))
-    return store.read([countsRange, prefixRange(POLICIES)], untilMs, (answers) => {
-      if (!answers.ok) return done(err(failureOf(answers.error)))
-      const counts = countsIn(answers.value[0]?.kvs ?? [])
-      const policies = new Map(answers.value[1]?.kvs.map(({ key, value }) => [latin1(key), value]))
+    return store.read([countsRange, prefixRange(POLICIES)], untilMs, (responses) => {
+      if (!responses.ok) return done(err(failureOf(responses.error)))
+      const counts = countsIn(responses.value[0]?.kvs ?? [])
+      const policies = new Map(responses.value[1]?.kvs.map(({ key, value }) => [latin1(key), value]))
       return done(
         listed(buckets, ({ name, createdMs }) => {
           const publicPrefixes = publicPrefixesIn(policies.get(POLICIES + name))
-          const own = counts.get(name)
+          const bucketCounts = counts.get(name)
           // Ignore usage counts that predate the bucket: older servers leave them behind when they delete a bucket of
           // the same name.
           return [
-            { ...ENTRY, ...(own !== undefined && own.countedMs >= createdMs && own), name, createdMs, publicPrefixes },
+            {
+              ...ENTRY,
+              ...(bucketCounts !== undefined && bucketCounts.countedMs >= createdMs && bucketCounts),
+              name,
+              createdMs,
+              publicPrefixes,
+            },
           ]
         }),
       )
@@ -107,12 +121,12 @@ const listBuckets: AdminOperation = ({ store, users }, { untilMs, caller }, done
   })
 }
 
-const createKey: AdminOperation = (context, asked, done) =>
-  findOwner(context, asked, (owner) => {
+const createKey: AdminOperation = (context, adminCall, done) =>
+  findOwner(context, adminCall, (owner) => {
     if (!owner.ok) return done(owner)
     const { world, store } = context
-    const id = accessKeyId(owner.value, randomFor(world, asked.call))
-    return addKey({ clock: world.clock, store }, id, asked.untilMs, (key) => {
+    const id = accessKeyId(owner.value, randomFor(world, adminCall.call))
+    return addKey({ clock: world.clock, store }, id, adminCall.untilMs, (key) => {
       if (!key.ok) return done(err(failureOf(key.error)))
       const user = userNamed(context.users, id) ?? ''
       return done(ok([{ ...ENTRY, name: id, createdMs: key.value.createdMs, secret: context.secretOf(id), user }]))
@@ -122,15 +136,15 @@ const createKey: AdminOperation = (context, asked, done) =>
 /** Determines the owner of a new access key. */
 function findOwner(
   { users }: HandlersContext,
-  { user: asked, caller, untilMs }: FilesCall,
+  { user: adminCall, caller, untilMs }: AdminCall,
   done: Done<KeyOwner>,
 ): void {
   if (caller === undefined) {
     // Reject access keys for named users while auth is disabled: anyone could request one in another user's name.
     const early = failure('invalid-request', 'users can have access keys only after skein auth enable')
-    return done(asked === '' ? ok('open') : err(early))
+    return done(adminCall === '' ? ok('open') : err(early))
   }
-  const user = asked || caller.name
+  const user = adminCall || caller.name
   if (user !== caller.name && !caller.isRoot)
     return done(err(failure('permission-denied', `the user ${caller.name} may not create access keys for others`)))
   return user === 'root' ? done(ok('root')) : users.number(user, untilMs, done)
@@ -197,15 +211,15 @@ const listUsers: AdminOperation = ({ store, users }, { name: bucket, untilMs }, 
   })
 
 const emptyResult =
-  (done: Done<readonly FilesEntry[]>) =>
+  (done: Done<readonly ObjectAdminEntry[]>) =>
   (result: Result<void, S3Error>): void =>
     done(result.ok ? ok([]) : err(failureOf(result.error)))
 
 /** Treats a missing object metadata space (no bucket or access key created yet) as an empty list. */
 function listed<T>(
   result: Result<readonly T[], S3Error>,
-  entriesOf: (one: T) => readonly FilesEntry[],
-): Result<readonly FilesEntry[]> {
+  entriesOf: (item: T) => readonly ObjectAdminEntry[],
+): Result<readonly ObjectAdminEntry[]> {
   if (result.ok) return ok(result.value.flatMap(entriesOf))
   return result.error.code === 'InvalidAccessKeyId' ? ok([]) : err(failureOf(result.error))
 }

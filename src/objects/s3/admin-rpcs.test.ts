@@ -5,7 +5,7 @@ import { EMPTY, text, utf8, type Result } from '../../platform/base/index.ts'
 import * as wire from '../../protocol/wire/index.ts'
 import { HOST, Service, versioningBody, textsIn, valueOf } from './service.testkit.ts'
 
-const { FILES_PATHS } = wire
+const { OBJECT_PATHS } = wire
 const [READ, WRITE, READWRITE] = [1, 2, 3]
 const PLACE = { bucket: 'photos', prefix: EMPTY, after: EMPTY }
 const UNDELETE = { ...PLACE, withinMs: 1_000, isDryRun: false, withExpired: false }
@@ -24,7 +24,7 @@ const codeOf = (told: Uint8Array | string): string => (typeof told === 'string' 
 const answerOf = <T>(decode: (bytes: Uint8Array) => Result<T>, told: Uint8Array | string): T =>
   typeof told === 'string' ? assert.fail(told) : valueOf(decode(told))
 const refusalOf = (service: Service, path: string, asked: object, user = 'root'): string =>
-  codeOf(service.call(path, wire.FILES_REQUEST.encode({ name: '', user: '', right: 0, ...asked }), { user }))
+  codeOf(service.call(path, wire.OBJECT_ADMIN_REQUEST.encode({ name: '', user: '', right: 0, ...asked }), { user }))
 
 test('grants are enforced for access keys, RPCs and presigned URLs', () => {
   const start = withUsers()
@@ -42,9 +42,9 @@ test('grants are enforced for access keys, RPCs and presigned URLs', () => {
     ['DELETE /photos?lifecycle', roots],
   ] as const
   const calls = [
-    [FILES_PATHS.list, readers, wire.LIST_FILES_REQUEST.encode({ ...PLACE, most: 0 })],
-    [FILES_PATHS.measure, readers, wire.MEASURE_REQUEST.encode(PLACE)],
-    [FILES_PATHS.undelete, writers, wire.UNDELETE_REQUEST.encode(UNDELETE)],
+    [OBJECT_PATHS.list, readers, wire.LIST_OBJECTS_REQUEST.encode({ ...PLACE, most: 0 })],
+    [OBJECT_PATHS.measure, readers, wire.MEASURE_REQUEST.encode(PLACE)],
+    [OBJECT_PATHS.undelete, writers, wire.UNDELETE_REQUEST.encode(UNDELETE)],
   ] as const
   for (const user of ['root', 'admin', 'writer', 'reader', 'stranger', 'unnumbered']) {
     const service = new Service(start)
@@ -52,7 +52,7 @@ test('grants are enforced for access keys, RPCs and presigned URLs', () => {
       assert.equal(codeOf(service.call(path, message, { user })) === 'ok', allowed.includes(user), `${user} ${path}`)
     assert.equal(service.entries('listBuckets', {}, user).length, Number(readers.includes(user)))
     const asked = wire.PRESIGN_REQUEST.encode({ bucket: 'photos', key: utf8('a/cat'), host: HOST, uploadOrigin: '' })
-    const address = service.call(FILES_PATHS.address, asked, { user })
+    const address = service.call(OBJECT_PATHS.address, asked, { user })
     if (user === 'unnumbered') {
       assert.equal(address, 'invalid-request')
       continue
@@ -65,7 +65,7 @@ test('grants are enforced for access keys, RPCs and presigned URLs', () => {
       host: HOST,
       uploadOrigin: 'http://a',
     })
-    const { path } = answerOf(wire.PRESIGN_RESPONSE.decode, service.call(FILES_PATHS.address, upload, { user }))
+    const { path } = answerOf(wire.PRESIGN_RESPONSE.decode, service.call(OBJECT_PATHS.address, upload, { user }))
     const stored = service.ask(`PUT ${path}`, { isUnsigned: true, body: 'bird', fields: { origin: 'http://a' } })
     assert.equal(stored.outcome, writers.includes(user) ? '200' : '403 AccessDenied')
     const key = keyOf(service, user)
@@ -95,9 +95,9 @@ test('users create, list and revoke only their own access keys, which stop worki
   assert.deepEqual([other?.user, other?.secret], ['writer', `secret of ${other?.name}`])
   const seenBy = (user: string): readonly string[] => service.entries('listKeys', {}, user).map((one) => one.user)
   assert.deepEqual([seenBy('admin'), seenBy('reader')], [['', 'writer', 'reader'], ['reader']])
-  assert.equal(refusalOf(service, FILES_PATHS.createKey, { user: 'writer' }, 'reader'), 'permission-denied')
+  assert.equal(refusalOf(service, OBJECT_PATHS.createKey, { user: 'writer' }, 'reader'), 'permission-denied')
   assert.deepEqual(
-    [service.key, other?.name, own].map((name) => refusalOf(service, FILES_PATHS.deleteKey, { name }, 'reader')),
+    [service.key, other?.name, own].map((name) => refusalOf(service, OBJECT_PATHS.deleteKey, { name }, 'reader')),
     ['permission-denied', 'permission-denied', 'ok'],
   )
   assert.deepEqual(seenBy('root'), ['', 'writer'])
@@ -117,13 +117,13 @@ test('users create, list and revoke only their own access keys, which stop worki
 
 test('an access key created before auth was enabled is rejected afterwards', () => {
   const service = Service.withBucket()
-  assert.equal(refusalOf(service, FILES_PATHS.createKey, { user: 'ann' }), 'invalid-request')
+  assert.equal(refusalOf(service, OBJECT_PATHS.createKey, { user: 'ann' }), 'invalid-request')
   const made = (sequence: string): string => {
-    const told = service.call(FILES_PATHS.createKey, EMPTY, { 'skein-session': 'a', 'skein-seq': sequence })
-    return answerOf(wire.FILES_RESPONSE.decode, told).entries[0]?.name ?? ''
+    const told = service.call(OBJECT_PATHS.createKey, EMPTY, { 'skein-session': 'a', 'skein-seq': sequence })
+    return answerOf(wire.OBJECT_ADMIN_RESPONSE.decode, told).entries[0]?.name ?? ''
   }
   assert.equal(new Set(['1', '1', '2'].map(made)).size, 2)
-  assert.equal(refusalOf(service, FILES_PATHS.deleteKey, { name: made('1') }), 'ok')
+  assert.equal(refusalOf(service, OBJECT_PATHS.deleteKey, { name: made('1') }), 'ok')
   assert.equal(service.entries('listKeys').length, 2)
   service.users = []
   assert.equal(service.ask('GET /photos').outcome, '403 AccessDenied')
@@ -145,8 +145,8 @@ test('grants are added, changed and revoked, and deleted with their bucket', () 
     ['photos', 'nobody', READ],
     ['films', 'reader', READ],
   ])
-    assert.equal(refusalOf(service, FILES_PATHS.allow, { name, user, right }), 'invalid-request')
-  assert.equal(refusalOf(service, FILES_PATHS.listUsers, { name: 'films' }), 'invalid-request')
+    assert.equal(refusalOf(service, OBJECT_PATHS.allow, { name, user, right }), 'invalid-request')
+  assert.equal(refusalOf(service, OBJECT_PATHS.listUsers, { name: 'films' }), 'invalid-request')
   service.entries('allow', { name: 'photos', user: 'reader', right: 0 })
   service.entries('allow', { name: 'photos', user: 'writer', right: READ })
   assert.equal(rights('photos'), 'writer 1')
@@ -162,10 +162,10 @@ test('grants are added, changed and revoked, and deleted with their bucket', () 
 test('enabling versioning adds a lifecycle rule for noncurrent versions, and keeps other rules', () => {
   const service = Service.withBucket()
   const keep = (act: string, days = 0, bucket = 'photos'): string => {
-    const told = service.call(FILES_PATHS.keep, wire.VERSIONING_REQUEST.encode({ bucket, act, days }))
+    const told = service.call(OBJECT_PATHS.keep, wire.VERSIONING_REQUEST.encode({ bucket, act, days }))
     if (typeof told === 'string') return told
-    const answer = valueOf(wire.VERSIONING_RESPONSE.decode(told))
-    return `${answer.state} ${answer.days}`
+    const response = valueOf(wire.VERSIONING_RESPONSE.decode(told))
+    return `${response.state} ${response.days}`
   }
   for (const told of [
     keep('on', 0),
@@ -191,14 +191,14 @@ test('undelete paginates, removes many delete markers, and respects its prefix a
     const keys: string[] = []
     let after = EMPTY
     do {
-      const told = service.call(FILES_PATHS.undelete, wire.UNDELETE_REQUEST.encode({ ...UNDELETE, ...asked, after }))
+      const told = service.call(OBJECT_PATHS.undelete, wire.UNDELETE_REQUEST.encode({ ...UNDELETE, ...asked, after }))
       const page = answerOf(wire.UNDELETE_RESPONSE.decode, told)
       keys.push(...page.keys.map((key) => text(key)))
       after = page.next
     } while (after.length > 0)
     return keys
   }
-  assert.equal(start.call(FILES_PATHS.undelete, wire.UNDELETE_REQUEST.encode(UNDELETE)), 'invalid-request')
+  assert.equal(start.call(OBJECT_PATHS.undelete, wire.UNDELETE_REQUEST.encode(UNDELETE)), 'invalid-request')
   const names = Array.from({ length: 102 }, (_, i) => `b/${100 + i}`)
   for (const name of ['a', 'b/old', ...names]) start.must(`PUT /photos/${name}`)
   start.must('PUT /photos?versioning', versioningBody('Enabled'))
@@ -224,8 +224,8 @@ test('users browse and measure prefixes page by page, and get a one-minute downl
     service.must(`PUT /photos/${name}`, { body: 'cat' })
   const prefix = utf8('a/')
   const list = (after: string, most: number): readonly string[] => {
-    const asked = wire.LIST_FILES_REQUEST.encode({ ...PLACE, prefix, after: utf8(after), most })
-    const { entries, next } = answerOf(wire.LIST_FILES_RESPONSE.decode, service.call(FILES_PATHS.list, asked))
+    const asked = wire.LIST_OBJECTS_REQUEST.encode({ ...PLACE, prefix, after: utf8(after), most })
+    const { entries, next } = answerOf(wire.LIST_OBJECTS_RESPONSE.decode, service.call(OBJECT_PATHS.list, asked))
     return [...entries.map((one) => `${text(one.name)} ${one.sizeBytes} ${one.modifiedMs > 0}`), text(next)]
   }
   assert.deepEqual(
@@ -240,7 +240,7 @@ test('users browse and measure prefixes page by page, and get a one-minute downl
   assert.deepEqual([list('', 0).length, list('', 5_000).length], [1_001, 1_001])
   const measure = (after: string): readonly unknown[] => {
     const asked = wire.MEASURE_REQUEST.encode({ ...PLACE, prefix, after: utf8(after) })
-    const { files, sizeBytes, next } = answerOf(wire.MEASURE_RESPONSE.decode, service.call(FILES_PATHS.measure, asked))
+    const { files, sizeBytes, next } = answerOf(wire.MEASURE_RESPONSE.decode, service.call(OBJECT_PATHS.measure, asked))
     return [files, sizeBytes, text(next)]
   }
   assert.deepEqual(measure(''), [1_004, 3_012, ''])
@@ -254,7 +254,7 @@ test('users browse and measure prefixes page by page, and get a one-minute downl
   )
   service.onRequest = () => {}
   const asked = wire.PRESIGN_REQUEST.encode({ bucket: 'photos', key: utf8('a/c ä'), host: HOST, uploadOrigin: '' })
-  const line = `GET ${answerOf(wire.PRESIGN_RESPONSE.decode, service.call(FILES_PATHS.address, asked)).path}`
+  const line = `GET ${answerOf(wire.PRESIGN_RESPONSE.decode, service.call(OBJECT_PATHS.address, asked)).path}`
   service.pass(60_000)
   const { fields } = service.must(line, { isUnsigned: true })
   assert.deepEqual(
@@ -270,7 +270,7 @@ test('a presigned upload works only for its object and from its origin', () => {
   const origin = `http://${HOST}`
   const presign = (key: string): Uint8Array | string =>
     service.call(
-      FILES_PATHS.address,
+      OBJECT_PATHS.address,
       wire.PRESIGN_REQUEST.encode({ bucket: 'photos', key: utf8(key), host: HOST, uploadOrigin: origin }),
     )
   const { path, isUpload } = answerOf(wire.PRESIGN_RESPONSE.decode, presign('cat'))
@@ -288,13 +288,13 @@ test('a presigned upload works only for its object and from its origin', () => {
 
 const versionsOf = (service: Service, key: string, after = '', user = 'root'): Uint8Array | string =>
   service.call(
-    FILES_PATHS.objectVersions,
+    OBJECT_PATHS.objectVersions,
     wire.OBJECT_VERSIONS_REQUEST.encode({ bucket: 'photos', key: utf8(key), after, most: 2 }),
     { user },
   )
 const deletion = (service: Service, key: string, { user = 'root', ifMatch = '', bucket = 'photos' } = {}): string =>
   codeOf(
-    service.call(FILES_PATHS.deleteObject, wire.DELETE_OBJECT_REQUEST.encode({ bucket, key: utf8(key), ifMatch }), {
+    service.call(OBJECT_PATHS.deleteObject, wire.DELETE_OBJECT_REQUEST.encode({ bucket, key: utf8(key), ifMatch }), {
       user,
     }),
   )
@@ -353,7 +353,7 @@ test('a presigned link has the lifetime, version and content type that were aske
   service.must('PUT /photos/a/cat', { body: 'kitten', fields: { 'content-type': 'text/html' } })
   const presign = (more: Partial<wire.PresignRequest>): Uint8Array | string =>
     service.call(
-      FILES_PATHS.address,
+      OBJECT_PATHS.address,
       wire.PRESIGN_REQUEST.encode({ bucket: 'photos', key: utf8('a/cat'), host: HOST, uploadOrigin: '', ...more }),
     )
   const lineOf = (more: Partial<wire.PresignRequest>): string =>

@@ -56,15 +56,15 @@ export function authorizedStore(store: Store, users: S3Users, accessKey: string,
     if (!now.ok) return now
     return now.value === user ? undefined : CHANGED
   }
-  const authorize = (untilMs: number, refuse: (why: Result<never, S3Error>) => void, run: () => void): void =>
-    users.learn(untilMs, (known) => {
-      const refused = known.ok ? rejection() : USERS_STALE
+  const authorize = (untilMs: number, refuse: (reason: Result<never, S3Error>) => void, run: () => void): void =>
+    users.learn(untilMs, (supported) => {
+      const refused = supported.ok ? rejection() : USERS_STALE
       if (refused === undefined) run()
       else refuse(refused)
     })
   return {
     revision: store.revision,
     read: (ranges, untilMs, done) => authorize(untilMs, done, () => store.read(ranges, untilMs, done)),
-    commit: (request, patience, done) => authorize(patience.untilMs, done, () => store.commit(request, patience, done)),
+    commit: (request, options, done) => authorize(options.untilMs, done, () => store.commit(request, options, done)),
   }
 }

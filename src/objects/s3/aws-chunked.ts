@@ -159,8 +159,8 @@ class ChunkedDecoder implements BodyDecoder {
   }
 }
 
-function malformed(why: string): Result<never, S3Error> {
-  return s3Error('InvalidRequest', `The body is not aws-chunked: ${why}.`)
+function malformed(reason: string): Result<never, S3Error> {
+  return s3Error('InvalidRequest', `The body is not aws-chunked: ${reason}.`)
 }
 
 function forged(): Result<never, S3Error> {

@@ -81,22 +81,22 @@ export function createBodyVerifier(
         return s3Error('XAmzContentSHA256Mismatch', 'The body has another SHA-256 than x-amz-content-sha256 says.')
       const etag = compareMd5(md5, fields.get('content-md5'))
       if (!etag.ok) return etag
-      const known: StoredHeader[] = []
+      const verified: StoredHeader[] = []
       for (const { name, hasher } of checksums) {
         const value = toBase64(hasher.digest())
-        const stated = fields.get(name) ?? trailers.value.get(name)
-        if (stated === undefined && announced.includes(name))
+        const declared = fields.get(name) ?? trailers.value.get(name)
+        if (declared === undefined && announced.includes(name))
           return s3Error('InvalidRequest', `x-amz-trailer announces ${name}, which does not follow the body.`)
-        if (stated !== undefined && stated !== value)
+        if (declared !== undefined && declared !== value)
           return s3Error('BadDigest', `The body has another checksum than ${name} says.`)
-        known.push({ name, value })
+        verified.push({ name, value })
       }
       const unknown = Array.from(trailers.value.keys()).find(
-        (name) => name.startsWith(CHECKSUM_PREFIX) && !checksums.some((one) => one.name === name),
+        (name) => name.startsWith(CHECKSUM_PREFIX) && !checksums.some((checksum) => checksum.name === name),
       )
       if (unknown !== undefined)
         return s3Error('InvalidRequest', `x-amz-trailer must announce ${unknown}, which follows the body.`)
-      return ok({ sizeBytes, etag: etag.value, checksums: known })
+      return ok({ sizeBytes, etag: etag.value, checksums: verified })
     },
   }
 }
@@ -110,12 +110,12 @@ const withoutFraming = (onContent: (bytes: Uint8Array) => void): BodyDecoder => 
 })
 
 /** Verifies the body's MD5 against the `Content-MD5` header, if any, and returns it in hex. */
-function compareMd5(hasher: Hasher, stated: string | undefined): Result<string, S3Error> {
+function compareMd5(hasher: Hasher, declared: string | undefined): Result<string, S3Error> {
   const md5 = hasher.digest()
-  if (stated === undefined) return ok(toHex(md5))
-  const given = fromBase64(stated)
-  if (given?.length !== md5.length) return s3Error('InvalidDigest', 'Content-MD5 is not 16 bytes in base64.')
-  return equalBytes(given, md5)
+  if (declared === undefined) return ok(toHex(md5))
+  const digest = fromBase64(declared)
+  if (digest?.length !== md5.length) return s3Error('InvalidDigest', 'Content-MD5 is not 16 bytes in base64.')
+  return equalBytes(digest, md5)
     ? ok(toHex(md5))
     : s3Error('BadDigest', 'The body has another MD5 than Content-MD5 says.')
 }

@@ -11,12 +11,12 @@ import {
   OBJECT_VERSIONS_REQUEST,
   OBJECT_VERSIONS_RESPONSE,
   PRESIGN_REQUEST,
-  LIST_FILES_REQUEST,
+  LIST_OBJECTS_REQUEST,
   MEASURE_REQUEST,
   PRESIGN_RESPONSE,
-  LIST_FILES_RESPONSE,
+  LIST_OBJECTS_RESPONSE,
   MEASURE_RESPONSE,
-  FILES_PATHS,
+  OBJECT_PATHS,
   type ListedEntry,
   type ObjectVersionView,
   type PresignRequest,
@@ -54,7 +54,7 @@ export function browseHandlers(context: BrowseContext): ReadonlyMap<string, Unar
   return new Map([
     ...bucketHandlers(context),
     ...objectHandlers(context),
-    [FILES_PATHS.address, presignHandler(context)],
+    [OBJECT_PATHS.address, presignHandler(context)],
   ])
 }
 
@@ -76,22 +76,22 @@ function requestFor(context: BrowseContext, bucket: string, call: Call): S3Reque
 function bucketHandlers(context: BrowseContext): Handlers {
   const { clock } = context
   const list: UnaryHandler = (message, call) => {
-    const request = LIST_FILES_REQUEST.decode(message)
+    const request = LIST_OBJECTS_REQUEST.decode(message)
     if (!request.ok) return call.fail(toStatus(request.error))
     const { bucket, prefix, after, most } = request.value
     const req = requestFor(context, bucket, call)
     if (req === undefined) return call.fail(toStatus(NO_PERMISSION))
-    const wanted = {
+    const listing = {
       prefix: latin1(prefix),
       delimiter: '/',
       after: latin1(after),
-      most: most === 0 ? MAX_ENTRIES : Math.min(most, MAX_ENTRIES),
+      limit: most === 0 ? MAX_ENTRIES : Math.min(most, MAX_ENTRIES),
     }
-    return listObjects(context, req, wanted, (page) => {
+    return listObjects(context, req, listing, (page) => {
       if (!page.ok) return call.fail(toStatus(failureOf(page.error)))
       const { entries, next } = page.value
-      const answer = { entries: entries.map(listedAs), next: next === undefined ? EMPTY : fromLatin1(next) }
-      return call.respond([LIST_FILES_RESPONSE.encode(answer)])
+      const response = { entries: entries.map(listedAs), next: next === undefined ? EMPTY : fromLatin1(next) }
+      return call.respond([LIST_OBJECTS_RESPONSE.encode(response)])
     })
   }
 
@@ -102,22 +102,22 @@ function bucketHandlers(context: BrowseContext): Handlers {
     const req = requestFor(context, bucket, call)
     if (req === undefined) return call.fail(toStatus(NO_PERMISSION))
     const endMs = clock.monotonicMs() + MEASURE_BUDGET_MS
-    const scan = (files: number, sizeBytes: number, from: string): void =>
-      listObjects(context, req, { prefix: latin1(prefix), delimiter: '', after: from, most: MAX_ENTRIES }, (page) => {
+    const scan = (objectCount: number, sizeBytes: number, from: string): void =>
+      listObjects(context, req, { prefix: latin1(prefix), delimiter: '', after: from, limit: MAX_ENTRIES }, (page) => {
         if (!page.ok) return call.fail(toStatus(failureOf(page.error)))
         const { entries, next } = page.value
-        const all = files + entries.length
-        const bytes = entries.reduce((sum, one) => sum + ('head' in one ? one.head.sizeBytes : 0), sizeBytes)
+        const all = objectCount + entries.length
+        const bytes = entries.reduce((sum, entry) => sum + ('head' in entry ? entry.head.sizeBytes : 0), sizeBytes)
         if (next !== undefined && clock.monotonicMs() < endMs) return scan(all, bytes, next)
-        const answer = { files: all, sizeBytes: bytes, next: next === undefined ? EMPTY : fromLatin1(next) }
-        return call.respond([MEASURE_RESPONSE.encode(answer)])
+        const response = { files: all, sizeBytes: bytes, next: next === undefined ? EMPTY : fromLatin1(next) }
+        return call.respond([MEASURE_RESPONSE.encode(response)])
       })
     return scan(0, 0, latin1(after))
   }
 
   return [
-    [FILES_PATHS.list, list],
-    [FILES_PATHS.measure, measure],
+    [OBJECT_PATHS.list, list],
+    [OBJECT_PATHS.measure, measure],
   ]
 }
 
@@ -135,14 +135,14 @@ function objectHandlers(context: BrowseContext): Handlers {
     const from =
       after === '' ? { after: '', afterVersion: '' } : { after: key, afterVersion: versionSortKey(key, after) }
     // The key sorts before all others with it as their prefix. One more entry shows whether it has further versions.
-    return listVersions(context, req, { prefix: key, delimiter: '', ...from, most: pageSize + 1 }, (page) => {
+    return listVersions(context, req, { prefix: key, delimiter: '', ...from, limit: pageSize + 1 }, (page) => {
       if (!page.ok)
         return call.fail(toStatus(page.error.code === 'AccessDenied' ? NO_PERMISSION : failureOf(page.error)))
       const { entries, isTruncated } = page.value
-      const own = entries.filter((entry): entry is ListedVersion => 'key' in entry && entry.key === key)
-      const shown = own.slice(0, pageSize)
+      const ofKey = entries.filter((entry): entry is ListedVersion => 'key' in entry && entry.key === key)
+      const shown = ofKey.slice(0, pageSize)
       const last = shown.at(-1)
-      const hasMore = own.length > pageSize || (isTruncated && own.length === entries.length)
+      const hasMore = ofKey.length > pageSize || (isTruncated && ofKey.length === entries.length)
       const next = hasMore && last !== undefined ? last.head.version || FIRST_VERSION_ID : ''
       return call.respond([OBJECT_VERSIONS_RESPONSE.encode({ versions: shown.map(versionView), next })])
     })
@@ -160,13 +160,13 @@ function objectHandlers(context: BrowseContext): Handlers {
     return deleteOne(context, req, undefined, (deleted) => {
       if (deleted.ok) return call.respond([EMPTY])
       const { code } = deleted.error
-      const why = code === 'AccessDenied' ? NO_DELETING : code === 'PreconditionFailed' ? REPLACED : undefined
-      return call.fail(toStatus(why ?? failureOf(deleted.error)))
+      const reason = code === 'AccessDenied' ? NO_DELETING : code === 'PreconditionFailed' ? REPLACED : undefined
+      return call.fail(toStatus(reason ?? failureOf(deleted.error)))
     })
   }
   return [
-    [FILES_PATHS.objectVersions, versions],
-    [FILES_PATHS.deleteObject, remove],
+    [OBJECT_PATHS.objectVersions, versions],
+    [OBJECT_PATHS.deleteObject, remove],
   ]
 }
 
@@ -187,7 +187,7 @@ function presignHandler(context: BrowseContext): UnaryHandler {
     if (needsKey && (bucket === '' || key.length === 0)) return call.fail(toStatus(NO_OBJECT_NAMED))
     if (validSeconds < 1 || validSeconds > (isUpload ? VALID_S : MAX_EXPIRES_S))
       return call.fail(toStatus(BAD_VALIDITY))
-    const answer = (owner: KeyOwner): void => {
+    const response = (owner: KeyOwner): void => {
       const id = downloadKeyId(owner, random.bytes(ID_RANDOM_BYTES))
       const path = `/${percentEncoded(fromLatin1(bucket))}/${percentEncoded(key, true)}`
       const signer = { id, secret: secretOf(id) }
@@ -197,10 +197,10 @@ function presignHandler(context: BrowseContext): UnaryHandler {
     }
     // Bucket permissions are checked when the presigned URL is used.
     const caller = users.callerOf(call)
-    if (caller === undefined) return answer('open')
-    if (caller.name === 'root') return answer('root')
+    if (caller === undefined) return response('open')
+    if (caller.name === 'root') return response('root')
     return users.number(caller.name, untilOf(context, call), (number) =>
-      number.ok ? answer(number.value) : call.fail(toStatus(number.error)),
+      number.ok ? response(number.value) : call.fail(toStatus(number.error)),
     )
   }
 }

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { utf8 } from '../../platform/base/index.ts'
-import { createBucket, makeBucket, removeBucket } from './buckets.ts'
+import { createBucket, addBucket, removeBucket } from './buckets.ts'
 import { addGrant } from './grants.ts'
 import { MemorySpace } from './memory-space.testkit.ts'
 import { encodeUpload, uploadKey } from './multipart/records.ts'
@@ -17,7 +17,7 @@ test('deleting a bucket name with a slash leaves the enclosing bucket unchanged'
     space.settle()
     return isDone ?? assert.fail('no answer')
   }
-  assert.ok(now((done) => makeBucket(context, { bucket: 'photos', untilMs: 0 }, done)))
+  assert.ok(now((done) => addBucket(context, { bucket: 'photos', untilMs: 0 }, done)))
   assert.ok(now((done) => addGrant(context, { bucket: 'photos', user: 5, grant: 'readwrite' }, 0, done)))
   const upload = encodeUpload({ createdMs: 1000, fields: [], etag: '', algorithm: '', checksumType: '', version: '' })
   const begun = putOp(uploadKey('photos', '2026/film', 'f'.repeat(32)), upload)
@@ -40,8 +40,8 @@ test('a possible PutObject to an unrecognized host never creates a bucket', () =
     const fields = new Map(field === undefined ? [] : [[field, '1']])
     const req = { bucket: 'photos', fields, untilMs: 0, user: undefined, ...(isHostUnclear && { isHostUnclear }) }
     const codes: string[] = []
-    createBucket(context as never, req as never, { bytes: utf8(body) } as never, (answer) =>
-      codes.push(answer.ok ? 'made' : answer.error.code),
+    createBucket(context as never, req as never, { bytes: utf8(body) } as never, (response) =>
+      codes.push(response.ok ? 'made' : response.error.code),
     )
     space.settle()
     assert.deepEqual([codes.length, space.under('b/').length], [1, codes[0] === 'made' ? 1 : 0])

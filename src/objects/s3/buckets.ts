@@ -48,9 +48,9 @@ export function readBuckets(
   done: Done<readonly Bucket[], S3Error>,
 ): void {
   const guards = accessKey === undefined ? [] : [range(accessKeyKey(accessKey))]
-  store.read([prefixRange(BUCKETS), ...guards], untilMs, (answers) => {
-    if (!answers.ok) return done(answers)
-    const [buckets, key] = answers.value
+  store.read([prefixRange(BUCKETS), ...guards], untilMs, (responses) => {
+    if (!responses.ok) return done(responses)
+    const [buckets, key] = responses.value
     if (accessKey !== undefined && key?.kvs.length !== 1) return done(NO_KEY)
     return done(
       ok(
@@ -58,8 +58,8 @@ export function readBuckets(
         Array.from(
           new Map((buckets?.kvs ?? []).map((stored) => [bucketNameOf(stored.key), stored.value])),
           ([name, value]) => {
-            const made = decodeBucket(value)
-            return { name, createdMs: made.ok ? made.value.createdMs : 0 }
+            const decoded = decodeBucket(value)
+            return { name, createdMs: decoded.ok ? decoded.value.createdMs : 0 }
           },
         ),
       ),
@@ -68,15 +68,17 @@ export function readBuckets(
 }
 
 /** Creates a bucket. Idempotent. */
-export function makeBucket(
+export function addBucket(
   { store, clock }: Pick<OperationContext, 'store' | 'clock'>,
   { bucket, accessKey, untilMs }: Pick<S3Request, 'bucket' | 'untilMs'> & { readonly accessKey?: string },
   done: Done<void, S3Error>,
 ): void {
   if (!isBucketName(bucket)) {
-    const rule =
+    const requirements =
       '3 to 63 lower-case letters, digits, dots and hyphens, with a letter or digit at both ends of each label'
-    return done(s3Error('InvalidBucketName', `${JSON.stringify(bucket)} is not a valid bucket name: it needs ${rule}.`))
+    return done(
+      s3Error('InvalidBucketName', `${JSON.stringify(bucket)} is not a valid bucket name: it needs ${requirements}.`),
+    )
   }
   const guards = accessKey === undefined ? [] : [exists(accessKeyKey(accessKey))]
   const request = {
@@ -105,19 +107,19 @@ export function removeBucket(
   const prefixes = [headPrefix(bucket), markerPrefix(bucket), noncurrentPrefix(bucket)]
   // Check first that the bucket is empty: the transaction's range compares would scan every key of a non-empty bucket.
   const first = prefixes.map((prefix) => prefixRange(prefix, 1))
-  store.read(first, untilMs, (answers) => {
-    if (!answers.ok) return done(answers)
-    const [objects, ...others] = answers.value.map(({ kvs }) => kvs.length)
+  store.read(first, untilMs, (responses) => {
+    if (!responses.ok) return done(responses)
+    const [objects, ...others] = responses.value.map(({ kvs }) => kvs.length)
     if (objects !== 0) return done(notEmpty(bucket))
     if (others.some((count) => count > 0)) return done(hasVersions(bucket))
     const uploads = uploadPrefix(bucket)
     return removeUploads(store, { prefix: uploads, isOver: () => true, untilMs: () => untilMs }, (ended) => {
       if (!ended.ok) return done(ended)
       const compare = [...prefixes, uploads].map(isEmpty)
-      const own = [bucketKey, versionedBucketKey, policyKey, rulesKey, dayKey, countsKey].map((keyOf) =>
+      const bucketKeys = [bucketKey, versionedBucketKey, policyKey, rulesKey, dayKey, countsKey].map((keyOf) =>
         deleteOp(keyOf(bucket)),
       )
-      const success = [...own, deletePrefixOp(grantPrefix(bucket))]
+      const success = [...bucketKeys, deletePrefixOp(grantPrefix(bucket))]
       return store.commit({ compare, success, failure: [] }, { untilMs }, (result) => {
         if (!result.ok) done(result)
         else done(result.value.succeeded ? ok() : notEmpty(bucket))
@@ -142,8 +144,8 @@ const hasVersions = (bucket: string): Result<never, S3Error> =>
 const MAX_BUCKETS_LISTED = 10_000
 
 export const listBuckets: Operation = ({ store }, { accessKey, user, untilMs, parameters }, reply) => {
-  const most = parameters.get('max-buckets') ?? String(MAX_BUCKETS_LISTED)
-  if (!/^\d{1,5}$/.test(most) || Number(most) < 1 || Number(most) > MAX_BUCKETS_LISTED)
+  const maxBuckets = parameters.get('max-buckets') ?? String(MAX_BUCKETS_LISTED)
+  if (!/^\d{1,5}$/.test(maxBuckets) || Number(maxBuckets) < 1 || Number(maxBuckets) > MAX_BUCKETS_LISTED)
     return reply(s3Error('InvalidArgument', `max-buckets must be a number from 1 to ${MAX_BUCKETS_LISTED}.`))
   const token = parameters.get('continuation-token')
   const before = token === undefined ? EMPTY : fromBase64(token)
@@ -151,10 +153,10 @@ export const listBuckets: Operation = ({ store }, { accessKey, user, untilMs, pa
     return reply(s3Error('InvalidArgument', 'The continuation token was not issued by this server.'))
   const prefix = parameters.get('prefix')
   const isPaged = ['max-buckets', 'continuation-token', 'prefix', 'bucket-region'].some((name) => parameters.has(name))
-  const answer = (buckets: Result<readonly Bucket[], S3Error>): void => {
+  const response = (buckets: Result<readonly Bucket[], S3Error>): void => {
     if (!buckets.ok) return reply(buckets)
     const left = buckets.value.filter(({ name }) => name > latin1(before) && name.startsWith(prefix ?? ''))
-    const page = isPaged ? left.slice(0, Number(most)) : left
+    const page = isPaged ? left.slice(0, Number(maxBuckets)) : left
     const last = page.length < left.length ? page.at(-1) : undefined
     const list = page.map(({ name, createdMs }): Tree[number] => [
       'Bucket',
@@ -172,8 +174,8 @@ export const listBuckets: Operation = ({ store }, { accessKey, user, untilMs, pa
     return reply(ok(xmlResponse('ListAllMyBucketsResult', tree)))
   }
   readBuckets(store, { accessKey, untilMs }, (buckets) => {
-    if (!buckets.ok || user === undefined) return answer(buckets)
-    return readableBy(store, { user, buckets: buckets.value, untilMs }, answer)
+    if (!buckets.ok || user === undefined) return response(buckets)
+    return readableBy(store, { user, buckets: buckets.value, untilMs }, response)
   })
 }
 
@@ -201,12 +203,12 @@ function isCreateBucket({ fields, isHostUnclear }: S3Request, body: Uint8Array):
 
 export const createBucket: BodyOperation = (context, req, { bytes }, reply) => {
   if (!isCreateBucket(req, bytes)) return reply(NO_BUCKET_NAMED)
-  const answer = (made: Result<unknown, S3Error>): void =>
-    reply(made.ok ? ok(emptyResponse(200, [['location', `/${req.bucket}`]])) : made)
-  if (req.user === undefined) return makeBucket(context, req, answer)
+  const response = (decoded: Result<unknown, S3Error>): void =>
+    reply(decoded.ok ? ok(emptyResponse(200, [['location', `/${req.bucket}`]])) : decoded)
+  if (req.user === undefined) return addBucket(context, req, response)
   // Many clients call CreateBucket before each use, so it succeeds for non-root users if the bucket exists.
-  return headBucket(context, { ...req, right: 'read' }, (known) =>
-    answer(!known.ok && known.error.code === 'NoSuchBucket' ? ONLY_ROOT : known),
+  return headBucket(context, { ...req, right: 'read' }, (supported) =>
+    response(!supported.ok && supported.error.code === 'NoSuchBucket' ? ONLY_ROOT : supported),
   )
 }
 
@@ -214,19 +216,19 @@ export const createBucket: BodyOperation = (context, req, { bytes }, reply) => {
  * Builds an S3 operation that checks only that the bucket exists and the caller may access it, then sends a fixed
  * response.
  */
-function fixedResponse(answer: Parameters<Parameters<Operation>[2]>[0]): Operation {
+function fixedResponse(response: Parameters<Parameters<Operation>[2]>[0]): Operation {
   return ({ store }, req, reply) =>
-    store.read(guardRanges(req), req.untilMs, (answers) => {
-      const rest = answers.ok ? checkGuards(req, answers.value) : answers
-      reply(rest.ok ? answer : rest)
+    store.read(guardRanges(req), req.untilMs, (responses) => {
+      const rest = responses.ok ? checkGuards(req, responses.value) : responses
+      reply(rest.ok ? response : rest)
     })
 }
 
 export const headBucket: Operation = fixedResponse(ok(emptyResponse(200)))
 
 export const deleteBucket: Operation = (context, req, reply) =>
-  headBucket(context, req, (known) => {
-    if (!known.ok || req.user !== undefined) return reply(known.ok ? ONLY_ROOT : known)
+  headBucket(context, req, (supported) => {
+    if (!supported.ok || req.user !== undefined) return reply(supported.ok ? ONLY_ROOT : supported)
     return removeBucket(context, req, (removed) => reply(removed.ok ? ok(emptyResponse(204)) : removed))
   })
 

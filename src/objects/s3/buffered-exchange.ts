@@ -11,19 +11,19 @@ export type BufferedExchange = HttpExchange & {
 export function bufferExchange(out: Pick<HttpOutput, 'pause' | 'resume'>): BufferedExchange {
   let handler: HttpExchange | undefined
   const held: Uint8Array[] = []
-  let isWhole = false
-  let isGone = false
+  let isComplete = false
+  let isDisconnected = false
   return {
     isOpenEnded: true,
-    asksForBody: true,
+    expectsContinue: true,
     readTimeoutMs: CLIENT_READ_TIMEOUT_MS,
     attach(next) {
       handler = next
-      if (isGone) return next.onCancel()
+      if (isDisconnected) return next.onCancel()
       // Resume reading before replaying the buffered body, because the handler may pause it again.
       if (held.length > 0) out.resume()
       for (const bytes of held.splice(0)) next.onBody(bytes)
-      return isWhole ? next.onBodyEnd() : undefined
+      return isComplete ? next.onBodyEnd() : undefined
     },
     onBody(bytes) {
       if (handler !== undefined) return handler.onBody(bytes)
@@ -33,12 +33,12 @@ export function bufferExchange(out: Pick<HttpOutput, 'pause' | 'resume'>): Buffe
       return undefined
     },
     onBodyEnd() {
-      isWhole = true
+      isComplete = true
       handler?.onBodyEnd()
     },
     onWritable: () => handler?.onWritable(),
     onCancel() {
-      isGone = true
+      isDisconnected = true
       held.length = 0
       handler?.onCancel()
     },

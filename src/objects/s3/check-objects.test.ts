@@ -4,8 +4,8 @@ import { test } from 'node:test'
 import { fromLatin1, latin1, ok } from '../../platform/base/index.ts'
 import { contentKeys, encodeBlobList, encodeLostBlob, lostKey, putOp } from '../metadata/index.ts'
 import type { UnaryHandler } from '../../api/listener/index.ts'
-import type { CheckFilesResponse } from '../../protocol/wire/index.ts'
-import { CHECK_FILES_RESPONSE, CHECK_FILES_REQUEST } from '../../protocol/wire/index.ts'
+import type { CheckObjectsResponse } from '../../protocol/wire/index.ts'
+import { CHECK_OBJECTS_RESPONSE, CHECK_OBJECTS_REQUEST } from '../../protocol/wire/index.ts'
 import { checkHandler, type CheckObjectsContext } from './check-objects.ts'
 import { MemorySpace } from './memory-space.testkit.ts'
 
@@ -21,7 +21,7 @@ const nameOf = (at: number): string => `${at % 3 === 0 ? 'cats' : 'dogs'}/${Stri
 function spaceWithFiles(): MemorySpace {
   const space = new MemorySpace()
   const success = Array.from({ length: OBJECTS }, (_, at) => {
-    const blob = { shard: at % 2 === 0 ? ENDANGERED : 6, id: String(at).padStart(32, '0'), sizeBytes: 10 }
+    const blob = { group: at % 2 === 0 ? ENDANGERED : 6, id: String(at).padStart(32, '0'), sizeBytes: 10 }
     const lost = at % 1000 === 1 ? [putOp(lostKey(blob), encodeLostBlob({ lostBytes: 1, wholeOn: [] }))] : []
     // Some objects have a per-version blob list.
     const { list } = contentKeys(nameOf(at), { version: at % 5 === 0 ? VERSION : '', isNull: false })
@@ -51,17 +51,17 @@ test('every lost or at-risk object is reported once, in pages that meet their de
     missingNameCopies: () => 0,
     refresh: (_untilMs, done) => done(ok()),
   }
-  const req = (bucket: string, after: Uint8Array): CheckFilesResponse => {
-    let answer: Uint8Array | undefined
+  const req = (bucket: string, after: Uint8Array): CheckObjectsResponse => {
+    let response: Uint8Array | undefined
     const call = {
       deadlineMs: nowMs + 60_000,
-      respond: ([bytes]: readonly Uint8Array[]) => void (answer = bytes),
+      respond: ([bytes]: readonly Uint8Array[]) => void (response = bytes),
       fail: () => assert.fail('the files can be read'),
     }
-    const message = CHECK_FILES_REQUEST.encode({ without: [2n], after, bucket })
+    const message = CHECK_OBJECTS_REQUEST.encode({ without: [2n], after, bucket })
     checkHandler(context)(message, call as unknown as Parameters<UnaryHandler>[1])
     space.settle()
-    const decoded = CHECK_FILES_RESPONSE.decode(answer ?? assert.fail('no answer'))
+    const decoded = CHECK_OBJECTS_RESPONSE.decode(response ?? assert.fail('no answer'))
     assert.ok(decoded.ok)
     return decoded.value
   }

@@ -2,8 +2,13 @@
 import { EMPTY, fromLatin1, latin1, ok, type Done, type Result } from '../../platform/base/index.ts'
 import { toStatus } from '../../api/etcd/index.ts'
 import type { UnaryHandler } from '../../api/listener/index.ts'
-import type { CheckFilesRequest, CheckFilesResponse, ServerBlobStats, LostObject } from '../../protocol/wire/index.ts'
-import { CHECK_FILES_REQUEST, CHECK_FILES_RESPONSE } from '../../protocol/wire/index.ts'
+import type {
+  CheckObjectsRequest,
+  CheckObjectsResponse,
+  ServerBlobStats,
+  LostObject,
+} from '../../protocol/wire/index.ts'
+import { CHECK_OBJECTS_REQUEST, CHECK_OBJECTS_RESPONSE } from '../../protocol/wire/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import { failureOf } from './admin-handlers.ts'
 import { s3Error, type S3Error } from './errors.ts'
@@ -43,12 +48,12 @@ const MAX_SCAN_MS = 2_000
 export const checkHandler =
   (context: CheckObjectsContext): UnaryHandler =>
   (message, call) => {
-    const request = CHECK_FILES_REQUEST.decode(message)
+    const request = CHECK_OBJECTS_REQUEST.decode(message)
     if (!request.ok) return call.fail(toStatus(request.error))
     const untilMs = Math.min(call.deadlineMs, context.world.clock.monotonicMs() + TIMEOUT_MS)
     const check = (): void =>
       checkObjects(context, request.value, untilMs, (checked) => {
-        if (checked.ok) call.respond([CHECK_FILES_RESPONSE.encode(checked.value)])
+        if (checked.ok) call.respond([CHECK_OBJECTS_RESPONSE.encode(checked.value)])
         else call.fail(toStatus(failureOf(checked.error)))
       })
     if (context.nameCopies().length > 0) return check()
@@ -58,9 +63,9 @@ export const checkHandler =
 
 function checkObjects(
   context: CheckObjectsContext,
-  { without, after, bucket }: CheckFilesRequest,
+  { without, after, bucket }: CheckObjectsRequest,
   untilMs: number,
-  done: Done<CheckFilesResponse, S3Error>,
+  done: Done<CheckObjectsResponse, S3Error>,
 ): void {
   const names = context.nameCopies()
   // The object metadata space does not exist yet, so there are no objects to check.
@@ -110,9 +115,9 @@ function readLost(
 ): void {
   const lost = new Map<string, number>()
   const page = (from: string): void =>
-    store.read([range(fromLatin1(from), fromLatin1(latin1PrefixEnd(LOST_BLOBS)), LOST_PAGE)], untilMs, (answers) => {
-      if (!answers.ok) return done(answers)
-      const stored = answers.value[0]?.kvs ?? []
+    store.read([range(fromLatin1(from), fromLatin1(latin1PrefixEnd(LOST_BLOBS)), LOST_PAGE)], untilMs, (responses) => {
+      if (!responses.ok) return done(responses)
+      const stored = responses.value[0]?.kvs ?? []
       for (const { key, value } of stored) {
         const blob = decodeLostBlob(value)
         lost.set(latin1(key).slice(latin1(key).lastIndexOf('/') + 1), blob.ok ? blob.value.lostBytes : 0)
@@ -138,33 +143,33 @@ const ALL_LISTS = [BLOB_LISTS, VERSION_BLOB_LISTS] as const
 function findAffectedObjects(
   { world: { clock }, store, pageRecords = PAGE }: CheckObjectsContext,
   { lost, endangered, bucket: within, after, untilMs }: Search,
-  done: Done<Pick<CheckFilesResponse, 'files' | 'next'>, S3Error>,
+  done: Done<Pick<CheckObjectsResponse, 'files' | 'next'>, S3Error>,
 ): void {
-  const files: LostObject[] = []
+  const objects: LostObject[] = []
   const prefixes = ALL_LISTS.map((lists) => (within === '' ? lists : `${lists}${within}/`))
   const endMs = Math.min(untilMs, clock.monotonicMs() + MAX_SCAN_MS)
   const page = (prefix: string, at: string): void =>
-    store.read([range(fromLatin1(at), fromLatin1(latin1PrefixEnd(prefix)), pageRecords)], untilMs, (answers) => {
-      if (!answers.ok) return done(answers)
-      const stored = answers.value[0]?.kvs ?? []
+    store.read([range(fromLatin1(at), fromLatin1(latin1PrefixEnd(prefix)), pageRecords)], untilMs, (responses) => {
+      if (!responses.ok) return done(responses)
+      const stored = responses.value[0]?.kvs ?? []
       for (const { key, value } of stored) {
         const list = decodeBlobList(value)
         const blobs = list.ok ? list.value.blobs : []
         const lostBytes = blobs.reduce((sum, { id }) => sum + (lost.get(id) ?? 0), 0)
-        if (lostBytes === 0 && !blobs.some(({ shard }) => endangered.has(shard))) continue
+        if (lostBytes === 0 && !blobs.some(({ group }) => endangered.has(group))) continue
         const listed = latin1(key).slice(BLOB_LISTS.length)
         const { name: path, id } = prefix.startsWith(BLOB_LISTS) ? { name: listed, id: '' } : parseVersionKey(listed)
         const [, bucket = '', name = ''] = /^([^/]*)\/([^]*)$/.exec(path) ?? []
         const sizeBytes = blobs.reduce((sum, blob) => sum + blob.sizeBytes, 0)
-        files.push({ bucket, key: fromLatin1(name), sizeBytes, lostBytes, version: id })
+        objects.push({ bucket, key: fromLatin1(name), sizeBytes, lostBytes, version: id })
       }
       const last = stored.at(-1)
-      const isOver = last === undefined || stored.length < pageRecords
-      const following = isOver ? prefixes[prefixes.indexOf(prefix) + 1] : prefix
-      if (following === undefined) return done(ok({ files, next: EMPTY }))
-      const next = isOver ? following : `${latin1(last.key)}\0`
-      if (files.length >= MAX_PAGES * pageRecords || clock.monotonicMs() >= endMs)
-        return done(ok({ files, next: fromLatin1(next) }))
+      const isFinished = last === undefined || stored.length < pageRecords
+      const following = isFinished ? prefixes[prefixes.indexOf(prefix) + 1] : prefix
+      if (following === undefined) return done(ok({ files: objects, next: EMPTY }))
+      const next = isFinished ? following : `${latin1(last.key)}\0`
+      if (objects.length >= MAX_PAGES * pageRecords || clock.monotonicMs() >= endMs)
+        return done(ok({ files: objects, next: fromLatin1(next) }))
       return page(following, next)
     })
   // The caller's pagination cursor is used only if it lies under a blob list prefix.

@@ -18,8 +18,8 @@ export type OperationContext = {
   readonly digests: Digests
   readonly store: Store
   readonly blobs: Blobs
-  readonly kept: VersionedBuckets
-  readonly lines: ObjectLocks
+  readonly versionedBuckets: VersionedBuckets
+  readonly objectLocks: ObjectLocks
   readonly rules: RuleCache
   /** The length of a day for lifecycle rules. Tests shorten it. */
   readonly dayMs: number

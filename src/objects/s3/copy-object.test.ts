@@ -5,7 +5,7 @@ import { crc32, latin1, utf8 } from '../../platform/base/index.ts'
 import type { BlobName } from '../../storage/blobs/index.ts'
 import type { S3Response } from './response.ts'
 import type { S3Request } from './request.ts'
-import { makeBucket } from './buckets.ts'
+import { addBucket } from './buckets.ts'
 import { copyObject } from './copy-object.ts'
 import { digestsOf } from './digests.ts'
 import { knowsVersions, MemorySpace } from './memory-space.testkit.ts'
@@ -17,7 +17,7 @@ import { decodeBlobList, blobKey, placementGroupKey, deleteOp, putOp } from '../
 
 type Told = number | string
 type Reply = (
-  answer: { readonly ok: true; readonly value: S3Response } | { readonly ok: false; readonly error: S3Error },
+  response: { readonly ok: true; readonly value: S3Response } | { readonly ok: false; readonly error: S3Error },
 ) => void
 
 function bench(): {
@@ -42,7 +42,7 @@ function bench(): {
     return { ...rest, ...own, fields: new Map(Object.entries(fields)) }
   }
   store.commit({ compare: [], success: [putOp(utf8('k/KEY'), utf8(''))], failure: [] }, { untilMs: 0 }, () => {})
-  makeBucket(context, req(), () => {})
+  addBucket(context, req(), () => {})
   space.settle()
   return {
     space,
@@ -50,7 +50,7 @@ function bench(): {
     ask: req,
     now(run) {
       let told: Told = 'no answer'
-      run((answer) => (told = answer.ok ? answer.value.status : answer.error.code))
+      run((response) => (told = response.ok ? response.value.status : response.error.code))
       space.settle()
       return told
     },
@@ -65,7 +65,7 @@ const put = (b: ReturnType<typeof bench>, blob: ReturnType<MemorySpace['blob']>)
 const blobsUnder = ({ space }: ReturnType<typeof bench>, prefix: string): readonly BlobName[] =>
   space.under(prefix).flatMap(([, value]) => {
     const list = decodeBlobList(value)
-    return list.ok ? list.value.blobs.map(({ shard, id }) => ({ shard, id })) : assert.fail()
+    return list.ok ? list.value.blobs.map(({ group, id }) => ({ group, id })) : assert.fail()
   })
 
 test('an object that is copied onto itself keeps its content', () => {
@@ -77,7 +77,7 @@ test('an object that is copied onto itself keeps its content', () => {
     b.now((reply) => copyObject(b.context, b.ask(fields), reply)),
     200,
   )
-  assert.deepEqual([blobsUnder(b, 'l/'), blobsUnder(b, 'g/')], [[{ shard: blob.shard, id: blob.id }], []])
+  assert.deepEqual([blobsUnder(b, 'l/'), blobsUnder(b, 'g/')], [[{ group: blob.group, id: blob.id }], []])
 })
 
 test('a copy whose client has disconnected does not overwrite a newer write', () => {
@@ -90,8 +90,8 @@ test('a copy whose client has disconnected does not overwrite a newer write', ()
   // The server's revision is stale on the first attempt, and current afterwards.
   const revisions = [0]
   const store = { ...b.space.store, revision: () => revisions.shift() ?? b.space.store.revision() }
-  const copy = (isGone: boolean): Told =>
-    b.now((reply) => copyObject({ ...b.context, store }, { ...target, isCancelled: () => isGone }, reply))
+  const copy = (isDisconnected: boolean): Told =>
+    b.now((reply) => copyObject({ ...b.context, store }, { ...target, isCancelled: () => isDisconnected }, reply))
   assert.equal(copy(true), 'SlowDown')
   assert.deepEqual(blobsUnder(b, 'l/photos/b'), [])
   revisions.push(0)
@@ -110,7 +110,7 @@ test('an object never references a blob whose record is gone or whose placement 
   assert.notEqual(put(b, late), 200)
   const moved = b.space.blob()
   b.space.canCopy = false
-  change([putOp(placementGroupKey(moved.shard), utf8(''))])
+  change([putOp(placementGroupKey(moved.group), utf8(''))])
   assert.notEqual(put(b, moved), 200)
   assert.deepEqual([blobsUnder(b, 'l/'), b.space.under('c/')], [[], []])
 })
@@ -119,7 +119,7 @@ test('an object is stored even if its blob must be re-replicated just before the
   const b = bench()
   const moved = b.space.blob()
   b.space.store.commit(
-    { compare: [], success: [putOp(placementGroupKey(moved.shard), utf8(''))], failure: [] },
+    { compare: [], success: [putOp(placementGroupKey(moved.group), utf8(''))], failure: [] },
     { untilMs: 0 },
     () => {},
   )
@@ -135,7 +135,7 @@ test('an object is stored even if its blob must be re-replicated just before the
 
 test('short content is copied exactly once, even if the writer completes immediately', () => {
   const taken: number[] = []
-  const blob = { shard: 1, id: 'a'.repeat(32), sizeBytes: 3, copies: [], shardRevision: 1 }
+  const blob = { group: 1, id: 'a'.repeat(32), sizeBytes: 3, copies: [], groupRevision: 1 }
   let copied: unknown
   const writer = {
     waitingBytes: 0,

@@ -70,9 +70,9 @@ export const copyObject: Operation = (context, req, reply) =>
     // A self-copy with a version id is allowed: that is how S3 users restore a noncurrent version.
     if (isSelf && !replaces && !isNamed && algorithm === undefined)
       return reply(s3Error('InvalidRequest', 'A copy of an object onto itself must replace its metadata or checksum.'))
-    const own = headersToStore(req)
-    if (own === undefined) return reply(s3Error('MetadataTooLarge', 'The metadata of an object has at most 8 KiB.'))
-    const metadata = replaces ? own : old.fields.filter(({ name }) => !name.startsWith(CHECKSUM_PREFIX))
+    const headers = headersToStore(req)
+    if (headers === undefined) return reply(s3Error('MetadataTooLarge', 'The metadata of an object has at most 8 KiB.'))
+    const metadata = replaces ? headers : old.fields.filter(({ name }) => !name.startsWith(CHECKSUM_PREFIX))
     // Only an unversioned self-copy reuses the stored content. Versions never share content, because each can be
     // deleted independently.
     const keepsContent = isSelf && version === undefined && algorithm === undefined
@@ -85,7 +85,7 @@ export const copyObject: Operation = (context, req, reply) =>
       const modifiedMs = Math.floor(context.clock.wallMs())
       const fields = [...metadata, ...checksums]
       const head = { sizeBytes: old.sizeBytes, etag, fields, modifiedMs, invocation: invocationOf(req) }
-      const answerFor = (written: WriteResult): S3Response => ({
+      const responseFor = (written: WriteResult): S3Response => ({
         ...xmlResponse('CopyObjectResult', [
           ['LastModified', isoDate(written.modifiedMs ?? modifiedMs)],
           ['ETag', `"${etag}"`],
@@ -99,11 +99,15 @@ export const copyObject: Operation = (context, req, reply) =>
       })
       // Renew the request's deadline: copying a large object may have used it up.
       const now = withFreshDeadline(context, req)
-      return writeObject(context, { ask: now, head, isDone: isOwnWrite(head), ...basis, ...copied.value }, (done) => {
-        // Do not retry after the client has disconnected: the copy could overwrite a newer write.
-        if (done === CHANGED && req.isCancelled?.() !== true) copyObject(context, now, reply)
-        else reply(done.ok ? ok(answerFor(done.value)) : done)
-      })
+      return writeObject(
+        context,
+        { request: now, head, isDone: isOwnWrite(head), ...basis, ...copied.value },
+        (done) => {
+          // Do not retry after the client has disconnected: the copy could overwrite a newer write.
+          if (done === CHANGED && req.isCancelled?.() !== true) copyObject(context, now, reply)
+          else reply(done.ok ? ok(responseFor(done.value)) : done)
+        },
+      )
     }
     if (keepsContent) return finish(ok({}))
     if (seen.blobs.length === 0) {
@@ -134,9 +138,11 @@ const inheritedChecksums = ({ etag, fields }: ObjectHead): CopyHasher => ({
 function createCopyHasher(digests: Digests, head: ObjectHead, algorithm: ChecksumName | undefined): CopyHasher {
   const md5 = head.etag.includes('-') ? digests.md5() : undefined
   if (md5 === undefined && algorithm === undefined) return inheritedChecksums(head)
-  const known = checksumHeaders(head.fields)
-  const isComposite = known.some(({ name, value }) => name === CHECKSUM_TYPE && value === 'COMPOSITE')
-  const inherited = CHECKSUMS.filter((name) => isComposite && known.some((one) => one.name === CHECKSUM_PREFIX + name))
+  const storedChecksums = checksumHeaders(head.fields)
+  const isComposite = storedChecksums.some(({ name, value }) => name === CHECKSUM_TYPE && value === 'COMPOSITE')
+  const inherited = CHECKSUMS.filter(
+    (name) => isComposite && storedChecksums.some((header) => header.name === CHECKSUM_PREFIX + name),
+  )
   const computed = (algorithm === undefined ? inherited : [algorithm]).map((name) => ({
     name: CHECKSUM_PREFIX + name,
     hasher: digests[name](),
@@ -150,7 +156,7 @@ function createCopyHasher(digests: Digests, head: ObjectHead, algorithm: Checksu
       etag: md5 === undefined ? head.etag : toHex(md5.digest()),
       checksums:
         computed.length === 0
-          ? known
+          ? storedChecksums
           : computed.map(({ name, hasher }) => ({ name, value: toBase64(hasher.digest()) })),
     }),
   }

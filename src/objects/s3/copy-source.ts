@@ -25,8 +25,8 @@ export function parseCopySource(header: string): Result<CopySource, S3Error> {
   // required.
   const spaced = key.replaceAll('+', ' ')
   const places: CopySource['places'][number][] = []
-  for (const one of new Set(separator === '/' ? [key, spaced] : [spaced])) {
-    const place = parseObjectPath(`/${bucket}/${one}`)
+  for (const candidate of new Set(separator === '/' ? [key, spaced] : [spaced])) {
+    const place = parseObjectPath(`/${bucket}/${candidate}`)
     if (!place.ok) return place
     places.push(place.value)
   }

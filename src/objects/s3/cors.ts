@@ -37,6 +37,6 @@ export function answerPreflight(request: HttpRequest): HttpReply {
 }
 
 /** Returns the CORS headers. Every response has them, because a cache may serve it to another origin. */
-export function corsHeaders(own: HeaderList): HeaderList {
-  return [ALLOW_ANY_ORIGIN, ['access-control-expose-headers', own.map(([name]) => name).join(', ')]]
+export function corsHeaders(headers: HeaderList): HeaderList {
+  return [ALLOW_ANY_ORIGIN, ['access-control-expose-headers', headers.map(([name]) => name).join(', ')]]
 }

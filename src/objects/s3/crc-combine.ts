@@ -23,14 +23,14 @@ export const isCrc = (name: string): name is CrcName => name in POLYNOMIALS
 export function combineCrcs(name: CrcName, parts: readonly PartCrc[]): Uint8Array {
   const polynomial = POLYNOMIALS[name]
   // Cache the CRC shift factor by part size: nearly all parts of a multipart upload have the same length.
-  const known = new Map<number, Halves>()
+  const shifts = new Map<number, Halves>()
   let sum: Halves = { high: 0, low: 0 }
   for (const { crc, sizeBytes } of parts) {
-    const shift = known.get(sizeBytes) ?? shiftBy(sizeBytes, polynomial)
-    known.set(sizeBytes, shift)
-    const own = halvesOf(crc, polynomial)
+    const shift = shifts.get(sizeBytes) ?? shiftBy(sizeBytes, polynomial)
+    shifts.set(sizeBytes, shift)
+    const halves = halvesOf(crc, polynomial)
     const moved = multiply(sum, shift, polynomial)
-    sum = { high: moved.high ^ own.high, low: moved.low ^ own.low }
+    sum = { high: moved.high ^ halves.high, low: moved.low ^ halves.low }
   }
   const joined = new Uint8Array(polynomial.bits / 8)
   if (polynomial.bits === 64) writeU32(joined, 0, sum.high)

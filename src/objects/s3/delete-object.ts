@@ -31,7 +31,7 @@ export function deleteOne(
 ): void {
   if (version === '') return done(EMPTY_VERSION)
   if (req.fields.has('if-unmodified-since')) return done(CONDITION_ON_TIME)
-  if (version === undefined) return writeObject(context, { ask: req, isDone: () => false }, done)
+  if (version === undefined) return writeObject(context, { request: req, isDone: () => false }, done)
   if (isConditional(req)) return done(CONDITION_ON_VERSION)
   return removeVersion(context, req, { version }, (removed) => {
     if (removed !== UNVERSIONED) return done(removed)
@@ -39,7 +39,7 @@ export function deleteOne(
     if (version !== NULL_VERSION) return done(ok({ isNew: false }))
     // If versioning was enabled concurrently, start over: a delete marker would keep the `null` version and hide newer
     // ones.
-    return writeUnversioned(context, { ask: req, isDone: () => false }, (deleted) =>
+    return writeUnversioned(context, { request: req, isDone: () => false }, (deleted) =>
       deleted === VERSIONED ? deleteOne(context, req, version, done) : done(deleted),
     )
   })

@@ -17,7 +17,7 @@ test('objects with thousands of blobs are deleted within the transaction size li
   const space = new MemorySpace()
   const blobsOf = (object: number): readonly StoredBlob[] =>
     Array.from({ length: 5000 }, (_, at) => ({
-      shard: 200,
+      group: 200,
       id: (object * 10_000 + at).toString(16).padStart(32, '0'),
       sizeBytes: 8_388_608,
     }))
@@ -34,9 +34,9 @@ test('objects with thousands of blobs are deleted within the transaction size li
   }
   const store: Store = {
     ...space.store,
-    commit(request, patience, done) {
+    commit(request, options, done) {
       assert.ok(TXN_REQUEST.encode(request).length <= MOST_BYTES)
-      space.store.commit(request, patience, done)
+      space.store.commit(request, options, done)
     },
   }
   const context = {
@@ -63,8 +63,8 @@ test('objects with thousands of blobs are deleted within the transaction size li
   const bytes = utf8(`<Delete>${keys.map((key) => `<Object><Key>${key}</Key></Object>`).join('')}</Delete>`)
   const content = { bytes, blob: undefined, sizeBytes: bytes.length, etag: '', checksums: [] }
   let isDone = false
-  deleteObjects(context, req, content, (answer) => {
-    assert.ok(answer.ok && latin1(answer.value.body).includes('large-39'))
+  deleteObjects(context, req, content, (response) => {
+    assert.ok(response.ok && latin1(response.value.body).includes('large-39'))
     isDone = true
   })
   space.settle()

@@ -45,13 +45,13 @@ const SHAPE: XmlSchema = {
 type Deletion = { readonly key: string; readonly version: string | undefined }
 
 export const deleteObjects: BodyOperation = (context, req, content, reply) => {
-  const asked = readXml(content.bytes)
-  if (!asked.ok) return reply(asked)
-  const { name, children } = asked.value
+  const xml = readXml(content.bytes)
+  if (!xml.ok) return reply(xml)
+  const { name, children } = xml.value
   const objects = children.filter((child) => child.name === 'Object')
-  const deletions = objects.map((one): Deletion => ({
-    key: childOf(one, 'Key')?.text ?? '',
-    version: childOf(one, 'VersionId')?.text.trim(),
+  const deletions = objects.map((item): Deletion => ({
+    key: childOf(item, 'Key')?.text ?? '',
+    version: childOf(item, 'VersionId')?.text.trim(),
   }))
   if (
     name !== 'Delete' ||
@@ -60,23 +60,23 @@ export const deleteObjects: BodyOperation = (context, req, content, reply) => {
     deletions.some(({ key }) => key === '')
   )
     return reply(s3Error('MalformedXML', `The body must be a Delete with 1 to ${MAX_OBJECTS} objects and their keys.`))
-  const misshapen = schemaViolation(asked.value, SHAPE)
-  if (misshapen !== undefined) return reply(err(misshapen))
+  const violation = schemaViolation(xml.value, SHAPE)
+  if (violation !== undefined) return reply(err(violation))
   if (deletions.some(({ version }) => version === '')) return reply(EMPTY_VERSION)
   if (isConditional(req) || req.fields.has('if-unmodified-since'))
     return reply(s3Error('NotImplemented', 'DeleteObjects takes no conditions: delete each object with If-Match.'))
   const isQuiet = children.some((child) => child.name === 'Quiet' && child.text.trim() === 'true')
-  const answer = (elements: Tree): void =>
+  const respond = (elements: Tree): void =>
     reply(ok(xmlResponse('DeleteResult', isQuiet ? elements.filter(([kind]) => kind === 'Error') : elements)))
   const isPlain = deletions.every(({ version }) => version === undefined || version === NULL_VERSION)
-  if (context.kept.has(req.bucket) || !isPlain) return deleteEach(context, req, deletions, answer, reply)
+  if (context.versionedBuckets.has(req.bucket) || !isPlain) return deleteEach(context, req, deletions, respond, reply)
   // Deduplicate the object keys: a transaction must not change the same key twice.
-  const different = Array.from(new Set(deletions.map(({ key }) => key)))
+  const distinctKeys = Array.from(new Set(deletions.map(({ key }) => key)))
   const onDeleted = (result: Result<void, S3Error>): void => {
-    if (result === VERSIONED) return deleteEach(context, req, deletions, answer, reply)
-    return result.ok ? answer(deletions.map(({ key }) => ['Deleted', [['Key', key]]])) : reply(result)
+    if (result === VERSIONED) return deleteEach(context, req, deletions, respond, reply)
+    return result.ok ? respond(deletions.map(({ key }) => ['Deleted', [['Key', key]]])) : reply(result)
   }
-  return runPlan(context, req, planDeletions(context.store, req, different), onDeleted, onDeleted)
+  return runPlan(context, req, planDeletions(context.store, req, distinctKeys), onDeleted, onDeleted)
 }
 
 /** In a versioned bucket each deletion is its own transaction, because each touches different records. */
@@ -84,42 +84,42 @@ function deleteEach(
   context: OperationContext,
   req: S3Request,
   deletions: readonly Deletion[],
-  answer: (elements: Tree) => void,
-  fail: (why: Result<never, S3Error>) => void,
+  respond: (elements: Tree) => void,
+  fail: (reason: Result<never, S3Error>) => void,
 ): void {
-  const asked = new Map(deletions.map((one) => [`${one.version ?? ''} ${one.key}`, one]))
+  const distinct = new Map(deletions.map((item) => [`${item.version ?? ''} ${item.key}`, item]))
   // Delete the oldest versions (largest ids) first: deleting the current one would promote another each time.
-  const waiting = Array.from(asked.values()).sort((a, b) => ((a.version ?? '') < (b.version ?? '') ? 1 : -1))
+  const waiting = Array.from(distinct.values()).sort((a, b) => ((a.version ?? '') < (b.version ?? '') ? 1 : -1))
   const elements: Tree[number][] = []
-  let [open, isOver] = [waiting.length, false]
+  let [open, isFinished] = [waiting.length, false]
   const next = (): void => {
-    const deletion = isOver ? undefined : waiting.shift()
+    const deletion = isFinished ? undefined : waiting.shift()
     if (deletion === undefined) return
     const key = latin1(utf8(deletion.key))
     deleteOne(context, { ...req, key }, deletion.version, (deleted) => {
-      if (isOver) return undefined
+      if (isFinished) return undefined
       // A 5xx fails the whole request, which the client retries. Completed deletions are not rolled back.
-      isOver = !deleted.ok && STATUS_OF[deleted.error.code] >= 500
-      if (!deleted.ok && isOver) return fail(deleted)
+      isFinished = !deleted.ok && STATUS_OF[deleted.error.code] >= 500
+      if (!deleted.ok && isFinished) return fail(deleted)
       elements.push(elementOf(deletion, deleted))
       open--
-      return open === 0 ? answer(elements) : next()
+      return open === 0 ? respond(elements) : next()
     })
   }
   for (let i = 0; i < MAX_CONCURRENT; i++) next()
 }
 
 function elementOf({ key, version }: Deletion, deleted: Result<WriteResult, S3Error>): Tree[number] {
-  const asked: Tree = [
+  const identity: Tree = [
     ['Key', key],
     ['VersionId', version],
   ]
   if (!deleted.ok) {
     const { code, message } = deleted.error
-    return ['Error', [...asked, ['Code', code], ['Message', message]]]
+    return ['Error', [...identity, ['Code', code], ['Message', message]]]
   }
   const marker = deleted.value.isMarker === true ? (version ?? deleted.value.version) : undefined
-  return ['Deleted', [...asked, ['DeleteMarker', marker && true], ['DeleteMarkerVersionId', marker]]]
+  return ['Deleted', [...identity, ['DeleteMarker', marker && true], ['DeleteMarkerVersionId', marker]]]
 }
 
 type Attempt = {

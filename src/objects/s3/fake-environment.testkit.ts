@@ -151,8 +151,8 @@ export class FakeEnvironment {
             done(read)
           }),
         ),
-      commit: (request, patience, done) =>
-        put(patience.untilMs, sizeOf(request), () => space.store.commit(request, patience, done)),
+      commit: (request, options, done) =>
+        put(options.untilMs, sizeOf(request), () => space.store.commit(request, options, done)),
     }
   }
 
@@ -161,9 +161,9 @@ export class FakeEnvironment {
     const { space } = this
     const keep = (blob: WrittenBlob, bytes: Uint8Array): WrittenBlob => (this.#contents.set(blob.id, bytes), blob)
     return {
-      giveUp: space.blobs.giveUp,
-      secure: (blob, done) =>
-        space.blobs.secure(blob, (again) => done(again && keep(again, this.#contents.get(blob.id) ?? EMPTY))),
+      abandon: space.blobs.abandon,
+      ensureReplicated: (blob, done) =>
+        space.blobs.ensureReplicated(blob, (again) => done(again && keep(again, this.#contents.get(blob.id) ?? EMPTY))),
       begin: ({ onRoom, onFailure }) => {
         const pieces: Uint8Array[] = []
         let written: WrittenBlob | undefined
@@ -185,7 +185,7 @@ export class FakeEnvironment {
           drop: () => {
             this.#writings.delete(pieces)
             // In a real cluster, an uncommitted blob expires with its lease some minutes later.
-            if (written !== undefined) space.blobs.giveUp(written)
+            if (written !== undefined) space.blobs.abandon(written)
           },
         }
       },
@@ -227,8 +227,8 @@ export class FakeEnvironment {
       nameOf,
       numberOf,
       number: (name, _untilMs, done) => {
-        const [number, why] = [numberOf(name), this.failures.number]
-        done(number === undefined || why !== undefined ? err(why ?? NO_USER) : ok(number))
+        const [number, reason] = [numberOf(name), this.failures.number]
+        done(number === undefined || reason !== undefined ? err(reason ?? NO_USER) : ok(number))
       },
     }
   }

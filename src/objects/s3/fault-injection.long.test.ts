@@ -6,7 +6,7 @@ import { decodeObjectHead, encodeBucket, encodeCreation, encodeObjectHead, VERSI
 import * as wire from '../../protocol/wire/index.ts'
 import { type TestRequest, Service, versioningBody, textsIn, valueOf } from './service.testkit.ts'
 
-const { FILES_PATHS, OBJECT_BACKUP_PATHS } = wire
+const { OBJECT_PATHS, OBJECT_BACKUP_PATHS } = wire
 const MODES = ['never', 'Enabled', 'Suspended'] as const
 const LONG = 'a content in a blob'
 const HOLD = 'a'.repeat(32)
@@ -82,7 +82,8 @@ function begin(mode: (typeof MODES)[number]): { readonly start: Service; readonl
   return { start, racing, all: { ...racing, ...requests, ...callsOf(reader) } }
 }
 
-const named = (name: string, user = '', right = 0): Uint8Array => wire.FILES_REQUEST.encode({ name, user, right })
+const named = (name: string, user = '', right = 0): Uint8Array =>
+  wire.OBJECT_ADMIN_REQUEST.encode({ name, user, right })
 const PLACE = { bucket: 'photos', prefix: EMPTY, after: EMPTY }
 const SAVED = {
   hold: HOLD,
@@ -101,24 +102,24 @@ const BUCKET = { bucket: 'saved', record: RECORD, readers: ['ann'], writers: [],
 
 function callsOf(key: string): Acts {
   const messages: readonly (readonly [string, Uint8Array])[] = [
-    [FILES_PATHS.createBucket, named('films')],
-    [FILES_PATHS.deleteBucket, named('empty')],
-    [FILES_PATHS.listBuckets, named('')],
-    [FILES_PATHS.createKey, named('', 'ann')],
-    [FILES_PATHS.deleteKey, named(key)],
-    [FILES_PATHS.listKeys, named('')],
-    [FILES_PATHS.allow, named('photos', 'ann', 3)],
-    [FILES_PATHS.allow, named('photos', 'ann', 0)],
-    [FILES_PATHS.listUsers, named('photos')],
+    [OBJECT_PATHS.createBucket, named('films')],
+    [OBJECT_PATHS.deleteBucket, named('empty')],
+    [OBJECT_PATHS.listBuckets, named('')],
+    [OBJECT_PATHS.createKey, named('', 'ann')],
+    [OBJECT_PATHS.deleteKey, named(key)],
+    [OBJECT_PATHS.listKeys, named('')],
+    [OBJECT_PATHS.allow, named('photos', 'ann', 3)],
+    [OBJECT_PATHS.allow, named('photos', 'ann', 0)],
+    [OBJECT_PATHS.listUsers, named('photos')],
     ...['on', 'off'].map(
-      (act) => [FILES_PATHS.keep, wire.VERSIONING_REQUEST.encode({ ...PLACE, act, days: 3 })] as const,
+      (act) => [OBJECT_PATHS.keep, wire.VERSIONING_REQUEST.encode({ ...PLACE, act, days: 3 })] as const,
     ),
     [
-      FILES_PATHS.undelete,
+      OBJECT_PATHS.undelete,
       wire.UNDELETE_REQUEST.encode({ ...PLACE, withinMs: 9, isDryRun: false, withExpired: false }),
     ],
-    [FILES_PATHS.list, wire.LIST_FILES_REQUEST.encode({ ...PLACE, most: 0 })],
-    [FILES_PATHS.measure, wire.MEASURE_REQUEST.encode(PLACE)],
+    [OBJECT_PATHS.list, wire.LIST_OBJECTS_REQUEST.encode({ ...PLACE, most: 0 })],
+    [OBJECT_PATHS.measure, wire.MEASURE_REQUEST.encode(PLACE)],
     [OBJECT_BACKUP_PATHS.hold, wire.encodePinRequest({ id: 'b'.repeat(32), act: 'begin' })],
     [OBJECT_BACKUP_PATHS.hold, wire.encodePinRequest({ id: HOLD, act: 'end' })],
     [OBJECT_BACKUP_PATHS.noteBackup, EMPTY],

@@ -48,30 +48,30 @@ const ATTEMPTS = 3
 export function findObject(
   { store }: Pick<OperationContext, 'store'>,
   req: S3Request,
-  wanted: FindOptions,
+  options: FindOptions,
   done: Done<FoundObject, S3Error>,
   attempts: number = ATTEMPTS,
 ): void {
   const { bucket, key, untilMs } = req
-  const { version, withBytes } = wanted
+  const { version, withBytes } = options
   const ofNull = contentRanges(contentKeys(`${bucket}/${key}`, NULL_HEAD), withBytes)
   const ranges = [...guardRanges(req), ...headRanges(req, version), ...ofNull]
-  store.read(ranges, untilMs, (answers) => {
-    const rest = answers.ok ? checkGuards(req, answers.value) : answers
-    if (!answers.ok || !rest.ok) return done(rest.ok ? NO_VERSION : rest)
+  store.read(ranges, untilMs, (responses) => {
+    const rest = responses.ok ? checkGuards(req, responses.value) : responses
+    if (!responses.ok || !rest.ok) return done(rest.ok ? NO_VERSION : rest)
     const chosen = choose(rest.value, version)
     if (!chosen.ok) return done(chosen)
     if (typeof chosen.value === 'string')
-      return findObject({ store }, req, { ...wanted, version: chosen.value }, done, attempts)
+      return findObject({ store }, req, { ...options, version: chosen.value }, done, attempts)
     const { head } = chosen.value
-    const known = { ...chosen.value, version: versioningOf(answers.value) === undefined ? undefined : idOf(head) }
-    if (isNullVersion(head)) return done(foundIn(known, rest.value.slice(HEADS)))
-    const own = contentRanges(contentKeys(`${bucket}/${key}`, head), withBytes)
-    return readAtSeenRevision({ store }, own, untilMs, (content) => {
+    const found = { ...chosen.value, version: versioningOf(responses.value) === undefined ? undefined : idOf(head) }
+    if (isNullVersion(head)) return done(foundIn(found, rest.value.slice(HEADS)))
+    const contentReads = contentRanges(contentKeys(`${bucket}/${key}`, head), withBytes)
+    return readAtSeenRevision({ store }, contentReads, untilMs, (content) => {
       if (!content.ok) return done(content)
-      const isGone = withBytes && content.value.every(({ kvs }) => kvs.length === 0)
-      if (!isGone || attempts <= 1) return done(foundIn(known, content.value))
-      return findObject({ store }, req, wanted, done, attempts - 1)
+      const isContentMissing = withBytes && content.value.every(({ kvs }) => kvs.length === 0)
+      if (!isContentMissing || attempts <= 1) return done(foundIn(found, content.value))
+      return findObject({ store }, req, options, done, attempts - 1)
     })
   })
 }
@@ -87,8 +87,8 @@ function readAtSeenRevision(
   done: Parameters<OperationContext['store']['read']>[2],
 ): void {
   const revision = store.revision()
-  const known = ranges.map((one) => readAt(one, revision))
-  store.read(known, untilMs, (answers) => (answers.ok ? done(answers) : store.read(ranges, untilMs, done)))
+  const atRevision = ranges.map((read) => readAt(read, revision))
+  store.read(atRevision, untilMs, (responses) => (responses.ok ? done(responses) : store.read(ranges, untilMs, done)))
 }
 
 const NULL_HEAD = { version: '', isNull: true } as const
@@ -102,14 +102,14 @@ const HEADS = 3
 function headRanges({ bucket, key }: S3Request, version: string | undefined): readonly RangeRequest[] {
   const named = version !== undefined && isVersionId(version)
   const old = named ? versionKey(bucket, key, version) : noncurrentNullKey(bucket, key)
-  return [headKey(bucket, key), markerKey(bucket, key), old].map((one) => range(one))
+  return [headKey(bucket, key), markerKey(bucket, key), old].map((recordKey) => range(recordKey))
 }
 
 type Chosen = { readonly head: ObjectHead; readonly modRevision: number }
 
 /** Returns the requested version, or the internal id under which a noncurrent null version must be looked up. */
-function choose(answers: readonly RangeResponse[], version: string | undefined): Result<Chosen | string, S3Error> {
-  const [object, marker, old] = answers.map(({ kvs }) => kvs[0])
+function choose(responses: readonly RangeResponse[], version: string | undefined): Result<Chosen | string, S3Error> {
+  const [object, marker, old] = responses.map(({ kvs }) => kvs[0])
   const newest = chosenIn(object ?? marker)
   if (!newest.ok) return newest
   const { head } = newest.value ?? {}

@@ -18,8 +18,8 @@ const KNOWN = ['ETag', 'Checksum', 'ObjectParts', 'StorageClass', 'ObjectSize'] 
 const MAX_PARTS_LISTED = 1000
 
 export const objectAttributes: Operation = (context, req, reply) => {
-  const wanted = (req.fields.get('x-amz-object-attributes') ?? '').split(',').map((name) => name.trim())
-  if (!wanted.every((name) => KNOWN.some((known) => known === name)))
+  const attributes = (req.fields.get('x-amz-object-attributes') ?? '').split(',').map((name) => name.trim())
+  if (!attributes.every((name) => KNOWN.some((supported) => supported === name)))
     return reply(s3Error('InvalidArgument', `x-amz-object-attributes must name some of ${KNOWN.join(', ')}.`))
   const page = pageOf(req)
   if (!page.ok) return reply(page)
@@ -33,40 +33,42 @@ export const objectAttributes: Operation = (context, req, reply) => {
       ['StorageClass', 'STANDARD'],
       ['ObjectSize', head.sizeBytes],
     ]
-    const answer = xmlResponse(
+    const response = xmlResponse(
       'GetObjectAttributesResponse',
-      tree.filter(([name]) => wanted.includes(name)),
+      tree.filter(([name]) => attributes.includes(name)),
     )
-    return reply(ok({ ...answer, fields: [['last-modified', httpDate(head.modifiedMs)], ...versionHeaders(version)] }))
+    return reply(
+      ok({ ...response, fields: [['last-modified', httpDate(head.modifiedMs)], ...versionHeaders(version)] }),
+    )
   })
 }
 
 const orNothing = (tree: Tree): Tree | undefined => (tree.length === 0 ? undefined : tree)
 
-type PartsPage = { readonly most: number; readonly after: number }
+type PartsPage = { readonly maxParts: number; readonly after: number }
 
 function pageOf({ fields }: S3Request): Result<PartsPage, S3Error> {
-  const [most, after] = [
+  const [maxParts, after] = [
     fields.get('x-amz-max-parts') ?? String(MAX_PARTS_LISTED),
     fields.get('x-amz-part-number-marker') ?? '0',
   ]
-  if (!/^\d{1,9}$/.test(most) || !/^\d{1,9}$/.test(after))
+  if (!/^\d{1,9}$/.test(maxParts) || !/^\d{1,9}$/.test(after))
     return s3Error('InvalidArgument', 'x-amz-max-parts and x-amz-part-number-marker must be numbers.')
-  return ok({ most: Math.min(MAX_PARTS_LISTED, Number(most)), after: Number(after) })
+  return ok({ maxParts: Math.min(MAX_PARTS_LISTED, Number(maxParts)), after: Number(after) })
 }
 
 /** Builds the `ObjectParts` element. Undefined unless the object came from a multipart upload. */
-function partsTree(head: ObjectHead, seen: ObjectState, { most, after }: PartsPage): Tree | undefined {
+function partsTree(head: ObjectHead, seen: ObjectState, { maxParts, after }: PartsPage): Tree | undefined {
   const pieces = partRangesOf(head, seen)
   if (pieces === undefined) return undefined
   const [checksum] = checksumHeaders(head.fields)
-  const listed = pieces.slice(after, after + most)
+  const listed = pieces.slice(after, after + maxParts)
   const last = after + listed.length
   return [
     ['PartsCount', pieces.length],
     ['PartNumberMarker', after],
     ['NextPartNumberMarker', last],
-    ['MaxParts', most],
+    ['MaxParts', maxParts],
     ['IsTruncated', last < pieces.length],
     ...listed.map(({ from, to, checksum: value }, i): Tree[number] => [
       'Part',

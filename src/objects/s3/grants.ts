@@ -69,17 +69,17 @@ export function readGrants(
   done: Done<ReadonlyMap<number, Grant>, S3Error>,
 ): void {
   const prefix = grantPrefix(bucket)
-  store.read([bucketRange(bucket), prefixRange(prefix)], untilMs, (answers) => {
-    if (!answers.ok) return done(answers)
-    const [found, grants] = answers.value
+  store.read([bucketRange(bucket), prefixRange(prefix)], untilMs, (responses) => {
+    if (!responses.ok) return done(responses)
+    const [found, grants] = responses.value
     if (found === undefined || found.kvs.length === 0) return done(NO_BUCKET)
-    const rights = new Map<number, Grant>()
+    const permissions = new Map<number, Grant>()
     // `read` keys sort before `write` keys, so `readwrite` wins.
     for (const { key } of grants?.kvs ?? []) {
-      const [right, user] = latin1(key).slice(prefix.length).split('/')
-      rights.set(Number(user), right === 'write' ? 'readwrite' : 'read')
+      const [permission, user] = latin1(key).slice(prefix.length).split('/')
+      permissions.set(Number(user), permission === 'write' ? 'readwrite' : 'read')
     }
-    return done(ok(rights))
+    return done(ok(permissions))
   })
 }
 
@@ -95,9 +95,9 @@ export function readableBy<T extends { readonly name: string }>(
   const some = buckets.slice(0, BUCKETS_PER_TXN)
   if (some.length === 0) return done(ok([]))
   const grants = some.map(({ name }) => range(grantKey(name, 'read', user)))
-  return store.read(grants, untilMs, (answers) => {
-    if (!answers.ok) return done(answers)
-    const allowed = some.filter((_, at) => answers.value[at]?.kvs.length === 1)
+  return store.read(grants, untilMs, (responses) => {
+    if (!responses.ok) return done(responses)
+    const allowed = some.filter((_, at) => responses.value[at]?.kvs.length === 1)
     const rest = { user, buckets: buckets.slice(BUCKETS_PER_TXN), untilMs }
     return readableBy(store, rest, (others) => done(others.ok ? ok([...allowed, ...others.value]) : others))
   })

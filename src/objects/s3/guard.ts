@@ -59,10 +59,10 @@ export const versioningOf = ([, bucket]: readonly RangeResponse[]): VersioningSt
 /** Checks the access key, bucket and grant, and returns the remaining range responses. */
 export function checkGuards(
   principal: Principal,
-  answers: readonly RangeResponse[],
+  responses: readonly RangeResponse[],
 ): Result<readonly RangeResponse[], S3Error> {
   const count = guardRanges(principal).length
-  const [key, bucket, grant] = answers.slice(0, count)
+  const [key, bucket, grant] = responses.slice(0, count)
   if (principal.accessKey === ANONYMOUS_ACCESS_KEY && !isPublic(principal, key)) return NOT_PUBLIC
   if (hasRecord(principal) && key?.kvs.length !== 1) return NO_KEY
   if (bucket === undefined || bucket.kvs.length === 0) return s3Error('NoSuchBucket', 'The bucket does not exist.')
@@ -71,7 +71,7 @@ export function checkGuards(
       'AccessDenied',
       `The user of this access key may not ${principal.right} the bucket ${principal.bucket}.`,
     )
-  return ok(answers.slice(count))
+  return ok(responses.slice(count))
 }
 
 function isPublic({ key, right }: Principal, policy: RangeResponse | undefined): boolean {

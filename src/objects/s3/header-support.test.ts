@@ -57,7 +57,9 @@ const isServed = ({ http: [method, target], names }: Known): boolean => {
 
 test('the support table lists every AWS header and parameter of the implemented operations', () => {
   // Directory buckets are another service of AWS, whose listing looks like one of ordinary buckets.
-  const served = knownOperations().filter((known) => known.name !== 'ListDirectoryBuckets' && isServed(known))
+  const served = knownOperations().filter(
+    (supported) => supported.name !== 'ListDirectoryBuckets' && isServed(supported),
+  )
   const names = served.map(({ name }) => name)
   for (const name of ['PutObject', 'UploadPartCopy', 'ListObjectsV2', 'CreateBucket', 'DeleteObjects', 'ListParts'])
     assert.ok(names.includes(name), name)

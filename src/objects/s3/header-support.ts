@@ -143,9 +143,9 @@ export function checkSupported({
   parameters,
 }: Pick<S3Request, 'fields' | 'parameters'>): Result<void, S3Error> {
   // Headers in a presigned URL's query have already been merged into `fields`.
-  const own = Array.from(parameters).filter(([name]) => !isHeaderParameter(name))
+  const queryParameters = Array.from(parameters).filter(([name]) => !isHeaderParameter(name))
   const announced = trailersIn({ fields }).map((name) => [name, 'announced'] as const)
-  for (const [name, value] of [...fields, ...own, ...announced]) {
+  for (const [name, value] of [...fields, ...queryParameters, ...announced]) {
     const decision = supportOf(name)
     if (typeof decision !== 'object' || value === '') continue
     if (decision.fits?.some((fitting) => fitting.toLowerCase() === value.toLowerCase()) === true) continue

@@ -10,7 +10,7 @@
 import type { Failure, Result } from '../../platform/base/index.ts'
 import type { Blobs } from '../../storage/blobs/index.ts'
 import type { ObjectService, StreamHandler, UnaryHandler } from '../../api/listener/index.ts'
-import { FILES_PATHS, OBJECT_BACKUP_PATHS } from '../../protocol/wire/index.ts'
+import { OBJECT_PATHS, OBJECT_BACKUP_PATHS } from '../../protocol/wire/index.ts'
 import type { Task } from '../../platform/tasks/index.ts'
 import type { World } from '../../platform/world/index.ts'
 import type { S3Users } from './authorization.ts'
@@ -73,7 +73,7 @@ export type S3Context = {
   readonly hosts: () => readonly string[]
   readonly hasTls: boolean
 } & Pick<OperationContext, 'pageRecords'> &
-  Pick<BackupRpcContext, 'lacksHolds' | 'needPublicAccess'> &
+  Pick<BackupRpcContext, 'checkPinsSupported' | 'needPublicAccess'> &
   Pick<CheckObjectsContext, 'inspect' | 'nameCopies' | 'missingNameCopies' | 'refresh'>
 
 export type S3Api = {
@@ -88,17 +88,27 @@ export type S3Api = {
 
 export function createS3Api(context: S3Context): S3Api {
   const needVersions: OperationContext['needVersions'] = (untilMs, done) =>
-    context.needVersions(untilMs, (known) => done(known.ok ? known : featureLevelError(known.error, 'versioning')))
+    context.needVersions(untilMs, (supported) =>
+      done(supported.ok ? supported : featureLevelError(supported.error, 'versioning')),
+    )
   const needPublicAccess: OperationContext['needPublicAccess'] = (untilMs, done) =>
-    context.needPublicAccess(untilMs, (known) => done(known.ok ? known : featureLevelError(known.error, 'policies')))
-  const lacksForms = (): Result<never, S3Error> | undefined => {
-    const lacking = context.lacksPublicAccess()
-    return lacking && featureLevelError(lacking, 'POST uploads')
+    context.needPublicAccess(untilMs, (supported) =>
+      done(supported.ok ? supported : featureLevelError(supported.error, 'policies')),
+    )
+  const checkFormsSupported = (): Result<never, S3Error> | undefined => {
+    const unsupported = context.lacksPublicAccess()
+    return unsupported && featureLevelError(unsupported, 'POST uploads')
   }
   const { world, store, blobs, users, rules, pageRecords, dayMs = DAY_MS } = context
   const { clock, random } = world
-  const versions = { kept: createVersionedBuckets(), lines: createObjectLocks(), rules, dayMs, needVersions }
-  const operating: OperationContext = {
+  const versions = {
+    versionedBuckets: createVersionedBuckets(),
+    objectLocks: createObjectLocks(),
+    rules,
+    dayMs,
+    needVersions,
+  }
+  const operationContext: OperationContext = {
     clock,
     random,
     digests: digestsOf(world),
@@ -109,15 +119,15 @@ export function createS3Api(context: S3Context): S3Api {
     ...versions,
   }
   return {
-    applyRules: (by) => runLifecycle({ ...by, world, context: operating }),
-    objects: createObjectService({ ...context, dayMs, needVersions, needPublicAccess, lacksForms }),
+    applyRules: (by) => runLifecycle({ ...by, world, context: operationContext }),
+    objects: createObjectService({ ...context, dayMs, needVersions, needPublicAccess, checkFormsSupported }),
     unary: new Map([
       ...adminHandlers(context),
       ...backupHandlers({ ...context, dayMs }),
-      ...versioningHandlers(operating, users),
-      ...publicAccessHandlers(operating),
-      ...browseHandlers({ ...operating, users, secretOf: context.secretOf }),
-      [FILES_PATHS.check, checkHandler(context)],
+      ...versioningHandlers(operationContext, users),
+      ...publicAccessHandlers(operationContext),
+      ...browseHandlers({ ...operationContext, users, secretOf: context.secretOf }),
+      [OBJECT_PATHS.check, checkHandler(context)],
     ]),
     streaming: new Map([[OBJECT_BACKUP_PATHS.writeBlob, restoreBlobHandler(context)]]),
   }

@@ -38,5 +38,5 @@ function measure(json: string): { readonly members: number; readonly depth: numb
 }
 
 /** Returns the first member of `object` that is not in `known`. */
-export const unknownMember = (object: JsonObject, known: readonly string[]): string | undefined =>
-  Object.keys(object).find((name) => !known.includes(name))
+export const unknownMember = (object: JsonObject, allowed: readonly string[]): string | undefined =>
+  Object.keys(object).find((name) => !allowed.includes(name))

@@ -17,36 +17,36 @@ export const listAll: Operation = (context, req, reply) => {
   const { parameters } = req
   const isV2 = parameters.get('list-type') === '2'
   const find = (name: string): string => latin1(utf8(parameters.get(name) ?? ''))
-  const most = parseMaxKeys(req)
-  if (!most.ok) return reply(most)
+  const maxKeys = parseMaxKeys(req)
+  if (!maxKeys.ok) return reply(maxKeys)
   const token = parameters.get('continuation-token')
   const before = token === undefined ? undefined : fromBase64(token)
   if (token !== undefined && before === undefined)
     return reply(s3Error('InvalidArgument', 'The continuation token was not issued by this server.'))
   const after = isV2 ? (before === undefined ? find('start-after') : latin1(before)) : parseMarker(req, 'marker')
-  const wanted = { prefix: find('prefix'), delimiter: find('delimiter'), after, most: most.value }
-  return listObjects(context, req, wanted, (page) => {
+  const listing = { prefix: find('prefix'), delimiter: find('delimiter'), after, limit: maxKeys.value }
+  return listObjects(context, req, listing, (page) => {
     if (!page.ok) return reply(page)
     const { entries, next } = page.value
     // With `max-keys=0` the response is never truncated.
-    const isTruncated = next !== undefined && wanted.most > 0
+    const isTruncated = next !== undefined && listing.limit > 0
     const written = keyFormatter(req)
     const common: Tree = [
       ['Name', req.bucket],
-      ['Prefix', written(wanted.prefix)],
-      ['Delimiter', wanted.delimiter === '' ? undefined : written(wanted.delimiter)],
-      ['MaxKeys', wanted.most],
+      ['Prefix', written(listing.prefix)],
+      ['Delimiter', listing.delimiter === '' ? undefined : written(listing.delimiter)],
+      ['MaxKeys', listing.limit],
       ['EncodingType', parameters.get('encoding-type')],
       ['IsTruncated', isTruncated],
     ]
-    const own = isV2 ? v2Elements(req, page.value, isTruncated) : v1Elements(req, page.value, isTruncated, after)
-    return reply(ok(xmlResponse('ListBucketResult', [...common, ...own, ...entriesOf(entries, req, isV2)])))
+    const pagination = isV2 ? v2Elements(req, page.value, isTruncated) : v1Elements(req, page.value, isTruncated, after)
+    return reply(ok(xmlResponse('ListBucketResult', [...common, ...pagination, ...entriesOf(entries, req, isV2)])))
   })
 }
 
 export function parseMaxKeys({ parameters }: S3Request): Result<number, S3Error> {
-  const asked = parameters.get('max-keys') ?? String(MAX_KEYS)
-  if (/^\d{1,9}$/.test(asked)) return ok(Math.min(MAX_KEYS, Number(asked)))
+  const parameter = parameters.get('max-keys') ?? String(MAX_KEYS)
+  if (/^\d{1,9}$/.test(parameter)) return ok(Math.min(MAX_KEYS, Number(parameter)))
   return s3Error('InvalidArgument', 'max-keys must be a number.')
 }
 
@@ -123,10 +123,10 @@ function entriesOf(entries: readonly Entry[], req: S3Request, isV2: boolean): Tr
 function metadataOf({ fields }: ObjectHead): Tree {
   return fields.flatMap(({ name, value }) => {
     if (name.startsWith(CHECKSUM_PREFIX) || !/^[a-z][\w.-]*$/.test(name)) return []
-    const own = name.startsWith('x-amz-meta-')
+    const isUserMetadata = name.startsWith('x-amz-meta-')
       ? name.replaceAll(/(?<=^|-)[a-z]/g, (first) => first.toUpperCase())
       : name
-    return [[own, decodeKey(value)] as const]
+    return [[isUserMetadata, decodeKey(value)] as const]
   })
 }
 

@@ -13,7 +13,8 @@ export type ListPage = {
   readonly next: string | undefined
 }
 
-const textOf = ({ children }: Element, name: string): string => children.find((one) => one.name === name)?.text ?? ''
+const textOf = ({ children }: Element, name: string): string =>
+  children.find((child) => child.name === name)?.text ?? ''
 
 export function readListPage(body: Uint8Array): Result<ListPage> {
   const read = readXml(body)
@@ -25,17 +26,17 @@ export function readListPage(body: Uint8Array): Result<ListPage> {
     const name = textOf(element, field)
     return isEncoded ? text(percentDecoded(latin1(utf8(name.replaceAll('+', ' '))))) : name
   }
-  const all = (name: string): readonly Element[] => list.children.filter((one) => one.name === name)
-  const files = all('Contents').map((one) => ({
-    key: nameIn(one, 'Key'),
-    sizeBytes: Number(textOf(one, 'Size')),
-    modified: textOf(one, 'LastModified'),
+  const all = (name: string): readonly Element[] => list.children.filter((child) => child.name === name)
+  const objects = all('Contents').map((child) => ({
+    key: nameIn(child, 'Key'),
+    sizeBytes: Number(textOf(child, 'Size')),
+    modified: textOf(child, 'LastModified'),
   }))
-  const folders = all('CommonPrefixes').map((one) => nameIn(one, 'Prefix'))
-  if (textOf(list, 'IsTruncated') !== 'true') return ok({ files, folders, next: undefined })
+  const folders = all('CommonPrefixes').map((child) => nameIn(child, 'Prefix'))
+  if (textOf(list, 'IsTruncated') !== 'true') return ok({ files: objects, folders, next: undefined })
   const next = textOf(list, 'NextContinuationToken')
   // Reject a truncated listing without a continuation token: a caller that took it as complete would delete data that
   // it needs.
   if (next === '') return err(failure('protocol-error', 'the server lists only some names, and not the rest'))
-  return ok({ files, folders, next })
+  return ok({ files: objects, folders, next })
 }

@@ -44,9 +44,9 @@ function bucketWith(names: readonly string[], isBehind: boolean = false, readMs:
       counts.reads++
       nowMs += readMs
       if (isBehind && ranges.some(({ revision }) => revision > 0)) return done(s3Error('InternalError', 'too new'))
-      return space.store.read(ranges, untilMs, (answers) => {
-        if (answers.ok) counts.read += answers.value.at(-1)?.kvs.length ?? 0
-        done(answers)
+      return space.store.read(ranges, untilMs, (responses) => {
+        if (responses.ok) counts.read += responses.value.at(-1)?.kvs.length ?? 0
+        done(responses)
       })
     },
   }
@@ -62,7 +62,7 @@ function bucketWith(names: readonly string[], isBehind: boolean = false, readMs:
         (result) => (page = result.ok ? result.value : assert.fail()),
       )
       space.settle()
-      assert.ok(page !== undefined && page.entries.length <= wanted.most)
+      assert.ok(page !== undefined && page.entries.length <= wanted.limit)
       assert.ok(nowMs < req.untilMs, 'the answer is late')
       found.push(...page.entries.map((entry) => ('group' in entry ? entry.group : entry.key)))
       after = page.next
@@ -90,7 +90,7 @@ test('a paginated listing has every key or common prefix once, in order', () => 
   const wanted = fc.record({
     prefix: fc.constantFrom('', 'a', 'a/', '\u00ff'),
     delimiter: fc.constantFrom('', '/', 'b', '/a'),
-    most: fc.integer({ min: 1, max: 5 }),
+    limit: fc.integer({ min: 1, max: 5 }),
   })
   fc.assert(
     fc.property(fc.uniqueArray(name, { maxLength: 40 }), wanted, fc.boolean(), (names, asked, isBehind) => {
@@ -103,14 +103,14 @@ test('a paginated listing has every key or common prefix once, in order', () => 
 test('a delimited listing reads few keys under each common prefix', () => {
   const names = Array.from({ length: 3_000 }, (_, i) => `${100 + Math.floor(i / 100)}/${i % 100}`)
   const { list, counts } = bucketWith(names)
-  assert.equal(list({ prefix: '', delimiter: '/', most: 20 }).length, 30)
+  assert.equal(list({ prefix: '', delimiter: '/', limit: 20 }).length, 30)
   assert.ok(counts.read < 150 && counts.reads < 50, JSON.stringify(counts))
   counts.reads = 0
-  assert.equal(list({ prefix: '', delimiter: '', most: 1000 }).length, 3_000)
+  assert.equal(list({ prefix: '', delimiter: '', limit: 1000 }).length, 3_000)
   assert.ok(counts.reads <= 4, JSON.stringify(counts))
 })
 
 test('a listing of many common prefixes uses shorter pages when reads are slow', () => {
   const names = Array.from({ length: 4_000 }, (_, i) => `${100 + Math.floor(i / 10)}/${i % 10}`)
-  assert.equal(bucketWith(names, false, 100).list({ prefix: '', delimiter: '/', most: 1000 }).length, 400)
+  assert.equal(bucketWith(names, false, 100).list({ prefix: '', delimiter: '/', limit: 1000 }).length, 400)
 })

@@ -23,7 +23,7 @@ export type ListingRequest = {
   readonly delimiter: string
   /** The object key or common prefix that ended the previous page. */
   readonly after: string
-  readonly most: number
+  readonly limit: number
 }
 
 export type Entry = { readonly key: string; readonly head: ObjectHead } | { readonly group: string }
@@ -39,18 +39,18 @@ export type ListingContext = Pick<OperationContext, 'store' | 'clock'>
 export function listObjects(
   context: ListingContext,
   req: S3Request,
-  wanted: ListingRequest,
+  listing: ListingRequest,
   done: Done<Page, S3Error>,
 ): void {
-  const { prefix, after } = wanted
-  const groupBefore = commonPrefixOf(after, wanted)
+  const { prefix, after } = listing
+  const groupBefore = commonPrefixOf(after, listing)
   const next = after === '' ? '' : groupBefore === after ? latin1PrefixEnd(after) : `${after}\0`
   const from = next > prefix ? next : prefix
-  scan(context, req, { wanted, entries: [], from, reads: 0, span: wanted.most + 1, revision: 0 }, done)
+  scan(context, req, { listing, entries: [], from, reads: 0, span: listing.limit + 1, revision: 0 }, done)
 }
 
 type State = {
-  readonly wanted: ListingRequest
+  readonly listing: ListingRequest
   readonly entries: Entry[]
   readonly from: string
   readonly reads: number
@@ -75,18 +75,18 @@ export function commonPrefixOf(
 
 function scan(context: ListingContext, req: S3Request, state: State, done: Done<Page, S3Error>): void {
   const { store } = context
-  const { wanted, entries, from, reads, span, revision } = state
+  const { listing, entries, from, reads, span, revision } = state
   const base = headPrefix(req.bucket)
-  const end = latin1PrefixEnd(`${base}${wanted.prefix}`)
+  const end = latin1PrefixEnd(`${base}${listing.prefix}`)
   const start = `${base}${from}`
-  const known = entries.length
+  const listedCount = entries.length
   // Read one extra key to learn whether the listing is truncated.
-  const most = Math.min(span, wanted.most - known + 1)
-  const objects = start < end ? [range(fromLatin1(start), fromLatin1(end), most)] : []
+  const limit = Math.min(span, listing.limit - listedCount + 1)
+  const objects = start < end ? [range(fromLatin1(start), fromLatin1(end), limit)] : []
   const ranges = [...guardRanges(req), ...objects]
-  store.read(revision === 0 ? ranges : ranges.map((one) => readAt(one, revision)), req.untilMs, (answers) => {
-    if (!answers.ok && revision > 0) return scan(context, req, { ...state, revision: 0 }, done)
-    const rest = answers.ok ? checkGuards(req, answers.value) : answers
+  store.read(revision === 0 ? ranges : ranges.map((read) => readAt(read, revision)), req.untilMs, (responses) => {
+    if (!responses.ok && revision > 0) return scan(context, req, { ...state, revision: 0 }, done)
+    const rest = responses.ok ? checkGuards(req, responses.value) : responses
     if (!rest.ok) return done(rest)
     const [found] = rest.value
     const taken = take(found?.kvs ?? [], base.length, state)
@@ -97,7 +97,7 @@ function scan(context: ListingContext, req: S3Request, state: State, done: Done<
     if (found?.more !== true) return done(ok({ entries, next: undefined }))
     // Size the next range read by the entries that the last one yielded: under large common prefixes, most keys read
     // are skipped.
-    const wider = Math.max(MIN_SPAN, 2 * (entries.length - known))
+    const wider = Math.max(MIN_SPAN, 2 * (entries.length - listedCount))
     const further = { from: next, reads: reads + 1, span: wider, revision: store.revision() }
     return scan(context, req, { ...state, ...further }, done)
   })
@@ -119,16 +119,16 @@ function lastOf(entries: readonly Entry[]): string {
 function take(
   kvs: readonly KeyValue[],
   skip: number,
-  { wanted, entries, from }: State,
+  { listing, entries, from }: State,
 ): Result<{ readonly isFull: boolean; readonly next: string }, S3Error> {
   let next = from
   for (const stored of kvs) {
     const key = latin1(stored.key, stored.key.length, skip)
-    const group = commonPrefixOf(key, wanted)
+    const group = commonPrefixOf(key, listing)
     const last = entries.at(-1)
     next = group === undefined ? `${key}\0` : latin1PrefixEnd(group)
     if (group !== undefined && last !== undefined && 'group' in last && last.group === group) continue
-    if (entries.length >= wanted.most) return ok({ isFull: true, next })
+    if (entries.length >= listing.limit) return ok({ isFull: true, next })
     if (group !== undefined) {
       entries.push({ group })
       continue

@@ -37,10 +37,10 @@ export const NO_USERS: S3Users = {
 /** The versioning part of an operation's context, for a cluster whose feature level supports it. */
 export const knowsVersions = (): Pick<
   OperationContext,
-  'kept' | 'lines' | 'rules' | 'dayMs' | 'needVersions' | 'needPublicAccess'
+  'versionedBuckets' | 'objectLocks' | 'rules' | 'dayMs' | 'needVersions' | 'needPublicAccess'
 > => ({
-  kept: createVersionedBuckets(),
-  lines: createObjectLocks(),
+  versionedBuckets: createVersionedBuckets(),
+  objectLocks: createObjectLocks(),
   rules: createRuleCache(),
   dayMs: 86_400_000,
   needVersions: (_untilMs, done) => done(ok()),
@@ -64,8 +64,8 @@ export class MemorySpace {
       void this.#waiting.push((fate) => done(fate === 'answered' ? ok(ranges.map((one) => this.#range(one))) : LOST)),
     commit: (request, _patience, done) =>
       void this.#waiting.push((fate) => {
-        const answer = fate === 'lost before' ? undefined : this.#commit(request)
-        done(answer === undefined || fate !== 'answered' ? LOST : ok(answer))
+        const response = fate === 'lost before' ? undefined : this.#commit(request)
+        done(response === undefined || fate !== 'answered' ? LOST : ok(response))
       }),
   }
 
@@ -77,8 +77,8 @@ export class MemorySpace {
       finish: (done) => done(this.blob()),
       drop() {},
     }),
-    secure: (blob, done) => this.#secure(blob, done),
-    giveUp: (blob) => this.#giveUp(blob),
+    ensureReplicated: (blob, done) => this.#secure(blob, done),
+    abandon: (blob) => this.#abandon(blob),
     read: () => ({ next: (done) => done(ok(new Uint8Array())), close() {} }),
   }
 
@@ -88,7 +88,7 @@ export class MemorySpace {
   /** Returns a new, uncommitted blob. */
   blob(sizeBytes = 9): WrittenBlob {
     const blob = {
-      shard: 0,
+      group: 0,
       id: toHex(Uint8Array.from({ length: 16 }, (_, i) => (i < 2 ? this.#drawn >> (8 * i) : 0))),
     }
     this.#drawn++
@@ -97,7 +97,7 @@ export class MemorySpace {
       ...blob,
       sizeBytes,
       copies: [],
-      shardRevision: this.#kvs.get(latin1(placementGroupKey(0)))?.modRevision ?? 0,
+      groupRevision: this.#kvs.get(latin1(placementGroupKey(0)))?.modRevision ?? 0,
     }
   }
 
@@ -134,14 +134,14 @@ export class MemorySpace {
     this.#waiting.push(() => {
       const isThere = this.#kvs.has(latin1(blobKey(blob)))
       const copy = this.blob(blob.sizeBytes)
-      this.#giveUp(blob)
-      if (isThere && this.canCopy && copy.shardRevision !== blob.shardRevision) return done(copy)
-      this.#giveUp(copy)
+      this.#abandon(blob)
+      if (isThere && this.canCopy && copy.groupRevision !== blob.groupRevision) return done(copy)
+      this.#abandon(copy)
       return done(undefined)
     })
   }
 
-  #giveUp(blob: BlobName): void {
+  #abandon(blob: BlobName): void {
     const key = latin1(blobKey(blob))
     if (this.#kvs.get(key)?.version === 1) this.#kvs.delete(key)
   }

@@ -60,7 +60,7 @@ export function requestedPart(
 
 function fieldsOf({ fields }: ObjectHead, { checksum }: PartRange): readonly StoredHeader[] {
   const [first, ...others] = checksumHeaders(fields)
-  const own =
+  const partFields =
     first === undefined || checksum === undefined ? [] : [{ name: first.name, value: checksum }, ...others.slice(-1)]
-  return [...fields.filter(({ name }) => !name.startsWith(CHECKSUM_PREFIX)), ...own]
+  return [...fields.filter(({ name }) => !name.startsWith(CHECKSUM_PREFIX)), ...partFields]
 }

@@ -7,7 +7,7 @@ import { SEED } from '../../platform/base/property-seed.testkit.ts'
 import { accessKeyKey, decodeBlobList, deleteOp, putOp } from '../metadata/index.ts'
 import type { S3Response } from './response.ts'
 import type { S3Request } from './request.ts'
-import { makeBucket } from './buckets.ts'
+import { addBucket } from './buckets.ts'
 import { contentIn, contentSpace } from './content-space.testkit.ts'
 import { copyObject } from './copy-object.ts'
 import { addGrant, readGrants, removeGrant } from './grants.ts'
@@ -118,7 +118,7 @@ class Trial {
 
   constructor() {
     this.#write(putOp(accessKeyKey('KEY'), EMPTY))
-    for (const bucket of BUCKETS) this.#now((done) => makeBucket(this.#bench.context, { bucket, untilMs: 0 }, done))
+    for (const bucket of BUCKETS) this.#now((done) => addBucket(this.#bench.context, { bucket, untilMs: 0 }, done))
   }
 
   step(one: Step): void {
@@ -171,14 +171,14 @@ class Trial {
     const source = objects.get(nameOf(sourceOf(one)))
     const bytes = Uint8Array.from({ length: one.size }, (_, at) => this.#made * 16 + at)
     const expected = this.#model.outcomeOf(one)
-    const answer = this.#ask(one, askOf(one, of, old?.etag), { bytes, etag: `e${of}`, of })
-    assert.equal(answer.ok ? answer.value.status : answer.error.code, expected, `${one.type} ${name}`)
-    if (!answer.ok || expected === 304) return
+    const response = this.#ask(one, askOf(one, of, old?.etag), { bytes, etag: `e${of}`, of })
+    assert.equal(response.ok ? response.value.status : response.error.code, expected, `${one.type} ${name}`)
+    if (!response.ok || expected === 304) return
     if (one.type === 'delete') objects.delete(name)
     else if (one.type === 'put') objects.set(name, { bytes, etag: `e${of}`, of })
     else if (copies(one) && source !== undefined)
       objects.set(name, { ...source, of: one.type === 'replace' ? of : source.of })
-    else if (old !== undefined) checkContent(one, answer.value, old)
+    else if (old !== undefined) checkContent(one, response.value, old)
   }
 
   #ask(one: Step, req: S3Request, { bytes, etag }: Stored): Reply {

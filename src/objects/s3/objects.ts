@@ -33,11 +33,11 @@ export const putObject: BodyOperation = (context, req, content, reply) => {
     invocation: invocationOf(req),
   }
   const fields = [['etag', `"${etag}"`] as const, ...checksumFields(content)]
-  const kept = blob === undefined ? { bytes } : { written: blob }
-  return writeObject(context, { ask: req, head, isDone: isOwnWrite(head), content: kept }, (done) => {
+  const storedContent = blob === undefined ? { bytes } : { written: blob }
+  return writeObject(context, { request: req, head, isDone: isOwnWrite(head), content: storedContent }, (done) => {
     if (!done.ok) return reply(done)
-    const ending = context.rules.expirationHeaders(req, { ...head, ...done.value })
-    return reply(ok(emptyResponse(200, [...fields, ...newVersionHeaders(done.value), ...ending])))
+    const expiration = context.rules.expirationHeaders(req, { ...head, ...done.value })
+    return reply(ok(emptyResponse(200, [...fields, ...newVersionHeaders(done.value), ...expiration])))
   })
 }
 
@@ -45,8 +45,8 @@ const checksumFields = ({ checksums }: Pick<ReceivedBody, 'checksums'>): HeaderL
   checksums.map(({ name, value }) => [name, value] as const)
 
 export const getObject: Operation = (context, req, reply) => {
-  const wanted = { version: requestedVersion(req), withBytes: req.method !== 'HEAD' }
-  return findObject(context, req, wanted, (found) => {
+  const findOptions = { version: requestedVersion(req), withBytes: req.method !== 'HEAD' }
+  return findObject(context, req, findOptions, (found) => {
     if (!found.ok) return reply(found)
     const { head, version } = found.value
     const checked = checkReadPreconditions(req, head)
@@ -70,30 +70,30 @@ function respondWithObject(context: OperationContext, req: S3Request, found: Fou
   const storedBytes = isInBlobs ? seen.blobs.reduce((sum, blob) => sum + blob.sizeBytes, 0) : bytes.length
   if (req.method !== 'HEAD' && storedBytes !== sizeBytes)
     return reply(s3Error('InternalError', 'The content of the object has another length than its metadata says.'))
-  const asked = requestedPart(req, head, seen)
-  if (!asked.ok) return reply(asked)
-  const wanted = wantsRange(req, head) ? req.fields.get('range') : undefined
-  const slice = asked.value === undefined ? parseRange(wanted, sizeBytes) : ok(asked.value.slice)
+  const requested = requestedPart(req, head, seen)
+  if (!requested.ok) return reply(requested)
+  const rangeHeader = wantsRange(req, head) ? req.fields.get('range') : undefined
+  const slice = requested.value === undefined ? parseRange(rangeHeader, sizeBytes) : ok(requested.value.slice)
   if (!slice.ok) return reply(slice)
   const { from, to } = slice.value ?? { from: 0, to: sizeBytes }
   // `Content-Range` cannot express an empty range.
   const isPartial = slice.value !== undefined && to > from
-  const place: HeaderList = isPartial ? [['content-range', `bytes ${from}-${to - 1}/${sizeBytes}`]] : []
-  const answer: S3Response = {
+  const objectName: HeaderList = isPartial ? [['content-range', `bytes ${from}-${to - 1}/${sizeBytes}`]] : []
+  const response: S3Response = {
     status: isPartial ? 206 : 200,
     contentType: contentTypeOf(head, req),
     body: bytes.subarray(from, to),
     lengthBytes: to - from,
     fields: [
-      ...objectHeaders(asked.value?.head ?? head, req),
-      ...(asked.value?.fields ?? []),
-      ...place,
+      ...objectHeaders(requested.value?.head ?? head, req),
+      ...(requested.value?.fields ?? []),
+      ...objectName,
       ...versionHeaders(version),
       ...(requestedVersion(req) === undefined ? context.rules.expirationHeaders(req, head) : []),
     ],
   }
-  if (!isInBlobs || req.method === 'HEAD') return reply(ok(answer))
-  return reply(ok({ ...answer, content: contentOf(context, found, { from, to }) }))
+  if (!isInBlobs || req.method === 'HEAD') return reply(ok(response))
+  return reply(ok({ ...response, content: contentOf(context, found, { from, to }) }))
 }
 
 export const deleteObject: Operation = (context, req, reply) =>

@@ -12,8 +12,8 @@ function begin(given: { readonly inlineBytes: number; readonly limitBytes: numbe
       stage.makeRoom = onRoom
       return { waitingBytes: 0, write: () => false, finish() {}, drop() {} }
     },
-    secure: () => assert.fail(),
-    giveUp() {},
+    ensureReplicated: () => assert.fail(),
+    abandon() {},
     read: () => assert.fail(),
   }
   const clock = {

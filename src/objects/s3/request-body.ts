@@ -64,8 +64,8 @@ export function createBodyReceiver(
   let isPaused = false
   /** Whether the server applied backpressure to the client since the last check of the minimum upload rate. */
   let wasPaused = false
-  let isWhole = false
-  let isOver = false
+  let isComplete = false
+  let isFinished = false
   let timer: Timer | undefined
 
   const count = (): void => {
@@ -74,7 +74,7 @@ export function createBodyReceiver(
     heldBytes = now
   }
   const end = (): void => {
-    isOver = true
+    isFinished = true
     timer?.cancel()
     blob?.drop()
     inMemory = []
@@ -82,10 +82,10 @@ export function createBodyReceiver(
     blob = undefined
     count()
   }
-  const reject = (why: Result<never, S3Error>): void => {
-    if (isOver) return
+  const reject = (reason: Result<never, S3Error>): void => {
+    if (isFinished) return
     end()
-    done(why)
+    done(reason)
   }
   const watchPace = (): void => {
     timer = clock.setTimer(PACE_MS, () => {
@@ -96,7 +96,7 @@ export function createBodyReceiver(
     })
   }
   const pause = (): void => {
-    if (isPaused || isWhole) return
+    if (isPaused || isComplete) return
     isPaused = true
     wasPaused = true
     out.pause()
@@ -105,18 +105,18 @@ export function createBodyReceiver(
     blob = store.begin({
       onRoom() {
         count()
-        if (!isPaused || isOver) return
+        if (!isPaused || isFinished) return
         isPaused = false
         out.resume()
       },
-      onFailure: (why) => reject(why.code === 'disk-full' ? FULL : s3Error('ServiceUnavailable', UNSAVED)),
+      onFailure: (reason) => reject(reason.code === 'disk-full' ? FULL : s3Error('ServiceUnavailable', UNSAVED)),
     })
     for (const bytes of inMemory) if (!blob.write(bytes)) pause()
     inMemory = []
     memoryBytes = 0
   }
   const verifier = compare((bytes) => {
-    if (isOver) return
+    if (isFinished) return
     sizeBytes += bytes.length
     if (sizeBytes > limitBytes) return reject(excess)
     if (blob !== undefined) {
@@ -131,12 +131,12 @@ export function createBodyReceiver(
 
   return {
     begin() {
-      if (!isOver && !isWhole) watchPace()
+      if (!isFinished && !isComplete) watchPace()
     },
     isOpenEnded: true,
-    asksForBody: true,
+    expectsContinue: true,
     onBody(bytes) {
-      if (isOver) return
+      if (isFinished) return
       receivedBytes += bytes.length
       const taken = verifier.push(bytes)
       if (!taken.ok) return reject(taken)
@@ -144,8 +144,8 @@ export function createBodyReceiver(
       if (held.bytes > MAX_HELD_BYTES) reject(SLOW_DOWN)
     },
     onBodyEnd() {
-      if (isOver) return
-      isWhole = true
+      if (isFinished) return
+      isComplete = true
       timer?.cancel()
       const described = verifier.end()
       if (!described.ok) return reject(described)
@@ -157,7 +157,7 @@ export function createBodyReceiver(
     onWritable() {},
     onCancel() {
       // Once the body is complete, the operation continues even if the client disconnects.
-      if (!isOver && !isWhole) end()
+      if (!isFinished && !isComplete) end()
     },
     end,
   }
@@ -167,8 +167,8 @@ export function createBodyReceiver(
 export const MAX_PART_BYTES = 5_368_709_120
 
 export function tooLarge(limitBytes: number): Result<never, S3Error> {
-  const most = limitBytes >= MAX_PART_BYTES ? '5 GiB' : `${limitBytes / 1_048_576} MiB`
-  return s3Error('EntityTooLarge', `The body of such a request has at most ${most} (${limitBytes} bytes) here.`)
+  const limitText = limitBytes >= MAX_PART_BYTES ? '5 GiB' : `${limitBytes / 1_048_576} MiB`
+  return s3Error('EntityTooLarge', `The body of such a request has at most ${limitText} (${limitBytes} bytes) here.`)
 }
 
 const TOO_SLOW = s3Error(

@@ -32,7 +32,7 @@ export type CountedRequest = {
   readonly out: HttpOutput
   /** Sets the operation label, an AWS operation name. */
   readonly named: (operation: string) => void
-  readonly answering: (answering: Responder) => Responder
+  readonly answering: (responder: Responder) => Responder
   readonly exchange: (exchange: HttpExchange) => HttpExchange
 }
 
@@ -44,9 +44,9 @@ export type RequestCounts = {
 export function createRequestCounts(clock: Clock): RequestCounts {
   const operations = new Map<string, { readonly ended: Map<string, number>; readonly seconds: Histogram }>()
   const metricsOf = (name: string): { readonly ended: Map<string, number>; readonly seconds: Histogram } => {
-    const known = operations.get(name) ?? { ended: new Map<string, number>(), seconds: new Histogram(BOUNDS) }
-    operations.set(name, known)
-    return known
+    const metrics = operations.get(name) ?? { ended: new Map<string, number>(), seconds: new Histogram(BOUNDS) }
+    operations.set(name, metrics)
+    return metrics
   }
   // Export the GetObject and PutObject series from startup, so that alerts have a zero baseline.
   for (const name of ['GetObject', 'PutObject']) metricsOf(name).ended.set(SERVED, 0)
@@ -83,9 +83,9 @@ export function createRequestCounts(clock: Clock): RequestCounts {
       named: (name) => void (operation = name),
       answering: ({ reply, ...rest }) => ({
         ...rest,
-        reply(answer) {
-          end(answer.ok ? SERVED : answer.error.code)
-          reply(answer)
+        reply(response) {
+          end(response.ok ? SERVED : response.error.code)
+          reply(response)
         },
       }),
       exchange: (taker) => ({

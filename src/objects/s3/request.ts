@@ -95,25 +95,25 @@ export function parseRequest(
   const parameters = new Map<string, string>()
   const fields = new Map(request.fields)
   for (const [name, value] of target.parameters) {
-    const own = latin1(name)
-    if (request.method === 'DELETE' && (parameters.get(own) ?? text(value)) !== text(value))
-      return s3Error('InvalidArgument', `The parameter ${own} has two different values.`)
+    const parameterName = latin1(name)
+    if (request.method === 'DELETE' && (parameters.get(parameterName) ?? text(value)) !== text(value))
+      return s3Error('InvalidArgument', `The parameter ${parameterName} has two different values.`)
     // `response-*` parameters override response headers.
-    const isField = own.startsWith('response-')
+    const isField = parameterName.startsWith('response-')
     if (isField && NOT_IN_HEADER_VALUE.test(latin1(value))) return BAD_HEADER
-    parameters.set(own, isField ? latin1(value) : text(value))
+    parameters.set(parameterName, isField ? latin1(value) : text(value))
     // Presigned URLs carry `x-amz-*` headers as query parameters, so treat those as headers.
-    const field = own.toLowerCase()
+    const field = parameterName.toLowerCase()
     if (!field.startsWith('x-amz-') || NOT_A_HEADER.test(field)) continue
     if (!HEADER_NAME.test(field)) return BAD_HEADER
     fields.set(field, latin1(value))
   }
   if (Array.from(fields.values()).some((value) => NOT_IN_HEADER_VALUE.test(value))) return BAD_HEADER
   const { method } = request
-  const right = method === 'GET' || method === 'HEAD' ? 'read' : 'write'
+  const permission = method === 'GET' || method === 'HEAD' ? 'read' : 'write'
   const origin = originOf(fields, hasTls)
   const { path } = target
-  return ok({ method, ...place.value, origin, path, parameters, fields, accessKey, user, right, untilMs })
+  return ok({ method, ...place.value, origin, path, parameters, fields, accessKey, user, right: permission, untilMs })
 }
 
 /** A TLS-terminating proxy reports the scheme in `x-forwarded-proto`. */
@@ -151,6 +151,6 @@ export const decodeKey = (key: string): string => text(fromLatin1(key))
 /** Applies S3's bucket naming rules, so that the name is portable to AWS and valid in a host name. */
 export function isBucketName(name: string): boolean {
   const parts = name.split('.')
-  const isRight = parts.every((part) => /^[a-z0-9](?:[a-z0-9-]*[a-z0-9])?$/.test(part))
-  return isRight && name.length >= 3 && name.length <= 63 && !/^[\d.]+$/.test(name)
+  const isValid = parts.every((part) => /^[a-z0-9](?:[a-z0-9-]*[a-z0-9])?$/.test(part))
+  return isValid && name.length >= 3 && name.length <= 63 && !/^[\d.]+$/.test(name)
 }

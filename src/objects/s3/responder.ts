@@ -32,18 +32,18 @@ export function createResponder(world: World, { method, path }: HttpRequest, out
   let sending: ContentSender | undefined
   let isStopped = false
   return {
-    reply(answer) {
-      const reply: S3Response = answer.ok
-        ? answer.value
-        : errorResponse(answer.error, path.replace(/\?.*$/, ''), requestId)
-      const own = [
+    reply(response) {
+      const reply: S3Response = response.ok
+        ? response.value
+        : errorResponse(response.error, path.replace(/\?.*$/, ''), requestId)
+      const headers = [
         ...(reply.fields ?? []),
         ...(needsSandbox(reply) ? [SANDBOX_CSP] : []),
         // AWS SDKs use the `Date` header to correct clock skew.
         ['date', httpDate(world.clock.wallMs())],
         ['x-amz-request-id', requestId],
       ] as const
-      const fields = method === 'OPTIONS' ? own : [...own, ...corsHeaders(own)]
+      const fields = method === 'OPTIONS' ? headers : [...headers, ...corsHeaders(headers)]
       if (reply.content !== undefined) {
         // The client disconnected before the response: do not read the content.
         if (isStopped) return reply.content.close()
@@ -71,18 +71,18 @@ const lengthOf = ({ lengthBytes, body }: HttpReply): number => lengthBytes ?? bo
  * Responds without reading the request body. Deferred to the end of the turn, so that the HTTP server has registered
  * the request first.
  */
-export function respondEarly(world: World, reply: Reply, answer: Parameters<Reply>[0]): HttpExchange {
-  let isGone = false
+export function respondEarly(world: World, reply: Reply, response: Parameters<Reply>[0]): HttpExchange {
+  let isDisconnected = false
   world.endOfTurn(() => {
-    if (!isGone) reply(answer)
+    if (!isDisconnected) reply(response)
   })
   return {
     isOpenEnded: true,
-    asksForBody: true,
+    expectsContinue: true,
     onBody() {},
     onBodyEnd() {},
     onWritable() {},
-    onCancel: () => void (isGone = true),
+    onCancel: () => void (isDisconnected = true),
   }
 }
 

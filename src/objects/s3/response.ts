@@ -13,7 +13,7 @@ export type HeaderList = NonNullable<HttpReply['fields']>
 /** A response. Content too large for `body` is streamed from `content`, with its length in `lengthBytes`. */
 export type S3Response = HttpReply & { readonly content?: BlobReader }
 /** Sends an S3 operation's response or error. Call it once per request. */
-export type Reply = (answer: Result<S3Response, S3Error>) => void
+export type Reply = (response: Result<S3Response, S3Error>) => void
 
 export function xmlResponse(root: string, tree: Tree): HttpReply {
   return { status: 200, contentType: 'application/xml', body: xmlOf(root, tree) }
@@ -39,44 +39,44 @@ const MAX_METADATA_BYTES = 8192
 
 /** Returns the headers to store with an object, or undefined if they are too large. */
 export function headersToStore({ fields }: Pick<S3Request, 'fields'>): readonly StoredHeader[] | undefined {
-  const kept: StoredHeader[] = []
+  const stored: StoredHeader[] = []
   let sizeBytes = 0
-  for (const [name, given] of fields) {
+  for (const [name, received] of fields) {
     if (!STORED_HEADERS.test(name)) continue
     // `aws-chunked` describes the request body, not the object, and has already been decoded.
-    const value = name === 'content-encoding' ? withoutAwsChunked(given) : given
-    if (value !== '' || name.startsWith('x-amz-meta-')) kept.push({ name, value })
+    const value = name === 'content-encoding' ? withoutAwsChunked(received) : received
+    if (value !== '' || name.startsWith('x-amz-meta-')) stored.push({ name, value })
     sizeBytes += name.length + value.length
   }
-  return sizeBytes <= MAX_METADATA_BYTES ? kept : undefined
+  return sizeBytes <= MAX_METADATA_BYTES ? stored : undefined
 }
 
 function withoutAwsChunked(encodings: string): string {
   return encodings
     .split(',')
-    .map((one) => one.trim())
-    .filter((one) => one.toLowerCase() !== 'aws-chunked')
+    .map((encoding) => encoding.trim())
+    .filter((encoding) => encoding.toLowerCase() !== 'aws-chunked')
     .join(', ')
 }
 
 /** Returns the object's response headers for GET and HEAD. */
 export function objectHeaders(head: ObjectHead, { fields, parameters }: S3Request): HeaderList {
   const wantsChecksums = fields.get('x-amz-checksum-mode')?.toUpperCase() === 'ENABLED' && !fields.has('range')
-  const own = [
+  const standard = [
     ...head.fields.filter(({ name }) => name !== 'content-type' && !name.startsWith(CHECKSUM_PREFIX)),
     ...(wantsChecksums ? checksumHeaders(head.fields) : []),
   ].map(({ name, value }) => [name, parameters.get(`response-${name}`) ?? value] as const)
   const added = ['cache-control', 'content-disposition', 'content-encoding', 'content-language', 'expires'].flatMap(
     (name) => {
       const value = parameters.get(`response-${name}`)
-      return value === undefined || own.some(([known]) => known === name) ? [] : [[name, value] as const]
+      return value === undefined || standard.some(([known]) => known === name) ? [] : [[name, value] as const]
     },
   )
   return [
     ['etag', `"${head.etag}"`],
     ['last-modified', httpDate(head.modifiedMs)],
     ['accept-ranges', 'bytes'],
-    ...own,
+    ...standard,
     ...added,
   ]
 }

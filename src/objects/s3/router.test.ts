@@ -140,19 +140,19 @@ test('every request gets one response, and no unauthorized read or write succeed
       asked.add(chosen.value.run.name)
       const { space, context } = begin(one.who)
       const before = textOf(space)
-      const answers: string[] = []
+      const responses: string[] = []
       const bytes = utf8(one.body)
       const content = { bytes, blob: undefined, sizeBytes: bytes.length, etag: 'e', checksums: [] }
-      const told = (answer: { readonly ok: boolean; readonly value?: { readonly body: Uint8Array } }): void =>
-        void answers.push(answer.ok ? latin1(answer.value?.body ?? new Uint8Array()) : 'refused')
+      const told = (response: { readonly ok: boolean; readonly value?: { readonly body: Uint8Array } }): void =>
+        void responses.push(response.ok ? latin1(response.value?.body ?? new Uint8Array()) : 'refused')
       if (chosen.value.body === 'none') chosen.value.run(context, req, told)
       else chosen.value.run(context, req, content, told)
       space.settle()
-      assert.equal(answers.length, 1)
+      assert.equal(responses.length, 1)
       if (one.who === 'root') return
-      const [answer = ''] = answers
-      if (one.who === 'revoked') assert.equal(answer, 'refused')
-      if (one.who === 'stranger') assert.ok(!/cat|photos/.test(answer) || one.body === 'cat', answer)
+      const [response = ''] = responses
+      if (one.who === 'revoked') assert.equal(response, 'refused')
+      if (one.who === 'stranger') assert.ok(!/cat|photos/.test(response) || one.body === 'cat', response)
       assert.equal(textOf(space), before)
     }),
     { seed: SEED, numRuns: 3_000 },

@@ -87,7 +87,7 @@ const OPERATIONS: ReadonlyMap<string, Route> = new Map([
 
 /** S3 subresources, such as `?versioning`: the query parameters that select an operation. */
 const SUBRESOURCES: ReadonlySet<string> = new Set(
-  Array.from(OPERATIONS.keys()).flatMap((asked) => asked.split(' ').slice(2)),
+  Array.from(OPERATIONS.keys()).flatMap((description) => description.split(' ').slice(2)),
 )
 
 /** Object operations, as AWS SDKs name them in the `x-id` parameter. */
@@ -107,21 +107,23 @@ const LIST_OBJECTS_PARAMETERS: readonly string[] = [
 export function routeRequest(req: S3Request): Result<Route, S3Error> {
   const { method, bucket, key, parameters, fields } = req
   const isRead = method === 'GET' || method === 'HEAD'
-  const meant = Array.from(parameters.keys()).filter((name) =>
+  const subresources = Array.from(parameters.keys()).filter((name) =>
     SUBRESOURCES.has(name)
       ? name !== 'partNumber' || !isRead
       : !isHeaderParameter(name) && supportOf(name) === undefined,
   )
-  const about = bucket === '' ? 'all' : key === '' ? 'bucket' : 'object'
-  const asked = [method, about, ...meant.sort()].join(' ')
-  const found = OPERATIONS.get(asked)
-  const needsBucket = found === undefined && OPERATIONS.has(asked.replace(' all', ' bucket'))
-  if (about !== 'object' && isUnresolvedVirtualHost(req, needsBucket)) return NO_BUCKET_NAMED
-  if (found === undefined) return s3Error('NotImplemented', `This operation is not supported: ${asked}.`)
+  const resourceKind = bucket === '' ? 'all' : key === '' ? 'bucket' : 'object'
+  const description = [method, resourceKind, ...subresources.sort()].join(' ')
+  const found = OPERATIONS.get(description)
+  const needsBucket = found === undefined && OPERATIONS.has(description.replace(' all', ' bucket'))
+  if (resourceKind !== 'object' && isUnresolvedVirtualHost(req, needsBucket)) return NO_BUCKET_NAMED
+  if (found === undefined) return s3Error('NotImplemented', `This operation is not supported: ${description}.`)
   const decided = checkSupported(req)
   if (!decided.ok) return decided
   if (!fields.has('x-amz-copy-source')) return ok(found)
-  return ok(found.body === 'part' ? withoutBody(copyPart) : asked === 'PUT object' ? withoutBody(copyObject) : found)
+  return ok(
+    found.body === 'part' ? withoutBody(copyPart) : description === 'PUT object' ? withoutBody(copyObject) : found,
+  )
 }
 
 /**

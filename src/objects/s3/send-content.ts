@@ -19,13 +19,13 @@ export function sendContent(
   reading: BlobReader,
   out: Pick<HttpOutput, 'write' | 'end' | 'abort'>,
 ): ContentSender {
-  let isOver = false
+  let isFinished = false
   /** Whether sending is paused until the client drains the output buffer. */
   let isFull = false
   let timeout = world.clock.setTimer(CLIENT_READ_TIMEOUT_MS, () => {})
   const end = (how: () => void): void => {
-    if (isOver) return
-    isOver = true
+    if (isFinished) return
+    isFinished = true
     timeout.cancel()
     reading.close()
     how()
@@ -33,7 +33,7 @@ export function sendContent(
   const next = (): void => {
     timeout.cancel()
     reading.next((read) => {
-      if (isOver) return undefined
+      if (isFinished) return undefined
       if (!read.ok) {
         world.diagnostics.log('warn', 'content-unreadable', { reason: read.error.message })
         return end(out.abort)
@@ -49,7 +49,7 @@ export function sendContent(
   return {
     onWritable() {
       // `onWritable` also fires while a blob read is pending. Starting a second read would send the same bytes twice.
-      if (isOver || !isFull) return
+      if (isFinished || !isFull) return
       isFull = false
       next()
     },

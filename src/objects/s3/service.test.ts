@@ -18,8 +18,8 @@ const SECRET = 'secret'
 const BODY_BYTES = 1_048_576
 const NO_BLOBS: Blobs = {
   begin: () => assert.fail(),
-  secure: () => assert.fail(),
-  giveUp() {},
+  ensureReplicated: () => assert.fail(),
+  abandon() {},
   read: () => assert.fail(),
 }
 
@@ -52,7 +52,7 @@ test('bodies of pending writes count towards the memory limit, even after their 
     users: NO_USERS,
     needVersions: (_untilMs, done) => done(ok()),
     needPublicAccess: (_untilMs, done) => done(ok()),
-    lacksForms: () => undefined,
+    checkFormsSupported: () => undefined,
     dayMs: 86_400_000,
     rules: createRuleCache(),
     hosts: () => [],

@@ -7,7 +7,12 @@ import { concatBytes, EMPTY, ok, type Result, text, utf8 } from '../../platform/
 import { decodeBlobList, GARBAGE, BLOB_LISTS, VERSION_BLOB_LISTS } from '../metadata/index.ts'
 import type { HttpExchange, HttpReply } from '../../protocol/http/index.ts'
 import type { Call, HttpOutput } from '../../api/listener/index.ts'
-import { FILES_RESPONSE, FILES_REQUEST, FILES_PATHS, type FilesEntry } from '../../protocol/wire/index.ts'
+import {
+  OBJECT_ADMIN_RESPONSE,
+  OBJECT_ADMIN_REQUEST,
+  OBJECT_PATHS,
+  type ObjectAdminEntry,
+} from '../../protocol/wire/index.ts'
 import { createS3Api, createRequestCounts, type S3Api, createRuleCache, type RequestCounts } from './index.ts'
 import type { MemorySpace } from './memory-space.testkit.ts'
 import { signedFields } from './signer.ts'
@@ -83,7 +88,7 @@ export class Service extends FakeEnvironment {
       rules: createRuleCache(),
       hosts: () => [HOST],
       hasTls: false,
-      lacksHolds: () => this.failures.holds,
+      checkPinsSupported: () => this.failures.holds,
       inspect: () => assert.fail(),
       nameCopies: () => [],
       missingNameCopies: () => 0,
@@ -152,9 +157,9 @@ export class Service extends FakeEnvironment {
     assert.deepEqual([seen.heads.length, seen.ends.length], [1, 1], `${line} has one answer`)
     const [head = assert.fail()] = seen.heads
     const body = concatBytes(seen.pieces)
-    const isWhole = seen.ends[0] === 'end'
+    const isComplete = seen.ends[0] === 'end'
     const lengthBytes = head.lengthBytes ?? body.length
-    if (isWhole) assert.equal(body.length, line.startsWith('HEAD') ? 0 : lengthBytes, line)
+    if (isComplete) assert.equal(body.length, line.startsWith('HEAD') ? 0 : lengthBytes, line)
     const now = this.counts.metrics()
     assert.deepEqual([now.open, now.sentBytes, now.receivedBytes], [0, sentBytes + body.length, receivedBytes + at])
     assert.deepEqual([this.timers, this.readings, this.unfinished], [timers, 0, 0], `${line} leaves something open`)
@@ -162,7 +167,7 @@ export class Service extends FakeEnvironment {
     assert.equal(new Set(own).size, own.length, `${line} has a field twice`)
     const code = head.status >= 400 && body.length > 0 ? textsIn({ body }, 'Code') : []
     return {
-      outcome: isWhole ? [head.status, ...code].join(' ') : '0',
+      outcome: isComplete ? [head.status, ...code].join(' ') : '0',
       fields: {
         ...Object.fromEntries(head.fields ?? []),
         'content-type': head.contentType,
@@ -197,11 +202,17 @@ export class Service extends FakeEnvironment {
   }
 
   /** Calls a bucket, access key or grant RPC, and asserts success. */
-  entries(name: keyof typeof FILES_PATHS, asked: object = {}, user: string = 'root'): readonly FilesEntry[] {
-    const told = this.call(FILES_PATHS[name], FILES_REQUEST.encode({ name: '', user: '', right: 0, ...asked }), {
-      user,
-    })
-    return typeof told === 'string' ? assert.fail(`${name}: ${told}`) : valueOf(FILES_RESPONSE.decode(told)).entries
+  entries(name: keyof typeof OBJECT_PATHS, asked: object = {}, user: string = 'root'): readonly ObjectAdminEntry[] {
+    const told = this.call(
+      OBJECT_PATHS[name],
+      OBJECT_ADMIN_REQUEST.encode({ name: '', user: '', right: 0, ...asked }),
+      {
+        user,
+      },
+    )
+    return typeof told === 'string'
+      ? assert.fail(`${name}: ${told}`)
+      : valueOf(OBJECT_ADMIN_RESPONSE.decode(told)).entries
   }
 
   /** Asserts that each blob is referenced exactly once: by a version, a multipart upload or a garbage entry. */

@@ -75,7 +75,7 @@ export type ObjectsContext = {
   readonly hasTls: boolean
   readonly needVersions: OperationContext['needVersions']
   readonly needPublicAccess: OperationContext['needPublicAccess']
-  readonly lacksForms: FormContext['lacksForms']
+  readonly checkFormsSupported: FormContext['checkFormsSupported']
   readonly dayMs: number
   readonly rules: RuleCache
   readonly counts: RequestCounts
@@ -83,7 +83,7 @@ export type ObjectsContext = {
   readonly onRefusedUpload?: (code: string) => void
 }
 
-type AcceptedRequest = { readonly ask: S3Request; readonly proof: SignedBy }
+type AcceptedRequest = { readonly request: S3Request; readonly proof: SignedBy }
 
 export function createObjectService(context: ObjectsContext): ObjectService {
   const { world, blobs, users, inlineBytes = MAX_INLINE_BYTES } = context
@@ -92,7 +92,7 @@ export function createObjectService(context: ObjectsContext): ObjectService {
   const held: BodyMemory = { bytes: 0 }
 
   const storeOf = ({ accessKey, user }: S3Request): Store => authorizedStore(store, users, accessKey, user)
-  const operatingFor = (req: S3Request): OperationContext => ({ ...unrestricted, store: storeOf(req) })
+  const contextFor = (req: S3Request): OperationContext => ({ ...unrestricted, store: storeOf(req) })
   const keysOf = cachedKeys(context)
 
   const accept = (request: HttpRequest): Result<AcceptedRequest, S3Error> => {
@@ -114,11 +114,11 @@ export function createObjectService(context: ObjectsContext): ObjectService {
     if (!user.ok) return user
     const untilMs = world.clock.monotonicMs() + OPERATION_TIMEOUT_MS
     const req = parseRequest(request, target, context.hasTls, { accessKey: keyId, user: user.value, untilMs })
-    return req.ok ? ok({ ask: req.value, proof: { signature: signature.value, secret } }) : req
+    return req.ok ? ok({ request: req.value, proof: { signature: signature.value, secret } }) : req
   }
 
   const execute = (
-    { ask: req, proof }: AcceptedRequest,
+    { request: req, proof }: AcceptedRequest,
     { out, named }: CountedRequest,
     sending: Responder,
   ): HttpExchange => {
@@ -126,7 +126,7 @@ export function createObjectService(context: ObjectsContext): ObjectService {
     if (!chosen.ok) return respondEarly(world, sending.reply, chosen)
     const found = chosen.value
     named(operationName(found, req.method))
-    const operating = operatingFor(req)
+    const operationContext = contextFor(req)
     const limitBytes = MAX_BYTES[found.body]
     // An oversized CreateBucket body is really a virtual-hosted-style PutObject to an unrecognized host.
     const isObject = found.body === 'configuration' && req.isHostUnclear === true
@@ -136,14 +136,14 @@ export function createObjectService(context: ObjectsContext): ObjectService {
     if (announced > limitBytes) return respondEarly(world, sending.reply, excess)
     const isContent = found.body === 'content' || found.body === 'part'
     const target = isContent ? blobs : undefined
-    let isGone = false
+    let isDisconnected = false
     let hasResponded = false
-    const asked: S3Request = { ...req, isCancelled: () => isGone }
-    const answer: Reply = (result) => {
+    const cancellable: S3Request = { ...req, isCancelled: () => isDisconnected }
+    const reply: Reply = (result) => {
       upload.end()
       if (!result.ok && result.error.code === 'NoSuchBucket' && !hasResponded)
-        return restoringError(operating.store, req, (why) => {
-          if (!hasResponded) sending.reply(why ?? result)
+        return restoringError(operationContext.store, req, (reason) => {
+          if (!hasResponded) sending.reply(reason ?? result)
           hasResponded = true
         })
       // Respond only once: the S3 operation and the precondition check made before the body can both complete.
@@ -168,14 +168,14 @@ export function createObjectService(context: ObjectsContext): ObjectService {
           onContent,
         }),
       (content) => {
-        if (!content.ok) return answer(content)
+        if (!content.ok) return reply(content)
         // Restart the request's timeout: receiving the body may have used it up.
-        const now = withFreshDeadline(world, asked)
-        if (found.body === 'none') return whenWritable(out, () => found.run(operating, now, answer))
-        return found.run(operating, now, content.value, answer)
+        const now = withFreshDeadline(world, cancellable)
+        if (found.body === 'none') return whenWritable(out, () => found.run(operationContext, now, reply))
+        return found.run(operationContext, now, content.value, reply)
       },
     )
-    const askForBody = (): void => {
+    const requestBody = (): void => {
       upload.begin()
       out.sendContinue()
     }
@@ -183,15 +183,16 @@ export function createObjectService(context: ObjectsContext): ObjectService {
     const hasPrecheck = found.body !== 'none' && found.body !== 'configuration'
     const waits = hasPrecheck && req.fields.get('expect')?.toLowerCase() === '100-continue'
     world.endOfTurn(() => {
-      if (waits || isLarge) precheckWrite(operating, asked, (allowed) => (allowed.ok ? askForBody() : answer(allowed)))
-      else askForBody()
+      if (waits || isLarge)
+        precheckWrite(operationContext, cancellable, (allowed) => (allowed.ok ? requestBody() : reply(allowed)))
+      else requestBody()
     })
     return {
       ...upload,
       readTimeoutMs: CLIENT_READ_TIMEOUT_MS,
       onWritable: sending.onWritable,
       onCancel() {
-        isGone = true
+        isDisconnected = true
         upload.onCancel()
         sending.stop()
       },
@@ -204,18 +205,18 @@ export function createObjectService(context: ObjectsContext): ObjectService {
     if (isPreflight(request)) return respondEarly(world, sending.reply, ok(answerPreflight(request)))
     const accepted = accept(request)
     if (!accepted.ok) return respondEarly(world, sending.reply, accepted)
-    const { ask: req, proof } = accepted.value
+    const { request: req, proof } = accepted.value
     const host = classifyHost(req.fields.get('host'), context.hosts)
     if (host === 'cluster') return execute(accepted.value, counted, sending)
     const inPath = { ...req, isHostUnclear: true }
-    if (host === 'unknown') return execute({ ask: inPath, proof }, counted, sending)
+    if (host === 'unknown') return execute({ request: inPath, proof }, counted, sending)
     const waiting = bufferExchange(out)
     resolveHostBucket(storeOf(req), req, host.bucket, (bucket) => {
       const named = bucket.ok ? bucket.value : undefined
-      const meant = !bucket.ok ? bucket : named === undefined ? ok(inPath) : withBucket(req, named)
-      const handler = meant.ok
-        ? execute({ ask: meant.value, proof }, counted, sending)
-        : respondEarly(world, sending.reply, meant)
+      const resolved = !bucket.ok ? bucket : named === undefined ? ok(inPath) : withBucket(req, named)
+      const handler = resolved.ok
+        ? execute({ request: resolved.value, proof }, counted, sending)
+        : respondEarly(world, sending.reply, resolved)
       waiting.attach(handler)
     })
     return waiting
@@ -234,7 +235,7 @@ export function createObjectService(context: ObjectsContext): ObjectService {
       held,
       openForms: new Set(),
       keysOf,
-      operatingFor,
+      contextFor,
     }),
   }
 }
@@ -248,8 +249,8 @@ function operationContextOf(context: ObjectsContext): OperationContext {
     digests: digestsOf(world),
     store: { ...store, read: shareReads(world, store.read) },
     blobs,
-    kept: createVersionedBuckets(),
-    lines: createObjectLocks(),
+    versionedBuckets: createVersionedBuckets(),
+    objectLocks: createObjectLocks(),
     dayMs,
     rules,
     needVersions,

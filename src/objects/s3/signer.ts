@@ -31,7 +31,7 @@ export function signedFields(
   const names = Array.from(all.keys()).sort()
   const scope = `${time.slice(0, 8)}/${region}/s3/aws4_request`
   const request = { method, path, fields: all }
-  const own: Signature = {
+  const unsigned: Signature = {
     keyId: id,
     scope,
     time,
@@ -41,7 +41,7 @@ export function signedFields(
     signature: '',
     payload,
   }
-  const signature = signatureFor(request, targetOf(request), own, secret)
+  const signature = signatureFor(request, targetOf(request), unsigned, secret)
   const credential = `Credential=${id}/${scope}`
   return all.set(
     'authorization',
@@ -81,7 +81,7 @@ export function presignedPath(
   }
   const query = Object.entries(all).map(([name, value]) => `${name}=${percentEncoded(utf8(value))}`)
   const request = { method: uploadOrigin === undefined ? 'GET' : 'PUT', path: `${path}?${query.join('&')}`, fields }
-  const own: Signature = {
+  const unsigned: Signature = {
     keyId: id,
     scope,
     time,
@@ -91,7 +91,7 @@ export function presignedPath(
     signature: '',
     payload: UNSIGNED,
   }
-  return `${request.path}&X-Amz-Signature=${signatureFor(request, targetOf(request), own, secret)}`
+  return `${request.path}&X-Amz-Signature=${signatureFor(request, targetOf(request), unsigned, secret)}`
 }
 
 /** Returns the fields that authenticate a POST upload: its policy, and the signature of that. */
@@ -103,7 +103,9 @@ export function signedFormFields(
   const time = basicDate(nowMs)
   const scope = `${time.slice(0, 8)}/${region}/s3/aws4_request`
   const fields = { 'x-amz-algorithm': 'AWS4-HMAC-SHA256', 'x-amz-credential': `${id}/${scope}`, 'x-amz-date': time }
-  const own = Object.entries(fields).map(([name, value]) => ({ [name]: value }))
-  const policy = toBase64(utf8(JSON.stringify({ expiration: isoDate(expiresMs), conditions: [...conditions, ...own] })))
+  const fieldConditions = Object.entries(fields).map(([name, value]) => ({ [name]: value }))
+  const policy = toBase64(
+    utf8(JSON.stringify({ expiration: isoDate(expiresMs), conditions: [...conditions, ...fieldConditions] })),
+  )
   return { ...fields, policy, 'x-amz-signature': sign(signingKey({ scope }, secret), [policy]) }
 }

@@ -119,8 +119,8 @@ test('S3 requests are recognized by their signature, and V2 or malformed signatu
   const oldUrl = { ...PRESIGNED, path: '/test.txt?AWSAccessKeyId=AKIAIOSFODNN7EXAMPLE&Signature=vjby%3D&Expires=1' }
   assert.ok(isSigned(oldUrl))
   for (const request of [old, oldUrl]) {
-    const answer = check(request)
-    assert.match(answer.ok ? '' : answer.error.message, /Signature Version 4/)
+    const response = check(request)
+    assert.match(response.ok ? '' : response.error.message, /Signature Version 4/)
   }
   for (const text of ['AWS4-HMAC-SHA256 ', 'AWS4-HMAC-SHA256 Credential=a,SignedHeaders=b,Signature=c'])
     assert.equal(codeOf(check(header(text))), 'AuthorizationHeaderMalformed')

@@ -77,13 +77,13 @@ function fromHeader({ fields }: HttpRequest, header: string): Result<Signature, 
   const [credential, signed, signature] = ['Credential', 'SignedHeaders', 'Signature'].map((name) => parts.get(name))
   if (credential === undefined || signed === undefined || signature === undefined)
     return malformed('The header authorization needs Credential, SignedHeaders and Signature.')
-  const given = fields.get('x-amz-date')
-  const timeMs = given === undefined ? parseHttpDate(fields.get('date') ?? '') : parseBasicDate(given)
+  const dateHeader = fields.get('x-amz-date')
+  const timeMs = dateHeader === undefined ? parseHttpDate(fields.get('date') ?? '') : parseBasicDate(dateHeader)
   if (timeMs === undefined) return s3Error('AccessDenied', 'The request needs a valid x-amz-date.')
   const payload = fields.get('x-amz-content-sha256')
   if (payload === undefined) return s3Error('InvalidRequest', 'The request needs x-amz-content-sha256.')
   return withScope(credential, malformed, {
-    time: given ?? basicDate(timeMs),
+    time: dateHeader ?? basicDate(timeMs),
     timeMs,
     expiresMs: undefined,
     signedFields: signed.split(';'),
@@ -189,24 +189,24 @@ export function checkSignature(
   key: Uint8Array,
 ): Result<void, S3Error> {
   const { signedFields } = signature
-  const loose = [...request.fields.keys()].filter(
+  const unsigned = [...request.fields.keys()].filter(
     (name) =>
       (name === 'host' || name.startsWith('x-amz-')) && !UNSIGNED_HEADERS.test(name) && !signedFields.includes(name),
   )
-  if (loose.length > 0)
-    return s3Error('AccessDenied', `The request has headers that are not signed: ${loose.join(', ')}`)
-  const isRight = (path: string): boolean =>
+  if (unsigned.length > 0)
+    return s3Error('AccessDenied', `The request has headers that are not signed: ${unsigned.join(', ')}`)
+  const isValid = (path: string): boolean =>
     constantTimeEqual(signature.signature, signRequest(request, { ...target, path }, signature, key))
   // Most clients sign the raw path. Some sign a percent-encoded form of it, so accept both.
-  if (isRight(target.path) || isRight(percentEncoded(percentDecoded(target.path), true))) return ok()
+  if (isValid(target.path) || isValid(percentEncoded(percentDecoded(target.path), true))) return ok()
   const proxied = signedFields.includes('accept-encoding')
     ? ' The header accept-encoding is signed, and a proxy on the way may have changed it.'
     : ''
-  const why =
+  const reason =
     signature.expiresMs === undefined
       ? 'The signature does not match the request: check the secret of the access key.'
       : 'The signature does not match the request: the URL was signed for another method or host, with another secret, or was changed.'
-  return s3Error('SignatureDoesNotMatch', why + proxied)
+  return s3Error('SignatureDoesNotMatch', reason + proxied)
 }
 
 /** Computes the expected SigV4 signature of a request. */

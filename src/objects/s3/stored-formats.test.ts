@@ -30,7 +30,7 @@ import { accessKeyId, isKeyId, ownerOf } from './access-keys.ts'
 import { decodeUpload, decodeUploadedPart, encodeUpload, encodeUploadedPart } from './multipart/records.ts'
 import { uploadedPartKey, uploadId, uploadKey } from './multipart/records.ts'
 
-const BLOB = { shard: 10, id: 'ab'.repeat(16) }
+const BLOB = { group: 10, id: 'ab'.repeat(16) }
 const FIELD = { name: 'a', value: 'b' }
 const STORED = { ...BLOB, sizeBytes: 7 }
 

@@ -21,18 +21,18 @@ export type HostKind = 'cluster' | 'unknown' | { readonly bucket: string }
  * Classifies a Host header by the longest cluster host name that it ends with. `known` lists those names, and is called
  * lazily because it scans all members.
  */
-export function classifyHost(host: string | undefined, known: () => readonly string[]): HostKind {
-  const asked = normalizeHost(host ?? '')
-  if (!asked.includes('.') || /^(?:[\d.]+|\[.*)$/.test(asked)) return 'cluster'
-  const names = ['localhost', ...known().map(normalizeHost)].filter((name) => name !== '')
-  if (names.includes(asked)) return 'cluster'
-  const ends = names.filter((name) => asked.endsWith(`.${name}`)).map((name) => name.length + 1)
-  return ends.length === 0 ? 'unknown' : { bucket: asked.slice(0, -Math.max(...ends)) }
+export function classifyHost(host: string | undefined, ownHosts: () => readonly string[]): HostKind {
+  const normalized = normalizeHost(host ?? '')
+  if (!normalized.includes('.') || /^(?:[\d.]+|\[.*)$/.test(normalized)) return 'cluster'
+  const names = ['localhost', ...ownHosts().map(normalizeHost)].filter((name) => name !== '')
+  if (names.includes(normalized)) return 'cluster'
+  const ends = names.filter((name) => normalized.endsWith(`.${name}`)).map((name) => name.length + 1)
+  return ends.length === 0 ? 'unknown' : { bucket: normalized.slice(0, -Math.max(...ends)) }
 }
 
 /** Returns the bucket of a host name `BUCKET.CLUSTER-HOST`, whether or not it exists. */
-export function bucketInHost(host: string | undefined, known: () => readonly string[]): string | undefined {
-  const kind = classifyHost(host, known)
+export function bucketInHost(host: string | undefined, ownHosts: () => readonly string[]): string | undefined {
+  const kind = classifyHost(host, ownHosts)
   return typeof kind === 'object' && isBucketName(kind.bucket) ? kind.bucket : undefined
 }
 
@@ -49,9 +49,9 @@ export function resolveHostBucket(
   // A PUT with an empty path is CreateBucket, so the bucket in the host need not exist yet.
   if (method === 'PUT' && first === '') return done(ok(named))
   if (!isBucketName(named)) return done(ok(undefined))
-  return store.read([range(accessKeyKey(accessKey)), bucketRange(named), bucketRange(first)], untilMs, (answers) => {
-    if (!answers.ok) return done(answers)
-    const [isKey, isNamed, isFirst] = answers.value.map(({ kvs }) => kvs.length > 0)
+  return store.read([range(accessKeyKey(accessKey)), bucketRange(named), bucketRange(first)], untilMs, (responses) => {
+    if (!responses.ok) return done(responses)
+    const [isKey, isNamed, isFirst] = responses.value.map(({ kvs }) => kvs.length > 0)
     if (isKey !== true) return done(NO_KEY)
     if (isNamed !== true) return done(ok(undefined))
     return done(isFirst === true && first !== named ? twoBuckets(named, first) : ok(named))

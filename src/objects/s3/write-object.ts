@@ -14,30 +14,34 @@ import { writeUnversioned, VERSIONED, OUTDATED, type ObjectWrite, type WriteResu
  * moved, re-replicates the blob first, so that the client need not upload it again.
  */
 export function writeObject(context: OperationContext, change: ObjectWrite, done: Done<WriteResult, S3Error>): void {
-  const { ask: req, content } = change
+  const { request: req, content } = change
   routeWrite(context, change, (result) => {
     const isUsed = result.ok && result.value.isNew
     if (isUsed || content === undefined || !('written' in content)) return done(result)
     const { blobs, clock } = context
-    const isGone = (): boolean => req.isCancelled?.() === true
-    if (result !== OUTDATED || isGone()) {
-      blobs.giveUp(content.written)
+    const isDisconnected = (): boolean => req.isCancelled?.() === true
+    if (result !== OUTDATED || isDisconnected()) {
+      blobs.abandon(content.written)
       return done(result)
     }
-    return blobs.secure(content.written, (written) => {
+    return blobs.ensureReplicated(content.written, (written) => {
       if (written === undefined) return done(result)
       // Do not retry for a disconnected client: it may have written something newer through another server.
-      if (!isGone())
-        return writeObject(context, { ...change, ask: withFreshDeadline({ clock }, req), content: { written } }, done)
-      blobs.giveUp(written)
+      if (!isDisconnected())
+        return writeObject(
+          context,
+          { ...change, request: withFreshDeadline({ clock }, req), content: { written } },
+          done,
+        )
+      blobs.abandon(written)
       return done(result)
     })
   })
 }
 
 function routeWrite(context: OperationContext, change: ObjectWrite, done: Done<WriteResult, S3Error>): void {
-  const { kept, lines } = context
-  const { bucket, key } = change.ask
+  const { versionedBuckets: kept, objectLocks: lines } = context
+  const { bucket, key } = change.request
   if (kept.has(bucket))
     return lines.enter(`${bucket}/${key}`, (leave) =>
       addVersion(context, change, (result) => {

@@ -13,14 +13,14 @@ import { headKey, notModifiedSince } from '../metadata/index.ts'
 
 const NO_BLOBS: Blobs = {
   begin: () => assert.fail(),
-  secure: () => assert.fail(),
-  giveUp() {},
+  ensureReplicated: () => assert.fail(),
+  abandon() {},
   read: () => assert.fail(),
 }
 
 test('an unconditional write overwrites a newer object only if its client is still connected', () => {
   const sent: TxnRequest[] = []
-  let isGone = false
+  let isDisconnected = false
   const store: Store = {
     read: () => assert.fail(),
     revision: () => 7,
@@ -50,12 +50,12 @@ test('an unconditional write overwrites a newer object only if its client is sti
     user: undefined,
     right: 'write',
     untilMs: 0,
-    isCancelled: () => isGone,
+    isCancelled: () => isDisconnected,
   }
   const key = headKey('photos', 'a')
   const change = (): boolean => {
     let result: boolean | undefined
-    const asked = { ask: req, isDone: () => false }
+    const asked = { request: req, isDone: () => false }
     writeObject(
       {
         store,
@@ -76,7 +76,7 @@ test('an unconditional write overwrites a newer object only if its client is sti
   )
   assert.deepEqual(isGuarded, [true, true, false])
   sent.length = 0
-  isGone = true
+  isDisconnected = true
   assert.equal(change(), false)
   assert.equal(sent.length, 1)
 })

@@ -59,7 +59,7 @@ export type TxnExtras = {
 }
 
 export type ObjectWrite = {
-  readonly ask: S3Request
+  readonly request: S3Request
   /** The object's new metadata. Omitted for a deletion. */
   readonly head?: UnversionedHead
   /** The object's new content. Omitted for a deletion or a metadata-only change. */
@@ -84,7 +84,7 @@ export function writeUnversioned(
   change: ObjectWrite,
   done: Done<WriteResult, S3Error>,
 ): void {
-  runPlan(context, change.ask, planWrite(context.store, change), done, done)
+  runPlan(context, change.request, planWrite(context.store, change), done, done)
 }
 
 export type WritePlan = Plan<Result<WriteResult, S3Error>>
@@ -92,7 +92,7 @@ export type WritePlan = Plan<Result<WriteResult, S3Error>>
 export type SeenRevision = Pick<Store, 'revision'>
 
 function planWrite(store: SeenRevision, change: ObjectWrite): WritePlan {
-  const { ask: req, basis } = change
+  const { request: req, basis } = change
   if (basis !== undefined) return checkAndWrite(change, basis)
   // A plain put needs no prior read: it assumes an object without blobs, and a conflict corrects that.
   if (!isConditional(req)) return overwrite(store, change, NO_OBJECT, MAX_ATTEMPTS)
@@ -129,13 +129,13 @@ function readObject(
 }
 
 function checkAndWrite(change: ObjectWrite, seen: ObjectState): WritePlan {
-  const allowed = checkWritePreconditions(change.ask, seen.head)
+  const allowed = checkWritePreconditions(change.request, seen.head)
   if (allowed.ok) return writeIfUnchanged(change, seen)
   return finish(change.isDone(seen) ? WAS_WRITTEN : allowed)
 }
 
 function writeIfUnchanged(change: ObjectWrite, seen: ObjectState): WritePlan {
-  const { ask: req, basis } = change
+  const { request: req, basis } = change
   const conditions = [unchanged(headKey(req.bucket, req.key), seen.modRevision)]
   return commitWrite(change, seen, conditions, (now) => {
     if (now.modRevision === seen.modRevision) return finish(OUTDATED)
@@ -146,7 +146,7 @@ function writeIfUnchanged(change: ObjectWrite, seen: ObjectState): WritePlan {
 
 /** An unconditional write. The old object's blob list must still match what was read, because those blobs are freed. */
 function overwrite(store: SeenRevision, change: ObjectWrite, seen: ObjectState, tries: number): WritePlan {
-  const { bucket, key } = change.ask
+  const { bucket, key } = change.request
   const conditions = [
     ...revisionFence(store, [headKey(bucket, key)], tries),
     unchanged(listKey(bucket, key), seen.listRevision),
@@ -179,7 +179,7 @@ function commitWrite(
   conditions: readonly Compare[],
   onChanged: (now: ObjectState) => WritePlan,
 ): WritePlan {
-  const { ask: req } = change
+  const { request: req } = change
   const extras = extrasOf(change, { isNew: true })
   return {
     type: 'commit',
@@ -199,11 +199,11 @@ function commitWrite(
 }
 
 /** Collects a write's extra compares and operations, including those that commit a new blob. */
-export function extrasOf({ content, extras: besides, notes }: ObjectWrite, written: WriteResult): TxnExtras {
-  const kept = content !== undefined && 'written' in content ? commitBlobOps(content.written) : undefined
+export function extrasOf({ content, extras, notes }: ObjectWrite, written: WriteResult): TxnExtras {
+  const blobCommit = content !== undefined && 'written' in content ? commitBlobOps(content.written) : undefined
   return {
-    compare: [...(besides?.compare ?? []), ...(kept?.compare ?? [])],
-    success: [...(besides?.success ?? []), ...(notes?.(written) ?? []), ...(kept?.success ?? [])],
+    compare: [...(extras?.compare ?? []), ...(blobCommit?.compare ?? [])],
+    success: [...(extras?.success ?? []), ...(notes?.(written) ?? []), ...(blobCommit?.success ?? [])],
   }
 }
 
@@ -235,18 +235,18 @@ export const invocationOf = ({ fields }: Pick<S3Request, 'fields'>): string => f
 /** Returns the operations that write or delete an object. `blobs` are its current blobs, to be freed. */
 export function operationsOf(
   {
-    ask: { bucket, key },
+    request: { bucket, key },
     head,
     content,
   }: Pick<ObjectWrite, 'head' | 'content'> & {
-    readonly ask: Pick<S3Request, 'bucket' | 'key'>
+    readonly request: Pick<S3Request, 'bucket' | 'key'>
   },
   blobs: readonly StoredBlob[],
 ): readonly RequestOp[] {
-  const heading =
+  const headOp =
     head === undefined ? deleteOp(headKey(bucket, key)) : putOp(headKey(bucket, key), encodeObjectHead(head))
-  if (head !== undefined && content === undefined) return [heading]
-  return [heading, ...contentOps(contentKeys(`${bucket}/${key}`, NO_VERSION), content, blobs)]
+  if (head !== undefined && content === undefined) return [headOp]
+  return [headOp, ...contentOps(contentKeys(`${bucket}/${key}`, NO_VERSION), content, blobs)]
 }
 
 /** Returns the operations that write or delete a version's content. `replaced` are its previous blobs. */
@@ -278,7 +278,7 @@ export function freeBlobsOps(blobs: readonly StoredBlob[]): readonly RequestOp[]
  */
 export function commitBlobOps(blob: WrittenBlob): TxnExtras {
   return {
-    compare: [isFirstVersion(blobKey(blob)), unchanged(placementGroupKey(blob.shard), blob.shardRevision)],
+    compare: [isFirstVersion(blobKey(blob)), unchanged(placementGroupKey(blob.group), blob.groupRevision)],
     success: [putOp(blobKey(blob), encodeBlobRecord(blob))],
   }
 }

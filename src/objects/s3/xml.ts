@@ -25,7 +25,7 @@ export const isWritable = (text: string): boolean => text.search(UNWRITABLE) ===
  */
 function escaped(text: string): string {
   return text.replaceAll(UNWRITABLE, REPLACEMENT).replaceAll(/[^ !#-%'-;=?-~\u0080-\ufffd]/g, (character) => {
-    const name = Object.entries(ENTITIES).find(([, meant]) => meant === character)?.[0]
+    const name = Object.entries(ENTITIES).find(([, decoded]) => decoded === character)?.[0]
     return name === undefined ? `&#${character.charCodeAt(0)};` : `&${name};`
   })
 }
@@ -49,7 +49,7 @@ export function xmlOf(root: string, tree: Tree): Uint8Array {
 export type Element = { readonly name: string; readonly text: string; readonly children: readonly Element[] }
 
 export const childOf = ({ children }: Element, name: string): Element | undefined =>
-  children.find((one) => one.name === name)
+  children.find((child) => child.name === name)
 
 type Open = { readonly name: string; text: string; readonly children: Element[] }
 
@@ -67,9 +67,9 @@ export function readXml(bytes: Uint8Array): Result<Element, S3Error> {
     const [, closes, name, isEmpty, plain, literal] = piece
     const inner = open.at(-1) ?? root
     if (plain !== undefined) {
-      const meant = unescaped(plain)
-      if (meant === undefined) return malformed('it has an invalid entity')
-      inner.text += meant
+      const decoded = unescaped(plain)
+      if (decoded === undefined) return malformed('it has an invalid entity')
+      inner.text += decoded
     } else if (literal !== undefined) inner.text += literal.replaceAll('\r\n', '\n')
     else if (name === undefined) continue
     else if (closes === '/') {
@@ -95,7 +95,7 @@ function localName(name: string): string {
 /** Decodes entities and character references. Returns undefined if one is invalid. */
 function unescaped(text: string): string | undefined {
   let isKnown = true
-  const meant = text.replaceAll('\r\n', '\n').replaceAll(/&([^;&]{0,10});?/g, (whole, name: string) => {
+  const decoded = text.replaceAll('\r\n', '\n').replaceAll(/&([^;&]{0,10});?/g, (whole, name: string) => {
     const [, hex, decimal] = /^#(?:x([0-9a-f]{1,6})|(\d{1,7}))$/i.exec(name) ?? []
     const code = hex === undefined ? Number(decimal ?? 'none') : Number.parseInt(hex, 16)
     const numbered = code <= 0x10ffff ? String.fromCodePoint(code) : undefined
@@ -104,9 +104,9 @@ function unescaped(text: string): string | undefined {
     return character ?? ''
   })
   // Reject lone surrogates: UTF-8 would turn one into U+FFFD, and so change which object key is meant.
-  return isKnown && !/\p{Surrogate}/u.test(meant) ? meant : undefined
+  return isKnown && !/\p{Surrogate}/u.test(decoded) ? decoded : undefined
 }
 
-function malformed(why: string): Result<never, S3Error> {
-  return s3Error('MalformedXML', `The body is not the XML that this operation needs: ${why}.`)
+function malformed(reason: string): Result<never, S3Error> {
+  return s3Error('MalformedXML', `The body is not the XML that this operation needs: ${reason}.`)
 }

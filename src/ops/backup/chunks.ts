@@ -25,7 +25,7 @@ export function chunksOf(blob: StoredBlob): readonly SavedChunk[] {
     const from = number * SIZES.chunkBytes
     const to = Math.min(blob.sizeBytes, from + SIZES.chunkBytes)
     const checks = Math.ceil((to - from) / SIZES.blockBytes) * BLOCK_CHECKSUM_BYTES
-    const name = `${directoryOf({ directory: CHUNKS }, blob.shard)}/${blob.id}-${number}`
+    const name = `${directoryOf({ directory: CHUNKS }, blob.group)}/${blob.id}-${number}`
     chunks.push({ name, chunk: { blob, number }, from, to, sizeBytes: to - from + checks })
   }
   return chunks

@@ -19,7 +19,7 @@ const DAY_MS = 86_400_000
 const NOW_MS = 1_000 * DAY_MS
 const RETENTION = { beforeMs: NOW_MS - 14 * DAY_MS, owner: 'prune' }
 
-const blobOf = (key: string) => ({ shard: 1, id: key.repeat(32), sizeBytes: 10 }) as const
+const blobOf = (key: string) => ({ group: 1, id: key.repeat(32), sizeBytes: 10 }) as const
 const chunkOf = (key: string): string => chunksOf(blobOf(key))[0]?.name ?? ''
 
 type Stage = {

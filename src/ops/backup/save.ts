@@ -242,7 +242,7 @@ async function readChunk(hold: Pin, { chunk: { blob }, from, to }: SavedChunk): 
   const content: Uint8Array[] = []
   try {
     for (let at = from; at < to;) {
-      const bytes = await hold.calls.readBlob({ shard: blob.shard, id: blob.id, from: at, to })
+      const bytes = await hold.calls.readBlob({ group: blob.group, id: blob.id, from: at, to })
       if (bytes.length === 0) throw new SkeinError(failure('data-corrupt', `the blob ${blob.id} is truncated`))
       content.push(bytes)
       at += bytes.length

@@ -116,10 +116,10 @@ export function encodeTxnBody(succeeded: boolean, responses: readonly EncodedRes
     body[at++] = 0x10
     body[at++] = 1
   }
-  for (const one of responses) {
-    const { kind, response } = one
+  for (const operation of responses) {
+    const { kind, response } = operation
     body[at++] = 0x1a
-    at = writeVarint(body, at, sizeOf(one))
+    at = writeVarint(body, at, sizeOf(operation))
     if (hasLongTag(kind)) body[at++] = RESPONSE_TAG[kind]
     at = writeField(body, at, hasLongTag(kind) ? 1 : RESPONSE_TAG[kind], response)
   }

@@ -61,13 +61,13 @@ function writeFields(writer: ProtobufWriter, message: string, value: unknown, de
   if (value === null) return
   if (typeof value !== 'object' || Array.isArray(value)) throw new InvalidJson(message, 'not an object')
   if (depth > MAX_DEPTH) throw new InvalidJson(message, `messages nested deeper than ${MAX_DEPTH}`)
-  const given = value as Readonly<Record<string, unknown>>
-  const valueOf = (name: string): unknown => (Object.hasOwn(given, name) ? given[name] : undefined)
+  const provided = value as Readonly<Record<string, unknown>>
+  const valueOf = (name: string): unknown => (Object.hasOwn(provided, name) ? provided[name] : undefined)
   for (const field of jsonFieldsOf(message)) {
     const part = valueOf(field.camelName) ?? valueOf(field.name)
     if (part === undefined || part === null) continue
     if (!field.isRepeated) writeField(writer, field, part, depth)
-    else if (Array.isArray(part)) for (const one of part) writeField(writer, field, one ?? zeroOf(field), depth)
+    else if (Array.isArray(part)) for (const item of part) writeField(writer, field, item ?? zeroOf(field), depth)
     else throw new InvalidJson(field.name, 'not an array')
   }
 }

@@ -161,7 +161,7 @@ const BY_NUMBER: ReadonlyMap<string, readonly (JsonField | undefined)[]> = new M
 function fieldOf(text: string): JsonField {
   const [name = '', type = '', number] = text.trim().split(' ')
   const single = type.replace('[]', '')
-  const scalar = SCALARS.find((one) => one === single)
+  const scalar = SCALARS.find((name) => name === single)
   const values = ENUMS[single]
   return {
     name,

@@ -151,7 +151,7 @@ class GrpcServer implements GrpcServerConnection {
     return this.#connection.sender.queuedBytes
   }
 
-  get queuedAnswerBytes(): number {
+  get queuedResponseBytes(): number {
     return this.#connection.sender.queuedWholeBytes
   }
 
@@ -193,7 +193,7 @@ function createHttp2Handlers(
     return call
   }
 
-  const answerHttp = (call: ServerCall): void => {
+  const respondToHttp = (call: ServerCall): void => {
     if (call.exchange !== undefined) return call.exchange.onBodyEnd()
     const { answer } = call
     call.answer = undefined
@@ -206,13 +206,13 @@ function createHttp2Handlers(
    */
   const ignoreBody = (call: ServerCall, sizeBytes: number): void => {
     call.ignoredBytes += sizeBytes
-    if (call.ignoredBytes >= limits.callWindowBytes / 2) answerHttp(call)
+    if (call.ignoredBytes >= limits.callWindowBytes / 2) respondToHttp(call)
   }
 
   /** Handles the client's half-close, at which its last gRPC message must be complete. */
   const halfClose = (call: ServerCall): void => {
     if (call.isOver) return
-    if (call.kind !== 'call') return answerHttp(call)
+    if (call.kind !== 'call') return respondToHttp(call)
     if (call.reader.isWhole) return handlers.onHalfClose(call.id)
     const message = 'grpc: the body ends in the middle of a message'
     abortCall(answering(), call, { code: GRPC_STATUS.internal, message })
@@ -225,14 +225,14 @@ function createHttp2Handlers(
       if (request.kind === 'refused') return finish(answering(), stream.id, request.status, request.fields)
       if (request.kind === 'http') {
         call.exchange = handlers.takeHttp?.(Object.assign({ id: stream.id }, request.request))
-        if (call.exchange !== undefined) return ends ? answerHttp(call) : undefined
+        if (call.exchange !== undefined) return ends ? respondToHttp(call) : undefined
       }
       if (request.kind !== 'call') {
         call.answer = () => {
           if (request.kind === 'http') handlers.onHttp(Object.assign({ id: stream.id }, request.request))
           else respondHttp(answering(), stream.id, request.reply)
         }
-        return ends ? answerHttp(call) : answering().connection.pause(stream)
+        return ends ? respondToHttp(call) : answering().connection.pause(stream)
       }
       const { path, metadata, timeoutMs } = request
       handlers.onCall({ id: stream.id, path, metadata, timeoutMs })
@@ -244,9 +244,9 @@ function createHttp2Handlers(
       if (call.isOver) return
       if (call.exchange !== undefined) {
         if (end > start) call.exchange.onBody(bytes.subarray(start, end))
-        return ends && !call.isOver ? answerHttp(call) : undefined
+        return ends && !call.isOver ? respondToHttp(call) : undefined
       }
-      if (call.kind !== 'call') return ends ? answerHttp(call) : ignoreBody(call, end - start)
+      if (call.kind !== 'call') return ends ? respondToHttp(call) : ignoreBody(call, end - start)
       const problem = call.reader.push(bytes, start, end, (message) => {
         handlers.onMessage(call.id, message)
         return !call.isOver

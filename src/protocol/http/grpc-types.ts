@@ -142,7 +142,7 @@ export interface HttpExchange {
    * The request's handler sends `100 Continue` itself, so that it can reject the request first. Default: sent
    * immediately.
    */
-  readonly asksForBody?: boolean
+  readonly expectsContinue?: boolean
   /** How long an HTTP/1.1 client may stall reading the response. Default: the listener's timeout. */
   readonly readTimeoutMs?: number
   onBody(bytes: Uint8Array): void
@@ -190,7 +190,7 @@ export interface GrpcServerConnection extends GrpcConnection {
   /** Bytes of response messages that are queued because the client has not read earlier ones. */
   readonly queuedBytes: number
   /** The part of `queuedBytes` that belongs to calls whose response is complete, and only waits to be sent. */
-  readonly queuedAnswerBytes: number
+  readonly queuedResponseBytes: number
   /** Whether graceful shutdown is complete: after `drain`, all calls have finished and no new one can arrive. */
   readonly isDrained: boolean
   /** The socket has closed. Calls `onCancel` for every open call. */

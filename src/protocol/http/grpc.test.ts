@@ -399,7 +399,7 @@ test('queued bytes of complete responses are counted separately until read, rese
     onWritable() {},
     onHttp() {},
   })
-  const counts = (): readonly number[] => [server.queuedBytes, server.queuedAnswerBytes]
+  const counts = (): readonly number[] => [server.queuedBytes, server.queuedResponseBytes]
   server.receive(hello(), 0)
   server.receive(settings([4, 5]), 0)
   for (const id of [1, 3, 5]) server.receive(head(id, GRPC), 0)

@@ -20,7 +20,7 @@ export interface HttpGetConnection {
    * Starts a GET, and returns a function that cancels it. Otherwise `done` is called once: with the body if the status
    * is 200, or with an error.
    */
-  get(request: HttpGet, done: (answer: Result<Uint8Array>) => void): () => void
+  get(request: HttpGet, done: (response: Result<Uint8Array>) => void): () => void
   /** False once the server has sent GOAWAY or the connection has failed. */
   isUsable(): boolean
   receive(bytes: Uint8Array, nowMs: number): void
@@ -31,7 +31,7 @@ export interface HttpGetConnection {
 }
 
 type OpenGet = HttpGet & {
-  readonly done: (answer: Result<Uint8Array>) => void
+  readonly done: (response: Result<Uint8Array>) => void
   readonly parts: Uint8Array[]
   sizeBytes: number
 }
@@ -49,19 +49,19 @@ const LIMITS = {
 export function createHttpGetConnection({ authority, scheme }: HttpOrigin): HttpGetConnection {
   const open = new Map<Stream, OpenGet>()
   let isUsable = true
-  const problem = (path: string, why: string): Result<never> =>
-    err(failure('protocol-error', `${authority}${path}: ${why}`))
+  const problem = (path: string, reason: string): Result<never> =>
+    err(failure('protocol-error', `${authority}${path}: ${reason}`))
   /** Completes a request, with an error if there is a reason `why`. */
-  const end = (stream: Stream, why?: string): void => {
+  const end = (stream: Stream, reason?: string): void => {
     const request = open.get(stream)
     if (request === undefined) return
     open.delete(stream)
-    if (why !== undefined) connection.cancel(stream, ERROR.cancel)
-    request.done(why === undefined ? ok(concatBytes(request.parts)) : problem(request.path, why))
+    if (reason !== undefined) connection.cancel(stream, ERROR.cancel)
+    request.done(reason === undefined ? ok(concatBytes(request.parts)) : problem(request.path, reason))
   }
-  const failAll = (why: string): void => {
+  const failAll = (reason: string): void => {
     isUsable = false
-    for (const stream of open.keys()) end(stream, why)
+    for (const stream of open.keys()) end(stream, reason)
   }
   const connection: Http2Connection = new Http2Connection('client', LIMITS, {
     onHead(stream, { headers }, ends) {

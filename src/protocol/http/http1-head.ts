@@ -22,8 +22,8 @@ export type Head =
     }
   | { readonly status: number; readonly why: string }
 
-function rejected(status: number, why: string): Head {
-  return { status, why }
+function rejected(status: number, reason: string): Head {
+  return { status, why: reason }
 }
 
 /** Parses the request line and headers. `text` is everything before the empty line. */

@@ -30,7 +30,7 @@ type OpenRequest = {
   readonly exchange: HttpExchange
   readonly body: Http1Body
   /** The client is not, or no longer, waiting for `100 Continue`. */
-  isAsked: boolean
+  hasRequest: boolean
   /** The response has a Content-Length, so it is not chunked. */
   hasLength: boolean
 }
@@ -54,10 +54,10 @@ export class Http1Server {
 
   /** `answer` handles requests without a body. `take` may claim a request by returning its body handler. */
   constructor(
-    answer: (request: HttpRequest) => HttpReply,
+    response: (request: HttpRequest) => HttpReply,
     take: (request: HttpRequest) => HttpExchange | undefined = () => undefined,
   ) {
-    this.answer = answer
+    this.answer = response
     this.take = take
   }
 
@@ -121,15 +121,15 @@ export class Http1Server {
     if (open === undefined) return
     // Close the connection if the client never got `100 Continue`: it may mistake the next response for part of this
     // one.
-    const mustClose = open.head.close || !open.body.isWhole || !open.isAsked
+    const mustClose = open.head.close || !open.body.isWhole || !open.hasRequest
     this.respond(reply, open.head.request.method === 'HEAD', mustClose)
     this.complete(open)
   }
 
   /** Sends `100 Continue` if the client is waiting for it. */
   sendContinue(): void {
-    if (this.open === undefined || this.open.isAsked) return
-    this.open.isAsked = true
+    if (this.open === undefined || this.open.hasRequest) return
+    this.open.hasRequest = true
     this.push(CONTINUE)
   }
 
@@ -211,8 +211,8 @@ export class Http1Server {
     const body = new Http1Body(framing, exchange)
     // The AWS CLI waits for `100 Continue` even with an empty body.
     const isWaiting = head.request.fields.get('expect')?.toLowerCase() === '100-continue'
-    this.open = { head, exchange, body, isAsked: !isWaiting, hasLength: false }
-    if (exchange.asksForBody !== true) this.sendContinue()
+    this.open = { head, exchange, body, hasRequest: !isWaiting, hasLength: false }
+    if (exchange.expectsContinue !== true) this.sendContinue()
     body.begin()
   }
 
@@ -230,9 +230,9 @@ export class Http1Server {
     }
   }
 
-  private refuse(status: number, why: string): void {
-    this.failed = failure('protocol-error', `HTTP/1.1: ${why}`)
-    this.respond({ status, contentType: 'text/plain', body: utf8(`${why}\n`) }, false, true)
+  private refuse(status: number, reason: string): void {
+    this.failed = failure('protocol-error', `HTTP/1.1: ${reason}`)
+    this.respond({ status, contentType: 'text/plain', body: utf8(`${reason}\n`) }, false, true)
   }
 
   private respond(reply: HttpReply, isHead: boolean, close: boolean): void {

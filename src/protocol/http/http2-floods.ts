@@ -13,7 +13,7 @@ const FRAMES_PER_MS = 10
  * Each completed request entitles the peer to this many control frames, such as WINDOW_UPDATE, PING and
  * acknowledgements.
  */
-const FRAMES_PER_ANSWER = 8
+const FRAMES_PER_RESPONSE = 8
 /**
  * The peer may send one more control frame per this many body bytes that it reads. Clients send WINDOW_UPDATE in steps
  * of 8 KiB and more.
@@ -60,7 +60,7 @@ export class FloodGuard {
 
   /** Credits the peer for a stream that completed normally. */
   answered(): void {
-    if (this.frames > 0) this.frames = Math.max(0, this.frames - FRAMES_PER_ANSWER)
+    if (this.frames > 0) this.frames = Math.max(0, this.frames - FRAMES_PER_RESPONSE)
     if (this.resets > 0) this.resets--
   }
 }

@@ -37,11 +37,11 @@ export function acceptWebSocket({ method, fields }: HttpRequest): HttpReply {
     (fields.get(field) ?? '')
       .toLowerCase()
       .split(',')
-      .some((one) => one.trim() === word)
-  const refuse = (status: number, why: string, more: HttpReply['fields'] = []): HttpReply => ({
+      .some((token) => token.trim() === word)
+  const refuse = (status: number, reason: string, more: HttpReply['fields'] = []): HttpReply => ({
     status,
     contentType: 'text/plain; charset=utf-8',
-    body: utf8(`${why}\n`),
+    body: utf8(`${reason}\n`),
     fields: more,
   })
   if (!has('upgrade', 'websocket') || !has('connection', 'upgrade'))
@@ -131,7 +131,7 @@ export class WebSocketReader {
   #problemOfHeader(): WebSocketViolation | undefined {
     const [first = 0, second = 0] = this.#header
     const opcode = first & 0x0f
-    const wrong = (why: string): WebSocketViolation => ({ code: CLOSE.protocolError, why })
+    const wrong = (reason: string): WebSocketViolation => ({ code: CLOSE.protocolError, why: reason })
     if ((first & RESERVED) !== 0) return wrong('it uses an extension that was not agreed on')
     if ((second & MASKED) === 0) return wrong('its frames have no mask')
     const coded = second & 0x7f
@@ -183,8 +183,8 @@ export function pongFrame(bytes: Uint8Array): Uint8Array {
 }
 
 /** Builds a close frame. `why` is truncated to fit. */
-export function closeFrame(code: number, why = ''): Uint8Array {
-  return withHeader(OPCODE.close, Uint8Array.of(code >>> 8, code, ...utf8(why).subarray(0, MAX_CONTROL_BYTES - 2)))
+export function closeFrame(code: number, reason = ''): Uint8Array {
+  return withHeader(OPCODE.close, Uint8Array.of(code >>> 8, code, ...utf8(reason).subarray(0, MAX_CONTROL_BYTES - 2)))
 }
 
 function withHeader(opcode: number, bytes: Uint8Array): Uint8Array {

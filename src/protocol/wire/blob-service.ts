@@ -17,10 +17,10 @@ export const BLOB_PATHS = {
 } as const
 
 /** The byte range [from, to) of a blob. */
-export type BlobRange = { readonly shard: number; readonly id: string; readonly from: number; readonly to: number }
+export type BlobRange = { readonly group: number; readonly id: string; readonly from: number; readonly to: number }
 
 export const BLOB_RANGE: MessageCodec<BlobRange> = message('BlobRange', {
-  shard: uint64Field(1),
+  group: uint64Field(1),
   id: stringField(2),
   from: uint64Field(3),
   to: uint64Field(4),

@@ -110,12 +110,12 @@ function createTree(
     const isBranch = depth > 0
     if (level.sizeBytes + sizeBytes > PAGE_BYTES && level.elements.length > (isBranch ? 2 : 0)) {
       // Carry a branch's last element over to the next page: bbolt does not allow single-element branches.
-      const kept = isBranch ? level.elements.splice(-1) : []
-      const keptBytes = kept.reduce((sum, { key }) => sum + ELEMENT + key.length, 0)
-      level.sizeBytes -= keptBytes
+      const buffered = isBranch ? level.elements.splice(-1) : []
+      const bufferedBytes = buffered.reduce((sum, { key }) => sum + ELEMENT + key.length, 0)
+      level.sizeBytes -= bufferedBytes
       write(depth, level)
-      level.elements = kept
-      level.sizeBytes = PAGE_HEAD + keptBytes
+      level.elements = buffered
+      level.sizeBytes = PAGE_HEAD + bufferedBytes
     }
     level.elements.push(element)
     level.sizeBytes += sizeBytes

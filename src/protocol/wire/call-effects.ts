@@ -8,7 +8,7 @@ import { BLOB_PATHS } from './blob-service.ts'
 import { IDENTIFY_PATH } from './cluster-identity.ts'
 import { DEVICE_PATHS } from './device-service.ts'
 import { OBJECT_BACKUP_PATHS } from './objects-backup.ts'
-import { FILES_PATHS } from './objects-service.ts'
+import { OBJECT_PATHS } from './objects-service.ts'
 import { FOLLOW_PATH } from './etcd-migration.ts'
 import { HISTORY_PATH } from './key-history-service.ts'
 import { PROVE_KEY_PATH } from './cluster-key-proof.ts'
@@ -59,14 +59,14 @@ const METHODS: Readonly<Record<CallEffect, readonly string[]>> = {
     SPACE_PATHS.list,
     SPACE_PATHS.parts,
     SPACE_PATHS.users,
-    FILES_PATHS.listBuckets,
-    FILES_PATHS.listKeys,
-    FILES_PATHS.listUsers,
-    FILES_PATHS.check,
-    FILES_PATHS.list,
-    FILES_PATHS.measure,
-    FILES_PATHS.address,
-    FILES_PATHS.objectVersions,
+    OBJECT_PATHS.listBuckets,
+    OBJECT_PATHS.listKeys,
+    OBJECT_PATHS.listUsers,
+    OBJECT_PATHS.check,
+    OBJECT_PATHS.list,
+    OBJECT_PATHS.measure,
+    OBJECT_PATHS.address,
+    OBJECT_PATHS.objectVersions,
     OBJECT_BACKUP_PATHS.snapshot,
     OBJECT_BACKUP_PATHS.readBlob,
     BLOB_PATHS.read,
@@ -108,16 +108,16 @@ const METHODS: Readonly<Record<CallEffect, readonly string[]>> = {
     FINISH_UPGRADE_PATH,
     SET_VOTERS_PATH,
     AVAILABLE_PATHS.write,
-    FILES_PATHS.createBucket,
-    FILES_PATHS.deleteBucket,
-    FILES_PATHS.createKey,
-    FILES_PATHS.deleteKey,
-    FILES_PATHS.allow,
-    FILES_PATHS.makePublic,
-    FILES_PATHS.makePrivate,
-    FILES_PATHS.keep,
-    FILES_PATHS.undelete,
-    FILES_PATHS.deleteObject,
+    OBJECT_PATHS.createBucket,
+    OBJECT_PATHS.deleteBucket,
+    OBJECT_PATHS.createKey,
+    OBJECT_PATHS.deleteKey,
+    OBJECT_PATHS.allow,
+    OBJECT_PATHS.makePublic,
+    OBJECT_PATHS.makePrivate,
+    OBJECT_PATHS.keep,
+    OBJECT_PATHS.undelete,
+    OBJECT_PATHS.deleteObject,
     OBJECT_BACKUP_PATHS.hold,
     OBJECT_BACKUP_PATHS.writeBlob,
     OBJECT_BACKUP_PATHS.restoreFile,
@@ -137,8 +137,8 @@ const SOMETIMES_READS: ReadonlySet<string> = new Set([
   ...etcd('KV', 'Txn'),
   DO_PATH,
   SPACE_PATHS.drain,
-  FILES_PATHS.keep,
-  FILES_PATHS.undelete,
+  OBJECT_PATHS.keep,
+  OBJECT_PATHS.undelete,
   OBJECT_BACKUP_PATHS.restoreFile,
 ])
 

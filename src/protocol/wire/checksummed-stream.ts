@@ -86,7 +86,7 @@ export function createChecksumReader(
       const whole = pieces
       pieces = []
       headBytes = 0
-      for (const one of whole) take(one)
+      for (const record of whole) take(record)
     }
     return true
   }

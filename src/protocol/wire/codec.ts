@@ -133,7 +133,7 @@ export function list<T>(item: Codec<T>, minLength: number = 0, maxLength: number
   return {
     put(writer, items) {
       putU32(writer, items.length)
-      for (const one of items) item.put(writer, one)
+      for (const element of items) item.put(writer, element)
     },
     get(reader) {
       const length = getLength(reader, item.leastBytes)

@@ -134,7 +134,7 @@ const EXPIRING_MESSAGE = oneOf<EntriesMessage>('message of a copy', {
 /** An anti-entropy message. It needs no version byte, because the enclosing peer frame has one. */
 export const crdtMessage: Codec<CrdtMessage> = {
   put(writer, message) {
-    const isExpiring = message.type === 'cells' && message.cells.some((cell) => cell.held.some(hasExpiry))
+    const isExpiring = message.type === 'cells' && message.cells.some((entryKey) => entryKey.held.some(hasExpiry))
     if (isExpiring) EXPIRING_MESSAGE.put(writer, message)
     else MESSAGE.put(writer, message)
   },
@@ -149,7 +149,7 @@ const VECTOR = format('a version vector', VERSION, vector)
 const EXCHANGED = format('an anti-entropy message', VERSION, crdtMessage)
 
 /** Encodes the CRDT changes of one log entry. */
-export const encodeChanges = (made: readonly Change[]): Uint8Array => CHANGES.encode(made)
+export const encodeChanges = (changes: readonly Change[]): Uint8Array => CHANGES.encode(changes)
 export const decodeChanges = (encoded: Uint8Array): Result<readonly Change[]> => CHANGES.decode(encoded)
 /** Encodes the values of one CRDT entry, which are sorted by dot. */
 export const encodeDottedValues = (values: readonly DottedValue[]): Uint8Array =>
@@ -162,10 +162,10 @@ export const decodeVector = (encoded: Uint8Array): Result<VersionVector> => VECT
 export const encodeCrdtMessage = (message: CrdtMessage): Uint8Array => EXCHANGED.encode(message)
 export const decodeCrdtMessage = (encoded: Uint8Array): Result<CrdtMessage> => EXCHANGED.decode(encoded)
 
-function putChanges(writer: Writer, made: readonly Change[]): void {
+function putChanges(writer: Writer, changes: readonly Change[]): void {
   let before: Dot | undefined
-  putU32(writer, made.length)
-  for (const change of made) {
+  putU32(writer, changes.length)
+  for (const change of changes) {
     putChange(writer, change, before)
     before = change.dot
   }
@@ -173,18 +173,22 @@ function putChanges(writer: Writer, made: readonly Change[]): void {
 
 function getChanges(reader: Reader): readonly Change[] {
   const length = getLength(reader, MIN_CHANGE_BYTES)
-  const made: Change[] = []
-  for (let i = 0; i < length && reader.fault === undefined; i++) made.push(getChange(reader, made.at(-1)?.dot))
-  return made
+  const changes: Change[] = []
+  for (let i = 0; i < length && reader.fault === undefined; i++) changes.push(getChange(reader, changes.at(-1)?.dot))
+  return changes
 }
 
 const isSame = (a: Dot, b: Dot): boolean => a.number === b.number && a.run === b.run
 
-function putChange(writer: Writer, { dot: own, cell, replaces, effect }: Change, before: Dot | undefined): void {
+function putChange(
+  writer: Writer,
+  { dot: own, cell: entryKey, replaces, effect }: Change,
+  before: Dot | undefined,
+): void {
   const isNext = before !== undefined && isSame(own, { run: before.run, number: before.number + 1 })
   putFlag(writer, isNext)
   if (!isNext) dot.put(writer, own)
-  putBytes(writer, cell)
+  putBytes(writer, entryKey)
   dots.put(writer, replaces)
   const isBegin = effect.type === 'add' && isSame(effect.life, own)
   const type = isBegin ? 'begin' : effect.type

@@ -121,20 +121,20 @@ export function decodeHistoryEvent(text: string): HistoryEvent | undefined {
 }
 
 export function asHistoryEvent(value: unknown): HistoryEvent | undefined {
-  const given = Object(value) as Readonly<Record<string, unknown>>
-  const type = given['type']
+  const provided = Object(value) as Readonly<Record<string, unknown>>
+  const type = provided['type']
   if (typeof type !== 'string' || !Object.hasOwn(FIELDS, type)) return undefined
   const checks = { ...COMMON, ...FIELDS[type as HistoryEventBody['type']] }
   const event: Record<string, unknown> = { type }
   for (const [name, check] of Object.entries(checks)) {
-    if (!check(given[name])) return undefined
-    if (given[name] !== undefined) event[name] = given[name]
+    if (!check(provided[name])) return undefined
+    if (provided[name] !== undefined) event[name] = provided[name]
   }
   return event as HistoryEvent
 }
 
 export function rangesOf(numbers: Iterable<number>): SpaceRanges {
-  const sorted = [...new Set(numbers)].toSorted((one, other) => one - other)
+  const sorted = [...new Set(numbers)].toSorted((first, second) => first - second)
   const ranges: string[] = []
   for (let first = 0; first < sorted.length;) {
     let last = first

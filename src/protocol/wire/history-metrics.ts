@@ -94,9 +94,9 @@ export const HISTORY_STEPS = [
 ] as const
 
 /** Aggregates two samples of a metric. NaN means unknown and is ignored. */
-export function aggregateMetric(fold: Aggregation, one: number, other: number): number {
-  if (Number.isNaN(one)) return other
-  if (Number.isNaN(other)) return one
-  if (fold === 'sum') return one + other
-  return fold === 'max' ? Math.max(one, other) : Math.min(one, other)
+export function aggregateMetric(fold: Aggregation, first: number, second: number): number {
+  if (Number.isNaN(first)) return second
+  if (Number.isNaN(second)) return first
+  if (fold === 'sum') return first + second
+  return fold === 'max' ? Math.max(first, second) : Math.min(first, second)
 }

@@ -109,9 +109,9 @@ export type RestoreBucketRequest = {
   /** The bucket's policy record, if it had public prefixes. Servers before 0.6.0 ignore it. */
   readonly policy?: Uint8Array
 }
-type WholeBucket = Required<RestoreBucketRequest>
+type CompleteBucketRequest = Required<RestoreBucketRequest>
 const NO_SETTINGS = { rules: new Uint8Array(0), policy: new Uint8Array(0) } as const
-export const RESTORE_BUCKET_REQUEST: MessageCodec<WholeBucket> = message('RestoreBucketRequest', {
+export const RESTORE_BUCKET_REQUEST: MessageCodec<CompleteBucketRequest> = message('RestoreBucketRequest', {
   bucket: stringField(1),
   record: bytesField(2),
   readers: repeatedField(3, STRING),
@@ -155,7 +155,7 @@ export type RestoreResponse = {
   /** The id of the lifecycle rule that will expire the restored version. */
   readonly ruleId?: string
 }
-type WholeResponse = Required<RestoreResponse>
+type CompleteResponse = Required<RestoreResponse>
 const OPTIONAL = {
   isLeftOut: false,
   wasClosed: false,
@@ -164,7 +164,7 @@ const OPTIONAL = {
   expiresMs: 0,
   ruleId: '',
 } as const
-export const RESTORE_RESPONSE: MessageCodec<WholeResponse> = message('RestoreResponse', {
+export const RESTORE_RESPONSE: MessageCodec<CompleteResponse> = message('RestoreResponse', {
   isNew: boolField(1),
   missingUsers: repeatedField(2, STRING),
   isLeftOut: boolField(3),

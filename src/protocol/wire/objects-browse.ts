@@ -5,7 +5,7 @@
 import type { MessageCodec } from '../etcd/index.ts'
 import { boolField, bytesField, message, optional, repeatedField, stringField, uint64Field } from '../etcd/index.ts'
 
-export type ListFilesRequest = {
+export type ListObjectsRequest = {
   readonly bucket: string
   /** Lists only objects and folders with this prefix. */
   readonly prefix: Uint8Array
@@ -22,9 +22,9 @@ export type ListedEntry = {
   readonly modifiedMs: number
 }
 /** One page of a bucket listing. `next` is the pagination token, empty on the last page. */
-export type ListFilesResponse = { readonly entries: readonly ListedEntry[]; readonly next: Uint8Array }
+export type ListObjectsResponse = { readonly entries: readonly ListedEntry[]; readonly next: Uint8Array }
 
-export const LIST_FILES_REQUEST: MessageCodec<ListFilesRequest> = message('ListFilesRequest', {
+export const LIST_OBJECTS_REQUEST: MessageCodec<ListObjectsRequest> = message('ListFilesRequest', {
   bucket: stringField(1),
   prefix: bytesField(2),
   after: bytesField(3),
@@ -35,7 +35,7 @@ const LISTED_ENTRY: MessageCodec<ListedEntry> = message('ListedEntry', {
   sizeBytes: uint64Field(2),
   modifiedMs: uint64Field(3),
 })
-export const LIST_FILES_RESPONSE: MessageCodec<ListFilesResponse> = message('ListFilesResponse', {
+export const LIST_OBJECTS_RESPONSE: MessageCodec<ListObjectsResponse> = message('ListFilesResponse', {
   entries: repeatedField(1, LISTED_ENTRY),
   next: bytesField(2),
 })

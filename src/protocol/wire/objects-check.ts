@@ -14,7 +14,7 @@ import {
   uint64Field,
 } from '../etcd/index.ts'
 
-export type CheckFilesRequest = {
+export type CheckObjectsRequest = {
   /** What-if: ids of members to treat as lost, including their disks. */
   readonly without: readonly bigint[]
   /** The pagination token (`next`) of the previous page, or empty for the first page. */
@@ -54,7 +54,7 @@ export type ServerBlobStats = {
   readonly isFull: boolean
 }
 
-export type CheckFilesResponse = {
+export type CheckObjectsResponse = {
   readonly files: readonly LostObject[]
   /** Pagination token. Empty on the last page. */
   readonly next: Uint8Array
@@ -69,7 +69,7 @@ export type CheckFilesResponse = {
   readonly missing: number
 }
 
-export const CHECK_FILES_REQUEST: MessageCodec<CheckFilesRequest> = message('CheckFilesRequest', {
+export const CHECK_OBJECTS_REQUEST: MessageCodec<CheckObjectsRequest> = message('CheckFilesRequest', {
   without: repeatedField(1, BIG_UINT64),
   after: bytesField(2),
   bucket: stringField(3),
@@ -90,7 +90,7 @@ const SERVER_BLOB_STATS: MessageCodec<ServerBlobStats> = message('FilesServer', 
   unchecked: uint64Field(6),
   isFull: boolField(7),
 })
-export const CHECK_FILES_RESPONSE: MessageCodec<CheckFilesResponse> = message('CheckFilesResponse', {
+export const CHECK_OBJECTS_RESPONSE: MessageCodec<CheckObjectsResponse> = message('CheckFilesResponse', {
   files: repeatedField(1, LOST_OBJECT),
   next: bytesField(2),
   servers: repeatedField(3, SERVER_BLOB_STATS),
@@ -101,7 +101,7 @@ export const CHECK_FILES_RESPONSE: MessageCodec<CheckFilesResponse> = message('C
 
 /** A server's blob statistics for one placement group. */
 export type PlacementGroupStats = {
-  readonly shard: number
+  readonly group: number
   readonly blobs: number
   readonly bytes: number
   readonly late: number
@@ -109,19 +109,19 @@ export type PlacementGroupStats = {
 }
 export type BlobStatsResponse = {
   /** The placement groups that the server has reconciled with the metadata since it started. */
-  readonly shards: readonly PlacementGroupStats[]
+  readonly groups: readonly PlacementGroupStats[]
   /** Free disk bytes for blobs, plus one, so that protobuf's default 0 means unknown. */
   readonly roomAndOne: number
 }
 
 const PLACEMENT_GROUP_STATS: MessageCodec<PlacementGroupStats> = message('ShardTally', {
-  shard: uint64Field(1),
+  group: uint64Field(1),
   blobs: uint64Field(2),
   bytes: uint64Field(3),
   late: uint64Field(4),
   lost: uint64Field(5),
 })
 export const BLOB_STATS_RESPONSE: MessageCodec<BlobStatsResponse> = message('ShardTallies', {
-  shards: repeatedField(1, PLACEMENT_GROUP_STATS),
+  groups: repeatedField(1, PLACEMENT_GROUP_STATS),
   roomAndOne: uint64Field(2),
 })

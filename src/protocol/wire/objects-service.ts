@@ -8,7 +8,7 @@ import { message, repeatedField, STRING, stringField, uint64Field, type MessageC
  * RPCs for buckets and access keys: `FilesRequest` → `FilesResponse`, except `check` (`objects-check.ts`) and where
  * noted.
  */
-export const FILES_PATHS = {
+export const OBJECT_PATHS = {
   createBucket: '/skein.v1.Files/CreateBucket',
   deleteBucket: '/skein.v1.Files/DeleteBucket',
   listBuckets: '/skein.v1.Files/ListBuckets',
@@ -40,7 +40,7 @@ export const FILES_PATHS = {
   deleteObject: '/skein.v1.Files/DeleteObject',
 } as const
 
-export type FilesRequest = {
+export type ObjectAdminRequest = {
   /** The name of a bucket or the id of an access key. Empty if the call needs none. */
   readonly name: string
   /** The user who is given an access key or a bucket permission. */
@@ -64,7 +64,7 @@ export type BucketCounts = {
 }
 export const NO_COUNTS: BucketCounts = { countedMs: 0, objects: 0, bytes: 0, oldVersions: 0, oldBytes: 0 }
 
-export type FilesEntry = BucketCounts & {
+export type ObjectAdminEntry = BucketCounts & {
   readonly name: string
   readonly createdMs: number
   /** The secret of an access key that this call created. */
@@ -78,14 +78,14 @@ export type FilesEntry = BucketCounts & {
 }
 
 /** The buckets, access keys or users that the call listed or changed. */
-export type FilesResponse = { readonly entries: readonly FilesEntry[] }
+export type ObjectAdminResponse = { readonly entries: readonly ObjectAdminEntry[] }
 
-export const FILES_REQUEST: MessageCodec<FilesRequest> = message('FilesRequest', {
+export const OBJECT_ADMIN_REQUEST: MessageCodec<ObjectAdminRequest> = message('FilesRequest', {
   name: stringField(1),
   user: stringField(2),
   right: uint64Field(3),
 })
-const FILES_ENTRY: MessageCodec<FilesEntry> = message('FilesEntry', {
+const OBJECT_ADMIN_ENTRY: MessageCodec<ObjectAdminEntry> = message('FilesEntry', {
   name: stringField(1),
   createdMs: uint64Field(2),
   secret: stringField(3),
@@ -98,8 +98,8 @@ const FILES_ENTRY: MessageCodec<FilesEntry> = message('FilesEntry', {
   oldBytes: uint64Field(10),
   publicPrefixes: repeatedField(11, STRING),
 })
-export const FILES_RESPONSE: MessageCodec<FilesResponse> = message('FilesResponse', {
-  entries: repeatedField(1, FILES_ENTRY),
+export const OBJECT_ADMIN_RESPONSE: MessageCodec<ObjectAdminResponse> = message('FilesResponse', {
+  entries: repeatedField(1, OBJECT_ADMIN_ENTRY),
 })
 
 /** The empty prefix is the whole bucket. */

@@ -26,18 +26,18 @@ export function readBlob(context: ChunkContext, blob: BlobName, from: number, to
     const { name, file } = chunk
     const within = at - name.number * sizes.chunkBytes
     const first = Math.floor(within / sizes.blockBytes)
-    const wanted = Math.min(to - at, sizes.chunkBytes - within)
-    const blocks = Math.min(maxBlocks, Math.ceil((within + wanted) / sizes.blockBytes) - first)
+    const lengthBytes = Math.min(to - at, sizes.chunkBytes - within)
+    const blocks = Math.min(maxBlocks, Math.ceil((within + lengthBytes) / sizes.blockBytes) - first)
     const step = BLOCK_CHECKSUM_BYTES + sizes.blockBytes
     semaphore<Uint8Array>(
-      (ended) => file.read(first * step, blocks * step, ended),
+      (release) => file.read(first * step, blocks * step, release),
       (read) => {
         const content = read.ok ? verifyBlocks(context, name, first, read.value) : read
         // Fail only at the corrupt block, since another replica may be corrupt in a block before it.
         if (read.ok && !content.ok && blocks > 1) return readBlocks(chunk, done, 1)
         if (!content.ok) return end(done, content)
         const skip = within - first * sizes.blockBytes
-        const count = Math.min(wanted, blocks * sizes.blockBytes - skip)
+        const count = Math.min(lengthBytes, blocks * sizes.blockBytes - skip)
         const bytes = content.value.subarray(skip, skip + count)
         if (bytes.length < count) return end(done, damaged(name, 'its end is missing'))
         at += count
@@ -52,14 +52,14 @@ export function readBlob(context: ChunkContext, blob: BlobName, from: number, to
       // Even at the end of the blob, call back asynchronously.
       if (at >= to)
         return semaphore<Uint8Array>(
-          (ended) => context.endOfTurn(() => ended(ok(EMPTY))),
+          (release) => context.endOfTurn(() => release(ok(EMPTY))),
           (empty) => end(done, empty),
         )
       const name = { blob, number: Math.floor(at / sizes.chunkBytes) }
       if (open?.name.number === name.number) return readBlocks(open, done)
       release()
       return semaphore<DiskFile>(
-        (ended) => disk.open(pathOf(context, name), { create: false }, ended),
+        (release) => disk.open(pathOf(context, name), { create: false }, release),
         (opened) => {
           if (!opened.ok) return end(done, opened)
           open = { name, file: opened.value }

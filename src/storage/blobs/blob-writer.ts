@@ -32,12 +32,12 @@ export function createBlobWriter(
   let [chunks, writtenBytes] = [first, 0]
   /** Only one disk operation runs at a time. */
   let isBusy = true
-  let isOver = false
+  let isFinished = false
   let isFull = false
   let finished: (() => void) | undefined
 
   const end = (): void => {
-    isOver = true
+    isFinished = true
     queue.clear()
     file?.drop()
     file = undefined
@@ -45,7 +45,7 @@ export function createBlobWriter(
     if (!isBusy) onEnd(chunks)
   }
   const fail = (why: Failure): void => {
-    if (isOver) return
+    if (isFinished) return
     end()
     onFailure(why)
   }
@@ -57,7 +57,7 @@ export function createBlobWriter(
     <T>(proceed: (value: T) => void) =>
     (result: Result<T>): void => {
       isBusy = false
-      if (isOver) return onEnd(chunks)
+      if (isFinished) return onEnd(chunks)
       if (!result.ok) return fail(result.error)
       proceed(result.value)
       return step()
@@ -65,35 +65,35 @@ export function createBlobWriter(
 
   const open = (): void =>
     openChunkFile(context, { blob, number: chunks }, (opened) => {
-      if (isOver && opened.ok) opened.value.drop()
+      if (isFinished && opened.ok) opened.value.drop()
       then<ChunkFile>((value) => {
         file = value
         writtenBytes = 0
       })(opened)
     })
 
-  const complete = (whole: ChunkFile): void => {
+  const complete = (isComplete: ChunkFile): void => {
     file = undefined
     chunks++
-    whole.complete(then(() => {}))
+    isComplete.complete(then(() => {}))
   }
 
   const syncDirectory = (done: () => void): void =>
     semaphore<void>(
-      (ended) => disk.syncDirectory(directoryOf(context, blob.shard), ended),
+      (release) => disk.syncDirectory(directoryOf(context, blob.group), release),
       then(() => {
-        isOver = true
+        isFinished = true
         done()
       }),
     )
 
   const step = (): void => {
-    if (isBusy || isOver) return
+    if (isBusy || isFinished) return
     if (isFull && queue.sizeBytes < sliceBytes * MAX_BUFFERED_WRITES) {
       isFull = false
       onDrain()
       // The `onDrain` callback may have aborted the blob or written more to it.
-      if (isBusy || isOver) return
+      if (isBusy || isFinished) return
     }
     const isLast = finished !== undefined
     const remainingBytes = sizes.chunkBytes - writtenBytes
@@ -124,7 +124,7 @@ export function createBlobWriter(
       return queue.sizeBytes
     },
     write(bytes) {
-      if (isOver) return true
+      if (isFinished) return true
       queue.push(bytes)
       step()
       // Keep signalling backpressure until `onDrain`: a paused caller may still receive bytes from the network.
@@ -136,7 +136,7 @@ export function createBlobWriter(
       step()
     },
     drop() {
-      if (!isOver) end()
+      if (!isFinished) end()
     },
   }
 }

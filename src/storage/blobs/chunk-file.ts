@@ -23,13 +23,13 @@ export function openChunkFile(context: ChunkContext, name: ChunkName, done: Done
   if (!context.hasRoom()) return context.endOfTurn(() => done(NO_SPACE))
   const path = pathOf(context, name)
   semaphore<DiskFile>(
-    (ended) => disk.open(`${path}${TEMP_SUFFIX}`, { create: true }, ended),
+    (release) => disk.open(`${path}${TEMP_SUFFIX}`, { create: true }, release),
     (opened) => {
       if (!opened.ok) return done(opened)
       const file = opened.value
       // Truncate the temporary file: an earlier attempt to write this chunk may have left a longer one.
       return semaphore<void>(
-        (ended) => file.truncate(0, ended),
+        (release) => file.truncate(0, release),
         (emptied) => {
           if (emptied.ok) return done(ok(chunkFile(context, name, path, file)))
           file.close(() => {})
@@ -55,7 +55,7 @@ function chunkFile(context: ChunkContext, name: ChunkName, path: string, file: D
       blocks += Math.ceil(sizeBytes / sizes.blockBytes)
       isWriting = true
       semaphore<void>(
-        (ended) => file.write(offset, blobs, ended),
+        (release) => file.write(offset, blobs, release),
         (written) => {
           isWriting = false
           if (isDropped) discard()
@@ -69,7 +69,7 @@ function chunkFile(context: ChunkContext, name: ChunkName, path: string, file: D
         done(result)
       }
       semaphore<void>(
-        (ended) => file.datasync(ended),
+        (release) => file.datasync(release),
         (synced) =>
           file.close((closed) => {
             if (synced.ok && closed.ok) disk.rename(`${path}${TEMP_SUFFIX}`, path, named)

@@ -24,7 +24,7 @@ export function ask<T>({ simulation }: Bench, start: (done: (result: T) => void)
   return result?.is
 }
 
-export const blob = (name: number, shard = 7): BlobName => ({ shard, id: toHex(new Uint8Array(16).fill(name)) })
+export const blob = (name: number, group = 7): BlobName => ({ group, id: toHex(new Uint8Array(16).fill(name)) })
 
 /** Bytes of which no two blocks are the same. */
 export const contentOf = (sizeBytes: number, salt = 0): Uint8Array =>
@@ -64,8 +64,8 @@ export function read(b: Bench, name: BlobName, from: number, to: number): Result
   })
 }
 
-export const listed = (b: Bench, shard = 7): readonly string[] => {
-  const names = ask<Parameters<Parameters<ChunkStore['list']>[1]>[0]>(b, (done) => b.store.list(shard, done))
+export const listed = (b: Bench, group = 7): readonly string[] => {
+  const names = ask<Parameters<Parameters<ChunkStore['list']>[1]>[0]>(b, (done) => b.store.list(group, done))
   assert.ok(names?.ok)
   return names.value.map((chunk) => `${chunk.blob.id.slice(0, 2)}-${chunk.number}`)
 }

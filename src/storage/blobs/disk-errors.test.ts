@@ -17,9 +17,9 @@ function counted(seed: number): Bench & { readonly open: Set<DiskFile> } {
         if (!opened.ok) return done(opened)
         const file: DiskFile = {
           ...opened.value,
-          close(ended) {
+          close(release) {
             open.delete(file)
-            opened.value.close(ended)
+            opened.value.close(release)
           },
         }
         open.add(file)

@@ -31,18 +31,18 @@ export type ChunkContext = Pick<World, 'disk' | 'checksum' | 'endOfTurn'> & {
   readonly hasRoom: () => boolean
 }
 
-export function directoryOf({ directory }: Pick<ChunkContext, 'directory'>, shard: number): string {
-  return `${directory}/${shard.toString(16).padStart(2, '0')}`
+export function directoryOf({ directory }: Pick<ChunkContext, 'directory'>, group: number): string {
+  return `${directory}/${group.toString(16).padStart(2, '0')}`
 }
 
 export function pathOf(context: Pick<ChunkContext, 'directory'>, { blob, number }: ChunkName): string {
-  return `${directoryOf(context, blob.shard)}/${blob.id}-${number}`
+  return `${directoryOf(context, blob.group)}/${blob.id}-${number}`
 }
 
 /** Parses a chunk's file name. Returns undefined for other files. */
-export function chunkOf(shard: number, file: string): ChunkName | undefined {
+export function chunkOf(group: number, file: string): ChunkName | undefined {
   const [, id, number] = /^([0-9a-f]{32})-(\d{1,9})$/.exec(file) ?? []
-  return id === undefined ? undefined : { blob: { shard, id }, number: Number(number) }
+  return id === undefined ? undefined : { blob: { group, id }, number: Number(number) }
 }
 
 type ChecksumContext = Pick<ChunkContext, 'checksum' | 'sizes'>

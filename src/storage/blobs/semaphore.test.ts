@@ -8,14 +8,14 @@ test('concurrency never exceeds the permits, and every operation runs even if ot
     const semaphore = createSemaphore(places)
     const running: ((result: Result<number>) => void)[] = []
     const begun: number[] = []
-    const ended: string[] = []
+    const release: string[] = []
     for (let i = 0; i < 7; i++)
       semaphore<number>(
         (done) => {
           begun.push(i)
           running.push(done)
         },
-        (result) => void ended.push(result.ok ? String(result.value) : result.error.code),
+        (result) => void release.push(result.ok ? String(result.value) : result.error.code),
       )
     for (let i = 0; i < 7; i++) {
       assert.equal(running.length, Math.min(places, 7 - i))
@@ -23,6 +23,6 @@ test('concurrency never exceeds the permits, and every operation runs even if ot
       running.pop()?.(i % 2 === 0 ? ok(i) : err(failure('disk-failed', 'no')))
     }
     assert.deepEqual(begun, [0, 1, 2, 3, 4, 5, 6])
-    assert.deepEqual(ended, ['0', 'disk-failed', '2', 'disk-failed', '4', 'disk-failed', '6'])
+    assert.deepEqual(release, ['0', 'disk-failed', '2', 'disk-failed', '4', 'disk-failed', '6'])
   }
 })

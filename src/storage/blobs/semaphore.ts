@@ -2,7 +2,7 @@
 import type { Done } from '../../platform/base/index.ts'
 
 /** Runs an asynchronous operation as soon as one of the semaphore's permits is free. */
-export type Semaphore = <T>(run: (ended: Done<T>) => void, done: Done<T>) => void
+export type Semaphore = <T>(run: (release: Done<T>) => void, done: Done<T>) => void
 
 export function createSemaphore(permits: number): Semaphore {
   const waiting: (() => void)[] = []

@@ -214,7 +214,7 @@ test('dropping a blob during a stalled chunk write does not remove a repaired ch
     disk.open(path, options, (opened) => {
       if (!opened.ok || !path.endsWith('-1.new')) return done(opened)
       const file = opened.value
-      return done(ok({ ...file, datasync: (ended) => void (release = () => file.datasync(ended)) }))
+      return done(ok({ ...file, datasync: (onEnd) => void (release = () => file.datasync(onEnd)) }))
     })
   const store = createChunkStore({ ...server.world, disk: { ...disk, open } }, 'files', SIZES)
   const b = { simulation, server, store }

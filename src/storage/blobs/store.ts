@@ -35,7 +35,7 @@ export function createChunkStore(
     hasRoom: hasFreeSpace,
   }
   /** Placement groups whose directory is known to exist. */
-  const made = new Set<number>()
+  const createdDirectories = new Set<number>()
   /**
    * Active writers of blobs and of chunks under repair. Their temporary files must not be removed as crash leftovers.
    */
@@ -43,12 +43,12 @@ export function createChunkStore(
   const writersOf = ({ id }: BlobName): readonly ReturnType<typeof createBlobWriter>[] =>
     Array.from(writing).flatMap(([key, writer]) => (key.startsWith(id) ? [writer] : []))
   /** Ids of recently completed blobs. */
-  const known = new Set<string>()
+  const completed = new Set<string>()
 
-  const makeDirectory = (shard: number, done: Done<void>): void => {
-    if (made.has(shard)) return world.endOfTurn(() => done(ok()))
-    return disk.makeDirectory(directoryOf(context, shard), (result) => {
-      if (result.ok) made.add(shard)
+  const makeDirectory = (group: number, done: Done<void>): void => {
+    if (createdDirectories.has(group)) return world.endOfTurn(() => done(ok()))
+    return disk.makeDirectory(directoryOf(context, group), (result) => {
+      if (result.ok) createdDirectories.add(group)
       done(result)
     })
   }
@@ -58,7 +58,7 @@ export function createChunkStore(
     const path = paths.at(-1)
     if (path === undefined) return world.endOfTurn(() => done(ok()))
     return context.semaphore<void>(
-      (ended) => disk.remove(path, ended),
+      (release) => disk.remove(path, release),
       (removed) => {
         if (removed.ok || removed.error.code === 'not-found') removeAll(paths.slice(0, -1), done)
         else done(removed)
@@ -74,7 +74,7 @@ export function createChunkStore(
 
   const write = (blob: BlobName, events: BlobEvents, chunk: number | undefined): BlobWriter => {
     const key = chunk === undefined ? blob.id : `${blob.id}-${chunk}`
-    const ended = (): void => void writing.delete(key)
+    const release = (): void => void writing.delete(key)
     const writer = createBlobWriter(
       context,
       blob,
@@ -82,14 +82,14 @@ export function createChunkStore(
         ...events,
         onEnd(chunks) {
           // A failed chunk repair must not remove the blob's other chunks.
-          if (chunks === 0 || chunk !== undefined) ended()
-          else removeChunks(blob, chunks, ended)
+          if (chunks === 0 || chunk !== undefined) release()
+          else removeChunks(blob, chunks, release)
         },
       },
       chunk,
     )
     writing.set(key, writer)
-    makeDirectory(blob.shard, writer.begin)
+    makeDirectory(blob.group, writer.begin)
     return {
       get waitingBytes() {
         return writer.waitingBytes
@@ -97,7 +97,7 @@ export function createChunkStore(
       write: writer.write,
       finish: (done) =>
         writer.finish(() => {
-          ended()
+          release()
           if (chunk === undefined) remember(blob)
           done()
         }),
@@ -106,9 +106,9 @@ export function createChunkStore(
   }
 
   const remember = ({ id }: BlobName): void => {
-    known.add(id)
-    const [oldest] = known
-    if (known.size > MAX_RECENT_BLOBS && oldest !== undefined) known.delete(oldest)
+    completed.add(id)
+    const [oldest] = completed
+    if (completed.size > MAX_RECENT_BLOBS && oldest !== undefined) completed.delete(oldest)
   }
 
   const rejectWrite = ({ onFailure }: BlobEvents, why: Failure): BlobWriter => {
@@ -122,7 +122,7 @@ export function createChunkStore(
       for (const writer of writing.values()) waitingBytes += writer.waitingBytes
       return waitingBytes < MAX_BACKLOG_BYTES ? write(blob, events, undefined) : rejectWrite(events, TOO_SLOW)
     },
-    stateOf: (blob) => (writersOf(blob).length > 0 ? 'coming' : known.has(blob.id) ? 'here' : undefined),
+    stateOf: (blob) => (writersOf(blob).length > 0 ? 'coming' : completed.has(blob.id) ? 'here' : undefined),
     restore({ blob, number }, events) {
       if (writing.has(blob.id) || writing.has(`${blob.id}-${number}`))
         return rejectWrite(events, failure('already-exists', `the blob ${blob.id} is being written`))
@@ -131,22 +131,22 @@ export function createChunkStore(
     read: (blob, from, to) => readBlob(context, blob, from, to),
     remove(blob, chunks, done) {
       // Abort the blob's active writers, or they would report success although its first chunks are gone.
-      known.delete(blob.id)
+      completed.delete(blob.id)
       for (const writer of writersOf(blob)) writer.fail(REMOVED)
       removeChunks(blob, chunks, done)
     },
-    list(shard, done) {
-      const within = directoryOf(context, shard)
+    list(group, done) {
+      const within = directoryOf(context, group)
       context.semaphore<string[]>(
-        (ended) => disk.list(within, ended),
+        (release) => disk.list(within, release),
         (names) => {
           if (!names.ok) return done(names.error.code === 'not-found' ? ok([]) : names)
           const left = names.value.filter((name) => {
-            const chunk = name.endsWith(TEMP_SUFFIX) ? chunkOf(shard, name.slice(0, -TEMP_SUFFIX.length)) : undefined
+            const chunk = name.endsWith(TEMP_SUFFIX) ? chunkOf(group, name.slice(0, -TEMP_SUFFIX.length)) : undefined
             return chunk !== undefined && writersOf(chunk.blob).length === 0
           })
           const chunks = names.value.flatMap((name): ChunkName[] => {
-            const chunk = chunkOf(shard, name)
+            const chunk = chunkOf(group, name)
             return chunk === undefined ? [] : [chunk]
           })
           return removeAll(

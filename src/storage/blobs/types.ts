@@ -9,7 +9,7 @@ import type { Done, Failure, MemberId } from '../../platform/base/index.ts'
  */
 export type BlobName = {
   /** The placement group, from 0 to `PLACEMENT_GROUPS` - 1. */
-  readonly shard: number
+  readonly group: number
   /** 32 random hex digits, unique among all blobs. */
   readonly id: string
 }
@@ -47,11 +47,11 @@ export type ChunkName = { readonly blob: BlobName; readonly number: number }
 
 /**
  * A blob stored on the servers in `copies`. It counts as sufficiently replicated while its placement group is still at
- * revision `shardRevision`.
+ * revision `groupRevision`.
  */
 export type WrittenBlob = BlobName & {
   readonly sizeBytes: number
-  readonly shardRevision: number
+  readonly groupRevision: number
   readonly copies: readonly MemberId[]
 }
 
@@ -64,7 +64,7 @@ export type BlobUpload = Omit<BlobWriter, 'finish'> & {
 /** Cluster-wide blob storage, which hides the servers that hold the replicas. */
 export interface Blobs {
   /**
-   * Starts an upload. A finished blob must be committed by a transaction (`commitBlobOps`) or abandoned with `giveUp`.
+   * Starts an upload. A finished blob must be committed by a transaction (`commitBlobOps`) or abandoned with `abandon`.
    */
   begin(events: BlobEvents): BlobUpload
   /**
@@ -72,9 +72,9 @@ export interface Blobs {
    * blob if it is still sufficiently replicated, or else a new copy. Yields undefined, and abandons the blob, if the
    * group is unchanged or no copy can be made.
    */
-  secure(blob: WrittenBlob, done: (blob: WrittenBlob | undefined) => void): void
+  ensureReplicated(blob: WrittenBlob, done: (blob: WrittenBlob | undefined) => void): void
   /** Abandons an uploaded blob. A no-op if a transaction has committed it. */
-  giveUp(blob: BlobName): void
+  abandon(blob: BlobName): void
   /** Reads the byte range `[from, to)` of a blob, from any server that has it. */
   read(blob: BlobName, from: number, to: number): BlobReader
 }
@@ -95,7 +95,7 @@ export interface ChunkStore {
   /** Whether the disk has free space for more chunks. */
   hasRoom(): boolean
   /** Lists the complete chunks of a placement group, and removes temporary files left by a crash. */
-  list(shard: number, done: Done<readonly ChunkName[]>): void
+  list(group: number, done: Done<readonly ChunkName[]>): void
   /** Maximum size of a blob's chunk. */
   readonly chunkBytes: number
 }

@@ -129,14 +129,14 @@ function nextLarge(plan: Plan): PageRead | undefined {
   const together: OverflowValue[] = []
   let end = first
   for (; plan.largeFrom < Math.min(filePages, first + RUN_PAGES); plan.largeFrom++) {
-    const one = large[(largeAt[plan.largeFrom] as number) - 1]
-    if (one === undefined) continue
-    together.push(one)
-    end = one.page + one.pages
+    const largeValue = large[(largeAt[plan.largeFrom] as number) - 1]
+    if (largeValue === undefined) continue
+    together.push(largeValue)
+    end = largeValue.page + largeValue.pages
   }
   return reading(plan, first, end - first, (pages) => {
-    for (const one of together)
-      if (check.problem === undefined) checkOverflow(check, one, pages, (one.page - first) * PAGE_BYTES)
+    for (const largeValue of together)
+      if (check.problem === undefined) checkOverflow(check, largeValue, pages, (largeValue.page - first) * PAGE_BYTES)
   })
 }
 
@@ -145,9 +145,9 @@ function checkTotals(check: Check): void {
   const { walks, trees } = check
   if (walks.length !== trees.size + 2) reportProblem(check, 0, `${trees.size} trees, and has ${walks.length - 2}`)
   for (const { content, tree, branches, leaves, overflowPages, entries } of walks) {
-    const said = [tree.branches, tree.leaves, tree.overflowPages, tree.entries].join(', ')
+    const recorded = [tree.branches, tree.leaves, tree.overflowPages, tree.entries].join(', ')
     const found = [branches, leaves, overflowPages, entries].join(', ')
-    const expected = `a tree of ${content} with ${said} branches, leaves, other pages and pairs, and has ${found}`
-    if (said !== found) reportProblem(check, tree.root ?? 0, expected)
+    const expected = `a tree of ${content} with ${recorded} branches, leaves, other pages and pairs, and has ${found}`
+    if (recorded !== found) reportProblem(check, tree.root ?? 0, expected)
   }
 }

@@ -55,9 +55,9 @@ export function commit(commits: Commits, write: Parameters<Store['commit']>[0], 
   const { world, directory, inFlight } = commits
   invariant(commits.broken === undefined, 'lmdb-commit-after-failure')
   const after = commits.issued++
-  const one: InFlightCommit = { done, result: undefined }
-  inFlight.push(one)
-  const settled = (result: Result<void>): void => world.endOfTurn(() => settle(commits, one, result))
+  const pending: InFlightCommit = { done, result: undefined }
+  inFlight.push(pending)
+  const settled = (result: Result<void>): void => world.endOfTurn(() => settle(commits, pending, result))
   const attempt: Attempt = (full) => {
     if (full === undefined) attemptOnce(commits, after, write, settled)
     else settled(err(full))
@@ -125,9 +125,9 @@ function attemptOnce(
 }
 
 /** Reports commit results in commit order. After a failure, LMDB's promises may settle out of order. */
-function settle(commits: Commits, one: InFlightCommit, result: Result<void>): void {
+function settle(commits: Commits, pending: InFlightCommit, result: Result<void>): void {
   const { live, inFlight } = commits
-  one.result = result
+  pending.result = result
   live.sizes.wholeBytes = undefined
   live.sizes.inUseBytes = undefined
   while (inFlight[0]?.result !== undefined) {

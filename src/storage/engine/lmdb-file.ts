@@ -116,8 +116,8 @@ function newestMeta(head: Uint8Array, filePages: number, path: string): Result<M
     const meta = metaAt(view, page * PAGE_BYTES)
     if (typeof meta === 'string') return damaged(path, { page, expected: meta })
     if ('newer' in meta) {
-      const known = `this version knows up to ${FORMAT}`
-      return err(failure('data-newer', `${path} has LMDB's format ${meta.newer}; ${known}`, { file: path }))
+      const supported = `this version knows up to ${FORMAT}`
+      return err(failure('data-newer', `${path} has LMDB's format ${meta.newer}; ${supported}`, { file: path }))
     }
     metas.push(meta)
   }

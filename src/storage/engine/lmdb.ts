@@ -115,10 +115,10 @@ function storeOver(world: World, directory: string, databases: Databases): Store
 
   /** Closes and removes the data files superseded by defragmentation, once no snapshot uses them. */
   const removeReplaced = (): void => {
-    for (const one of replaced) {
-      if ([...views.values()].some(({ of }) => of === one)) continue
-      replaced.delete(one)
-      const { root, path } = one
+    for (const database of replaced) {
+      if ([...views.values()].some(({ of }) => of === database)) continue
+      replaced.delete(database)
+      const { root, path } = database
       const remove = (): void => world.disk.remove(path, () => world.disk.remove(`${path}${LOCK}`, () => undefined))
       root.close().then(
         () => world.endOfTurn(remove),
@@ -209,8 +209,8 @@ function storeOver(world: World, directory: string, databases: Databases): Store
 
 function pagesInUse({ root, chain, slots }: Databases): number {
   let pages = 2
-  for (const one of [root, chain, ...slots]) {
-    const stats = one.getStats() as unknown as PageCounts
+  for (const database of [root, chain, ...slots]) {
+    const stats = database.getStats() as unknown as PageCounts
     pages += stats.treeBranchPageCount + stats.treeLeafPageCount + stats.overflowPages
   }
   return pages

@@ -245,8 +245,8 @@ function* revoke(state: StoreState, id: bigint): Work<Result<ApplyResponse>> {
   const worked: IndexedQueue[] = []
   for (;;) {
     const keys: Uint8Array[] = []
-    const most = Math.max(1, Math.ceil(sliceOf(state).left / CHANGE_STEPS))
-    const mayBeMore = leases.visitKeys(id, last, most, (key) => keys.push(key))
+    const maxKeys = Math.max(1, Math.ceil(sliceOf(state).left / CHANGE_STEPS))
+    const mayBeMore = leases.visitKeys(id, last, maxKeys, (key) => keys.push(key))
     const deleted = write.deleteKeys(keys)
     for (const key of keys.slice(0, deleted)) {
       if (queues.claimedBy(key).length > 0) claims.push(key)
@@ -294,8 +294,8 @@ function* applyMirrored(state: StoreState, { revisions, granted, gone }: Mirrore
     if (revision.main <= state.revision) continue
     if (revision.main !== state.revision + 1)
       return err(failure('invalid-request', `revision ${revision.main} does not follow ${state.revision}`))
-    const made = yield* change(state, (write) => applyMirroredRevision(write, revision, () => sliceOf(state).left))
-    if (!made.ok) return made
+    const applied = yield* change(state, (write) => applyMirroredRevision(write, revision, () => sliceOf(state).left))
+    if (!applied.ok) return applied
   }
   for (const id of gone) {
     if (!leases.has(id)) continue

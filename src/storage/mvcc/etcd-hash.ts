@@ -25,8 +25,13 @@ const isAt = (stored: Uint8Array | undefined, main: number, sub: number): stored
   stored !== undefined && storedMain(stored) === main && storedSub(stored) === sub
 
 /** Starts computing etcd's HashKV at revision `asked`, or at the store's newest revision if `asked` is 0. */
-export function openEtcdHash(reader: EngineReader, space: SpaceId, store: RevisionView, asked: number): HashCursor {
-  let main = asked > 0 ? asked : store.revision
+export function openEtcdHash(
+  reader: EngineReader,
+  space: SpaceId,
+  store: RevisionView,
+  requestedRevision: number,
+): HashCursor {
+  let main = requestedRevision > 0 ? requestedRevision : store.revision
   let compacted = store.compactedRevision
   /**
    * Two running hashes: `present` over the versions live at the hashed revision, `left` over those live at the
@@ -41,7 +46,7 @@ export function openEtcdHash(reader: EngineReader, space: SpaceId, store: Revisi
 
   const begin = (): void => {
     compacted = store.compactedRevision
-    if (asked === 0) main = store.revision
+    if (requestedRevision === 0) main = store.revision
     if (main < compacted || restarts++ > MAX_RESTARTS) problem = revisionCompacted(main, compacted)
     ;[present, left, hasKeys, next] = [START, START, false, { main: 0, sub: 0 }]
   }

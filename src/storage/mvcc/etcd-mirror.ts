@@ -15,8 +15,8 @@ export function* applyMirroredRevision(
   left: () => number,
 ): Work<Result<Uint8Array>> {
   for (const change of changes) {
-    const made = applyMirroredChange(write, change)
-    if (!made.ok) return made
+    const applied = applyMirroredChange(write, change)
+    if (!applied.ok) return applied
     if (left() <= 0) yield* write.pause()
   }
   if (changes.length === 0) return err(failure('invalid-request', `revision ${main} of the etcd has no changes`))

@@ -69,12 +69,12 @@ export function openHash(
   space: SpaceId,
   store: RevisionView,
   {
-    asked,
+    asked: requestedRevision,
     scope = () => undefined,
   }: { readonly asked: number; readonly scope?: (() => HashScope | undefined) | undefined },
   checksum: Checksum,
 ): HashCursor {
-  let main = asked > 0 ? asked : store.revision
+  let main = requestedRevision > 0 ? requestedRevision : store.revision
   let compacted = store.compactedRevision
   let hash = 0
   let position: HashPosition | undefined
@@ -84,7 +84,7 @@ export function openHash(
 
   const begin = (): void => {
     compacted = store.compactedRevision
-    if (asked === 0) main = store.revision
+    if (requestedRevision === 0) main = store.revision
     if (main < compacted || restarts++ > MAX_RESTARTS) problem = revisionCompacted(main, compacted)
     hash = 0
     position = undefined

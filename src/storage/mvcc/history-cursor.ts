@@ -41,13 +41,13 @@ export function openHistory(
   const { key: first, rangeEnd, nowMs } = request
   const afterMs = Math.max(request.afterMs, request.withinMs === 0 ? 0 : nowMs - request.withinMs)
   const undatedMs = Math.min(nowMs, request.undatedMs?.() ?? nowMs)
-  const firstAsked = afterMs > undatedMs ? revision + 1 : notes.firstAfter(afterMs)
+  const firstRequested = afterMs > undatedMs ? revision + 1 : notes.firstAfter(afterMs)
   const { newestFirst } = request
   const isFirstPage = request.revision === 0
   // Whether compaction has removed the start of the requested history. A space's first change has revision 2.
-  const isCut = (isFirstPage || newestFirst) && Math.max(firstAsked, 2) < store.compactedRevision
-  const lowest = isCut ? store.compactedRevision : firstAsked
-  const bounds = boundsOf(store, afterMs, firstAsked)
+  const isTruncated = (isFirstPage || newestFirst) && Math.max(firstRequested, 2) < store.compactedRevision
+  const lowest = isTruncated ? store.compactedRevision : firstRequested
+  const bounds = boundsOf(store, afterMs, firstRequested)
   const changes: HistoryChange[] = []
   const start = isFirstPage
     ? { main: newestFirst ? revision + 1 : lowest, sub: 0 }
@@ -69,9 +69,9 @@ export function openHistory(
     // A concurrent compaction may have removed the change. The next response reports the gap.
     if (stored === undefined) return
     scanned += SCAN_COST_PER_CHANGE + stepsOf(stored)
-    const noted = notes.timeOf(main)
+    const recordedMs = notes.timeOf(main)
     const isDeletion = isTombstone(stored)
-    const timeMs = noted === undefined ? undatedMs : noted.isKnown ? noted.timeMs : 0
+    const timeMs = recordedMs === undefined ? undatedMs : recordedMs.isKnown ? recordedMs.timeMs : 0
     const kv = isDeletion ? { ...DELETED, key, modRevision: main } : storedKeyValue(stored)
     changes.push({ kv, isDeletion, timeMs, user: notes.userOf(main) })
     sizeBytes += key.length + stored.length
@@ -113,7 +113,7 @@ export function openHistory(
       if (problem !== undefined) return err(problem)
       invariant(next === undefined || isFull(), 'history-finished')
       const position = { nextRevision: next?.main ?? 0, nextSub: next?.sub ?? 0 }
-      const body = HISTORY_RESPONSE.encode({ changes, ...position, isCut, ...bounds })
+      const body = HISTORY_RESPONSE.encode({ changes, ...position, isCut: isTruncated, ...bounds })
       return ok({ body, revision })
     },
   }

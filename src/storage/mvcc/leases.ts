@@ -42,9 +42,9 @@ export interface Leases {
   /** The name of the client that the lease was granted to. Undefined if it gave none. */
   holderOf(id: bigint): string | undefined
   /** Visits up to `most` leases in unsigned id order, after id `after` if given. Returns whether there may be more. */
-  visit(after: bigint | undefined, most: number, visit: (lease: Lease) => void): boolean
+  visit(after: bigint | undefined, limit: number, visit: (lease: Lease) => void): boolean
   /** Visits up to `most` keys attached to a lease, in order, after key `after`. Returns whether there may be more. */
-  visitKeys(id: bigint, after: Uint8Array | undefined, most: number, visit: (key: Uint8Array) => void): boolean
+  visitKeys(id: bigint, after: Uint8Array | undefined, limit: number, visit: (key: Uint8Array) => void): boolean
   isAttached(id: bigint, key: Uint8Array): boolean
 }
 
@@ -98,22 +98,22 @@ export function openLeases(reader: EngineReader, space: SpaceId): StoredLeases {
       const stored = reader.get(holderKey(space, id))
       return stored && text(stored)
     },
-    visit(after, most, visit) {
+    visit(after, limit, visit) {
       const cursor = reader.scan(leaseKey(space, after ?? 0n), leasesEnd(space))
       let seen = 0
-      while (seen < most && cursor.next()) {
+      while (seen < limit && cursor.next()) {
         const id = leaseIdOf(cursor.key)
         if (id === after) continue
         seen++
         visit(decodeLease(id, cursor.value))
       }
       cursor.close()
-      return seen === most
+      return seen === limit
     },
-    visitKeys(id, after, most, visit) {
+    visitKeys(id, after, limit, visit) {
       const cursor = reader.scan(attachedKey(space, id, after ?? EMPTY), attachedKey(space, id, undefined))
       let seen = 0
-      while (seen < most && cursor.next()) {
+      while (seen < limit && cursor.next()) {
         const key = attachedUserKey(cursor.key)
         // Skip the resume key `after`, which the previous call visited. It is absent if it has since been detached from
         // the lease.
@@ -122,7 +122,7 @@ export function openLeases(reader: EngineReader, space: SpaceId): StoredLeases {
         visit(key)
       }
       cursor.close()
-      return seen === most
+      return seen === limit
     },
     isAttached: (id, key) => reader.get(attachedKey(space, id, key)) !== undefined,
     grant({ id, ttl, holder }, writer) {

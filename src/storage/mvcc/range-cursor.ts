@@ -93,9 +93,9 @@ export function openRange(
   }
   const count = ({ start, end }: Interval, budget: { left: number }): Interval | undefined => {
     if (request.withoutCount === true) return undefined
-    const known = counts.get(request.key, request.rangeEnd, main)
-    if (known !== undefined) {
-      collector.addCount(known - collector.count())
+    const cached = counts.get(request.key, request.rangeEnd, main)
+    if (cached !== undefined) {
+      collector.addCount(cached - collector.count())
       remember()
       return undefined
     }
@@ -160,9 +160,9 @@ class PointCursor implements RangeCursor {
 
   result(): Result<{ readonly body: Uint8Array; readonly revision: number }> {
     const { revision, compactedRevision } = this.#store
-    const asked = this.#request.revision
-    if (asked > revision) return err(revisionInFuture(asked, revision))
-    const main = asked > 0 ? asked : revision
+    const requestedRevision = this.#request.revision
+    if (requestedRevision > revision) return err(revisionInFuture(requestedRevision, revision))
+    const main = requestedRevision > 0 ? requestedRevision : revision
     if (main < compactedRevision) return err(revisionCompacted(main, compactedRevision))
     const stored = liveVersion(this.#reader, this.#space, this.#request.key, main)
     return ok({ body: pointResponse(this.#request, stored), revision })

@@ -182,7 +182,7 @@ function ingestPair(state: StoreState, { key, stored }: SplitPair, writer: Engin
   }
   writer.put(record, stored)
   writer.put(revisionKey(space, main, sub), revisionValue(key, isTombstone(stored)))
-  const isKey = (one: Uint8Array | undefined): number => (one === undefined || isTombstone(one) ? 0 : 1)
+  const isKey = (stored: Uint8Array | undefined): number => (stored === undefined || isTombstone(stored) ? 0 : 1)
   if (state.keyCount !== undefined) state.keyCount += isKey(stored) - isKey(before)
   state.revision = Math.max(state.revision, main)
 }

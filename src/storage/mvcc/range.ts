@@ -43,19 +43,19 @@ export interface RangeCollector {
 export function createCollector(request: RangeRequest, body: RangeBody = new RangeBody()): RangeCollector {
   const { limit, sortOrder, sortTarget, countOnly, keysOnly } = request
   const filtered = isFiltered(request)
-  const wanted = limit > 0 ? limit : Number.POSITIVE_INFINITY
-  const fetchLimit = sortOrder === SORT_ORDER.none && !filtered ? wanted + 1 : Number.POSITIVE_INFINITY
+  const maxCount = limit > 0 ? limit : Number.POSITIVE_INFINITY
+  const fetchLimit = sortOrder === SORT_ORDER.none && !filtered ? maxCount + 1 : Number.POSITIVE_INFINITY
   const order = orderOf(sortOrder, sortTarget)
   let count = 0
   let matched = 0
   let sortedBytes = 0
   /** Number of sorted pairs already encoded into the response. */
-  let answered = 0
+  let returnedCount = 0
   let problem: Failure | undefined
   const dropped = (entry: Entry): void => {
     sortedBytes -= entry.stored.length
   }
-  const sorter: Sorter<Entry> | undefined = order && createSorter(order, wanted, dropped)
+  const sorter: Sorter<Entry> | undefined = order && createSorter(order, maxCount, dropped)
 
   const sort = (stored: Uint8Array): void => {
     const by = sortedBy(sortTarget, stored, matched)
@@ -71,7 +71,7 @@ export function createCollector(request: RangeRequest, body: RangeBody = new Ran
     }
   }
 
-  const answer = (stored: Uint8Array): void => {
+  const emit = (stored: Uint8Array): void => {
     addPair(body, stored, request)
     if (body.sizeBytes > MAX_RESPONSE_BYTES) {
       problem = tooLarge(`more than ${MAX_RESPONSE_BYTES} bytes`, MAX_RESPONSE_BYTES)
@@ -91,20 +91,20 @@ export function createCollector(request: RangeRequest, body: RangeBody = new Ran
       if (filtered && !passes(request, storedLayout(stored))) return true
       matched++
       if (sorter !== undefined) sort(stored)
-      else if (matched <= wanted) answer(stored)
+      else if (matched <= maxCount) emit(stored)
       return problem === undefined
     },
     settle(budget) {
       if (sorter === undefined || problem !== undefined) return true
       if (!sorter.settle(budget)) return false
-      for (; answered < sorter.size() && budget.left > 0; budget.left--) {
-        answer((sorter.sorted[answered++] as Entry).stored)
+      for (; returnedCount < sorter.size() && budget.left > 0; budget.left--) {
+        emit((sorter.sorted[returnedCount++] as Entry).stored)
         if (body.sizeBytes > MAX_RESPONSE_BYTES) return true
       }
-      return answered === sorter.size()
+      return returnedCount === sorter.size()
     },
     finish() {
-      return problem === undefined ? ok(body.finish(matched > wanted, count)) : err(problem)
+      return problem === undefined ? ok(body.finish(matched > maxCount, count)) : err(problem)
     },
   }
 }

@@ -122,9 +122,9 @@ export function openRevisionMetadata(reader: EngineReader, space: SpaceId): Revi
         cursor.close()
         // Keep the last record found: it gives the compacted revision's time or user, or the next time slice
         // re-examines it.
-        const kept = found.pop()
+        const newest = found.pop()
         for (const key of found) writer.discard(key)
-        if (kept !== undefined) from[kind] = noteMain(kept)
+        if (newest !== undefined) from[kind] = noteMain(newest)
         if (isMore) return false
       }
       return true

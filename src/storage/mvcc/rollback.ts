@@ -45,9 +45,9 @@ export function writeUnfinished(writer: EngineWriter, space: SpaceId, main: numb
 export function rollBack(parts: StoreContext, main: number, slice: Slice): boolean {
   const { reader, space } = parts
   const changes: { readonly record: Uint8Array; readonly key: Uint8Array }[] = []
-  const most = Math.max(1, Math.ceil(slice.left / CHANGE_STEPS))
+  const maxKeys = Math.max(1, Math.ceil(slice.left / CHANGE_STEPS))
   const cursor = reader.scan(revisionKey(space, main, 0), revisionKey(space, main + 1, 0), { reverse: true })
-  while (changes.length < most && cursor.next()) changes.push({ record: cursor.key, key: cursor.value.subarray(1) })
+  while (changes.length < maxKeys && cursor.next()) changes.push({ record: cursor.key, key: cursor.value.subarray(1) })
   cursor.close()
   for (const { record, key } of changes) {
     invariant(revisionMain(record) === main, 'taken-back-in-order')
@@ -55,7 +55,7 @@ export function rollBack(parts: StoreContext, main: number, slice: Slice): boole
     slice.writer.remove(record)
   }
   slice.left -= changes.length * CHANGE_STEPS
-  return changes.length < most
+  return changes.length < maxKeys
 }
 
 function rollBackChange(
@@ -65,8 +65,8 @@ function rollBackChange(
 ): void {
   const record = newestKey(space, key)
   const newest = reader.get(record)
-  const isIt = newest !== undefined && storedMain(newest) === main && storedSub(newest) === sub
-  invariant(isIt, 'taken-back-is-newest', () => `${main}.${sub}`)
+  const isRolledBackVersion = newest !== undefined && storedMain(newest) === main && storedSub(newest) === sub
+  invariant(isRolledBackVersion, 'taken-back-is-newest', () => `${main}.${sub}`)
   // The key's version before the rolled-back write. Undefined if it did not exist, or was a tombstone that compaction
   // has since removed.
   const before = supersededAt(reader, record, main)

@@ -41,7 +41,7 @@ export function sampleKeys(source: Source, keys: TransferRange, fraction: () => 
   const chanceOf = ({ from, to }: UnsampledRange): number =>
     Math.log1p((to - from + 1) / (source.revision - to + HALF_AGE))
   while (unknown.length > 0 && drawn.length < MAX_DRAWS && readBytes < MAX_BYTES) {
-    const whole = unknown.reduce((sum, one) => sum + chanceOf(one), 0)
+    const whole = unknown.reduce((sum, range) => sum + chanceOf(range), 0)
     const { gap, at } = draw(unknown, chanceOf, fraction() * whole)
     // Inverse of `chanceOf`: the first `steps` revisions of the unsampled range have cumulative weight `at`.
     const steps = Math.floor((source.revision + 1 + HALF_AGE - gap.from) * -Math.expm1(-at))
@@ -50,7 +50,7 @@ export function sampleKeys(source: Source, keys: TransferRange, fraction: () => 
       { from: gap.from, to: before },
       { from: (main ?? gap.to) + 1, to: gap.to },
     ]
-    unknown = [...unknown.filter((one) => one !== gap), ...rest.filter(({ from, to }) => from <= to)]
+    unknown = [...unknown.filter((range) => range !== gap), ...rest.filter(({ from, to }) => from <= to)]
     const found = main === undefined ? undefined : keyOfRevision(source, keys, main, fraction)
     readBytes += found?.readBytes ?? 0
     const factor = whole / chanceOf({ from: before + 1, to: main ?? gap.to })

@@ -123,7 +123,7 @@ export interface MvccStore {
   /** The index of unclaimed and delayed queue jobs. */
   readonly queues: Pick<QueueIndex, 'find' | 'visit' | 'settings' | 'segments'>
   /** What a `take` of `most` jobs would do now in a queue with flow control. */
-  planTake(queue: IndexedQueue, timeMs: number, most: number): TakePlan
+  planTake(queue: IndexedQueue, timeMs: number, limit: number): TakePlan
   /** The encoded KeyValue that a key had at `revision`, which must be readable. Undefined if the key did not exist. */
   valueAt(key: Uint8Array, revision: number): Uint8Array | undefined
 }
@@ -205,7 +205,7 @@ export function openStore(engine: EngineReader, space: SpaceId, options: StoreOp
     leases,
     notes,
     queues,
-    planTake: (queue, timeMs, most) => planTake({ queues, queue, timeMs }, queues.settings(queue).flow, most),
+    planTake: (queue, timeMs, limit) => planTake({ queues, queue, timeMs }, queues.settings(queue).flow, limit),
     read(request) {
       if ('compare' in request) return openReadOnly(engine, space, state, request)
       if ('nowMs' in request) return openHistory(engine, space, state, request)
@@ -214,8 +214,9 @@ export function openStore(engine: EngineReader, space: SpaceId, options: StoreOp
     readSliced: (request, needsSize) =>
       isSliceable(request) ? new SlicedRangeCursor(state, request, needsSize, { counts, pins }) : undefined,
     hasPinnedVersions: () => hasPinnedVersions(state, pins),
-    hash: (asked, checksum, scope) => openHash(engine, space, state, { asked, scope }, checksum),
-    etcdHash: (asked) => openEtcdHash(engine, space, state, asked),
+    hash: (requestedRevision, checksum, scope) =>
+      openHash(engine, space, state, { asked: requestedRevision, scope }, checksum),
+    etcdHash: (requestedRevision) => openEtcdHash(engine, space, state, requestedRevision),
     removeOldVersions(maxRecords, writer) {
       if (!notes.forget(state.compactedRevision, maxRecords, writer)) return false
       if (state.compaction.finished < state.compactedRevision) {

@@ -51,8 +51,8 @@ export function createVersionGc(reader: EngineReader, space: SpaceId): VersionGc
   /**
    * Cache of the keys seen while collecting versions up to revision `passTarget`. Later writes do not invalidate it.
    */
-  const known = new Map<string, KeyState>()
-  let knownBytes = 0
+  const keyStates = new Map<string, KeyState>()
+  let keyStateBytes = 0
   let passTarget: number | undefined
   /** Number of records that garbage collection may still read in this time slice. */
   let left = 0
@@ -61,14 +61,14 @@ export function createVersionGc(reader: EngineReader, space: SpaceId): VersionGc
   let at: Revision = { main: 0, sub: 0 }
 
   const forget = (): void => {
-    known.clear()
-    knownBytes = 0
+    keyStates.clear()
+    keyStateBytes = 0
   }
 
   const remember = (name: string, of: KeyState): void => {
-    if (knownBytes > MAX_CACHE_BYTES) forget()
-    known.set(name, of)
-    knownBytes += name.length + CACHE_ENTRY_BYTES
+    if (keyStateBytes > MAX_CACHE_BYTES) forget()
+    keyStates.set(name, of)
+    keyStateBytes += name.length + CACHE_ENTRY_BYTES
   }
 
   const lookUp = (record: Uint8Array, target: number): KeyState => {
@@ -126,7 +126,7 @@ export function createVersionGc(reader: EngineReader, space: SpaceId): VersionGc
   /** Removes all compacted versions of a key. `changed` is the value of its entry in the revision index. */
   const clear = (changed: Uint8Array, target: number, writer: EngineWriter): KeyState => {
     const name = latin1(changed, changed.length, 1)
-    const before = known.get(name)
+    const before = keyStates.get(name)
     if (before !== undefined && before.rest === undefined) return before
     const record = newestKey(space, changed.subarray(1))
     const of = before ?? lookUp(record, target)

@@ -38,9 +38,9 @@ export class WatchGroup<W extends { readonly range: WatchedRange }> {
       return addTo(this.#prefixes, name, watcher)
     }
     const name = rangeName(watcher.range)
-    const known = this.#ranges.get(name)
-    if (known === undefined) this.#ranges.set(name, { key, rangeEnd, watchers: new Set([watcher]) })
-    else known.watchers.add(watcher)
+    const existing = this.#ranges.get(name)
+    if (existing === undefined) this.#ranges.set(name, { key, rangeEnd, watchers: new Set([watcher]) })
+    else existing.watchers.add(watcher)
   }
 
   delete(watcher: W): void {
@@ -56,9 +56,9 @@ export class WatchGroup<W extends { readonly range: WatchedRange }> {
       }
     } else {
       const name = rangeName(watcher.range)
-      const known = this.#ranges.get(name)
-      known?.watchers.delete(watcher)
-      if (known?.watchers.size === 0) this.#ranges.delete(name)
+      const existing = this.#ranges.get(name)
+      existing?.watchers.delete(watcher)
+      if (existing?.watchers.size === 0) this.#ranges.delete(name)
     }
   }
 
@@ -96,14 +96,14 @@ function rangeName({ key, rangeEnd }: WatchedRange): string {
 }
 
 function addTo<W>(map: Map<string, Set<W>>, name: string, watcher: W): void {
-  const known = map.get(name)
-  if (known === undefined) map.set(name, new Set([watcher]))
-  else known.add(watcher)
+  const existing = map.get(name)
+  if (existing === undefined) map.set(name, new Set([watcher]))
+  else existing.add(watcher)
 }
 
 /** Removes a watcher from the set under `name`. Returns true if that emptied the set. */
 function deleteFrom<W>(map: Map<string, Set<W>>, name: string, watcher: W): boolean {
-  const known = map.get(name)
-  known?.delete(watcher)
-  return known?.size === 0 && map.delete(name)
+  const existing = map.get(name)
+  existing?.delete(watcher)
+  return existing?.size === 0 && map.delete(name)
 }

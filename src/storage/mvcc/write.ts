@@ -146,14 +146,14 @@ export class Write {
     const stored = before === undefined || isTombstone(before) ? undefined : before
     if (stored === undefined && (request.ignoreValue || request.ignoreLease)) return err(keyNotFound())
     const earlier = stored && storedLayout(stored)
-    const kept = stored && (request.ignoreValue || request.ignoreLease) ? storedKeyValue(stored) : undefined
+    const previous = stored && (request.ignoreValue || request.ignoreLease) ? storedKeyValue(stored) : undefined
     const kv: KeyValue = {
       key: request.key,
       createRevision: earlier === undefined ? (createdAt ?? main) : earlier.createRevision,
       modRevision: main,
       version: earlier === undefined ? 1 : earlier.version + 1,
-      value: kept !== undefined && request.ignoreValue ? kept.value : request.value,
-      lease: kept !== undefined && request.ignoreLease ? kept.lease : request.lease,
+      value: previous !== undefined && request.ignoreValue ? previous.value : request.value,
+      lease: previous !== undefined && request.ignoreLease ? previous.lease : request.lease,
     }
     const body = this.response(request.prevKv ? encodePutBody(stored && encodedKeyValue(stored)) : EMPTY)
     if (!body.ok) return body
@@ -223,9 +223,9 @@ export class Write {
    * Reads a range at this write's revision or an earlier one, and returns the response's body. Failures:
    * request-too-large.
    */
-  *range(asked: RangeRequest): Work<Result<Uint8Array>> {
+  *range(original: RangeRequest): Work<Result<Uint8Array>> {
     // Older servers add no sizes. A larger response could exceed a limit only here, and replicas would diverge.
-    const request = asked.withValueSizes === true ? { ...asked, withValueSizes: false } : asked
+    const request = original.withValueSizes === true ? { ...original, withValueSizes: false } : original
     const main = request.revision > 0 ? request.revision : this.revision
     if (request.rangeEnd.length === 0) {
       return this.response(pointResponse(request, liveVersion(this.#reader, this.#space, request.key, main)))
@@ -292,9 +292,9 @@ export class Write {
     moveLease(writer, this.#space, key, before === undefined ? 0n : storedLease(before), lease ?? 0n)
     const value = revisionValue(key, lease === undefined)
     // Move the key's previous version to an engine key that includes its revision.
-    const kept = before && supersededKey(record, storedMain(before), storedSub(before))
-    if (before !== undefined && kept !== undefined) writer.put(kept, before)
-    this.#addedBytes += (kept ?? record).length + stored.length + index.length + value.length
+    const superseded = before && supersededKey(record, storedMain(before), storedSub(before))
+    if (before !== undefined && superseded !== undefined) writer.put(superseded, before)
+    this.#addedBytes += (superseded ?? record).length + stored.length + index.length + value.length
     // Delete before the put: if a small value replaced a large one in the same commit, LMDB would give it the large
     // one's pages.
     if (before !== undefined && isLarge(before) && stored.length < before.length / 2) writer.remove(record)
@@ -329,8 +329,8 @@ export class Write {
     for (;;) {
       // Only visible keys count towards the write's read limit. The number of old versions between them differs across
       // replicas, and the result must not.
-      const look = (stored: Uint8Array): boolean => ++this.#pairs <= this.#maxPairs && visit(stored)
-      const rest = visitLive(this.#reader, { start, end }, main, this.#slice(), look)
+      const visitCounted = (stored: Uint8Array): boolean => ++this.#pairs <= this.#maxPairs && visit(stored)
+      const rest = visitLive(this.#reader, { start, end }, main, this.#slice(), visitCounted)
       each?.()
       if (this.#pairs > this.#maxPairs) return tooLarge(`write looks at more than ${this.#maxPairs} pairs`)
       if (rest === undefined) return undefined

@@ -88,14 +88,14 @@ type ReadSource = {
   readonly kept: ExtentCache
 }
 
-export function clearExtentCache(kept: ExtentCache): void {
-  kept.place = undefined
-  kept.entries = []
+export function clearExtentCache(cache: ExtentCache): void {
+  cache.place = undefined
+  cache.entries = []
 }
 
 /** Implements `WriteAheadLog.read`. Extents are looked up lazily, because the log may change during a read. */
 export function readEntries(
-  { world, segments, groups, kept }: ReadSource,
+  { world, segments, groups, kept: cache }: ReadSource,
   { group, from, through, maxBytes }: ReadRequest,
   done: Done<readonly LogEntry[]>,
 ): void {
@@ -128,8 +128,8 @@ export function readEntries(
         if (entry.index < next || entry.index > last) continue
         if (found.length > 0 && bytes + entry.data.length > maxBytes) {
           if (extent.endOffset - extent.offset > LARGE_BYTES) {
-            kept.place = extent
-            kept.entries = read.value
+            cache.place = extent
+            cache.entries = read.value
           }
           return done(ok(found))
         }
@@ -141,12 +141,12 @@ export function readEntries(
         const where = segments.path(extent.segment.number)
         return done(err(damaged(where, extent.offset, `entry ${next} of group ${group} is not where it should be`)))
       }
-      if (kept.place === extent && next > extent.last) clearExtentCache(kept)
+      if (cache.place === extent && next > extent.last) clearExtentCache(cache)
       if (next > through) return done(ok(found))
       step()
     }
-    if (kept.place !== extent) return readExtent(world, segments, group, extent, take)
-    const { entries } = kept
+    if (cache.place !== extent) return readExtent(world, segments, group, extent, take)
+    const { entries } = cache
     world.endOfTurn(() => take(ok(entries)))
   }
   step()

@@ -117,8 +117,8 @@ export const DEVICE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/api/etcd/offline-push.ts',
-        text: 'if (!isHere && server !== 0n && copy.isAt(memberId(server)))',
-        replacement: 'if (!isHere && server !== 0n && copy.isAt(memberId(server)) && life === 0n)',
+        text: 'if (!isHere && server !== 0n && replica.isAt(memberId(server)))',
+        replacement: 'if (!isHere && server !== 0n && replica.isAt(memberId(server)) && life === 0n)',
       },
     ],
     test: {

@@ -34,7 +34,7 @@ export const OBJECT_VERSION_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/objects/s3/versioning/version-ops.ts',
-        text: '...(content === undefined && !isNull ? []',
+        text: '...(content === undefined && !isNull\n        ? []',
         replacement: '...(content === undefined && !isNull ? freeBlobsOps(nullBlobs)',
       },
     ],
@@ -73,8 +73,8 @@ export const OBJECT_VERSION_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/objects/metadata/versions.ts',
-        text: 'return own + random.slice(0, ID_DIGITS - NUMBER_DIGITS)',
-        replacement: "return own + random.replaceAll(/./g, '0').slice(0, ID_DIGITS - NUMBER_DIGITS)",
+        text: 'return countdown + random.slice(0, ID_DIGITS - NUMBER_DIGITS)',
+        replacement: "return countdown + random.replaceAll(/./g, '0').slice(0, ID_DIGITS - NUMBER_DIGITS)",
       },
     ],
     test: {
@@ -88,8 +88,8 @@ export const OBJECT_VERSION_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/objects/s3/versioning/version-ops.ts',
-        text: 'Math.max(made.modifiedMs, (current?.modifiedMs ?? 0) + 1)',
-        replacement: 'Math.max(made.modifiedMs, current?.modifiedMs ?? 0)',
+        text: 'Math.max(added.modifiedMs, (current?.modifiedMs ?? 0) + 1)',
+        replacement: 'Math.max(added.modifiedMs, current?.modifiedMs ?? 0)',
       },
     ],
     ...found('times', 100),

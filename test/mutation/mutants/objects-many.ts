@@ -22,8 +22,8 @@ export const MANY_OBJECTS_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/objects/placement-groups/anti-entropy-scheduler.ts',
-        text: 'const shard of all()',
-        replacement: 'const shard of all().slice(0, MAX_CONCURRENT)',
+        text: 'const group of all()',
+        replacement: 'const group of all().slice(0, MAX_CONCURRENT)',
       },
     ],
     scenario: 'many-objects',

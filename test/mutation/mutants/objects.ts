@@ -76,7 +76,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/objects/placement-groups/records.ts',
-        text: 'Math.max(1, count(able()))',
+        text: 'Math.max(1, count(writable()))',
         replacement: 'requiredReplicas(record)',
       },
     ],
@@ -92,7 +92,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
       {
         file: 'src/objects/placement-groups/group-scan.ts',
         text: '[range(placementGroupKey(number)), ...pages]',
-        replacement: '[range(placementGroupKey(number)), ...pages].map((one) => ({ ...one, serializable: true }))',
+        replacement: '[range(placementGroupKey(number)), ...pages].map((pair) => ({ ...pair, serializable: true }))',
       },
     ],
     test: {
@@ -106,7 +106,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/objects/placement-groups/blob-storage.ts',
-        text: 'openChunks(life.value.toString(16))',
+        text: 'openChunks(generation.value.toString(16))',
         replacement: "openChunks('all')",
       },
     ],
@@ -136,9 +136,9 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/objects/s3/write-unversioned.ts',
-        text: 'compare: [isFirstVersion(blobKey(blob)), unchanged(placementGroupKey(blob.shard), blob.shardRevision)]',
+        text: 'compare: [isFirstVersion(blobKey(blob)), unchanged(placementGroupKey(blob.group), blob.groupRevision)]',
         replacement:
-          'compare: [isFirstVersion(blobKey(blob)), unchanged(placementGroupKey(blob.shard), blob.shardRevision)].slice(2)',
+          'compare: [isFirstVersion(blobKey(blob)), unchanged(placementGroupKey(blob.group), blob.groupRevision)].slice(2)',
       },
     ],
     test: {
@@ -212,8 +212,8 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/objects/placement-groups/records.ts',
-        text: 'return count(having) >=',
-        replacement: 'return having.length >=',
+        text: 'return count(holders) >=',
+        replacement: 'return holders.length >=',
       },
     ],
     test: {
@@ -238,8 +238,8 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/storage/blobs/blob-writer.ts',
-        text: '(ended) => disk.syncDirectory(directoryOf(context, blob.shard), ended)',
-        replacement: '(ended) => disk.makeDirectory(directoryOf(context, blob.shard), ended)',
+        text: '(release) => disk.syncDirectory(directoryOf(context, blob.group), release)',
+        replacement: '(release) => disk.makeDirectory(directoryOf(context, blob.group), release)',
       },
     ],
     test: {
@@ -303,7 +303,7 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/objects/placement-groups/deletions.ts',
-        text: 'has: ({ id }) => known.has(id)',
+        text: 'has: ({ id }) => deletedIds.has(id)',
         replacement: 'has: () => false',
       },
     ],

@@ -34,8 +34,8 @@ export const PUBLIC_ACCESS_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/api/etcd/authorization.ts',
-        text: '  FILES_PATHS.listBuckets,\n',
-        replacement: '  FILES_PATHS.listBuckets,\n  FILES_PATHS.makePublic,\n',
+        text: '  OBJECT_PATHS.listBuckets,\n',
+        replacement: '  OBJECT_PATHS.listBuckets,\n  OBJECT_PATHS.makePublic,\n',
       },
     ],
     scenario: 'users',

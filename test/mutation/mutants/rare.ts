@@ -390,7 +390,7 @@ export const RARE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/api/etcd/wait-queue.ts',
-        text: 'outOfRange) return look()',
+        text: 'outOfRange) return check()',
         replacement: 'outOfRange) return done(undefined)',
       },
     ],

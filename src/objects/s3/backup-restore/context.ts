@@ -18,5 +18,5 @@ export type BackupRpcContext = Pick<HandlersContext, 'prepare'> & {
   /** Succeeds once the cluster feature level supports bucket policies. */
   readonly needPublicAccess: (untilMs: number, done: Done<void>) => void
   /** Returns a failure until the cluster feature level supports backup pins. */
-  readonly lacksHolds: () => Failure | undefined
+  readonly checkPinsSupported: () => Failure | undefined
 }

@@ -107,7 +107,7 @@ test('blob messages are acknowledged, become an object, and are read back with a
     const piece = read({}) as Uint8Array
     assert.deepEqual([text(piece.subarray(4)), readU32(piece, 0)], ['long', crc32(utf8('long'))])
     service.disks = 'unreadable'
-    assert.deepEqual([{}, { id: '../a' }, { shard: PLACEMENT_GROUPS }].map(read), [
+    assert.deepEqual([{}, { id: '../a' }, { group: PLACEMENT_GROUPS }].map(read), [
       'unreachable',
       'invalid-request',
       'invalid-request',

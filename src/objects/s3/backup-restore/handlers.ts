@@ -27,13 +27,13 @@ import type { RestoreOutcome } from './restore-version.ts'
 const TIMEOUT_MS = 10_000
 
 export function backupHandlers(context: BackupRpcContext): ReadonlyMap<string, UnaryHandler> {
-  const { world, store, blobs, lacksHolds } = context
+  const { world, store, blobs, checkPinsSupported } = context
   const untilOf = ({ deadlineMs }: Pick<Call, 'deadlineMs'>): number =>
     Math.min(deadlineMs, world.clock.monotonicMs() + TIMEOUT_MS)
 
   const hold: UnaryHandler = (message, call) => {
     const request = PIN_REQUEST.decode(message)
-    const problem = request.ok ? lacksHolds() : request.error
+    const problem = request.ok ? checkPinsSupported() : request.error
     if (!request.ok || problem !== undefined) return call.fail(toStatus(problem as Failure))
     return changePin(store, request.value, untilOf(call), (changed) =>
       changed.ok ? call.respond([PIN_RESPONSE.encode(changed.value)]) : call.fail(toStatus(changed.error)),
@@ -43,9 +43,9 @@ export function backupHandlers(context: BackupRpcContext): ReadonlyMap<string, U
   const readBlob: UnaryHandler = (message, call) => {
     const range = BLOB_RANGE.decode(message)
     if (!range.ok) return call.fail(toStatus(range.error))
-    const { shard, id, from, to } = range.value
-    if (shard >= PLACEMENT_GROUPS || !isRandomId(id)) return call.fail(toStatus(NO_SUCH_BLOB))
-    const reading = blobs.read({ shard, id }, from, to)
+    const { group, id, from, to } = range.value
+    if (group >= PLACEMENT_GROUPS || !isRandomId(id)) return call.fail(toStatus(NO_SUCH_BLOB))
+    const reading = blobs.read({ group, id }, from, to)
     return reading.next((read) => {
       reading.close()
       if (!read.ok) return call.fail(toStatus(read.error))
@@ -59,23 +59,23 @@ export function backupHandlers(context: BackupRpcContext): ReadonlyMap<string, U
   const restore: UnaryHandler = (message, call) => {
     const request = RESTORE_OBJECT_REQUEST.decode(message)
     if (!request.ok) return call.fail(toStatus(request.error))
-    const file = { ...request.value, key: latin1(request.value.key) }
+    const object = { ...request.value, key: latin1(request.value.key) }
     const untilMs = untilOf(call)
     const end: Done<RestoreOutcome> = (restored) => {
       if (!restored.ok) return call.fail(toStatus(restored.error))
       const [isNew, isLeftOut] = [restored.value === 'new', restored.value === 'left-out']
       const response = { isNew, isLeftOut, missingUsers: [] }
-      if (!isNew || file.asks) return call.respond([encodeRestoreResponse(response)])
-      return findExpiration(file, untilMs, (found) =>
+      if (!isNew || object.asks) return call.respond([encodeRestoreResponse(response)])
+      return findExpiration(object, untilMs, (found) =>
         found.ok
           ? call.respond([encodeRestoreResponse({ ...response, ...found.value })])
           : call.fail(toStatus(found.error)),
       )
     }
     // A dry-run restore of a noncurrent version needs the object's version history, so it goes through `restoreObject`.
-    if (file.asks && !file.isOld) return dryRunRestore(store, file, untilMs, end)
-    return restoreViewOf(store, file.bucket, untilMs, (inside) =>
-      inside.ok ? restoreObject({ ...context, store: inside.value }, file, untilMs, end) : end(inside),
+    if (object.asks && !object.isOld) return dryRunRestore(store, object, untilMs, end)
+    return restoreViewOf(store, object.bucket, untilMs, (inside) =>
+      inside.ok ? restoreObject({ ...context, store: inside.value }, object, untilMs, end) : end(inside),
     )
   }
 
@@ -102,8 +102,9 @@ export function backupHandlers(context: BackupRpcContext): ReadonlyMap<string, U
     if (!request.ok) return call.fail(toStatus(request.error))
     const { madeMs } = request.value
     const untilMs = untilOf(call)
-    const end = (noted: Result<void>): void => (noted.ok ? call.respond([EMPTY]) : call.fail(toStatus(noted.error)))
-    const problem = lacksHolds()
+    const end = (recorded: Result<void>): void =>
+      recorded.ok ? call.respond([EMPTY]) : call.fail(toStatus(recorded.error))
+    const problem = checkPinsSupported()
     if (problem !== undefined) return call.fail(toStatus(problem))
     // A cluster without buckets has no object metadata space yet.
     return context.prepare(untilMs, (ready) =>

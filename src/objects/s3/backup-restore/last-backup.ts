@@ -25,13 +25,13 @@ export function recordBackup(
   { clock }: Clock,
   store: Store,
   { madeMs, untilMs }: { readonly madeMs: number; readonly untilMs: number },
-  done: (noted: Result<void>) => void,
+  done: (recorded: Result<void>) => void,
 ): void {
   const nowMs = Math.floor(clock.wallMs())
   const createdMs = madeMs > 0 ? Math.min(madeMs, nowMs) : nowMs
   const success = [putOp(LAST_BACKUP_KEY, encodeCreation({ createdMs }))]
-  store.commit({ compare: [], success, failure: [] }, { untilMs }, (noted) =>
-    done(noted.ok ? ok() : err(failureOf(noted.error))),
+  store.commit({ compare: [], success, failure: [] }, { untilMs }, (recorded) =>
+    done(recorded.ok ? ok() : err(failureOf(recorded.error))),
   )
 }
 
@@ -45,9 +45,9 @@ export function readLastBackup(
   let lastMs: number | undefined
   const step = (ended: StepDone): void => {
     if (!exists()) return ended()
-    return store.read([range(LAST_BACKUP_KEY)], clock.monotonicMs() + TIMEOUT_MS, (answers) => {
-      if (!answers.ok) return ended(answers)
-      const [found] = answers.value[0]?.kvs ?? []
+    return store.read([range(LAST_BACKUP_KEY)], clock.monotonicMs() + TIMEOUT_MS, (responses) => {
+      if (!responses.ok) return ended(responses)
+      const [found] = responses.value[0]?.kvs ?? []
       const record = found && decodeCreation(found.value)
       lastMs = record?.ok === true ? record.value.createdMs : undefined
       return ended(ok(), POLL_MS)

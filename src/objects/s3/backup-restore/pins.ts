@@ -25,13 +25,13 @@ export function changePin(
   if (act === 'begin') {
     // Idempotent: a retry finds the pin created by the first attempt.
     const request = { compare: [unchanged(key, 0)], success: [putOp(key, EMPTY)], failure: [rangeOp(range(key))] }
-    return store.commit(request, { untilMs, frees: true }, (made) => {
-      if (made.ok) {
-        const [found] = rangesOf(made.value).flatMap(({ kvs }) => kvs)
-        return done(ok({ revision: found?.createRevision ?? made.value.header?.revision ?? 0 }))
+    return store.commit(request, { untilMs, frees: true }, (created) => {
+      if (created.ok) {
+        const [found] = rangesOf(created.value).flatMap(({ kvs }) => kvs)
+        return done(ok({ revision: found?.createRevision ?? created.value.header?.revision ?? 0 }))
       }
       // `InvalidAccessKeyId` here means that the object metadata space does not exist yet, so there is nothing to pin.
-      return done(made.error.code === 'InvalidAccessKeyId' ? ok(NONE) : err(failureOf(made.error)))
+      return done(created.error.code === 'InvalidAccessKeyId' ? ok(NONE) : err(failureOf(created.error)))
     })
   }
   const isEnd = act === 'end'

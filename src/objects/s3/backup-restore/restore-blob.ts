@@ -22,64 +22,66 @@ export const restoreBlobHandler =
   (call) => {
     let name: ObjectBlob | undefined
     let upload: BlobUpload | undefined
-    let isOver = false
+    let isFinished = false
     /** The number of data messages from the restoring client that are not yet acknowledged. */
     let unacked = 0
-    const fail = (why: Failure): void => {
-      if (isOver) return
-      isOver = true
+    const fail = (reason: Failure): void => {
+      if (isFinished) return
+      isFinished = true
       upload?.drop()
-      call.finish(toStatus(why))
+      call.finish(toStatus(reason))
     }
     const acknowledge = (): void => {
       for (; unacked > 0; unacked--) call.send(EMPTY)
     }
     const begin = (message: Uint8Array): void => {
-      const asked = OBJECT_BLOB.decode(message)
-      if (!asked.ok) return fail(asked.error)
-      if (!isRandomId(asked.value.hold) || !isRandomId(asked.value.file)) return fail(UNNAMED)
-      name = asked.value
+      const header = OBJECT_BLOB.decode(message)
+      if (!header.ok) return fail(header.error)
+      if (!isRandomId(header.value.hold) || !isRandomId(header.value.file)) return fail(UNNAMED)
+      name = header.value
       upload = blobs.begin({ onRoom: acknowledge, onFailure: fail })
       return undefined
     }
     /** Commits the blob. If its placement group moved during the write, re-replicates it and retries. */
-    const keep = (blob: WrittenBlob, under: ObjectBlob): void => {
-      const kept = commitBlobOps(blob)
+    const commitBlob = (blob: WrittenBlob, under: ObjectBlob): void => {
+      const blobCommit = commitBlobOps(blob)
       const listed = putOp(fromLatin1(writtenPrefix(under) + blob.id), encodeBlobList({ blobs: [blob] }))
       const request = {
-        compare: [exists(pinKey(under.hold)), ...kept.compare],
-        success: [...kept.success, listed],
+        compare: [exists(pinKey(under.hold)), ...blobCommit.compare],
+        success: [...blobCommit.success, listed],
         failure: [],
       }
       store.commit(request, { untilMs: world.clock.monotonicMs() + TIMEOUT_MS }, (result) => {
         if (!result.ok) {
-          blobs.giveUp(blob)
+          blobs.abandon(blob)
           return fail(failureOf(result.error))
         }
         if (!result.value.succeeded)
-          return blobs.secure(blob, (again) => (again === undefined ? fail(PIN_EXPIRED) : keep(again, under)))
-        if (isOver) return undefined
-        isOver = true
+          return blobs.ensureReplicated(blob, (again) =>
+            again === undefined ? fail(PIN_EXPIRED) : commitBlob(again, under),
+          )
+        if (isFinished) return undefined
+        isFinished = true
         call.send(encodeBlobList({ blobs: [blob] }))
         return call.finish({ code: GRPC_STATUS.ok, message: '' })
       })
     }
     return {
       onMessage(message) {
-        if (isOver) return undefined
+        if (isFinished) return undefined
         if (upload === undefined) return begin(message)
         unacked++
         return upload.write(message) ? acknowledge() : undefined
       },
       onHalfClose() {
         const under = name
-        if (isOver) return undefined
+        if (isFinished) return undefined
         if (upload === undefined || under === undefined) return fail(UNNAMED)
-        return upload.finish((blob) => keep(blob, under))
+        return upload.finish((blob) => commitBlob(blob, under))
       },
       onWritable() {},
       onCancel() {
-        isOver = true
+        isFinished = true
         upload?.drop()
       },
     }

@@ -46,8 +46,8 @@ export function restoreBucket(
   done: Done<RestoreResponse>,
 ): void {
   if (opens) return openBucket(store, bucket, { nowMs: world.clock.wallMs(), dayMs }, untilMs, done)
-  const made = decodeBucket(record)
-  if (!made.ok) return done(made)
+  const decoded = decodeBucket(record)
+  if (!decoded.ok) return done(decoded)
   if (!isBucketName(bucket)) return done(err(failure('invalid-request', 'no bucket has such a name')))
   const missingUsers: string[] = []
   const names: (readonly [string, Grant])[] = [
@@ -59,13 +59,13 @@ export function restoreBucket(
   let hadSameRules = false
   let hadSamePolicy = false
   let isPublic = false
-  const isKept = made.value.versions !== VERSIONING.never
-  const key = isKept ? versionedBucketKey(bucket) : bucketKey(bucket)
+  const keepsExisting = decoded.value.versions !== VERSIONING.never
+  const key = keepsExisting ? versionedBucketKey(bucket) : bucketKey(bucket)
   /** Write the bucket record last, so that an interrupted restore never leaves a bucket with partial grants. */
   const write = (): void => {
     const some = grants.splice(0, GRANTS_PER_TXN)
     const isLast = grants.length === 0
-    const success = some.flatMap((right) => grantOps({ bucket, ...right }, world.clock))
+    const success = some.flatMap((permission) => grantOps({ bucket, ...permission }, world.clock))
     if (isLast)
       success.push(
         putOp(restoringKey(key), record),
@@ -94,22 +94,22 @@ export function restoreBucket(
   }
   /** While a server is too old for policies, the bucket is restored as a private one. */
   const allowPolicy = (): void =>
-    needPublicAccess(untilMs, (known) => {
-      isPublic = known.ok
-      return known.ok || known.error.code === 'unimplemented' ? findNext() : done(known)
+    needPublicAccess(untilMs, (supported) => {
+      isPublic = supported.ok
+      return supported.ok || supported.error.code === 'unimplemented' ? findNext() : done(supported)
     })
   const ranges = [restoringBucketRange(bucket), range(rulesKey(bucket)), range(policyKey(bucket)), bucketRange(bucket)]
-  return store.read(ranges, untilMs, (answers) => {
-    if (!answers.ok) return done(err(failureOf(answers.error)))
-    wasClosed = answers.value[0]?.kvs.length !== 0
-    hadSameRules = equalBytes(answers.value[1]?.kvs[0]?.value ?? EMPTY, rules)
-    hadSamePolicy = policy.length > 0 && equalBytes(answers.value[2]?.kvs[0]?.value ?? EMPTY, policy)
-    const isMissing = answers.value[3]?.kvs.length === 0
+  return store.read(ranges, untilMs, (responses) => {
+    if (!responses.ok) return done(err(failureOf(responses.error)))
+    wasClosed = responses.value[0]?.kvs.length !== 0
+    hadSameRules = equalBytes(responses.value[1]?.kvs[0]?.value ?? EMPTY, rules)
+    hadSamePolicy = policy.length > 0 && equalBytes(responses.value[2]?.kvs[0]?.value ?? EMPTY, policy)
+    const isMissing = responses.value[3]?.kvs.length === 0
     const proceed = isMissing && policy.length > 0 ? allowPolicy : findNext
-    if (!isKept) return proceed()
+    if (!keepsExisting) return proceed()
     // Older servers would not see a versioned bucket, so first require a cluster feature level that supports
     // versioning.
-    return needVersions(untilMs, (known) => (known.ok ? proceed() : done(known)))
+    return needVersions(untilMs, (supported) => (supported.ok ? proceed() : done(supported)))
   })
 }
 
@@ -120,8 +120,8 @@ export function restoreKey(
   untilMs: number,
   done: Done<RestoreResponse>,
 ): void {
-  const made = decodeCreation(record)
-  if (!made.ok) return done(made)
+  const decoded = decodeCreation(record)
+  if (!decoded.ok) return done(decoded)
   if (!isKeyId(id)) return done(err(failure('invalid-request', 'no access key has such an id')))
   const owner = ownerOf(id)
   if (typeof owner === 'number' && users.nameOf(owner) !== user) return done(ok({ isNew: false, missingUsers: [user] }))

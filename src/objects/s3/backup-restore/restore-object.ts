@@ -38,23 +38,24 @@ import {
 } from './restore-version.ts'
 
 /** The key prefix, in the garbage collection queue, that lists the blobs uploaded for a restored object. */
-export const writtenPrefix = ({ hold, file }: ObjectBlob): string => `${GARBAGE}${hold}/${file}/`
+export const writtenPrefix = ({ hold, file: restored }: ObjectBlob): string => `${GARBAGE}${hold}/${restored}/`
 
 type RestoredObject = Omit<RestoreObjectRequest, 'key'> & { readonly key: string }
 
 export function restoreObject(
   { world, store }: Pick<BackupRpcContext, 'world' | 'store'>,
-  file: RestoredObject,
+  restored: RestoredObject,
   untilMs: number,
   done: Done<RestoreOutcome>,
 ): void {
-  const head = decodeObjectHead(file.head)
-  const list = file.blobs.length === 0 ? undefined : decodeBlobList(file.blobs)
+  const head = decodeObjectHead(restored.head)
+  const list = restored.blobs.length === 0 ? undefined : decodeBlobList(restored.blobs)
   if (!head.ok) return done(head)
   if (list?.ok === false) return done(list)
-  if (!isRandomId(file.hold) || !isRandomId(file.file)) return done(err(failure('invalid-request', 'no pin was named')))
-  const content = list === undefined ? { bytes: file.content } : list.value
-  const version = { ...file, head: head.value, content, writtenUnder: writtenPrefix(file) }
+  if (!isRandomId(restored.hold) || !isRandomId(restored.file))
+    return done(err(failure('invalid-request', 'no pin was named')))
+  const content = list === undefined ? { bytes: restored.content } : list.value
+  const version = { ...restored, head: head.value, content, writtenUnder: writtenPrefix(restored) }
   const plan = planRestore(world.random, version)
   return runPlan({ store, clock: world.clock }, { untilMs }, plan, done, ({ error }) => done(err(failureOf(error))))
 }
@@ -86,7 +87,7 @@ function planUnversioned(random: Pick<Random, 'bytes'>, version: RestoredVersion
       unchanged(listKey(bucket, key), seen.listRevision),
     ],
     success: [
-      ...operationsOf({ ask: { bucket, key }, head, content }, seen.blobs),
+      ...operationsOf({ request: { bucket, key }, head, content }, seen.blobs),
       deletePrefixOp(version.writtenUnder),
     ],
     reread: [bucketRange(bucket), range(pinKey(hold)), ...objectRanges({ bucket, key })],

@@ -57,25 +57,25 @@ export type RestorePlan = Plan<Result<RestoreOutcome>>
 export const noSuchBucket = (bucket: string): RestorePlan =>
   finish(err(failure('not-found', `there is no bucket ${bucket}`)))
 
-export function planVersionRestore(random: Pick<Random, 'bytes'>, file: RestoredVersion): RestorePlan {
-  const ranges = rangesFor(file)
+export function planVersionRestore(random: Pick<Random, 'bytes'>, restored: RestoredVersion): RestorePlan {
+  const ranges = rangesFor(restored)
   const planFrom = (responses: readonly RangeResponse[]): RestorePlan => {
     const [bucket, pin] = responses
     const pinRevision = pin?.kvs[0]?.createRevision
-    if (bucket?.kvs.length === 0) return noSuchBucket(file.bucket)
+    if (bucket?.kvs.length === 0) return noSuchBucket(restored.bucket)
     if (pinRevision === undefined) return finish(err(PIN_EXPIRED))
-    const seen = seenIn(file, responses)
+    const seen = seenIn(restored, responses)
     if (!seen.ok) return finish(err(failureOf(seen.error)))
     const { state, conditions, modRevision } = seen.value
     // An earlier attempt, whose response was lost, already restored the version.
-    if (modRevision > pinRevision || state.current?.invocation === file.file) return finish(ok('new'))
-    const operations = restoreOps(file, seen.value, toHex(random.bytes(RANDOM_BYTES)))
+    if (modRevision > pinRevision || state.current?.invocation === restored.file) return finish(ok('new'))
+    const operations = restoreOps(restored, seen.value, toHex(random.bytes(RANDOM_BYTES)))
     if (typeof operations === 'string') return finish(ok(operations))
-    if (file.asks) return finish(ok('new'))
+    if (restored.asks) return finish(ok('new'))
     return {
       type: 'commit',
-      compare: [exists(pinKey(file.hold)), ...stateUnchanged(file, state), ...conditions],
-      success: [...operations, deletePrefixOp(file.writtenUnder)],
+      compare: [exists(pinKey(restored.hold)), ...stateUnchanged(restored, state), ...conditions],
+      success: [...operations, deletePrefixOp(restored.writtenUnder)],
       reread: ranges,
       frees: false,
       onCommit: () => finish(ok('new')),
@@ -88,12 +88,12 @@ export function planVersionRestore(random: Pick<Random, 'bytes'>, file: Restored
 const listOf = ({ bucket, key, head }: RestoredVersion): Uint8Array =>
   fromLatin1(contentKeys(`${bucket}/${key}`, head).list)
 
-const rangesFor = (file: RestoredVersion): readonly RangeRequest[] => [
-  bucketRange(file.bucket),
-  range(pinKey(file.hold)),
-  ...stateRanges(file),
-  range(versionKey(file.bucket, file.key, idOf(file.head))),
-  range(listOf(file)),
+const rangesFor = (restored: RestoredVersion): readonly RangeRequest[] => [
+  bucketRange(restored.bucket),
+  range(pinKey(restored.hold)),
+  ...stateRanges(restored),
+  range(versionKey(restored.bucket, restored.key, idOf(restored.head))),
+  range(listOf(restored)),
 ]
 
 /**
@@ -110,20 +110,23 @@ type SeenVersion = {
   readonly conditions: readonly Compare[]
 }
 
-function seenIn(file: RestoredVersion, [bucket, , ...rest]: readonly RangeResponse[]): Result<SeenVersion, S3Error> {
-  const keeping = parseVersioning(bucket)
-  const state = stateIn(keeping ?? NEVER, rest)
+function seenIn(
+  restored: RestoredVersion,
+  [bucket, , ...rest]: readonly RangeResponse[],
+): Result<SeenVersion, S3Error> {
+  const versioning = parseVersioning(bucket)
+  const state = stateIn(versioning ?? NEVER, rest)
   if (!state.ok) return state
   const [old, list] = rest.slice(STATE_RANGES)
   const blobs = blobListOf(list)
   if (!blobs.ok) return blobs
   const { current, revisions } = state.value
-  const isCurrent = current !== undefined && isSame(current, file.head)
+  const isCurrent = current !== undefined && isSame(current, restored.head)
   const stored = old?.kvs[0]
-  const there = stored === undefined ? undefined : headOf(stored)
-  if (there?.ok === false) return there
+  const storedHead = stored === undefined ? undefined : headOf(stored)
+  if (storedHead?.ok === false) return storedHead
   const oldRevision = stored?.modRevision ?? 0
-  const sameRevision = there !== undefined && isSame(there.value, file.head) ? oldRevision : 0
+  const sameRevision = storedHead !== undefined && isSame(storedHead.value, restored.head) ? oldRevision : 0
   return ok({
     state: state.value,
     modRevision: isCurrent ? Math.max(revisions[0] ?? 0, revisions[1] ?? 0) : sameRevision,
@@ -131,36 +134,40 @@ function seenIn(file: RestoredVersion, [bucket, , ...rest]: readonly RangeRespon
     isTaken: oldRevision > 0,
     blobs: blobs.value.blobs,
     conditions: [
-      unchanged(versionKey(file.bucket, file.key, idOf(file.head)), oldRevision),
-      unchanged(listOf(file), list?.kvs[0]?.modRevision ?? 0),
+      unchanged(versionKey(restored.bucket, restored.key, idOf(restored.head)), oldRevision),
+      unchanged(listOf(restored), list?.kvs[0]?.modRevision ?? 0),
     ],
   })
 }
 
-const isSame = (one: ObjectHead, other: ObjectHead): boolean =>
-  idOf(one) === idOf(other) && one.etag === other.etag && one.modifiedMs === other.modifiedMs
+const isSame = (head: ObjectHead, other: ObjectHead): boolean =>
+  idOf(head) === idOf(other) && head.etag === other.etag && head.modifiedMs === other.modifiedMs
 
 const NEVER = { isOn: false, revision: 0, createdMs: 0 } as const
 
 /** Returns the transaction operations that restore a version, or the outcome if there is nothing to write. */
-function restoreOps(file: RestoredVersion, seen: SeenVersion, random: string): readonly RequestOp[] | RestoreOutcome {
-  const { isOld, replaces } = file
-  const head = isOld ? file.head : { ...file.head, replacedMs: 0 }
+function restoreOps(
+  restored: RestoredVersion,
+  seen: SeenVersion,
+  random: string,
+): readonly RequestOp[] | RestoreOutcome {
+  const { isOld, replaces } = restored
+  const head = isOld ? restored.head : { ...restored.head, replacedMs: 0 }
   const { current, oldNull } = seen.state
-  const content = head.isMarker ? undefined : file.content
-  const isThere = seen.modRevision > 0
+  const content = head.isMarker ? undefined : restored.content
+  const isStored = seen.modRevision > 0
   // The version exists, but its content may be lost: rewrite it if `replaces` is set.
-  if (isThere && isOld === !seen.isCurrent) {
+  if (isStored && isOld === !seen.isCurrent) {
     if (!replaces || content === undefined) return 'kept'
-    return (isOld ? putNoncurrentOps : putCurrentOps)(file, head, content, seen.blobs)
+    return (isOld ? putNoncurrentOps : putCurrentOps)(restored, head, content, seen.blobs)
   }
-  if (current === undefined) return putCurrentOps(file, { ...head, replacedMs: 0 }, content, seen.blobs)
+  if (current === undefined) return putCurrentOps(restored, { ...head, replacedMs: 0 }, content, seen.blobs)
   if (isOld) {
-    if (isThere) return 'kept'
+    if (isStored) return 'kept'
     const hasNull = oldNull !== '' || isNullVersion(current)
     const fits = !seen.isTaken && idOf(head) > idOf(current) && !(hasNull && isNullVersion(head))
-    return fits ? putNoncurrentOps(file, { ...head, version: idOf(head) }, content, seen.blobs) : 'left-out'
+    return fits ? putNoncurrentOps(restored, { ...head, version: idOf(head) }, content, seen.blobs) : 'left-out'
   }
   if (content === undefined || !(current.isMarker || replaces)) return 'kept'
-  return addVersionOps(file, seen.state, { ...head, content, invocation: file.file }, random).operations
+  return addVersionOps(restored, seen.state, { ...head, content, invocation: restored.file }, random).operations
 }

@@ -62,16 +62,16 @@ export function expirationFinder({
   return ({ bucket, key, head: saved, isOld }, untilMs, done) => {
     const [head] = headsIn([{ value: saved }])
     if (head === undefined) return done(ok({}))
-    return store.read([range(rulesKey(bucket)), range(headKey(bucket, key))], untilMs, (answers) => {
-      if (!answers.ok) return done(err(failureOf(answers.error)))
-      const stored = answers.value[0]?.kvs[0]
+    return store.read([range(rulesKey(bucket)), range(headKey(bucket, key))], untilMs, (responses) => {
+      if (!responses.ok) return done(err(failureOf(responses.error)))
+      const stored = responses.value[0]?.kvs[0]
       if (stored === undefined) return done(ok({}))
       const rules = rulesIn(bucket, stored)
-      const [current] = headsIn(answers.value[1]?.kvs)
+      const [current] = headsIn(responses.value[1]?.kvs)
       if (!isOld || (current?.etag === head.etag && current.modifiedMs === head.modifiedMs))
         return done(ok(expirationAt(expiryOf(rules, key, current ?? head, dayMs))))
       const finish = (newer: number): void => done(ok(expirationAt(noncurrentEnd(rules, { key, head, newer }, dayMs))))
-      if (rules.every(({ newerNoncurrentVersions: mostOld }) => mostOld === 0)) return finish(0)
+      if (rules.every(({ newerNoncurrentVersions: maxNoncurrent }) => maxNoncurrent === 0)) return finish(0)
       const newerVersions = {
         ...range(fromLatin1(objectVersionsPrefix(bucket, key))),
         rangeEnd: versionKey(bucket, key, head.version || FIRST_VERSION_ID),

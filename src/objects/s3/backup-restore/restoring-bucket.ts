@@ -34,9 +34,9 @@ export function openBucket(
   untilMs: number,
   done: Done<RestoreResponse>,
 ): void {
-  store.read([restoringBucketRange(bucket)], untilMs, (answers) => {
-    if (!answers.ok) return done(err(failureOf(answers.error)))
-    const [found] = answers.value
+  store.read([restoringBucketRange(bucket)], untilMs, (responses) => {
+    if (!responses.ok) return done(err(failureOf(responses.error)))
+    const [found] = responses.value
     const [closed] = found?.kvs ?? []
     if (closed === undefined) return done(ok({ isNew: false, missingUsers: [] }))
     const key = parseVersioning(found) === undefined ? bucketKey(bucket) : versionedBucketKey(bucket)
@@ -54,34 +54,35 @@ export function openBucket(
 
 /** Calls back with a view of the store in which a bucket under restore is visible. */
 export function restoreViewOf(store: Store, bucket: string, untilMs: number, done: Done<Store>): void {
-  store.read([restoringBucketRange(bucket)], untilMs, (answers) => {
-    if (!answers.ok) return done(err(failureOf(answers.error)))
-    return done(ok(answers.value[0]?.kvs.length === 0 ? store : restoringStore(store)))
+  store.read([restoringBucketRange(bucket)], untilMs, (responses) => {
+    if (!responses.ok) return done(err(failureOf(responses.error)))
+    return done(ok(responses.value[0]?.kvs.length === 0 ? store : restoringStore(store)))
   })
 }
 
 const BUCKET = 0x62
 type Keyed = { readonly key: Uint8Array; readonly rangeEnd: Uint8Array }
-const redirect = <T extends Keyed>(one: T): T =>
-  one.key[0] === BUCKET
+const redirect = <T extends Keyed>(keyed: T): T =>
+  keyed.key[0] === BUCKET
     ? {
-        ...one,
-        key: restoringKey(one.key),
-        rangeEnd: one.rangeEnd.length === 0 ? one.rangeEnd : restoringKey(one.rangeEnd),
+        ...keyed,
+        key: restoringKey(keyed.key),
+        rangeEnd: keyed.rangeEnd.length === 0 ? keyed.rangeEnd : restoringKey(keyed.rangeEnd),
       }
-    : one
+    : keyed
 
 /**
  * Redirects reads and compares of bucket records to the keys of buckets under restore. Restoring an object never writes
  * a bucket record.
  */
 function restoringStore(store: Store): Store {
-  const reading = (one: RequestOp): RequestOp => (one.type === 'range' ? { ...one, range: redirect(one.range) } : one)
+  const reading = (operation: RequestOp): RequestOp =>
+    operation.type === 'range' ? { ...operation, range: redirect(operation.range) } : operation
   return {
     revision: store.revision,
     read: (ranges, untilMs, done) => store.read(ranges.map(redirect), untilMs, done),
-    commit: ({ compare, success, failure }, patience, done) =>
-      store.commit({ compare: compare.map(redirect), success, failure: failure.map(reading) }, patience, done),
+    commit: ({ compare, success, failure }, options, done) =>
+      store.commit({ compare: compare.map(redirect), success, failure: failure.map(reading) }, options, done),
   }
 }
 
@@ -95,8 +96,8 @@ export function dryRunRestore(
   untilMs: number,
   done: Done<RestoreOutcome>,
 ): void {
-  store.read([range(headKey(bucket, key))], untilMs, (answers) =>
-    done(answers.ok ? ok(answers.value[0]?.kvs.length === 0 ? 'new' : 'kept') : err(failureOf(answers.error))),
+  store.read([range(headKey(bucket, key))], untilMs, (responses) =>
+    done(responses.ok ? ok(responses.value[0]?.kvs.length === 0 ? 'new' : 'kept') : err(failureOf(responses.error))),
   )
 }
 
@@ -104,10 +105,10 @@ export function dryRunRestore(
 export function restoringError(
   store: Store,
   { bucket, untilMs }: Pick<S3Request, 'bucket' | 'untilMs'>,
-  done: (why: Result<never, S3Error> | undefined) => void,
+  done: (reason: Result<never, S3Error> | undefined) => void,
 ): void {
-  store.read([restoringBucketRange(bucket)], untilMs, (answers) =>
-    done(answers.ok && answers.value[0]?.kvs.length === 1 ? CLOSED : undefined),
+  store.read([restoringBucketRange(bucket)], untilMs, (responses) =>
+    done(responses.ok && responses.value[0]?.kvs.length === 1 ? CLOSED : undefined),
   )
 }
 

@@ -26,9 +26,9 @@ export type BucketScan = {
   readonly context: OperationContext
   readonly bucket: string
   readonly rules: readonly LifecycleRule[]
-  readonly moment: LifecycleTime
+  readonly time: LifecycleTime
   /** Whether the lifecycle scan may continue. False after losing leadership, or if the bucket's rules changed. */
-  readonly goesOn: () => boolean
+  readonly shouldContinue: () => boolean
   readonly pause: (ms: number, then: () => void) => void
 }
 
@@ -38,18 +38,18 @@ const BEGINNING: Cursor = { after: '', id: '', newer: 0, counts: NO_COUNTS }
 
 /** Expires a bucket's objects and versions by its lifecycle rules, and calls back with the remaining usage. */
 export function scanBucket(walk: BucketScan, done: Done<BucketCounts, S3Error>, at: Cursor = BEGINNING): void {
-  const { context, pause, goesOn } = walk
-  if (!goesOn()) return done(ok(at.counts))
+  const { context, pause, shouldContinue } = walk
+  if (!shouldContinue()) return done(ok(at.counts))
   const beganMs = context.clock.monotonicMs()
   const afterVersion = at.after === '' ? '' : versionSortKey(at.after, at.id)
-  const wanted = { prefix: '', delimiter: '', after: at.after, afterVersion, most: context.pageRecords ?? PAGE }
-  return listVersions(context, requestFor(walk, ''), wanted, (page) => {
+  const listing = { prefix: '', delimiter: '', after: at.after, afterVersion, limit: context.pageRecords ?? PAGE }
+  return listVersions(context, requestFor(walk, ''), listing, (page) => {
     // `NoSuchBucket` is no error: the bucket may have been deleted during the lifecycle scan.
     if (!page.ok) return done(page.error.code === 'NoSuchBucket' ? ok(at.counts) : page)
-    const { ended, next, isOver } = evaluatePage(walk, page.value, at)
-    return expireAll(walk, ended, (result) => {
+    const { ended: expired, next, isOver: isFinished } = evaluatePage(walk, page.value, at)
+    return expireAll(walk, expired, (result) => {
       if (!result.ok) return done(result)
-      if (isOver) return done(ok(next.counts))
+      if (isFinished) return done(ok(next.counts))
       return pause(SLEEP_FACTOR * (context.clock.monotonicMs() - beganMs), () => scanBucket(walk, done, next))
     })
   })
@@ -60,13 +60,9 @@ const requestFor = ({ context: { clock }, bucket }: BucketScan, key: string): S3
 
 type PageResult = { readonly ended: readonly ListedVersion[]; readonly next: Cursor; readonly isOver: boolean }
 
-function evaluatePage(
-  { rules, moment: time }: BucketScan,
-  { entries, isTruncated }: VersionsPage,
-  at: Cursor,
-): PageResult {
+function evaluatePage({ rules, time }: BucketScan, { entries, isTruncated }: VersionsPage, at: Cursor): PageResult {
   const versions = entries.flatMap((entry) => ('key' in entry ? [entry] : []))
-  const ended: ListedVersion[] = []
+  const expired: ListedVersion[] = []
   let { newer, counts } = at
   let next = at
   for (const [i, version] of versions.entries()) {
@@ -74,30 +70,31 @@ function evaluatePage(
     const following = versions[i + 1]
     // A delete marker at the end of a page is deferred: only the next page shows whether its object has noncurrent
     // versions.
-    if (isLatest && head.isMarker && following === undefined && isTruncated) return { ended, next, isOver: false }
+    if (isLatest && head.isMarker && following === undefined && isTruncated)
+      return { ended: expired, next, isOver: false }
     if (isLatest) newer = 0
     const isAlone = isLatest && following?.key !== key
-    const hasEndedNow = !isLatest
+    const hasExpiredNow = !isLatest
       ? hasNoncurrentExpired(rules, { key, head, newer }, time)
       : head.isMarker
         ? isAlone && hasMarkerExpired(rules, key, head, time)
         : hasExpired(rules, key, head, time)
-    if (hasEndedNow) ended.push(version)
+    if (hasExpiredNow) expired.push(version)
     else counts = withVersion(counts, version)
     if (!isLatest && !head.isMarker) newer++
     next = { after: key, id: head.version || FIRST_VERSION_ID, newer, counts }
   }
-  return { ended, next, isOver: !isTruncated }
+  return { ended: expired, next, isOver: !isTruncated }
 }
 
 /** Expires versions with bounded concurrency. */
-function expireAll(walk: BucketScan, ended: readonly ListedVersion[], done: Done<void, S3Error>): void {
-  if (ended.length === 0) return done(ok())
-  const some = ended.slice(0, MAX_CONCURRENT)
-  const one = whenAll(some.length, (result) =>
-    result.ok ? expireAll(walk, ended.slice(MAX_CONCURRENT), done) : done(result as Result<never, S3Error>),
+function expireAll(walk: BucketScan, expired: readonly ListedVersion[], done: Done<void, S3Error>): void {
+  if (expired.length === 0) return done(ok())
+  const some = expired.slice(0, MAX_CONCURRENT)
+  const onExpired = whenAll(some.length, (result) =>
+    result.ok ? expireAll(walk, expired.slice(MAX_CONCURRENT), done) : done(result as Result<never, S3Error>),
   )
-  for (const version of some) expireOne(walk, version, one)
+  for (const version of some) expireOne(walk, version, onExpired)
   return undefined
 }
 
@@ -112,6 +109,6 @@ function expireOne(
   const onResult: Done<unknown, S3Error> = (result) => done(result === OUTDATED || result === CHANGED ? ok() : result)
   if (!isLatest || head.isMarker)
     return removeVersion(context, req, { version: head.version || FIRST_VERSION_ID, isOld: !isLatest }, onResult)
-  const besides = { compare: [unchanged(headKey(bucket, key), modRevision)], success: [] }
-  return writeObject(context, { ask: req, extras: besides, isDone: () => false, isByRule: true }, onResult)
+  const extras = { compare: [unchanged(headKey(bucket, key), modRevision)], success: [] }
+  return writeObject(context, { request: req, extras, isDone: () => false, isByRule: true }, onResult)
 }

@@ -105,7 +105,7 @@ function flawOf(element: Element): string | undefined {
   const ambiguous = hasOuterConditions(element)
     ? `It has two prefixes or filters; the prefix ${JSON.stringify(prefixesOf(element)[0] ?? '')} applies.`
     : undefined
-  return [ambiguous, rejected?.message].filter((one) => one !== undefined).join(' ') || undefined
+  return [ambiguous, rejected?.message].filter((text) => text !== undefined).join(' ') || undefined
 }
 
 /** The id of the lifecycle rule that `skein bucket versions` manages. */
@@ -115,7 +115,7 @@ const UPLOAD_DAYS = 7
 /** Upserts the `skein-versions` rule: expire noncurrent versions after `days`, and remove expired delete markers. */
 export function withVersionsRule(stored: Uint8Array | undefined, days: number): Uint8Array {
   const others = storedElements(stored).filter((rule) => textOf(rule, 'ID') !== VERSIONS_RULE_ID)
-  const own: Tree[number] = [
+  const versionsRule: Tree[number] = [
     'Rule',
     [
       ['ID', VERSIONS_RULE_ID],
@@ -126,5 +126,5 @@ export function withVersionsRule(stored: Uint8Array | undefined, days: number): 
       ['AbortIncompleteMultipartUpload', [['DaysAfterInitiation', UPLOAD_DAYS]]],
     ],
   ]
-  return xmlOf(NAME, [...others.map(treeOf), own])
+  return xmlOf(NAME, [...others.map(treeOf), versionsRule])
 }

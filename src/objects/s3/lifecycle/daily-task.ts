@@ -44,8 +44,8 @@ export const recordRunDayOp = (bucket: string, { nowMs, dayMs }: LifecycleTime):
 
 /** Decodes a bucket's creation time or last lifecycle run, rounded down to the day. */
 function dayIn(value: Uint8Array, dayMs: number): number {
-  const noted = decodeCreation(value)
-  return noted.ok ? dayOf(noted.value.createdMs, dayMs) : 0
+  const recorded = decodeCreation(value)
+  return recorded.ok ? dayOf(recorded.value.createdMs, dayMs) : 0
 }
 
 export type LifecycleContext = {
@@ -75,9 +75,9 @@ export function runLifecycle({ world: { clock }, tasks, context, leads }: Lifecy
     // A scan can take hours, so changing or deleting a lifecycle rule stops it at the next page.
     const checkRules = (then: () => void): void => {
       if (stored === undefined) return then()
-      return store.read([range(stored.key)], clock.monotonicMs() + TIMEOUT_MS, (answers) => {
-        if (!answers.ok) return done(answers)
-        areRulesCurrent = answers.value[0]?.kvs[0]?.modRevision === stored.modRevision
+      return store.read([range(stored.key)], clock.monotonicMs() + TIMEOUT_MS, (responses) => {
+        if (!responses.ok) return done(responses)
+        areRulesCurrent = responses.value[0]?.kvs[0]?.modRevision === stored.modRevision
         return then()
       })
     }
@@ -93,12 +93,12 @@ export function runLifecycle({ world: { clock }, tasks, context, leads }: Lifecy
           success: [recordRunDayOp(bucket, time), counts],
           failure: [],
         }
-        return store.commit(request, { untilMs: clock.monotonicMs() + TIMEOUT_MS, frees: true }, (noted) =>
-          done(noted.ok ? ok() : noted),
+        return store.commit(request, { untilMs: clock.monotonicMs() + TIMEOUT_MS, frees: true }, (recorded) =>
+          done(recorded.ok ? ok() : recorded),
         )
       })
     }
-    checkRules(() => scanBucket({ context, bucket, rules, moment: time, goesOn: shouldContinue, pause }, finish))
+    checkRules(() => scanBucket({ context, bucket, rules, time, shouldContinue, pause }, finish))
   }
 
   const abortUploadsBy = (
@@ -134,13 +134,13 @@ export function runLifecycle({ world: { clock }, tasks, context, leads }: Lifecy
     return store.read(
       [prefixRange(BUCKETS), prefixRange(RULES), prefixRange(DAYS)],
       clock.monotonicMs() + TIMEOUT_MS,
-      (answers) => {
-        if (!answers.ok) return ended(answers)
-        const [buckets, rules, noted] = answers.value.map(({ kvs }) => kvs)
+      (responses) => {
+        if (!responses.ok) return ended(responses)
+        const [buckets, rules, recorded] = responses.value.map(({ kvs }) => kvs)
         // A bucket created today is first scanned tomorrow.
         const days = new Map([
           ...(buckets ?? []).map(({ key, value }) => [bucketNameOf(key), dayIn(value, dayMs)] as const),
-          ...(noted ?? []).map(({ key, value }) => [latin1(key).slice(DAYS.length), dayIn(value, dayMs)] as const),
+          ...(recorded ?? []).map(({ key, value }) => [latin1(key).slice(DAYS.length), dayIn(value, dayMs)] as const),
         ])
         const names = new Set((buckets ?? []).map(({ key }) => bucketNameOf(key)))
         const due = Array.from(names).filter((bucket) => (days.get(bucket) ?? 0) + dayMs <= clock.wallMs())

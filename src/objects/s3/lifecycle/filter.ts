@@ -28,12 +28,14 @@ function innermostOf(rule: Element): Element {
 
 /** Whether a lifecycle rule has conditions outside its innermost filter element, which Skein up to 0.4.0 ignores. */
 export const hasOuterConditions = (rule: Element): boolean =>
-  CONDITIONS.some((name) => conditionsOf(rule, name).some((one) => one !== childOf(innermostOf(rule), name)))
+  CONDITIONS.some((name) =>
+    conditionsOf(rule, name).some((condition) => condition !== childOf(innermostOf(rule), name)),
+  )
 
 /** A rule's distinct non-empty prefixes. The first one applies: the innermost, as in Skein up to 0.4.0. */
 export function prefixesOf(rule: Element): readonly string[] {
   const all = [childOf(innermostOf(rule), 'Prefix'), ...conditionsOf(rule, 'Prefix')]
-  return Array.from(new Set(all.map((one) => one?.text ?? ''))).filter((prefix) => prefix !== '')
+  return Array.from(new Set(all.map((condition) => condition?.text ?? ''))).filter((prefix) => prefix !== '')
 }
 
 /** Whether a stored rule has a filter whose meaning is unknown, such as `<Filter>tmp/</Filter>`. */

@@ -21,8 +21,8 @@ const ONLY_ROOT: Result<never, S3Error> = s3Error(
 )
 
 export const getLifecycle: Operation = ({ store }, req, reply) =>
-  store.read([...guardRanges(req), range(rulesKey(req.bucket))], req.untilMs, (answers) => {
-    const rest = answers.ok ? checkGuards(req, answers.value) : answers
+  store.read([...guardRanges(req), range(rulesKey(req.bucket))], req.untilMs, (responses) => {
+    const rest = responses.ok ? checkGuards(req, responses.value) : responses
     if (!rest.ok) return reply(rest)
     const body = rest.value[0]?.kvs[0]?.value
     return reply(
@@ -35,16 +35,16 @@ export const putLifecycle: BodyOperation = (context, req, { bytes }, reply) => {
   if (!rules.ok) return reply(rules)
   const time = { nowMs: context.clock.wallMs(), dayMs: context.dayMs }
   const success = [putOp(rulesKey(req.bucket), rules.value), recordRunDayOp(req.bucket, time)]
-  return write(context, req, success, (answer) => {
-    if (!answer.ok) return reply(answer)
+  return write(context, req, success, (response) => {
+    if (!response.ok) return reply(response)
     context.rules.note(req.bucket, rules.value)
     return reply(ok(emptyResponse(200, SIZES)))
   })
 }
 
 export const deleteLifecycle: Operation = (context, req, reply) =>
-  write(context, req, [deleteOp(rulesKey(req.bucket))], (answer) => {
-    if (!answer.ok) return reply(answer)
+  write(context, req, [deleteOp(rulesKey(req.bucket))], (response) => {
+    if (!response.ok) return reply(response)
     context.rules.note(req.bucket, undefined)
     return reply(ok(emptyResponse(204)))
   })
@@ -55,8 +55,8 @@ function write(
   success: readonly RequestOp[],
   done: (written: Result<void, S3Error>) => void,
 ): void {
-  store.read(guardRanges(req), req.untilMs, (answers) => {
-    const rest = answers.ok ? checkGuards(req, answers.value) : answers
+  store.read(guardRanges(req), req.untilMs, (responses) => {
+    const rest = responses.ok ? checkGuards(req, responses.value) : responses
     if (!rest.ok) return done(rest)
     if (req.user !== undefined) return done(ONLY_ROOT)
     return store.commit({ compare: guardCompares(req), success, failure: [] }, { ...req, frees: true }, (result) => {

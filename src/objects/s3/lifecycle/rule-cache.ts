@@ -16,28 +16,28 @@ export type RuleCache = {
   readonly note: (bucket: string, rules: Uint8Array | undefined) => void
   /** Returns the `x-amz-expiration` header for an object's current version. */
   readonly expirationHeaders: (
-    place: Pick<S3Request, 'bucket' | 'key'>,
+    object: Pick<S3Request, 'bucket' | 'key'>,
     head: Pick<ObjectHead, 'sizeBytes' | 'modifiedMs'>,
   ) => HeaderList
 }
 
 export function createRuleCache(dayMs: number = DAY_MS): RuleCache {
-  const known = new Map<string, readonly LifecycleRule[]>()
+  const rulesByBucket = new Map<string, readonly LifecycleRule[]>()
   const note: RuleCache['note'] = (bucket, rules) =>
-    void (rules === undefined ? known.delete(bucket) : known.set(bucket, storedRules(rules)))
+    void (rules === undefined ? rulesByBucket.delete(bucket) : rulesByBucket.set(bucket, storedRules(rules)))
   const bucketOf = (key: Uint8Array): string => latin1(key).slice(RULES.length)
   return {
     note,
     follower: {
       prefix: RULES,
       onRead(stored) {
-        known.clear()
+        rulesByBucket.clear()
         for (const { key, value } of stored) note(bucketOf(key), value)
       },
       onChange: ({ stored, isDeleted }) => note(bucketOf(stored.key), isDeleted ? undefined : stored.value),
     },
     expirationHeaders({ bucket, key }, head) {
-      const end = expiryOf(known.get(bucket) ?? [], key, head, dayMs)
+      const end = expiryOf(rulesByBucket.get(bucket) ?? [], key, head, dayMs)
       if (end === undefined) return []
       return [
         ['x-amz-expiration', `expiry-date="${httpDate(end.atMs)}", rule-id="${percentEncoded(utf8(end.rule.id))}"`],

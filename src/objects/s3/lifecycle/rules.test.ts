@@ -9,7 +9,7 @@ import {
   UNDELETE_RESPONSE,
   VERSIONING_REQUEST,
   UNDELETE_REQUEST,
-  FILES_PATHS,
+  OBJECT_PATHS,
   type VersioningResponse,
 } from '../../../protocol/wire/index.ts'
 import { type TestRequest, Service, versioningBody, textsIn, valueOf } from '../service.testkit.ts'
@@ -283,8 +283,8 @@ test('the rule cache follows writes and deletions by other servers', () => {
 })
 
 function keep(service: Service, act: string, count = 0): VersioningResponse {
-  const answer = service.call(FILES_PATHS.keep, VERSIONING_REQUEST.encode({ bucket: 'photos', act, days: count }))
-  return typeof answer === 'string' ? assert.fail(answer) : valueOf(VERSIONING_RESPONSE.decode(answer))
+  const response = service.call(OBJECT_PATHS.keep, VERSIONING_REQUEST.encode({ bucket: 'photos', act, days: count }))
+  return typeof response === 'string' ? assert.fail(response) : valueOf(VERSIONING_RESPONSE.decode(response))
 }
 
 const NAMES = ['Copy of', 'Copyright', 'tmp/&large', 'tmp/small']
@@ -383,8 +383,8 @@ test('undelete says when a rule will expire each object again, and it does so th
   for (const name of ['Copy%20of', 'Copyright']) service.must(`DELETE /photos/${name}`)
   const asked = { bucket: 'photos', prefix: utf8(''), after: utf8(''), withinMs: DAY_MS, withExpired: true }
   for (const isDryRun of [true, false]) {
-    const answer = service.call(FILES_PATHS.undelete, UNDELETE_REQUEST.encode({ ...asked, isDryRun }))
-    assert.deepEqual(valueOf(UNDELETE_RESPONSE.decode(answer as Uint8Array)).expirations, [
+    const response = service.call(OBJECT_PATHS.undelete, UNDELETE_REQUEST.encode({ ...asked, isDryRun }))
+    assert.deepEqual(valueOf(UNDELETE_RESPONSE.decode(response as Uint8Array)).expirations, [
       { key: 'Copyright', rule: 'late', atMs: Date.UTC(2026, 0, 11), isDue: false },
       ...IN_TMP.map((key) => ({ key, rule: 'tidy', atMs: Date.UTC(2026, 0, 5), isDue: true })),
     ])

@@ -56,7 +56,7 @@ export function ruleOf(element: Element): Result<LifecycleRule, S3Error> {
   const old = childOf(element, 'NoncurrentVersionExpiration')
   const [days, date] = [textOf(expiration, 'Days'), textOf(expiration, 'Date')]
   const expiresMarkers = textOf(expiration, 'ExpiredObjectDeleteMarker') === 'true'
-  if ([days, date, expiresMarkers || undefined].filter((one) => one !== undefined).length > 1)
+  if ([days, date, expiresMarkers || undefined].filter((value) => value !== undefined).length > 1)
     return malformed('An Expiration has either Days, a Date, or ExpiredObjectDeleteMarker.')
   const [noncurrentDays, newerNoncurrentVersions] = [
     textOf(old, 'NoncurrentDays'),
@@ -64,9 +64,9 @@ export function ruleOf(element: Element): Result<LifecycleRule, S3Error> {
   ]
   const uploadDays = textOf(childOf(element, 'AbortIncompleteMultipartUpload'), 'DaysAfterInitiation')
   const numbers = [...above, ...below, days, noncurrentDays, newerNoncurrentVersions, uploadDays]
-  if (numbers.some((one) => one !== undefined && !/^\d{1,12}$/.test(one)))
+  if (numbers.some((value) => value !== undefined && !/^\d{1,12}$/.test(value)))
     return malformed('Days and sizes must be whole numbers.')
-  if ([days, noncurrentDays, uploadDays].some((one) => one !== undefined && Number(one) === 0))
+  if ([days, noncurrentDays, uploadDays].some((value) => value !== undefined && Number(value) === 0))
     return invalid('Rules count at least one day.')
   if (
     newerNoncurrentVersions !== undefined &&
@@ -75,7 +75,7 @@ export function ruleOf(element: Element): Result<LifecycleRule, S3Error> {
     return invalid(`NewerNoncurrentVersions is a number from 1 to ${MAX_NEWER_NONCURRENT}.`)
   const dateMs = date === undefined ? undefined : dateOf(date)
   if (date !== undefined && dateMs === undefined) return invalid('The date must be midnight in UTC.')
-  const numberOf = (one: string | undefined): number | undefined => (one === undefined ? undefined : Number(one))
+  const numberOf = (value: string | undefined): number | undefined => (value === undefined ? undefined : Number(value))
   return ok({
     id: textOf(element, 'ID') ?? '',
     isOn: status === 'Enabled' && !isUnreadable(element),

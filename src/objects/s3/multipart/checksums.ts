@@ -21,10 +21,10 @@ type DeclaredChecksum = Pick<UploadRecord, 'algorithm' | 'checksumType'>
 export function parseDeclaredChecksum({ fields }: Pick<S3Request, 'fields'>): Result<DeclaredChecksum, S3Error> {
   const algorithm = (fields.get('x-amz-checksum-algorithm') ?? '').toLowerCase()
   const checksumType = (fields.get('x-amz-checksum-type') ?? '').toUpperCase()
-  const name = CHECKSUMS.find((one) => one === algorithm)
+  const name = CHECKSUMS.find((candidate) => candidate === algorithm)
   if (algorithm !== '' && name === undefined)
     return s3Error('InvalidRequest', `There is no checksum ${algorithm}: use one of ${CHECKSUMS.join(', ')}.`)
-  const type = TYPES.find((one) => one === checksumType)
+  const type = TYPES.find((candidate) => candidate === checksumType)
   // Some clients declare only the checksum type, and send the algorithm with the parts or on completion.
   const isPossible = type !== undefined && (name === undefined ? type === 'FULL_OBJECT' : typesOf(name).includes(type))
   if (checksumType !== '' && !isPossible)
@@ -34,7 +34,7 @@ export function parseDeclaredChecksum({ fields }: Pick<S3Request, 'fields'>): Re
 
 /** Returns response headers that echo a multipart upload's checksum algorithm and its effective checksum type. */
 export function declaredHeaders({ algorithm, checksumType }: DeclaredChecksum): HeaderList {
-  const name = CHECKSUMS.find((one) => one === algorithm)
+  const name = CHECKSUMS.find((candidate) => candidate === algorithm)
   if (name === undefined) return []
   return [
     ['x-amz-checksum-algorithm', name.toUpperCase()],
@@ -60,9 +60,9 @@ export function checksumsOf(
   for (const name of CHECKSUMS) {
     const stated = fields.get(CHECKSUM_PREFIX + name)
     if (stated === undefined && name !== algorithm) continue
-    const own = parts.map(({ checksums }) => fromBase64(valueOf(checksums, CHECKSUM_PREFIX + name) ?? ''))
-    const values = own.flatMap((value) => (value === undefined || value.length === 0 ? [] : [value]))
-    if (values.length < own.length) {
+    const partChecksums = parts.map(({ checksums }) => fromBase64(valueOf(checksums, CHECKSUM_PREFIX + name) ?? ''))
+    const values = partChecksums.flatMap((value) => (value === undefined || value.length === 0 ? [] : [value]))
+    if (values.length < partChecksums.length) {
       if (stated === undefined) continue
       return s3Error(
         'InvalidRequest',
@@ -87,7 +87,7 @@ export function checksumsOf(
 const isSame = (stated: string, value: string): boolean => stated === value || stated === value.replace(/-\d+$/, '')
 
 export const valueOf = (fields: readonly StoredHeader[], name: string): string | undefined =>
-  fields.find((one) => one.name === name)?.value
+  fields.find((candidate) => candidate.name === name)?.value
 
 function combinedChecksum(
   digests: Digests,

@@ -47,9 +47,9 @@ export function removeUploads(
   from: string = which.prefix,
 ): void {
   const { prefix, untilMs } = which
-  store.read([range(fromLatin1(from), fromLatin1(latin1PrefixEnd(prefix)), PAGE)], untilMs(), (answers) => {
-    if (!answers.ok) return done(answers)
-    const kvs = answers.value[0]?.kvs ?? []
+  store.read([range(fromLatin1(from), fromLatin1(latin1PrefixEnd(prefix)), PAGE)], untilMs(), (responses) => {
+    if (!responses.ok) return done(responses)
+    const kvs = responses.value[0]?.kvs ?? []
     return removeEach(store, which, kvs, (ended) => {
       const last = kvs.at(-1)
       if (!ended.ok || last === undefined || kvs.length < PAGE) return done(ended)
@@ -68,8 +68,8 @@ function removeEach(
   const upload = decodeUpload(first.value)
   if (upload.ok && !which.isOver(upload.value, first.key)) return removeEach(store, which, others, done)
   const parts = partsPrefix(idIn(first.key))
-  return store.read([prefixRange(parts)], which.untilMs(), (answers) => {
-    const seen = answers.ok ? partsIn(answers.value[0]) : answers
+  return store.read([prefixRange(parts)], which.untilMs(), (responses) => {
+    const seen = responses.ok ? partsIn(responses.value[0]) : responses
     if (!seen.ok) return done(seen)
     const request = {
       compare: [unchanged(first.key, first.modRevision), prefixNotModifiedSince(parts, seen.value.partsRevision)],
@@ -91,15 +91,15 @@ function removeEach(
 export function expireUploads({ clock }: Pick<World, 'clock'>, tasks: Tasks, store: Store, leads: () => boolean): Task {
   const untilMs = (): number => clock.monotonicMs() + TIMEOUT_MS
   const step = (ended: Done<void, S3Error>): void =>
-    store.read([prefixRange(RULES)], untilMs(), (answers) => {
-      if (!answers.ok) return ended(answers)
-      const spared = (answers.value[0]?.kvs ?? []).flatMap(sparedPrefixes)
-      const isOver = ({ createdMs, etag }: UploadRecord, key: Uint8Array): boolean => {
+    store.read([prefixRange(RULES)], untilMs(), (responses) => {
+      if (!responses.ok) return ended(responses)
+      const spared = (responses.value[0]?.kvs ?? []).flatMap(sparedPrefixes)
+      const isFinished = ({ createdMs, etag }: UploadRecord, key: Uint8Array): boolean => {
         const ageMs = clock.wallMs() - createdMs
         if (etag !== '') return ageMs > TTL_MS.finished
         return ageMs > TTL_MS.open && !spared.some((prefix) => latin1(key).startsWith(prefix))
       }
-      return removeUploads(store, { prefix: ALL_UPLOADS, isOver, untilMs }, ended)
+      return removeUploads(store, { prefix: ALL_UPLOADS, isOver: isFinished, untilMs }, ended)
     })
   return tasks.begin({ name: 'end-old-uploads', everyMs: POLL_MS, step: (ended) => (leads() ? step(ended) : ended()) })
 }

@@ -38,14 +38,14 @@ function parsePartList({ name, children }: Element): Result<readonly ListedPart[
   const named = children
     .filter((child) => child.name === 'Part')
     .map(({ children: fields }) => {
-      const find = (field: string): string => fields.find((one) => one.name === field)?.text.trim() ?? ''
+      const find = (field: string): string => fields.find((element) => element.name === field)?.text.trim() ?? ''
       const checksums = fields.flatMap(({ name: field, text }) =>
         field.startsWith('Checksum') ? [[`x-amz-checksum-${field.slice(8).toLowerCase()}`, text.trim()] as const] : [],
       )
       return { number: Number(find('PartNumber')), etag: find('ETag').replaceAll('"', ''), checksums }
     })
-  const isRight = named.every(({ number }) => Number.isInteger(number) && number >= 1 && number <= MAX_PARTS)
-  if (name !== 'CompleteMultipartUpload' || named.length === 0 || named.length > MAX_PARTS || !isRight)
+  const isAscending = named.every(({ number }) => Number.isInteger(number) && number >= 1 && number <= MAX_PARTS)
+  if (name !== 'CompleteMultipartUpload' || named.length === 0 || named.length > MAX_PARTS || !isAscending)
     return s3Error('MalformedXML', `The body must be a CompleteMultipartUpload with 1 to ${MAX_PARTS} parts.`)
   if (named.some(({ number }, at) => at > 0 && number <= (named[at - 1]?.number ?? 0)))
     return s3Error('InvalidPartOrder', 'The parts must be named in the order of their numbers.')
@@ -60,7 +60,7 @@ function complete(context: OperationContext, req: S3Request, named: readonly Lis
     if (upload.etag !== '') return reply(responseOf(req, upload))
     const chosen = chosenOf(parts, named)
     if (!chosen.ok) return reply(chosen)
-    const sizeBytes = chosen.value.reduce((sum, one) => sum + one.sizeBytes, 0)
+    const sizeBytes = chosen.value.reduce((sum, chosenPart) => sum + chosenPart.sizeBytes, 0)
     const stated = req.fields.get('x-amz-mp-object-size')
     if (stated !== undefined && Number(stated) !== sizeBytes)
       return reply(s3Error('InvalidRequest', `The object has ${sizeBytes} bytes instead of ${stated}.`))
@@ -84,7 +84,7 @@ function complete(context: OperationContext, req: S3Request, named: readonly Lis
       etag,
       version,
     })
-    const besides = {
+    const extras = {
       compare: uploadUnchanged(req, seen.value),
       success: [deletePrefixOp(partsPrefix(id)), ...freeBlobsOps(unused)],
     }
@@ -96,7 +96,7 @@ function complete(context: OperationContext, req: S3Request, named: readonly Lis
       blobs: chosen.value.flatMap((part) => part.content),
       checksums: first === undefined ? [] : chosen.value.map((part) => valueOf(part.checksums, first.name) ?? ''),
     }
-    return writeObject(context, { ask: req, head, content, extras: besides, notes, isDone: () => false }, (done) => {
+    return writeObject(context, { request: req, head, content, extras, notes, isDone: () => false }, (done) => {
       if (done.ok)
         return reply(
           responseOf(req, finishedAs(done.value), context.rules.expirationHeaders(req, { ...head, ...done.value })),
@@ -113,10 +113,10 @@ function complete(context: OperationContext, req: S3Request, named: readonly Lis
 }
 
 function chosenOf(parts: UploadState['parts'], named: readonly ListedPart[]): Result<readonly NumberedPart[], S3Error> {
-  const known = new Map(parts.map((part) => [part.number, part]))
+  const uploaded = new Map(parts.map((part) => [part.number, part]))
   const chosen: NumberedPart[] = []
   for (const { number, etag, checksums } of named) {
-    const part = known.get(number)
+    const part = uploaded.get(number)
     const isOther = checksums.some(([name, value]) => valueOf(part?.checksums ?? [], name) !== value)
     if (part === undefined || part.etag !== etag || isOther)
       return s3Error('InvalidPart', `The upload has no part ${number} with this ETag and these checksums.`)
@@ -139,7 +139,7 @@ function responseOf(
   { etag, fields, version }: Pick<UploadRecord, 'etag' | 'fields' | 'version'>,
   expiration: HeaderList = [],
 ): Parameters<Reply>[0] {
-  const answer = xmlResponse('CompleteMultipartUploadResult', [
+  const response = xmlResponse('CompleteMultipartUploadResult', [
     // `Location` must be an absolute URL: clients store it as the object's address.
     ['Location', origin + percentEncoded(percentDecoded(path), true)],
     ['Bucket', bucket],
@@ -147,5 +147,5 @@ function responseOf(
     ['ETag', `"${etag}"`],
     ...checksumElements(fields),
   ])
-  return ok({ ...answer, fields: [...newVersionHeaders({ version: version || undefined }), ...expiration] })
+  return ok({ ...response, fields: [...newVersionHeaders({ version: version || undefined }), ...expiration] })
 }

@@ -6,7 +6,7 @@ import { crc32, latin1, text, utf8 } from '../../../platform/base/index.ts'
 import { SEED } from '../../../platform/base/property-seed.testkit.ts'
 import type { S3Response } from '../response.ts'
 import type { S3Request } from '../request.ts'
-import { makeBucket } from '../buckets.ts'
+import { addBucket } from '../buckets.ts'
 import { digestsOf } from '../digests.ts'
 import { knowsVersions, MemorySpace } from '../memory-space.testkit.ts'
 import { deleteObject, getObject, putObject } from '../objects.ts'
@@ -43,7 +43,7 @@ class Bench {
     store.commit({ compare: [], success: [putOp(utf8('k/KEY'), NO_BYTES)], failure: [] }, { untilMs: 0 }, ({ ok }) =>
       assert.ok(ok),
     )
-    makeBucket(this.context, this.ask(), ({ ok }) => assert.ok(ok))
+    addBucket(this.context, this.ask(), ({ ok }) => assert.ok(ok))
     this.space.settle()
   }
 
@@ -58,9 +58,9 @@ class Bench {
   }
 
   /** Runs one operation to completion, without concurrency. */
-  now(run: (reply: (answer: { ok: true; value: S3Response } | { ok: false; error: S3Error }) => void) => void): Told {
+  now(run: (reply: (response: { ok: true; value: S3Response } | { ok: false; error: S3Error }) => void) => void): Told {
     let told: Told | undefined
-    run((answer) => (told = answer.ok ? answer.value : answer.error))
+    run((response) => (told = response.ok ? response.value : response.error))
     this.space.settle()
     return told ?? assert.fail()
   }
@@ -166,8 +166,8 @@ test('two concurrent attempts to complete an upload with if-none-match both succ
     const told: (string | number)[] = []
     for (let i = 0; i < attempts; i++) {
       const req = bench.ask({ uploadId: id }, { 'if-none-match': '*' })
-      completeUpload(bench.context, req, naming([[1, etagOf(1)]]), (answer) =>
-        told.push(answer.ok ? answer.value.status : answer.error.code),
+      completeUpload(bench.context, req, naming([[1, etagOf(1)]]), (response) =>
+        told.push(response.ok ? response.value.status : response.error.code),
       )
     }
     // The attempts interleave, so that both read the upload before either commits.
@@ -195,10 +195,10 @@ test('no part is lost or leaked under concurrency and lost responses', () => {
       (operations, steps) => {
         const bench = new Bench()
         const ids = [bench.begin(), bench.begin()]
-        let answers = 0
+        let responses = 0
         for (const { kind, upload, number } of operations) {
           const req = bench.ask({ uploadId: ids[upload] ?? '', partNumber: String(number) })
-          const reply = (): void => void answers++
+          const reply = (): void => void responses++
           if (kind === 'part') uploadPart(bench.context, req, bench.content(etagOf(number)), reply)
           else if (kind === 'complete') completeUpload(bench.context, req, naming([[number, etagOf(number)]]), reply)
           else if (kind === 'abort') abortUpload(bench.context, req, reply)
@@ -208,7 +208,7 @@ test('no part is lost or leaked under concurrency and lost responses', () => {
         for (const [which, fate] of steps)
           if (bench.space.waiting > 0) bench.space.step(which % bench.space.waiting, fate)
         bench.space.settle()
-        assert.equal(answers, operations.length)
+        assert.equal(responses, operations.length)
         bench.check()
       },
     ),

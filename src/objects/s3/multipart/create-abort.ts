@@ -35,12 +35,12 @@ export const createUpload: Operation = ({ store, clock, random }, req, reply) =>
   return store.commit(request, req, (result) => {
     const rest = !result.ok ? result : result.value.succeeded ? ok([]) : checkGuards(req, rangesOf(result.value))
     if (!rest.ok) return reply(rest)
-    const answer = xmlResponse('InitiateMultipartUploadResult', [
+    const response = xmlResponse('InitiateMultipartUploadResult', [
       ['Bucket', bucket],
       ['Key', decodeKey(key)],
       ['UploadId', id],
     ])
-    return reply(ok({ ...answer, fields: declaredHeaders(declared.value) }))
+    return reply(ok({ ...response, fields: declaredHeaders(declared.value) }))
   })
 }
 

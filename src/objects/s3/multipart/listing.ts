@@ -25,8 +25,8 @@ export function eachUpload(
   done: (result: Result<void, S3Error>) => void,
 ): void {
   const ranges = [...guardRanges(req), range(fromLatin1(from), fromLatin1(end), MAX_UPLOADS)]
-  store.read(ranges, req.untilMs, (answers) => {
-    const rest = answers.ok ? checkGuards(req, answers.value) : answers
+  store.read(ranges, req.untilMs, (responses) => {
+    const rest = responses.ok ? checkGuards(req, responses.value) : responses
     if (!rest.ok) return done(rest)
     const kvs = rest.value[0]?.kvs ?? []
     for (const stored of kvs) {
@@ -48,9 +48,9 @@ function openIn(bucket: string, { key, value }: KeyValue): OpenUpload | undefine
 export const listUploads: Operation = (context, req, reply) => {
   const { parameters, bucket } = req
   const find = (name: string): string => latin1(utf8(parameters.get(name) ?? ''))
-  const asked = parameters.get('max-uploads') ?? String(MAX_UPLOADS)
-  if (!/^\d{1,9}$/.test(asked)) return reply(s3Error('InvalidArgument', 'max-uploads must be a number.'))
-  const most = Math.min(MAX_UPLOADS, Number(asked))
+  const parameter = parameters.get('max-uploads') ?? String(MAX_UPLOADS)
+  if (!/^\d{1,9}$/.test(parameter)) return reply(s3Error('InvalidArgument', 'max-uploads must be a number.'))
+  const maxUploads = Math.min(MAX_UPLOADS, Number(parameter))
   const [prefix, delimiter, marker, idMarker] = [
     find('prefix'),
     find('delimiter'),
@@ -67,7 +67,7 @@ export const listUploads: Operation = (context, req, reply) => {
     const at = delimiter === '' ? -1 : upload.key.indexOf(delimiter, prefix.length)
     const group = at === -1 ? undefined : upload.key.slice(0, at + delimiter.length)
     if (group !== undefined && (groups.has(group) || group === marker)) return true
-    isTruncated = uploads.length + groups.size >= most
+    isTruncated = uploads.length + groups.size >= maxUploads
     if (isTruncated) return false
     if (group === undefined) uploads.push(upload)
     else groups.add(group)
@@ -89,7 +89,7 @@ export const listUploads: Operation = (context, req, reply) => {
             ['NextUploadIdMarker', isGroup ? '' : (last?.id ?? '')],
           ]
         : []
-      const answer: Tree = [
+      const tree: Tree = [
         ['Bucket', bucket],
         ['KeyMarker', written(marker)],
         ['UploadIdMarker', idMarker],
@@ -97,12 +97,12 @@ export const listUploads: Operation = (context, req, reply) => {
         ['Prefix', written(prefix)],
         ['Delimiter', delimiter === '' ? undefined : written(delimiter)],
         ['EncodingType', parameters.get('encoding-type')],
-        ['MaxUploads', most],
-        ['IsTruncated', isTruncated && most > 0],
+        ['MaxUploads', maxUploads],
+        ['IsTruncated', isTruncated && maxUploads > 0],
         ...uploads.map((upload): Tree[number] => ['Upload', describe(upload, written)]),
         ...Array.from(groups, (group): Tree[number] => ['CommonPrefixes', [['Prefix', written(group)]]]),
       ]
-      return reply(ok(xmlResponse('ListMultipartUploadsResult', answer)))
+      return reply(ok(xmlResponse('ListMultipartUploadsResult', tree)))
     },
   )
 }

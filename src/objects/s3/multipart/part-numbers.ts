@@ -6,8 +6,8 @@ import { s3Error, type S3Error } from '../errors.ts'
 export const MAX_PARTS = 10_000
 
 export function partNumberOf({ parameters }: Pick<S3Request, 'parameters'>): Result<number, S3Error> {
-  const given = parameters.get('partNumber') ?? ''
-  const number = /^\d{1,5}$/.test(given) ? Number(given) : 0
+  const parameter = parameters.get('partNumber') ?? ''
+  const number = /^\d{1,5}$/.test(parameter) ? Number(parameter) : 0
   if (number >= 1 && number <= MAX_PARTS) return ok(number)
   return s3Error('InvalidArgument', `The number of a part must be from 1 to ${MAX_PARTS}.`)
 }

@@ -45,19 +45,19 @@ export const uploadPart: BodyOperation = (context, req, content, reply) => {
 function addPart(
   context: OperationContext,
   req: S3Request,
-  given: NewPart,
+  newPart: NewPart,
   done: (added: Result<void, S3Error>) => void,
 ): void {
-  const { number, part, written } = given
-  const fail = (why: Result<never, S3Error>): void => {
-    if (written !== undefined) context.blobs.giveUp(written)
-    done(why)
+  const { number, part, written } = newPart
+  const fail = (reason: Result<never, S3Error>): void => {
+    if (written !== undefined) context.blobs.abandon(written)
+    done(reason)
   }
   readUpload(context, req, number, (found) => {
     const seen = stillOpen(found)
     if (!seen.ok) return fail(seen)
     const { id, modRevision, parts, partsRevision } = seen.value
-    const kept = written === undefined ? undefined : commitBlobOps(written)
+    const blobCommit = written === undefined ? undefined : commitBlobOps(written)
     const key = uploadedPartKey(id, number)
     const content = written === undefined ? [] : [written]
     const request = {
@@ -65,12 +65,12 @@ function addPart(
         ...guardCompares(req),
         unchanged(uploadKey(req.bucket, req.key, id), modRevision),
         unchanged(key, partsRevision),
-        ...(kept?.compare ?? []),
+        ...(blobCommit?.compare ?? []),
       ],
       success: [
         putOp(key, encodeUploadedPart({ ...part, content })),
         ...freeBlobsOps(parts.flatMap((replaced) => replaced.content)),
-        ...(kept?.success ?? []),
+        ...(blobCommit?.success ?? []),
       ],
       failure: [],
     }
@@ -81,13 +81,13 @@ function addPart(
       // expired or its placement group moved.
       return readUpload(context, req, number, (now) => {
         const isSame = now.ok && now.value.modRevision === modRevision && now.value.partsRevision === partsRevision
-        if (!isSame) return addPart(context, req, given, done)
+        if (!isSame) return addPart(context, req, newPart, done)
         if (written === undefined || req.isCancelled?.() === true) return fail(TOO_LATE)
         // The blob's placement group may have moved during the upload: re-replicate the blob and retry.
-        return context.blobs.secure(written, (again) =>
+        return context.blobs.ensureReplicated(written, (again) =>
           again === undefined
             ? done(TOO_LATE)
-            : addPart(context, withFreshDeadline(context, req), { ...given, written: again }, done),
+            : addPart(context, withFreshDeadline(context, req), { ...newPart, written: again }, done),
         )
       })
     })
@@ -122,7 +122,7 @@ export const copyPart: Operation = (context, req, reply) => {
           checksum === undefined ? [] : [{ name: `${CHECKSUM_PREFIX}${needed}`, value: toBase64(checksum.digest()) }],
       }
       addPart(context, withFreshDeadline(context, req), { number: number.value, part, written }, (added) =>
-        answerCopy(added, part, copySourceHeaders(source.value), reply),
+        respondToCopy(added, part, copySourceHeaders(source.value), reply),
       )
     }
     if (head.sizeBytes === 0) return add(0, undefined)
@@ -139,31 +139,31 @@ export const copyPart: Operation = (context, req, reply) => {
   })
 }
 
-function answerCopy(added: Result<void, S3Error>, part: NewPart['part'], fields: HeaderList, reply: Reply): void {
+function respondToCopy(added: Result<void, S3Error>, part: NewPart['part'], fields: HeaderList, reply: Reply): void {
   if (!added.ok) return reply(added)
-  const answer = xmlResponse('CopyPartResult', [
+  const response = xmlResponse('CopyPartResult', [
     ['LastModified', isoDate(part.modifiedMs)],
     ['ETag', `"${part.etag}"`],
     ...checksumElements(part.checksums),
   ])
-  return reply(ok({ ...answer, fields }))
+  return reply(ok({ ...response, fields }))
 }
 
 const MAX_PARTS_LISTED = 1000
 
 export const listParts: Operation = (context, req, reply) => {
   const { parameters, bucket, key } = req
-  const [most, after] = [
+  const [maxParts, after] = [
     parameters.get('max-parts') ?? String(MAX_PARTS_LISTED),
     parameters.get('part-number-marker') ?? '0',
   ]
-  if (!/^\d{1,9}$/.test(most) || !/^\d{1,9}$/.test(after))
+  if (!/^\d{1,9}$/.test(maxParts) || !/^\d{1,9}$/.test(after))
     return reply(s3Error('InvalidArgument', 'max-parts and part-number-marker must be numbers.'))
   return readUpload(context, req, undefined, (found) => {
     const seen = stillOpen(found)
     if (!seen.ok) return reply(seen)
     const { id, parts } = seen.value
-    const limit = Math.min(MAX_PARTS_LISTED, Number(most))
+    const limit = Math.min(MAX_PARTS_LISTED, Number(maxParts))
     const left = parts.filter(({ number }) => number > Number(after))
     const listed = left.slice(0, limit)
     return reply(

@@ -44,8 +44,8 @@ export function readUpload(
   if (!isUploadId(id)) return done(NO_SUCH_UPLOAD)
   const parts = only === undefined ? prefixRange(partsPrefix(id)) : range(uploadedPartKey(id, only))
   const ranges = [...guardRanges(req), range(uploadKey(req.bucket, req.key, id)), parts]
-  return store.read(ranges, req.untilMs, (answers) => {
-    const rest = answers.ok ? checkGuards(req, answers.value) : answers
+  return store.read(ranges, req.untilMs, (responses) => {
+    const rest = responses.ok ? checkGuards(req, responses.value) : responses
     done(rest.ok ? seenIn(id, rest.value) : rest)
   })
 }
@@ -74,8 +74,8 @@ export function partsIn(
   return ok({ parts, partsRevision })
 }
 
-function unreadable(why: string): Result<never, S3Error> {
-  return s3Error('InternalError', `The record of an upload cannot be read: ${why}`)
+function unreadable(reason: string): Result<never, S3Error> {
+  return s3Error('InternalError', `The record of an upload cannot be read: ${reason}`)
 }
 
 /** Maps a completed upload to `NoSuchUpload`. */

@@ -25,8 +25,8 @@ const CR = 0x0d
 const LF = 0x0a
 const HYPHEN = 0x2d
 
-const malformed = (why: string): Result<never, S3Error> =>
-  s3Error('MalformedPOSTRequest', `The body is not well-formed multipart/form-data: ${why}.`)
+const malformed = (reason: string): Result<never, S3Error> =>
+  s3Error('MalformedPOSTRequest', `The body is not well-formed multipart/form-data: ${reason}.`)
 const TOO_LARGE = s3Error(
   'MaxPostPreDataLengthExceededError',
   `A form has at most ${MAX_FORM_BYTES} bytes besides its file.`,
@@ -107,10 +107,10 @@ export class FormParser {
   #findCandidate(bytes: Uint8Array, from: number): number {
     const delimiter = this.#delimiter
     for (let at = bytes.indexOf(CR, from); at !== -1; at = bytes.indexOf(CR, at + 1)) {
-      const most = Math.min(delimiter.length, bytes.length - at)
+      const maxLength = Math.min(delimiter.length, bytes.length - at)
       let same = 1
-      while (same < most && bytes[at + same] === delimiter[same]) same++
-      if (same === most) return at
+      while (same < maxLength && bytes[at + same] === delimiter[same]) same++
+      if (same === maxLength) return at
     }
     return bytes.length
   }

@@ -45,9 +45,9 @@ export type FormContext = {
   readonly openForms: Set<object>
   readonly clockReadings?: () => readonly number[]
   readonly keysOf: (keyId: string, scope: string) => { readonly secret: string; readonly key: Uint8Array }
-  readonly operatingFor: (req: S3Request) => OperationContext
+  readonly contextFor: (req: S3Request) => OperationContext
   /** Returns an error until the cluster feature level supports POST uploads. */
-  readonly lacksForms: () => Result<never, S3Error> | undefined
+  readonly checkFormsSupported: () => Result<never, S3Error> | undefined
   readonly onRefusedUpload?: (code: string) => void
 }
 
@@ -84,8 +84,8 @@ function acceptForm(context: FormContext, post: S3Request, form: Form): Result<A
   const document = form.fields.get('policy') ?? ''
   const signed = checkFormSignature(document, signature.value, key)
   if (!signed.ok) return signed
-  const lacking = context.lacksForms()
-  if (lacking !== undefined) return lacking
+  const unsupported = context.checkFormsSupported()
+  if (unsupported !== undefined) return unsupported
   const policy = parsePostPolicy(document)
   if (!policy.ok) return policy
   const readings = [context.world.clock.wallMs(), ...(context.clockReadings?.() ?? [])]
@@ -157,11 +157,11 @@ export function openFormUpload(
   if (openForms.size >= MAX_OPEN_FORMS) return respondEarly(world, sending.reply, SLOW_DOWN)
   openForms.add(request)
   let accepted: AcceptedForm | undefined
-  let isWhole = false
-  let isGone = false
+  let isComplete = false
+  let isDisconnected = false
   let hasResponded = false
 
-  const answer: Reply = (result) => {
+  const reply: Reply = (result) => {
     upload.end()
     openForms.delete(request)
     if (hasResponded) return undefined
@@ -170,7 +170,7 @@ export function openFormUpload(
     if (STATUS_OF[result.error.code] >= 500) context.onRefusedUpload?.(result.error.code)
     if (result.error.code !== 'NoSuchBucket') return sending.reply(result)
     const req = withFreshDeadline(world, accepted.req)
-    return restoringError(context.operatingFor(req).store, req, (why) => sending.reply(why ?? result))
+    return restoringError(context.contextFor(req).store, req, (reason) => sending.reply(reason ?? result))
   }
   const verify = (onContent: (bytes: Uint8Array) => void): BodyVerifier =>
     createFormVerifier(boundary.value, (form) => {
@@ -178,17 +178,17 @@ export function openFormUpload(
       if (!result.ok) return result
       accepted = result.value
       const { req, policy, proof } = accepted
-      const operating = context.operatingFor(req)
+      const operationContext = context.contextFor(req)
       // Stop a long upload early if its key is revoked. Once the body is whole, only the write may answer.
       world.endOfTurn(() => {
-        if (isWhole || isGone || hasResponded) return
-        precheckWrite(operating, withFreshDeadline(world, req), (allowed) => {
-          if (!allowed.ok && !isWhole) answer(allowed)
+        if (isComplete || isDisconnected || hasResponded) return
+        precheckWrite(operationContext, withFreshDeadline(world, req), (allowed) => {
+          if (!allowed.ok && !isComplete) reply(allowed)
         })
       })
       return ok({
         policy,
-        verifier: createBodyVerifier(req, proof, operating.digests, { needed: undefined, onContent }),
+        verifier: createBodyVerifier(req, proof, operationContext.digests, { needed: undefined, onContent }),
       })
     })
   const { held, blobs, inlineBytes } = context
@@ -197,12 +197,12 @@ export function openFormUpload(
     { clock: world.clock, held, out: counted.out, blobs, ...limits },
     verify,
     (content) => {
-      if (!content.ok) return answer(content)
+      if (!content.ok) return reply(content)
       invariant(accepted !== undefined, 'form-accepted', 'a form is stored without being accepted')
       const { fields } = accepted
-      const req = withFreshDeadline(world, { ...accepted.req, isCancelled: () => isGone })
-      return putObject(context.operatingFor(req), req, content.value, (stored) =>
-        answer(stored.ok ? ok(successResponse(req, fields, stored.value.fields ?? [])) : stored),
+      const req = withFreshDeadline(world, { ...accepted.req, isCancelled: () => isDisconnected })
+      return putObject(context.contextFor(req), req, content.value, (stored) =>
+        reply(stored.ok ? ok(successResponse(req, fields, stored.value.fields ?? [])) : stored),
       )
     },
   )
@@ -214,11 +214,11 @@ export function openFormUpload(
     ...upload,
     readTimeoutMs: CLIENT_READ_TIMEOUT_MS,
     onBodyEnd() {
-      isWhole = true
+      isComplete = true
       upload.onBodyEnd()
     },
     onCancel() {
-      isGone = true
+      isDisconnected = true
       openForms.delete(request)
       upload.onCancel()
       sending.stop()

@@ -22,8 +22,10 @@ export type PostPolicy = {
   readonly maxBytes: number
 }
 
-const invalid = (why: string): Result<never, S3Error> => s3Error('InvalidPolicyDocument', `Invalid Policy: ${why}.`)
-const denied = (why: string): Result<never, S3Error> => s3Error('AccessDenied', `Invalid according to Policy: ${why}.`)
+const invalid = (reason: string): Result<never, S3Error> =>
+  s3Error('InvalidPolicyDocument', `Invalid Policy: ${reason}.`)
+const denied = (reason: string): Result<never, S3Error> =>
+  s3Error('AccessDenied', `Invalid according to Policy: ${reason}.`)
 
 export const EXPIRED: Result<never, S3Error> = denied('Policy expired')
 
@@ -96,9 +98,9 @@ export function checkFields({ conditions }: PostPolicy, fields: ReadonlyMap<stri
   return extra.length === 0 ? ok() : denied(`Extra input fields: ${decodeKey(extra.join(', '))}`)
 }
 
-function holds({ type, field, value }: FieldCondition, given: string): boolean {
-  if (type === 'eq') return given === value
+function holds({ type, field, value }: FieldCondition, submitted: string): boolean {
+  if (type === 'eq') return submitted === value
   // Browsers use the last of several content types, so `image/png, text/html` must not pass as an image.
-  const all = field === 'content-type' ? given.split(',').map((one) => one.trim()) : [given]
-  return all.every((one) => one.startsWith(value))
+  const all = field === 'content-type' ? submitted.split(',').map((item) => item.trim()) : [submitted]
+  return all.every((item) => item.startsWith(value))
 }

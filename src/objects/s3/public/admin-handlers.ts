@@ -2,7 +2,7 @@
 import { failure } from '../../../platform/base/index.ts'
 import { toStatus } from '../../../api/etcd/index.ts'
 import type { UnaryHandler } from '../../../api/listener/index.ts'
-import { FILES_PATHS, PUBLIC_ACCESS_REQUEST, PUBLIC_ACCESS_RESPONSE } from '../../../protocol/wire/index.ts'
+import { OBJECT_PATHS, PUBLIC_ACCESS_REQUEST, PUBLIC_ACCESS_RESPONSE } from '../../../protocol/wire/index.ts'
 import { failureOf } from '../admin-handlers.ts'
 import type { OperationContext } from '../context.ts'
 import { internalRequest, isBucketName } from '../request.ts'
@@ -24,14 +24,16 @@ export function publicAccessHandlers(context: OperationContext): ReadonlyMap<str
       const req = internalRequest({ bucket, key: '', user: undefined, untilMs })
       return changePolicy(context, req, changeFor(prefix), (changed) => {
         if (changed.ok) return call.respond([PUBLIC_ACCESS_RESPONSE.encode({ prefixes: changed.value })])
-        const { code, message: why } = changed.error
+        const { code, message: reason } = changed.error
         // Before the first bucket, the object metadata space does not exist, which the store reports as an unknown key.
         if (code === 'NoSuchBucket' || code === 'InvalidAccessKeyId') return call.fail(toStatus(NO_BUCKET))
-        return call.fail(toStatus(code === 'NotImplemented' ? failure('unimplemented', why) : failureOf(changed.error)))
+        return call.fail(
+          toStatus(code === 'NotImplemented' ? failure('unimplemented', reason) : failureOf(changed.error)),
+        )
       })
     }
   return new Map([
-    [FILES_PATHS.makePublic, handler(addPublicPrefix)],
-    [FILES_PATHS.makePrivate, handler(removePublicPrefix)],
+    [OBJECT_PATHS.makePublic, handler(addPublicPrefix)],
+    [OBJECT_PATHS.makePrivate, handler(removePublicPrefix)],
   ])
 }

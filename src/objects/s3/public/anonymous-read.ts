@@ -54,8 +54,8 @@ export function parseAnonymousRead(
  * the object's revision.
  */
 const getPublicObject: Operation = (context, req, reply) =>
-  context.store.read(guardRanges(req), req.untilMs, (answers) => {
-    const allowed = answers.ok ? checkGuards(req, answers.value) : answers
+  context.store.read(guardRanges(req), req.untilMs, (responses) => {
+    const allowed = responses.ok ? checkGuards(req, responses.value) : responses
     return allowed.ok ? getObject(context, req, reply) : reply(allowed)
   })
 
@@ -76,14 +76,14 @@ export function openAnonymousRead(
   const responder = createResponder(world, request, out)
   const sending = counted.answering({
     ...responder,
-    reply: (answer) => (answer === NOT_FOUND ? out.reply(notFound()) : responder.reply(answer)),
+    reply: (response) => (response === NOT_FOUND ? out.reply(notFound()) : responder.reply(response)),
   })
   const read = (): void =>
-    getPublicObject(operating, withFreshDeadline(world, req), (answer) => {
-      if (answer.ok) return sending.reply(answer)
-      if (isHidden(answer.error)) return sending.reply(NOT_FOUND)
-      const { code } = answer.error
-      return sending.reply(STATUS_OF[code] >= 500 ? err({ code, message: UNAVAILABLE }) : answer)
+    getPublicObject(operating, withFreshDeadline(world, req), (response) => {
+      if (response.ok) return sending.reply(response)
+      if (isHidden(response.error)) return sending.reply(NOT_FOUND)
+      const { code } = response.error
+      return sending.reply(STATUS_OF[code] >= 500 ? err({ code, message: UNAVAILABLE }) : response)
     })
   return counted.exchange({
     isOpenEnded: false,

@@ -15,7 +15,7 @@ const publicIn = (service: Service, bucket: string = 'photos'): readonly string[
   service.entries('listBuckets').find(({ name }) => name === bucket)?.publicPrefixes
 
 function change(service: Service, method: 'makePublic' | 'makePrivate', prefix: string, bucket = 'photos'): unknown {
-  const response = service.call(wire.FILES_PATHS[method], wire.PUBLIC_ACCESS_REQUEST.encode({ bucket, prefix }))
+  const response = service.call(wire.OBJECT_PATHS[method], wire.PUBLIC_ACCESS_REQUEST.encode({ bucket, prefix }))
   return typeof response === 'string' ? response : valueOf(wire.PUBLIC_ACCESS_RESPONSE.decode(response)).prefixes
 }
 

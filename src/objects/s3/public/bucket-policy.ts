@@ -50,8 +50,8 @@ export const removePublicPrefix =
     // A wildcard would match no public prefix, and the call would succeed with everything still public.
     const valid = checkPrefix(prefix)
     if (!valid.ok) return valid
-    const rest = current.filter((one) => !one.startsWith(prefix))
-    const wider = rest.find((one) => prefix.startsWith(one))
+    const rest = current.filter((existing) => !existing.startsWith(prefix))
+    const wider = rest.find((existing) => prefix.startsWith(existing))
     if (wider === undefined) return policyFor(bucket, rest)
     return s3Error(
       'InvalidRequest',
@@ -81,8 +81,8 @@ export function changePolicy(
       return result.value.succeeded ? done(ok(policy.prefixes)) : changePolicy(context, req, change, done)
     })
   }
-  store.read([...guardRanges(req), range(key)], untilMs, (answers) => {
-    const rest = answers.ok ? checkGuards(req, answers.value) : answers
+  store.read([...guardRanges(req), range(key)], untilMs, (responses) => {
+    const rest = responses.ok ? checkGuards(req, responses.value) : responses
     if (!rest.ok) return done(rest)
     if (req.user !== undefined) return done(ONLY_ROOT)
     const stored = rest.value[0]?.kvs[0]
@@ -95,13 +95,13 @@ export function changePolicy(
         s3Error('InvalidRequest', `The bucket ${bucket} cannot be public: /${bucket} is the server's own path.`),
       )
     // An older server would delete the bucket without its policy, and the next bucket of that name would be public.
-    return needPublicAccess(untilMs, (known) => (known.ok ? write(policy.value, modRevision) : done(known)))
+    return needPublicAccess(untilMs, (supported) => (supported.ok ? write(policy.value, modRevision) : done(supported)))
   })
 }
 
 export const getBucketPolicy: Operation = ({ store }, req, reply) =>
-  store.read([...guardRanges(req), range(policyKey(req.bucket))], req.untilMs, (answers) => {
-    const rest = answers.ok ? checkGuards(req, answers.value) : answers
+  store.read([...guardRanges(req), range(policyKey(req.bucket))], req.untilMs, (responses) => {
+    const rest = responses.ok ? checkGuards(req, responses.value) : responses
     if (!rest.ok) return reply(rest)
     const stored = rest.value[0]?.kvs[0]
     if (stored === undefined) return reply(NO_POLICY)

@@ -13,9 +13,9 @@ export const isPlainRead = ({ parameters }: S3Request): boolean =>
 
 /** GetObject and HeadObject with a signature. A policy for everybody includes users without a grant on the bucket. */
 export const getGrantedOrPublicObject: Operation = (context, req, reply) =>
-  getObject(context, req, (answer) => {
-    if (answer.ok || answer.error.code !== 'AccessDenied' || !isPlainRead(req)) return reply(answer)
+  getObject(context, req, (response) => {
+    if (response.ok || response.error.code !== 'AccessDenied' || !isPlainRead(req)) return reply(response)
     return getObject(context, { ...req, accessKey: ANONYMOUS_ACCESS_KEY, user: undefined }, (asAnyone) =>
-      reply(!asAnyone.ok && ['AccessDenied', 'NoSuchKey'].includes(asAnyone.error.code) ? answer : asAnyone),
+      reply(!asAnyone.ok && ['AccessDenied', 'NoSuchKey'].includes(asAnyone.error.code) ? response : asAnyone),
     )
   })

@@ -16,14 +16,14 @@ const VERSIONS: readonly unknown[] = ['2012-10-17', '2008-10-17', undefined]
 
 const arnOf = (bucket: string): string => `arn:aws:s3:::${bucket}`
 
-const unsupported = (why: string): Result<never, S3Error> =>
-  s3Error('MalformedPolicy', `${why}. A policy can only allow s3:GetObject to "*" on arn:aws:s3:::BUCKET/PREFIX*.`)
+const unsupported = (reason: string): Result<never, S3Error> =>
+  s3Error('MalformedPolicy', `${reason}. A policy can only allow s3:GetObject to "*" on arn:aws:s3:::BUCKET/PREFIX*.`)
 
 /** A policy element is one value or a list of them. */
 const listOf = (value: unknown): readonly unknown[] => (Array.isArray(value) ? value : [value])
 
-const isOnly = (value: unknown, wanted: RegExp): boolean =>
-  listOf(value).length > 0 && listOf(value).every((one) => typeof one === 'string' && wanted.test(one))
+const isOnly = (value: unknown, pattern: RegExp): boolean =>
+  listOf(value).length > 0 && listOf(value).every((item) => typeof item === 'string' && pattern.test(item))
 
 /** Parses the body of PutBucketPolicy. */
 export function parsePolicy(bucket: string, document: Uint8Array): Result<BucketPolicy, S3Error> {
@@ -49,7 +49,7 @@ function prefixesOfStatement(bucket: string, statement: unknown): Result<readonl
   const unknown = unknownMember(statement, ['Sid', 'Effect', 'Principal', 'Action', 'Resource'])
   if (unknown !== undefined) return unsupported(`The element ${JSON.stringify(unknown)} is not supported`)
   if (statement['Effect'] !== 'Allow') return unsupported('An Effect is not Allow')
-  if (!isEverybody(statement['Principal'])) return unsupported('A Principal is not "*"')
+  if (!isAnonymousPrincipal(statement['Principal'])) return unsupported('A Principal is not "*"')
   if (!isOnly(statement['Action'], /^s3:GetObject$/i)) return unsupported('An Action is not s3:GetObject')
   // Tutorials often list the bucket itself as well. `s3:GetObject` grants nothing on it.
   const resources = listOf(statement['Resource'] ?? []).filter((resource) => resource !== arnOf(bucket))
@@ -67,7 +67,7 @@ function prefixesOfStatement(bucket: string, statement: unknown): Result<readonl
   return ok(prefixes)
 }
 
-function isEverybody(principal: unknown): boolean {
+function isAnonymousPrincipal(principal: unknown): boolean {
   if (!isJsonObject(principal)) return principal === '*'
   return unknownMember(principal, ['AWS']) === undefined && isOnly(principal['AWS'], /^\*$/)
 }
@@ -81,8 +81,8 @@ export function checkPrefix(prefix: string): Result<void, S3Error> {
 }
 
 /** Builds the policy that makes exactly these prefixes public. */
-export function policyFor(bucket: string, given: readonly string[]): Result<BucketPolicy, S3Error> {
-  const prefixes = minimal(given)
+export function policyFor(bucket: string, requested: readonly string[]): Result<BucketPolicy, S3Error> {
+  const prefixes = minimal(requested)
   const resources = prefixes.map((prefix) => `${arnOf(bucket)}/${prefix}*`)
   const statement = { Effect: 'Allow', Principal: '*', Action: 's3:GetObject', Resource: resources }
   const document = utf8(JSON.stringify({ Version: VERSIONS[0], Statement: [statement] }))
@@ -91,10 +91,10 @@ export function policyFor(bucket: string, given: readonly string[]): Result<Buck
 
 /** Sorts the prefixes, and drops those that a shorter one includes. */
 function minimal(prefixes: readonly string[]): readonly string[] {
-  const kept: string[] = []
+  const distinct: string[] = []
   for (const prefix of prefixes.toSorted()) {
-    const previous = kept.at(-1)
-    if (previous === undefined || !prefix.startsWith(previous)) kept.push(prefix)
+    const previous = distinct.at(-1)
+    if (previous === undefined || !prefix.startsWith(previous)) distinct.push(prefix)
   }
-  return kept
+  return distinct
 }

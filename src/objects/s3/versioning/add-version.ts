@@ -29,7 +29,7 @@ const MAX_ZEROS = 391
 const TOO_LONG = s3Error('KeyTooLongError', 'The name has too many zero bytes for a bucket that keeps versions.')
 
 export function addVersion(context: OperationContext, change: ObjectWrite, done: Done<WriteResult, S3Error>): void {
-  const { ask: req } = change
+  const { request: req } = change
   if (req.key.split('\0').length > MAX_ZEROS + 1) return done(TOO_LONG)
   const plan: WritePlan = {
     type: 'read',
@@ -48,15 +48,15 @@ type VersionSources = Pick<OperationContext, 'clock' | 'random'>
 
 const rangesFor = (req: S3Request): readonly RangeRequest[] => [...guardRanges(req), ...stateRanges(req)]
 
-function guardedState(req: S3Request, answers: readonly RangeResponse[]): Result<VersionState, S3Error> {
-  const rest = checkGuards(req, answers)
+function guardedState(req: S3Request, responses: readonly RangeResponse[]): Result<VersionState, S3Error> {
+  const rest = checkGuards(req, responses)
   if (!rest.ok) return rest
-  const keeping = versioningOf(answers)
-  return keeping === undefined ? UNVERSIONED : stateIn(keeping, rest.value)
+  const versioning = versioningOf(responses)
+  return versioning === undefined ? UNVERSIONED : stateIn(versioning, rest.value)
 }
 
 function checkAndWrite(sources: VersionSources, change: ObjectWrite, state: VersionState): WritePlan {
-  const { ask: req, head, basis } = change
+  const { request: req, head, basis } = change
   const { current } = state
   // A self-copy cannot reuse the previous version's content in a versioned bucket, so CopyObject must retry and copy
   // the content.
@@ -82,17 +82,17 @@ const writtenAs = (head: ObjectHead, isNew: boolean): WriteResult => ({
 })
 
 function commitVersion(sources: VersionSources, change: ObjectWrite, state: VersionState): WritePlan {
-  const { ask: req, content, head } = change
+  const { request: req, content, head } = change
   const { clock, random } = sources
   const described = head ?? { ...MARKER, modifiedMs: Math.floor(clock.wallMs()), invocation: invocationOf(req) }
   const isByRule = change.isByRule === true
-  const made = addVersionOps(req, state, { ...described, content, isByRule }, toHex(random.bytes(RANDOM_BYTES)))
-  const written = writtenAs(made.head, true)
+  const step = addVersionOps(req, state, { ...described, content, isByRule }, toHex(random.bytes(RANDOM_BYTES)))
+  const written = writtenAs(step.head, true)
   const extras = extrasOf(change, written)
   return {
     type: 'commit',
     compare: [...guardCompares(req), ...stateUnchanged(req, state), ...extras.compare],
-    success: [...made.operations, ...extras.success],
+    success: [...step.operations, ...extras.success],
     reread: rangesFor(req),
     // A lifecycle rule's delete marker is exempt from the quota, because it lets a later expiration free the content.
     frees: isByRule && 'later',

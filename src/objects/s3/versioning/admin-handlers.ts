@@ -9,7 +9,7 @@ import {
   UNDELETE_REQUEST,
   VERSIONING_RESPONSE,
   UNDELETE_RESPONSE,
-  FILES_PATHS,
+  OBJECT_PATHS,
 } from '../../../protocol/wire/index.ts'
 import type { S3Users } from '../authorization.ts'
 import { internalRequest } from '../request.ts'
@@ -32,12 +32,12 @@ export function versioningHandlers(context: OperationContext, users: S3Users): R
   const untilOf = ({ deadlineMs }: Call): number => Math.min(deadlineMs, clock.monotonicMs() + TIMEOUT_MS)
 
   const show = (bucket: string, call: Call): void =>
-    store.read([bucketRange(bucket), range(rulesKey(bucket))], untilOf(call), (answers) => {
-      if (!answers.ok) return call.fail(toStatus(failureOf(answers.error)))
-      const [found, rules] = answers.value
+    store.read([bucketRange(bucket), range(rulesKey(bucket))], untilOf(call), (responses) => {
+      if (!responses.ok) return call.fail(toStatus(failureOf(responses.error)))
+      const [found, rules] = responses.value
       if (found === undefined || found.kvs.length === 0) return call.fail(toStatus(MISSING))
-      const keeping = parseVersioning(found)
-      const state = keeping === undefined ? STATES.never : keeping.isOn ? STATES.on : STATES.off
+      const versioning = parseVersioning(found)
+      const state = versioning === undefined ? STATES.never : versioning.isOn ? STATES.on : STATES.off
       return call.respond([
         VERSIONING_RESPONSE.encode({ state, ...retentionOf(rules?.kvs[0]?.value) } satisfies VersioningResponse),
       ])
@@ -46,9 +46,9 @@ export function versioningHandlers(context: OperationContext, users: S3Users): R
   /** Write the lifecycle rule before enabling versioning: after a partial failure, versions would otherwise pile up. */
   const writeRule = (bucket: string, days: number, call: Call, then: () => void): void => {
     const key = rulesKey(bucket)
-    store.read([range(key)], untilOf(call), (answers) => {
-      if (!answers.ok) return call.fail(toStatus(failureOf(answers.error)))
-      const stored = answers.value[0]?.kvs[0]
+    store.read([range(key)], untilOf(call), (responses) => {
+      if (!responses.ok) return call.fail(toStatus(failureOf(responses.error)))
+      const stored = responses.value[0]?.kvs[0]
       const request = {
         compare: [unchanged(key, stored?.modRevision ?? 0)],
         success: [
@@ -75,11 +75,11 @@ export function versioningHandlers(context: OperationContext, users: S3Users): R
     if (act === 'show') return show(bucket, call)
     if (act === 'off') return change(false)
     if (act !== 'on' || days < 1 || days > MAX_DAYS) return call.fail(toStatus(NO_DAYS))
-    return context.needVersions(untilOf(call), (known) => {
-      if (!known.ok) return call.fail(toStatus(failureOf(known.error)))
-      return store.read([bucketRange(bucket)], untilOf(call), (answers) => {
-        if (!answers.ok) return call.fail(toStatus(failureOf(answers.error)))
-        if (answers.value[0]?.kvs.length === 0) return call.fail(toStatus(MISSING))
+    return context.needVersions(untilOf(call), (supported) => {
+      if (!supported.ok) return call.fail(toStatus(failureOf(supported.error)))
+      return store.read([bucketRange(bucket)], untilOf(call), (responses) => {
+        if (!responses.ok) return call.fail(toStatus(failureOf(responses.error)))
+        if (responses.value[0]?.kvs.length === 0) return call.fail(toStatus(MISSING))
         return writeRule(bucket, days, call, () => change(true))
       })
     })
@@ -95,17 +95,17 @@ export function versioningHandlers(context: OperationContext, users: S3Users): R
     if (user === undefined && caller?.isRoot === false) return call.fail(toStatus(NO_PERMISSION))
     const req = internalRequest({ bucket, key: '', user, untilMs: untilOf(call) })
     const sinceMs = clock.wallMs() - withinMs
-    const asked = { prefix: latin1(prefix), after: latin1(after), sinceMs, withExpired, isDryRun }
-    return undelete(context, req, asked, (done) => {
+    const undeletion = { prefix: latin1(prefix), after: latin1(after), sinceMs, withExpired, isDryRun }
+    return undelete(context, req, undeletion, (done) => {
       if (!done.ok) return call.fail(toStatus(failureOf(done.error)))
       const { keys, next, expirations } = done.value
-      const answer = { keys: keys.map(fromLatin1), next: next === undefined ? EMPTY : fromLatin1(next), expirations }
-      return call.respond([UNDELETE_RESPONSE.encode(answer)])
+      const response = { keys: keys.map(fromLatin1), next: next === undefined ? EMPTY : fromLatin1(next), expirations }
+      return call.respond([UNDELETE_RESPONSE.encode(response)])
     })
   }
   return new Map([
-    [FILES_PATHS.keep, versioningHandler],
-    [FILES_PATHS.undelete, undeleteHandler],
+    [OBJECT_PATHS.keep, versioningHandler],
+    [OBJECT_PATHS.undelete, undeleteHandler],
   ])
 }
 

@@ -13,7 +13,7 @@ import {
   unchanged,
 } from '../../metadata/index.ts'
 import type { TxnRequest } from '../../../protocol/etcd/index.ts'
-import { makeBucket, readBuckets } from '../buckets.ts'
+import { addBucket, readBuckets } from '../buckets.ts'
 import { contentSpace } from '../content-space.testkit.ts'
 import { setVersioning } from './bucket-versioning.ts'
 
@@ -27,7 +27,7 @@ test('an older server’s delayed write fails on a versioned bucket, and its del
     return succeeded
   }
   commit({ compare: [], success: [putOp(accessKeyKey('KEY'), EMPTY)], failure: [] })
-  makeBucket(context, { bucket: 'photos', untilMs: 0 }, () => {})
+  addBucket(context, { bucket: 'photos', untilMs: 0 }, () => {})
   space.settle()
   const head = encodeObjectHead({ sizeBytes: 0, etag: 'e', modifiedMs: 1, fields: [], invocation: '' })
   // This is the only compare on the bucket that release 0.3.0 makes.

@@ -24,11 +24,11 @@ import { readXml } from '../xml.ts'
 
 /** In S3, a response without `Status` means that versioning was never enabled. */
 export const getVersioning: Operation = ({ store }, req, reply) =>
-  store.read(guardRanges(req), req.untilMs, (answers) => {
-    const rest = answers.ok ? checkGuards(req, answers.value) : answers
-    if (!answers.ok || !rest.ok) return reply(rest.ok ? NO_BUCKET : rest)
-    const keeping = versioningOf(answers.value)
-    const status = keeping === undefined ? undefined : keeping.isOn ? 'Enabled' : 'Suspended'
+  store.read(guardRanges(req), req.untilMs, (responses) => {
+    const rest = responses.ok ? checkGuards(req, responses.value) : responses
+    if (!responses.ok || !rest.ok) return reply(rest.ok ? NO_BUCKET : rest)
+    const versioning = versioningOf(responses.value)
+    const status = versioning === undefined ? undefined : versioning.isOn ? 'Enabled' : 'Suspended'
     return reply(ok(xmlResponse('VersioningConfiguration', [['Status', status]])))
   })
 
@@ -40,7 +40,7 @@ const SHAPE: XmlSchema = { children: { VersioningConfiguration: ['Status', 'MfaD
 export const putVersioning: BodyOperation = (context, req, { bytes }, reply) => {
   const xml = readXml(bytes)
   if (!xml.ok) return reply(xml)
-  const find = (name: string): string => xml.value.children.find((one) => one.name === name)?.text.trim() ?? ''
+  const find = (name: string): string => xml.value.children.find((child) => child.name === name)?.text.trim() ?? ''
   const status = find('Status')
   if (xml.value.name !== 'VersioningConfiguration' || (status !== 'Enabled' && status !== 'Suspended'))
     return reply(
@@ -50,8 +50,8 @@ export const putVersioning: BodyOperation = (context, req, { bytes }, reply) => 
   if (violation !== undefined) return reply(err(violation))
   if (find('MfaDelete') === 'Enabled' || find('MFADelete') === 'Enabled')
     return reply(s3Error('NotImplemented', 'MFA delete is not supported, so MfaDelete must be left out.'))
-  return context.store.read(guardRanges(req), req.untilMs, (answers) => {
-    const rest = answers.ok ? checkGuards(req, answers.value) : answers
+  return context.store.read(guardRanges(req), req.untilMs, (responses) => {
+    const rest = responses.ok ? checkGuards(req, responses.value) : responses
     if (!rest.ok) return reply(rest)
     if (req.user !== undefined) return reply(ONLY_ROOT)
     return setVersioning(context, req, status === 'Enabled', (done) => reply(done.ok ? ok(emptyResponse(200)) : done))
@@ -72,19 +72,19 @@ export function setVersioning(
 ): void {
   const { store, needVersions } = context
   const write = (): void =>
-    store.read([bucketRange(bucket)], untilMs, (answers) => {
-      if (!answers.ok) return done(answers)
-      const [found] = answers.value
+    store.read([bucketRange(bucket)], untilMs, (responses) => {
+      if (!responses.ok) return done(responses)
+      const [found] = responses.value
       const [plain] = found?.kvs ?? []
       if (plain === undefined) return done(NO_BUCKET)
-      const keeping = parseVersioning(found)
-      if (keeping?.isOn === isOn) return done(ok())
+      const versioning = parseVersioning(found)
+      if (versioning?.isOn === isOn) return done(ok())
       const record = decodeBucket(plain.value)
       const createdMs = record.ok ? record.value.createdMs : 0
       const request = {
         compare: [
           unchanged(plain.key, plain.modRevision),
-          unchanged(versionedBucketKey(bucket), keeping?.revision ?? 0),
+          unchanged(versionedBucketKey(bucket), versioning?.revision ?? 0),
         ],
         success: [
           putOp(
@@ -101,5 +101,5 @@ export function setVersioning(
       })
     })
   // Older servers would not see a versioned bucket, so first require a cluster feature level that supports versioning.
-  needVersions(untilMs, (known) => (known.ok ? write() : done(known)))
+  needVersions(untilMs, (supported) => (supported.ok ? write() : done(supported)))
 }

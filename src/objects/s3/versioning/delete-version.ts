@@ -34,17 +34,17 @@ const ONLY_ROOT: Result<never, S3Error> = s3Error(
 export function removeVersion(
   context: OperationContext,
   req: S3Request,
-  wanted: Removed,
+  target: Removed,
   done: Done<WriteResult, S3Error>,
 ): void {
-  runPlan(context, req, readAndRemove(req, wanted), done, done)
+  runPlan(context, req, readAndRemove(req, target), done, done)
 }
 
-function readAndRemove(req: S3Request, wanted: Removed): WritePlan {
+function readAndRemove(req: S3Request, target: Removed): WritePlan {
   return {
     type: 'read',
-    ranges: rangesFor(req, wanted.version),
-    onRead: (responses) => planRemoval(req, wanted, responses),
+    ranges: rangesFor(req, target.version),
+    onRead: (responses) => planRemoval(req, target, responses),
   }
 }
 
@@ -67,20 +67,20 @@ type Removal = {
   readonly operations: readonly RequestOp[]
 }
 
-function commitRemoval(req: S3Request, wanted: Removed, { written, conditions, operations }: Removal): WritePlan {
+function commitRemoval(req: S3Request, target: Removed, { written, conditions, operations }: Removal): WritePlan {
   return {
     type: 'commit',
     compare: [...guardCompares(req), ...conditions],
     success: operations,
-    reread: rangesFor(req, wanted.version),
+    reread: rangesFor(req, target.version),
     frees: true,
     onCommit: () => finish(ok(written)),
-    onConflict: (responses) => ifConnected(() => ifInTime(() => planRemoval(req, wanted, responses))),
+    onConflict: (responses) => ifConnected(() => ifInTime(() => planRemoval(req, target, responses))),
   }
 }
 
-function planRemoval(req: S3Request, wanted: Removed, responses: readonly RangeResponse[]): WritePlan {
-  const { version, isOld } = wanted
+function planRemoval(req: S3Request, target: Removed, responses: readonly RangeResponse[]): WritePlan {
+  const { version, isOld } = target
   const records = checkGuards(req, responses)
   if (!records.ok) return finish(records)
   const versioning = versioningOf(responses)
@@ -98,19 +98,19 @@ function planRemoval(req: S3Request, wanted: Removed, responses: readonly RangeR
     if (!promoted.ok) return finish(promoted)
     const blobs = isNullVersion(current) ? nullBlobs : listed.value.blobs
     const promotedUnchanged = newest === undefined ? [] : [unchanged(newest.key, newest.modRevision)]
-    return commitRemoval(req, wanted, {
+    return commitRemoval(req, target, {
       written: { isNew: true, version: idOf(current), isMarker: current.isMarker },
       conditions: [...stateUnchanged(req, state.value), ...promotedUnchanged],
       operations: deleteCurrentOps(req, { head: current, blobs }, promoted.value),
     })
   }
   // A noncurrent `null` version is stored under an internal id.
-  if (version === NULL_VERSION && oldNull !== '') return readAndRemove(req, { ...wanted, version: oldNull })
+  if (version === NULL_VERSION && oldNull !== '') return readAndRemove(req, { ...target, version: oldNull })
   if (noncurrent === undefined) return finish(ok({ isNew: false, version }))
   const head = headOf(noncurrent)
   if (!head.ok) return finish(head)
   const isNull = isNullVersion(head.value)
-  return commitRemoval(req, wanted, {
+  return commitRemoval(req, target, {
     written: { isNew: true, version: idOf(head.value), isMarker: head.value.isMarker },
     conditions: [
       unchanged(versionKey(req.bucket, req.key, version), noncurrent.modRevision),

@@ -12,10 +12,10 @@ import { listVersions, type VersionEntry, type VersionListingRequest } from './l
 import { idOf, NULL_VERSION } from './version-ids.ts'
 
 export const listAllVersions: Operation = (context, req, reply) => {
-  const asked = parseListing(req)
-  if (!asked.ok) return reply(asked)
-  const wanted = asked.value
-  return listVersions(context, req, wanted, (page) => {
+  const parsed = parseListing(req)
+  if (!parsed.ok) return reply(parsed)
+  const listing = parsed.value
+  return listVersions(context, req, listing, (page) => {
     if (!page.ok) return reply(page)
     const { entries } = page.value
     const last = entries.at(-1)
@@ -24,11 +24,11 @@ export const listAllVersions: Operation = (context, req, reply) => {
     const written = keyFormatter(req)
     const tree: Tree = [
       ['Name', req.bucket],
-      ['Prefix', written(wanted.prefix)],
-      ['KeyMarker', written(wanted.after)],
+      ['Prefix', written(listing.prefix)],
+      ['KeyMarker', written(listing.after)],
       ['VersionIdMarker', req.parameters.get('version-id-marker') ?? ''],
-      ['Delimiter', wanted.delimiter === '' ? undefined : written(wanted.delimiter)],
-      ['MaxKeys', wanted.most],
+      ['Delimiter', listing.delimiter === '' ? undefined : written(listing.delimiter)],
+      ['MaxKeys', listing.limit],
       ['EncodingType', req.parameters.get('encoding-type')],
       ['IsTruncated', isTruncated],
       ...(isTruncated ? nextOf(req, last) : []),
@@ -41,8 +41,8 @@ export const listAllVersions: Operation = (context, req, reply) => {
 function parseListing(req: S3Request): Result<VersionListingRequest, S3Error> {
   const { parameters } = req
   const find = (name: string): string => latin1(utf8(parameters.get(name) ?? ''))
-  const most = parseMaxKeys(req)
-  if (!most.ok) return most
+  const maxKeys = parseMaxKeys(req)
+  if (!maxKeys.ok) return maxKeys
   const [after, version] = [parseMarker(req, 'key-marker'), find('version-id-marker')]
   if (after === '' && version !== '')
     return s3Error('InvalidArgument', 'A version-id-marker needs the key-marker that came with it.')
@@ -50,7 +50,7 @@ function parseListing(req: S3Request): Result<VersionListingRequest, S3Error> {
   const id = version === '' || version === NULL_VERSION ? MAX_VERSION_ID : version
   if (!isVersionId(id)) return s3Error('InvalidArgument', 'The version-id-marker was not issued by this server.')
   const afterVersion = after === '' ? '' : versionSortKey(after, id)
-  return ok({ prefix: find('prefix'), delimiter: find('delimiter'), after, afterVersion, most: most.value })
+  return ok({ prefix: find('prefix'), delimiter: find('delimiter'), after, afterVersion, limit: maxKeys.value })
 }
 
 /**

@@ -45,7 +45,7 @@ type Progress = {
   readonly from: string
 }
 type State = Progress & {
-  readonly wanted: VersionListingRequest
+  readonly listing: VersionListingRequest
   readonly entries: VersionEntry[]
   readonly reads: number
   readonly span: number
@@ -56,25 +56,25 @@ type State = Progress & {
 export function listVersions(
   context: ListingContext,
   req: S3Request,
-  wanted: VersionListingRequest,
+  listing: VersionListingRequest,
   done: Done<VersionsPage, S3Error>,
 ): void {
-  const { prefix, after, afterVersion, most } = wanted
-  const isGroup = after !== '' && commonPrefixOf(after, wanted) === after
+  const { prefix, after, afterVersion, limit: most } = listing
+  const isGroup = after !== '' && commonPrefixOf(after, listing) === after
   const from = isGroup ? latin1PrefixEnd(after) : after
   const start = { from: from > prefix ? from : prefix, passed: isGroup ? '' : afterVersion }
-  scan(context, req, { wanted, entries: [], ...start, reads: 0, span: most + 1, revision: 0 }, done)
+  scan(context, req, { listing, entries: [], ...start, reads: 0, span: most + 1, revision: 0 }, done)
 }
 
 function scan(context: ListingContext, req: S3Request, state: State, done: Done<VersionsPage, S3Error>): void {
   const { store } = context
   const { entries, reads, revision } = state
   const ranges = [...guardRanges(req), ...rangesFrom(req, state)]
-  store.read(revision === 0 ? ranges : ranges.map((one) => readAt(one, revision)), req.untilMs, (answers) => {
-    if (!answers.ok && revision > 0) return scan(context, req, { ...state, revision: 0 }, done)
-    const rest = answers.ok ? checkGuards(req, answers.value) : answers
+  store.read(revision === 0 ? ranges : ranges.map((read) => readAt(read, revision)), req.untilMs, (responses) => {
+    if (!responses.ok && revision > 0) return scan(context, req, { ...state, revision: 0 }, done)
+    const rest = responses.ok ? checkGuards(req, responses.value) : responses
     if (!rest.ok) return done(rest)
-    const known = entries.length
+    const listedCount = entries.length
     const found = mergeRanges(req, rest.value)
     if (!found.ok) return done(found)
     const { isFull, ...further } = take(found.value, state)
@@ -83,7 +83,7 @@ function scan(context: ListingContext, req: S3Request, state: State, done: Done<
       return done(ok({ entries, isTruncated: isFull || hasMore }))
     // Size the next range read by the entries that the last one yielded: under large common prefixes, most keys read
     // are skipped.
-    const span = Math.max(MIN_SPAN, 2 * (entries.length - known))
+    const span = Math.max(MIN_SPAN, 2 * (entries.length - listedCount))
     return scan(context, req, { ...state, ...further, reads: reads + 1, span, revision: store.revision() }, done)
   })
 }
@@ -92,8 +92,8 @@ function scan(context: ListingContext, req: S3Request, state: State, done: Done<
  * The range reads for current versions, delete markers and noncurrent versions. Each reads enough to fill the page
  * alone, plus one: the first object may already be partly listed.
  */
-function rangesFrom({ bucket }: S3Request, { wanted, entries, passed, from, span }: State): readonly RangeRequest[] {
-  const { prefix, most } = wanted
+function rangesFrom({ bucket }: S3Request, { listing, entries, passed, from, span }: State): readonly RangeRequest[] {
+  const { prefix, limit: most } = listing
   // The listing's cursor may already be past the end of the requested prefix.
   if (latin1PrefixEnd(prefix) !== '' && from >= latin1PrefixEnd(prefix)) return []
   const limit = Math.min(span, most - entries.length + 1) + 1
@@ -112,10 +112,10 @@ type SortedVersion = ListedVersion & { readonly at: string }
 type Batch = { readonly versions: readonly SortedVersion[]; readonly end: string | undefined }
 
 /** Merges current versions, delete markers and noncurrent versions by sort key. */
-function mergeRanges({ bucket }: S3Request, answers: readonly RangeResponse[]): Result<Batch, S3Error> {
+function mergeRanges({ bucket }: S3Request, responses: readonly RangeResponse[]): Result<Batch, S3Error> {
   const versions: SortedVersion[] = []
   let end: string | undefined
-  for (const [kind, { kvs, more }] of answers.entries()) {
+  for (const [kind, { kvs, more }] of responses.entries()) {
     const isLatest = kind < 2
     for (const stored of kvs) {
       const head = headOf(stored)
@@ -134,15 +134,15 @@ function mergeRanges({ bucket }: S3Request, answers: readonly RangeResponse[]): 
 
 /** Appends listing entries for the versions read, and returns where to resume. */
 function take({ versions, end }: Batch, state: State): Progress & { readonly isFull: boolean } {
-  const { wanted, entries } = state
+  const { listing, entries } = state
   let { passed, from } = state
   for (const { at, ...version } of versions) {
     if (end !== undefined && at > end) break
     if (at <= state.passed) continue
-    const group = commonPrefixOf(version.key, wanted)
+    const group = commonPrefixOf(version.key, listing)
     const last = entries.at(-1)
     const isKnown = group !== undefined && last !== undefined && 'group' in last && last.group === group
-    if (!isKnown && entries.length >= wanted.most) return { isFull: true, passed, from }
+    if (!isKnown && entries.length >= listing.limit) return { isFull: true, passed, from }
     passed = at
     from = group === undefined ? version.key : latin1PrefixEnd(group)
     if (!isKnown) entries.push(group === undefined ? version : { group })

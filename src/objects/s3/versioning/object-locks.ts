@@ -18,10 +18,10 @@ export function createObjectLocks(): ObjectLocks {
   return {
     enter(name, run) {
       const waiting = queues.get(name)
-      const own = waiting ?? []
-      const begin = (): void => run(() => next(name, own))
+      const queue = waiting ?? []
+      const begin = (): void => run(() => next(name, queue))
       if (waiting !== undefined) return void waiting.push(begin)
-      queues.set(name, own)
+      queues.set(name, queue)
       return begin()
     },
   }

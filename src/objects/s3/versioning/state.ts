@@ -37,34 +37,34 @@ const keysOf = ({ bucket, key }: ObjectName): readonly Uint8Array[] => [
 ]
 
 /** The reads of a versioned object's metadata records, for `stateIn`. */
-export const stateRanges = (place: ObjectName): readonly RangeRequest[] => keysOf(place).map((key) => range(key))
+export const stateRanges = (object: ObjectName): readonly RangeRequest[] => keysOf(object).map((key) => range(key))
 export const STATE_RANGES = 4
 
-export function stateIn(keeping: VersioningState, answers: readonly RangeResponse[]): Result<VersionState, S3Error> {
-  const [head, marker, oldNull, list] = answers.slice(0, STATE_RANGES).map(({ kvs }) => kvs[0])
+export function stateIn(
+  versioning: VersioningState,
+  responses: readonly RangeResponse[],
+): Result<VersionState, S3Error> {
+  const [head, marker, oldNull, list] = responses.slice(0, STATE_RANGES).map(({ kvs }) => kvs[0])
   const stored = head ?? marker
   const current = stored === undefined ? ok(undefined) : headOf(stored)
   if (!current.ok) return current
-  const blobs = blobListOf(answers[STATE_RANGES - 1])
+  const blobs = blobListOf(responses[STATE_RANGES - 1])
   if (!blobs.ok) return blobs
   return ok({
-    versioning: keeping,
+    versioning,
     current: current.value,
     oldNull: oldNull === undefined ? '' : latin1(oldNull.value),
     nullBlobs: blobs.value.blobs,
-    revisions: [head, marker, oldNull, list].map((one) => one?.modRevision ?? 0),
+    revisions: [head, marker, oldNull, list].map((record) => record?.modRevision ?? 0),
   })
 }
 
 /** Transaction compares that hold if the object's records and the bucket's versioning state are unchanged. */
-export const stateUnchanged = (
-  place: ObjectName,
-  { versioning: keeping, revisions }: VersionState,
-): readonly Compare[] => [
-  unchanged(versionedBucketKey(place.bucket), keeping.revision),
-  ...keysOf(place).map((key, at) => unchanged(key, revisions[at] ?? 0)),
+export const stateUnchanged = (object: ObjectName, { versioning, revisions }: VersionState): readonly Compare[] => [
+  unchanged(versionedBucketKey(object.bucket), versioning.revision),
+  ...keysOf(object).map((key, at) => unchanged(key, revisions[at] ?? 0)),
 ]
 
-export const isSameState = (one: VersionState, other: VersionState): boolean =>
-  one.versioning.revision === other.versioning.revision &&
-  one.revisions.every((revision, at) => revision === other.revisions[at])
+export const isSameState = (state: VersionState, other: VersionState): boolean =>
+  state.versioning.revision === other.versioning.revision &&
+  state.revisions.every((revision, at) => revision === other.revisions[at])

@@ -6,7 +6,7 @@ import { EMPTY, utf8 } from '../../../platform/base/index.ts'
 import { SEED } from '../../../platform/base/property-seed.testkit.ts'
 import { accessKeyKey, putOp } from '../../metadata/index.ts'
 import { internalRequest, type S3Request } from '../request.ts'
-import { makeBucket } from '../buckets.ts'
+import { addBucket } from '../buckets.ts'
 import { contentIn, contentSpace } from '../content-space.testkit.ts'
 import { deleteObject, getObject, putObject } from '../objects.ts'
 import { readRules, withVersionsRule } from '../lifecycle/configuration.ts'
@@ -39,7 +39,7 @@ function bench(isKept: boolean = true) {
   }
   const request = { compare: [], success: [putOp(accessKeyKey('KEY'), EMPTY)], failure: [] }
   now((done) => space.store.commit(request, { untilMs: 0 }, done))
-  now((done) => makeBucket(context, { bucket: 'photos', untilMs: 0 }, done))
+  now((done) => addBucket(context, { bucket: 'photos', untilMs: 0 }, done))
   if (isKept) now((done) => setVersioning(context, { bucket: 'photos', untilMs: 0 }, true, done))
   const put = (key: string, body: string): void => {
     const bytes = utf8(body)
@@ -50,10 +50,10 @@ function bench(isKept: boolean = true) {
     assert.ok(now<{ ok: boolean }>((done) => deleteObject(context, askOf('DELETE', key), done)).ok)
   }
   const read = (key: string): string | undefined => {
-    const answer = now<Parameters<Parameters<typeof getObject>[2]>[0]>((done) =>
+    const response = now<Parameters<Parameters<typeof getObject>[2]>[0]>((done) =>
       getObject(context, askOf('GET', key), done),
     )
-    return answer.ok ? new TextDecoder().decode(contentIn(answer.value)) : undefined
+    return response.ok ? new TextDecoder().decode(contentIn(response.value)) : undefined
   }
   const bringBack = (asked: Partial<Undeletion>): readonly string[] => {
     const all = { prefix: '', after: '', sinceMs: 0, withExpired: false, isDryRun: false, ...asked }
@@ -63,7 +63,7 @@ function bench(isKept: boolean = true) {
     return done.ok ? done.value.keys : assert.fail(done.error.message)
   }
   const list = (): readonly string[] => {
-    const wanted = { prefix: '', delimiter: '', after: '', afterVersion: '', most: 1000 }
+    const wanted = { prefix: '', delimiter: '', after: '', afterVersion: '', limit: 1000 }
     const page = now<{ ok: true; value: VersionsPage } | { ok: false }>((done) =>
       listVersions(context, askOf('GET', ''), wanted, done),
     )
@@ -74,8 +74,15 @@ function bench(isKept: boolean = true) {
   /** Runs a lifecycle scan, and returns the counts and sizes of the remaining current and noncurrent versions. */
   const walk = (rules: readonly LifecycleRule[]): readonly number[] => {
     const moment = { nowMs: time.nowMs, dayMs: DAY_MS }
-    const goesOn = (): boolean => true
-    const whole = { context, bucket: 'photos', rules, moment, goesOn, pause: (_ms: number, then: () => void) => then() }
+    const shouldContinue = (): boolean => true
+    const whole = {
+      context,
+      bucket: 'photos',
+      rules,
+      time: moment,
+      shouldContinue,
+      pause: (_ms: number, then: () => void) => then(),
+    }
     const left = now<{ ok: true; value: BucketCounts } | { ok: false }>((done) => scanBucket(whole, done))
     const { objects, bytes, oldVersions, oldBytes } = left.ok ? left.value : assert.fail()
     return [objects, bytes, oldVersions, oldBytes]
@@ -197,10 +204,10 @@ test('an error in the middle of a page truncates it, so that no restored object 
   for (const key of ['a', 'b']) put(key, key)
   for (const key of ['a', 'b']) remove(key)
   let commits = 0
-  const commit: OperationContext['store']['commit'] = (request, patience, done) =>
+  const commit: OperationContext['store']['commit'] = (request, options, done) =>
     ++commits === 2
       ? done({ ok: false, error: { code: 'SlowDown', message: '' } })
-      : context.store.commit(request, patience, done)
+      : context.store.commit(request, options, done)
   const page = (after: string): unknown =>
     now((done) => {
       const asked = { prefix: '', after, sinceMs: 0, withExpired: false, isDryRun: false }

@@ -50,19 +50,19 @@ const NOT_VERSIONED = s3Error('InvalidRequest', 'The bucket keeps no versions, s
 export function undelete(
   context: OperationContext,
   req: S3Request,
-  asked: Undeletion,
+  undeletion: Undeletion,
   done: Done<Undeleted, S3Error>,
 ): void {
   const { store, clock } = context
   const { bucket } = req
-  const { prefix, after } = asked
+  const { prefix, after } = undeletion
   const start = after === '' ? prefix : `${after}\0`
   const [from, to] = [`${markerPrefix(bucket)}${start}`, latin1PrefixEnd(`${markerPrefix(bucket)}${prefix}`)]
   const markers = range(fromLatin1(from), fromLatin1(to), MARKERS_PER_PAGE)
-  store.read([...guardRanges(req), markers, range(rulesKey(bucket))], req.untilMs, (answers) => {
-    const rest = answers.ok ? checkGuards(req, answers.value) : answers
-    if (!answers.ok || !rest.ok) return done(rest.ok ? NOT_VERSIONED : rest)
-    if (versioningOf(answers.value) === undefined) return done(NOT_VERSIONED)
+  store.read([...guardRanges(req), markers, range(rulesKey(bucket))], req.untilMs, (responses) => {
+    const rest = responses.ok ? checkGuards(req, responses.value) : responses
+    if (!responses.ok || !rest.ok) return done(rest.ok ? NOT_VERSIONED : rest)
+    if (versioningOf(responses.value) === undefined) return done(NOT_VERSIONED)
     const found = rest.value[0]?.kvs ?? []
     const stored = rest.value[1]?.kvs[0]?.value
     const rules = stored === undefined ? [] : storedRules(stored)
@@ -77,7 +77,7 @@ export function undelete(
         return done(ok({ keys, expirations, next: found.length < MARKERS_PER_PAGE ? undefined : passed }))
       if (clock.monotonicMs() >= endMs && passed !== undefined) return done(ok({ keys, expirations, next: passed }))
       const key = keyOf(bucket, marker)
-      return undeleteOne(context, { ...req, key }, marker, asked, (back) => {
+      return undeleteOne(context, { ...req, key }, marker, undeletion, (back) => {
         // On an error, end the page here: a retry of the whole page would not report the objects already undeleted.
         if (!back.ok && keys.length > 0 && back.error.mayHaveEffect !== true)
           return done(ok({ keys, expirations, next: passed }))
@@ -114,18 +114,18 @@ function undeleteOne(
   context: OperationContext,
   req: S3Request,
   marker: KeyValue,
-  asked: Undeletion,
+  undeletion: Undeletion,
   done: Done<ObjectHead | undefined, S3Error>,
 ): void {
   const head = headOf(marker)
   if (!head.ok) return done(head)
-  const isWanted = head.value.modifiedMs >= asked.sinceMs && (asked.withExpired || !head.value.isByRule)
+  const isWanted = head.value.modifiedMs >= undeletion.sinceMs && (undeletion.withExpired || !head.value.isByRule)
   if (!isWanted) return done(ok(undefined))
-  return findNewest(context, req, asked, (found) => {
+  return findNewest(context, req, undeletion, (found) => {
     if (!found.ok) return done(found)
     if (found.value === undefined) return done(ok(undefined))
     const object = headOf(found.value.object)
-    if (!object.ok || asked.isDryRun) return done(object)
+    if (!object.ok || undeletion.isDryRun) return done(object)
     return restore(context, req, { marker, head: head.value, ...found.value }, (isBack) =>
       done(isBack.ok ? ok(isBack.value ? object.value : undefined) : isBack),
     )
@@ -151,9 +151,9 @@ function findNewest(
     store.read(
       [range(fromLatin1(from), fromLatin1(latin1PrefixEnd(prefix)), VERSIONS_PER_PAGE)],
       req.untilMs,
-      (answers) => {
-        if (!answers.ok) return done(answers)
-        const versions = answers.value[0]?.kvs ?? []
+      (responses) => {
+        if (!responses.ok) return done(responses)
+        const versions = responses.value[0]?.kvs ?? []
         for (const version of versions) {
           const head = headOf(version)
           if (!head.ok) return done(head)

@@ -38,8 +38,8 @@ function headOps(
   head: ObjectHead,
   replaced: ObjectHead | undefined,
 ): readonly RequestOp[] {
-  const [own, other] = [headKey(bucket, key), markerKey(bucket, key)]
-  const [to, from] = head.isMarker ? [other, own] : [own, other]
+  const [currentKey, other] = [headKey(bucket, key), markerKey(bucket, key)]
+  const [to, from] = head.isMarker ? [other, currentKey] : [currentKey, other]
   const isOther = replaced !== undefined && replaced.isMarker !== head.isMarker
   return [putOp(to, encodeObjectHead(head)), ...(isOther ? [deleteOp(from)] : [])]
 }
@@ -58,27 +58,29 @@ function makeNoncurrentOps({ bucket, key }: ObjectName, current: ObjectHead, rep
  * Operations that add an object version. While versioning is suspended it is the null version, and replaces any earlier
  * null version.
  */
-export function addVersionOps(place: ObjectName, state: VersionState, made: NewVersion, random: string): Step {
-  const { bucket, key } = place
-  const { versioning: keeping, current, oldNull, nullBlobs } = state
-  const { content, isByRule = false, ...described } = made
-  const isNull = !keeping.isOn
+export function addVersionOps(object: ObjectName, state: VersionState, added: NewVersion, random: string): Step {
+  const { bucket, key } = object
+  const { versioning, current, oldNull, nullBlobs } = state
+  const { content, isByRule = false, ...described } = added
+  const isNull = !versioning.isOn
   // Keep an object's version timestamps strictly increasing: clients sort versions by them, and some use them as names.
-  const modifiedMs = Math.max(made.modifiedMs, (current?.modifiedMs ?? 0) + 1)
+  const modifiedMs = Math.max(added.modifiedMs, (current?.modifiedMs ?? 0) + 1)
   const version = nextVersionId(current?.version ?? '', random)
   const head = { ...described, modifiedMs, version, isNull, replacedMs: 0, isMarker: content === undefined, isByRule }
   const isReplaced = isNull && current !== undefined && isNullVersion(current)
-  const ended =
+  const superseded =
     isNull && oldNull !== ''
       ? [deleteOp(versionKey(bucket, key, oldNull)), deleteOp(noncurrentNullKey(bucket, key))]
       : []
   return {
     head,
     operations: [
-      ...headOps(place, head, current),
-      ...(current === undefined || isReplaced ? [] : makeNoncurrentOps(place, current, modifiedMs)),
-      ...ended,
-      ...(content === undefined && !isNull ? [] : contentOps(contentOf(place, head), content, isNull ? nullBlobs : [])),
+      ...headOps(object, head, current),
+      ...(current === undefined || isReplaced ? [] : makeNoncurrentOps(object, current, modifiedMs)),
+      ...superseded,
+      ...(content === undefined && !isNull
+        ? []
+        : contentOps(contentOf(object, head), content, isNull ? nullBlobs : [])),
     ],
   }
 }
@@ -88,33 +90,34 @@ export type DeletedVersion = { readonly head: ObjectHead; readonly blobs: readon
 
 /** Deletes the current version and promotes `next`, the newest noncurrent one. */
 export function deleteCurrentOps(
-  place: ObjectName,
+  object: ObjectName,
   { head, blobs }: DeletedVersion,
   next: ObjectHead | undefined,
 ): readonly RequestOp[] {
-  const { bucket, key } = place
-  const ended = deleteContentOps(place, { head, blobs })
-  if (next === undefined) return [deleteOp(head.isMarker ? markerKey(bucket, key) : headKey(bucket, key)), ...ended]
+  const { bucket, key } = object
+  const superseded = deleteContentOps(object, { head, blobs })
+  if (next === undefined)
+    return [deleteOp(head.isMarker ? markerKey(bucket, key) : headKey(bucket, key)), ...superseded]
   return [
-    ...headOps(place, { ...next, replacedMs: 0 }, head),
+    ...headOps(object, { ...next, replacedMs: 0 }, head),
     deleteOp(versionKey(bucket, key, next.version)),
     ...(isNullVersion(next) ? [deleteOp(noncurrentNullKey(bucket, key))] : []),
-    ...ended,
+    ...superseded,
   ]
 }
 
-export function deleteNoncurrentOps(place: ObjectName, { head, blobs }: DeletedVersion): readonly RequestOp[] {
-  const { bucket, key } = place
+export function deleteNoncurrentOps(object: ObjectName, { head, blobs }: DeletedVersion): readonly RequestOp[] {
+  const { bucket, key } = object
   return [
     deleteOp(versionKey(bucket, key, head.version)),
     ...(isNullVersion(head) ? [deleteOp(noncurrentNullKey(bucket, key))] : []),
-    ...deleteContentOps(place, { head, blobs }),
+    ...deleteContentOps(object, { head, blobs }),
   ]
 }
 
-function deleteContentOps(place: ObjectName, { head, blobs }: DeletedVersion): readonly RequestOp[] {
+function deleteContentOps(object: ObjectName, { head, blobs }: DeletedVersion): readonly RequestOp[] {
   if (head.isMarker) return []
-  const { value, list } = contentOf(place, head)
+  const { value, list } = contentOf(object, head)
   // A multipart upload of one empty part leaves an empty blob list, so always delete the list.
   const other = blobs.length === 0 ? [deleteOp(fromLatin1(value))] : freeBlobsOps(blobs)
   return [...other, deleteOp(fromLatin1(list))]
@@ -122,27 +125,27 @@ function deleteContentOps(place: ObjectName, { head, blobs }: DeletedVersion): r
 
 /** Writes a version as the object's only one, or rewrites the current one. `replaced` are its previous blobs. */
 export function putCurrentOps(
-  place: ObjectName,
+  object: ObjectName,
   head: ObjectHead,
   content: ObjectContent | undefined,
   replaced: readonly StoredBlob[],
 ): readonly RequestOp[] {
-  return [...headOps(place, head, undefined), ...keeping(place, head, content, replaced)]
+  return [...headOps(object, head, undefined), ...versioning(object, head, content, replaced)]
 }
 
 /** Like `putCurrentOps`, for a noncurrent version. */
 export function putNoncurrentOps(
-  place: ObjectName,
+  object: ObjectName,
   head: ObjectHead,
   content: ObjectContent | undefined,
   replaced: readonly StoredBlob[],
 ): readonly RequestOp[] {
-  return [...makeNoncurrentOps(place, head, head.replacedMs), ...keeping(place, head, content, replaced)]
+  return [...makeNoncurrentOps(object, head, head.replacedMs), ...versioning(object, head, content, replaced)]
 }
 
-const keeping = (
-  place: ObjectName,
+const versioning = (
+  object: ObjectName,
   head: ObjectHead,
   content: ObjectContent | undefined,
   replaced: readonly StoredBlob[],
-): readonly RequestOp[] => (content === undefined ? [] : contentOps(contentOf(place, head), content, replaced))
+): readonly RequestOp[] => (content === undefined ? [] : contentOps(contentOf(object, head), content, replaced))

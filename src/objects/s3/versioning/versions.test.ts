@@ -7,7 +7,7 @@ import { SEED } from '../../../platform/base/property-seed.testkit.ts'
 import { accessKeyKey, decodeBlobList, putOp } from '../../metadata/index.ts'
 import type { S3Response } from '../response.ts'
 import type { S3Request } from '../request.ts'
-import { deleteBucket, makeBucket } from '../buckets.ts'
+import { deleteBucket, addBucket } from '../buckets.ts'
 import { contentIn, contentSpace } from '../content-space.testkit.ts'
 import { copyObject } from '../copy-object.ts'
 import { deleteObjects } from '../delete-objects.ts'
@@ -66,7 +66,7 @@ class Trial {
     const { space, context } = this.#bench
     const request = { compare: [], success: [putOp(accessKeyKey('KEY'), EMPTY)], failure: [] }
     space.store.commit(request, { untilMs: 0 }, () => {})
-    makeBucket(context, { bucket: 'photos', untilMs: 0 }, ({ ok: isMade }) => assert.ok(isMade))
+    addBucket(context, { bucket: 'photos', untilMs: 0 }, ({ ok: isMade }) => assert.ok(isMade))
     space.settle()
   }
 
@@ -112,9 +112,9 @@ class Trial {
     return this.#versions.get(key) ?? assert.fail()
   }
 
-  #begin(start: (reply: (answer: Reply) => void) => void): () => Reply {
+  #begin(start: (reply: (response: Reply) => void) => void): () => Reply {
     const told: Reply[] = []
-    start((answer) => void told.push(answer))
+    start((response) => void told.push(response))
     return () => {
       assert.equal(told.length, 1)
       return told[0] ?? assert.fail()
@@ -122,21 +122,21 @@ class Trial {
   }
 
   #ask(run: Operation, req: S3Request): Reply {
-    const answer = this.#begin((reply) => run(this.#bench.context, req, reply))
+    const response = this.#begin((reply) => run(this.#bench.context, req, reply))
     this.#bench.space.settle()
-    return answer()
+    return response()
   }
 
   #send(run: BodyOperation, req: S3Request, body: string): Reply {
     const bytes = utf8(body)
     const content = { bytes, blob: undefined, sizeBytes: bytes.length, etag: '', checksums: [] }
-    const answer = this.#begin((reply) => run(this.#bench.context, req, content, reply))
+    const response = this.#begin((reply) => run(this.#bench.context, req, content, reply))
     this.#bench.space.settle()
-    return answer()
+    return response()
   }
 
-  #fields(answer: Reply): ReadonlyMap<string, string> {
-    return new Map(answer.ok ? answer.value.fields : answer.error.fields)
+  #fields(response: Reply): ReadonlyMap<string, string> {
+    return new Map(response.ok ? response.value.fields : response.error.fields)
   }
 
   #beginPut(key: Key, size: number): { readonly answer: () => Reply; readonly bytes: Uint8Array } {
@@ -149,14 +149,14 @@ class Trial {
   }
 
   #put(key: Key, size: number): Version {
-    const { answer, bytes } = this.#beginPut(key, size)
+    const { answer: response, bytes } = this.#beginPut(key, size)
     this.#bench.space.settle()
-    return { id: this.#idOf(answer()), bytes }
+    return { id: this.#idOf(response()), bytes }
   }
 
-  #idOf(answer: Reply): string {
-    assert.ok(answer.ok, JSON.stringify(answer))
-    const id = this.#fields(answer).get('x-amz-version-id')
+  #idOf(response: Reply): string {
+    assert.ok(response.ok, JSON.stringify(response))
+    const id = this.#fields(response).get('x-amz-version-id')
     assert.equal(id !== undefined, this.#state === 'on', 'only versions that stay have an id')
     if (id !== undefined) assert.ok(!this.#seen.has(id), 'an id never comes again')
     if (id !== undefined) this.#seen.add(id)
@@ -173,9 +173,9 @@ class Trial {
   }
 
   #delete(key: Key): void {
-    const answer = this.#ask(deleteObject, askOf('DELETE', key))
-    assert.ok(answer.ok)
-    this.#noteDeleted(key, this.#fields(answer))
+    const response = this.#ask(deleteObject, askOf('DELETE', key))
+    assert.ok(response.ok)
+    this.#noteDeleted(key, this.#fields(response))
   }
 
   #noteDeleted(key: Key, fields: ReadonlyMap<string, string>): void {
@@ -189,11 +189,11 @@ class Trial {
 
   #remove(key: Key, version: Version | undefined): void {
     const id = version?.id ?? 'ffffffff0000000000000001'
-    const answer = this.#ask(deleteObject, askOf('DELETE', key, { versionId: id }))
-    assert.ok(answer.ok)
+    const response = this.#ask(deleteObject, askOf('DELETE', key, { versionId: id }))
+    assert.ok(response.ok)
     if (version === undefined) return
     if (this.#state !== 'never') {
-      const fields = this.#fields(answer)
+      const fields = this.#fields(response)
       assert.equal(fields.get('x-amz-version-id'), id)
       assert.equal(fields.get('x-amz-delete-marker'), version.bytes === undefined ? 'true' : undefined)
     }
@@ -203,12 +203,12 @@ class Trial {
   #get(key: Key, version: Version | undefined): void {
     const [newest] = this.#of(key)
     const wanted = version ?? newest
-    const answer = this.#ask(getObject, askOf('GET', key, version === undefined ? {} : { versionId: version.id }))
-    const fields = this.#fields(answer)
+    const response = this.#ask(getObject, askOf('GET', key, version === undefined ? {} : { versionId: version.id }))
+    const fields = this.#fields(response)
     if (wanted !== undefined)
       assert.equal(fields.get('x-amz-version-id'), this.#state === 'never' ? undefined : wanted.id)
-    if (wanted?.bytes !== undefined) return assert.deepEqual(answer.ok && contentIn(answer.value), wanted.bytes)
-    assert.equal(answer.ok || answer.error.code, version === undefined ? 'NoSuchKey' : 'MethodNotAllowed')
+    if (wanted?.bytes !== undefined) return assert.deepEqual(response.ok && contentIn(response.value), wanted.bytes)
+    assert.equal(response.ok || response.error.code, version === undefined ? 'NoSuchKey' : 'MethodNotAllowed')
     return assert.equal(fields.get('x-amz-delete-marker'), wanted === undefined ? undefined : 'true')
   }
 
@@ -216,12 +216,12 @@ class Trial {
     const path = encodeURIComponent(key)
     const source = `/photos/${path}${version === undefined ? '' : `?versionId=${version.id}`}`
     const req = { ...askOf('PUT', other), fields: new Map([['x-amz-copy-source', source]]) }
-    const answer = this.#ask(copyObject, req)
-    if (version?.bytes === undefined) return assert.ok(!answer.ok)
-    assert.ok(answer.ok, JSON.stringify(answer))
-    const id = this.#idOf(answer)
+    const response = this.#ask(copyObject, req)
+    if (version?.bytes === undefined) return assert.ok(!response.ok)
+    assert.ok(response.ok, JSON.stringify(response))
+    const id = this.#idOf(response)
     assert.equal(
-      this.#fields(answer).get('x-amz-copy-source-version-id'),
+      this.#fields(response).get('x-amz-copy-source-version-id'),
       this.#state === 'never' ? undefined : version.id,
     )
     return this.#noteNew(other, { id, bytes: version.bytes })
@@ -238,9 +238,9 @@ class Trial {
       ({ name, version }) => `<Object><Key>${name}</Key><VersionId>${version.id}</VersionId></Object>`,
     )
     if (objects.length === 0) return
-    const answer = this.#send(deleteObjects, askOf('POST', ''), `<Delete>${objects.join('')}</Delete>`)
-    assert.ok(answer.ok)
-    assert.equal(latin1(answer.value.body).split('<Deleted>').length - 1, objects.length)
+    const response = this.#send(deleteObjects, askOf('POST', ''), `<Delete>${objects.join('')}</Delete>`)
+    assert.ok(response.ok)
+    assert.equal(latin1(response.value.body).split('<Deleted>').length - 1, objects.length)
     for (const { name, version } of chosen) this.#of(name).splice(this.#of(name).indexOf(version), 1)
   }
 
@@ -251,7 +251,7 @@ class Trial {
     const puts = [size, 8 - size, size].map((length) => this.#beginPut(key, length))
     for (const at of order) if (space.waiting > 0) space.step(at % space.waiting)
     space.settle()
-    const made = puts.map(({ answer, bytes }) => ({ id: this.#idOf(answer()), bytes }))
+    const made = puts.map(({ answer: response, bytes }) => ({ id: this.#idOf(response()), bytes }))
     for (const version of made.sort((a, b) => (a.id < b.id ? 1 : -1))) this.#noteNew(key, version)
   }
 
@@ -269,8 +269,8 @@ class Trial {
     let next: Record<string, string> = {}
     for (let hasMore = true; hasMore;) {
       const parameters = { 'max-keys': String(most), 'encoding-type': 'url', delimiter, ...next }
-      const answer = this.#ask(listAllVersions, askOf('GET', '', parameters))
-      const page = answer.ok ? readXml(answer.value.body) : assert.fail(answer.error.message)
+      const response = this.#ask(listAllVersions, askOf('GET', '', parameters))
+      const page = response.ok ? readXml(response.value.body) : assert.fail(response.error.message)
       assert.ok(page.ok)
       const textIn = (name: string, { children } = page.value): string =>
         children.find((one) => one.name === name)?.text ?? ''
