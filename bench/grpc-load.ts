@@ -1,9 +1,10 @@
 /**
- * A closed-loop load generator for unary gRPC calls. It writes HTTP/2 frames itself: node:http2 would take more CPU time
- * than the servers under test, and h2load sends the same message, hence the same key, in every request.
+ * A closed-loop and open-loop load generator for unary gRPC calls. It writes HTTP/2 frames itself: node:http2 would take
+ * more CPU time than the servers under test, and h2load sends the same message, hence the same key, in every request.
  */
 import { once } from 'node:events'
 import { connect } from 'node:net'
+import { setTimeout as pause } from 'node:timers/promises'
 
 const FRAME = { data: 0, headers: 1, reset: 3, settings: 4, ping: 6, goAway: 7, windowUpdate: 8 } as const
 const [END_STREAM, ACK, END_HEADERS] = [1, 1, 4]
@@ -31,19 +32,38 @@ export type GrpcLoad = {
 export type LoadGenerator = {
   /** Keeps all calls in flight for `durationMs`, and returns the latency of each in ms. */
   readonly run: (durationMs: number) => Promise<readonly number[]>
+  /**
+   * Starts calls at a fixed rate, however many are in flight. A latency counts from when its call was due, so a stall
+   * weighs on every call that it delays (no coordinated omission).
+   */
+  readonly offer: (perSecond: number, durationMs: number) => Promise<readonly number[]>
   readonly close: () => void
 }
 
 export async function openLoad(load: GrpcLoad): Promise<LoadGenerator> {
   const connections = await Promise.all(Array.from({ length: load.connections }, async () => openConnection(load)))
+  const checkedCall = async ({ call }: Connection): Promise<void> => {
+    const bytes = (await call(load.message())) - GRPC_PREFIX_BYTES
+    if (bytes < load.minResponseBytes) throw new Error(`${load.path} at ${load.endpoint} failed`)
+  }
   return {
+    async offer(perSecond, durationMs) {
+      const calls: Promise<number>[] = []
+      const startMs = performance.now()
+      for (let sent = 0; sent < (perSecond * durationMs) / 1_000; sent++) {
+        const dueMs = startMs + (sent * 1_000) / perSecond
+        while (performance.now() < dueMs) await pause(1)
+        const call = checkedCall(connections[sent % connections.length] as Connection)
+        calls.push(call.then(() => performance.now() - dueMs))
+      }
+      return Promise.all(calls)
+    },
     async run(durationMs) {
       const latenciesMs: number[] = []
       const endMs = performance.now() + durationMs
-      const loop = async ({ call }: Connection): Promise<void> => {
+      const loop = async (connection: Connection): Promise<void> => {
         for (let startMs = performance.now(); startMs < endMs; startMs = performance.now()) {
-          const bytes = (await call(load.message())) - GRPC_PREFIX_BYTES
-          if (bytes < load.minResponseBytes) throw new Error(`${load.path} at ${load.endpoint} failed`)
+          await checkedCall(connection)
           latenciesMs.push(performance.now() - startMs)
         }
       }
