@@ -92,54 +92,62 @@ const UNFINISHED_UPGRADE: ScalingNote = {
 
 const percent = (share: number): string => `${Math.round(share * 100)} %`
 const isWaiting = ({ waitMs, isSpreadable }: SizingLoad): boolean => waitMs > WAITING_MS && isSpreadable
-const sumOf = (numbers: readonly number[]): number => numbers.reduce((sum, one) => sum + one, 0)
+const sumOf = (numbers: readonly number[]): number => numbers.reduce((sum, number) => sum + number, 0)
 
-export function planSize(before: SizingMemory, input: SizingInput): Sizing {
-  const { nowMs, size, loads, unreported, lost, shrinkAfterMs, timeFactor = 1 } = input
-  const busy = sumOf(loads.map(({ busyShare }) => busyShare))
-  const waiting = loads.filter(isWaiting)
-  const isKnown = loads.length > 0 && loads.length >= MIN_REPORTED * (loads.length + unreported)
-  const isHigh = isKnown && waiting.length > 0 && busy > BUSY.grow * loads.length
-  const floor = floorOf(input, 'grow')
-  const { attempt, failed } = shrinksAfter(before, input, busy)
-  const estimate = Math.max(floorOf(input, 'shrink').needed, Math.ceil(busy / BUSY.shrink) + lost)
-  const enough = Math.max(estimate, failed === undefined ? 0 : Math.min(size, failed.servers + 1 + lost))
-  const isLow = isKnown && unreported === 0 && !input.isFragile && enough < size
-  const resized = afterResize(before, input)
-  // Removing servers itself causes gaps in the reports. They pause a shrink, but do not restart its long wait.
-  const isShrinking = enough < size && (resized.shrankMs ?? -Infinity) > (before.lowSinceMs ?? Infinity)
-  const memory: SizingMemory = {
-    ...resized,
-    attempt,
-    failed,
-    highSinceMs: isHigh ? (before.highSinceMs ?? nowMs) : undefined,
-    lowSinceMs: isLow || isShrinking ? (before.lowSinceMs ?? nowMs) : undefined,
-  }
-  const least = Math.max(floor.needed, Math.min(size, Math.ceil(busy / BUSY.grow) + lost))
-  const since = (atMs: number | undefined, otherwise: number): number => (atMs === undefined ? otherwise : nowMs - atMs)
-
-  const highMs = Math.min(since(memory.highSinceMs, 0), since(memory.grewMs, Infinity)) / timeFactor
-  const isPlannerDone = nowMs - input.lastStepMs > PLANNER_QUIET_MS * timeFactor || highMs >= PLANNER_LIMIT_MS
-  const isOverloaded = highMs >= GROW_AFTER_MS && isPlannerDone && !input.isAwaitingServers
-  // Clients that wait for the slowest servers spare the others, so few may wait although all are too few.
-  const grown = Math.max(enough, size + Math.ceil(size * (waiting.length / Math.max(1, loads.length))))
-  const growth = isOverloaded && grown > floor.needed ? { needed: grown, reasons: [waitingNote(waiting)] } : floor
-  if (growth.needed > size) return { ...growth, next: growth.needed, least: size, memory }
-
-  const lowMs = since(memory.lowSinceMs, -1)
-  if (!isLow || lowMs < shrinkAfterMs * 2 ** (memory.doublings ?? 0)) {
-    if (isKnown && enough < size && input.isUpgradeUnfinished === true)
-      return { needed: size, reasons: [UNFINISHED_UPGRADE], next: size, least, memory }
-    const reasons = enough < size ? [] : whyIdleServersStay(input, busy, estimate < size ? failed : undefined)
-    return { needed: size, reasons, next: size, least, memory }
-  }
-  const isPausing = since(memory.shrankMs, Infinity) < SHRINK_PAUSE * shrinkAfterMs
-  const next = isPausing ? size : Math.max(enough, size - Math.max(1, Math.floor(size * MAX_SHRINK)))
-  const text = `that many would be under ${percent(BUSY.shrink)} busy`
-  return { needed: enough, reasons: [{ kind: 'idle', text }], next, least, memory }
+/** What one observation says about the load and the data. Every size includes the `lost` members. */
+type Demand = {
+  /** The sum of the reported busy shares: the load, in fully busy servers. */
+  readonly busyServers: number
+  /** The servers on which requests wait, and which more servers would relieve. */
+  readonly waiting: readonly SizingLoad[]
+  /** Whether enough members have reported for sizing by load. */
+  readonly isLoadKnown: boolean
+  readonly isHigh: boolean
+  readonly isLow: boolean
+  /** The smallest size at which load and data stay below the thresholds for shrinking. */
+  readonly estimatedSize: number
+  /** `estimatedSize`, raised above a size that has already proved too small. */
+  readonly sufficientSize: number
+  readonly shrinks: ShrinkMemory
 }
 
-function shrinksAfter(before: ShrinkMemory, input: SizingInput, busy: number): ShrinkMemory {
+type Target = Pick<Sizing, 'needed' | 'reasons'>
+
+export function planSize(before: SizingMemory, input: SizingInput): Sizing {
+  const { size, lost } = input
+  const demand = assessDemand(before, input)
+  const memory = updateMemory(before, input, demand)
+
+  const growth = planGrowth(memory, input, demand)
+  if (growth.needed > size) return { ...growth, next: growth.needed, least: size, memory }
+
+  // Below this size the cluster would have to grow again.
+  const leastForData = sizeForData(input, 'grow').needed
+  const leastForLoad = Math.ceil(demand.busyServers / BUSY.grow) + lost
+  const least = Math.max(leastForData, Math.min(size, leastForLoad))
+  return { ...planShrink(memory, input, demand), least, memory }
+}
+
+function assessDemand(before: SizingMemory, input: SizingInput): Demand {
+  const { size, loads, unreported, lost, isFragile } = input
+  const busyServers = sumOf(loads.map(({ busyShare }) => busyShare))
+  const waiting = loads.filter(isWaiting)
+  const isLoadKnown = loads.length > 0 && loads.length >= MIN_REPORTED * (loads.length + unreported)
+
+  const sizeForLoad = Math.ceil(busyServers / BUSY.shrink) + lost
+  const estimatedSize = Math.max(sizeForData(input, 'shrink').needed, sizeForLoad)
+  const shrinks = trackShrinks(before, input, busyServers)
+  const { failed } = shrinks
+  // A failed shrink limits the next one, but is no reason to grow.
+  const sizeAfterFailure = failed === undefined ? 0 : Math.min(size, failed.servers + 1 + lost)
+  const sufficientSize = Math.max(estimatedSize, sizeAfterFailure)
+
+  const isHigh = isLoadKnown && waiting.length > 0 && busyServers > BUSY.grow * loads.length
+  const isLow = isLoadKnown && unreported === 0 && !isFragile && sufficientSize < size
+  return { busyServers, waiting, isLoadKnown, isHigh, isLow, estimatedSize, sufficientSize, shrinks }
+}
+
+function trackShrinks(before: ShrinkMemory, input: SizingInput, busy: number): ShrinkMemory {
   const { nowMs, size, lost, draining, disks, unreported, timeFactor = 1 } = input
   // A missing report would look like less load and less data.
   if (unreported > 0) return before
@@ -147,24 +155,86 @@ function shrinksAfter(before: ShrinkMemory, input: SizingInput, busy: number): S
   return observeShrink(before, { nowMs, present: size - lost, draining, busy, disks, ...limits })
 }
 
-function whyIdleServersStay(input: SizingInput, busy: number, failed: ShrinkMemory['failed']): readonly ScalingNote[] {
-  const { size, min, lost, disks } = input
-  if (failed !== undefined) {
-    const what = failed.cause === 'load' ? 'load' : 'data'
-    return [{ kind: 'failed-shrink', text: `${failed.servers} servers have proved too few for this much ${what}` }]
+function updateMemory(before: SizingMemory, input: SizingInput, demand: Demand): SizingMemory {
+  const { nowMs, size } = input
+  const { highSinceMs, lowSinceMs } = before
+  const resized = afterResize(before, input)
+  // Removing servers itself causes gaps in the reports. They pause a shrink, but do not restart its long wait.
+  const hasShrunkWhileLow = lowSinceMs !== undefined && resized.shrankMs !== undefined && resized.shrankMs > lowSinceMs
+  const isShrinking = hasShrunkWhileLow && demand.sufficientSize < size
+  return {
+    ...resized,
+    attempt: demand.shrinks.attempt,
+    failed: demand.shrinks.failed,
+    highSinceMs: demand.isHigh ? (highSinceMs ?? nowMs) : undefined,
+    lowSinceMs: demand.isLow || isShrinking ? (lowSinceMs ?? nowMs) : undefined,
   }
-  const isIdle = Math.max(min, Math.ceil(busy / BUSY.shrink)) + lost < size
-  return isIdle && serversForDisks(disks, 'shrink') + lost >= size ? [DISKS_TOO_SMALL] : []
 }
 
 /** Notes a change of size. Growth by load soon after a shrink doubles the wait before the next, until a quiet day. */
 function afterResize(before: SizingMemory, { nowMs, size }: SizingInput): SizingMemory {
-  const { size: last = size, grewMs, shrankMs, highSinceMs, doublings = 0 } = before
-  if (size < last) return { ...before, size, shrankMs: nowMs }
-  if (size === last) return { ...before, size, doublings: nowMs - (grewMs ?? nowMs) > DAY_MS ? 0 : doublings }
-  const wasHasty =
-    highSinceMs !== undefined && shrankMs !== undefined && shrankMs > (grewMs ?? -1) && nowMs - shrankMs < HOUR_MS
+  const { size: previousSize = size, grewMs, shrankMs, highSinceMs, doublings = 0 } = before
+  if (size < previousSize) return { ...before, size, shrankMs: nowMs }
+  if (size === previousSize) {
+    const hadQuietDay = grewMs !== undefined && nowMs - grewMs > DAY_MS
+    return { ...before, size, doublings: hadQuietDay ? 0 : doublings }
+  }
+  const grewByLoad = highSinceMs !== undefined
+  const followsShrink = shrankMs !== undefined && shrankMs > (grewMs ?? -1) && nowMs - shrankMs < HOUR_MS
+  const wasHasty = grewByLoad && followsShrink
   return { ...before, size, grewMs: nowMs, doublings: Math.min(MAX_DOUBLINGS, doublings + Number(wasHasty)) }
+}
+
+/** The size that the data needs, or a larger one under lasting overload. It may be below the present size. */
+function planGrowth(memory: SizingMemory, input: SizingInput, { waiting, sufficientSize }: Demand): Target {
+  const { size, loads } = input
+  const forData = sizeForData(input, 'grow')
+  if (!isOverloadLasting(memory, input)) return forData
+  const waitingShare = waiting.length / Math.max(1, loads.length)
+  const sizeForWaiting = size + Math.ceil(size * waitingShare)
+  // Clients that wait for the slowest servers spare the others, so few may wait although all are too few.
+  const needed = Math.max(sufficientSize, sizeForWaiting)
+  return needed > forData.needed ? { needed, reasons: [waitingNote(waiting)] } : forData
+}
+
+/** Whether the load has stayed high although the last growth and the planner have had time to relieve it. */
+function isOverloadLasting({ highSinceMs, grewMs }: SizingMemory, input: SizingInput): boolean {
+  const { nowMs, lastStepMs, isAwaitingServers, timeFactor = 1 } = input
+  if (highSinceMs === undefined || isAwaitingServers) return false
+  const startMs = Math.max(highSinceMs, grewMs ?? highSinceMs)
+  const highForMs = (nowMs - startMs) / timeFactor
+  if (highForMs < GROW_AFTER_MS) return false
+  const isPlannerQuiet = nowMs - lastStepMs > PLANNER_QUIET_MS * timeFactor
+  return isPlannerQuiet || highForMs >= PLANNER_LIMIT_MS
+}
+
+/** Keeps the size until the load has been low for long enough, and then steps down, with pauses. */
+function planShrink(memory: SizingMemory, input: SizingInput, demand: Demand): Target & Pick<Sizing, 'next'> {
+  const { nowMs, size, shrinkAfterMs } = input
+  const { lowSinceMs, shrankMs, doublings = 0 } = memory
+  const requiredLowMs = shrinkAfterMs * 2 ** doublings
+  const isDue = demand.isLow && lowSinceMs !== undefined && nowMs - lowSinceMs >= requiredLowMs
+  if (!isDue) return { needed: size, reasons: whyIdleServersStay(input, demand), next: size }
+
+  const needed = demand.sufficientSize
+  const reasons = [{ kind: 'idle', text: `that many would be under ${percent(BUSY.shrink)} busy` }]
+  const isPausing = shrankMs !== undefined && nowMs - shrankMs < SHRINK_PAUSE * shrinkAfterMs
+  if (isPausing) return { needed, reasons, next: size }
+  const maxStep = Math.max(1, Math.floor(size * MAX_SHRINK))
+  return { needed, reasons, next: Math.max(needed, size - maxStep) }
+}
+
+function whyIdleServersStay(input: SizingInput, demand: Demand): readonly ScalingNote[] {
+  const { size, min, lost, disks, isUpgradeUnfinished = false } = input
+  if (demand.sufficientSize < size) return demand.isLoadKnown && isUpgradeUnfinished ? [UNFINISHED_UPGRADE] : []
+  const { failed } = demand.shrinks
+  if (failed !== undefined && demand.estimatedSize < size) {
+    const what = failed.cause === 'load' ? 'load' : 'data'
+    return [{ kind: 'failed-shrink', text: `${failed.servers} servers have proved too few for this much ${what}` }]
+  }
+  const isIdle = Math.max(min, Math.ceil(demand.busyServers / BUSY.shrink)) + lost < size
+  const needsAllDisks = serversForDisks(disks, 'shrink') + lost >= size
+  return isIdle && needsAllDisks ? [DISKS_TOO_SMALL] : []
 }
 
 function waitingNote(waiting: readonly SizingLoad[]): ScalingNote {
@@ -173,10 +243,7 @@ function waitingNote(waiting: readonly SizingLoad[]): ScalingNote {
 }
 
 /** The servers that the data needs, whatever the load. Shrinking leaves a margin, so that growth does not follow. */
-function floorOf(
-  { min, disks, replicas, lost, size }: SizingInput,
-  direction: 'grow' | 'shrink',
-): Pick<Sizing, 'needed' | 'reasons'> {
+function sizeForData({ min, disks, replicas, lost, size }: SizingInput, direction: 'grow' | 'shrink'): Target {
   const present = Math.max(1, size - lost)
   const bounds = [
     {

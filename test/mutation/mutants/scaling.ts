@@ -72,7 +72,7 @@ export const SCALING_MUTANTS: readonly Mutant[] = [
   {
     name: 'missing-report-shrinks',
     bug: 'the sizer counts a server without a report as idle',
-    edits: [{ file: SIZING, text: 'isKnown && unreported === 0 && ', replacement: '' }],
+    edits: [{ file: SIZING, text: 'isLoadKnown && unreported === 0 && ', replacement: '' }],
     test: inSizing('a missing report does not count as no load'),
   },
   {
