@@ -105,16 +105,26 @@ export function createFeed(context: FeedContext): Feed {
   }
 }
 
-/** Voters come first, and among them those in this server's zone. Rendezvous hashing spreads the data servers evenly. */
+/** The connected home servers, best first. */
 function sourcesOf({ self, settings, links, directory, store, source, failed }: FeedState): readonly MemberId[] {
   const viewOf = (id: MemberId) => store.view && memberWithId(store.view.membership, id)
   const connected = directory.peers.filter((id) => links.isUp(id, 'control'))
-  const home = connected.filter((id) => viewOf(id)?.role !== 'data')
-  const isNear = (id: MemberId): boolean => viewOf(id)?.zone === settings.site.zone
-  const rank = (id: MemberId): number =>
-    id === source ? 0 : (failed.has(id) ? 5 : 1) + (viewOf(id)?.role === 'voter' ? 0 : 2) + (isNear(id) ? 0 : 1)
+  const homeServers = connected.filter((id) => viewOf(id)?.role !== 'data')
   // If all home servers were replaced while this server was down, their successors may be data servers in its metadata.
-  return (home.length > 0 ? home : connected).sort((a, b) => rank(a) - rank(b) || weightOf(self, a) - weightOf(self, b))
+  const candidates = homeServers.length > 0 ? homeServers : connected
+
+  const isCurrent = (id: MemberId): boolean => id === source
+  const hasNotFailed = (id: MemberId): boolean => !failed.has(id)
+  const isVoter = (id: MemberId): boolean => viewOf(id)?.role === 'voter'
+  const isInSameZone = (id: MemberId): boolean => viewOf(id)?.zone === settings.site.zone
+  return candidates.sort((a, b) => {
+    // The first criterion that only one of the two meets decides.
+    for (const meets of [isCurrent, hasNotFailed, isVoter, isInSameZone]) {
+      if (meets(a) !== meets(b)) return meets(a) ? -1 : 1
+    }
+    // Rendezvous hashing spreads the data servers evenly over equal candidates.
+    return weightOf(self, a) - weightOf(self, b)
+  })
 }
 
 /** Member ids are random, so a multiplicative hash is enough. */
