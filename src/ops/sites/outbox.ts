@@ -2,9 +2,12 @@
  * The sending side of a link: copies the replica's log into a spool of bundles, and keeps each until the other site
  * acknowledges it. So a blackout costs the servers nothing.
  *
- * Invariant: starting from `acked`, the spool's bundles satisfy each other's `base` and lead to the cursor, the version
- * vector that the other site will have once all have arrived. Resending therefore suffices while that site covers
- * `acked`. If it does not, it has lost data, and the spool starts over from what it has.
+ * A bundle is open (a delta that still takes changes), then due, then sent. A report of the other site either
+ * acknowledges it, which deletes it, or shows that it was lost, which makes it due again.
+ *
+ * Invariant: starting from `acked`, the spool's bundles satisfy each other's `base` and lead to `exported`. Resending
+ * therefore suffices while the other site covers `acked`. If it does not, it has lost data, and the spool starts over
+ * from what it has.
  */
 import type { Writable } from '../../platform/base/index.ts'
 import type { Change, CrdtMessage, Ledger, Payload, BundleReport, VersionVector } from '../../protocol/wire/index.ts'
@@ -16,9 +19,16 @@ import { completeSnapshots, headerOf, openShelf, readLedger, writeLedger, type H
 import { connectReplica, type ReplicaStream } from './replica-stream.ts'
 
 const SAVE_EVERY_MS = 1_000
+/** How the ledger stores that a bundle is due. */
+const NO_FILE = ''
 
-/** An unacknowledged bundle. `file` is its latest name at the carrier, and empty if it is due. */
-export type Spooled = Header & { readonly madeMs: number; file: string }
+/** `file` is the bundle's latest name at the carrier. */
+type Delivery = { readonly type: 'due' } | { readonly type: 'sent'; readonly file: string }
+
+const DUE: Delivery = { type: 'due' }
+
+/** An unacknowledged bundle. */
+export type Spooled = Header & { readonly madeMs: number; delivery: Delivery }
 
 /** The delta that still takes changes. It is saved under its final name, and after a restart counts as closed. */
 type OpenDelta = Pick<Header, 'id'> & {
@@ -33,15 +43,19 @@ type OpenDelta = Pick<Header, 'id'> & {
 type Spool = {
   readonly context: AgentContext
   readonly shelf: Shelf
+  /** The link's durable state: the ticks, which number each site's files, and both sites' last reported vectors. */
   readonly ledger: Writable<Omit<Ledger, 'bundles'>>
   readonly incarnation: bigint
-  readonly save: () => Promise<void>
-  lastNumber: number
+  readonly saveLedger: () => Promise<void>
+  lastBundleNumber: number
+  /** The closed bundles, oldest first. */
   bundles: readonly Spooled[]
   open: OpenDelta | undefined
+  /** When the open delta was last saved. */
   savedMs: number
-  cursor: VersionVector
-  snapshots: number
+  /** The version vector that the other site will have once all bundles have arrived. */
+  exported: VersionVector
+  snapshotCount: number
 }
 
 export interface Outbox {
@@ -70,13 +84,13 @@ export async function openOutbox(context: AgentContext): Promise<Outbox> {
   const spool = await loadSpool(context)
   // A stream of its own: while a long import blocked this one, the log would overflow and force a snapshot.
   const replica = connectReplica(context)
-  // An answer fits only the cursor that was asked with, so a report waits for the export in progress.
+  // A response fits only the vector of its request, so a report waits for the export in progress.
   const exclusive = createMutex()
   return {
     ledger: spool.ledger,
     bundles: () => spool.bundles,
     oldestMs: () => (spool.bundles[0] ?? spool.open)?.madeMs,
-    snapshots: () => spool.snapshots,
+    snapshots: () => spool.snapshotCount,
     catchUp: () => exclusive(() => replica.use((stream, vector) => exportUpTo(spool, stream, vector))),
     flush: () => exclusive(() => closeDelta(spool)),
     onReport: (report) => exclusive(() => onReport(spool, report)),
@@ -91,7 +105,7 @@ export async function openOutbox(context: AgentContext): Promise<Outbox> {
       return undefined
     },
     startOver: () => exclusive(() => restartFrom(spool, vectorOf(context.marker))),
-    saveLedger: spool.save,
+    saveLedger: spool.saveLedger,
     close: () => replica.close(),
   }
 }
@@ -99,70 +113,91 @@ export async function openOutbox(context: AgentContext): Promise<Outbox> {
 /** Recovers the spool, and drops what a crash or damage has left without its predecessors. */
 async function loadSpool(context: AgentContext): Promise<Spool> {
   const marker = vectorOf(context.marker)
-  const fresh: Ledger = { tick: 0, seen: 0, acked: marker, reported: marker, heardMs: 0, bundles: [] }
-  const { bundles: noted, ...ledger } = (await readLedger(context)) ?? fresh
+  const initial: Ledger = { tick: 0, seen: 0, acked: marker, reported: marker, heardMs: 0, bundles: [] }
+  const { bundles: savedEntries, ...ledger } = (await readLedger(context)) ?? initial
   const shelf = openShelf(context, 'out')
   const headers = await shelf.load()
-  const kept = new Set(completeSnapshots(headers).flat())
-  let cursor = Array.from(kept).reduce((all, { end }) => (covers(all, end) ? all : union(all, end)), ledger.acked)
-  for (const header of headers) {
-    if (header.type !== 'delta' || !covers(cursor, header.base)) continue
-    kept.add(header)
-    cursor = union(cursor, header.end)
+  const { usable, exported } = findUsableBundles(headers, ledger.acked)
+  await shelf.delete(headers.filter((header) => !usable.has(header)))
+
+  const entries = new Map(savedEntries.map((entry) => [nameOf(entry.id), entry]))
+  const nowMs = wallMsOf(context)
+  const toSpooled = (header: Header): Spooled => {
+    const { madeMs, file } = entries.get(nameOf(header.id)) ?? { madeMs: nowMs, file: NO_FILE }
+    return { ...header, madeMs, delivery: file === NO_FILE ? DUE : { type: 'sent', file } }
   }
-  await shelf.delete(headers.filter((header) => !kept.has(header)))
-  const notes = new Map(noted.map((note) => [nameOf(note.id), note]))
-  const unsent = { madeMs: wallMsOf(context), file: '' }
-  const withNote = (header: Header): Spooled => ({ ...header, ...(notes.get(nameOf(header.id)) ?? unsent) })
-  const inOrder = createMutex()
+  const exclusive = createMutex()
   const spool: Spool = {
     context,
     shelf,
     ledger,
     incarnation: drawId(context.world),
-    save: () => inOrder(() => writeLedger(context, { ...ledger, bundles: spool.bundles })),
-    lastNumber: headers.at(-1)?.id.number ?? 0,
-    bundles: headers.filter((header) => kept.has(header)).map(withNote),
+    saveLedger: () => exclusive(() => writeLedger(context, { ...ledger, bundles: spool.bundles.map(toLedgerEntry) })),
+    lastBundleNumber: headers.at(-1)?.id.number ?? 0,
+    bundles: headers.filter((header) => usable.has(header)).map(toSpooled),
     open: undefined,
     savedMs: Number.NEGATIVE_INFINITY,
-    cursor,
-    snapshots: 0,
+    exported,
+    snapshotCount: 0,
   }
   return spool
+}
+
+/** The bundles that a site at `acked` can import, and the version vector that it has afterwards. */
+function findUsableBundles(
+  headers: readonly Header[],
+  acked: VersionVector,
+): { readonly usable: ReadonlySet<Header>; readonly exported: VersionVector } {
+  // A complete snapshot has no predecessors.
+  const usable = new Set(completeSnapshots(headers).flat())
+  let exported = acked
+  for (const { end } of usable) {
+    if (!covers(exported, end)) exported = union(exported, end)
+  }
+  for (const header of headers) {
+    if (header.type !== 'delta' || !covers(exported, header.base)) continue
+    usable.add(header)
+    exported = union(exported, header.end)
+  }
+  return { usable, exported }
+}
+
+function toLedgerEntry({ id, madeMs, delivery }: Spooled): Ledger['bundles'][number] {
+  return { id, madeMs, file: delivery.type === 'sent' ? delivery.file : NO_FILE }
 }
 
 const wallMsOf = ({ world }: AgentContext): number => Math.max(0, Math.floor(world.clock.wallMs()))
 
 async function exportUpTo(spool: Spool, stream: ReplicaStream, vector: VersionVector): Promise<void> {
-  while (!covers(spool.cursor, vector)) {
-    stream.send({ type: 'ask', vector: spool.cursor })
-    const answer = await stream.next('changes', 'cells')
-    if (answer.type === 'changes') await append(spool, answer.changes)
-    else await exportSnapshot(spool, stream, answer)
+  while (!covers(spool.exported, vector)) {
+    stream.send({ type: 'ask', vector: spool.exported })
+    const response = await stream.next('changes', 'cells')
+    if (response.type === 'changes') await append(spool, response.changes)
+    else await exportSnapshot(spool, stream, response)
   }
   if (spool.context.world.clock.monotonicMs() - spool.savedMs >= SAVE_EVERY_MS) await saveDelta(spool)
 }
 
-/** Appends a whole answer, which consists of whole log entries, so that requests stay atomic at the other site. */
+/** Appends a whole response, which consists of whole log entries, so that requests stay atomic at the other site. */
 async function append(spool: Spool, changes: readonly Change[]): Promise<void> {
   const sizeBytes = encodeChanges(changes).length
   if ((spool.open?.sizeBytes ?? 0) + sizeBytes > tuningOf(spool.context).deltaBytes) await closeDelta(spool)
   const open: OpenDelta = (spool.open ??= {
-    id: { incarnation: spool.incarnation, number: ++spool.lastNumber },
+    id: { incarnation: spool.incarnation, number: ++spool.lastBundleNumber },
     madeMs: wallMsOf(spool.context),
-    base: spool.cursor,
+    base: spool.exported,
     end: new Map(),
     changes: [],
     sizeBytes: 0,
     isSaved: false,
   })
-  // The answer omits what the other site has reported since this delta was opened, and may depend on it.
+  // The response omits what the other site has reported since this delta was opened, and may depend on it.
   open.base = union(open.base, spool.ledger.acked)
   open.end = union(open.end, newestOf(changes))
   for (const change of changes) open.changes.push(change)
   open.sizeBytes += sizeBytes
   open.isSaved = false
-  spool.cursor = union(spool.cursor, open.end)
+  spool.exported = union(spool.exported, open.end)
 }
 
 async function saveDelta(spool: Spool): Promise<void> {
@@ -178,11 +213,11 @@ async function closeDelta(spool: Spool): Promise<void> {
   if (spool.open === undefined) return
   await saveDelta(spool)
   const { id, base, end, sizeBytes, madeMs } = spool.open
-  spool.bundles = [...spool.bundles, { type: 'delta', id, base, end, sizeBytes, madeMs, file: '' }]
+  spool.bundles = [...spool.bundles, { type: 'delta', id, base, end, sizeBytes, madeMs, delivery: DUE }]
   spool.open = undefined
 }
 
-/** Spools the replica's full state, which it sends if its log no longer reaches back to the cursor. */
+/** Spools the replica's full state, which it sends if its log no longer reaches back to `exported`. */
 async function exportSnapshot(
   spool: Spool,
   stream: ReplicaStream,
@@ -193,14 +228,14 @@ async function exportSnapshot(
   const madeMs = spool.bundles[0]?.madeMs ?? wallMsOf(spool.context)
   const pieces: Spooled[] = []
   try {
-    for (let cells = first; ; cells = await stream.next('cells')) {
-      const { sequence, isLast } = cells
-      const id = { incarnation: spool.incarnation, number: ++spool.lastNumber }
-      const piece = { type: 'piece', id, end, sequence, isLast, message: encodeCrdtMessage(cells) } as const
-      pieces.push({ ...headerOf(piece), madeMs, file: '' })
+    for (let message = first; ; message = await stream.next('cells')) {
+      const { sequence, isLast } = message
+      const id = { incarnation: spool.incarnation, number: ++spool.lastBundleNumber }
+      const piece = { type: 'piece', id, end, sequence, isLast, message: encodeCrdtMessage(message) } as const
+      pieces.push({ ...headerOf(piece), madeMs, delivery: DUE })
       await spool.shelf.write(piece)
       if (isLast) break
-      stream.send({ type: 'more', stream: cells.stream, taken: sequence + 1 })
+      stream.send({ type: 'more', stream: message.stream, taken: sequence + 1 })
     }
   } catch (error) {
     await spool.shelf.delete(pieces)
@@ -208,8 +243,8 @@ async function exportSnapshot(
   }
   const replaced = removeCovered(spool, end)
   spool.bundles = [...spool.bundles, ...pieces]
-  spool.cursor = union(spool.cursor, end)
-  spool.snapshots++
+  spool.exported = union(spool.exported, end)
+  spool.snapshotCount++
   spool.context.log('the log does not reach back to what the other site has: sending a snapshot')
   await spool.shelf.delete(replaced)
 }
@@ -220,11 +255,13 @@ function removeCovered(spool: Spool, vector: VersionVector): readonly Spooled[] 
   return Array.from(covered)
 }
 
-async function onReport(spool: Spool, { tick, seen, have, held }: BundleReport): Promise<void> {
+async function onReport(spool: Spool, report: BundleReport): Promise<void> {
   const { ledger, context } = spool
+  const { tick, seen, have } = report
   // If this agent has lost its directory, the other site ignores its reports until they pass the old ticks.
   ledger.tick = Math.max(ledger.tick, seen)
-  if (tick <= ledger.seen) return
+  const isOutdated = tick <= ledger.seen
+  if (isOutdated) return
   ledger.seen = tick
   ledger.heardMs = wallMsOf(context)
   if (!covers(have, ledger.acked)) {
@@ -233,20 +270,25 @@ async function onReport(spool: Spool, { tick, seen, have, held }: BundleReport):
   }
   ledger.acked = have
   // Without this, what arrives from the other site would be echoed back to it.
-  spool.cursor = union(spool.cursor, have)
+  spool.exported = union(spool.exported, have)
   const acknowledged = removeCovered(spool, have)
   for (const bundle of spool.bundles) {
-    const { incarnation, number } = bundle.id
-    const isOvertaken = bundle.file !== '' && tickOf(bundle.file) < seen
-    if (
-      isOvertaken &&
-      !held.some((one) => one.number <= number && number <= one.last && one.incarnation === incarnation)
-    )
-      bundle.file = ''
+    if (isLost(bundle, report)) bundle.delivery = DUE
   }
   // The remaining bundles depend on the deleted ones, until the ledger says that the other site has those.
-  await spool.save()
+  await spool.saveLedger()
   return spool.shelf.delete(acknowledged)
+}
+
+/** An unacknowledged bundle is lost if the other site has read a later file, and does not have it in its inbox. */
+function isLost({ id, delivery }: Spooled, { seen, held }: BundleReport): boolean {
+  if (delivery.type === 'due') return false
+  const isOvertaken = tickOf(delivery.file) < seen
+  if (!isOvertaken) return false
+  const isInInbox = held.some(
+    (range) => range.incarnation === id.incarnation && range.number <= id.number && id.number <= range.last,
+  )
+  return !isInInbox
 }
 
 async function restartFrom(spool: Spool, vector: VersionVector): Promise<void> {
@@ -254,7 +296,7 @@ async function restartFrom(spool: Spool, vector: VersionVector): Promise<void> {
   spool.bundles = []
   spool.open = undefined
   spool.ledger.acked = vector
-  spool.cursor = vector
-  await spool.save()
+  spool.exported = vector
+  await spool.saveLedger()
   await spool.shelf.delete(dropped)
 }

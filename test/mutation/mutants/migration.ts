@@ -55,7 +55,7 @@ export const MIGRATION_MUTANTS: readonly Mutant[] = [
     name: 'site-deletes-rivals-files',
     bug: 'an agent deletes the bundles of another agent with the same site name',
     edits: [
-      { file: 'src/ops/sites/carrier-writer.ts', text: 'if (!isRivals(nameIn(path))) await', replacement: 'await' },
+      { file: 'src/ops/sites/carrier-writer.ts', text: 'if (!isRivals(name)) await', replacement: 'await' },
     ],
     test: {
       file: 'test/integration/sites-spool.test.ts',

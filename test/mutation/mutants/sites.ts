@@ -58,14 +58,18 @@ export const SITE_MUTANTS: readonly Mutant[] = [
   {
     name: 'site-echoes',
     bug: 'an agent sends back what the other site has sent',
-    edits: [{ file: 'src/ops/sites/outbox.ts', text: 'spool.cursor = union(spool.cursor, have)', replacement: '' }],
+    edits: [{ file: 'src/ops/sites/outbox.ts', text: 'spool.exported = union(spool.exported, have)', replacement: '' }],
     test: { file, name: 'a write crosses a link once: it is not echoed, and not resent in a blackout' },
   },
   {
     name: 'site-never-resends',
     bug: 'an agent does not resend a bundle that the carrier has lost',
     edits: [
-      { file: 'src/ops/sites/outbox.ts', text: 'tickOf(bundle.file) < seen', replacement: 'tickOf(bundle.file) < 0' },
+      {
+        file: 'src/ops/sites/outbox.ts',
+        text: 'tickOf(delivery.file) < seen',
+        replacement: 'tickOf(delivery.file) < 0',
+      },
     ],
     test: { file, name: 'a lost bundle is resent after one round trip' },
   },
