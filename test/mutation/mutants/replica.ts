@@ -27,8 +27,8 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replication/replica/apply/applier.ts',
-        text: 'state.windows = loadWindows(environment, options)',
-        replacement: '',
+        text: 'loadState(state.world, environment, options, () => state)',
+        replacement: '{ ...loadState(state.world, environment, options, () => state), windows: state.windows }',
       },
     ],
     test: {

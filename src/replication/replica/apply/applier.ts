@@ -5,9 +5,9 @@
  * session results and log position; (2) a slice takes about `SLICE_MS` at most; (3) nothing is applied under engine
  * backpressure or during a snapshot install; (4) a response is sent only after its batch is complete.
  */
-import type { LogIndex, Result, SpaceId } from '../../../platform/base/index.ts'
+import type { LogIndex, Result } from '../../../platform/base/index.ts'
 import { exponentialBounds, Histogram, invariant, logIndex } from '../../../platform/base/index.ts'
-import type { EngineReader, EngineRestore } from '../../../storage/engine/index.ts'
+import type { EngineRestore } from '../../../storage/engine/index.ts'
 import type { LogBase } from '../../../storage/wal/index.ts'
 import type { LeaseChange, MvccStore, WatchHub, WrittenChange } from '../../../storage/mvcc/index.ts'
 import { createWatchHub, openStore } from '../../../storage/mvcc/index.ts'
@@ -21,7 +21,14 @@ import { loadFollow } from '../etcd-mirror.ts'
 import { holdsOldVersions, loadSplits, resumeDiscards } from '../spaces/splits.ts'
 import { isRestoring, loadRestore } from '../spaces/restoring.ts'
 import { openCatalogue, type Catalogue } from '../spaces/catalogue.ts'
-import { applyCommand, applyConfig, isKnown, type Answers, type AppliedState } from './apply-command.ts'
+import {
+  applyCommand,
+  applyConfig,
+  isKnown,
+  type Answers,
+  type AppliedState,
+  type LoadedState,
+} from './apply-command.ts'
 import { createLogCompaction, type LogCompaction } from '../maintenance/log-compaction.ts'
 import { createMembers, type Members } from '../members/members.ts'
 import { createVersionGcScheduler, type VersionGcScheduler } from '../maintenance/version-gc-scheduler.ts'
@@ -230,7 +237,7 @@ function openState(
 ): ApplierState {
   const { engine } = environment
   const { group, space } = options
-  const store = openReplicaStore(environment, options, () => state)
+  const loaded = loadState(world, environment, options, () => state)
   const { term, config } = start.snapshot
   const position = readPosition(engine, space) ?? { term, config, restored: false }
   const members = createMembers(space)
@@ -240,23 +247,14 @@ function openState(
     options,
     environment,
     handlers,
-    store,
+    ...loaded,
     position,
     members,
-    alarms: openAlarms(engine, space),
-    catalogue: openCatalogue(engine, space),
-    bounds: loadBounds(engine, space) ?? (options.isChild === true ? options.bounds : undefined),
-    splits: loadSplits(engine, options),
-    auth: openAuth(engine, space),
-    follow: loadFollow(engine, space),
-    restore: loadRestore(engine, options),
     reopenStore() {
       state.store = openReplicaStore(environment, options, () => state, state.restore)
       state.watches.replaced(state.store)
     },
-    time: openTime(world, engine, space),
-    windows: loadWindows(environment, options),
-    watches: createWatchHub(store, () => handlers.wake()),
+    watches: createWatchHub(loaded.store, () => handlers.wake()),
     oldVersions: createVersionGcScheduler({
       world,
       group,
@@ -282,15 +280,43 @@ function openState(
     leasesGranted: 0,
     leasesRevoked: 0,
   }
-  resumeDiscards(state.splits, store)
   return state
+}
+
+/** Reads the replicated state from the engine: at startup, and again after a snapshot has replaced its records. */
+function loadState(
+  { clock }: World,
+  environment: ReplicaEnvironment,
+  options: ReplicaOptions,
+  state: () => ApplierState,
+): LoadedState {
+  const { engine } = environment
+  const { space } = options
+  const restore = loadRestore(engine, options)
+  const store = openReplicaStore(environment, options, state, restore)
+  const splits = loadSplits(engine, options)
+  resumeDiscards(splits, store)
+  // A child shard has no record of its bounds until it has applied an entry of its split.
+  const initialBounds = options.isChild === true ? options.bounds : undefined
+  return {
+    store,
+    restore,
+    splits,
+    bounds: loadBounds(engine, space) ?? initialBounds,
+    alarms: openAlarms(engine, space),
+    catalogue: openCatalogue(engine, space),
+    auth: openAuth(engine, space),
+    follow: loadFollow(engine, space),
+    time: createClusterTime(readTime(engine, space), clock.monotonicMs()),
+    windows: loadWindows(environment, options),
+  }
 }
 
 function openReplicaStore(
   { engine }: ReplicaEnvironment,
   options: ReplicaOptions,
   state: () => ApplierState,
-  restore: RestoreRecord | undefined = loadRestore(engine, options),
+  restore: RestoreRecord | undefined,
 ): MvccStore {
   return openStore(engine, options.space, {
     isLoading: isRestoring(restore),
@@ -307,10 +333,6 @@ function openReplicaStore(
     onManyWritten: () => state().watches.replaced(state().store),
     onJob: () => state().handlers.onJob(),
   })
-}
-
-function openTime({ clock }: World, engine: EngineReader, space: SpaceId): ClusterTime {
-  return createClusterTime(readTime(engine, space), clock.monotonicMs())
 }
 
 function loadWindows({ engine }: ReplicaEnvironment, { space }: ReplicaOptions): DedupWindows {
@@ -503,18 +525,11 @@ function restore(state: ApplierState, staged: EngineRestore, meta: SnapshotMeta,
     invariant(result.ok, 'snapshot-swapped-in', () => (result.ok ? '' : result.error.message))
     // The caller resets the WAL next, which a crash must not find ahead of the engine.
     invariant(engine.durableIndex(options.group) === meta.index, 'snapshot-durable', () => `index ${meta.index}`)
-    state.store = openReplicaStore(environment, options, () => state)
+    Object.assign(
+      state,
+      loadState(state.world, environment, options, () => state),
+    )
     watches.replaced(state.store)
-    state.alarms = openAlarms(engine, space)
-    state.catalogue = openCatalogue(engine, space)
-    state.bounds = loadBounds(engine, space)
-    state.splits = loadSplits(engine, options)
-    resumeDiscards(state.splits, state.store)
-    state.auth = openAuth(engine, space)
-    state.follow = loadFollow(engine, space)
-    state.restore = loadRestore(engine, options)
-    state.time = openTime(state.world, engine, space)
-    state.windows = loadWindows(environment, options)
     state.appliedIndex = meta.index
     if (state.committed < meta.index) state.committed = meta.index
     const stored = readPosition(engine, space)

@@ -34,14 +34,8 @@ import type { ClusterTime } from '../cluster-time.ts'
 import type { Answer, ReplicaEnvironment, ReplicaOptions } from '../types.ts'
 import type { DedupWindows } from '../proposals/dedup-window.ts'
 
-/**
- * The replicated state as applied so far. A received snapshot replaces store, alarms, catalogue, users and
- * deduplication state.
- */
-export type AppliedState = {
-  readonly world: World
-  readonly options: ReplicaOptions
-  readonly environment: ReplicaEnvironment
+/** The replicated state that is read from the engine at startup, and replaced as a whole by a snapshot install. */
+export type LoadedState = {
   store: MvccStore
   alarms: Alarms
   /** The catalogue of spaces. Empty except in the home group. */
@@ -53,12 +47,19 @@ export type AppliedState = {
   follow: FollowRecord | undefined
   /** Progress of a restore from backup into this space, if there has been one. */
   restore: RestoreRecord | undefined
-  readonly reopenStore: () => void
   /** Deduplication state: which proposals of each server have taken effect. */
   windows: DedupWindows
   /** The Raft group's key range, if it is a shard. */
   bounds: ShardBounds | undefined
   splits: ShardSplits
+}
+
+/** The replicated state as applied so far, and what applying an entry needs besides. */
+export type AppliedState = LoadedState & {
+  readonly world: World
+  readonly options: ReplicaOptions
+  readonly environment: ReplicaEnvironment
+  readonly reopenStore: () => void
   readonly members: Members
   appliedIndex: LogIndex
   /** Counts transactions since this server's start, for metrics. */
