@@ -65,6 +65,7 @@ export type {
   ReplicaObserver,
   SnapshotStats,
   Transport,
+  WholeState,
 } from './types.ts'
 export type { WriteAvailabilityEvent } from './maintenance/write-availability.ts'
 // Re-exported mvcc types that a server passes between the store and its callers.

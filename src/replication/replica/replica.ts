@@ -125,7 +125,7 @@ function createState(
     commitNotices: createCommitNotices(world.clock, (notice) => send(state, notice)),
     snapshotSender: createSnapshotSender(world, options, environment, {
       onDone: (to, index, isDone) => step(state, { type: 'snapshotSent', to, index, ok: isDone }),
-      isWhole: () => applier.isWhole(),
+      ifWhole: applier.ifWhole,
     }),
     snapshotReceiver: createSnapshotReceiver(world, options, environment, (message) =>
       step(state, { type: 'message', message }),
@@ -169,11 +169,11 @@ function openApplier(replica: () => ReplicaState, start: RaftStart, parts: Appli
   const { world, options, environment, raft, proposals, reads } = parts
   const applier = createApplier(world, options, environment, start, {
     tail: (from, through) => raft.tail(from, through),
-    onApplied(index) {
+    onApplied(index, store) {
       // The Raft core's `applied` input never produces a Ready, so no turn is scheduled.
       if (!replica().isClosed) raft.step({ type: 'applied', index }, world.clock.monotonicMs())
       reads.applied(index)
-      environment.observer?.applied(index, environment.engine, applier.store)
+      environment.observer?.applied(index, environment.engine, store)
     },
     onLease: (change) => replica().leases.onLease(change),
     onAnswer: (sequence, result) => proposals.complete(sequence, result),

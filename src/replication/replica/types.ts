@@ -9,7 +9,7 @@ import type {
   SpaceId,
   Term,
 } from '../../platform/base/index.ts'
-import type { Engine, EngineReader } from '../../storage/engine/index.ts'
+import type { Engine, EngineReader, EngineSnapshot } from '../../storage/engine/index.ts'
 import type { RecoveredGroup, WriteAheadLog } from '../../storage/wal/index.ts'
 import type { LeaseTimes } from './leases/lease-requests.ts'
 import type {
@@ -245,10 +245,25 @@ export type ReplicaStats = {
   }
 }
 
+/**
+ * The store as it may be used at any time. A large write is applied over several turns: reads by revision ignore its
+ * changes so far, but the operations omitted here would not. They need a `WholeState`.
+ */
+export type StoreView = Omit<MvccStore, 'handover' | 'removeOldVersions' | 'isWhole'> & {
+  readonly handover: Pick<MvccStore['handover'], 'hasDiscarded'>
+}
+
+/** The replica's state while no write is partly applied. Use it at once: the next turn may begin a large write. */
+export type WholeState = {
+  readonly store: MvccStore
+  /** A snapshot of the engine that holds only whole writes of this replica. Fails with `too-many-requests`. */
+  readonly openSnapshot: () => Result<EngineSnapshot>
+}
+
 export interface Replica {
   readonly group: GroupId
   /** The applied MVCC store. A snapshot install replaces this object, so do not keep it across turns. */
-  readonly store: MvccStore
+  readonly store: StoreView
   /** The Raft group's key range, if it is a shard. */
   readonly bounds: ShardBounds | undefined
   /** The shard's split state. Immutable: each change creates a new object. */
@@ -315,7 +330,9 @@ export interface Replica {
     done: (result: Result<LeaseTimes | undefined>) => void,
   ): void
   /** Calls back once no large write is partly applied, which can take seconds. Never calls back after `close`. */
-  whenWhole(callback: () => void): void
+  whenWhole(callback: (whole: WholeState) => void): void
+  /** The synchronous form of `whenWhole`: undefined while a write is partly applied. */
+  ifWhole(): WholeState | undefined
   /**
    * Calls back once the versions compacted at `revision` are removed and, unless the disk fails, that is durable. Also
    * calls back on `close`.

@@ -87,7 +87,7 @@ export function createMaintenanceRequests(
     backup(format, done) {
       // Wait for partly applied writes to finish, or the backup would restore them half done.
       const open = (): void =>
-        replica.whenWhole(() => {
+        replica.whenWhole((whole) => {
           // Reject a backup while the space is being restored: the partial data would look like a complete backup.
           const refusal = replica.refusalOfClients()
           if (refusal?.code === 'restoring') return done(err(refusal))
@@ -98,10 +98,10 @@ export function createMaintenanceRequests(
             .find((one) => one.number === replica.group)
           return done(
             format === 'etcd'
-              ? openEtcdSnapshot(world, engine, number, self)
+              ? openEtcdSnapshot(world, whole, number, self)
               : openBackup(
                   world,
-                  engine,
+                  whole,
                   { group: replica.group, space: number, self },
                   clusterId,
                   listed && settingsOf(listed),

@@ -148,9 +148,10 @@ function countersOf({ member, available }: SpacesContext, group: GroupId) {
 /** Where in a shard its load lies. Undefined for any other space. */
 function sampleKeys({ member, home }: SpacesContext, group: GroupId, usage: Usage): KeyLoad | undefined {
   const record = spaceNumbered(home.spaces(), group)
-  const { store, bounds } = member.groups.get(group) ?? {}
-  if (record === undefined || !isOpenShard(record) || store?.isWhole() !== true || bounds === undefined)
-    return undefined
+  const replica = member.groups.get(group)
+  const store = replica?.ifWhole()?.store
+  const bounds = replica?.bounds
+  if (record === undefined || !isOpenShard(record) || store === undefined || bounds === undefined) return undefined
   const seconds = SAMPLED_SECONDS * loadTuningOf(member.options).timeFactor
   const after = Math.max(store.compactedRevision, store.revision - Math.ceil(usage.entryRate * seconds), 1)
   const writes =

@@ -24,7 +24,7 @@ function letsLead(spaces: readonly SpaceRecord[]): void {
       return { highest: handoffs.length === 0 ? 0 : CHILD, handoffs }
     },
     status: () => ({ role: 'leader' }),
-    whenWhole: (callback: () => void) => callback(),
+    whenWhole: (callback: (whole: unknown) => void) => callback({}),
     successor: () => NEXT,
     transferLeadership: (to: unknown) => void asked.push(to),
   }
@@ -73,9 +73,9 @@ test('a split backs off while the child shard has no leader', () => {
     group: PARENT,
     bounds: { start: EMPTY, end: EMPTY },
     splits: { highest: CHILD, handoffs: [handoff] },
-    store: { handover: { changes }, isWhole: () => true },
     status: () => ({ role: 'leader' }),
-    whenWhole: (callback: () => void) => callback(),
+    whenWhole: (callback: (whole: unknown) => void) =>
+      callback({ store: { handover: { changes }, isWhole: () => true } }),
   }
   const child = {
     splits: { highest: 0, handoffs: [], receiving: { type: 'change', main: 1, sub: 0 } },

@@ -4,7 +4,13 @@
  */
 import { equalBytes, ok, whenAll, deleteWhere, type GroupId } from '../../../platform/base/index.ts'
 import type { Metadata } from '../../member/index.ts'
-import { nextSplitSteps, splittingShards, type SplitStep, type Replica } from '../../../replication/replica/index.ts'
+import {
+  nextSplitSteps,
+  splittingShards,
+  type SplitStep,
+  type Replica,
+  type WholeState,
+} from '../../../replication/replica/index.ts'
 import { encodeSplitEntry, encodeSpaceChange, type SplitPosition } from '../../../protocol/wire/index.ts'
 import { UNTIL_WOKEN, type StepDone, type Task, type Tasks } from '../../../platform/tasks/index.ts'
 import type { World } from '../../../platform/world/index.ts'
@@ -90,9 +96,9 @@ export function driveSplits({
     }
     const wanted = pendingSplit()
     if (wanted === undefined) return discard(ended)
-    return replica.whenWhole(() => {
+    return replica.whenWhole(({ store }) => {
       const child = copyOf(wanted.child)
-      const steps = stepsOf(wanted, child)
+      const steps = stepsOf(wanted, child, store)
       if (steps.length > 0) return carryOut(steps, wanted, child, ended)
       if (isPausing() && progress !== undefined && nowMs() - progress.sinceMs > WITHOUT_CHILD_MS) leadElsewhere()
       return ended(ok(), electionTimeoutMs / 2)
@@ -108,7 +114,11 @@ export function driveSplits({
     if (next !== undefined) replica.transferLeadership(next, nowMs() + electionTimeoutMs, () => undefined)
   }
 
-  const stepsOf = (wanted: PendingSplit, child: Replica | undefined): readonly SplitStep[] => {
+  const stepsOf = (
+    wanted: PendingSplit,
+    child: Replica | undefined,
+    store: WholeState['store'],
+  ): readonly SplitStep[] => {
     const { child: to } = wanted
     const receiving = child?.splits.receiving
     if (progress?.child !== to) changesSinceMs = undefined
@@ -116,7 +126,7 @@ export function driveSplits({
       progress = { child: to, at: receiving, sinceMs: nowMs() }
     if (receiving?.type === 'change') changesSinceMs ??= nowMs()
     return nextSplitSteps({
-      parent: replica,
+      parent: { bounds: replica.bounds, splits: replica.splits, store },
       child: child?.splits,
       wanted,
       isStuck: nowMs() - progress.sinceMs > STUCK_MS,

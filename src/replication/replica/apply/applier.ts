@@ -36,7 +36,15 @@ import { createMetadataJournal, type MetadataJournal } from '../metadata-journal
 import type { Position } from '../metadata-records.ts'
 import { readPosition, readTime, readU64, recordEnd, recordKey, u64, writePosition } from '../metadata-records.ts'
 import { createClusterTime, type ClusterTime } from '../cluster-time.ts'
-import type { Answer, Replica, ReplicaEnvironment, ReplicaOptions, ReplicaStats } from '../types.ts'
+import type {
+  Answer,
+  Replica,
+  ReplicaEnvironment,
+  ReplicaOptions,
+  ReplicaStats,
+  StoreView,
+  WholeState,
+} from '../types.ts'
 import { createDedupWindows, type DedupWindows } from '../proposals/dedup-window.ts'
 
 /** Time budget for applying entries: half of the maximum turn duration. */
@@ -56,7 +64,8 @@ const STEPS_PER_SLICE = 5_000
 export type ApplierHandlers = {
   /** Returns log entries that the Raft core still holds in memory. */
   readonly tail: (from: LogIndex, through: LogIndex) => readonly Entry[] | undefined
-  readonly onApplied: (index: LogIndex) => void
+  /** `store` is for the lab's invariants, which also inspect partly applied writes. */
+  readonly onApplied: (index: LogIndex, store: MvccStore) => void
   readonly onLease: (change: LeaseChange) => void
   readonly onAnswer: (sequence: number, result: Result<Answer>) => void
   readonly onJob: () => void
@@ -82,7 +91,7 @@ export type ApplierHandlers = {
 }
 
 export interface Applier {
-  readonly store: MvccStore
+  readonly store: StoreView
   readonly alarms: Alarms
   readonly catalogue: Catalogue
   readonly auth: Auth
@@ -108,11 +117,9 @@ export interface Applier {
   allow(index: LogIndex): void
   /** Applies one time slice of committed entries, if possible; schedules another turn if more remain. */
   slice(): void
-  /** Whether the store is at a revision boundary, with no partly applied write. */
-  isWhole(): boolean
-  /** Calls back as soon as no write is partly applied; never after `close`. */
-  whenWhole(callback: () => void): void
   /** See `Replica`. */
+  readonly whenWhole: Replica['whenWhole']
+  readonly ifWhole: Replica['ifWhole']
   readonly metadataSince: Replica['metadataSince']
   readonly oldVersions: Pick<VersionGcScheduler, 'whenRemoved'>
   /** Installs a received Raft snapshot. `done` is called once it is durable. */
@@ -147,7 +154,7 @@ type ApplierState = AppliedState & {
   /** Whether the rollback of a write interrupted by a crash has been reported in the diagnostic log. */
   hasLoggedRollback: boolean
   /** Callbacks waiting until the store has no partly applied write. */
-  consistencyWaiters: readonly (() => void)[]
+  wholeWaiters: readonly ((whole: WholeState) => void)[]
   leasesGranted: number
   leasesRevoked: number
 }
@@ -210,7 +217,7 @@ export function createApplier(
       if (index > state.committed) state.committed = index
     },
     slice: () => slice(state),
-    isWhole: () => state.store.isWhole(),
+    ifWhole: () => ifWhole(state),
     whenWhole: (callback) => whenWhole(state, callback),
     metadataSince: (since, done) => metadataSince(state, since, done),
     restore: (staged, meta, done) => restore(state, staged, meta, done),
@@ -260,6 +267,7 @@ function openState(
       group,
       engine,
       store: () => state.store,
+      ifWhole: () => ifWhole(state),
       appliedIndex: () => state.appliedIndex,
       isNeeded: () => state.watches.needsHistory(),
       isHeld: () => holdsOldVersions(state.splits),
@@ -275,7 +283,7 @@ function openState(
     isRestoring: false,
     isClosed: false,
     hasLoggedRollback: false,
-    consistencyWaiters: [],
+    wholeWaiters: [],
     transactions: 0,
     leasesGranted: 0,
     leasesRevoked: 0,
@@ -357,7 +365,7 @@ function slice(state: ApplierState): void {
   const entries = nextEntries(state)
   if (entries === undefined) return
   applyEntries(state, entries)
-  notifyConsistent(state)
+  notifyWholeWaiters(state)
   if (state.appliedIndex < state.committed || state.store.hasOldVersions()) handlers.wake()
 }
 
@@ -432,7 +440,7 @@ function applyEntries(state: ApplierState, entries: readonly Entry[]): void {
     state.fetched = batch.count < state.fetched.length ? state.fetched.slice(batch.count) : undefined
   }
   for (const answer of answers) handlers.onAnswer(answer.sequence, answer.result)
-  handlers.onApplied(state.appliedIndex)
+  handlers.onApplied(state.appliedIndex, state.store)
   if (state.members.changes !== membersBefore) handlers.onMembers()
   if (state.catalogue.spaces !== spacesBefore) handlers.onSpaces()
   if (state.auth !== auth || auth.changes !== authBefore) handlers.onAuth()
@@ -489,13 +497,18 @@ function rollBackIncompleteWrite(state: ApplierState): void {
     () => state.appliedIndex,
     (writer) => store.takeBackLeftovers({ writer, left: options.stepsPerSlice ?? STEPS_PER_SLICE }),
   )
-  notifyConsistent(state)
+  notifyWholeWaiters(state)
   handlers.wake()
 }
 
-function whenWhole(state: ApplierState, callback: () => void): void {
-  state.consistencyWaiters = [...state.consistencyWaiters, callback]
-  if (!state.isRestoring) notifyConsistent(state)
+function ifWhole({ store, environment }: ApplierState): WholeState | undefined {
+  if (!store.isWhole()) return undefined
+  return { store, openSnapshot: () => environment.engine.openSnapshot() }
+}
+
+function whenWhole(state: ApplierState, callback: (whole: WholeState) => void): void {
+  state.wholeWaiters = [...state.wholeWaiters, callback]
+  if (!state.isRestoring) notifyWholeWaiters(state)
 }
 
 function metadataSince(state: ApplierState, since: number, done: Parameters<Replica['metadataSince']>[1]): void {
@@ -508,11 +521,13 @@ function metadataSince(state: ApplierState, since: number, done: Parameters<Repl
   else read()
 }
 
-function notifyConsistent(state: ApplierState): void {
-  if (state.consistencyWaiters.length === 0 || !state.store.isWhole()) return
-  const waiting = state.consistencyWaiters
-  state.consistencyWaiters = []
-  for (const callback of waiting) callback()
+function notifyWholeWaiters(state: ApplierState): void {
+  if (state.wholeWaiters.length === 0) return
+  const whole = ifWhole(state)
+  if (whole === undefined) return
+  const waiting = state.wholeWaiters
+  state.wholeWaiters = []
+  for (const callback of waiting) callback(whole)
 }
 
 function restore(state: ApplierState, staged: EngineRestore, meta: SnapshotMeta, done: () => void): void {
@@ -540,10 +555,10 @@ function restore(state: ApplierState, staged: EngineRestore, meta: SnapshotMeta,
     state.fetched = undefined
     state.journal = undefined
     state.isRestoring = false
-    notifyConsistent(state)
+    notifyWholeWaiters(state)
     state.oldVersions.notifyWaiters()
     done()
-    handlers.onApplied(state.appliedIndex)
+    handlers.onApplied(state.appliedIndex, state.store)
     handlers.onMembers()
     handlers.onSpaces()
     handlers.onAuth()

@@ -41,7 +41,7 @@ export type LeaseManagerEnvironment = {
   /** Time after which an unanswered lease request to the leader is resent. */
   readonly retryAfterMs: number
   readonly now: () => number
-  readonly store: () => MvccStore
+  readonly store: () => Pick<MvccStore, 'leases'>
   /** Whether lease expiry is suspended, because the cluster mirrors an etcd or the space is being restored. */
   readonly isExpirySuspended: () => boolean
   readonly transport: Pick<Transport, 'sendControl'>

@@ -1,6 +1,6 @@
 /** Checks that all replicas hold the same keys: hashes them, and compares the hashes if this server leads. */
 import type { MemberId } from '../../../platform/base/index.ts'
-import type { HashScope, MvccStore } from '../../../storage/mvcc/index.ts'
+import type { HashScope } from '../../../storage/mvcc/index.ts'
 import type { Config } from '../../../raft/index.ts'
 import type { PeerFrame } from '../../../protocol/wire/index.ts'
 import { ALARM_ACTION, ALARM_TYPE, ALARM_REQUEST } from '../../../protocol/etcd/index.ts'
@@ -8,12 +8,12 @@ import type { Tasks } from '../../../platform/tasks/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import { createHashCheck } from './hash-check.ts'
 import { createHashes } from './hash-queue.ts'
-import type { ProposalRequest, Replica, ReplicaOptions, Transport } from '../types.ts'
+import type { ProposalRequest, Replica, ReplicaOptions, StoreView, Transport } from '../types.ts'
 
 export type ConsistencyHost = {
   readonly tasks: Tasks | undefined
   readonly transport: Pick<Transport, 'sendControl'>
-  readonly store: () => MvccStore
+  readonly store: () => StoreView
   /** The keys and revisions that a consistency hash may cover after a shard split; undefined for all. */
   readonly scope: () => HashScope | undefined
   readonly leads: () => boolean

@@ -3,7 +3,8 @@
  * the current hash.
  */
 import { err, failure, workSlice, type Result } from '../../../platform/base/index.ts'
-import type { HashCursor, HashKind, HashScope, KeysHash, MvccStore } from '../../../storage/mvcc/index.ts'
+import type { HashCursor, HashKind, HashScope, KeysHash } from '../../../storage/mvcc/index.ts'
+import type { StoreView } from '../types.ts'
 import type { World } from '../../../platform/world/index.ts'
 
 /** Time budget for hashing keys in one event loop turn. */
@@ -16,7 +17,7 @@ type HashRun = {
   readonly kind: HashKind
   readonly revision: number
   readonly done: (result: Result<KeysHash>) => void
-  store: MvccStore
+  store: StoreView
   cursor: HashCursor
 }
 
@@ -31,13 +32,13 @@ export interface Hashes {
 
 export function createHashes(
   world: World,
-  storeNow: () => MvccStore,
+  storeNow: () => StoreView,
   scope: () => HashScope | undefined = () => undefined,
 ): Hashes {
   let jobs: HashRun[] = []
   let isClosed = false
 
-  const open = (store: MvccStore, kind: HashKind, revision: number): HashCursor =>
+  const open = (store: StoreView, kind: HashKind, revision: number): HashCursor =>
     kind === 'etcd' ? store.etcdHash(revision) : store.hash(revision, world.checksum, scope)
 
   const finish = (job: HashRun, result: Result<KeysHash>): void => {

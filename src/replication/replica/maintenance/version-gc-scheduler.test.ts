@@ -21,6 +21,7 @@ function removedAtMs(pinnedUntilMs: number): number | undefined {
     world: { clock: { monotonicMs: () => nowMs, setTimer } },
     engine: { applyBatch: (_group: unknown, _index: unknown, write: () => void) => write() },
     store: () => store,
+    ifWhole: () => ({ store }),
     isHeld: () => false,
     isNeeded: () => false,
     wake: () => scheduler.slice(),

@@ -6,9 +6,8 @@
  */
 import { workSlice, type LogIndex } from '../../../platform/base/index.ts'
 import type { Engine } from '../../../storage/engine/index.ts'
-import type { MvccStore } from '../../../storage/mvcc/index.ts'
 import type { Timer, World } from '../../../platform/world/index.ts'
-import type { ReplicaOptions } from '../types.ts'
+import type { Replica, ReplicaOptions, StoreView } from '../types.ts'
 
 /** Records that version garbage collection examines between two clock readings. */
 const RECORDS_PER_STEP = 250
@@ -34,7 +33,8 @@ export type VersionGcContext = {
   readonly world: World
   readonly group: ReplicaOptions['group']
   readonly engine: Engine
-  readonly store: () => MvccStore
+  readonly store: () => StoreView
+  readonly ifWhole: Replica['ifWhole']
   readonly appliedIndex: () => LogIndex
   /** Whether lagging watchers still need old versions; true only briefly. */
   readonly isNeeded: () => boolean
@@ -61,7 +61,7 @@ export interface VersionGcScheduler {
 }
 
 export function createVersionGcScheduler(context: VersionGcContext): VersionGcScheduler {
-  const { world, group, engine, store, appliedIndex, isHeld, isNeeded, wake } = context
+  const { world, group, engine, store, ifWhole, appliedIndex, isHeld, isNeeded, wake } = context
   const nowMs = (): number => world.clock.monotonicMs()
   let waiting: readonly { readonly revision: number; readonly callback: () => void }[] = []
   let slicesOfEntries = 0
@@ -104,18 +104,20 @@ export function createVersionGcScheduler(context: VersionGcContext): VersionGcSc
     isDue: () =>
       slicesOfEntries >= SLICES_OF_ENTRIES &&
       rest === undefined &&
-      store().isWhole() &&
+      ifWhole() !== undefined &&
       store().hasOldVersions() &&
       !isHeld() &&
       !isNeeded(),
     slice() {
       if (!store().hasOldVersions() || rest !== undefined || isHeld()) return
+      const whole = ifWhole()
+      if (whole === undefined) return
       if (isNeeded()) return wake()
       if (waitsForRanges()) return restFor(PIN_POLL_MS)
       slicesOfEntries = 0
       const startMs = nowMs()
       engine.applyBatch(group, appliedIndex, (writer) => {
-        workSlice(nowMs, SLICE, () => store().removeOldVersions(RECORDS_PER_STEP, writer))
+        workSlice(nowMs, SLICE, () => whole.store.removeOldVersions(RECORDS_PER_STEP, writer))
       })
       notify()
       if (!store().hasOldVersions()) return

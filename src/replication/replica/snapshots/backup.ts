@@ -3,13 +3,13 @@
  * `Maintenance.Snapshot`.
  */
 import { EMPTY, err, LEVELS, ok, type Result, type SpaceId } from '../../../platform/base/index.ts'
-import type { Engine, EngineReader } from '../../../storage/engine/index.ts'
+import type { EngineReader } from '../../../storage/engine/index.ts'
 import { revisionsOf } from '../../../storage/mvcc/index.ts'
 import type { BackupPair, SpaceSettings } from '../../../protocol/wire/index.ts'
 import { createBackupEncoder, encodeSpaceSettings } from '../../../protocol/wire/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import { readPosition, recordEnd, recordKey } from '../metadata-records.ts'
-import type { ReplicaOptions } from '../types.ts'
+import type { ReplicaOptions, WholeState } from '../types.ts'
 import { backupSections, laterKey } from './backup-compat.ts'
 
 const BLOCK_BYTES = 64 * 1024
@@ -26,13 +26,13 @@ export interface Backup {
 /** Opens a backup stream of a space. Fails with `too-many-requests` if too many engine snapshots are open. */
 export function openBackup(
   world: World,
-  engine: Engine,
+  whole: WholeState,
   options: Pick<ReplicaOptions, 'group' | 'space' | 'self'>,
   clusterId: bigint,
   settings?: SpaceSettings,
 ): Result<Backup> {
   const { group, space, self } = options
-  const opened = engine.openSnapshot()
+  const opened = whole.openSnapshot()
   if (!opened.ok) return err(opened.error)
   const snapshot = opened.value
   const { reader } = snapshot

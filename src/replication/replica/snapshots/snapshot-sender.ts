@@ -13,7 +13,7 @@ import { encodeConfig, type RaftMessage } from '../../../raft/index.ts'
 import type { PeerFrame, SnapshotPair } from '../../../protocol/wire/index.ts'
 import type { Timer, World } from '../../../platform/world/index.ts'
 import { decodePosition, encodePosition, positionKey } from '../metadata-records.ts'
-import type { ReplicaEnvironment, ReplicaOptions } from '../types.ts'
+import type { Replica, ReplicaEnvironment, ReplicaOptions } from '../types.ts'
 
 const CHUNK_BYTES = 64 * 1024
 /** Maximum key-value pairs per chunk: many small pairs cost more than a few large ones. */
@@ -49,11 +49,11 @@ type Ack = Extract<PeerFrame, { type: 'snapshotAck' }>
 export type SnapshotSender = {
   readonly world: World
   readonly options: ReplicaOptions
-  readonly environment: ReplicaEnvironment
+  readonly environment: Pick<ReplicaEnvironment, 'transport'>
   readonly handlers: {
     readonly onDone: (to: MemberId, index: LogIndex, ok: boolean) => void
-    /** Whether no large write is partly applied. A follower could not complete such a write from a snapshot. */
-    readonly isWhole: () => boolean
+    /** A follower could not complete a partly applied write from a snapshot. */
+    readonly ifWhole: Replica['ifWhole']
   }
   readonly streams: Map<MemberId, Stream>
   nextId: number
@@ -65,7 +65,7 @@ export type SnapshotSender = {
 export function createSnapshotSender(
   world: World,
   options: ReplicaOptions,
-  environment: ReplicaEnvironment,
+  environment: Pick<ReplicaEnvironment, 'transport'>,
   handlers: SnapshotSender['handlers'],
 ): SnapshotSender {
   return {
@@ -82,13 +82,13 @@ export function createSnapshotSender(
 }
 
 export function sendSnapshot(sender: SnapshotSender, message: SnapshotMessage): void {
-  const { streams, handlers, environment } = sender
+  const { streams, handlers } = sender
   if (sender.isClosed) return
   // Abort any earlier transfer to this follower: the Raft core requests a new snapshot only if the old one no longer
   // matters.
   const earlier = streams.get(message.to)
   if (earlier !== undefined) end(sender, earlier, 'replaced by a newer one')
-  const opened = handlers.isWhole() ? environment.engine.openSnapshot() : undefined
+  const opened = handlers.ifWhole()?.openSnapshot()
   if (opened?.ok !== true) return reportFailureLater(sender, message)
   const stream = streamOf(sender, message, opened.value)
   streams.set(message.to, stream)
@@ -108,8 +108,8 @@ export function onSnapshotProgress(sender: SnapshotSender, from: MemberId, frame
 export function onSnapshotAck(sender: SnapshotSender, from: MemberId, frame: Ack): void {
   const stream = sender.streams.get(from)
   if (stream === undefined || stream.id !== frame.stream) return
-  const isWhole = frame.accepted && stream.isSent
-  finish(sender, stream, isWhole ? '' : (frame.failure?.message ?? 'refused'))
+  const isInstalled = frame.accepted && stream.isSent
+  finish(sender, stream, isInstalled ? '' : (frame.failure?.message ?? 'refused'))
 }
 
 /** Resumes a snapshot stream once the bulk connection has drained. */

@@ -6,7 +6,7 @@
  */
 import type { MemberId, Result, SpaceId } from '../../../platform/base/index.ts'
 import { EMPTY, err, ok, utf8, writeU53 } from '../../../platform/base/index.ts'
-import type { Engine, EngineReader } from '../../../storage/engine/index.ts'
+import type { EngineReader } from '../../../storage/engine/index.ts'
 import { exportedChanges, exportedLeases, revisionsOf } from '../../../storage/mvcc/index.ts'
 import type { BackupPair, EtcdBucket } from '../../../protocol/wire/index.ts'
 import {
@@ -19,14 +19,15 @@ import {
 } from '../../../protocol/wire/index.ts'
 import type { World } from '../../../platform/world/index.ts'
 import { recordEnd, recordKey, type RecordKind } from '../metadata-records.ts'
+import type { WholeState } from '../types.ts'
 import type { Backup } from './backup.ts'
 
 /**
  * Opens a space's export in etcd's snapshot format. Fails with `too-many-requests` if too many engine snapshots are
  * open.
  */
-export function openEtcdSnapshot(world: World, engine: Engine, space: SpaceId, self: MemberId): Result<Backup> {
-  const opened = engine.openSnapshot()
+export function openEtcdSnapshot(world: World, whole: WholeState, space: SpaceId, self: MemberId): Result<Backup> {
+  const opened = whole.openSnapshot()
   if (!opened.ok) return err(opened.error)
   const snapshot = opened.value
   const { reader } = snapshot
