@@ -39,7 +39,13 @@ export const RESTORE_MUTANTS: readonly Mutant[] = [
   {
     name: 'restore-progress-not-from-snapshot',
     bug: 'a replica that installs a snapshot during a restore keeps its old progress',
-    edits: [{ file: APPLIER, text: 'loadState(state.world, environment, options, () => state)', replacement: '{ ...loadState(state.world, environment, options, () => state), restore: state.restore }' }],
+    edits: [
+      {
+        file: APPLIER,
+        text: 'loadState(state.world, environment, options, () => state)',
+        replacement: '{ ...loadState(state.world, environment, options, () => state), restore: state.restore }',
+      },
+    ],
     test: FAULTS,
   },
   {

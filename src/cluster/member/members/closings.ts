@@ -4,6 +4,7 @@
  */
 import { LEVELS, type Done, type MemberId } from '../../../platform/base/index.ts'
 import { encodeMemberChange } from '../../../protocol/wire/index.ts'
+import { drainStates } from '../../../replication/replica/index.ts'
 import type { MemberState } from '../member.ts'
 import type { Metadata } from '../metadata/metadata.ts'
 
@@ -25,11 +26,9 @@ export function createClosings({ world, settings }: MemberState, home: Metadata)
     pending() {
       const { members, level } = home.status().membership
       if (level < LEVELS.dataServers) return []
-      const [drained, replaced] = [home.drained(), members.flatMap(({ replaces }) => replaces ?? [])]
+      const drainStateOf = drainStates(members, home.drained())
       return members
-        .filter(
-          ({ id, leaves, isEmptied }) => isEmptied !== true && (leaves || drained.has(id) || replaced.includes(id)),
-        )
+        .filter((member) => drainStateOf(member) === 'closed')
         .map(({ id, reopenings = 0 }) => ({ id, reopenings }))
     },
     noteEmptied(closing, done) {

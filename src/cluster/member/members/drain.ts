@@ -3,7 +3,13 @@
  * all replicas of a space or object.
  */
 import { err, failure, LEVELS, ok, type MemberId, type Result, type Failure } from '../../../platform/base/index.ts'
-import { isRemovalRejected, mayHoldBlobs, memberWithId, spacesOn } from '../../../replication/replica/index.ts'
+import {
+  drainStates,
+  isRemovalRejected,
+  mayHoldBlobs,
+  memberWithId,
+  spacesOn,
+} from '../../../replication/replica/index.ts'
 import { encodeSpaceChange, OBJECT_METADATA_SPACE, type SpaceRecord } from '../../../protocol/wire/index.ts'
 import type { Metadata } from '../metadata/metadata.ts'
 import { isConnected, type MemberState } from '../member.ts'
@@ -22,9 +28,8 @@ const ifLost = (name: string, id: MemberId): string =>
 /** The spaces whose last replica cannot leave the server, because every member is drained or being replaced. */
 export function strandedOn(home: Metadata, server: MemberId): readonly SpaceRecord[] {
   const { members } = home.status().membership
-  const drained = home.drained()
-  const replaced = new Set(members.map(({ replaces }) => replaces))
-  if (members.some(({ id, leaves }) => !leaves && !drained.has(id) && !replaced.has(id))) return []
+  const drainStateOf = drainStates(members, home.drained())
+  if (members.some((member) => drainStateOf(member) === 'open')) return []
   return spacesOn(home.spaces(), server).filter(({ copies }) =>
     copies.every((copy) => (copy.server === server) === (copy.state !== 'leaving')),
   )

@@ -7,7 +7,8 @@ import { OBJECT_METADATA_SPACE, type MemberChange, type MemberRecord } from '../
 import type { Catalogue } from '../spaces/catalogue.ts'
 import { checkSlot } from '../spaces/slots.ts'
 import { spaceNamed, spacesOn } from '../spaces/space-records.ts'
-import { checkPeerUrls, isLeaving, MAX_SERVERS } from './member-rules.ts'
+import { checkPeerUrls, MAX_SERVERS } from './member-rules.ts'
+import { allows, isDataServer, isLeaving, stateOf } from './member-states.ts'
 import type { Members } from './members.ts'
 
 export type MemberEntryContext = {
@@ -68,8 +69,8 @@ export function checkMemberEntry(change: MemberChange, context: MemberEntryConte
   }
 }
 
-function checkNewId(id: MemberId, { members: { records, removed } }: MemberEntryContext): Failure | undefined {
-  if (!records.has(id) && !removed.has(id)) return undefined
+function checkNewId(id: MemberId, { members }: MemberEntryContext): Failure | undefined {
+  if (allows('add', stateOf(id, members, members.config))) return undefined
   return failure('member-exists', `member ${hex(id)} is there, or has been`)
 }
 
@@ -110,15 +111,15 @@ function checkReplacement(
 ): Failure | undefined {
   const { members } = context
   if (replaces === undefined) return MADE_BEFORE
-  const record = members.records.get(replaces)
-  if (record === undefined) return notFound(replaces)
-  if (record.kind === undefined)
-    return failure('config-change-refused', `${hex(replaces)} has just got a vote: repeat the request`)
-  if (record.leaves)
+  if (!members.records.has(replaces)) return notFound(replaces)
+  const state = stateOf(replaces, members, members.config)
+  if (state === 'replaced-data' || state === 'replaced-standby')
     return failure(
       'member-exists',
       `${hex(replaces)} has been replaced already, and leaves once its replicas have moved`,
     )
+  if (state !== 'data' && state !== 'standby')
+    return failure('config-change-refused', `${hex(replaces)} has just got a vote: repeat the request`)
   return checkNewId(id, context) ?? checkPeerUrls(peerUrls, replaces, members, members.config)
 }
 
@@ -132,8 +133,9 @@ function checkRemoval(id: MemberId, { members, catalogue }: MemberEntryContext):
   const record = members.records.get(id)
   if (record === undefined) return notFound(id)
   const refuse = (why: string): Failure => failure('config-change-refused', `member ${hex(id)} ${why}`)
-  if (record.kind !== 'data') return refuse('has just become a home server: repeat the request')
-  if (!record.leaves && !catalogue.drained.has(id)) return refuse('is no longer drained: repeat the request')
+  const state = stateOf(id, members, members.config)
+  if (!isDataServer(state)) return refuse('has just become a home server: repeat the request')
+  if (state === 'data' && !catalogue.drained.has(id)) return refuse('is no longer drained: repeat the request')
   if (mayHoldBlobs(record, catalogue.spaces)) return refuse('may hold objects, which have to move first')
   return spacesOn(catalogue.spaces, id).length > 0 ? refuse('has replicas, which have to move first') : undefined
 }

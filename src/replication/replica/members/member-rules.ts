@@ -10,6 +10,7 @@ import type { Failure, MemberId, Result } from '../../../platform/base/index.ts'
 import { equalBytes, err, failure, LEVELS, needsUpgrade, ok } from '../../../platform/base/index.ts'
 import { membersOf, type Config, type ConfigChange, type PeerProgress } from '../../../raft/index.ts'
 import type { MemberChange, MemberRecord } from '../../../protocol/wire/index.ts'
+import { allows, isDataServer, isInConfig, isLeaving, isMember, stateOf, type KnownMembers } from './member-states.ts'
 
 /** Limits on permanent learners (as in etcd 3.4), concurrently joining members, and home servers. */
 export const MAX_LEARNERS = 1
@@ -19,14 +20,6 @@ export const MAX_MEMBERS = 32
 export const MAX_SERVERS = 1_000
 /** Fraction of the leader's durable log that a learner needs for promotion: etcd's `readyPercent`. */
 const READY_FRACTION = 0.9
-
-export type KnownMembers = {
-  readonly records: ReadonlyMap<MemberId, MemberRecord>
-  /** Ids of removed members; a member id is never reused. */
-  readonly removed: ReadonlySet<MemberId>
-  /** The number of voters, if an operator has set it for the cluster. */
-  readonly wantedVoters?: number | undefined
-}
 
 /** The leader's current view of the Raft configuration and of each member's health. */
 export type Health = {
@@ -75,10 +68,10 @@ export function planChange(change: MemberChange, known: KnownMembers, health: He
   }
   const { id } = change
   const record = known.records.get(id)
+  const state = stateOf(id, known, health.config)
   // Removal of a replica that was never added. Record its id as removed: a delayed proposal to add it may still arrive.
-  if (change.type === 'remove' && record === undefined && health.isOfCopies && !known.removed.has(id)) return ok(same)
-  if (record === undefined || (record.kind !== 'data' && !isMember(health.config, id)))
-    return err(failure('member-not-found', `there is no member ${hex(id)}`))
+  if (change.type === 'remove' && state === 'new' && health.isOfCopies) return ok(same)
+  if (record === undefined || !isMember(state)) return err(failure('member-not-found', `there is no member ${hex(id)}`))
   switch (change.type) {
     case 'remove':
       return (
@@ -91,15 +84,14 @@ export function planChange(change: MemberChange, known: KnownMembers, health: He
     case 'promote':
       return promote(id, record, known, health)
     case 'enlist':
-      if (record.kind !== 'data' || record.leaves)
-        return err(failure('member-exists', `${hex(id)} is no data server that stays`))
+      if (!allows('enlist', state)) return err(failure('member-exists', `${hex(id)} is no data server that stays`))
       if (membersOf(health.config).length >= MAX_MEMBERS)
         return err(failure('too-many-learners', `the cluster has ${MAX_MEMBERS} home servers, which is the limit`))
       return ok({ voters, learners: [...learners, id] })
     case 'seat':
       return seat(change, record, known, health)
     case 'unseat':
-      if (!voters.includes(id) || id === health.self || voters.length <= (known.wantedVoters ?? MAX_MEMBERS))
+      if (!allows('unseat', state) || id === health.self || voters.length <= (known.wantedVoters ?? MAX_MEMBERS))
         return err(failure('not-a-learner', `member ${hex(id)} is no voter that can be spared`))
       return checkRemove(id, known, health) ?? ok({ voters: without(voters, id), learners: [...learners, id] })
     case 'publish':
@@ -135,7 +127,7 @@ function seat(
       : config.voters.includes(replaces) &&
         replaces !== self &&
         [...known.records].every(([one, other]) => other.replaces !== replaces && (one !== replaces || !other.joining))
-  if (record.kind !== 'standby' || record.leaves || !isNeeded)
+  if (!allows('seat', stateOf(id, known, config)) || !isNeeded)
     return err(failure('not-a-learner', `member ${hex(id)} is no standby whose vote is needed`))
   const rejection = checkPromotable(id, { ...record, replaces }, health)
   if (rejection !== undefined) return err(rejection)
@@ -166,13 +158,6 @@ export function nextMemberStep(known: KnownMembers, health: Health): MemberStep 
   return undefined
 }
 
-/** Whether this member's replacement has already become a voter in its place, so that it is removed once drained. */
-export function isLeaving(id: MemberId, { records }: Pick<KnownMembers, 'records'>, config: Config): boolean {
-  if (records.get(id)?.leaves === true) return true
-  for (const [successor, { replaces }] of records) if (replaces === id && config.voters.includes(successor)) return true
-  return false
-}
-
 /** Whether removing this member would endanger the quorum. A follower can evaluate this too, from its own view. */
 export function isRemovalRejected(
   id: MemberId,
@@ -189,18 +174,15 @@ function checkAdd(
   health: Health,
 ): Result<never> | undefined {
   const { id, isLearner, replaces, peerUrls } = change
-  const { records, removed } = known
-  if (records.has(id) || removed.has(id))
+  const { records } = known
+  if (!allows('add', stateOf(id, known, health.config)))
     return err(failure('member-exists', `member ${hex(id)} is there, or has been`))
   // A server may take over the address of the member that it replaces.
   const taken = checkPeerUrls(peerUrls, replaces ?? id, known, health.config)
   if (taken !== undefined) return err(taken)
   const all = [...records.values()]
   const joining = all.filter((record) => record.joining).length
-  const learners = health.config.learners.filter(
-    (one) =>
-      !records.get(one)?.joining && records.get(one)?.kind === undefined && !isLeaving(one, known, health.config),
-  )
+  const learners = health.config.learners.filter((learner) => stateOf(learner, known, health.config) === 'learner')
   if (isLearner && learners.length >= MAX_LEARNERS)
     return err(failure('too-many-learners', `the cluster has ${MAX_LEARNERS} learner, which is the limit`))
   const isFull =
@@ -212,7 +194,7 @@ function checkAdd(
     )
   if (isLearner) return undefined
   if (replaces !== undefined) {
-    if (!isMember(health.config, replaces))
+    if (!isInConfig(health.config, replaces))
       return err(failure('member-not-found', `there is no member ${hex(replaces)}`))
     if (isLeaving(replaces, known, health.config))
       return err(
@@ -238,7 +220,7 @@ function checkReplaceable(successor: MemberId, known: KnownMembers, config: Conf
 }
 
 /**
- * Before the feature level `leaves`, a replaced member is marked as leaving only in its replacement's record, so the
+ * Before the feature level `replacedMembers`, a replaced member is marked as leaving only in its replacement's record, so the
  * replacement must stay until that member is gone.
  */
 function checkPredecessorLeft(
@@ -247,7 +229,7 @@ function checkPredecessorLeft(
   config: Config,
 ): Result<never> | undefined {
   const first = records.get(successor)?.replaces
-  if (first === undefined || !config.voters.includes(successor) || !isMember(config, first)) return undefined
+  if (first === undefined || !config.voters.includes(successor) || !isInConfig(config, first)) return undefined
   const text = `${hex(first)} has to leave first, whose vote ${hex(successor)} has; after \`skein upgrade finish\` that is not necessary`
   return err(failure('config-change-refused', text))
 }
@@ -335,16 +317,17 @@ function promote(id: MemberId, record: MemberRecord, known: KnownMembers, health
     const text = `another member has the vote of ${hex(id)}, which leaves once its replicas have moved`
     return err(failure('config-change-refused', text))
   }
-  if (record.kind === 'data')
+  const state = stateOf(id, known, config)
+  if (isDataServer(state))
     return err(
       failure('not-a-learner', `member ${hex(id)} is a data server: the leader promotes one when a voter is missing`),
     )
-  const votes = config.voters.includes(id)
-  if (votes && !record.joining) return err(failure('not-a-learner', `member ${hex(id)} votes already`))
+  const votes = state === 'taking-over'
+  if (!allows('promote', state)) return err(failure('not-a-learner', `member ${hex(id)} votes already`))
   const rejection = votes ? undefined : checkPromotable(id, record, health)
   if (rejection !== undefined) return err(rejection)
   const next = afterPromotion(id, record, config)
-  if (replaces === undefined || !isMember(config, replaces) || !health.holdsData(replaces)) return ok(next)
+  if (replaces === undefined || !isInConfig(config, replaces) || !health.holdsData(replaces)) return ok(next)
   if (isOnlyVoter(replaces, config))
     return err(failure('config-change-refused', `${hex(replaces)} votes alone until its replicas have moved`))
   if (knowsLeaves(config)) return ok({ ...next, learners: [...next.learners, replaces] })
@@ -353,13 +336,13 @@ function promote(id: MemberId, record: MemberRecord, known: KnownMembers, health
 }
 
 /**
- * Before the feature level `leaves`, a member record cannot be marked as leaving. So only the Raft voters change, and
+ * Before the feature level `replacedMembers`, a member record cannot be marked as leaving. So only the Raft voters change, and
  * the replacement stays `joining` until the replaced member has left.
  */
 function takeVote(id: MemberId, record: MemberRecord, health: Health): ConfigChange | undefined {
   const { config } = health
   const { replaces } = record
-  if (replaces === undefined || config.voters.includes(id) || !isMember(config, replaces)) return undefined
+  if (replaces === undefined || config.voters.includes(id) || !isInConfig(config, replaces)) return undefined
   if (knowsLeaves(config) || isOnlyVoter(replaces, config) || checkPromotable(id, record, health) !== undefined)
     return undefined
   const { voters, learners } = afterPromotion(id, record, config)
@@ -392,8 +375,4 @@ function checkPromotable(id: MemberId, record: MemberRecord, health: Health): Fa
   const active = voters.filter(isActive).length
   if (active >= majorityOf(voters.length)) return undefined
   return failure('not-enough-started', `${active} of the ${voters.length} voters would answer`)
-}
-
-function isMember({ voters, learners, learnersNext }: Config, id: MemberId): boolean {
-  return voters.includes(id) || learners.includes(id) || learnersNext.includes(id)
 }

@@ -9,7 +9,7 @@ import { membersOf, type Config } from '../../../raft/index.ts'
 import type { MemberChange, MemberRecord } from '../../../protocol/wire/index.ts'
 import { decodeMemberRecord, encodeMemberRecord } from '../../../protocol/wire/index.ts'
 import { MEMBER_ADD_RESPONSE, MEMBER_LIST_RESPONSE, type Member } from '../../../protocol/etcd/index.ts'
-import type { KnownMembers } from './member-rules.ts'
+import type { KnownMembers } from './member-states.ts'
 import { readU64, recordEnd, recordKey, u64 } from '../metadata-records.ts'
 
 /**
