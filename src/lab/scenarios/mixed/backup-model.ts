@@ -71,6 +71,23 @@ export async function liveContents(client: Client, name: string, kind: SavedKind
   return contents
 }
 
+/** Lists a strong or sharded space's keys with their last revisions, which even a write of the same value changes. */
+export async function revisionsOf(
+  client: Client,
+  name: string,
+  kind: Exclude<SavedKind, 'available'>,
+  isIgnored: (key: string) => boolean,
+): Promise<readonly string[]> {
+  const space = kind === 'sharded' ? client.space(name, { kind: 'wide' }) : spaceOf(client, name)
+  const lines: string[] = []
+  for await (const { keyBytes, modRevision, lease } of space.with({ codec: codecs.bytes }).scan()) {
+    const key = latin1(keyBytes)
+    // Keys with a lease may expire, and a killed run's request for the marker may arrive late.
+    if (!lease && !MARKERS.includes(key) && !isIgnored(key)) lines.push(`${name}: ${key} at ${modRevision}`)
+  }
+  return lines
+}
+
 export const MARKERS: readonly string[] = [MARKER_KEY, `register:${MARKER_KEY}`]
 
 /** Compares a restored space with its backup, except for the keys in `ignored`. */
@@ -136,6 +153,7 @@ export async function completeBackup(
 ): Promise<SaveReport | undefined> {
   const result = await perform({
     ...command,
+    isAuxiliary: true,
     async run(process) {
       const report = await command.run(process)
       const lacksObjects = report.lacksFiles !== undefined && report.lacksFiles.code !== 'unimplemented'

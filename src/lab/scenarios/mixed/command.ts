@@ -12,6 +12,7 @@
  */
 import type { SkeinError } from '../../../platform/base/index.ts'
 import { runProcess, type CommandProcess, type CommandSite, type ProcessExit } from './command-process.ts'
+import type { Span } from './pairs.ts'
 import { isTransient } from './retry.ts'
 
 /** What a check found, without the check's name. */
@@ -25,6 +26,10 @@ export type Command<Report> = {
   dryRun?(process: CommandProcess): Promise<Report>
   /** What a dry run must predict of a report, such as its counts. */
   predicted?(report: Report): string
+  /** It only prepares or cleans up, so it does not count as the operator's work. */
+  readonly isAuxiliary?: boolean
+  /** After a refusal: whether an earlier attempt has done the work. */
+  tookEffect?(error: SkeinError, wasInterrupted: boolean): boolean | Promise<boolean>
   /** About how many steps a run has. It is killed at one of them. Default: 3. */
   readonly steps?: number
   /** Whether the operator runs the command again after this error, as after those that faults cause. */
@@ -42,8 +47,11 @@ export type Command<Report> = {
   checkUnharmed?(error: SkeinError | undefined): Violations
 }
 
-/** `wasInterrupted`: some run was killed or got no response, so its request may still arrive. */
-export type CommandResult<Report> = { readonly wasInterrupted: boolean } & (
+/**
+ * `wasInterrupted`: some run was killed or got no response, so its request may still arrive. `spans`: when its process
+ * ran, apart from a dry run and a second run.
+ */
+export type CommandResult<Report> = { readonly wasInterrupted: boolean; readonly spans: readonly Span[] } & (
   | { readonly type: 'done'; readonly report: Report }
   | { readonly type: 'refused'; readonly error: SkeinError }
   | { readonly type: 'stuck' }
@@ -129,12 +137,15 @@ async function runToEnd<Report>(
 
   const draw = (purpose: string): number => site.draw(isDryRun ? `dry ${purpose}` : purpose)
 
+  const spans: Span[] = []
   for (let runs = 0; ; runs++) {
     const isKilled = runs < MAX_KILLS && draw('kill') < KILL_CHANCE
     const killAtStep = isKilled ? Math.floor(draw('step') * (command.steps ?? DEFAULT_STEPS)) : undefined
+    const fromMs = simulation.nowMs
     const exit: ProcessExit<Report> = await runProcess(site, { title, run, killAtStep, endMs })
+    spans.push({ fromMs, toMs: simulation.nowMs })
     const wasInterrupted = runs > 0
-    if (exit.type === 'done') return { ...exit, wasInterrupted }
+    if (exit.type === 'done') return { ...exit, wasInterrupted, spans }
 
     const error = exit.type === 'failed' ? exit.error : undefined
     if (exit.type === 'killed') site.count('kills')
@@ -145,12 +156,12 @@ async function runToEnd<Report>(
       site.count('refusals')
       const isAllowed = (command.allows?.(error) ?? false) !== false
       if (!isAllowed) site.report(`outcome: ${title}: it is refused without cause: ${error.code}: ${error.message}`)
-      return { type: 'refused', error, wasInterrupted }
+      return { type: 'refused', error, wasInterrupted, spans }
     }
     if (simulation.nowMs >= endMs) {
       const last = error === undefined ? 'it still runs' : `it still fails: ${error.code}: ${error.message}`
       site.report(`terminates: ${title}: ${TERMINATION_MS} ms after the end of all faults ${last}`)
-      return { type: 'stuck', wasInterrupted: true }
+      return { type: 'stuck', wasInterrupted: true, spans }
     }
     const isLong = !isDryRun && runs === 0 && draw('long pause') < LONG_PAUSE_CHANCE
     const [shortestMs, longestMs] = isLong ? PAUSES_MS.long : PAUSES_MS.short

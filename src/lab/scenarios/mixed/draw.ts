@@ -1,6 +1,6 @@
 /**
  * Draws a case of `mixed` by swarm testing: a few operators and workloads, the cluster's shape, and faults. Each part
- * has its own random stream, so that a new one changes only the seeds that draw it.
+ * has its own random stream. Consecutive seeds take turns at the pairs of operator and workload, so that none is rare.
  */
 import { LEVELS, RELEASED } from '../../../platform/base/index.ts'
 import type { Fault, FaultKind } from '../../faults/fault.ts'
@@ -16,6 +16,7 @@ import { WORKLOADS } from './workloads.ts'
 
 const OPERATOR_COUNTS = [1, 2, 2, 3] as const
 const WORKLOAD_COUNTS = [2, 3, 3, 4] as const
+const FOCUS_WORKLOADS = 2
 const SIZES = [
   { servers: 3, dataServers: 0 },
   { servers: 3, dataServers: 0 },
@@ -51,10 +52,11 @@ const oneOf = <T>(seed: number, purpose: string, choices: readonly T[]): T =>
 
 export function drawMixed(seed: number, changes: Partial<Workload> = {}): Case {
   const named = changes.mix
-  const operators = named ? OPERATORS.filter(({ name }) => named.operators.includes(name)) : drawOperators(seed)
+  const focus = focusOf(seed)
+  const operators = named ? OPERATORS.filter(({ name }) => named.operators.includes(name)) : drawOperators(seed, focus)
   const workloads = named
     ? WORKLOADS.filter(({ name }) => named.workloads.includes(name))
-    : drawWorkloads(seed, operators)
+    : drawWorkloads(seed, focus, operators)
   const { servers, dataServers, mayJoin, ...shape } = drawShape(seed, workloads, operators)
   const workload: Workload = {
     servers,
@@ -76,21 +78,41 @@ function shuffled<T extends MixedWorkload | MixedOperator>(seed: number, purpose
   return all.toSorted((a, b) => rankOf(b) - rankOf(a))
 }
 
-function drawOperators(seed: number): readonly MixedOperator[] {
+/** What a seed runs whatever else it draws. */
+type Focus = { readonly operator: MixedOperator; readonly workloads: readonly MixedWorkload[] }
+
+const canOverlap = ({ cannotOverlap }: MixedOperator, { name }: MixedWorkload): boolean =>
+  cannotOverlap?.[name] === undefined
+
+/** In a block of seeds each operator has one turn, and in a cycle of blocks it meets each workload. */
+function focusOf(seed: number): Focus {
+  const block = Math.floor(seed / OPERATORS.length)
+  const blocksPerCycle = Math.ceil(WORKLOADS.length / FOCUS_WORKLOADS)
+  const cycle = Math.floor(block / blocksPerCycle)
+  const operator = shuffled(block, 'focus operator', OPERATORS)[seed % OPERATORS.length] as MixedOperator
+  const first = (block % blocksPerCycle) * FOCUS_WORKLOADS
+  const workloads = shuffled(cycle, `focus of ${operator.name}`, WORKLOADS).slice(first, first + FOCUS_WORKLOADS)
+  return { operator, workloads: workloads.filter((workload) => canOverlap(operator, workload)) }
+}
+
+function drawOperators(seed: number, focus: Focus): readonly MixedOperator[] {
   const excludes = (one: MixedOperator, other: MixedOperator): boolean => one.excludes?.includes(other.name) === true
-  const drawn: MixedOperator[] = []
-  for (const next of shuffled(seed, 'mix operator', OPERATORS))
-    if (!drawn.some((one) => excludes(one, next) || excludes(next, one))) drawn.push(next)
+  const drawn = [focus.operator]
+  for (const next of shuffled(seed, 'mix operator', OPERATORS)) {
+    const isExcluded = drawn.some((one) => one === next || excludes(one, next) || excludes(next, one))
+    if (!isExcluded && focus.workloads.every((workload) => canOverlap(next, workload))) drawn.push(next)
+  }
   return drawn.slice(0, oneOf(seed, 'operators', OPERATOR_COUNTS))
 }
 
-function drawWorkloads(seed: number, operators: readonly MixedOperator[]): readonly MixedWorkload[] {
-  const possible = shuffled(seed, 'mix workload', WORKLOADS).filter(({ name }) =>
-    operators.every(({ cannotOverlap }) => cannotOverlap?.[name] === undefined),
+function drawWorkloads(seed: number, focus: Focus, operators: readonly MixedOperator[]): readonly MixedWorkload[] {
+  const possible = [...focus.workloads, ...shuffled(seed, 'mix workload', WORKLOADS)].filter((workload) =>
+    operators.every((operator) => canOverlap(operator, workload)),
   )
-  const needed = new Set(
-    operators.flatMap(({ needsOneOf }) => possible.find(({ name }) => needsOneOf?.includes(name) === true) ?? []),
-  )
+  const needed = new Set([
+    ...focus.workloads,
+    ...operators.flatMap(({ needsOneOf }) => possible.find(({ name }) => needsOneOf?.includes(name) === true) ?? []),
+  ])
   const count = Math.max(needed.size, oneOf(seed, 'workloads', WORKLOAD_COUNTS))
   return [...new Set([...needed, ...possible])].slice(0, count)
 }

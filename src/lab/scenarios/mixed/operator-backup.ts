@@ -1,7 +1,8 @@
 /** `skein backup` and `skein backup forget`. The scenario `backups` has them race for one target. */
-import { listSnapshots, prune, type PruneReport, readManifests, type SaveReport } from '../../../ops/backup/index.ts'
+import type { Manifest, PruneReport, SaveReport } from '../../../ops/backup/index.ts'
+import { listSnapshots, prune, readManifests } from '../../../ops/backup/index.ts'
 import { BackupDirectory } from '../backup-commands.ts'
-import { backupsOf } from './backup-model.ts'
+import { backupsOf, completeBackup } from './backup-model.ts'
 import { type MixedOperator, spaceOf } from './operator.ts'
 
 export const BACKUP: MixedOperator = {
@@ -47,6 +48,7 @@ function omissionsOf(
 }
 
 const PRUNE_STEPS = 6
+const CONTENT = /^(?:pieces|chunks)\//
 
 export const PRUNE: MixedOperator = {
   name: 'prune',
@@ -54,40 +56,54 @@ export const PRUNE: MixedOperator = {
   start(operator) {
     const { pick, perform, count } = operator
     const directory = new BackupDirectory()
-    const { context, within, command, damage } = backupsOf(operator, 'prune', directory)
+    const backups = backupsOf(operator, 'prune', directory)
+    const { context, within, damage } = backups
+    const stored = (): readonly string[] => [...directory.files.keys()].filter((name) => CONTENT.test(name)).toSorted()
     return {
       async act() {
-        await perform(command)
+        if ((await completeBackup(operator, backups)) === undefined) return
         const listed = await readManifests(context)
-        const times = listed.flatMap(({ moment }) => moment?.beganMs ?? [])
-        if (times.length === 0) return
+        const times = listed.map(({ moment }) => moment?.beganMs ?? 0)
         const beforeMs = pick('retention', times) + 1
-        const young = listed.flatMap(({ name, moment }) => ((moment?.beganMs ?? 0) >= beforeMs ? [name] : []))
+        // The newest snapshot is complete, so it supersedes all others. One made after a recent one is recent too.
+        const firstKept = times.findIndex((ms, i) => ms >= beforeMs || i === times.length - 1)
+        const expired = listed.slice(0, firstKept).map(({ name }) => name)
+        const retained = listed.slice(firstKept)
         const harm = async (): Promise<readonly string[]> => {
           const left = await listSnapshots(context)
-          return [
-            ...(left.length === 0 ? ['no snapshot is left'] : []),
-            ...young.filter((name) => !left.includes(name)).map((name) => `${name} is gone before its time`),
-            ...(await damage()),
-          ]
+          const lost = retained.filter(({ name }) => !left.includes(name))
+          return [...lost.map(({ name }) => `${name} is gone before its time`), ...(await damage())]
         }
         await perform<PruneReport>({
           title: 'backup forget DIR --keep-days N',
           steps: PRUNE_STEPS,
+          isAuxiliary: expired.length === 0,
           run: async (process) => within(process, async (own) => prune(own, { beforeMs, owner: 'the operator' })),
           retries: ({ code }) => code === 'data-in-use',
+          state: async () => [...(await listSnapshots(context)), ...stored()].join('\n'),
           async checkUnharmed() {
             directory.exit('prune')
             return harm()
           },
-          async checkDone({ forgotten, kept }) {
-            if (forgotten.length > 0) count('pruned')
+          async checkDone({ forgotten, kept }, isFirst) {
+            if (expired.length > 0) count('pruned')
             const left = await listSnapshots(context)
-            const lost = kept.filter((name) => !left.includes(name))
-            return [...lost.map((name) => `${name} is reported as kept, and is gone`), ...(await harm())]
+            const problems = expired.filter((name) => left.includes(name)).map((name) => `${name} is still there`)
+            if (kept.join() !== left.join()) problems.push(`it reports ${kept.join()} as kept, and left ${left.join()}`)
+            if (isFirst && forgotten.join() !== expired.join())
+              problems.push(`it reports ${forgotten.join()} as forgotten, not ${expired.join()}`)
+            const used = retained.flatMap(({ moment }) => (moment === undefined ? [] : piecesOf(moment)))
+            const unused = stored().find((name) => name.startsWith('pieces/') && !used.some((id) => name.endsWith(id)))
+            if (unused !== undefined) problems.push(`no snapshot needs ${unused}, and it is still there`)
+            return [...problems, ...(await harm())]
           },
         })
       },
     }
   },
 }
+
+const piecesOf = ({ spaces, files }: Manifest): readonly string[] => [
+  ...spaces.flatMap(({ pieces }) => pieces),
+  ...(files?.listings ?? []).flatMap((listing) => listing.map(({ id }) => id)),
+]

@@ -15,29 +15,47 @@ const MAX_FULL_MS = 1_500
 export const COMPACT: MixedOperator = {
   name: 'compact',
   rounds: 3,
-  start: ({ client, shared, draw, insist, perform }) => ({
+  start: ({ client, mix, shared, draw, insist, perform, report, skip }) => ({
     async act() {
       const space = spaceOf(client, shared.name)
       const readAt = async (revision: number) => insist(async () => space.range({ key: BALLAST, revision }))
       const newestRevision = (await readAt(0)).header?.revision ?? 0
-      const revision = newestRevision - Math.floor(draw('kept') * MAX_KEPT_REVISIONS)
-      if (revision < 2) return
-      await perform({
-        title: `compact ${revision}`,
+      const drawn = newestRevision - Math.floor(draw('kept') * MAX_KEPT_REVISIONS)
+      const revision = Math.max(drawn, shared.compactedRevision + 1, 2)
+      // An idle space gets the history that is missing.
+      try {
+        for (let latest = newestRevision; latest < revision;)
+          latest = (await insist(async () => space.put('compacted', ''))).revision
+      } catch (error) {
+        if (!hasCode(error, 'quota-exceeded')) throw error
+        return skip('the space is full')
+      }
+      const isReadable = async (at: number): Promise<boolean> =>
+        readAt(at).then(
+          () => true,
+          (error: unknown) => {
+            if (!hasCode(error, 'compacted')) throw error
+            return false
+          },
+        )
+      const isAlone = mix.retentionMs === undefined && !mix.operators.includes('quota')
+      const differences = async (): Promise<readonly string[]> => {
+        if (await isReadable(revision - 1)) return [`revision ${revision - 1} can still be read`]
+        return isAlone && !(await isReadable(revision)) ? [`revision ${revision} is gone too`] : []
+      }
+      const title = `compact ${revision}`
+      const result = await perform({
+        title,
         steps: 1,
         run: async (process) => shared.compact(process.client, revision),
         // The CLI explains that there is nothing to do.
         allows: ({ code }) => code === 'compacted',
-        async checkDone() {
-          try {
-            await readAt(revision - 1)
-            return [`revision ${revision - 1} can still be read`]
-          } catch (error) {
-            if (!hasCode(error, 'compacted')) throw error
-            return []
-          }
-        },
+        tookEffect: (_error, wasInterrupted) => wasInterrupted,
+        checkDone: differences,
       })
+      if (result.type !== 'refused') return
+      for (const problem of await differences()) report(`outcome: ${title}: it is refused, but ${problem}`)
+      if (!isAlone && !result.wasInterrupted) skip('another compaction was faster')
     },
   }),
 }

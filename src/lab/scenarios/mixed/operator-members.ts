@@ -18,11 +18,18 @@ const withSpareServer = (drawn: ClusterShape): ClusterShape => ({ ...drawn, serv
 const isUnsafeNow = (error: SkeinError): false | 'race' =>
   hasCode(error, 'config-change-refused', 'unhealthy-cluster', 'not-enough-started', 'member-not-found') && 'race'
 
-function drawMember({ stage, pick }: OperatorStage): { readonly name: string; readonly id: MemberId } | undefined {
+type NamedMember = { readonly name: string; readonly id: MemberId }
+
+/** Draws a member for which `isEligible` holds. That is called until one is found. */
+function drawMember(
+  { stage, draw }: OperatorStage,
+  isEligible: (member: NamedMember) => boolean = () => true,
+): NamedMember | undefined {
   const members = stage.cluster.servers.flatMap(({ name, member, removed }) =>
     member?.id === undefined || member.isOut || removed ? [] : [{ name, id: member.id }],
   )
-  return members.length === 0 ? undefined : pick('member', members)
+  const first = Math.floor(draw('member') * members.length)
+  return [...members.slice(first), ...members.slice(0, first)].find(isEligible)
 }
 
 const membersOf = async ({ client }: OperatorStage): Promise<readonly Member[]> => (await client.memberList()).members
@@ -54,6 +61,7 @@ export const DRAIN: MixedOperator = {
       await stage.simulation.sleep(draw('drained') * MAX_DRAINED_MS)
       await perform({
         title: `drain ${name} --undo`,
+        isAuxiliary: true,
         steps: 1,
         run: async (process) => process.client.spaces.drain(id, { undo: true }),
         allows: (error) => hasCode(error, 'member-not-found', 'config-change-refused', 'invalid-request') && 'race',
@@ -67,10 +75,10 @@ export const REMOVE: MixedOperator = {
   shape: (drawn) => ({ ...withSpareServer(drawn), mayJoin: true }),
   start: (operator) => ({
     async act() {
-      const { stage, perform } = operator
-      const member = drawMember(operator)
+      const { stage, insist, perform, skip } = operator
       // The leader may not know yet that another member has just lost its disk.
-      if (member === undefined || !stage.budget.take(member.id)) return
+      const member = drawMember(operator, ({ id }) => stage.budget.take(id))
+      if (member === undefined) return skip('too many members have lost data')
       const { name, id } = member
       const isGone = async (): Promise<boolean> => (await membersOf(operator)).every((one) => one.id !== id)
       const result = await perform({
@@ -78,6 +86,7 @@ export const REMOVE: MixedOperator = {
         steps: 1,
         run: async (process) => removeMember(process.world, process.client, id),
         allows: isUnsafeNow,
+        tookEffect: async (_error, wasInterrupted) => wasInterrupted && insist(isGone),
         checkDone: async () => ((await eventually(stage, isGone)) ? [] : [`${name} is still a member`]),
       })
       if (result.type === 'refused' && !result.wasInterrupted && result.error.code !== 'member-not-found')
@@ -97,6 +106,7 @@ export const REPLACE: MixedOperator = {
       const url = `http://${addressOf(NEW_SERVER)}`
       const announced = async (): Promise<readonly Member[]> =>
         (await membersOf(operator)).filter(({ peerUrls }) => peerUrls.includes(url))
+      let isAdded = false
       const result = await perform({
         title: `member replace ${old.name} ${NEW_SERVER} ${addressOf(NEW_SERVER)}`,
         steps: 1,
@@ -104,9 +114,10 @@ export const REPLACE: MixedOperator = {
         // A second run says that the first has added the member.
         allows: (error) =>
           hasCode(error, 'peer-url-exists', 'member-exists', 'too-many-learners') || isUnsafeNow(error),
+        tookEffect: async () => (isAdded = (await insist(announced)).length > 0),
         checkUnharmed: async () => ((await insist(announced)).length > 1 ? ['two members have the new address'] : []),
       })
-      const isAdded = result.type === 'done' || (await insist(announced)).length > 0
+      isAdded ||= result.type === 'done'
       if (!isAdded) return
       const server = stage.cluster.join(NEW_SERVER)
       const hasJoined = async (): Promise<boolean> => {
@@ -127,19 +138,23 @@ export const RESIZE: MixedOperator = {
   start: ({ client, shared, workloads, pick, insist, perform }) => ({
     async act() {
       const names = [shared.name, ...workloads.flatMap(({ kind, name }) => (kind === 'bucket' ? [] : [name]))]
-      const name = pick('space', [...new Set(names)])
+      const list = async () => insist(async () => client.spaces.list())
+      // The shards of a sharded space are resized one by one.
+      const candidates = (await list()).filter(
+        (one) => one.name !== 'default' && names.includes(one.part?.of ?? one.name),
+      )
+      if (candidates.length === 0) return
+      const { name, part } = pick('space', candidates)
       const replicas = pick('replicas', REPLICATION_FACTORS)
-      if (name === 'default') return
       await perform({
         title: `space resize ${name} --replicas ${replicas}`,
         steps: 1,
         run: async (process) => process.client.spaces.resize(name, replicas),
-        allows: isUnsafeNow,
+        allows: (error) => (part !== undefined && hasCode(error, 'space-unknown') ? 'race' : isUnsafeNow(error)),
         async checkDone() {
-          const spaces = (await insist(async () => client.spaces.list())).filter(
-            (one) => (one.part?.of ?? one.name) === name,
-          )
-          return spaces.flatMap((one) => (one.wanted === replicas ? [] : [`${one.name} wants ${one.wanted} replicas`]))
+          const space = (await list()).find((one) => one.name === name)
+          if (space === undefined) return part === undefined ? [`${name} is gone`] : []
+          return space.wanted === replicas ? [] : [`${name} wants ${space.wanted} replicas`]
         },
       })
     },

@@ -11,7 +11,8 @@ import { SkeinError } from '../../../platform/base/index.ts'
 import type { SimCluster } from '../../cluster.ts'
 import { openRestore } from '../backup-commands.ts'
 import type { OperatorBackups } from './backup-model.ts'
-import { backupsOf, completeBackup, differencesOf, liveContents, MARKERS, savedContents } from './backup-model.ts'
+import { backupsOf, completeBackup, differencesOf, liveContents, MARKERS } from './backup-model.ts'
+import { revisionsOf, savedContents } from './backup-model.ts'
 import type { CommandProcess } from './command-process.ts'
 import { bucketDifferences, fillBucket, objectsAt, SMALL_CHUNKS, withObjectBackups } from './operator-restore-bucket.ts'
 import { onceConverged } from './operator-restore.ts'
@@ -28,6 +29,10 @@ const HOOK_ROUND_MS = 150
 /** The hook's own lock, which it takes in `default` once that is restored. */
 const HOOK_LOCK = /^skein\/scale\//
 
+type Destination = { readonly fresh: SimCluster; readonly client: Client }
+/** What a run did, or a dry run would do. `failed` names the steps that are incomplete. */
+type Summary = { readonly spaces: readonly string[]; readonly objects: number; readonly failed: readonly string[] }
+
 export const RESTORE_CLUSTER: MixedOperator = {
   name: 'restore-cluster',
   // Enabling authentication invalidates the model's access key.
@@ -42,7 +47,7 @@ export const RESTORE_CLUSTER: MixedOperator = {
       if (snapshot === undefined) return
       await withSecondCluster(operator, { first: 101, server: SMALL_CHUNKS }, async (fresh, client) => {
         const stopHook = operator.draw('hook') < 0.5 ? await startHook(operator, client) : undefined
-        const isDone = await restoreInto(operator, backups, snapshot, fresh)
+        const isDone = await restoreInto(operator, backups, snapshot, { fresh, client })
         await stopHook?.()
         if (!isDone) return
         operator.count('restores')
@@ -76,10 +81,10 @@ async function startHook({ stage: { simulation } }: OperatorStage, client: Clien
 
 /** Resolves with whether the cluster is restored, as far as the command says. */
 async function restoreInto(
-  { stage: { simulation }, draw, pick, perform }: OperatorStage,
+  { stage: { simulation }, draw, pick, insist, perform }: OperatorStage,
   backups: OperatorBackups,
   snapshot: SaveReport,
-  fresh: SimCluster,
+  { fresh, client }: Destination,
 ): Promise<boolean> {
   const open = async ({ world, options: given, ...process }: CommandProcess) => {
     const options: ClientOptions = { ...given, endpoints: fresh.endpoints, auth: ROOT }
@@ -96,36 +101,64 @@ async function restoreInto(
   }
   let crashed: Promise<void> | undefined
   let runs = 0
-  const result = await perform<readonly string[]>({
+  const result = await perform<Summary>({
     title: TITLE,
     steps: RESTORE_STEPS,
     async run(process) {
       runs++
       const whole = await open(process)
       if (draw('crash') < 0.4) crashed ??= crash()
-      const onStep = (_step: number, _steps: number, what: string): void => process.step(what)
-      return restoreWholeCluster({ ...whole, onStep, onObjects() {} })
+      const summary = { spaces: [] as string[], objects: 0 }
+      const failed = await restoreWholeCluster({
+        ...whole,
+        onStep(_step, _steps, what) {
+          if (what !== 'objects') summary.spaces.push(what)
+          process.step(what)
+        },
+        onObjects: ({ report }) => void (summary.objects = report.files + report.kept.length),
+      })
+      return { ...summary, failed }
     },
     async dryRun(process) {
-      const { refusal, lacksSpaces, objects } = await previewWholeCluster(await open(process))
+      const { refusal, lacksSpaces, spaces, objects } = await previewWholeCluster(await open(process))
       if (refusal !== undefined) throw new SkeinError(refusal)
-      return lacksSpaces || (objects !== undefined && !isComplete(objects)) ? ['something'] : []
+      return {
+        spaces: spaces.map(({ name }) => `space ${name}`),
+        objects: objects === undefined ? 0 : objects.files + objects.kept.length,
+        failed: lacksSpaces || (objects !== undefined && !isComplete(objects)) ? ['something'] : [],
+      }
     },
-    predicted: (failed) => (failed.length === 0 ? 'complete' : 'incomplete'),
+    predicted: ({ spaces, objects, failed }) =>
+      [...spaces, `${objects} objects`, failed.length === 0 ? 'complete' : 'incomplete'].join('\n'),
+    state: async () => insist(async () => describeCluster(client)),
+    tookEffect: () => runs > 1,
     retries: ({ code }) => code === 'lease-lost',
     // An earlier run has completed the restore, and since then a lease has expired or the hook has taken its lock.
     allows: ({ message }) => runs > 1 && message.includes('it was restored before'),
-    checkDone: async (failed) => Promise.resolve(failed.map((step) => `${step} is incomplete`)),
+    checkDone: async ({ failed }) => Promise.resolve(failed.map((step) => `${step} is incomplete`)),
   })
   await crashed
   return result.type === 'done' || (result.type === 'refused' && runs > 1)
+}
+
+/** The spaces of a cluster, the revisions of their keys, and its buckets. */
+async function describeCluster(client: Client): Promise<string> {
+  const kinds = new Map((await client.spaces.list()).map(({ name, part, kind }) => [part?.of ?? name, kind]))
+  const lines: string[] = []
+  for (const [name, kind] of kinds) {
+    lines.push(`space ${name}`)
+    if (kind === 'available') continue
+    lines.push(...(await revisionsOf(client, name, kind === 'wide' ? 'sharded' : kind, (key) => HOOK_LOCK.test(key))))
+  }
+  for (const { name } of await client.buckets.list()) lines.push(`bucket ${name}`)
+  return lines.join('\n')
 }
 
 async function differences(
   operator: OperatorStage,
   { context }: OperatorBackups,
   { snapshot, signer }: { readonly snapshot: SaveReport; readonly signer: Signer },
-  { fresh, client }: { readonly fresh: SimCluster; readonly client: Client },
+  { fresh, client }: Destination,
 ): Promise<readonly string[]> {
   const { insist } = operator
   const problems: string[] = []

@@ -5,7 +5,8 @@ import { previewOneSpace, restoreOneSpace, type Restore } from '../../../ops/res
 import { SkeinError } from '../../../platform/base/index.ts'
 import { openRestore } from '../backup-commands.ts'
 import type { OperatorBackups, SavedKind, SpaceContents } from './backup-model.ts'
-import { backupsOf, completeBackup, differencesOf, liveContents, MARKERS, savedContents } from './backup-model.ts'
+import { backupsOf, completeBackup, differencesOf, liveContents, MARKERS } from './backup-model.ts'
+import { revisionsOf, savedContents } from './backup-model.ts'
 import type { CommandProcess } from './command-process.ts'
 import type { Command } from './command.ts'
 import type { MixedOperator, OperatorStage } from './operator.ts'
@@ -41,7 +42,7 @@ export const RESTORE: MixedOperator = {
         if (snapshot === undefined || round === 1) return
         const others = operator.workloads.flatMap(({ name, kind }) => (kind === 'bucket' ? [] : [{ name, kind }]))
         const source = round === 2 ? own : operator.pick('source', [own, ...others])
-        await restoreOnce(operator, backups, { snapshot, source, name: `restored-${round}` })
+        await restoreOnce(operator, backups, { snapshot, source, name: `restored-${round}`, mayBeInUse: round > 2 })
       },
     }
   },
@@ -84,7 +85,12 @@ async function fill(operator: OperatorStage, space: Source): Promise<void> {
   await insist(async () => strong.put('leased', '', { lease: await strong.grantLease(3_600, { keepAlive: false }) }))
 }
 
-type Job = { readonly snapshot: SaveReport; readonly source: Source; readonly name: string }
+type Job = {
+  readonly snapshot: SaveReport
+  readonly source: Source
+  readonly name: string
+  readonly mayBeInUse: boolean
+}
 
 async function restoreOnce(operator: OperatorStage, backups: OperatorBackups, job: Job): Promise<void> {
   const { client, pick, insist, perform, report, count } = operator
@@ -95,13 +101,27 @@ async function restoreOnce(operator: OperatorStage, backups: OperatorBackups, jo
   // The backup is the model, so an empty one would equal any empty restore.
   const unsaved = source.name === OWN_SPACE && kind !== 'available' ? KEYS.find((key) => !saved.has(key)) : undefined
   if (unsaved !== undefined) report(`outcome: the snapshot ${snapshot.name} lacks the key ${unsaved} of ${source.name}`)
-  const destination = pick('destination', DESTINATIONS)
+  // The first restore is not one that must be refused.
+  const destination = pick(
+    'destination',
+    job.mayBeInUse ? DESTINATIONS : DESTINATIONS.filter((one) => one !== 'filled'),
+  )
   if (destination !== 'missing') await create(operator, { name, kind })
   // A replica of an available space may not know yet that another has a value.
   const isFilled = destination === 'filled' && kind !== 'available'
   if (isFilled) await put(operator, { name, kind }, 'own/key', 'own')
   const writer = createRestoreWriter(operator, name, kind, isFilled ? new Map() : saved)
   const { command, lines } = commandOf(operator, backups, job, writer)
+  const own: SpaceContents = new Map([['own/key', { value: 'own', expires: false }]])
+  const differences = async (wasInterrupted: boolean): Promise<string[]> => {
+    await writer.idle()
+    // A killed run's request to write the marker may arrive after the next run has deleted it.
+    const ignored = new Set([...writer.keys, ...(wasInterrupted ? MARKERS : [])])
+    return onceConverged(operator, kind, async () => {
+      const found = await insist(async () => liveContents(client, name, kind))
+      return [...differencesOf(isFilled ? own : saved, found, ignored), ...writer.check(found)]
+    })
+  }
   let runs = 0
   const result = await perform({
     ...command,
@@ -111,21 +131,19 @@ async function restoreOnce(operator: OperatorStage, backups: OperatorBackups, jo
     },
     // An earlier run may have completed the restore.
     allows: ({ code }) => code === 'already-exists' && (isFilled || runs > 1),
+    tookEffect: () => !isFilled,
+    checkDone: async (_report, isFirst) => differences(!isFirst),
     async state() {
       const spaces = await insist(async () => client.spaces.list())
-      return spaces.some((one) => (one.part?.of ?? one.name) === name) ? 'the space exists' : 'there is no space'
+      if (!spaces.some((one) => (one.part?.of ?? one.name) === name)) return 'there is no space'
+      // Replicas of an available space differ for a while, so it is compared with the backup after each run instead.
+      if (kind === 'available') return 'the space exists'
+      return (await insist(async () => revisionsOf(client, name, kind, (key) => writer.keys.has(key)))).join('\n')
     },
   })
-  await writer.idle()
   if (result.type === 'stuck') return undefined
   count(`${kind}Restores`)
-  const own: SpaceContents = new Map([['own/key', { value: 'own', expires: false }]])
-  // A killed run's request to write the marker may arrive after the next run has deleted it.
-  const ignored = new Set([...writer.keys, ...(result.wasInterrupted ? MARKERS : [])])
-  const problems = await onceConverged(operator, kind, async () => {
-    const found = await insist(async () => liveContents(client, name, kind))
-    return [...differencesOf(isFilled ? own : saved, found, ignored), ...writer.check(found)]
-  })
+  const problems = await differences(result.wasInterrupted)
   const keepsRevisions = kind === 'strong' && !isFilled && !lines.some((line) => line.includes('restored by value'))
   if (keepsRevisions) problems.push(...(await historyDifferences(operator, job)))
   if (isFilled && result.type === 'done') problems.push('it succeeds although the space was in use')

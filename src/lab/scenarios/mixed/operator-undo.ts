@@ -2,7 +2,7 @@
  * `skein undo`: the operator damages keys by mistake, and reverts them together with those of a running workload. The
  * model predicts the operator's own keys exactly, and the workload's checker allows for the undo.
  */
-import { connectClient, type CallReport, type Client, type UndoneKey } from '../../../client/index.ts'
+import { connectClient, type CallReport, type Client, type PastChange, type UndoneKey } from '../../../client/index.ts'
 import { LEVELS, text } from '../../../platform/base/index.ts'
 import type { CommandProcess } from './command-process.ts'
 import type { Command } from './command.ts'
@@ -17,7 +17,9 @@ type Mistake = {
   readonly prefix: string
   /** The prefix of the model's keys, within `prefix`. */
   readonly ownPrefix: string
+  /** For an undo to a time, 0: only the servers know its revision. */
   readonly revision: number
+  readonly since: Date | undefined
   readonly untilRevision: number
   readonly includeLeased: boolean
   readonly model: UndoModel
@@ -30,6 +32,9 @@ type Mistake = {
 const MAX_WINDOW_MS = 1_500
 const MAX_DELAY_MS = 600
 const STEPS = 8
+const BY_TIME_CHANCE = 0.4
+/** Longer than the resolution of timestamps, so that the mistake gets a later one than the keys. */
+const QUIET_MS = 1_200
 
 export const UNDO: MixedOperator = {
   name: 'undo',
@@ -42,16 +47,18 @@ export const UNDO: MixedOperator = {
       const mistake = await makeMistake(operator, round).catch((error: unknown) => {
         if (!hasCode(error, 'quota-exceeded')) throw error
       })
-      if (mistake === undefined) return
+      if (mistake === undefined) return operator.skip('the space is full')
       await operator.stage.simulation.sleep(operator.draw('delay') * MAX_DELAY_MS)
       const result = await operator.perform(undoCommand(operator, mistake))
       if (result.type === 'done') mistake.undoWindow?.done?.(mistake.revision, mistake.untilRevision)
+      if (result.type === 'refused' && hasCode(result.error, 'quota-exceeded', 'unimplemented'))
+        operator.skip(result.error.code)
     },
   }),
 }
 
 async function makeMistake(operator: OperatorStage, round: number): Promise<Mistake> {
-  const { stage, client, shared, workloads, draw, pick, insist } = operator
+  const { stage, client, shared, workloads, draw, pick, insist, count } = operator
   const space = spaceOf(client, shared.name)
   const candidates = workloads.flatMap(({ revertible }) => revertible ?? [])
   const target = candidates.length === 0 ? undefined : pick('target', candidates)
@@ -61,8 +68,12 @@ async function makeMistake(operator: OperatorStage, round: number): Promise<Mist
   const revisionNow = async (): Promise<number> =>
     (await insist(async () => space.range({ key: ownPrefix }))).header?.revision ?? 0
 
+  // The queue's checker must know the revision in advance.
+  const isByTime = prefix === CONFIG_PREFIX && draw('by time') < BY_TIME_CHANCE
+
   await model.create()
   const old = await model.read()
+  if (isByTime) await stage.simulation.sleep(QUIET_MS)
   const undoWindow = target?.mark()
   const revision = await revisionNow()
   await model.damage()
@@ -71,12 +82,44 @@ async function makeMistake(operator: OperatorStage, round: number): Promise<Mist
   const untilRevision = await revisionNow()
   undoWindow?.until(untilRevision)
   const includeLeased = draw('leased') < 0.6
-  const expected = model.expected(old, damaged, includeLeased)
-  return { prefix, ownPrefix, revision, untilRevision, includeLeased, model, damaged, expected, undoWindow }
+  const logged = isByTime ? await findTimeInLog(operator, model, ownPrefix, revision) : undefined
+  if (logged !== undefined) count('byTime')
+  const point = { revision: logged === undefined ? revision : 0, since: logged?.since, untilRevision }
+  const expected = model.expected(logged?.old ?? old, damaged, includeLeased)
+  return { prefix, ownPrefix, ...point, includeLeased, model, damaged, expected, undoWindow }
+}
+
+/**
+ * Finds the time of the last good write, as an operator does with `skein log`. An undo to that time must revert what
+ * `skein log --since` lists. Undefined if the history has no such time or changes.
+ */
+async function findTimeInLog(
+  { client, shared, insist }: OperatorStage,
+  model: UndoModel,
+  prefix: string,
+  goodRevision: number,
+): Promise<{ readonly since: Date; readonly old: KeyStates } | undefined> {
+  const log = async (options: { readonly since?: Date }): Promise<readonly PastChange[]> =>
+    insist(async () => {
+      const changes: PastChange[] = []
+      for await (const change of spaceOf(client, shared.name).history({ prefix, ...options })) changes.push(change)
+      return changes
+    })
+  try {
+    const timeMs = (await log({})).findLast(({ kv }) => kv.modRevision <= goodRevision)?.timeMs
+    if (timeMs === undefined) return undefined
+    const since = new Date(timeMs)
+    const [first] = await log({ since })
+    return first && { since, old: await model.read(first.kv.modRevision - 1) }
+  } catch (error) {
+    if (!hasCode(error, 'compacted', 'unimplemented')) throw error
+    return undefined
+  }
 }
 
 function undoCommand({ mix, shared }: OperatorStage, mistake: Mistake): Command<readonly UndoneKey[]> {
-  const { prefix, ownPrefix, revision, untilRevision, includeLeased, model, damaged, expected } = mistake
+  const { prefix, ownPrefix, revision, since, untilRevision, includeLeased, model, damaged, expected } = mistake
+  const to = since === undefined ? `--to-rev ${revision}` : `--to ${since.toISOString()}`
   /** Whether a real run has pinned the history and then read it. */
   let hasPinned = false
 
@@ -92,12 +135,12 @@ function undoCommand({ mix, shared }: OperatorStage, mistake: Mistake): Command<
       if (text(key.key).startsWith(ownPrefix)) keys.push(key)
     }
     const space: Client = spaceOf(connectClient(world, { ...options, onCall }), shared.name)
-    await space.undo({ prefix, revision, untilRevision, includeLeased, dryRun, onKey })
+    await space.undo({ prefix, ...(since ? { since } : { revision }), untilRevision, includeLeased, dryRun, onKey })
     return keys
   }
 
   return {
-    title: `undo --prefix ${prefix} --to-rev ${revision} --until-rev ${untilRevision}${includeLeased ? ' --include-leased' : ''}`,
+    title: `undo --prefix ${prefix} ${to} --until-rev ${untilRevision}${includeLeased ? ' --include-leased' : ''}`,
     steps: STEPS,
     run: async (process) => undo(process, false),
     dryRun: async (process) => undo(process, true),

@@ -32,7 +32,10 @@ export interface MixedOperator {
 }
 
 export type OperatorHooks = {
-  /** One round, from 1, at a drawn time under faults. It may outlast them. */
+  /**
+   * One round, from 1, at a drawn time under faults. It may outlast them. If no command has taken effect, up to two
+   * more rounds follow after the faults.
+   */
   act(round: number): Promise<void>
   /** Runs once all faults have healed and all clients have finished, before the workloads settle. */
   settle?(): Promise<void>
@@ -67,6 +70,8 @@ export interface OperatorStage {
   readonly perform: <Report>(command: Command<Report>) => Promise<CommandResult<Report>>
   /** Fails the run. `problem` starts with the name of its check, such as `outcome: …`. */
   readonly report: (problem: string) => void
+  /** Says why this round cannot do its work. An operator that completes no command fails the run without this. */
+  readonly skip: (reason: string) => void
   /** Counts an event in the run's tally, so that tests can tell that it happened. */
   readonly count: (name: string) => void
 }

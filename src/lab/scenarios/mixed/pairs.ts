@@ -3,11 +3,10 @@ import type { PairCoverage } from '../../visualization/campaign.ts'
 import { OPERATORS } from './operators.ts'
 import { WORKLOADS } from './workloads.ts'
 
-/** When a workload was making calls, or an operator running a command. */
-export type Activity = {
-  readonly name: string
-  readonly spans: readonly { readonly fromMs: number; readonly toMs: number }[]
-}
+export type Span = { readonly fromMs: number; readonly toMs: number }
+
+/** When a workload was making calls, or an operator running a command that took effect. */
+export type Activity = { readonly name: string; readonly spans: readonly Span[] }
 
 const pairName = (workload: string, operator: string): string => `${workload}+${operator}`
 

@@ -7,7 +7,7 @@ import type { Mix, Workload } from '../../scenario.ts'
 import { drawsOf } from '../../sim/keyed-random.ts'
 import { perform } from './command.ts'
 import type { MixedOperator, OperatorStage, WorkloadData } from './operator.ts'
-import type { Activity } from './pairs.ts'
+import type { Activity, Span } from './pairs.ts'
 import { insist } from './retry.ts'
 import { SET_UP_MS } from './shape.ts'
 import { APPLICATION_USER } from './users.ts'
@@ -27,6 +27,7 @@ export type RunningOperator = Activity & {
 
 /** Rounds start within this time after the set-up. It is fixed, so that shortening a run does not move them. */
 const ACTIVE_MS = 5_000
+const POLL_MS = 100
 
 function stageOf(stage: Stage, part: string, own: Partial<Pick<Stage, 'access' | 'does'>>): Stage {
   return {
@@ -65,11 +66,12 @@ export function startWorkload(
   const spans: (typeof span)[] = []
   const check: WorkloadHooks['check'] = () => {
     const { answered, problems = [], tally = {} } = hooks.check()
-    // A workload that got no response has tested nothing.
     if (answered > 0) spans.push(span)
+    const isIdle = answered === 0 && given.only === undefined
+    const all = isIdle ? [...problems, 'coverage: no operation got a response, so nothing was tested'] : problems
     return {
       answered,
-      problems: problems.map((problem) => inPart(name, problem)),
+      problems: all.map((problem) => inPart(name, problem)),
       tally: Object.fromEntries(
         Object.entries({ answered, ...tally }).map(([what, count]) => [`${name} ${what}`, count]),
       ),
@@ -91,10 +93,13 @@ export function startOperator(
   const { name, rounds = 1 } = operator
   const stage = stageOf(common.stage, name, {})
   const { simulation } = stage
-  const spans: Activity['spans'][number][] = []
+  const spans: Span[] = []
   const tally: Record<string, number> = {}
   const drawn = new Map<string, number>()
   let round = 0
+  let skippedRound: number | undefined
+  let lastRefusal = 'it ran none'
+  let hasFailed = false
   // Each round has its own streams, so that the shrinker can drop an earlier one.
   const draw = (purpose: string): number => {
     const subject = `${round} ${purpose}`
@@ -102,7 +107,10 @@ export function startOperator(
     drawn.set(subject, item + 1)
     return drawsOf(stage.seed, `operator ${name}`, subject).fraction(item)
   }
-  const report = (problem: string): void => void stage.problems.push(problem)
+  const report = (problem: string): void => {
+    hasFailed = true
+    stage.problems.push(problem)
+  }
   const count = (what: string): void => void (tally[`${name} ${what}`] = (tally[`${name} ${what}`] ?? 0) + 1)
   const hooks = operator.start({
     ...common,
@@ -112,11 +120,17 @@ export function startOperator(
     count,
     pick: <T>(purpose: string, choices: readonly T[]) => choices[Math.floor(draw(purpose) * choices.length)] as T,
     insist: async (call) => insist(stage, call),
+    skip(reason) {
+      skippedRound = round
+      count(`skipped (${reason})`)
+    },
     async perform(command) {
-      const fromMs = simulation.nowMs
       const result = await perform({ stage, name, draw, report, count }, command)
-      spans.push({ fromMs, toMs: simulation.nowMs })
       count(result.type)
+      if (command.isAuxiliary === true || result.type === 'stuck') return result
+      if (result.type === 'done' || (await command.tookEffect?.(result.error, result.wasInterrupted)) === true)
+        spans.push(...result.spans)
+      else lastRefusal = `${command.title}: ${result.error.code}: ${result.error.message}`
       return result
     },
   })
@@ -134,6 +148,16 @@ export function startOperator(
       await simulation.sleep(Math.max(0, atMs - simulation.nowMs))
       if (stage.does(name, round)) await reporting(async () => hooks.act(round))
     }
+    // A run in which every command was refused has tested nothing. Try again without faults, then after the repairs.
+    for (const isTime of [() => simulation.nowMs > stage.workloadEndMs, () => !stage.running]) {
+      if (spans.length > 0 || hasFailed) return
+      while (!isTime()) await simulation.sleep(POLL_MS)
+      if (!stage.does(name, round)) return
+      await reporting(async () => hooks.act(round))
+      round++
+    }
+    if (spans.length === 0 && !hasFailed && skippedRound !== round - 1)
+      report(`coverage: no command took effect, even without faults: ${lastRefusal}`)
   }
   return { name, spans, tally, clients: { [name]: main }, settle: async () => reporting(async () => hooks.settle?.()) }
 }

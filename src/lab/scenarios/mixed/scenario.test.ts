@@ -1,23 +1,38 @@
 /** What seeds of `mixed` draw, and how a run is shown, saved and shrunk. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { refuse } from '../../../platform/base/index.ts'
 import { yieldMacrotask } from '../../../platform/world/node/index.ts'
 import type { Case } from '../../index.ts'
 import { causeOf, createFilm, formatReproducer, pairCoverageOf, parseReproducer, shrink } from '../../index.ts'
 import { inPart } from '../../problems.ts'
+import { COMPACT } from './operator-compaction.ts'
+import type { OperatorStage } from './operator.ts'
 import { overlapsOf } from './pairs.ts'
 import { MIXED } from './scenario.ts'
 
 const saved = (given: Case): string =>
   formatReproducer({ build: 'test', scenario: MIXED.name, given, problem: '', traceHash: undefined })
 
-test('a thousand seeds draw every possible pair at least five times, and no impossible one', () => {
-  const drawn = Array.from({ length: 1_000 }, (_, seed) => {
-    const { workloads, operators } = MIXED.draw(seed).workload.mix ?? assert.fail()
-    return { overlaps: workloads.flatMap((workload) => operators.map((operator) => `${workload}+${operator}`)) }
-  })
-  for (const { workload, operator, runs, impossible } of pairCoverageOf(drawn))
-    assert.ok(impossible === undefined ? runs >= 5 : runs === 0, `${workload} with ${operator}: ${runs} seeds`)
+// Whether a drawn pair also overlaps is known only from its run, and shown by a campaign.
+test('any 128 seeds from a multiple of 128 draw every possible pair, and no impossible one', () => {
+  for (const first of [0, 128, 128 * 9_999_999]) {
+    const drawn = Array.from({ length: 128 }, (_, i) => {
+      const { workloads, operators } = MIXED.draw(first + i).workload.mix ?? assert.fail()
+      return { overlaps: workloads.flatMap((workload) => operators.map((operator) => `${workload}+${operator}`)) }
+    })
+    for (const { workload, operator, runs, impossible } of pairCoverageOf(drawn))
+      assert.equal(runs > 0, impossible === undefined, `${workload} with ${operator}: ${runs} seeds from ${first}`)
+  }
+})
+
+test('an operator whose commands are all refused overlaps nothing, and fails the run', async (t) => {
+  const refused = { title: 'compact', run: async () => refuse('compacted', 'too late'), allows: () => true }
+  t.mock.method(COMPACT, 'start', ({ perform }: OperatorStage) => ({ act: async () => void (await perform(refused)) }))
+  const mix = { workloads: ['counter'], operators: ['compact'], sharesDefault: true }
+  const given = { ...MIXED.draw(1, { mix, servers: 3, dataServers: 0, clients: 1, durationMs: 3_000 }), plan: [] }
+  const { problems, overlaps } = await MIXED.run(given, { yieldMacrotask })
+  assert.deepEqual([problems.map(causeOf), overlaps], [['coverage [compact]'], []])
 })
 
 test('a pair counts only if a command ran between the workload’s first and last operation', () => {
@@ -73,6 +88,6 @@ test('an undo beside a live writer passes, and shows its steps on the timeline',
   assert.deepEqual([run.problems, run.overlaps, run.tally['undo done']], [[], ['config+undo'], 2])
   const { lanes, operations } = film.develop({ build: 'test', scenario: MIXED.name, given }, run)
   const steps = operations.filter(({ lane }) => lanes[lane] === 'undo').map(({ text }) => text)
-  assert.match(steps[0] ?? '', /^skein undo --prefix config\/ --to-rev \d+/)
+  assert.match(steps[0] ?? '', /^skein undo --prefix config\/ --to/)
   assert.ok(steps.includes('KV/Range → ok'), steps.join('\n'))
 })

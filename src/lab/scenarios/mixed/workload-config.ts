@@ -1,6 +1,6 @@
 /**
- * Keys with one writer each, which an operator may undo meanwhile. The writer must read its last acknowledged write,
- * unless that came before the last revision of an undo (`live-writer`). In the end, the history must date every write
+ * Keys with one writer each, which an operator may undo meanwhile. The writer must read its last acknowledged put
+ * or deletion, unless that came before the last revision of an undo (`live-writer`). In the end, the history must date every write
  * to when it was made (`timestamps`), because an undo to a time goes by that.
  */
 import { type Client, codecs } from '../../../client/index.ts'
@@ -11,7 +11,14 @@ import { type ClockAccuracy, watchClocks } from '../s3-clock-accuracy.ts'
 import { isUnknownOutcome, type OperationContext, type ScenarioTemplate, startTemplate } from '../scenario-template.ts'
 import type { MixedWorkload } from './workload.ts'
 
-type ConfigWrite = { readonly id: string; readonly revision: number; readonly sentMs: number; readonly ackedMs: number }
+type ConfigWrite = {
+  readonly id: string
+  readonly revision: number
+  readonly sentMs: number
+  readonly ackedMs: number
+  /** For a deletion, the revision that had created the key. */
+  readonly createRevision?: number
+}
 
 type State = {
   readonly stage: Stage
@@ -27,6 +34,9 @@ type State = {
 
 export const CONFIG_PREFIX = 'config/'
 const KEYS_PER_CLIENT = 3
+const WRITE_CHANCE = 0.8
+/** The fraction of writes to an existing key that delete it. */
+const DELETE_CHANCE = 0.25
 /** Operations per client before it switches to new keys, which are not in doubt. */
 const EACH = 25
 /** Longer than the values that an undo compares. */
@@ -36,27 +46,42 @@ const TOLERANCE_MS = 3_000
 
 const configOf = (client: Client) => client.with({ codec: codecs.text, prefix: CONFIG_PREFIX })
 
-async function write(turn: OperationContext, key: string, state: State): Promise<void> {
+/** Deletes the key if `createRevision` is given, and otherwise puts it. */
+async function write(turn: OperationContext, key: string, state: State, createRevision?: number): Promise<void> {
   const { client, id, fraction, passedMs } = turn
   const sentMs = passedMs()
+  const acknowledge = (revision: number): void => {
+    const made = { id, revision, sentMs, ackedMs: passedMs(), ...(createRevision !== undefined && { createRevision }) }
+    state.writes.set(revision, made)
+    state.latest.set(key, made)
+  }
   try {
-    const { revision } = await configOf(client).put(key, id.padEnd(fraction(2) < 0.2 ? LARGE_BYTES : 0))
-    const acknowledged = { id, revision, sentMs, ackedMs: passedMs() }
-    state.writes.set(revision, acknowledged)
-    state.latest.set(key, acknowledged)
+    if (createRevision === undefined) {
+      const { revision } = await configOf(client).put(key, id.padEnd(fraction(2) < 0.2 ? LARGE_BYTES : 0))
+      return acknowledge(revision)
+    }
+    const { revision, deleted } = await client.deleteRange({ key: CONFIG_PREFIX + key })
+    if (deleted > 0) acknowledge(revision)
   } catch (error) {
     if (isUnknownOutcome(error)) state.inDoubt.add(key)
     throw error
   }
 }
 
-async function read(client: Client, key: string, state: State): Promise<void> {
+/** Checks a key against its last write. Resolves with the revision that created it, if it exists. */
+async function read(client: Client, key: string, state: State): Promise<number | undefined> {
   const last = state.latest.get(key)
-  const found = (await configOf(client).get(key))?.value.trimEnd()
-  if (last === undefined || found === last.id || state.inDoubt.has(key) || last.revision <= state.untilRevision) return
-  state.stage.problems.push(
-    `live-writer: ${key} is ${found ?? 'gone'} after ${last.id} was written at ${last.revision}`,
-  )
+  const entry = await configOf(client).get(key)
+  const found = entry?.value.trimEnd()
+  if (last === undefined || state.inDoubt.has(key) || last.revision <= state.untilRevision) return entry?.createRevision
+  const isDeletion = last.createRevision !== undefined
+  // An undo does not notice a missing key that is created and deleted again while it runs.
+  const mayReturn = state.untilRevision > 0 && (last.createRevision ?? 0) > state.untilRevision
+  if (found !== (isDeletion ? undefined : last.id) && !mayReturn)
+    state.stage.problems.push(
+      `live-writer: ${key} is ${found ?? 'gone'} after ${last.id} ${isDeletion ? 'deleted' : 'wrote'} it at ${last.revision}`,
+    )
+  return entry?.createRevision
 }
 
 async function checkTimestamps(client: Client, { stage, writes }: State): Promise<void> {
@@ -85,8 +110,9 @@ const TEMPLATE: ScenarioTemplate<State, readonly [stage: Stage]> = {
     const { client, id, number, fraction, integer } = turn
     const key = `${id.slice(0, id.lastIndexOf('-'))}/${Math.floor(number / EACH)}/${integer(1, KEYS_PER_CLIENT)}`
     // Always read first: the write would hide that an undo has overwritten the one before.
-    await read(client, key, state)
-    if (fraction(0) < 0.8) await write(turn, key, state)
+    const createRevision = await read(client, key, state)
+    if (fraction(0) < WRITE_CHANCE)
+      await write(turn, key, state, fraction(3) < DELETE_CHANCE ? createRevision : undefined)
   },
   async settle(client, state) {
     for (const key of state.latest.keys()) await read(client, key, state)
