@@ -48,7 +48,9 @@ export function decodeConfig(bytes: Uint8Array): Result<Config> {
   const decoded = decodeConfigEntry(bytes)
   if (!decoded.ok) return decoded
   const { config, context } = decoded.value
-  return context.length === 0 ? ok(config) : err(failure('protocol-error', `${context.length} bytes are left over`))
+  return context.length === 0
+    ? ok(config)
+    : err(failure('protocol-error', `a Raft configuration is followed by ${context.length} unexpected bytes`))
 }
 
 /**
@@ -59,11 +61,11 @@ export function decodeConfigEntry(
   bytes: Uint8Array,
 ): Result<{ readonly config: Config; readonly context: Uint8Array }> {
   const bad = (why: string): Result<never> =>
-    err(failure('protocol-error', `a configuration of ${bytes.length} bytes is malformed: ${why}`))
+    err(failure('protocol-error', `a Raft configuration of ${bytes.length} bytes is malformed: ${why}`))
   if (bytes.length < 6) return bad('too short')
   const version = bytes[0] as number
   if (version > VERSION_WITH_LEVEL) {
-    return err(failure('data-newer', `a configuration has format ${version}; this version knows up to 2`))
+    return err(failure('data-newer', `a Raft configuration has format ${version}; this version knows up to 2`))
   }
   if (version === 0) return bad('version 0')
   if ((bytes[1] as number) > 1) return bad(`flags ${bytes[1]}`)

@@ -9,10 +9,17 @@ export function startTransfer(core: Core, to: MemberId): Result<undefined> {
   if (to === core.id) return ok(undefined)
   const peer = core.progress.get(to)
   if (peer === undefined || !core.log.config.voters.includes(to)) {
-    return err(failure('invalid-request', `member ${to.toString(16)} is no voter of this group`))
+    return err(
+      failure(
+        'invalid-request',
+        `cannot transfer leadership to member ${to.toString(16)}: it is not a voter of this group`,
+      ),
+    )
   }
   if (core.transfer !== undefined && core.transfer.to !== to) {
-    return err(failure('transfer-in-progress', `leadership is being handed to ${core.transfer.to.toString(16)}`))
+    return err(
+      failure('transfer-in-progress', `leadership is being transferred to member ${core.transfer.to.toString(16)}`),
+    )
   }
   core.transfer ??= { to, deadline: core.now + core.options.electionTimeoutMs, sent: false }
   continueTransfer(core, peer)

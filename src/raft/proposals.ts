@@ -13,14 +13,14 @@ export type Proposed = { readonly firstIndex: LogIndex; readonly term: Term }
 
 export function notLeader({ leader }: Core): Failure {
   return leader === undefined
-    ? failure('not-leader', 'this server does not lead, and knows no leader')
-    : failure('not-leader', `member ${leader.toString(16)} leads`, { leader })
+    ? failure('not-leader', 'this server is not the leader, and knows no leader')
+    : failure('not-leader', `this server is not the leader: member ${leader.toString(16)} is`, { leader })
 }
 
 function refusal(core: Core): Failure | undefined {
   if (core.role !== 'leader') return notLeader(core)
   if (core.transfer === undefined) return undefined
-  return failure('transfer-in-progress', `leadership is being handed to ${core.transfer.to.toString(16)}`)
+  return failure('transfer-in-progress', `leadership is being transferred to member ${core.transfer.to.toString(16)}`)
 }
 
 export function propose(core: Core, data: readonly Uint8Array[]): Result<Proposed> {
@@ -49,7 +49,12 @@ const MAX_CONTEXT_BYTES = 65_536
 
 export function changeConfig(core: Core, change: ConfigChange, context?: Uint8Array): Result<Proposed> {
   if (context !== undefined && context.length > MAX_CONTEXT_BYTES)
-    return err(failure('request-too-large', `a membership change of ${context.length} bytes`))
+    return err(
+      failure(
+        'request-too-large',
+        `the membership change has ${context.length} bytes, the limit is ${MAX_CONTEXT_BYTES}`,
+      ),
+    )
   return proposeConfig(core, (config) => enterChange(config, change), context)
 }
 
@@ -57,7 +62,7 @@ export function leaveJoint(core: Core): Result<Proposed> {
   return proposeConfig(core, (config) =>
     isJoint(config)
       ? ok(leaveJointConfig(config))
-      : err(failure('config-change-refused', 'the configuration is not joint')),
+      : err(failure('config-change-refused', 'cannot leave the joint configuration: the group is not in one')),
   )
 }
 

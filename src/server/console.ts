@@ -24,7 +24,7 @@ const TYPES: Readonly<Record<string, string>> = {
 }
 
 const OPEN_TO_ALL =
-  'The console is off, because other machines reach this server and it lets everybody in. Create users and turn them on (skein user add root, then skein auth enable), demand certificates of clients (--client-cert-auth), or start the server with --console if its network is trusted.'
+  'The console is off, because this server is reachable from other machines and has no authentication. Enable it (skein user add root, then skein auth enable), require client certificates (--client-cert-auth), or start the server with --console if its network is trusted.'
 
 /**
  * Creates the web console's HTTP handler. Without static `files`, consoles loaded from other servers can still connect.

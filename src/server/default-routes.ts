@@ -39,8 +39,14 @@ const ANSWERED_HERE: ReadonlySet<string> = new Set([
 /** How long a home server may take over a list before this server answers itself. */
 const LIST_TIMEOUT_MS = 2_000
 
-const NO_REPLICA = failure('space-elsewhere', 'no replica of default is served here')
-const NO_HOME_SERVER = failure('no-leader', 'no server that has a replica of the space default answers')
+const NO_REPLICA = failure(
+  'space-elsewhere',
+  'the call was forwarded to a data server, which has no replica of the space default',
+)
+const NO_HOME_SERVER = failure(
+  'no-leader',
+  'cannot forward the call: no server with a replica of the space default is reachable',
+)
 
 export type DefaultRoutesContext = {
   readonly world: World

@@ -145,5 +145,8 @@ function isElsewhere(ended: CallResult): boolean {
 }
 
 function lost(server: Address, { message }: GrpcStatus): ReturnType<typeof failure> {
-  return failure('outcome-unknown', `the write was passed on to ${server}, which has not answered: ${message}`)
+  return failure(
+    'outcome-unknown',
+    `the write was forwarded to ${server}, which did not respond, so it may or may not have taken effect: ${message}`,
+  )
 }

@@ -72,22 +72,32 @@ function parseHistoryQuery(query: string): Result<EventHistoryQuery> {
   const asked = new URLSearchParams(query)
   const given = [...asked.keys()]
   if (isRepeated(given) || given.some((name) => !PARAMETERS.has(name)))
-    return refuse(`each of these may be given once: ${[...PARAMETERS].join(', ')}`)
+    return refuse(
+      `the query has an unknown or repeated parameter; each of these may be given once: ${[...PARAMETERS].join(', ')}`,
+    )
   const after = asked.get('after') ?? undefined
   const sections = asked.get('also')?.split(',') ?? []
   if (isRepeated(sections) || !sections.every(isSection))
-    return refuse(`also is a list, and each of these may be in it once: ${HISTORY_SECTIONS.join(', ')}`)
+    return refuse(
+      `the parameter "also" has an unknown or repeated section; each of these may be in it once: ${HISTORY_SECTIONS.join(', ')}`,
+    )
   const also = new Set(sections as readonly HistorySection[])
   const step = asked.get('step')
   if (step === null)
-    return asked.has('from') || asked.has('figures') ? refuse('from and figures need a step') : ok({ after, also })
+    return asked.has('from') || asked.has('figures')
+      ? refuse('the parameters "from" and "figures" need the parameter "step"')
+      : ok({ after, also })
   const stepMs = STEPS.find((one) => String(one) === step)
-  if (stepMs === undefined) return refuse(`step is one of ${STEPS.join(', ')}`)
+  if (stepMs === undefined)
+    return refuse(`the parameter "step" must be one of ${STEPS.join(', ')}, not ${JSON.stringify(step.slice(0, 40))}`)
   const from = asked.get('from') ?? '0'
-  if (!/^\d{1,15}$/.test(from)) return refuse('from is a time in milliseconds since 1970')
+  if (!/^\d{1,15}$/.test(from))
+    return refuse(`the parameter "from" must be a Unix time in milliseconds, not ${JSON.stringify(from.slice(0, 40))}`)
   const names = asked.get('figures')?.split(',') ?? HISTORY_METRIC_NAMES
   if (isRepeated(names) || !names.every(isFigure))
-    return refuse(`each of these figures may be given once: ${METRICS.join(', ')}`)
+    return refuse(
+      `the parameter "figures" has an unknown or repeated metric; each of these may be given once: ${METRICS.join(', ')}`,
+    )
   return ok({ after, also, figures: { stepMs, fromMs: Number(from), names: names as readonly HistoryMetric[] } })
 }
 

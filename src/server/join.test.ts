@@ -224,7 +224,10 @@ test('joining an unreachable cluster warns once, then gives up', async () => {
       }),
   )
   assert.equal(heard.length, 2, heard.join('\n'))
-  assert.match(heard[0] ?? '', /^it has not joined yet, and keeps trying for 30 s: no server answers at S2:2379/)
+  assert.match(
+    heard[0] ?? '',
+    /^this server has not joined yet, and keeps trying for 30 s: no server answers at S2:2379/,
+  )
   assert.equal(heard[1], 'unreachable')
 })
 

@@ -85,7 +85,7 @@ export function askToJoin(
         world.diagnostics.log('warn', 'not-joined-yet', { endpoint, message })
         // Warn that the server has not joined yet only once, after every endpoint has been tried.
         const limit = mayLast ? ` for ${JOIN_TIMEOUT_MS / 1_000} s` : ''
-        if (at + 1 === endpoints.length) warn(`it has not joined yet, and keeps trying${limit}: ${message}`)
+        if (at + 1 === endpoints.length) warn(`this server has not joined yet, and keeps trying${limit}: ${message}`)
         if (world.clock.monotonicMs() - busyMs >= JOIN_TIMEOUT_MS) return done(err(answer.again))
         world.clock.setTimer(at + 1 < endpoints.length ? 0 : PAUSE_MS, () => ask(at + 1))
         return undefined
@@ -176,7 +176,10 @@ function joinVia(world: World, connection: ServerConnection, asked: JoinRequest,
       const decoded = MEMBER_ADD_RESPONSE.decode(bytes)
       if (!decoded.ok) return done(decoded)
       const { member, members } = decoded.value
-      if (member === undefined) return done(err(failure('protocol-error', `${endpoint} has added no member`)))
+      if (member === undefined)
+        return done(
+          err(failure('protocol-error', `cannot join: the MemberAdd response of ${endpoint} names no new member`)),
+        )
       begin(cluster, member, member.isData === true ? withAddresses(members, listed) : members)
       return undefined
     })
@@ -253,7 +256,10 @@ function withAddresses(members: readonly Member[], listed: readonly Member[]): r
 }
 
 function notSkein(endpoint: Address): Failure {
-  return failure('wrong-cluster', `${endpoint} is no Skein server: a cluster of etcd's cannot be joined`)
+  return failure(
+    'wrong-cluster',
+    `cannot join ${endpoint}: it is not a Skein server, and an etcd cluster cannot be joined`,
+  )
 }
 
 function lostDisk({ id, name }: Member, address: Address, endpoint: Address): Failure {

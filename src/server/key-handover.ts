@@ -65,7 +65,11 @@ const MAX_ADDRESS_LENGTH = 260
 
 function refusalOf(call: Call, address: Address, members: readonly Member[]): Failure | undefined {
   const host = address.length > MAX_ADDRESS_LENGTH ? undefined : parseAddress(address)?.host
-  if (host === undefined || !/^[\w.:-]+$/.test(host)) return failure('invalid-request', 'a peer address is HOST:PORT')
+  if (host === undefined || !/^[\w.:-]+$/.test(host))
+    return failure(
+      'invalid-request',
+      `the peer address in a request for the cluster key must be HOST:PORT, not ${JSON.stringify(address.slice(0, 80))}`,
+    )
   if (call.isFromServerAt?.(host) !== true)
     return failure('certificate-refused', `the certificate is not that of a server at ${host}`)
   const there = members.filter(({ peerUrls }) => peerUrls.some((url) => addressOfUrl(url) === address))
@@ -104,7 +108,7 @@ export function fetchKey(world: World, request: KeyRequest): FetchKey {
         const isLate = otherwise !== 'wait' && world.clock.monotonicMs() - busyMs >= TIMEOUT_MS
         if (isFinal || isLate)
           return done(err(withEtcdHint({ ...error, message: `no member gave the cluster key: ${error.message}` })))
-        if (isFirst) warn(`it waits for the cluster key from another member: ${error.message}`)
+        if (isFirst) warn(`this server waits for the cluster key from another member: ${error.message}`)
         return void world.clock.setTimer(PAUSE_MS, () => round(false))
       })
     round(true)
@@ -135,5 +139,10 @@ function askInTurn(
 function keyIn(response: Uint8Array, source: Address): Result<Uint8Array> {
   const decoded = GET_KEY_RESPONSE.decode(response)
   if (decoded.ok && decoded.value.key.length === CLUSTER_KEY_BYTES) return ok(decoded.value.key.slice())
-  return err(failure('protocol-error', `${source} has answered with something else than a cluster key`))
+  return err(
+    failure(
+      'protocol-error',
+      `cannot fetch the cluster key: the response of ${source} is not a key of ${CLUSTER_KEY_BYTES} bytes`,
+    ),
+  )
 }

@@ -61,7 +61,14 @@ export function createSpaceLookup({ server, servicesOf, availableServicesOf }: L
       return { type: 'here', services }
     }
     if (place.type === 'wide') return { type: 'refused', why: shardedSpaceError(name) }
-    if (wasPassedOn) return { type: 'refused', why: failure('space-elsewhere', `no replica of ${name} is served here`) }
+    if (wasPassedOn)
+      return {
+        type: 'refused',
+        why: failure(
+          'space-elsewhere',
+          `the call was forwarded to a server that serves no replica of the space ${name}`,
+        ),
+      }
     if (place.type === 'elsewhere') return place
     return catalogue === 'confirmed' ? { type: 'refused', why: unknownSpace(name, place.names) } : undefined
   }
@@ -75,7 +82,9 @@ export function createSpaceLookup({ server, servicesOf, availableServicesOf }: L
       const known = find(name, wasPassedOn, undefined)
       if (known !== undefined) return found(known)
       return spaces.refresh(untilMs, (fresh) => {
-        const why = fresh.ok ? failure('internal', 'a fresh catalogue says nothing') : fresh.error
+        const why = fresh.ok
+          ? failure('internal', `cannot locate the space ${name}, although the catalogue is up to date`)
+          : fresh.error
         found(find(name, wasPassedOn, fresh.ok ? 'confirmed' : 'unconfirmed') ?? { type: 'refused', why })
       })
     },

@@ -139,7 +139,10 @@ function servicesOf(context: SpacePortsContext, name: string): Pick<Services, 'u
     return asked === undefined || asked === name ? new Map([...metadata, [SPACE_METADATA, name]]) : undefined
   }
   const other = toStatus(
-    failure('invalid-request', `this port serves the space ${name} alone: ask for others at the server's own port`),
+    failure(
+      'invalid-request',
+      `this port serves the space ${name} alone: send calls for other spaces to the server's main port`,
+    ),
   )
   const unary =
     (handler: UnaryHandler): UnaryHandler =>

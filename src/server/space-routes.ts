@@ -159,10 +159,10 @@ function otherKind(name: string, path: string): Failure {
   if (wide !== undefined)
     return failure('space-kind', `the space ${wide} is sharded, and has keys, transactions and watches only`)
   if (FOR_AVAILABLE.includes(path))
-    return failure('space-kind', `the space ${name} is strong, and this needs an available one`)
-  return failure('space-kind', `the space ${name} is available, and this needs a strong one`)
+    return failure('space-kind', `the space ${name} is strong, and this call needs an available one`)
+  return failure('space-kind', `the space ${name} is available, and this call needs a strong one`)
 }
 
 function noReplicaReachable(name: string): Failure {
-  return failure('no-leader', `no server that has a replica of the space ${name} answers`)
+  return failure('no-leader', `cannot forward the call: no server with a replica of the space ${name} is reachable`)
 }

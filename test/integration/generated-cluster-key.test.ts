@@ -107,7 +107,10 @@ test('a given key takes precedence over a stored one, which is not silently lost
     assert.deepEqual(warnings, [])
     await (await start({ clusterKey: new Uint8Array(32).fill(7) }, tell)).stop()
     assert.equal(warnings.length, 1)
-    assert.match(warnings[0] ?? '', /cluster-key has another cluster key than the one that was given, which counts/)
+    assert.match(
+      warnings[0] ?? '',
+      /cluster-key has another cluster key than the configured one, which takes precedence/,
+    )
     assert.equal(readFileSync(path, 'utf8'), kept)
 
     writeFileSync(path, 'torn')

@@ -92,7 +92,7 @@ for (const [format, file] of [
       const [, told = ''] = await run({ thread: true })
       assert.match(
         told,
-        /^invalid-request \| the server cannot have a thread of its own: .* \| .*leave it out of the bundle/,
+        /^invalid-request \| cannot start the server in a worker thread: .* \| .*leave it out of the bundle/,
       )
     })
 

@@ -49,7 +49,10 @@ test('an available space is backed up and restored, alone and with all spaces', 
       'default.skein',
     ])
     assert.match(await run(`restore ${file} --space carts`, 1), /has values already/)
-    assert.match(await run(`restore ${file} --up-data ${join(directory.path, 'up')}`, 1), /of one space of a cluster/)
+    assert.match(
+      await run(`restore ${file} --up-data ${join(directory.path, 'up')}`, 1),
+      /is the backup of a single space/,
+    )
 
     const expect = async (name: string): Promise<void> => {
       const again = client.space(name, { kind: 'available' })

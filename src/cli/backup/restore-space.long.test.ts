@@ -103,7 +103,7 @@ test('a space is restored from its file, and all spaces from a directory', async
     await client.space('orders').delete('skein/restoring')
 
     const asCluster = await skein(['restore', file, '--up-data', join(directory.path, 'again')])
-    assert.match(asCluster.stderr, /is of one space of a cluster/)
+    assert.match(asCluster.stderr, /is the backup of a single space/)
     const damaged = await skein(['restore', join(directory.path, 'nothing'), '--space', 'x', ...at])
     assert.match(damaged.stderr, /there is no file/)
   })

@@ -134,9 +134,9 @@ describe('skein up when something is wrong', { concurrency: false }, () => {
     )
     const told = JSON.parse(await cluster.line(/"event":"server-not-started"/)) as Record<string, unknown>
     assert.deepEqual([told['server'], told['code']], [bad, 'identity-damaged'])
-    assert.ok(String(told['message']).includes(`${bad}/identity.json cannot be relied on: it is not JSON`))
+    assert.ok(String(told['message']).includes(`${bad}/identity.json is damaged: it is not JSON`))
     await statusWith(/2 of 3 servers are up, 2 are needed: no further/, at)
-    assert.match((await skein(['restart', bad, ...at])).stderr, /cannot be relied on/)
+    assert.match((await skein(['restart', bad, ...at])).stderr, /is damaged/)
     process.kill(cluster.pid, 'SIGTERM')
     await allEnd()
 
@@ -146,7 +146,7 @@ describe('skein up when something is wrong', { concurrency: false }, () => {
     assert.equal((await people.ended()).code, 0)
     assert.match(
       people.stderr(),
-      new RegExp(`WARNING: ${bad} did not start[^\\n]*cannot be relied on[^\\n]*\\n.*\\n.*skein restart ${bad}`),
+      new RegExp(`WARNING: ${bad} did not start[^\\n]*is damaged[^\\n]*\\n.*\\n.*skein restart ${bad}`),
     )
   })
 
@@ -157,7 +157,7 @@ describe('skein up when something is wrong', { concurrency: false }, () => {
     assert.equal(stdout, '')
     assert.match(
       stderr,
-      /S1 did not start: .*S1\/identity\.json cannot be relied on.*; S2, S3 did not start either. 0 of 3 servers/,
+      /S1 did not start: .*S1\/identity\.json is damaged.*; S2, S3 did not start either. 0 of 3 servers/,
     )
     for (let i = 0; i < 3; i++) {
       const free = await new Promise((resolve) => {

@@ -35,7 +35,7 @@ export type AskToJoin = (
 ) => void
 
 const CANNOT_JOIN: AskToJoin = (_question, done) =>
-  done(err(failure('unimplemented', 'a server without the client cannot join a cluster')))
+  done(err(failure('unimplemented', 'cannot join a cluster: this server was opened without a join function')))
 
 export type Opening<Listener extends MemberListener> = {
   readonly world: World

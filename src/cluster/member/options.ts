@@ -105,24 +105,27 @@ function bootstrapInfoOf({ cluster, clusterToken: token = '', name }: ServerOpti
 function replicationProblem(options: ServerOptions): string | undefined {
   const { replaceAfterMs, spareCopyDelayMs: delayMs = 0, zone = '', machine = '' } = options
   if (!(typeof delayMs === 'number' && delayMs >= 0 && delayMs <= SPARE_COPY_DELAY_MS.most))
-    return `spareCopyDelayMs is a number from 0 to ${SPARE_COPY_DELAY_MS.most}, not ${JSON.stringify(delayMs)}`
+    return `the option spareCopyDelayMs must be a number from 0 to ${SPARE_COPY_DELAY_MS.most}, not ${JSON.stringify(delayMs)}`
   if (replaceAfterMs !== undefined && !(replaceAfterMs >= 1))
-    return `a server is replaced after at least 1 ms, not ${replaceAfterMs}`
+    return `the time after which a server is replaced (replaceAfterMs) must be at least 1 ms, not ${replaceAfterMs}`
   const wrong = [zone, machine].find((name) => !isFailureDomainName(name))
   if (wrong === undefined) return undefined
-  return `the name of a zone or machine has letters, digits, ".", "-" and "_", not ${JSON.stringify(wrong)}`
+  return `the name of a zone or machine may have only letters, digits, ".", "-" and "_", not ${JSON.stringify(wrong)}`
 }
 
 function hostsProblem({ httpHosts = [] }: ServerOptions): string | undefined {
   if (!Array.isArray(httpHosts)) return 'the option httpHosts must be a list of names'
   const wrong = httpHosts.find((host) => !isHostName(host))
   if (wrong === undefined) return undefined
-  return `a host for plain HTTP is a name without scheme and port, such as skein.example.com, not ${JSON.stringify(wrong)}`
+  return `an allowed HTTP host (httpHosts) must be a name without scheme and port, such as skein.example.com, not ${JSON.stringify(wrong)}`
 }
 
 export function checkVoters(voters: number): Failure | undefined {
   if (Number.isInteger(voters) && voters >= 1 && voters <= MAX_MEMBERS) return undefined
-  return failure('invalid-request', `the number of voters is a whole number from 1 to ${MAX_MEMBERS}, not ${voters}`)
+  return failure(
+    'invalid-request',
+    `the number of voters must be a whole number from 1 to ${MAX_MEMBERS}, not ${voters}`,
+  )
 }
 
 function loginProblem({ bcryptCost = BCRYPT_COST.usual, authTokenTtlMs = 1 }: ServerOptions): Failure | undefined {
@@ -130,7 +133,7 @@ function loginProblem({ bcryptCost = BCRYPT_COST.usual, authTokenTtlMs = 1 }: Se
   if (!(Number.isInteger(bcryptCost) && bcryptCost >= least && bcryptCost <= most))
     return failure(
       'invalid-request',
-      `the cost of bcrypt is a whole number from ${least} to ${most}, not ${bcryptCost}`,
+      `the bcrypt cost must be a whole number from ${least} to ${most}, not ${bcryptCost}`,
     )
   if (authTokenTtlMs > 0) return undefined
   return failure('invalid-request', `an auth token must last for more than 0 ms, not ${authTokenTtlMs}`)
@@ -140,12 +143,14 @@ function problem(options: ServerOptions): Failure | undefined {
   const bad = (message: string): Failure => failure('invalid-request', message)
   // Check option types at run time, because plain JavaScript callers may pass anything.
   if (typeof options.name !== 'string' || options.name === '')
-    return bad('the option name must be a text: this server, as `cluster` names it')
+    return bad('the option name must be a non-empty string: the name of this server in `cluster`')
   if (typeof options.dataDirectory !== 'string' || options.dataDirectory === '')
     return bad('the option dataDirectory must be the path of a directory')
   if (typeof options.listen !== 'string') return bad('the option listen must be HOST:PORT')
   if (options.cluster === undefined && options.join === undefined)
-    return bad('one of the options cluster and join must be given: a new cluster, or servers of the one to be joined')
+    return bad(
+      'one of the options cluster and join must be given: cluster bootstraps a new cluster, and join lists servers of a running one',
+    )
   if (options.cluster !== undefined && !Array.isArray(options.cluster))
     return bad('the option cluster must be a list of { name, address }')
   if (options.join !== undefined && (!Array.isArray(options.join) || options.join.length === 0))
@@ -156,7 +161,7 @@ function problem(options: ServerOptions): Failure | undefined {
   const names = list.map((member) => member.name)
   if (options.cluster !== undefined && !names.includes(options.name)) {
     return bad(
-      `the cluster list names ${names.join(', ') || 'nobody'}, but not this server, ${JSON.stringify(options.name)}`,
+      `the cluster list names ${names.join(', ') || 'no server'}, but not this server, ${JSON.stringify(options.name)}`,
     )
   }
   if (new Set(names).size !== names.length) return bad(`the cluster list names a server twice: ${names.join(', ')}`)
@@ -167,7 +172,8 @@ function problem(options: ServerOptions): Failure | undefined {
   const spacePorts = Object.entries(options.listenSpaces ?? {})
   const unnamed = spacePorts.find(([name]) => !isSpaceName(name))
   if (unnamed !== undefined) return bad(`listenSpaces: ${JSON.stringify(unnamed[0])} is no name of a space`)
-  if (spacePorts.length > MAX_SPACE_PORTS) return bad(`listenSpaces: at most ${MAX_SPACE_PORTS} spaces have a port`)
+  if (spacePorts.length > MAX_SPACE_PORTS)
+    return bad(`listenSpaces: at most ${MAX_SPACE_PORTS} spaces may have a port, not ${spacePorts.length}`)
   const listens = [options.listen, ...spacePorts.map(([, address]) => address)]
   for (const address of [...listens, ...others, ...list.map((member) => member.address)]) {
     const wrong = addressProblem(address)
@@ -186,7 +192,9 @@ function problem(options: ServerOptions): Failure | undefined {
     )
   }
   if (options.corruptCheckMs !== undefined && !(options.corruptCheckMs >= 1))
-    return bad(`the interval of the comparison must be at least 1 ms, not ${options.corruptCheckMs}`)
+    return bad(
+      `the interval of the corruption check (corruptCheckMs) must be at least 1 ms, not ${options.corruptCheckMs}`,
+    )
   const misnamed = replicationProblem(options) ?? hostsProblem(options)
   if (misnamed !== undefined) return bad(misnamed)
   const compaction = options.autoCompaction

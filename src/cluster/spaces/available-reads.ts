@@ -109,7 +109,14 @@ export function createValueReads(world: Pick<World, 'clock' | 'endOfTurn'>): (co
       done: (result: Result<T>) => void,
     ): void => {
       if (waiting >= MAX_READS)
-        return done(err(failure('too-many-requests', `${MAX_READS} reads of available spaces wait at this server`)))
+        return done(
+          err(
+            failure(
+              'too-many-requests',
+              `cannot start the read: ${MAX_READS} reads of available spaces already wait at this server, which is the limit`,
+            ),
+          ),
+        )
       waiting++
       const run = (ended: () => void): void =>
         read((result) => {

@@ -304,6 +304,6 @@ function overQuota(sizeBytes: number, addedBytes: number, quotaBytes: number): F
 }
 
 function stale(ms: number, servers: readonly string[]): Failure {
-  const text = `this replica may lack what ${servers.join(' and ')} had ${ms} ms ago, and cannot ask`
+  const text = `this replica may lack what ${servers.join(' and ')} had ${ms} ms ago, and could not confirm that it has caught up`
   return failure('stale', text, { servers: servers.join(',') })
 }

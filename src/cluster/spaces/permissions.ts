@@ -48,7 +48,15 @@ export function createSpacePermissions({ home, levels, limit, change }: SpacePer
   return {
     allow({ name, user, right: asked }, session, deadlineMs, done) {
       const right = permissionFromNumber(asked)
-      if (right === 'unknown') return done(err(failure('invalid-request', `there is no permission ${asked}`)))
+      if (right === 'unknown')
+        return done(
+          err(
+            failure(
+              'invalid-request',
+              `cannot change the permission of ${JSON.stringify(user)}: ${asked} is not the number of a permission`,
+            ),
+          ),
+        )
       return home.linearizable(limit(deadlineMs), (fresh) => {
         const space = fresh.ok ? find(name) : fresh
         if (!space.ok) return done(space)

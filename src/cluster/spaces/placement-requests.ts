@@ -123,8 +123,8 @@ export function createSpaceMoves({ member, home, sites, change, list }: SpaceMov
       if (!isMember) return done(err(failure('member-not-found', `there is no member ${id.toString(16)}`)))
       if (diskLost && (undo || isConnected(member, memberId(id)))) {
         const why = undo
-          ? 'a server whose disk is lost gets no replicas'
-          : `${directory.nameOf(memberId(id))} answers, so its disk is there`
+          ? 'cannot undo a drain and declare the disk lost at once: a server whose disk is lost gets no replicas'
+          : `cannot declare the disk of ${directory.nameOf(memberId(id))} lost: that server is still reachable`
         return done(err(failure('invalid-request', why)))
       }
       // At cluster feature level 0 there are no spaces to drain, and reporting a lost disk must not raise the level.
@@ -156,7 +156,11 @@ export function shardRequiredError(name: string, spaces: readonly SpaceRecord[])
 }
 
 function unplaced(name: string): ReturnType<typeof failure> {
-  if (name === 'default') return failure('invalid-request', 'the space default is on all home servers of the cluster')
+  if (name === 'default')
+    return failure(
+      'invalid-request',
+      'the replicas of the space default cannot be moved or resized: it is on all home servers of the cluster',
+    )
   return failure('space-unknown', `there is no space ${JSON.stringify(name)}`)
 }
 

@@ -52,7 +52,11 @@ export function createScaling(member: MemberState, home: Metadata): Scaling {
 }
 
 function checkPolicy({ min, max, shrinkAfterMs }: ScalingPolicy): Failure | undefined {
-  if (shrinkAfterMs > MAX_SHRINK_AFTER_MS) return failure('invalid-request', 'a cluster shrinks after at most 30 days')
+  if (shrinkAfterMs > MAX_SHRINK_AFTER_MS)
+    return failure(
+      'invalid-request',
+      `a scaling policy may wait at most 30 days before it shrinks the cluster, not ${shrinkAfterMs} ms`,
+    )
   if (min >= MIN_SCALING_VOTERS && min <= max && max <= MAX_SERVERS) return undefined
   const rule = `${MIN_SCALING_VOTERS} ≤ minimum ≤ maximum ≤ ${MAX_SERVERS}`
   return failure('invalid-request', `a scaling policy needs ${rule}, not ${min} and ${max}`)

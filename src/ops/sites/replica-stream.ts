@@ -29,7 +29,12 @@ export function streamOn(exchange: Exchange, timeoutMs: number): ReplicaStream {
     if (!decoded.ok) throw new SkeinError(decoded.error)
     const message = decoded.value
     if (types.includes(message.type as Type)) return message as Extract<CrdtMessage, { type: Type }>
-    throw new SkeinError(failure('protocol-error', `the replica sent ${message.type} instead of ${types.join(' or ')}`))
+    throw new SkeinError(
+      failure(
+        'protocol-error',
+        `the replica sent the anti-entropy message "${message.type}" instead of "${types.join('" or "')}"`,
+      ),
+    )
   }
   const request = async (message: Uint8Array): Promise<VersionVector> => {
     exchange.send(message)

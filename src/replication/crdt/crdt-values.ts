@@ -119,5 +119,5 @@ export function checkCounterOverflow(held: readonly DottedValue[], run: bigint, 
   // Each actor's subtotal of the counter must fit an int64 too.
   const own = held.flatMap(({ shares }) => shares.filter((share) => share.run === run))
   if ((leadsBack || fitsInt64(sum + amount)) && own.every((share) => fitsInt64(share.sum + amount))) return undefined
-  return failure('invalid-request', `the counter is at ${sumOf(held)}: with ${amount} more it would pass 64 bits`)
+  return failure('invalid-request', `the counter is at ${sumOf(held)}: adding ${amount} would overflow 64 bits`)
 }

@@ -90,7 +90,9 @@ export function createExternalPeers(context: ExternalPeersContext): ExternalPeer
     attach(sink) {
       if (state.isClosed) return err(CLOSING)
       if (links.size >= MAX_PEERS)
-        return err(failure('too-many-requests', `this replica has ${MAX_PEERS} exchange streams already`))
+        return err(
+          failure('too-many-requests', `this replica has ${MAX_PEERS} exchange streams already, which is the limit`),
+        )
       const id = --lastId as MemberId
       const peer: Attached = {
         id,
@@ -169,7 +171,7 @@ function onMessage(link: Link, received: CrdtMessage): void {
     case 'cells':
       return importCells(link, message)
     case 'have':
-      return end(invalid('the replica has not asked for a version vector'))
+      return end(invalid('the peer sent a version vector that the replica did not request'))
     default:
       return message satisfies never
   }

@@ -14,7 +14,7 @@ export const MAX_NUMBER: number = 2 ** 48 - 1
 /** The limit on a client's request, and so on every value that a site can have written. */
 const MAX_VALUE_BYTES = 1_572_864
 
-const KEY_TOO_LONG = 'the key of a cell is too long'
+const KEY_TOO_LONG = 'the key of a CRDT entry is too long'
 const SEQUENCE_TOO_LARGE = 'a sequence number is too large'
 const TIME_TOO_LARGE = 'a timestamp or TTL is too large'
 

@@ -122,7 +122,12 @@ export function createWrites(state: CrdtState, stored: (entry: Stored) => void):
     if (state.isClosed) return err(failure('stopping', 'this replica is closing'))
     if (isLogFull) return err(failure('disk-full', 'the disk of this server is full'))
     if (waiting.length < MAX_WAITING && waitingBytes + sizeBytes <= MAX_WAITING_BYTES) return undefined
-    return err(failure('too-many-requests', `${waiting.length} writes wait for the disk of this server`))
+    return err(
+      failure(
+        'too-many-requests',
+        `cannot accept the write: ${waiting.length} writes already wait for the disk of this server`,
+      ),
+    )
   }
 
   return {
@@ -154,7 +159,14 @@ export function createWrites(state: CrdtState, stored: (entry: Stored) => void):
       waiting = []
       stalls.close()
       for (const { done } of begun)
-        done(err(failure('outcome-unknown', 'this replica closed while it wrote to its disk')))
+        done(
+          err(
+            failure(
+              'outcome-unknown',
+              'this replica closed while the write was on its way to disk, so it may or may not have taken effect',
+            ),
+          ),
+        )
       for (const { done } of unsent) done(err(failure('stopping', 'this replica is closing')))
       notifyIdle()
     },

@@ -92,7 +92,12 @@ export function applyFollow(
   }
   if (entry.type === 'news' || entry.type === 'compact') {
     if (follow.phase !== 'following')
-      return err(failure('invalid-request', `the cluster follows no more: it is ${follow.phase}`))
+      return err(
+        failure(
+          'invalid-request',
+          `cannot apply changes from etcd: the migration is in the phase "${follow.phase}", not "following"`,
+        ),
+      )
     const applied = store.applySlice(
       entry.type === 'news'
         ? { type: 'followed', request: entry }
@@ -117,9 +122,12 @@ export function applyFollow(
 function checkPhaseChange(follow: FollowRecord, revision: number, wanted: FollowStep): Failure | undefined {
   const { phase, etcd, turn } = follow
   if (!ALLOWED_FROM[wanted.phase].includes(phase))
-    return failure('invalid-request', `the cluster is ${phase} already, and cannot become ${wanted.phase}`)
+    return failure(
+      'invalid-request',
+      `the migration is in the phase "${phase}" already, and cannot change to "${wanted.phase}"`,
+    )
   if (turn !== wanted.after)
-    return failure('invalid-request', `another client has decided meanwhile that the cluster is ${phase}`)
+    return failure('invalid-request', `another client has changed the phase of the migration to "${phase}" meanwhile`)
   if (etcd !== 0n && etcd !== wanted.etcd)
     return failure(
       'wrong-cluster',

@@ -117,7 +117,7 @@ export function openLink(
   link.slow = 0
   if (link.open !== undefined) {
     retire(link, link.open, 'reset')
-    const reason = failure('connection-lost', 'replaced by a newer connection of the same peer')
+    const reason = failure('connection-lost', 'the connection was replaced by a newer one of the same peer')
     handlers.onDown(remote.id, lane, reason, link.heardMs)
   }
   const session = createSession(world, connection, agreement, options, {

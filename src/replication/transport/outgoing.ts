@@ -137,7 +137,7 @@ export function dialOut(
         handlers.onChanged(remote.id)
         return refused(rejectedByTrustedPeer(remote.id, address, party))
       case 'removed':
-        fail(failure('member-removed', `${address} says that this server was removed from the cluster`), true)
+        fail(failure('member-removed', `${address} reports that this server was removed from the cluster`), true)
         handlers.onRemoved(remote.id)
         return
       case 'malformed':

@@ -125,7 +125,7 @@ export function startInThread(
 ): Promise<ServerHandle> {
   // In a CommonJS bundle `import.meta.url` is undefined, so the worker's file cannot be located.
   const here = import.meta.url as string | undefined
-  if (here === undefined) return otherwise('there is no file of its code')
+  if (here === undefined) return otherwise('the file of the worker thread cannot be located in a CommonJS bundle')
   return new Promise((resolve, reject) => {
     const over = createLatch()
     let last: ServerStatus | undefined
@@ -190,7 +190,7 @@ export function startInThread(
  * its event loop, which would silently delay heartbeats.
  */
 function noThread(why: string): Promise<never> {
-  const message = `the server cannot have a thread of its own: ${why}`
+  const message = `cannot start the server in a worker thread: ${why}`
   const hint = 'If `skein` was bundled, leave it out of the bundle (`external`), or give the option `thread: false`.'
   return Promise.reject(new SkeinError({ ...failure('invalid-request', message), hint }))
 }

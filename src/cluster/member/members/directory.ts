@@ -263,7 +263,7 @@ export function memberListMismatch(given: readonly BootstrapMember[], { members 
   const differences = [
     ...given.flatMap(({ name, address }) => {
       const member = staying.find((one) => one.name === name)
-      if (member === undefined) return [`${name} is no member`]
+      if (member === undefined) return [`${name} is not a member`]
       const addresses = member.peerUrls.map(addressOfUrl)
       return addresses.length === 0 || addresses.includes(address) ? [] : [`${name} is at ${addresses.join(', ')}`]
     }),
@@ -275,10 +275,10 @@ export function memberListMismatch(given: readonly BootstrapMember[], { members 
     ),
   ]
   if (differences.length === 0) return undefined
-  const told = `the list of servers that this one was given counts at its first start only, and differs from what the cluster has agreed on since: ${differences.join('; ')}`
+  const told = `the configured list of servers is used only at the first start, and differs from the current membership: ${differences.join('; ')}`
   const others = staying.filter(({ name }) => name !== given[0]?.name).flatMap(({ peerUrls }) => peerUrls.slice(0, 1))
   if (given.length > 1 || others.length === 0) return told
-  return `${told}. From now on start it with --join ${others.map(addressOfUrl).join()} instead: should it lose its disk, it would begin a cluster of its own with this list`
+  return `${told}. From now on start it with --join ${others.map(addressOfUrl).join()} instead: should it lose its disk, it would bootstrap a second cluster with this list`
 }
 
 /** If peers rejected this server because it lost its disk, returns an error with recovery commands. */

@@ -23,7 +23,7 @@ const MAX_NAMES = 5
 export type Drained = { readonly undo: () => void }
 
 const ifLost = (name: string, id: MemberId): string =>
-  `${name} does not answer, and may have writes that no other server has. If its disk is gone: skein member remove ${id.toString(16)} --disk-lost`
+  `${name} is unreachable, and may have writes that no other server has. If its disk is gone: skein member remove ${id.toString(16)} --disk-lost`
 
 /** The spaces whose last replica cannot leave the server, because every member is drained or being replaced. */
 export function strandedOn(home: Metadata, server: MemberId): readonly SpaceRecord[] {

@@ -175,9 +175,15 @@ function refusalOf(
 ): ReturnType<typeof failure> | undefined {
   const of = `of cluster ${found.cluster.toString(16)}`
   if (found.name !== wanted.name)
-    return failure('data-mismatch', `${directory} holds server ${found.name} ${of}, but this is to be ${wanted.name}`)
+    return failure(
+      'data-mismatch',
+      `${directory} holds server ${found.name} ${of}, but this server is configured as ${wanted.name}`,
+    )
   if (wanted.token !== undefined && found.token !== undefined && wanted.token !== found.token)
-    return failure('data-mismatch', `${directory} holds a server ${of}, which has another token than the one given`)
+    return failure(
+      'data-mismatch',
+      `${directory} holds a server ${of}, which was created with a different cluster token`,
+    )
   if (found.removed) return removedFailure(found, directory)
   return found.lostDisk ? lostDiskFailure(found, directory) : undefined
 }
@@ -271,7 +277,7 @@ function parse(world: World, bytes: Uint8Array, path: string): Result<Identity> 
   if (typeof json !== 'object' || json === null) return err(damaged(path, 'it is not an object'))
   const fields = new Map<string, unknown>(Object.entries(json))
   const format = fields.get('format')
-  if (typeof format !== 'number') return err(damaged(path, 'it has no format'))
+  if (typeof format !== 'number') return err(damaged(path, 'it has no format version'))
   if (format > FORMAT_WITH_LEVEL) {
     return err(failure('data-newer', `${path} has format ${format}; this version knows up to ${FORMAT_WITH_LEVEL}`))
   }
@@ -292,20 +298,22 @@ function parse(world: World, bytes: Uint8Array, path: string): Result<Identity> 
   const lostDisk = fields.get('lostDisk') ?? false
   const level = fields.get('level') ?? 0
   const bootstrap = parseBootstrap(fields.get('bootstrap') ?? [])
-  if (cluster === undefined || member === undefined) return err(damaged(path, 'cluster or member is no 64-bit hex id'))
-  if (typeof name !== 'string' || instance === undefined) return err(damaged(path, 'name or instance is missing'))
+  if (cluster === undefined || member === undefined)
+    return err(damaged(path, 'the field cluster or member is not a 64-bit hex id'))
+  if (typeof name !== 'string' || instance === undefined)
+    return err(damaged(path, 'the field name or instance is missing'))
   if (typeof incarnation !== 'string' || !/^\d{1,19}$/.test(incarnation))
-    return err(damaged(path, 'incarnation is no number'))
-  if (typeof founded !== 'boolean') return err(damaged(path, 'founded is neither true nor false'))
+    return err(damaged(path, 'the field incarnation is not a number'))
+  if (typeof founded !== 'boolean') return err(damaged(path, 'the field founded is not a boolean'))
   if (typeof joined !== 'boolean' || typeof removed !== 'boolean' || typeof lostDisk !== 'boolean')
-    return err(damaged(path, 'joined, removed or lostDisk is neither true nor false'))
+    return err(damaged(path, 'the field joined, removed or lostDisk is not a boolean'))
   if (typeof address !== 'string' || (token !== undefined && typeof token !== 'string'))
-    return err(damaged(path, 'address or token is no text'))
+    return err(damaged(path, 'the field address or token is not a string'))
   if (typeof level !== 'number' || !Number.isSafeInteger(level) || level < 0)
-    return err(damaged(path, 'level is no number'))
+    return err(damaged(path, 'the field level is not a number'))
   if (level > MAX_SUPPORTED_LEVEL) return err(unsupportedLevel(level, path))
-  if (bootstrap === undefined) return err(damaged(path, 'bootstrap is no list of members'))
-  if (typeof peers !== 'object' || peers === null) return err(damaged(path, 'peers is no object'))
+  if (bootstrap === undefined) return err(damaged(path, 'the field bootstrap is not a list of members'))
+  if (typeof peers !== 'object' || peers === null) return err(damaged(path, 'the field peers is not an object'))
   const known = parsePeers(peers, fields.get('peerLevels') ?? {}, path)
   if (!known.ok) return known
   return ok({
@@ -356,7 +364,8 @@ function parsePeers(peers: object, levels: unknown, path: string): Result<Pick<I
     known.set(memberId(id), peerInstance)
   }
   const peerLevels = parsePeerLevels(levels)
-  if (peerLevels === undefined) return err(damaged(path, 'peerLevels is no object of levels'))
+  if (peerLevels === undefined)
+    return err(damaged(path, 'the field peerLevels does not map member ids to feature levels'))
   return ok({ peers: known, peerLevels })
 }
 
@@ -384,5 +393,5 @@ function parseInstance(value: unknown): Uint8Array | undefined {
 }
 
 function damaged(path: string, why: string): ReturnType<typeof failure> {
-  return failure('identity-damaged', `${path} cannot be relied on: ${why}`)
+  return failure('identity-damaged', `the identity file ${path} is damaged: ${why}`)
 }

@@ -49,7 +49,7 @@ export function createMemberRequests(member: MemberState, home: Metadata): Membe
         ask.type === 'promote' &&
         home.status().membership.members.some(({ id, leaves }) => id === ask.id && leaves)
       ) {
-        const text = `another member has the vote of ${directory.nameOf(ask.id)}, which leaves once its replicas have moved`
+        const text = `cannot promote ${directory.nameOf(ask.id)}: it has been replaced, and leaves once its replicas have moved`
         return done(err(failure('config-change-refused', text)))
       }
       // Servers that join a new cluster at once must not all become voters because they beat its first leader's raise.
@@ -94,7 +94,7 @@ export function createMoveLeader(
     const { role, config } = replica.status()
     const next = copyAt(to)
     if (role !== 'leader')
-      done(err(failure('not-leader', `${settings.name} does not lead: ask the leader to hand over`)))
+      done(err(failure('not-leader', `cannot transfer leadership: ${settings.name} is not the leader`)))
     else if (next !== undefined && config.voters.includes(next))
       replica.transferLeadership(next, limit(deadlineMs), (moved) => {
         if (moved.ok) replacePreferredLeader(member, replica.group, to)
@@ -103,9 +103,13 @@ export function createMoveLeader(
     else
       done(
         err(
-          failure('invalid-request', `member ${to.toString(16)} is no voter here`, {
-            etcd: 'ErrBadLeaderTransferee',
-          }),
+          failure(
+            'invalid-request',
+            `cannot transfer leadership to member ${to.toString(16)}: it is not a voter of this space`,
+            {
+              etcd: 'ErrBadLeaderTransferee',
+            },
+          ),
         ),
       )
   }
@@ -129,7 +133,12 @@ function inSlot(member: MemberState, home: Metadata, change: MemberChange): Resu
   const holder = home.status().membership.members.find(({ name, leaves }) => name === change.name && !leaves)
   if (holder?.kind === undefined) return ok(change)
   if (!isConnected(member, holder.id)) return ok({ ...change, replaces: holder.id })
-  return err(failure('config-change-refused', `the member ${holder.name} still runs, so its slot is taken`))
+  return err(
+    failure(
+      'config-change-refused',
+      `cannot join as ${holder.name}: the member of that name still runs, so its slot is taken`,
+    ),
+  )
 }
 
 /** Builds the membership change for a request. A new member gets a random id. */

@@ -28,10 +28,10 @@ type Pending = {
   timer: Timer
 }
 
-const NOT_SENT = failure('no-leader', 'this data server reaches no home server')
+const NOT_SENT = failure('no-leader', 'this data server cannot reach any home server')
 const NO_REPLY = failure(
   'timed-out',
-  'the home server has not answered in time; whether a change took effect is unknown',
+  'the home server did not respond in time; whether a change took effect is unknown',
 )
 const LOST = failure('outcome-unknown', 'the reply of the home server was lost; a change may have taken effect')
 

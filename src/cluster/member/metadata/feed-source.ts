@@ -17,7 +17,10 @@ const FRAME_BYTES = 1_048_576
 /** Election timeouts for which a ReadIndex barrier shows that this replica keeps up. It is renewed after one. */
 const FRESH_TIMEOUTS = 4
 
-const NO_REPLICA = failure('no-leader', 'the server that was asked has no current replica of the home group')
+const NO_REPLICA = failure(
+  'no-leader',
+  'cannot serve the metadata feed: this server has no up-to-date replica of the home group',
+)
 
 export interface FeedSource {
   onRequest(from: MemberId, request: MetadataRequest): void

@@ -21,7 +21,7 @@ const LEADER_TIMEOUTS = 3
 /** The share of a change's time limit that the home server gets, so that its answer arrives before the deadline. */
 const RELAY_FRACTION = 0.9
 
-const NO_LEADER = failure('no-leader', 'this data server reaches no home server that has a leader')
+const NO_LEADER = failure('no-leader', 'this data server cannot reach any home server that has a leader')
 const STOPPING = failure('stopping', 'this server is shutting down')
 
 export type FeedStatus = { readonly leader: MemberId | undefined; readonly term: Term; readonly revision: number }

@@ -84,15 +84,23 @@ export function createLeaseRequests(
 
   const start = (job: LeaseReading): void => {
     if (jobs.length >= MAX_LISTS)
-      return job.done(err(failure('too-many-requests', `${MAX_LISTS} lists of leases are under way at this server`)))
+      return job.done(
+        err(
+          failure(
+            'too-many-requests',
+            `cannot list leases or their keys: this server already runs ${MAX_LISTS} such listings, which is the limit`,
+          ),
+        ),
+      )
     jobs.push(job)
     schedule()
   }
 
   const gone = (question: Omit<LeaseQuery, 'id'>, deadlineMs: number): Result<void> | undefined => {
-    if (question.cancelled()) return err(failure('timed-out', 'the client has gone'))
+    if (question.cancelled())
+      return err(failure('timed-out', 'the client cancelled the listing of leases or their keys'))
     if (world.clock.monotonicMs() <= deadlineMs) return undefined
-    return err(failure('timed-out', 'the list was not read before the deadline'))
+    return err(failure('timed-out', 'the listing of leases or their keys did not complete before the deadline'))
   }
 
   const readKeys = (
@@ -110,7 +118,12 @@ export function createLeaseRequests(
           sizeBytes += key.length + 8
         })
         if (sizeBytes > MAX_KEYS_BYTES)
-          return err(failure('request-too-large', `the keys of the lease have more than ${MAX_KEYS_BYTES} bytes`))
+          return err(
+            failure(
+              'request-too-large',
+              `cannot list the keys of the lease: they have more than ${MAX_KEYS_BYTES} bytes, which is the limit`,
+            ),
+          )
         return mayBeMore ? gone(question, deadlineMs) : ok()
       },
     })

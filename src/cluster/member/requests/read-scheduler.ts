@@ -112,7 +112,14 @@ export function startKeyRead(
   done: (result: Result<Answer>) => void,
 ): void {
   if (openKeyReads(reads) >= MAX_READS)
-    return done(err(failure('too-many-requests', `${MAX_READS} reads are under way at this server`)))
+    return done(
+      err(
+        failure(
+          'too-many-requests',
+          `cannot start the read: this server already has ${MAX_READS} open reads, which is the limit`,
+        ),
+      ),
+    )
   // Authorize range reads up front, so a forbidden one costs no work. Point reads are cheap, and are checked only at
   // the end.
   const refusal = isPoint(read) ? undefined : reads.users.refusalOfRead(read.by, read.request)
@@ -248,7 +255,7 @@ function finish(reads: KeyReads, job: OpenRead, result: Result<Answer>): void {
 /** Reads the next `RECORDS_PER_STEP` records. Returns the response, or undefined if more remain. */
 function stepRead(reads: KeyReads, job: OpenRead): Result<Answer> | undefined {
   if (reads.isClosed) return err(failure('stopping', 'this server is shutting down'))
-  if (job.read.cancelled()) return err(failure('timed-out', 'the client has gone'))
+  if (job.read.cancelled()) return err(failure('timed-out', 'the client cancelled the read'))
   const { store, bounds, splits } = reads.source
   // A split may have moved keys out of this shard since the read began, and they must not be reported as absent.
   const misplaced = bounds === undefined ? undefined : checkReadInShard({ bounds, splits }, job.read.request)
@@ -267,7 +274,7 @@ function stepRead(reads: KeyReads, job: OpenRead): Result<Answer> | undefined {
   if (job.cursor.step(RECORDS_PER_STEP)) return job.cursor.result()
   // A large range takes as long as its client allows.
   if (reads.world.clock.monotonicMs() <= job.deadlineMs || job.sliced?.isLarge() === true) return undefined
-  return err(failure('timed-out', 'the range was not read before the deadline: ask for less, with a limit'))
+  return err(failure('timed-out', 'the range was not read before the deadline: request fewer keys, with a limit'))
 }
 
 function hold(reads: KeyReads, job: OpenRead, heldBytes: number): void {

@@ -30,11 +30,16 @@ export function createSessionCheck(
     // before rejecting it.
     return replica.linearizable(deadlineMs, (confirmed) => {
       if (!confirmed.ok) done(failure('no-leader', confirmed.error.message))
-      else done(isReached() ? undefined : stale(`the log has never had the position ${position}`))
+      else
+        done(
+          isReached()
+            ? undefined
+            : stale(`its id names the log index ${position}, which this space has not reached, as after a restore`),
+        )
     })
   }
 }
 
 function stale(why: string): Failure {
-  return failure('session-stale', `this session is not one of this space: ${why}`)
+  return failure('session-stale', `the client session of the write does not belong to this space: ${why}`)
 }

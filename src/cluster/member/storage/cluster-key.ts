@@ -65,8 +65,8 @@ export function saveClusterKey(
 /** The error for a server of a multi-member cluster that has no key. */
 export function keyMissing(): Failure {
   return {
-    ...failure('invalid-request', 'a server of a cluster with others needs the option clusterKey'),
-    hint: `Give it the key of the others. One that began alone keeps it in its data directory, in the file ${FILE}.`,
+    ...failure('invalid-request', 'a server of a cluster with several members needs the option clusterKey'),
+    hint: `Give it the key of the other members. A server that started alone keeps it in its data directory, in the file ${FILE}.`,
   }
 }
 
@@ -77,8 +77,8 @@ export function keyMissing(): Failure {
 function asGiven(key: Uint8Array, file?: { readonly path: string; readonly kept: Uint8Array }): ClusterKey {
   if (file === undefined || equalBytes(file.kept, key)) return { key, isNew: false }
   const warning =
-    `${file.path} has another cluster key than the one that was given, which counts: access keys, logins and tokens of devices ` +
-    'that were made with the kept key are refused. Give the key in that file to all servers to use them again. Delete the file only if none of them is needed.'
+    `${file.path} has another cluster key than the configured one, which takes precedence: access keys, auth tokens and tokens of offline clients ` +
+    'that were made with the stored key are refused. Give the key in that file to all servers to use them again. Delete the file only if none of them is needed.'
   return { key, isNew: false, warning }
 }
 

@@ -86,7 +86,7 @@ function serialise(world: World, list: readonly HostedReplica[]): Uint8Array {
 
 function parse(world: World, bytes: Uint8Array, path: string): Result<readonly HostedReplica[]> {
   const damaged = (why: string): Result<never> =>
-    err(failure('identity-damaged', `${path} cannot be relied on: ${why}`))
+    err(failure('identity-damaged', `the list of hosted replicas in ${path} is damaged: ${why}`))
   let json: unknown
   try {
     json = JSON.parse(text(bytes))

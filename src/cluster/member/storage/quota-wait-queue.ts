@@ -105,4 +105,7 @@ export function createWaitingWrites({ clock }: Pick<World, 'clock'>, host: Waiti
 }
 
 const STOPPING = failure('stopping', 'this server is shutting down')
-const BUSY = failure('too-many-requests', 'the quota is reached, and history is being removed to make room')
+const BUSY = failure(
+  'too-many-requests',
+  'the write does not fit the storage quota yet: history is being compacted to make room',
+)

@@ -134,7 +134,7 @@ export function checkServerRestore(
     return readBackup(world, options.file, { onPairs }, (checked) => {
       if (!checked.ok) return done(checked)
       if (!isBackupOfDefault(checked.value)) {
-        const text = `${options.file} is of one space of a cluster, not of default`
+        const text = `${options.file} is the backup of a single space, and a data directory can be restored only from one of default`
         const hint = 'Restore it into a cluster that runs: skein restore FILE --space NAME'
         return done(err({ ...failure('invalid-request', text), hint }))
       }

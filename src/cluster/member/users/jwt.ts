@@ -23,9 +23,13 @@ type Claims = { readonly username: string; readonly revision: number; readonly e
 type Checked = { readonly holder: Holder; readonly fromMs: number; readonly untilMs: number }
 
 const ONLY_PUBLIC = err(
-  failure('authentication-failed', 'this server has only the public key: log in where tokens are issued', {
-    etcd: 'ErrVerifyOnly',
-  }),
+  failure(
+    'authentication-failed',
+    'cannot issue a JWT: this server has only the public key, so authenticate at one that has the private key',
+    {
+      etcd: 'ErrVerifyOnly',
+    },
+  ),
 )
 
 /** Loads the signing keys. Errors: invalid-request. */
@@ -33,7 +37,8 @@ export function openJwtSigner(
   { openSigner }: Pick<World, 'openSigner'>,
   { signMethod, privateKey, publicKey, ttlMs = TTL_MS }: JwtOptions,
 ): Result<JwtSigner> {
-  if (openSigner === undefined) return err(failure('invalid-request', 'tokens cannot be signed with keys here'))
+  if (openSigner === undefined)
+    return err(failure('invalid-request', 'cannot use the option jwt: this platform has no support for signing keys'))
   if (!(ttlMs > 0)) return err(failure('invalid-request', `an auth token must last for more than 0 ms, not ${ttlMs}`))
   const keys = { ...(privateKey && { privateKey }), ...(publicKey && { publicKey }) }
   const signer = openSigner({ method: signMethod, ...keys })

@@ -40,7 +40,14 @@ export function createPasswords({ passwords }: Pick<World, 'passwords'>, cost: n
   }
   const enter = (refused: (result: Result<never>) => void, work: () => void): void => {
     if (atWork >= MAX_CONCURRENT && waiting.length >= MAX_WAITING)
-      return refused(err(failure('too-many-requests', `${MAX_WAITING} logins wait already`)))
+      return refused(
+        err(
+          failure(
+            'too-many-requests',
+            `cannot check or hash the password: ${MAX_WAITING} others are already waiting, which is the limit`,
+          ),
+        ),
+      )
     waiting.push(work)
     return next()
   }

@@ -178,7 +178,8 @@ function validateSplitKeys(cuts: readonly Uint8Array[]): Result<never> | undefin
         `${named} is inside the partition key ${JSON.stringify(text(partitionKeyOf(cut)))}, which must stay in one shard`,
       )
     const before = cuts[at - 1]
-    if (before !== undefined && compareBytes(before, cut) >= 0) return refuse(`${named} is not in the order of keys`)
+    if (before !== undefined && compareBytes(before, cut) >= 0)
+      return refuse(`the split keys must be in ascending order, and ${named} is not`)
   }
   return undefined
 }

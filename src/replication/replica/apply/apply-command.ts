@@ -139,7 +139,10 @@ export function isKnown({ windows, environment, options }: AppliedState, command
 /** The result for a proposal applied via a snapshot: it took effect, but this server has no response for it. */
 export function answerLost(): Result<Answer> {
   return err(
-    failure('outcome-unknown', 'the write took effect, but this server caught up by snapshot and has no answer for it'),
+    failure(
+      'outcome-unknown',
+      'the write took effect, but this server caught up by snapshot and has no response for it',
+    ),
   )
 }
 
@@ -189,7 +192,12 @@ function applyRequest(state: AppliedState, command: Command, entry: Entry, slice
   const leaderTerm = termOf(operation.value)
   if (leaderTerm !== undefined && leaderTerm !== entry.term) {
     state.world.probe?.('word-of-deposed-leader-ignored')
-    return err(failure('not-leader', 'the server that proposed this no longer led when it entered the log'))
+    return err(
+      failure(
+        'not-leader',
+        'the command was ignored: the server that proposed it was no longer the leader when it entered the log',
+      ),
+    )
   }
   const result =
     'timeMs' in operation.value

@@ -166,7 +166,7 @@ function authorizeKeys(
   const which =
     rangeEnd.length === 0
       ? JSON.stringify(text(key))
-      : `all keys that are asked for from ${JSON.stringify(text(key))} on`
+      : `all keys of the requested range, which starts at ${JSON.stringify(text(key))}`
   return denied(`the user ${user.name} may not ${right} ${which}`)
 }
 

@@ -71,7 +71,14 @@ export function createLeaseRequests(retryAfterMs: number): LeaseRequests {
     needLeader: () => pending.size,
     add({ renew, lease }, deadlineMs, done) {
       if (pending.size >= MAX_PENDING_REQUESTS)
-        return done(err(failure('too-many-requests', `${pending.size} lease requests are waiting for the leader`)))
+        return done(
+          err(
+            failure(
+              'too-many-requests',
+              `${pending.size} lease requests are waiting for the leader, which is the limit`,
+            ),
+          ),
+        )
       const ask: PendingLeaseRequest = { number: next++, renew, lease, deadlineMs, done, sentMs: undefined }
       pending.set(ask.number, ask)
       waiting.push(ask)
@@ -125,7 +132,8 @@ export function createLeaseRequests(retryAfterMs: number): LeaseRequests {
       nextDeadline = Number.POSITIVE_INFINITY
       oldestSent = Number.POSITIVE_INFINITY
       for (const ask of Array.from(pending.values())) {
-        if (ask.deadlineMs <= nowMs) settle(ask, err(failure('timed-out', 'the leader did not respond in time')))
+        if (ask.deadlineMs <= nowMs)
+          settle(ask, err(failure('timed-out', 'the leader did not respond to the lease request in time')))
         else if (ask.sentMs !== undefined && nowMs - ask.sentMs >= retryAfterMs) wait(ask)
         if (!pending.has(ask.number)) continue
         nextDeadline = Math.min(nextDeadline, ask.deadlineMs)

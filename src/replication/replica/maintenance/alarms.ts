@@ -66,7 +66,10 @@ export function openAlarms(engine: EngineReader, space: SpaceId): Alarms {
       const [full] = ofType(ALARM_TYPE.nospace)
       if (full === undefined || !grows(operation)) return undefined
       const who = full.memberId.toString(16)
-      return failure('quota-exceeded', `the database of member ${who} has reached its quota: the alarm is not disarmed`)
+      return failure(
+        'quota-exceeded',
+        `the database of member ${who} has reached its quota: writes are refused until the NOSPACE alarm is disarmed`,
+      )
     },
   }
 }

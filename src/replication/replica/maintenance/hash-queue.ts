@@ -68,7 +68,11 @@ export function createHashes(
     make(kind, revision, done) {
       if (isClosed) return done(err(failure('stopping', 'this server is shutting down')))
       if (jobs.length >= MAX_JOBS)
-        return done(err(failure('too-many-requests', `${jobs.length} hashes are being computed on this server`)))
+        return done(
+          err(
+            failure('too-many-requests', `${jobs.length} hashes are being computed on this server, which is the limit`),
+          ),
+        )
       const store = storeNow()
       jobs.push({ kind, revision, done, store, cursor: open(store, kind, revision) })
       if (jobs.length === 1) world.endOfTurn(slice)

@@ -129,8 +129,8 @@ test('joins do not wait for each other, and cannot starve a change of the config
   const [first, second, third] = [2n, 3n, 4n].map(memberId) as [MemberId, MemberId, MemberId]
   assert.deepEqual([first, second].map(join).map(changeMembers), ['appended', 'appended'])
   applyNext()
-  assert.match(changeMembers({ type: 'enlist', id: first }), /has yet to apply/)
-  assert.match(changeMembers(join(third)), /goes first/)
+  assert.match(changeMembers({ type: 'enlist', id: first }), /before it has applied its log/)
+  assert.match(changeMembers(join(third)), /has to wait for a pending change/)
   applyNext()
   assert.deepEqual([changeMembers({ type: 'enlist', id: first }), changeMembers(join(third))], ['appended', 'appended'])
 })

@@ -30,7 +30,7 @@ export function createTransfers(): Transfers {
     leaderIs(self, leader) {
       settle((transfer) => transfer.to === leader, ok())
       if (leader === undefined || leader === self || waiting.length === 0) return
-      const message = `member ${leader.toString(16)} leads now, which is not the one that was to take over`
+      const message = `the leader transfer failed: member ${leader.toString(16)} became leader instead of its target`
       settle(() => true, err(failure('not-leader', message, { leader })))
     },
     nextDeadline: () => waiting.reduce((next, { deadlineMs }) => Math.min(next, deadlineMs), Number.POSITIVE_INFINITY),
@@ -38,9 +38,13 @@ export function createTransfers(): Transfers {
       settle(
         (transfer) => transfer.deadlineMs <= nowMs,
         err(
-          failure('timed-out', 'the other member did not take over in time; this one may still lead', {
-            etcd: 'ErrTimeoutLeaderTransfer',
-          }),
+          failure(
+            'timed-out',
+            'the target of the leader transfer did not take over in time; this server may still be the leader',
+            {
+              etcd: 'ErrTimeoutLeaderTransfer',
+            },
+          ),
         ),
       )
     },

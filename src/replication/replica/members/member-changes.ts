@@ -135,7 +135,7 @@ export function createMemberChanges(context: MemberChangesContext): MemberChange
       : joinCheckedMs + electionTimeoutMs * JOIN_CHECK_FRACTION
 
   const proposeEntry = (bytes: Uint8Array, change: MemberChange): Result<Proposed | undefined> => {
-    if (now() < heldUntilMs) return notYet('a change of the home servers goes first')
+    if (now() < heldUntilMs) return notYet('the membership change has to wait for a pending change of the home servers')
     // The proposal is retried while this holds. Whether the removal is safe is decided when it is applied.
     if (change.type === 'remove' && hasReplicas(change.id)) return notYet('replicas on this member have to move first')
     const proposed = step({ type: 'propose', data: [bytes] })
@@ -166,7 +166,7 @@ export function createMemberChanges(context: MemberChangesContext): MemberChange
     const mayRemove = !context.isSpaceGroup && (change.type === 'remove' || change.type === 'promote')
     // A scaling policy in the log would decide whether a server may join.
     if (!knowsMembers || ((mayRemove || change.type === 'join') && !knowsCatalogue()))
-      return notYet('this leader has yet to apply what is in its log')
+      return notYet('the leader cannot validate the membership change before it has applied its log')
     const plan = planChange(change, applier.members, healthOf(status, askedMs))
     if (plan.ok && change.type === 'remove' && hasReplicas(change.id))
       return notYet('replicas on this member have to move first')
@@ -174,25 +174,26 @@ export function createMemberChanges(context: MemberChangesContext): MemberChange
     const { code } = plan.error
     const mayPass = code === 'unhealthy-cluster' || code === 'learner-not-ready' || code === 'not-enough-started'
     // A new leader has not heard from all live members yet and would count them as down.
-    if (mayPass && ledMs < electionTimeoutMs) return notYet('this leader has only begun to lead')
+    if (mayPass && ledMs < electionTimeoutMs)
+      return notYet('the leader was just elected, and does not know yet which members are healthy')
     // While a voter is silent the server joins as a data server, unless all servers are to vote, and is promoted later.
     if (code === 'unhealthy-cluster' && change.type === 'join' && change.voters < MAX_MEMBERS)
       return proposeEntry(bytes, change)
     if (code === 'unhealthy-cluster' && askedMs !== undefined && now() - askedMs < electionTimeoutMs)
-      return notYet('the staying members have not answered since the removal was asked for')
+      return notYet('the remaining voters have not responded since the removal was requested')
     if (
       change.type === 'raise' &&
       mayBeHeard(context, status, change.level) &&
       now() - firstAskedMs(command) < HEAR_TIMEOUTS * electionTimeoutMs
     )
-      return notYet('not every member has connected and said what it knows')
+      return notYet('cannot raise the feature level yet: not every member has reported the level that it supports')
     return plan
   }
 
   return {
     propose(bytes) {
       if (leadsSinceMs === undefined || raft.status().role !== 'leader')
-        return err(failure('not-leader', 'this server does not lead'))
+        return err(failure('not-leader', 'cannot change the membership: this server is not the leader'))
       const command = decodeCommand(bytes)
       if (!command.ok) return command
       const decoded = decodeMemberChange(command.value.body)
@@ -209,7 +210,7 @@ export function createMemberChanges(context: MemberChangesContext): MemberChange
           : isMemberEntry(change, members)
       if (isEntry && hasEntries(context)) return proposeEntry(bytes, change)
       // The proposer has seen the feature level, and this leader is about to apply it.
-      if (isEntry) return notYet('this leader has yet to apply what is in its log')
+      if (isEntry) return notYet('the leader cannot validate the membership change before it has applied its log')
       return proposeConfig(bytes, command.value, change, now() - leadsSinceMs)
     },
     refuseCopies: (command) => refuseCopies(context, command),
@@ -256,7 +257,10 @@ function refuseCopies(context: MemberChangesContext, command: Uint8Array): Failu
     (copy) => !staying.has(copy.server) && !isData(copy.server) && !isListed(copy),
   )
   if (gone === undefined) return undefined
-  return failure('member-not-found', `member ${gone.server.toString(16)} was to get a replica, and has just left`)
+  return failure(
+    'member-not-found',
+    `cannot place a replica on member ${gone.server.toString(16)}: it has just left the cluster`,
+  )
 }
 
 /** Returns a function that tells when a membership command that is waiting on other members was first requested. */

@@ -50,7 +50,7 @@ test('of joins that race, the first gets the name, the address and the last plac
 })
 
 test('below the feature level an ordinary entry changes no member', () => {
-  assert.match(open(LEVELS.dataServers - 1).apply(join(2)), /was made before/)
+  assert.match(open(LEVELS.dataServers - 1).apply(join(2)), /was already applied/)
 })
 
 test('a removal fails if the server is open, has a replica or has become a home server', () => {
@@ -67,7 +67,7 @@ test('a removal fails if the server is open, has a replica or has become a home 
   catalogue.spaces = []
   assert.equal(remove(DATA), 'ok')
   assert.deepEqual([...members.membership.removed], [DATA])
-  assert.match(apply(join(2)), /is there, or has been/)
+  assert.match(apply(join(2)), /a current or removed member has that id/)
 })
 
 test('an earlier incarnation and another instance cannot change a record', () => {
@@ -93,7 +93,7 @@ test('with objects, a removal needs the note that this closing has left the serv
   const note = (reopenings: number): string => apply({ type: 'emptied', id: DATA, reopenings })
   assert.equal(note(0), 'ok')
   members.reopen(DATA, NO_WRITER)
-  assert.match(note(0), /may have got blobs/)
+  assert.match(note(0), /may have received blobs/)
   assert.match(apply({ type: 'remove', id: DATA }), /may hold objects/)
   assert.deepEqual([note(1), apply({ type: 'remove', id: DATA })], ['ok', 'ok'])
 })

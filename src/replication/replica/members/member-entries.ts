@@ -24,7 +24,7 @@ const hex = (id: MemberId): string => id.toString(16)
 const notFound = (id: MemberId): Failure => failure('member-not-found', `there is no member ${hex(id)}`)
 
 /** The leader appends any other change without a configuration only if an earlier attempt of it was applied. */
-const MADE_BEFORE = failure('session-stale', 'the membership change was made before')
+const MADE_BEFORE = failure('session-stale', 'the membership change was already applied by an earlier attempt')
 
 /** Whether a change, other than a join, needs no configuration entry. */
 export function isMemberEntry(change: MemberChange, { records }: Pick<Members, 'records'>): boolean {
@@ -54,7 +54,7 @@ export function checkMemberEntry(change: MemberChange, context: MemberEntryConte
       if (!members.records.has(change.id)) return notFound(change.id)
       return (members.records.get(change.id)?.reopenings ?? 0) === change.reopenings
         ? undefined
-        : failure('config-change-refused', `member ${hex(change.id)} may have got blobs since it was found empty`)
+        : failure('config-change-refused', `member ${hex(change.id)} may have received blobs since it was found empty`)
     case 'voters':
       return undefined
     case 'bootstrap':
@@ -71,7 +71,7 @@ export function checkMemberEntry(change: MemberChange, context: MemberEntryConte
 
 function checkNewId(id: MemberId, { members }: MemberEntryContext): Failure | undefined {
   if (allows('add', stateOf(id, members, members.config))) return undefined
-  return failure('member-exists', `member ${hex(id)} is there, or has been`)
+  return failure('member-exists', `cannot add member ${hex(id)}: a current or removed member has that id`)
 }
 
 /** A data server affects no quorum, so it may join while voters are down. */
@@ -119,7 +119,7 @@ function checkReplacement(
       `${hex(replaces)} has been replaced already, and leaves once its replicas have moved`,
     )
   if (state !== 'data' && state !== 'standby')
-    return failure('config-change-refused', `${hex(replaces)} has just got a vote: repeat the request`)
+    return failure('config-change-refused', `member ${hex(replaces)} has just become a voter: repeat the request`)
   return checkNewId(id, context) ?? checkPeerUrls(peerUrls, replaces, members, members.config)
 }
 
@@ -151,7 +151,10 @@ function checkAttributes(
     return failure('wrong-instance', `member ${hex(id)} has another instance id than before`)
   // A relayed proposal may arrive after the server has restarted with other addresses or another version.
   if (change.type !== 'update' && (change.type === 'publish' ? 0n : change.incarnation) < (record.incarnation ?? 0n))
-    return failure('config-change-refused', `member ${hex(id)} has restarted since it published this`)
+    return failure(
+      'config-change-refused',
+      `member ${hex(id)} has restarted since it proposed these addresses, so they are outdated`,
+    )
   // A replacement may have been given the address of the member that it replaces.
   const isGiven = (url: string): boolean => record.replaces !== undefined && record.peerUrls.includes(url)
   return checkPeerUrls(

@@ -50,9 +50,11 @@ export function planChange(change: MemberChange, known: KnownMembers, health: He
   const { voters, learners } = health.config
   const same: ConfigChange = { voters, learners }
   if (change.type === 'bootstrap')
-    return err(failure('protocol-error', 'a cluster that has begun cannot be begun again'))
+    return err(failure('protocol-error', 'cannot bootstrap the cluster: it is already running'))
   if (change.type === 'voters' || change.type === 'emptied')
-    return err(failure('protocol-error', 'this change needs no configuration'))
+    return err(
+      failure('protocol-error', `the membership change "${change.type}" cannot be proposed as a Raft configuration`),
+    )
   if (change.type === 'join')
     return planChange({ ...change, type: 'add', isLearner: false, replaces: undefined }, known, health)
   const unlessTaken = (urls: readonly string[], owner: MemberId): Result<ConfigChange> => {
@@ -84,7 +86,13 @@ export function planChange(change: MemberChange, known: KnownMembers, health: He
     case 'promote':
       return promote(id, record, known, health)
     case 'enlist':
-      if (!allows('enlist', state)) return err(failure('member-exists', `${hex(id)} is no data server that stays`))
+      if (!allows('enlist', state))
+        return err(
+          failure(
+            'member-exists',
+            `cannot make member ${hex(id)} a standby: it is a home server already, or is leaving`,
+          ),
+        )
       if (membersOf(health.config).length >= MAX_MEMBERS)
         return err(failure('too-many-learners', `the cluster has ${MAX_MEMBERS} home servers, which is the limit`))
       return ok({ voters, learners: [...learners, id] })
@@ -92,7 +100,12 @@ export function planChange(change: MemberChange, known: KnownMembers, health: He
       return seat(change, record, known, health)
     case 'unseat':
       if (!allows('unseat', state) || id === health.self || voters.length <= (known.wantedVoters ?? MAX_MEMBERS))
-        return err(failure('not-a-learner', `member ${hex(id)} is no voter that can be spared`))
+        return err(
+          failure(
+            'not-a-learner',
+            `cannot make member ${hex(id)} a standby: it is the leader, has no vote, or its vote is needed`,
+          ),
+        )
       return checkRemove(id, known, health) ?? ok({ voters: without(voters, id), learners: [...learners, id] })
     case 'publish':
     case 'advertise':
@@ -128,7 +141,9 @@ function seat(
         replaces !== self &&
         [...known.records].every(([one, other]) => other.replaces !== replaces && (one !== replaces || !other.joining))
   if (!allows('seat', stateOf(id, known, config)) || !isNeeded)
-    return err(failure('not-a-learner', `member ${hex(id)} is no standby whose vote is needed`))
+    return err(
+      failure('not-a-learner', `cannot give member ${hex(id)} a vote: it is not a standby, or the vote is not needed`),
+    )
   const rejection = checkPromotable(id, { ...record, replaces }, health)
   if (rejection !== undefined) return err(rejection)
   const { voters, learners } = afterPromotion(id, { ...record, replaces }, config)
@@ -176,7 +191,7 @@ function checkAdd(
   const { id, isLearner, replaces, peerUrls } = change
   const { records } = known
   if (!allows('add', stateOf(id, known, health.config)))
-    return err(failure('member-exists', `member ${hex(id)} is there, or has been`))
+    return err(failure('member-exists', `cannot add member ${hex(id)}: a current or removed member has that id`))
   // A server may take over the address of the member that it replaces.
   const taken = checkPeerUrls(peerUrls, replaces ?? id, known, health.config)
   if (taken !== undefined) return err(taken)
@@ -190,7 +205,10 @@ function checkAdd(
     (replaces === undefined && records.size >= MAX_SERVERS)
   if ((!isLearner && joining >= MAX_JOINING) || isFull)
     return err(
-      failure('too-many-learners', `at most ${MAX_JOINING} members may join at a time, and ${MAX_MEMBERS} be in all`),
+      failure(
+        'too-many-learners',
+        `at most ${MAX_JOINING} members may join at a time, and a cluster has at most ${MAX_MEMBERS} home servers and ${MAX_SERVERS} servers in all`,
+      ),
     )
   if (isLearner) return undefined
   if (replaces !== undefined) {
@@ -230,7 +248,7 @@ function checkPredecessorLeft(
 ): Result<never> | undefined {
   const first = records.get(successor)?.replaces
   if (first === undefined || !config.voters.includes(successor) || !isInConfig(config, first)) return undefined
-  const text = `${hex(first)} has to leave first, whose vote ${hex(successor)} has; after \`skein upgrade finish\` that is not necessary`
+  const text = `member ${hex(first)} has to leave first, because ${hex(successor)} has replaced it; after \`skein upgrade finish\` that is not necessary`
   return err(failure('config-change-refused', text))
 }
 
@@ -243,7 +261,12 @@ function checkGrowth({ records }: KnownMembers, { config, isActive, isOfCopies }
   const started = voting.filter(([id, { name }]) => name !== '' || (isOfCopies && config.voters.includes(id))).length
   const isAlone = started === 1 && voting.length === 1
   if (!isAlone && started < majorityOf(voting.length + 1))
-    return err(failure('not-enough-started', `${started} of ${voting.length} members have started`))
+    return err(
+      failure(
+        'not-enough-started',
+        `cannot add a voter: only ${started} of ${voting.length} members have started, which would not be a quorum`,
+      ),
+    )
   const silent = config.voters.filter((id) => !isActive(id))
   // A space's group may add a replica while another is unreachable: that is how it gets replaced. Promotion still needs
   // a quorum.
@@ -267,7 +290,12 @@ function checkRemove(
   const started = health.isOfCopies ? staying.length : staying.filter((one) => records.get(one)?.name !== '').length
   if (staying.length === 0) return err(failure('not-enough-started', 'the last voter cannot be removed'))
   if (started < majorityOf(staying.length))
-    return err(failure('not-enough-started', `${started} of the ${staying.length} voters that stay have started`))
+    return err(
+      failure(
+        'not-enough-started',
+        `cannot remove the voter: only ${started} of the ${staying.length} voters that stay have started`,
+      ),
+    )
   const active = staying.filter(isActive).length
   if (active >= majorityOf(staying.length)) return undefined
   return err(
@@ -314,7 +342,7 @@ function promote(id: MemberId, record: MemberRecord, known: KnownMembers, health
   const { config } = health
   const { replaces } = record
   if (isLeaving(id, known, config)) {
-    const text = `another member has the vote of ${hex(id)}, which leaves once its replicas have moved`
+    const text = `cannot promote member ${hex(id)}: it has been replaced, and leaves once its replicas have moved`
     return err(failure('config-change-refused', text))
   }
   const state = stateOf(id, known, config)
@@ -329,7 +357,12 @@ function promote(id: MemberId, record: MemberRecord, known: KnownMembers, health
   const next = afterPromotion(id, record, config)
   if (replaces === undefined || !isInConfig(config, replaces) || !health.holdsData(replaces)) return ok(next)
   if (isOnlyVoter(replaces, config))
-    return err(failure('config-change-refused', `${hex(replaces)} votes alone until its replicas have moved`))
+    return err(
+      failure(
+        'config-change-refused',
+        `cannot promote member ${hex(id)} yet: ${hex(replaces)} stays the only voter until its replicas have moved`,
+      ),
+    )
   if (knowsLeaves(config)) return ok({ ...next, learners: [...next.learners, replaces] })
   if (votes) return err(failure('not-a-learner', `member ${hex(id)} votes already`))
   return err(failure('config-change-refused', `${hex(id)} is about to get the vote of ${hex(replaces)}`))
@@ -374,5 +407,8 @@ function checkPromotable(id: MemberId, record: MemberRecord, health: Health): Fa
   const { voters } = afterPromotion(id, record, config)
   const active = voters.filter(isActive).length
   if (active >= majorityOf(voters.length)) return undefined
-  return failure('not-enough-started', `${active} of the ${voters.length} voters would answer`)
+  return failure(
+    'not-enough-started',
+    `cannot promote member ${hex(id)}: only ${active} of the ${voters.length} voters would be reachable, which is not a quorum`,
+  )
 }

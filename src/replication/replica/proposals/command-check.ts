@@ -16,8 +16,9 @@ export function checkCommand(
   if (!decoded.ok) return decoded.error
   const command = decoded.value
   if (command.server !== from || command.incarnation !== frame.incarnation || command.sequence !== frame.sequence)
-    return failure('protocol-error', 'the proposal is not of the member that sent it')
-  if (command.space !== space) return failure('protocol-error', `the proposal is for space ${command.space}`)
+    return failure('protocol-error', 'the forwarded proposal names another origin than the member that sent it')
+  if (command.space !== space)
+    return failure('protocol-error', `the forwarded proposal is for space ${command.space}, not ${space}`)
   if (command.kind === 'member') {
     const change = decodeMemberChange(command.body)
     return change.ok ? undefined : change.error
@@ -27,5 +28,8 @@ export function checkCommand(
   const isOfBeginning = operation.value.type === 'auth' && operation.value.request.type === 'begin'
   return termOf(operation.value) === undefined && !isOfBeginning
     ? undefined
-    : failure('protocol-error', 'only a leader proposes this, and only locally')
+    : failure(
+        'protocol-error',
+        `a command of the kind "${command.kind}" cannot be forwarded: only the leader itself proposes it`,
+      )
 }

@@ -61,7 +61,7 @@ export function earlierResult(
     )
   }
   if (known.print !== print) {
-    const message = `request ${session.sequence} of this session was another one: another client uses the session`
+    const message = `request ${session.sequence} of this session differs from its first attempt: another client uses the session`
     return err(failure('session-stale', message))
   }
   const body = known.body === 'apart' ? reader.get(bodyKey(space, session.id, known.sequence)) : known.body
@@ -70,7 +70,7 @@ export function earlierResult(
   return err(
     failure(
       'session-stale',
-      `request ${session.sequence} of this session took effect at revision ${known.revision}; its answer was too large to keep`,
+      `request ${session.sequence} of this session took effect at revision ${known.revision}; its response was too large to keep`,
     ),
   )
 }

@@ -157,7 +157,7 @@ function startTimer(receiver: SnapshotReceiver): Timer {
 function begin(receiver: SnapshotReceiver, from: MemberId, start: Start): void {
   const { world, options, environment } = receiver
   if (receiver.isSwapping) {
-    const why = failure('too-many-requests', 'another snapshot is being swapped in')
+    const why = failure('too-many-requests', 'cannot receive a Raft snapshot while another one is being installed')
     return reject(receiver, from, start.stream, why)
   }
   const config = decodeConfig(start.config)
@@ -190,7 +190,7 @@ function add(receiver: SnapshotReceiver, from: MemberId, frame: Chunk): void {
   const problem =
     frame.sequence === stream.nextSequence
       ? problemOf(receiver, frame.pairs, stream.lastKey)
-      : `chunk ${frame.sequence} came where ${stream.nextSequence} was expected`
+      : `chunk ${frame.sequence} of the Raft snapshot arrived where ${stream.nextSequence} was expected`
   if (problem !== undefined) return reject(receiver, from, frame.stream, failure('protocol-error', problem))
   stream.timer.cancel()
   stream.timer = startTimer(receiver)
@@ -226,9 +226,11 @@ function problemOf(
   const interval = spaceInterval(options.space)
   let before = last
   for (const { key } of pairs) {
-    if (key.length === 0 || key.length > environment.engine.maxKeyBytes) return `a key of ${key.length} bytes`
-    if (before !== undefined && compareBytes(key, before) <= 0) return 'keys are not in order'
-    if (compareBytes(key, interval.start) < 0 || compareBytes(key, interval.end) >= 0) return 'a key of another space'
+    if (key.length === 0 || key.length > environment.engine.maxKeyBytes)
+      return `the Raft snapshot has a key of ${key.length} bytes`
+    if (before !== undefined && compareBytes(key, before) <= 0) return 'the keys of the Raft snapshot are not in order'
+    if (compareBytes(key, interval.start) < 0 || compareBytes(key, interval.end) >= 0)
+      return 'the Raft snapshot has a key of another space'
     before = key
   }
   return undefined
@@ -238,7 +240,10 @@ function end(receiver: SnapshotReceiver, from: MemberId, frame: End): void {
   const whole = receiver.incoming
   if (whole === undefined || whole.from !== from || whole.start.stream !== frame.stream) return
   if (frame.pairs !== whole.pairs) {
-    const why = failure('protocol-error', `${whole.pairs} pairs came of ${frame.pairs}`)
+    const why = failure(
+      'protocol-error',
+      `the Raft snapshot is incomplete: ${whole.pairs} of its ${frame.pairs} records arrived`,
+    )
     return reject(receiver, from, frame.stream, why)
   }
   whole.timer.cancel()

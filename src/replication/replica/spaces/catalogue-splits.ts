@@ -61,7 +61,8 @@ function checkSplit(
 ): Failure | undefined {
   const { name, part } = parent
   if (part === undefined) return failure('space-kind', `the space ${name} is not sharded, so it cannot be split`)
-  if (version !== parent.version) return failure('config-change-refused', `the shard ${name} has changed meanwhile`)
+  if (version !== parent.version)
+    return failure('config-change-refused', `cannot split the shard ${name}: it has changed meanwhile`)
   const splitting = splittingShards(spaces)
   if (splitting.has(parent.number))
     return failure('config-change-refused', `the shard ${name} is already being split: skein space list shows it`)
@@ -88,7 +89,9 @@ function checkSplitKey(at: Uint8Array, keys: ReturnType<typeof keysOfShard>, nam
     return failure('invalid-request', `${named} is inside the partition key ${folder}, which must stay in one shard`)
   }
   if (compareBytes(at, keys.start) === 0) return failure('invalid-request', `a shard begins at ${named} already`)
-  return covers(keys, at, EMPTY) ? undefined : failure('part-moved', `the shard ${name} does not have ${named}`)
+  return covers(keys, at, EMPTY)
+    ? undefined
+    : failure('part-moved', `cannot split the shard ${name} at ${named}: that key is outside its range`)
 }
 
 function isOnSameServers({ copies }: SpaceRecord, others: SpaceRecord['copies']): boolean {

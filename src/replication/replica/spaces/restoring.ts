@@ -189,7 +189,7 @@ function beginCluster(
 ): Result<RestoreProgress['phase']> {
   const { restore, store, catalogue } = state
   if (!isHome(state)) return invalid('the restore of a cluster begins in the space default')
-  if (steps < 1 || steps > MAX_STEPS) return invalid(`a restore has 1 to ${MAX_STEPS} steps`)
+  if (steps < 1 || steps > MAX_STEPS) return invalid(`a restore has 1 to ${MAX_STEPS} steps, not ${steps}`)
   if (restore?.cluster !== undefined) {
     const { cluster } = restore
     const isSame = equalBytes(restore.backup, backup) && cluster.snapshot === snapshot && cluster.steps === steps
@@ -309,9 +309,12 @@ function finish(
   const { auth, environment, options } = state
   const root = auth.user(ROOT)
   if (!equalBytes(after, restore.last)) return invalid('the space has records that the backup lacks')
-  if (restore.leases > MAX_LEASES) return invalid(`a space has at most ${MAX_LEASES} leases`)
-  if (Math.max(restore.revision, compactedRevision ?? 0) > MAX_REVISION) return invalid('the revision is too high')
-  if (restore.hasAuth && (root === undefined || !isRoot(root))) return invalid('the backup lacks the user root')
+  if (restore.leases > MAX_LEASES)
+    return invalid(`the backup has ${restore.leases} leases, and a space has at most ${MAX_LEASES} leases`)
+  if (Math.max(restore.revision, compactedRevision ?? 0) > MAX_REVISION)
+    return invalid(`cannot restore the backup: its revision is too high, the limit is ${MAX_REVISION}`)
+  if (restore.hasAuth && (root === undefined || !isRoot(root)))
+    return invalid('the backup has authentication enabled, but lacks the user root')
   if (restore.authRevision > 0) {
     const record = {
       isEnabled: auth.isEnabled || restore.hasAuth,

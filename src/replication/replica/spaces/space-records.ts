@@ -31,14 +31,20 @@ export function checkNewSpace(spaces: readonly SpaceRecord[], name: string, high
 
 export function checkSpaceNumber(highest: number): Failure | undefined {
   if (highest <= LAST_NUMBER) return undefined
-  return failure('too-many-spaces', `the cluster has made ${LAST_NUMBER} spaces and shards in its lifetime`)
+  return failure(
+    'too-many-spaces',
+    `the cluster has made ${LAST_NUMBER} spaces and shards in its lifetime, which is the limit`,
+  )
 }
 
 export function checkShardLimit(spaces: readonly SpaceRecord[], more: number, level = 0): Failure | undefined {
   const limit = level >= LEVELS.dataServers ? MAX_SHARDS : OLDER_SHARD_LIMIT
   const count = spaces.filter(({ part }) => part !== undefined).length
   if (count + more <= limit) return undefined
-  return failure('too-many-spaces', `sharded spaces have ${count} shards, and all of them together at most ${limit}`)
+  return failure(
+    'too-many-spaces',
+    `the sharded spaces have ${count} shards, and ${more} more would exceed the limit of ${limit}`,
+  )
 }
 
 /**
