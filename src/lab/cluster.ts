@@ -5,6 +5,7 @@
 import type { ServerEvent, ServerOptions } from '../cluster/member/index.ts'
 import type { ClientOptions } from '../client/index.ts'
 import { LEVELS, type Failure, type MemberId } from '../platform/base/index.ts'
+import type { SpaceRecord } from '../protocol/wire/index.ts'
 import type { Config } from '../raft/index.ts'
 import type { EngineKind } from '../storage/engine/index.ts'
 import { checkElections } from './checkers/index.ts'
@@ -64,6 +65,8 @@ export interface SimCluster {
   readonly facts: Pick<RaftInvariants, 'highestCommitted' | 'durableOf' | 'isBetween'>
   /** Ground truth about the metadata of data servers. Undefined if the cluster starts without any. */
   readonly feed: Pick<MetadataFeedInvariants, 'updates' | 'promoted' | 'isCurrent'> | undefined
+  /** The space records of the server with the highest applied index. */
+  catalogue(): readonly SpaceRecord[]
   /** Reports spaces whose Raft voters differ from the catalogue although no replica is moving. */
   misplacedCopies(): readonly string[]
   /** Reports spaces that lost their quorum through member removal. */
@@ -210,6 +213,7 @@ export function createSimCluster(
     feed,
     misplacedCopies: () => spaceInvariants.differences(),
     strandedSpaces: () => spaceInvariants.stranded(moves.removed, lost),
+    catalogue: () => moves.spaces,
     ableServers: () => moves.able,
     copyAt: (name, space) => holders.replicaAt(name, space),
     writesAt: (name, space) => holders.versionVectorAt(name, space),

@@ -53,7 +53,7 @@ const TEMPLATE: ScenarioTemplate<State> = {
     const victim = servers.find(({ running }) => running?.memberId === leader)
     if (problems.length === 0 && victim !== undefined && servers.length > 2) {
       victim.crash()
-      problems.push(...(await awaitStablePlacement(client, sleep, victim.name)))
+      problems.push(...(await awaitStablePlacement(client, sleep, { dead: victim.name })))
       for (const name of NAMES)
         if (!(await hasLastWrite(client, name))) problems.push(`space-lost: ${name} lost a write`)
       victim.start()

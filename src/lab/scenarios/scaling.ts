@@ -205,7 +205,8 @@ class HookCrash extends Error {}
 async function checkWrites({ stage, written }: Run): Promise<void> {
   const client = connect(stage, 'settle', SETTLE_MS)
   try {
-    stage.problems.push(...(await awaitStablePlacement(client, async (ms) => stage.simulation.sleep(ms))))
+    const sleep = async (ms: number): Promise<void> => stage.simulation.sleep(ms)
+    stage.problems.push(...(await awaitStablePlacement(client, sleep, { cluster: stage.cluster })))
     for (const [space, keys] of written) {
       const { kvs } = await client.space(space).range({ key: utf8('client'), rangeEnd: utf8('clienu') })
       const found = new Set(kvs.map(({ key }) => text(key)))

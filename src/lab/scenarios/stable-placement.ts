@@ -1,6 +1,8 @@
 /** Waits until every space is at its replication factor and rebalancing has stopped; reports problems on timeout. */
 import { SkeinError } from '../../platform/base/index.ts'
 import type { Client, SpaceInfo } from '../../client/index.ts'
+import { OBJECT_METADATA_SPACE } from '../../protocol/wire/index.ts'
+import type { SimCluster } from '../cluster.ts'
 import { deadlineAfter } from './deadline.ts'
 
 /** Time limit for re-replication and pending moves after faults. */
@@ -14,14 +16,18 @@ const POLL_MS = 250
 /** Time limit for space size metrics, which servers update every five seconds. */
 const MEASURED_MS = 20_000
 
-/**
- * Waits until every space is fully replicated and no replica moves. `dead` names a server that stays down, whose
- * replicas must be re-created elsewhere.
- */
+type Options = {
+  /** A server that stays down, whose replicas must be re-created elsewhere. */
+  readonly dead?: string
+  /** Needed if the cluster stores objects. */
+  readonly cluster?: Pick<SimCluster, 'catalogue'>
+}
+
+/** Waits until every space is fully replicated and no replica moves. */
 export async function awaitStablePlacement(
   client: Client,
   sleep: (ms: number) => Promise<void>,
-  dead?: string,
+  { dead, cluster }: Options = {},
 ): Promise<readonly string[]> {
   let before = ''
   let restedMs = 0
@@ -33,7 +39,7 @@ export async function awaitStablePlacement(
       await sleep(POLL_MS)
       continue
     }
-    const [, ...spaces] = found.spaces
+    const spaces = found.spaces.slice(1).map((space) => withoutBlobServers(space, cluster))
     // A member that never started has no name and cannot hold replicas.
     const { members } = found
     const started = members.filter(({ name }) => name !== '')
@@ -54,6 +60,20 @@ export async function awaitStablePlacement(
           ]
         : wrong.map((space) => complaint(space, dead))
     await sleep(POLL_MS)
+  }
+}
+
+/**
+ * The listing of the object metadata space also names the servers that store only blobs, so that a drain waits for them.
+ * Only the catalogue tells them from its replicas.
+ */
+function withoutBlobServers(space: SpaceInfo, cluster: Options['cluster']): SpaceInfo {
+  if (space.name !== OBJECT_METADATA_SPACE || cluster === undefined) return space
+  const replicas = cluster.catalogue().find(({ name }) => name === space.name)?.copies ?? []
+  const servers = new Set<bigint>(replicas.map(({ server }) => server))
+  return {
+    ...space,
+    copies: space.copies.filter(({ memberId, state }) => state !== undefined || servers.has(memberId)),
   }
 }
 

@@ -116,7 +116,7 @@ function startMix(stage: Stage, given: Workload & { readonly mix: Mix }): Scenar
       for (const { settle } of operators) await settle()
       const sleep = async (ms: number): Promise<void> => simulation.sleep(ms)
       await reporting('alive', async () =>
-        problems.push(...(await insist(stage, async () => awaitStablePlacement(client, sleep)))),
+        problems.push(...(await insist(stage, async () => awaitStablePlacement(client, sleep, { cluster })))),
       )
       for (const isLast of [false, true]) {
         const now = workloads.filter(({ settlesLast }) => settlesLast === isLast)
