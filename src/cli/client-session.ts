@@ -64,13 +64,13 @@ export async function withSession(
 ): Promise<number> {
   const endpoints = findEndpoints(parsed)
   const timeoutMs = parsed.number('timeout-ms', 1, 3_600_000)
-  const given = {
+  const connectOptions = {
     ...clientTls(parsed, endpoints),
     ...(await userOf(parsed)),
     ...(timeoutMs !== undefined && { timeoutMs }),
   }
   return withWorld(async (connect, world) => {
-    const options = await loggedIn(connect, endpoints, given)
+    const options = await loggedIn(connect, endpoints, connectOptions)
     const session = { connect, world, endpoints, options }
     await rejectOtherCluster(endpoints, () => connect({ ...options, endpoints: endpoints.addresses }))
     try {
@@ -93,9 +93,9 @@ async function loggedIn(
   { addresses }: Endpoints,
   options: CommandSession['options'],
 ): Promise<CommandSession['options']> {
-  const { auth, ...others } = options
+  const { auth, ...anonymousOptions } = options
   if (auth === undefined) return options
-  const client = connect({ ...others, endpoints: addresses })
+  const client = connect({ ...anonymousOptions, endpoints: addresses })
   const token = await client.users.login(auth.username, auth.password).catch(() => undefined)
   client.close()
   return token === undefined ? options : { ...options, auth: { ...auth, token } }
@@ -108,9 +108,9 @@ export async function withClient(
   return withSession(parsed, async (session) => {
     const { connect, endpoints, options } = session
     const { addresses } = endpoints
-    const first =
-      addresses.length > 1 ? await firstToAnswer(connect({ ...options, endpoints: addresses }), addresses) : undefined
-    const ordered = first === undefined ? addresses : [first, ...addresses.filter((address) => address !== first)]
+    const fastest =
+      addresses.length > 1 ? await firstToRespond(connect({ ...options, endpoints: addresses }), addresses) : undefined
+    const ordered = fastest === undefined ? addresses : [fastest, ...addresses.filter((address) => address !== fastest)]
     return use(connect({ ...options, endpoints: ordered }), session)
   })
 }
@@ -122,36 +122,36 @@ export function spaceName(parsed: Parsed): string | undefined {
 }
 
 /** A command's handlers for available and sharded spaces. */
-export type OtherKinds = {
+export type OtherSpaceHandlers = {
   readonly available?: (space: AvailableSpace) => Promise<number>
-  readonly wide?: (space: ShardedSpace<Uint8Array>) => Promise<number>
+  readonly sharded?: (space: ShardedSpace<Uint8Array>) => Promise<number>
 }
 
 /** Calls `use` with a client of the selected space, or the handler in `others` for that kind of space. */
 export async function withSpace(
   parsed: Parsed,
   use: (client: Client) => Promise<number>,
-  others?: OtherKinds,
+  otherKinds?: OtherSpaceHandlers,
 ): Promise<number> {
   const name = spaceName(parsed)
-  return withSpaceAndCluster(parsed, async (client, chosen) => {
-    if (others === undefined || name === undefined) return use(chosen)
+  return withSpaceAndCluster(parsed, async (client, spaceClient) => {
+    if (otherKinds === undefined || name === undefined) return use(spaceClient)
     // A serializable read, so that the command also works on a partitioned server.
     const spaces = await client.spaces.list({ serializable: true })
-    const space = spaces.find((one) => one.name === name || one.part?.of === name)
-    const { available, wide } = others
+    const space = spaces.find((candidate) => candidate.name === name || candidate.part?.of === name)
+    const { available, sharded: wide } = otherKinds
     if (space?.kind === 'available' && available !== undefined)
       return available(client.space(name, { kind: 'available' }))
     if (space?.part?.of === name && wide !== undefined)
       return wide(client.space(name, { kind: 'wide' }).with({ codec: codecs.bytes }))
-    return use(chosen)
+    return use(spaceClient)
   })
 }
 
 /** Calls `use` with a client of the cluster, and with a client of the chosen space. */
 export async function withSpaceAndCluster(
   parsed: Parsed,
-  use: (client: Client, chosen: Client) => Promise<number>,
+  use: (client: Client, spaceClient: Client) => Promise<number>,
 ): Promise<number> {
   const name = spaceName(parsed)
   return withClient(parsed, (client) => use(client, name === undefined ? client : client.space(name)))
@@ -177,9 +177,9 @@ export async function withWorld<T>(use: (connect: Connect, world: World) => Prom
   }
 }
 
-async function firstToAnswer(client: Client, addresses: readonly string[]): Promise<string | undefined> {
+async function firstToRespond(client: Client, addresses: readonly string[]): Promise<string | undefined> {
   return new Promise((resolve) => {
-    let open = addresses.length
+    let pendingCount = addresses.length
     let leaderless: string | undefined
     let timer: NodeJS.Timeout | undefined
     const decide = (address: string | undefined): void => {
@@ -201,7 +201,7 @@ async function firstToAnswer(client: Client, addresses: readonly string[]): Prom
           () => undefined,
         )
         .finally(() => {
-          if (--open === 0) decide(leaderless)
+          if (--pendingCount === 0) decide(leaderless)
         })
         .catch(() => undefined)
     }
@@ -210,14 +210,14 @@ async function firstToAnswer(client: Client, addresses: readonly string[]): Prom
 
 /** Throws an `unreachable` error with the likely cause and a hint. */
 async function throwUnreachable({ endpoints, options }: CommandSession, error: SkeinError): Promise<never> {
-  const where = describeEndpoints(endpoints)
+  const endpointsText = describeEndpoints(endpoints)
   const reason = shortReason(error)
   const tls = tlsHint(reason, options.tls !== undefined)
-  if (tls !== undefined) refuse('unreachable', `no server could be reached ${where}: ${reason}`, tls)
+  if (tls !== undefined) refuse('unreachable', `no server could be reached ${endpointsText}: ${reason}`, tls)
   if (TIMEOUT_PATTERN.test(reason)) {
-    const given = options.timeoutMs === undefined ? '' : ` within ${options.timeoutMs} ms`
+    const withinTimeout = options.timeoutMs === undefined ? '' : ` within ${options.timeoutMs} ms`
     const hint = 'If they are busy, wait longer with --timeout-ms N. skein status shows their state.'
-    refuse('unreachable', `no server answered ${where}${given}`, hint)
+    refuse('unreachable', `no server answered ${endpointsText}${withinTimeout}`, hint)
   }
   // Omit the reason if the connection was simply refused: "is it running?" already says that.
   const why = reason === NOTHING_LISTENS ? '' : ` (${reason})`
@@ -227,7 +227,7 @@ async function throwUnreachable({ endpoints, options }: CommandSession, error: S
       ? undefined
       : await sendControlRequest(directory, { command: 'list' }).catch(() => undefined)
   const hint = restartHint(supervised?.servers ?? [], directory) ?? howToReach(endpoints)
-  return refuse('unreachable', `no server answers ${where}: is it running?${why}`, hint)
+  return refuse('unreachable', `no server answers ${endpointsText}: is it running?${why}`, hint)
 }
 
 export function describeEndpoints({ addresses }: Endpoints): string {
@@ -245,10 +245,10 @@ const NOTHING_LISTENS = 'nothing listens there'
 const TIMEOUT_PATTERN = /did not answer in time|does not answer|no answer within/
 
 /** Returns a hint if a connection error suggests a TLS misconfiguration. */
-export function tlsHint(reason: string, speaksTls: boolean): string | undefined {
-  const known = tlsHintFor(reason)
-  if (known !== undefined) return withFlags(known)
-  if (!speaksTls) {
+export function tlsHint(reason: string, usesTls: boolean): string | undefined {
+  const knownHint = tlsHintFor(reason)
+  if (knownHint !== undefined) return withFlags(knownHint)
+  if (!usesTls) {
     return /ended the connection|reset/.test(reason)
       ? 'Something listens there. If it uses TLS, give its CA: --tls-ca ca.pem'
       : undefined
@@ -265,24 +265,28 @@ export function tlsHint(reason: string, speaksTls: boolean): string | undefined 
 /** SKEIN_TLS_CA applies only to explicit endpoints. Discovered `skein up` servers do not use TLS. */
 function clientTls(parsed: Parsed, { from }: Endpoints): { tls?: TlsOptions } {
   const isNamed = from === 'option' || from === 'environment'
-  const files: Partial<Record<PemPart, string>> = {}
+  const paths: Partial<Record<PemPart, string>> = {}
   const load = (part: PemPart, path: string, name: string): string => {
     const pem = readPemFile(part, path, name)
     // New connections read a file again, so that a long command outlives a certificate. A pipe can be read once.
-    if (statSync(path).isFile() && !path.startsWith('/dev/')) files[part] = path
+    if (statSync(path).isFile() && !path.startsWith('/dev/')) paths[part] = path
     return pem
   }
   const read = (part: PemPart): string | undefined => {
     const name = `tls-${part}`
     const path = parsed.text(name)
     if (path !== undefined) return load(part, path, `--${name}`)
-    const usual = part === 'ca' && isNamed ? variable('SKEIN_TLS_CA') : undefined
-    return usual === undefined ? undefined : load(part, usual, 'SKEIN_TLS_CA')
+    const defaultPath = part === 'ca' && isNamed ? variable('SKEIN_TLS_CA') : undefined
+    return defaultPath === undefined ? undefined : load(part, defaultPath, 'SKEIN_TLS_CA')
   }
   const [ca, cert, key] = [read('ca'), read('cert'), read('key')]
   if ((cert === undefined) !== (key === undefined)) usage('--tls-cert and --tls-key go together')
   if (ca === undefined && cert === undefined) return {}
   return {
-    tls: { files, ...(ca !== undefined && { ca }), ...(cert !== undefined && key !== undefined && { cert, key }) },
+    tls: {
+      files: paths,
+      ...(ca !== undefined && { ca }),
+      ...(cert !== undefined && key !== undefined && { cert, key }),
+    },
   }
 }

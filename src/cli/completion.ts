@@ -13,8 +13,8 @@ export const SHELLS = ['bash', 'zsh', 'fish'] as const
 type Shell = (typeof SHELLS)[number]
 
 export function completion(commands: readonly Command[], parsed: Parsed, output: Output): number {
-  const [asked, ...rest] = parsed.positionals
-  const shell = SHELLS.find((one) => one === asked)
+  const [requested, ...rest] = parsed.positionals
+  const shell = SHELLS.find((candidate) => candidate === requested)
   if (shell === undefined || rest.length > 0) usage(`skein completion takes one shell: ${SHELLS.join(', ')}`)
   const script = scriptFor(shell, [...commands, HELP])
   if (output.json) output.object({ shell, script })
@@ -77,11 +77,11 @@ function takes(spec: OptionSpec): 'nothing' | 'file' | 'directory' | 'text' {
 }
 
 function bash(commands: readonly CompletedCommand[]): string {
-  const patterns = (of: 'file' | 'directory' | 'text'): string => {
-    const found = commands.flatMap((command) =>
-      optionsOf(command).flatMap(([name, spec]) => (takes(spec) === of ? [`"${command.name} --${name}"`] : [])),
+  const patterns = (valueKind: 'file' | 'directory' | 'text'): string => {
+    const optionPatterns = commands.flatMap((command) =>
+      optionsOf(command).flatMap(([name, spec]) => (takes(spec) === valueKind ? [`"${command.name} --${name}"`] : [])),
     )
-    return found.join(' | ')
+    return optionPatterns.join(' | ')
   }
   const cases = commands.map((command) => {
     const options = optionsOf(command).map(([name]) => `--${name}`)
@@ -116,24 +116,30 @@ complete -o filenames -F _skein skein ./skein`
 }
 
 function zsh(commands: readonly CompletedCommand[]): string {
-  const plain = (text: string): string => text.replaceAll(/[[\]:\\]/g, String.raw`\$&`)
+  const escapeZsh = (text: string): string => text.replaceAll(/[[\]:\\]/g, String.raw`\$&`)
   const argument = (spec: OptionSpec): string => {
     const kind = takes(spec)
     if (kind === 'nothing') return ''
-    return `:${plain(spec.value)}:${kind === 'file' ? '_files' : kind === 'directory' ? '_files -/' : ''}`
+    return `:${escapeZsh(spec.value)}:${kind === 'file' ? '_files' : kind === 'directory' ? '_files -/' : ''}`
   }
   const cases = commands.map((command) => {
-    const options = optionsOf(command).map(([name, spec]) => quoted(`--${name}[${plain(spec.help)}]${argument(spec)}`))
+    const options = optionsOf(command).map(([name, spec]) =>
+      quoted(`--${name}[${escapeZsh(spec.help)}]${argument(spec)}`),
+    )
     const words = wordsOf(command, commands)
-    const rest = takesPath(command) ? '*:path:_files' : words.length > 0 ? `*:word:(${words.join(' ')})` : '*: :'
-    return `    ${command.name})\n      _arguments -S ${[...options, quoted(rest)].join(' \\\n        ')} ;;`
+    const positionalSpec = takesPath(command)
+      ? '*:path:_files'
+      : words.length > 0
+        ? `*:word:(${words.join(' ')})`
+        : '*: :'
+    return `    ${command.name})\n      _arguments -S ${[...options, quoted(positionalSpec)].join(' \\\n        ')} ;;`
   })
   return `#compdef skein
 # Completes skein in zsh. In ~/.zshrc, after compinit: source <(skein completion zsh)
 _skein() {
   local -a commands
   commands=(
-${commands.map(({ name, summary }) => `    ${quoted(`${name}:${plain(summary)}`)}`).join('\n')}
+${commands.map(({ name, summary }) => `    ${quoted(`${name}:${escapeZsh(summary)}`)}`).join('\n')}
   )
   if (( CURRENT == 2 )); then
     _describe command commands
@@ -151,16 +157,16 @@ if [ "$funcstack[1]" = _skein ]; then _skein "$@"; else compdef _skein skein; fi
 
 function fish(commands: readonly CompletedCommand[]): string {
   const lines = commands.flatMap((command) => {
-    const seen = `complete -c skein -n ${quoted(`__fish_seen_subcommand_from ${command.name}`)}`
+    const completePrefix = `complete -c skein -n ${quoted(`__fish_seen_subcommand_from ${command.name}`)}`
     const words = wordsOf(command, commands)
     return [
       `complete -c skein -n __fish_use_subcommand -a ${command.name} -d ${quoted(command.summary)}`,
-      ...(words.length > 0 ? [`${seen} -a ${quoted(words.join(' '))}`] : []),
-      ...(takesPath(command) ? [`${seen} -F`] : []),
+      ...(words.length > 0 ? [`${completePrefix} -a ${quoted(words.join(' '))}`] : []),
+      ...(takesPath(command) ? [`${completePrefix} -F`] : []),
       ...optionsOf(command).map(([name, spec]) => {
         const kind = takes(spec)
         const value = kind === 'nothing' ? '' : kind === 'file' ? ' -r -F' : kind === 'directory' ? DIRECTORIES : ' -x'
-        return `${seen} -l ${name}${value} -d ${quoted(spec.help)}`
+        return `${completePrefix} -l ${name}${value} -d ${quoted(spec.help)}`
       }),
     ]
   })

@@ -23,11 +23,11 @@ export async function runCommandLine(
     return await run(args, output)
   } catch (error) {
     const [name, next] = args
-    const command = COMMANDS.find((one) => one.name === name)
+    const command = COMMANDS.find((candidate) => candidate.name === name)
     const { subcommands } = command === undefined ? {} : await withSubcommands(command)
-    const subcommand = subcommands?.find((one) => one.name === next)
-    const asked = subcommand === undefined ? command?.name : `${name} ${subcommand.name}`
-    output.progress(output.json ? toJson(describeForPrograms(error)) : printable(describe(error, asked)))
+    const subcommand = subcommands?.find((candidate) => candidate.name === next)
+    const fullName = subcommand === undefined ? command?.name : `${name} ${subcommand.name}`
+    output.progress(output.json ? toJson(describeForPrograms(error)) : printable(describe(error, fullName)))
     return exitCodeOf(error)
   }
 }
@@ -39,41 +39,44 @@ async function run(args: readonly string[], output: Output): Promise<number> {
   if (args.some((word) => word.includes('\uFFFD')))
     usage('an argument is not valid UTF-8: give a key as hex digits with --hex, and a value on standard input')
   if (name === 'help' || name === '--help' || name === '-h') {
-    const [asked, subcommand] = rest.filter((word) => !word.startsWith('-'))
+    const [fullName, subcommand] = rest.filter((word) => !word.startsWith('-'))
     print(
       output,
-      asked === undefined || asked === 'help' ? overview(output) : helpFor(await find(asked, subcommand), output),
+      fullName === undefined || fullName === 'help'
+        ? overview(output)
+        : helpFor(await find(fullName, subcommand), output),
     )
     return args.length === 0 ? EXIT.usage : EXIT.ok
   }
   const command = await find(name, rest[0])
-  const parsed = parseOptions(command.name, command.isForeign === true ? foreign(rest) : rest, command.options)
+  const parsed = parseOptions(command.name, command.isForeign === true ? passThrough(rest) : rest, command.options)
   if (parsed.flag('help')) {
     print(output, helpFor(command, output))
     return EXIT.ok
   }
-  const need = levelNeedOf(command.name, parsed)
-  if (need === undefined) return command.run(parsed, output)
+  const levelNeed = levelNeedOf(command.name, parsed)
+  if (levelNeed === undefined) return command.run(parsed, output)
   const confirm = parsed.flag('yes') ? undefined : terminalConfirm(output)
-  const guarded: GuardedParsed = { ...parsed, guard: levelGuard(need, output, confirm) }
+  const guarded: GuardedParsed = { ...parsed, guard: levelGuard(levelNeed, output, confirm) }
   return command.run(guarded, output)
 }
 
 /** Passes arguments in another program's syntax through as positionals, except for `--help` and `--json`. */
-const foreign = (words: readonly string[]): readonly string[] =>
+const passThrough = (words: readonly string[]): readonly string[] =>
   words.some((word) => /^--?h(?:elp)?$/.test(word)) ? ['--help'] : ['--', ...words.filter((word) => word !== '--json')]
 
 /** Looks up a command by name, or its subcommand if `next`, the following argument, names one. */
 async function find(name: string, next?: string): Promise<Omit<Command, 'group'>> {
-  const command = COMMANDS.find((one) => one.name === name)
+  const command = COMMANDS.find((candidate) => candidate.name === name)
   if (command === undefined) {
     if (name.startsWith('-')) usage(`the command comes first: skein COMMAND ${name}`)
-    return unknown(name, COMMANDS)
+    return rejectUnknown(name, COMMANDS)
   }
   const found = await withSubcommands(command)
   if (found.subcommands === undefined || next === undefined || next.startsWith('-')) return found
   const subcommand =
-    found.subcommands.find((one) => one.name === next) ?? unknown(`${name} ${next}`, found.subcommands, `${name} `)
+    found.subcommands.find((subcommand) => subcommand.name === next) ??
+    rejectUnknown(`${name} ${next}`, found.subcommands, `${name} `)
   return {
     ...subcommand,
     name: `${name} ${subcommand.name}`,
@@ -81,13 +84,13 @@ async function find(name: string, next?: string): Promise<Omit<Command, 'group'>
   }
 }
 
-function unknown(name: string, known: readonly { readonly name: string }[], before = ''): never {
-  const near = nearest(
-    name.slice(before.length),
-    known.map((command) => command.name),
+function rejectUnknown(name: string, commands: readonly { readonly name: string }[], prefix = ''): never {
+  const suggestion = nearest(
+    name.slice(prefix.length),
+    commands.map((command) => command.name),
   )
   return usage(
-    `there is no command ${JSON.stringify(name)}${near === undefined ? '' : `; did you mean ${before}${near}?`}`,
+    `there is no command ${JSON.stringify(name)}${suggestion === undefined ? '' : `; did you mean ${prefix}${suggestion}?`}`,
   )
 }
 

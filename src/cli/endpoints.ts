@@ -10,9 +10,9 @@ import { DEFAULT_DATA } from './command-name.ts'
 import { option, type OptionSpecs, type Parsed } from './options.ts'
 
 /** Returns the `--data` directory. Rejects an empty name, which usually comes from an unset shell variable. */
-export function dataDirectory(parsed: Parsed, otherwise: string = DEFAULT_DATA): string {
-  const given = parsed.text('data')
-  return given === '' ? usage('--data must name a directory, but it is empty') : (given ?? otherwise)
+export function dataDirectory(parsed: Parsed, fallback: string = DEFAULT_DATA): string {
+  const option = parsed.text('data')
+  return option === '' ? usage('--data must name a directory, but it is empty') : (option ?? fallback)
 }
 
 export const DATA_OPTION: OptionSpecs = {
@@ -27,8 +27,8 @@ export type Endpoints = {
 }
 
 export function findEndpoints(parsed: Parsed): Endpoints {
-  const given = parsed.text('endpoints')
-  if (given !== undefined) return { addresses: parseEndpoints(given), from: 'option', directory: undefined }
+  const option = parsed.text('endpoints')
+  if (option !== undefined) return { addresses: parseEndpoints(option), from: 'option', directory: undefined }
   const directory = dataDirectory(parsed)
   // A list may have a line for each endpoint.
   const listed = { SKEIN_ENDPOINTS: process.env['SKEIN_ENDPOINTS']?.trim().replaceAll(/[\r\n]+/g, ',') }
@@ -49,17 +49,17 @@ export function findEndpoints(parsed: Parsed): Endpoints {
 }
 
 export function parseEndpoints(text: string, variableName?: string): string[] {
-  const where = variableName === undefined ? '' : ` in ${variableName}`
+  const sourceText = variableName === undefined ? '' : ` in ${variableName}`
   const addresses = text
     .split(',')
-    .map((part) => part.trim().replace(/^http:\/\//, ''))
-    .filter((part) => part !== '')
+    .map((item) => item.trim().replace(/^http:\/\//, ''))
+    .filter((item) => item !== '')
   for (const address of addresses) {
     if (address.startsWith('https://'))
-      usage(`write ${address.slice('https://'.length)} instead of ${address}${where}, and give --tls-ca`)
+      usage(`write ${address.slice('https://'.length)} instead of ${address}${sourceText}, and give --tls-ca`)
     const port = Number(/^(?:\[[0-9a-fA-F:.]+\]|[^:[\]/]+):(\d{1,5})$/.exec(address)?.[1])
     if (!(port >= 1 && port <= 65_535))
-      usage(`${JSON.stringify(address)}${where} is not an endpoint; write HOST:PORT, for instance 127.0.0.1:7701`)
+      usage(`${JSON.stringify(address)}${sourceText} is not an endpoint; write HOST:PORT, for instance 127.0.0.1:7701`)
   }
   if (addresses.length === 0) usage(`${variableName ?? '--endpoints'} names no server`)
   return addresses
@@ -71,10 +71,10 @@ export function brief(addresses: readonly string[]): string {
   const last = addresses.at(-1) as string
   if (addresses.length < 3) return addresses.join(', ')
   const split = (address: string): [string, number] => {
-    const at = address.lastIndexOf(':')
-    return [address.slice(0, at), Number(address.slice(at + 1))]
+    const colon = address.lastIndexOf(':')
+    return [address.slice(0, colon), Number(address.slice(colon + 1))]
   }
   const [host, port] = split(first)
-  const isRow = addresses.every((address, i) => address === `${host}:${port + i}`)
-  return isRow ? `${first} to ${split(last)[1]}` : addresses.join(', ')
+  const areConsecutive = addresses.every((address, i) => address === `${host}:${port + i}`)
+  return areConsecutive ? `${first} to ${split(last)[1]}` : addresses.join(', ')
 }

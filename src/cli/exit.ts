@@ -92,16 +92,16 @@ export function describe(thrown: unknown, command?: string): string {
     return `skein: ${error instanceof Error ? (error.stack ?? error.message) : String(error)}\n  This is a bug in Skein.`
   }
   if (error.code === 'usage') {
-    const who = error.message.startsWith('usage: ') ? '' : 'skein: '
-    return `${who}${error.message}\n  See: ${commandName()} help${command === undefined ? '' : ` ${command}`}`
+    const prefix = error.message.startsWith('usage: ') ? '' : 'skein: '
+    return `${prefix}${error.message}\n  See: ${commandName()} help${command === undefined ? '' : ` ${command}`}`
   }
   const etcdMatch = ETCD_TEXT.exec(error.message)
   if (etcdMatch !== null) {
     const [, endpoint, text = ''] = etcdMatch
-    const what = GENERIC_CODES.has(error.code)
+    const description = GENERIC_CODES.has(error.code)
       ? text.replace('etcdserver: ', 'refused: ')
       : FAILURES[error.code].meaning
-    return `skein: ${what}\n  ${withFlags(error.hint)}\n  (${error.code}; ${endpoint} says “${text}”; see: ${commandName()} explain ${error.code})`
+    return `skein: ${description}\n  ${withFlags(error.hint)}\n  (${error.code}; ${endpoint} says “${text}”; see: ${commandName()} explain ${error.code})`
   }
   return `skein: ${withFlags(error.message)}\n  ${withFlags(error.hint)}\n  (${error.code}; see: ${commandName()} explain ${error.code})`
 }

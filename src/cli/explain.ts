@@ -8,22 +8,22 @@ import { paint, type Output } from './output.ts'
 const CODES = Object.keys(FAILURES) as FailureCode[]
 
 export function explain(parsed: Parsed, output: Output): number {
-  const [asked, ...rest] = parsed.positionals
+  const [requested, ...rest] = parsed.positionals
   if (rest.length > 0) usage('skein explain takes one code')
-  if (asked === undefined) {
-    if (output.json) output.object(CODES.map(plain))
+  if (requested === undefined) {
+    if (output.json) output.object(CODES.map(codeJson))
     else for (const code of CODES) output.print(`${code.padEnd(22)}  ${FAILURES[code].meaning}`)
     return EXIT.ok
   }
-  const code = CODES.find((one) => one === asked.toLowerCase())
+  const code = CODES.find((candidate) => candidate === requested.toLowerCase())
   if (code === undefined) {
-    const near = nearest(asked, CODES) ?? beginningWith(asked)
+    const suggestion = nearest(requested, CODES) ?? beginningWith(requested)
     usage(
-      `there is no error ${JSON.stringify(asked)}${near === undefined ? '; skein explain lists all' : `; did you mean ${near}?`}`,
+      `there is no error ${JSON.stringify(requested)}${suggestion === undefined ? '; skein explain lists all' : `; did you mean ${suggestion}?`}`,
     )
   }
   const { meaning, hint, retryable } = FAILURES[code]
-  if (output.json) output.object(plain(code))
+  if (output.json) output.object(codeJson(code))
   else {
     output.print(`${paint(output, 'bold', code)}: ${meaning}`)
     output.print(`  What to do: ${withFlags(hint)}`)
@@ -34,13 +34,13 @@ export function explain(parsed: Parsed, output: Output): number {
 }
 
 /** Finds an error code by prefix, ignoring case and punctuation: `nolead` finds `no-leader`. */
-function beginningWith(asked: string): string | undefined {
+function beginningWith(requested: string): string | undefined {
   const letters = (word: string): string => word.toLowerCase().replaceAll(/[^a-z]/g, '')
-  const wanted = letters(asked)
-  return wanted.length < 4 ? undefined : CODES.find((code) => letters(code).startsWith(wanted))
+  const prefix = letters(requested)
+  return prefix.length < 4 ? undefined : CODES.find((code) => letters(code).startsWith(prefix))
 }
 
-function plain(code: FailureCode): Record<string, unknown> {
+function codeJson(code: FailureCode): Record<string, unknown> {
   const { meaning, hint, retryable } = FAILURES[code]
   return { code, meaning, hint: withFlags(hint), retryable, exitCode: exitCodeFor(code) }
 }

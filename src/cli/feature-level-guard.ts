@@ -21,14 +21,14 @@ export function terminalConfirm({ json, terminal }: Output): Confirm | undefined
   return async () => {
     const lines = createInterface({ input: stdin, output: stderr })
     const closed = new Promise<string>((done) => lines.once('close', () => done('')))
-    const answer = await Promise.race([lines.question('Continue? [y/N] ').catch(() => ''), closed])
+    const response = await Promise.race([lines.question('Continue? [y/N] ').catch(() => ''), closed])
     lines.close()
-    return /^y(?:es)?$/i.test(answer.trim())
+    return /^y(?:es)?$/i.test(response.trim())
   }
 }
 
 /** Lists the releases that can run at cluster feature level `from` but not at `to`. Empty if there are none. */
-const lockedOut = (from: number, to: number): string =>
+const excludedReleases = (from: number, to: number): string =>
   RELEASED.filter(({ level }) => level >= from && level < to)
     .map(({ version }) => version)
     .join(', ')
@@ -38,7 +38,7 @@ export function levelGuard({ feature, isUncertain }: LevelNeed, output: Output, 
   // Warn only once, although one command may connect to the cluster several times.
   let isAnnounced = false
   const announce = async (level: number): Promise<void> => {
-    const releases = lockedOut(level, needed)
+    const releases = excludedReleases(level, needed)
     // No advance warning with --json: if the command fails, programs expect only the error object on stderr.
     if (isAnnounced || releases === '' || output.json || (isUncertain && confirm === undefined)) return
     isAnnounced = true
@@ -50,7 +50,7 @@ export function levelGuard({ feature, isUncertain }: LevelNeed, output: Output, 
   }
   return async (session, run) => {
     const before = await Promise.any(levelsOf(session)).catch(() => undefined)
-    if (before === undefined || lockedOut(before, MAX_SUPPORTED_LEVEL) === '') return run()
+    if (before === undefined || excludedReleases(before, MAX_SUPPORTED_LEVEL) === '') return run()
     await announce(before)
     try {
       return await run()
@@ -63,7 +63,7 @@ export function levelGuard({ feature, isUncertain }: LevelNeed, output: Output, 
 }
 
 function report(from: number, to: number, output: Output): void {
-  const releases = lockedOut(from, to)
+  const releases = excludedReleases(from, to)
   if (releases === '') return
   const message = `the cluster feature level has risen from ${from} to ${to}: a rollback to ${releases} is no longer possible, and servers need ${firstVersionWith(to)} or newer`
   output.progress(output.json ? toJson({ event: 'level-raised', from, to, message }) : `skein: ${message}`)

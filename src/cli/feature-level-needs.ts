@@ -67,6 +67,9 @@ export function levelNeedOf(command: string, parsed: Parsed): LevelNeed | undefi
 export function withYesOption(command: Command): Command {
   if (!Object.hasOwn(RULES, command.name)) return command
   const help = 'do not ask before raising the cluster feature level, which rules out a rollback'
-  const own = command.options['yes']?.help
-  return { ...command, options: { ...command.options, yes: flag(own === undefined ? help : `${help}; ${own}`) } }
+  const ownHelp = command.options['yes']?.help
+  return {
+    ...command,
+    options: { ...command.options, yes: flag(ownHelp === undefined ? help : `${help}; ${ownHelp}`) },
+  }
 }

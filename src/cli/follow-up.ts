@@ -29,7 +29,7 @@ function optionWords(parsed: Parsed, names: readonly (keyof Overrides)[], overri
   return names.flatMap((name) => {
     const value = overrides[name] ?? parsed.text(name)
     if (value === undefined) return []
-    const shown = name === 'user' ? value.replace(/:.*/s, '') : value
-    return shown.startsWith('--') ? [`--${name}=${shown}`] : [`--${name}`, shown]
+    const displayed = name === 'user' ? value.replace(/:.*/s, '') : value
+    return displayed.startsWith('--') ? [`--${name}=${displayed}`] : [`--${name}`, displayed]
   })
 }

@@ -42,7 +42,7 @@ export function helpFor(command: Omit<Command, 'group'>, output: Output): string
   const options = Object.entries({ ...command.options, ...COMMON_OPTIONS })
     .filter(([, spec]) => spec.hidden !== true)
     .map(([name, spec]) => [`--${name}${spec.value === '' ? '' : ` ${spec.value}`}`, spec.help] as const)
-  const width = Math.min(28, Math.max(...options.map(([left]) => left.length)))
+  const width = Math.min(28, Math.max(...options.map(([label]) => label.length)))
   return [
     `${paint(output, 'bold', `skein ${command.name}`)}: ${command.summary}`,
     '',
@@ -50,7 +50,7 @@ export function helpFor(command: Omit<Command, 'group'>, output: Output): string
     ...(command.details === undefined ? [] : ['', ...command.details.flatMap(paragraph)]),
     '',
     paint(output, 'bold', 'Options'),
-    ...options.flatMap(([left, help]) => optionLines(left, help, width)),
+    ...options.flatMap(([label, help]) => optionLines(label, help, width)),
     '',
     ...examplesOf(command, output),
   ]
@@ -89,9 +89,9 @@ function paragraph(text: string): string[] {
   return text.length <= WIDTH ? [text] : wrap(text, WIDTH)
 }
 
-function optionLines(left: string, help: string, width: number): string[] {
+function optionLines(label: string, help: string, width: number): string[] {
   const indent = ' '.repeat(width + 4)
   const [first = '', ...rest] = wrap(help, WIDTH - indent.length)
-  const head = left.length > width ? [`  ${left}`, indent + first] : [`  ${left.padEnd(width)}  ${first}`]
+  const head = label.length > width ? [`  ${label}`, indent + first] : [`  ${label.padEnd(width)}  ${first}`]
   return [...head, ...rest.map((line) => indent + line)]
 }

@@ -6,9 +6,9 @@ import { refuse } from './exit.ts'
 const MAX_INPUT_BYTES = 2 * 1024 * 1024
 
 /** Reads all of stdin. On a terminal it first prints `what` as a prompt, so that the command does not seem to hang. */
-export async function readInput(what: string): Promise<Uint8Array> {
+export async function readInput(prompt: string): Promise<Uint8Array> {
   const { stdin } = process
-  if (stdin.isTTY) process.stderr.write(`${what}; end with Ctrl-D\n`)
+  if (stdin.isTTY) process.stderr.write(`${prompt}; end with Ctrl-D\n`)
   const chunks: Uint8Array[] = []
   let sizeBytes = 0
   for await (const chunk of stdin as AsyncIterable<Uint8Array>) {
@@ -25,10 +25,10 @@ export async function readInput(what: string): Promise<Uint8Array> {
  * Reads stdin as UTF-8 or UTF-16 text. Other encodings are rejected, because a wrong guess would corrupt a password or
  * key.
  */
-export async function readInputText(what: string): Promise<string> {
+export async function readInputText(prompt: string): Promise<string> {
   const hint = 'Convert it, for example with: iconv -f latin1 -t utf-8'
   return (
-    strictFileText(await readInput(what)) ??
+    strictFileText(await readInput(prompt)) ??
     refuse('invalid-request', 'standard input is not text in UTF-8 or UTF-16', hint)
   )
 }

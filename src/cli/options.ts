@@ -65,8 +65,10 @@ export function parseOptions(command: string, args: readonly string[], specs: Op
     const [, name = '', inline] = match
     const spec = Object.hasOwn(all, name) ? all[name] : Object.values(all).find(({ oldName }) => oldName === name)
     if (spec === undefined) {
-      const near = nearest(name, visible(all))
-      usage(`skein ${command} has no option --${name}${near === undefined ? '' : `; did you mean --${near}?`}`)
+      const suggestion = nearest(name, visible(all))
+      usage(
+        `skein ${command} has no option --${name}${suggestion === undefined ? '' : `; did you mean --${suggestion}?`}`,
+      )
     }
     if (spec.kind === 'flag') {
       if (inline !== undefined) usage(`--${name} takes no value`)

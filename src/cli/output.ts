@@ -76,8 +76,8 @@ export function ignoreClosedPipes(): void {
 }
 
 /** Calls `then` when stdout's reader goes away, so that a long-running command can exit. */
-export function onStdoutClosed(then: () => void): void {
-  process.stdout.once('error', then)
+export function onStdoutClosed(callback: () => void): void {
+  process.stdout.once('error', callback)
 }
 
 /** Resolves when all output is written, or can no longer be written. */

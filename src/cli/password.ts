@@ -12,20 +12,21 @@ export const USER_OPTION: OptionSpecs = {
 
 /** Returns the credentials from `--user` or SKEIN_USER. Prompts on the terminal if they have no password. */
 export async function userOf(parsed: Parsed): Promise<Pick<ClientOptions, 'auth'>> {
-  const given = parsed.text('user') ?? secretVariable('SKEIN_USER') ?? ''
-  if (given === '') return {}
-  const colon = given.indexOf(':')
-  if (colon >= 0) return { auth: { username: given.slice(0, colon), password: given.slice(colon + 1) } }
+  const credentials = parsed.text('user') ?? secretVariable('SKEIN_USER') ?? ''
+  if (credentials === '') return {}
+  const colon = credentials.indexOf(':')
+  if (colon >= 0) return { auth: { username: credentials.slice(0, colon), password: credentials.slice(colon + 1) } }
   // Never read the password from piped standard input: that may carry the value for `skein put`.
-  if (!process.stdin.isTTY) usage(`--user ${given} has no password: give --user ${given}:PASSWORD, or set SKEIN_USER`)
-  return { auth: { username: given, password: await typed(`Password of ${given}: `) } }
+  if (!process.stdin.isTTY)
+    usage(`--user ${credentials} has no password: give --user ${credentials}:PASSWORD, or set SKEIN_USER`)
+  return { auth: { username: credentials, password: await typed(`Password of ${credentials}: `) } }
 }
 
 /** Adds the likely cause to a failed login. Such characters are not removed, because a password may have them. */
 export function explainRejectedUser(parsed: Parsed, error: unknown): unknown {
   if (!(error instanceof SkeinError) || error.code !== 'authentication-failed') return error
-  const given = parsed.text('user') === undefined ? secretVariable('SKEIN_USER') : undefined
-  if (given === undefined || plainText(given).trim() === given) return error
+  const credentials = parsed.text('user') === undefined ? secretVariable('SKEIN_USER') : undefined
+  if (credentials === undefined || plainText(credentials).trim() === credentials) return error
   const { code, message, retryable } = error
   const hint = 'SKEIN_USER ends in white space, or has invisible characters or curly quotes. Enter it again.'
   return new SkeinError({ code, message, retryable, hint })

@@ -5,9 +5,9 @@ import { permissionText } from './permission-text.ts'
 
 /** A space or a bucket, with the client methods that manage its permissions. */
 type PermissionTarget<Right extends string> = {
-  readonly what: 'space' | 'bucket'
+  readonly kind: 'space' | 'bucket'
   readonly name: string
-  readonly rights: readonly Right[]
+  readonly permissions: readonly Right[]
   readonly calls: {
     users(name: string): Promise<readonly { readonly name: string; readonly right: string }[]>
     allow(name: string, user: string, right: Right): Promise<void>
@@ -17,24 +17,25 @@ type PermissionTarget<Right extends string> = {
 
 export async function managePermissions<Right extends string>(
   form: 'users' | 'allow' | 'disallow',
-  { what, name, rights, calls }: PermissionTarget<Right>,
+  { kind, name, permissions, calls }: PermissionTarget<Right>,
   [user, word]: readonly [string, string],
   output: Output,
 ): Promise<void> {
   if (form === 'users') {
     const users = await calls.users(name)
-    if (output.json) return output.object({ [what]: name, users })
-    for (const one of users) output.print(`${one.right} ${one.name}`)
+    if (output.json) return output.object({ [kind]: name, users })
+    for (const user of users) output.print(`${user.right} ${user.name}`)
     return undefined
   }
   if (form === 'disallow') {
     await calls.disallow(name, user)
-    if (output.json) return output.object({ [what]: name, user })
+    if (output.json) return output.object({ [kind]: name, user })
     return output.print(`${user} may no longer use ${name}.`)
   }
-  const right = rights.find((one) => one === word)
-  if (right === undefined) return usage(`a permission must be one of ${rights.join(', ')}, not ${JSON.stringify(word)}`)
-  await calls.allow(name, user, right)
-  if (output.json) return output.object({ [what]: name, user, right })
-  return output.print(`${user} may ${permissionText(right)} ${name}.`)
+  const permission = permissions.find((candidate) => candidate === word)
+  if (permission === undefined)
+    return usage(`a permission must be one of ${permissions.join(', ')}, not ${JSON.stringify(word)}`)
+  await calls.allow(name, user, permission)
+  if (output.json) return output.object({ [kind]: name, user, right: permission })
+  return output.print(`${user} may ${permissionText(permission)} ${name}.`)
 }

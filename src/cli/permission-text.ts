@@ -1,2 +1,3 @@
 /** Formats a permission for a sentence: `readwrite` becomes `read and write`. */
-export const permissionText = (right: string): string => (right === 'readwrite' ? 'read and write' : right)
+export const permissionText = (permission: string): string =>
+  permission === 'readwrite' ? 'read and write' : permission

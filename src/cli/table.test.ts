@@ -7,7 +7,7 @@ import type { Output } from './output.ts'
 import { isWritable, clusterStateOf, type ServerProbe, type ClusterState } from '../ops/health/cluster-state.ts'
 import { render, summary } from './cluster/status.ts'
 import { table, type Column, type Row } from './table.ts'
-import { aboutVersions } from './cluster/versions.ts'
+import { describeVersions } from './cluster/versions.ts'
 
 const output = (over: Partial<Output> = {}): Output => ({
   json: false,
@@ -107,7 +107,7 @@ const cluster = (...told: (readonly [leader: bigint, term: number] | undefined)[
 
 test('the summary states the quorum and what is missing', () => {
   const [follows, leaderless, lost] = [[1n, 3] as const, [0n, 3] as const, [0n, 0] as const]
-  const cases: [standing: ClusterState, told: string][] = [
+  const cases: [cluster: ClusterState, told: string][] = [
     [
       cluster(follows, follows, follows, follows, follows),
       'S1 leads. 5 of 5 servers are up, 3 are needed: 2 more may fail.',
@@ -142,18 +142,18 @@ test('the summary states the quorum and what is missing', () => {
       '2 of 3 servers are up, and none leads yet: nothing can be written. Ask again in a second.',
     ],
   ]
-  for (const [standing, told] of cases) assert.equal(summary(standing, HERE), told)
+  for (const [cluster, told] of cases) assert.equal(summary(cluster, HERE), told)
   assert.match(summary(cluster(undefined, undefined), HERE), /No server answers/)
   // This member was added, but its server has not started yet.
   const joining = asked('S4', { problem: 'nothing listens there', votes: false })
-  const [one, two, three] = cluster(follows, follows, follows).asked as [ServerProbe, ServerProbe, ServerProbe]
+  const [one, two, three] = cluster(follows, follows, follows).probes as [ServerProbe, ServerProbe, ServerProbe]
   assert.equal(
     summary(clusterStateOf([one, two, three, joining]), HERE),
     'S1 leads. 3 of 3 voters are up, 2 are needed: one more may fail. In all, 3 of 4 servers are up: S4 is down.',
   )
   const data = asked('S4', { status: status({ leader: 0n }), votes: false })
   assert.equal(
-    summary(clusterStateOf([...cluster(undefined, undefined, undefined).asked, data]), HERE),
+    summary(clusterStateOf([...cluster(undefined, undefined, undefined).probes, data]), HERE),
     '0 of 3 voters are up and 2 are needed: nothing can be written. Bring back 2 more. In all, 1 of 4 servers are up: S1, S2 and S3 are down.',
   )
 })
@@ -178,7 +178,7 @@ test('servers that only time out are shown as slow, and no restart is advised', 
   assert.match(told(late, late), /^No answer in time from S1, S2 \(no answer within 5 s\)\. Do not restart them/)
   assert.match(told(late, { problem: 'nothing listens there' }), /^No answer in time from S1 /)
   assert.match(told({ ...late, process: 'paused' }), /^No server answers\. Resume them/)
-  const [leader] = cluster([1n, 3]).asked as [ServerProbe]
+  const [leader] = cluster([1n, 3]).probes as [ServerProbe]
   const [seen, lost] = [asked('S2', { ...late, seenBy: 'S1' }), asked('S3', late)]
   const running = { ...late, process: 'up' } as const
   const known = summary(clusterStateOf([leader, asked('S2', running), asked('S3', running)]), HERE)
@@ -199,7 +199,7 @@ test('during an upgrade, status shows the older servers and whether a rollback i
   })
   const newer = { knownLevel: MAX_SUPPORTED_LEVEL, level: 0, skeinVersion: '0.10.0' }
   const second = { knownLevel: 4, level: 0 }
-  const told = (...servers: ServerProbe[]): readonly string[] => aboutVersions(clusterStateOf(servers))
+  const told = (...servers: ServerProbe[]): readonly string[] => describeVersions(clusterStateOf(servers))
   assert.deepEqual(told(at('S1', {}), at('S2', {})), [])
   const finish = 'The upgrade can be finished, which makes queues faster and leaves no way back: skein upgrade finish'
   assert.deepEqual(told(at('S1', newer), at('S2', newer)), [finish])
@@ -216,9 +216,9 @@ test('during an upgrade, status shows the older servers and whether a rollback i
 
 test('a server with a full disk does not count towards the write quorum', () => {
   const full = { errors: ['skein: the disk is full'] }
-  const of = (...more: Partial<ReturnType<typeof status>>[]): ClusterState =>
+  const of = (...extra: Partial<ReturnType<typeof status>>[]): ClusterState =>
     clusterStateOf(
-      more.map((one, i) => {
+      extra.map((one, i) => {
         const header = { clusterId: 1n, memberId: BigInt(i + 1), revision: 7, raftTerm: 3 }
         return asked(`S${i + 1}`, { status: status({ header, ...one }) })
       }),

@@ -17,10 +17,10 @@ export function table(output: Output, columns: readonly Column[], rows: readonly
   const widths = columns.map((column, i) =>
     Math.max(column.title.length, ...rows.map((row) => row.cells[i]?.text.length ?? 0)),
   )
-  const shown = fitting(columns, widths, output.columns)
+  const visible = fitting(columns, widths, output.columns)
   const titles: Row = { cells: columns.map(({ title }) => ({ text: title, style: 'dim' })) }
   return [titles, ...rows].map((row) => {
-    const parts = shown
+    const parts = visible
       .filter((i) => i < row.cells.length)
       .map((i) => {
         const { text, style } = row.cells[i] as Cell
@@ -35,13 +35,13 @@ export function table(output: Output, columns: readonly Column[], rows: readonly
 
 /** Returns the indices of the columns that fit within the terminal's width, `limit`. */
 function fitting(columns: readonly Column[], widths: readonly number[], limit: number | undefined): number[] {
-  let shown = columns.map((_, i) => i)
-  if (limit === undefined) return shown
-  const width = (): number => shown.reduce((sum, i) => sum + (widths[i] as number) + GAP, -GAP)
+  let visible = columns.map((_, i) => i)
+  if (limit === undefined) return visible
+  const width = (): number => visible.reduce((sum, i) => sum + (widths[i] as number) + GAP, -GAP)
   while (width() > limit) {
-    const least = Math.max(...shown.map((i) => (columns[i] as Column).leaveOut))
-    if (least === 0) break
-    shown = shown.filter((i) => (columns[i] as Column).leaveOut !== least)
+    const firstToDrop = Math.max(...visible.map((i) => (columns[i] as Column).leaveOut))
+    if (firstToDrop === 0) break
+    visible = visible.filter((i) => (columns[i] as Column).leaveOut !== firstToDrop)
   }
-  return shown
+  return visible
 }

@@ -16,8 +16,8 @@ export function eventHistoryOf(servers: readonly SimServer[], nowMs: number): re
       return [[name, known && { ...known, name, spaces: Object.fromEntries(known.spaces) }]]
     },
   )
-  const { told } = incidentReportOf(mergeHistories(new Map(answers), nowMs))
-  return told.map(({ atMs, toMs, text, isOutage }) => ({
+  const { incidents } = incidentReportOf(mergeHistories(new Map(answers), nowMs))
+  return incidents.map(({ atMs, toMs, text, isOutage }) => ({
     atMs: atMs - EPOCH_MS,
     toMs: toMs && toMs - EPOCH_MS,
     text,

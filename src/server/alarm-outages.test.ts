@@ -30,9 +30,9 @@ test('NOSPACE and CORRUPT outages are reported with their cause, and end with th
     const [{ address, name }] = cluster.servers as [(typeof cluster.servers)[number]]
     const asked = { address, path: EVENT_HISTORY_PATH, timeoutMs: 5_000, maxBytes: 1_000_000 }
     const answer = JSON.parse((await httpGetText(world, asked)) ?? assert.fail('it answers')) as EventHistoryResponse
-    const { told } = incidentReportOf(mergeHistories(new Map([[name, answer]]), 60_000))
+    const { incidents } = incidentReportOf(mergeHistories(new Map([[name, answer]]), 60_000))
     assert.deepEqual(
-      told.toReversed().map(({ text }) => text.replaceAll('\u00a0', ' ').replace(/For [78]\.\d s/, 'For 8 s')),
+      incidents.toReversed().map(({ text }) => text.replaceAll('\u00a0', ' ').replace(/For [78]\.\d s/, 'For 8 s')),
       [
         'For 8 s nothing could be written to default, because the quota was reached.',
         'For 8 s nothing could be written to default, because a replica was corrupt.',

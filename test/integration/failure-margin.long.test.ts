@@ -21,20 +21,20 @@ async function withClient<T>(b: Harness, use: (client: Client) => Promise<T>): P
 const healthOf = (b: Harness, without = ''): Promise<Health> =>
   withClient(b, async (client) => {
     const { world } = b.simulation.process('client')
-    const [answers, figures] = [new Map<bigint, MemberResponse>(), new Map<bigint, Scrape>()]
+    const [responses, metrics] = [new Map<bigint, MemberResponse>(), new Map<bigint, Scrape>()]
     for (const { address } of b.cluster.servers.filter(({ up }) => up)) {
       const status = await client.status(address)
       const text = await new Promise<string>((done) => httpGet(world, address, '/metrics', (r) => done(r?.body ?? '')))
-      answers.set(status.header?.memberId ?? 0n, { status })
-      figures.set(status.header?.memberId ?? 0n, new Map([...parseMetrics(text)].filter(([name]) => name !== without)))
+      responses.set(status.header?.memberId ?? 0n, { status })
+      metrics.set(status.header?.memberId ?? 0n, new Map([...parseMetrics(text)].filter(([name]) => name !== without)))
     }
     const [{ members }, spaces] = [await client.memberList(), await client.spaces.list({ serializable: true })]
-    return examineResponses({ members, answers, spaces, figures, commands: COMMANDS }, world.clock.wallMs())
+    return examineResponses({ members, responses, spaces, metrics, commands: COMMANDS }, world.clock.wallMs())
   })
 
 const weakest = ({ margin }: Health): string => `${margin.group} ${margin.servers}`
-const sentence = ({ standing, margin }: Health): string =>
-  summary(standing, { addresses: [], from: 'default', directory: undefined }, { margin })
+const sentence = ({ cluster, margin }: Health): string =>
+  summary(cluster, { addresses: [], from: 'default', directory: undefined }, { margin })
 const holders = ({ cluster }: Harness, space: string): readonly SimServer[] =>
   cluster.servers.filter(({ name }) => cluster.copyAt(name, space) !== undefined)
 

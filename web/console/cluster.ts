@@ -14,7 +14,7 @@ import {
 } from '../../src/client/index.ts'
 import type { Member } from '../../src/protocol/etcd/index.ts'
 import { addressOfUrl, type World } from '../../src/platform/world/index.ts'
-import { aboutMember, type LargeCluster, summariseCluster } from '../../src/ops/health/index.ts'
+import { memberIdentity, type LargeCluster, summariseCluster } from '../../src/ops/health/index.ts'
 import { createMetricsReader, createTextReader, type ReadMetrics, type ReadText } from './metrics.ts'
 import { byName } from './escape.ts'
 
@@ -82,7 +82,7 @@ export function createCluster(
   const endpointsOf = (space: string): readonly string[] => {
     // The examined non-voters of a large cluster keep changing, and each change would replace the clients.
     const named = servers.flatMap(({ member, address }) =>
-      member.name === '' || (large && !aboutMember(member).votes) ? [] : [address],
+      member.name === '' || (large && !memberIdentity(member).votes) ? [] : [address],
     )
     const all = [...new Set([own, ...(servers.length === 0 && isOwnLost ? knownAddresses : named)])]
     if (space === HOME) return all

@@ -79,7 +79,7 @@ export function useEventHistory(): EventHistoryState {
 
 function buildIncidents({ eventHistory, responses, range }: HistoryRecord): IncidentReport {
   const incidents = incidentReportOf(eventHistory)
-  return { ...incidents, told: incidentsWithSlowWrites(incidents, eventHistory, responses, range.stepMs) }
+  return { ...incidents, incidents: incidentsWithSlowWrites(incidents, eventHistory, responses, range.stepMs) }
 }
 
 type Props = EventHistoryState & {

@@ -23,7 +23,7 @@ const FIRST = 4
 
 type Props = { readonly eventHistory: ClusterHistory; readonly incidents: IncidentReport }
 
-export function EventList({ eventHistory, incidents: { told: report } }: Props): JSX.Element {
+export function EventList({ eventHistory, incidents: { incidents: report } }: Props): JSX.Element {
   const [isWhole, setWhole] = useState(false)
   const outages = report.filter(isNumbered)
   const shown = isWhole ? report : mostImportant(report)

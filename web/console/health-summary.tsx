@@ -20,7 +20,7 @@ export function HealthSummary({ health, known }: Props): JSX.Element {
       ? health.findings
       : withSince(health.findings, {
           ...known.record,
-          answers: known.record.responses,
+          responses: known.record.responses,
           incidents: known.incidents,
           diskBytesOf: () => undefined,
         })
@@ -83,23 +83,23 @@ function worstOf(findings: readonly Finding[]): Finding | undefined {
   return errors.find(({ code }) => BLOCKING_CODES.includes(code)) ?? errors[0]
 }
 
-function verdictOf({ standing, margin }: Health, findings: readonly Finding[]): string {
+function verdictOf({ cluster, margin }: Health, findings: readonly Finding[]): string {
   const worst = worstOf(findings)
   if (findings.length === 0) return 'The cluster is healthy.'
   if (worst === undefined) return `The cluster is available, with ${count(findings.length, 'warning')}.`
   // If no server responds, the fault may be this browser's.
-  if (!standing.asked.some(isUp)) return escapeText(worst.what)
-  if (standing.leader === undefined) return 'The cluster has no leader.'
+  if (!cluster.probes.some(isUp)) return escapeText(worst.what)
+  if (cluster.leader === undefined) return 'The cluster has no leader.'
   return margin.servers < 0 || BLOCKING_CODES.includes(worst.code)
     ? 'Part of the cluster is unavailable.'
     : 'The cluster is degraded.'
 }
 
-function marginText({ margin, standing: { asked, leader } }: Health): string {
+function marginText({ margin, cluster: { probes, leader } }: Health): string {
   const { servers, groups, isComplete } = margin
   const group = describeGroup(margin.group)
   if (leader === undefined) return 'Nothing can be written to default now.'
-  if (asked.length === 1) return 'There is one server. If it fails, nothing can be read or written.'
+  if (probes.length === 1) return 'There is one server. If it fails, nothing can be read or written.'
   if (servers < 0) return `Unavailable: ${group}.`
   if (!isComplete) return 'How many more servers can fail is not known.'
   if (servers === 0)

@@ -22,8 +22,8 @@ type Figure = { readonly name: string; readonly value: string; readonly note: st
 type Props = { readonly survey: Survey; readonly record: HistoryRecord | undefined }
 
 export function KeyMetrics({ survey: { health, spaces, objects, large, isWhole }, record }: Props): JSX.Element {
-  const { asked } = health.standing
-  const { total, up } = countServers(health.standing, large)
+  const { probes } = health.cluster
+  const { total, up } = countServers(health.cluster, large)
   const down = total - up
   const dataBytes = spaces.reduce((sum, { sizeBytes = 0 }) => sum + sizeBytes, 0)
   // An empty available space has no size.
@@ -44,7 +44,7 @@ export function KeyMetrics({ survey: { health, spaces, objects, large, isWhole }
       name,
       value,
       tone,
-      note: large ? `on ${asked.length} examined servers` : note,
+      note: large ? `on ${probes.length} examined servers` : note,
     })),
     {
       name: 'Data',
@@ -67,10 +67,10 @@ export function KeyMetrics({ survey: { health, spaces, objects, large, isWhole }
   )
 }
 
-function marginFigure({ margin: { servers, group, isComplete }, standing }: Health): Figure {
+function marginFigure({ margin: { servers, group, isComplete }, cluster }: Health): Figure {
   const name = 'Failure margin'
   const weakest = escapeText(describeGroup(group).replace(/^the /, ''))
-  if (servers < 0 || standing.leader === undefined)
+  if (servers < 0 || cluster.leader === undefined)
     return { name, value: 'None', note: `${weakest} is down`, tone: 'bad' }
   if (!isComplete) return { name, value: '–', note: 'not known' }
   return { name, value: count(servers, 'server'), note: weakest, tone: servers === 0 && 'warn' }

@@ -39,7 +39,7 @@ export function Overview(): JSX.Element {
           <KeyMetrics survey={found} record={lately.known?.record} />
           <EventHistory
             {...lately}
-            tooOld={found.health.standing.asked.filter(keepsNoHistory).map(({ name }) => name)}
+            tooOld={found.health.cluster.probes.filter(keepsNoHistory).map(({ name }) => name)}
           />
           <Spaces survey={found} uptimes={lately.uptimes} cuts={lately.splits} />
           <Servers survey={found} />
@@ -52,7 +52,7 @@ export function Overview(): JSX.Element {
 
 /** The cluster id in hex, as etcd shows it, and the servers' versions. */
 function identityOf({ health }: Survey): string {
-  const statuses = health.standing.asked.flatMap(({ status }) => status ?? [])
+  const statuses = health.cluster.probes.flatMap(({ status }) => status ?? [])
   const id = statuses[0]?.header?.clusterId.toString(16) ?? ''
   const versions = new Set(statuses.flatMap(({ skeinVersion }) => skeinVersion ?? []))
   return `Cluster ${id} · Skein ${[...versions].toSorted().join(', ')}`

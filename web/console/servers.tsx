@@ -21,12 +21,12 @@ type ListedServer = { readonly server: ServerProbe; readonly state: State; reado
 
 export function Servers({ survey }: { readonly survey: Survey }): JSX.Element {
   const { health, servers, spaces, large, vitals } = survey
-  const { asked, leader, takesPart } = health.standing
-  const busy = slowServersIn(health.standing)
-  const all = asked
+  const { probes, leader, isParticipating } = health.cluster
+  const busy = slowServersIn(health.cluster)
+  const all = probes
     .map((server, at): ListedServer => ({
       server,
-      state: busy.includes(server) ? ['slow', 'warn'] : stateOf(server, at === leader, takesPart[at] === true),
+      state: busy.includes(server) ? ['slow', 'warn'] : stateOf(server, at === leader, isParticipating[at] === true),
       address: servers.find(({ member }) => member.id === server.id)?.address ?? server.address,
     }))
     .toSorted((one, other) => byName(one.server.name, other.server.name))
@@ -137,11 +137,11 @@ function Measure({ title, value, format, children }: MeasureProps): JSX.Element 
   )
 }
 
-function stateOf({ status, seenBy, isNew, votes }: ServerProbe, isLeader: boolean, takesPart: boolean): State {
+function stateOf({ status, seenBy, isNew, votes }: ServerProbe, isLeader: boolean, isParticipating: boolean): State {
   if (isNew === true) return ['never started', 'warn']
   if (status === undefined) return seenBy === undefined ? ['down', 'bad'] : ['not reachable from here', 'warn']
   if (isLeader) return ['leader', 'info']
-  if (!takesPart) return ['no leader', 'bad']
+  if (!isParticipating) return ['no leader', 'bad']
   if (status.isData === true) return ['data server', 'good']
   return votes === false ? ['learner', 'neutral'] : ['follower', 'good']
 }

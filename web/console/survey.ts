@@ -60,14 +60,14 @@ export async function surveyCluster(
   const up = servers.flatMap(({ address }, at) => (responses[at]?.status === undefined ? [] : [address]))
   const started = cluster.large?.servers ?? servers.filter(({ member }) => member.name !== '').length
   const diagnose = (metrics: ReadonlyMap<bigint, Scrape> | undefined, isWhole: boolean): Survey => {
-    const answers = {
+    const gathered = {
       members: servers.map(({ member }) => member),
-      answers: new Map(servers.map(({ member }, at) => [member.id, responses[at] ?? {}])),
-      ...(metrics !== undefined && { figures: metrics }),
+      responses: new Map(servers.map(({ member }, at) => [member.id, responses[at] ?? {}])),
+      ...(metrics !== undefined && { metrics }),
       spaces,
       commands: commandsOf(cluster),
     }
-    const health = examineResponses(answers, Date.now())
+    const health = examineResponses(gathered, Date.now())
     const late = replicationLagIn([...(metrics?.values() ?? [])])
     const objects = objectStorageIn(servers, started, metrics)
     const vitals = new Map([...(metrics ?? [])].map(([id, scrape]) => [id, vitalsIn(scrape, last?.vitals.get(id))]))

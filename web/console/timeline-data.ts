@@ -37,8 +37,8 @@ export function buildTimeline(eventHistory: ClusterHistory, incidents: IncidentR
   const laneOf = (name: string): Lane => {
     const as = (state: LaneState, all: readonly OpenInterval[]): Lane['stretches'] =>
       all.map((one) => ({ state, ...whole(one) })).filter((one) => one.toMs > fromMs)
-    const runs = incidents.runs.filter(({ server }) => server === name)
-    const away = incidents.away.filter(({ server }) => server === name)
+    const runs = incidents.incarnations.filter(({ server }) => server === name)
+    const away = incidents.downtimes.filter(({ server }) => server === name)
     const led = reigns.filter(({ leader }) => leader === name)
     return { name, stretches: [...as('runs', runs), ...as('down', away), ...as('leads', led)] }
   }
@@ -48,11 +48,11 @@ export function buildTimeline(eventHistory: ClusterHistory, incidents: IncidentR
   return {
     lanes: drawn,
     others: lanes.length - drawn.length,
-    outages: incidents.told
+    outages: incidents.incidents
       .filter(isNumbered)
       .map((one) => ({ fromMs: one.atMs, toMs: one.toMs ?? toMs, parts: one.outages?.map(whole) ?? [] }))
       .toReversed(),
-    stalls: incidents.told.flatMap((one) => (isNumbered(one) ? [] : (one.outages?.map(whole) ?? []))),
+    stalls: incidents.incidents.flatMap((one) => (isNumbered(one) ? [] : (one.outages?.map(whole) ?? []))),
     unknown: unrecordedIn(eventHistory, incidents),
   }
 }

@@ -11,19 +11,19 @@ import { adoptCommand, adviseAdoption } from './restore-advice.ts'
 import { withObjectCalls, type RestoreSource } from './restore-source.ts'
 import { lockHolder, targetAt } from './targets.ts'
 
-export async function adopt(place: string, parsed: Parsed, output: Output): Promise<number> {
+export async function adopt(location: string, parsed: Parsed, output: Output): Promise<number> {
   const misplaced = ['at', 'keep-days', 'space'].find((name) => parsed.text(name) !== undefined)
   if (misplaced !== undefined) usage(`skein backup adopt takes the whole target, so it takes no --${misplaced}`)
-  const open = await targetAt(place, parsed, output)
+  const openTarget = await targetAt(location, parsed, output)
   return withClient(parsed, async (client, session) => {
     const { world } = session
     const owner = await ownerOf(client, await client.spaces.list(), false)
-    const adopted = await adoptTarget({ world, target: await open(world) }, { ...owner, ...lockHolder(output) })
+    const adopted = await adoptTarget({ world, target: await openTarget(world) }, { ...owner, ...lockHolder(output) })
     const snapshots = adopted.length
-    await noteLastBackup(session, output, adopted.findLast(({ moment }) => moment?.files !== undefined)?.moment)
+    await noteLastBackup(session, output, adopted.findLast(({ manifest }) => manifest?.files !== undefined)?.manifest)
     if (output.json) output.object({ event: 'adopted', ...owner, snapshots })
     else {
-      output.print(`${place} now takes the backups of the cluster ${owner.cluster}, and of no other.`)
+      output.print(`${location} now takes the backups of the cluster ${owner.cluster}, and of no other.`)
       output.print(`  It has ${count(snapshots, 'snapshot')}, which skein backup forget prunes like the new ones.`)
     }
     return EXIT.ok
@@ -42,21 +42,21 @@ async function noteLastBackup(session: CommandSession, output: Output, snapshot:
 export async function resumeBackups(
   parsed: Parsed,
   output: Output,
-  { place, snapshot }: RestoreSource,
+  { place: location, snapshot }: RestoreSource,
   session: CommandSession,
 ): Promise<void> {
   if (snapshot === undefined) return
-  await noteLastBackup(session, output, snapshot.moment)
-  if (!output.json) adviseAdoption(output, adoptCommand(parsed, place) + clusterOptions(parsed))
+  await noteLastBackup(session, output, snapshot.manifest)
+  if (!output.json) adviseAdoption(output, adoptCommand(parsed, location) + clusterOptions(parsed))
 }
 
 /** Replaces the placeholder in the hint of a refused backup with a command that is ready to paste. */
-export function withAdoptCommand(error: unknown, parsed: Parsed, place: string): unknown {
+export function withAdoptCommand(error: unknown, parsed: Parsed, location: string): unknown {
   if (!(error instanceof SkeinError) || error.code !== 'wrong-cluster') return error
   const { code, message, retryable } = error
   const hint = error.hint.replace(
     'skein backup adopt TARGET',
-    () => adoptCommand(parsed, place) + clusterOptions(parsed),
+    () => adoptCommand(parsed, location) + clusterOptions(parsed),
   )
   return new SkeinError({ code, message, retryable, hint })
 }

@@ -8,13 +8,17 @@ import { variable, type Variables } from '../../platform/world/node/index.ts'
 import { refuse } from '../exit.ts'
 import { readOptionFile } from '../option-files.ts'
 
-const [ID, SECRET, TOKEN] = ['AWS_ACCESS_KEY_ID', 'AWS_SECRET_ACCESS_KEY', 'AWS_SESSION_TOKEN'] as const
+const [ID_VARIABLE, SECRET_VARIABLE, TOKEN_VARIABLE] = [
+  'AWS_ACCESS_KEY_ID',
+  'AWS_SECRET_ACCESS_KEY',
+  'AWS_SESSION_TOKEN',
+] as const
 
 /** `file` is the value of `--access-key-file`, which takes precedence over the variables. */
 export function accessKeyOf(file: string | undefined, variables: Variables): Signer {
   const inEnvironment = (name: string): string | undefined => variable(name, variables)
-  const given = file === undefined ? keyFrom(inEnvironment, (name) => name) : undefined
-  if (given !== undefined) return given
+  const environmentKey = file === undefined ? keyFrom(inEnvironment, (name) => name) : undefined
+  if (environmentKey !== undefined) return environmentKey
   const shared = inEnvironment('AWS_SHARED_CREDENTIALS_FILE')?.replace(/^~(?=\/)/, homedir)
   const path = file ?? shared ?? join(homedir(), '.aws', 'credentials')
   const isRead = file !== undefined || shared !== undefined || existsSync(path)
@@ -26,11 +30,13 @@ export function accessKeyOf(file: string | undefined, variables: Variables): Sig
     (name) => `${name.toLowerCase()} in ${path}`,
   )
   if (stored !== undefined) return stored
-  const unset = [ID, SECRET].filter((name) => inEnvironment(name) === undefined)
-  const lacking = [ID, SECRET].filter((name) => !fields.has(name)).map((name) => name.toLowerCase())
+  const unset = [ID_VARIABLE, SECRET_VARIABLE].filter((name) => inEnvironment(name) === undefined)
+  const missingFields = [ID_VARIABLE, SECRET_VARIABLE]
+    .filter((name) => !fields.has(name))
+    .map((name) => name.toLowerCase())
   const causes = [
     ...(file === undefined && unset.length === 1 ? [`${unset[0]} is not set`] : []),
-    ...(isRead ? [`${path} has none for [${profile}], which needs ${lacking.join(' and ')}`] : []),
+    ...(isRead ? [`${path} has none for [${profile}], which needs ${missingFields.join(' and ')}`] : []),
   ]
   return refuse(
     'not-found',
@@ -40,20 +46,20 @@ export function accessKeyOf(file: string | undefined, variables: Variables): Sig
 }
 
 function keyFrom(get: (name: string) => string | undefined, describe: (name: string) => string): Signer | undefined {
-  const [id, secret, token] = [get(ID), get(SECRET), get(TOKEN)]
+  const [id, secret, token] = [get(ID_VARIABLE), get(SECRET_VARIABLE), get(TOKEN_VARIABLE)]
   if (id === undefined || secret === undefined) return undefined
   return {
-    id: headerText(id, describe(ID)),
+    id: headerText(id, describe(ID_VARIABLE)),
     secret,
-    ...(token !== undefined && { token: headerText(token, describe(TOKEN)) }),
+    ...(token !== undefined && { token: headerText(token, describe(TOKEN_VARIABLE)) }),
   }
 }
 
 /** Rejects a value that cannot be sent in an HTTP header. The message leaves it out, because it may be a secret. */
 export function headerText(value: string, source: string): string {
-  const wrong = /[^\x20-\x7E]/u.exec(value)?.[0].codePointAt(0)
-  if (wrong === undefined) return value
-  const character = `U+${wrong.toString(16).toUpperCase().padStart(4, '0')}`
+  const invalidCodePoint = /[^\x20-\x7E]/u.exec(value)?.[0].codePointAt(0)
+  if (invalidCodePoint === undefined) return value
+  const character = `U+${invalidCodePoint.toString(16).toUpperCase().padStart(4, '0')}`
   return refuse('invalid-request', `${source} has the character ${character}`, 'Enter it again, in printable ASCII.')
 }
 

@@ -29,9 +29,9 @@ async function succeeds(...words: readonly string[]): Promise<string> {
   return stdout
 }
 
-async function fails(why: RegExp, ...words: readonly string[]): Promise<void> {
+async function fails(reason: RegExp, ...words: readonly string[]): Promise<void> {
   const { code, stdout, stderr } = await runHere(words)
-  assert.match(stdout + stderr, why, words.join(' '))
+  assert.match(stdout + stderr, reason, words.join(' '))
   assert.equal(code, 1, `${words.join(' ')}: ${stderr}`)
 }
 
@@ -53,7 +53,7 @@ test('encrypted backups', async (t) => {
     .concat(['photos', accessKey.id])
     .map((one) => Buffer.from(one))
     .concat([Buffer.from(LARGE.subarray(1_000, 1_032))])
-  const found = (place: string): number => secrets.filter((one) => contentOf(place).includes(one)).length
+  const found = (location: string): number => secrets.filter((one) => contentOf(location).includes(one)).length
   const [plain, target] = [path('plain'), path('target')]
   await succeeds('backup', plain, ...EVERYTHING, ...at)
   await succeeds('backup', target, ...EVERYTHING, ...key, ...at)
@@ -69,13 +69,13 @@ test('encrypted backups', async (t) => {
 
   await t.test('are refused without their key, and never mixed with unencrypted ones', async () => {
     const before = [contentOf(plain), contentOf(target)]
-    const commandsFor = (place: string): readonly (readonly string[])[] => [
-      ['backup', place, ...EVERYTHING, ...at],
-      ['backup', 'list', place],
-      ['backup', 'check', place],
-      ['backup', 'forget', place, '--keep-days', '0'],
-      ['restore', place, '--bucket', 'photos', ...at],
-      ['restore', place, '--up-data', path('never')],
+    const commandsFor = (location: string): readonly (readonly string[])[] => [
+      ['backup', location, ...EVERYTHING, ...at],
+      ['backup', 'list', location],
+      ['backup', 'check', location],
+      ['backup', 'forget', location, '--keep-days', '0'],
+      ['restore', location, '--bucket', 'photos', ...at],
+      ['restore', location, '--up-data', path('never')],
     ]
     for (const words of commandsFor(target)) {
       await fails(/is encrypted\n.*--encryption-key-file/, ...words)
@@ -90,9 +90,9 @@ test('encrypted backups', async (t) => {
     ] as const) {
       const planted = join(to, 'moments', '2099-01-01T00-00-00.json')
       cpSync(filesIn(join(from, 'moments'))[0] ?? '', planted)
-      const why = /encrypted, unlike the other snapshots/
-      await fails(why, 'restore', to, '--bucket', 'photos', ...own, ...at)
-      await fails(why, 'backup', 'forget', to, '--keep-days', '0', ...own)
+      const reason = /encrypted, unlike the other snapshots/
+      await fails(reason, 'restore', to, '--bucket', 'photos', ...own, ...at)
+      await fails(reason, 'backup', 'forget', to, '--keep-days', '0', ...own)
       await succeeds('backup', 'forget', to, '--at', basename(planted, '.json'), ...own)
     }
   })
@@ -138,10 +138,10 @@ test('encrypted backups', async (t) => {
     for (const day of [monday, tuesday]) await succeeds('backup', day, '--all-spaces', ...key, ...at)
     await succeeds('backup', file, '--space', 'orders', ...key, ...at)
     assert.equal(found(monday), 0)
-    for (const place of [monday, file]) {
-      assert.match(await succeeds('backup', 'status', place, ...key), /orders.skein is intact/)
-      await fails(/is encrypted\n/, 'backup', 'status', place)
-      await fails(/but the given key is/, 'restore', place, '--space', 'orders', ...wrong, ...at)
+    for (const location of [monday, file]) {
+      assert.match(await succeeds('backup', 'status', location, ...key), /orders.skein is intact/)
+      await fails(/is encrypted\n/, 'backup', 'status', location)
+      await fails(/but the given key is/, 'restore', location, '--space', 'orders', ...wrong, ...at)
     }
     assert.match(await succeeds('restore', file, '--space', 'copy', ...key, ...at), /copy has 1 key/)
     await withClient([address], async (client) => client.spaces.delete('orders'))

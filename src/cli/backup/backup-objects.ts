@@ -11,46 +11,46 @@ import { isBucket, settingsOf } from './s3-settings.ts'
 import { sourceOptions } from './sources.ts'
 import { lockHolder, targetAt } from './targets.ts'
 
-export async function saveWithObjects(parsed: Parsed, output: Output, place: string): Promise<number> {
-  const open = await targetAt(place, parsed, output)
-  const s3 = isBucket(place) ? settingsOf(place, parsed) : undefined
+export async function saveWithObjects(parsed: Parsed, output: Output, location: string): Promise<number> {
+  const openTarget = await targetAt(location, parsed, output)
+  const s3 = isBucket(location) ? settingsOf(location, parsed) : undefined
   const inS3 = s3 && { s3Prefix: storedName(`${s3.bucket}/${s3.prefix}`) }
   return withClient(parsed, async (client, { world, endpoints, options }) => {
-    const target = await open(world)
+    const target = await openTarget(world)
     const source = await clusterSource(client, sourceOptions(parsed))
-    const files = connectObjectBackup(world, { ...options, endpoints: endpoints.addresses })
+    const objectCalls = connectObjectBackup(world, { ...options, endpoints: endpoints.addresses })
     try {
-      const backup = { ...source, files, ...lockHolder(output), ...inS3 }
+      const backup = { ...source, files: objectCalls, ...lockHolder(output), ...inS3 }
       const report = await saveCluster({ world, target }, backup).catch((error: unknown) => {
-        throw withAdoptCommand(error, parsed, place)
+        throw withAdoptCommand(error, parsed, location)
       })
       printReport(output, report)
       if (report.isInsideCluster)
         output.progress(
-          `warning: ${place} is a bucket of the cluster itself. The backup would be lost with the cluster, and each one also saves the earlier ones. Use a bucket elsewhere.`,
+          `warning: ${location} is a bucket of the cluster itself. The backup would be lost with the cluster, and each one also saves the earlier ones. Use a bucket elsewhere.`,
         )
-      if (report.lacksFiles !== undefined) return EXIT.withoutFiles
+      if (report.lacksObjects !== undefined) return EXIT.withoutFiles
       // A backup that lacks some object chunks or writes does not update the cluster's last-backup time.
-      if (report.lostChunks > 0 || report.moment.staleSpaces !== undefined) return EXIT.withoutSome
+      if (report.lostChunks > 0 || report.manifest.staleSpaces !== undefined) return EXIT.withoutSome
       // Failing to record the backup's time does not fail the backup.
-      await files.noteBackup().catch(({ message }: Error) => {
+      await objectCalls.noteBackup().catch(({ message }: Error) => {
         output.progress(
           `The cluster could not record the time of this backup, and may report the last one as old: ${message}`,
         )
       })
       return EXIT.ok
     } finally {
-      files.close()
+      objectCalls.close()
     }
   })
 }
 
 function printReport(
   output: Output,
-  { name, moment, chunks, sentChunks, sentBytes, lostChunks, lacksFiles }: SaveReport,
+  { name, manifest, chunks, sentChunks, sentBytes, lostChunks, lacksObjects }: SaveReport,
 ): void {
-  const spaces = moment.spaces.map((space) => space.name)
-  const { files, staleSpaces } = moment
+  const spaces = manifest.spaces.map((space) => space.name)
+  const { files, staleSpaces } = manifest
   if (output.json)
     return output.object({
       moment: name,
@@ -61,15 +61,15 @@ function printReport(
       sentBytes,
       lostChunks,
       ...(staleSpaces !== undefined && { staleSpaces }),
-      ...(lacksFiles !== undefined && { lacksFiles: lacksFiles.message }),
+      ...(lacksObjects !== undefined && { lacksFiles: lacksObjects.message }),
     })
-  const what = files === undefined ? '' : `, and ${count(files.count, 'object')} with ${formatSize(files.bytes)}`
-  output.print(`${name}: ${spaces.join(', ')}${what}`)
+  const objectsText = files === undefined ? '' : `, and ${count(files.count, 'object')} with ${formatSize(files.bytes)}`
+  output.print(`${name}: ${spaces.join(', ')}${objectsText}`)
   output.print(`  sent ${sentChunks} of ${count(chunks, 'chunk')}, ${formatSize(sentBytes)}`)
   if (lostChunks > 0)
     output.print(
       `  No server could provide ${count(lostChunks, 'chunk')}. skein backup check names the objects that need them.`,
     )
   for (const stale of staleSpaces ?? []) output.print(`  Incomplete: ${describeStale(stale)}`)
-  if (lacksFiles !== undefined) output.print(`  The objects are not in it: ${lacksFiles.message}`)
+  if (lacksObjects !== undefined) output.print(`  The objects are not in it: ${lacksObjects.message}`)
 }

@@ -29,12 +29,12 @@ export const BACKUP_OPTIONS: OptionSpecs = {
 }
 
 export async function backup(parsed: Parsed, output: Output, withClients: WithClients): Promise<number> {
-  const [first, second, ...more] = parsed.positionals
-  const isAll = parsed.flag('all-spaces')
-  if (first === undefined || more.length > 0) usage('skein backup takes the name of a file, or status and a file')
+  const [first, second, ...extra] = parsed.positionals
+  const isAllSpaces = parsed.flag('all-spaces')
+  if (first === undefined || extra.length > 0) usage('skein backup takes the name of a file, or status and a file')
   if (second !== undefined) {
     if (first === 'adopt') return (await import('./adopt.ts')).adopt(second, parsed, output)
-    if (isAboutTarget(first)) {
+    if (isTargetSubcommand(first)) {
       const { useTarget } = await import('./snapshot-commands.ts')
       return useTarget(first, second, parsed, output)
     }
@@ -42,13 +42,13 @@ export async function backup(parsed: Parsed, output: Output, withClients: WithCl
     if (first !== 'status') usage(`skein backup takes one file, not also ${JSON.stringify(second)}`)
     return showStatus(second, parsed, output)
   }
-  if (isAll && parsed.text('space') !== undefined) usage('give either --space or --all-spaces, not both')
-  if (isForEtcd(parsed) && isAll) usage('--as etcd saves one space: name it with --space')
+  if (isAllSpaces && parsed.text('space') !== undefined) usage('give either --space or --all-spaces, not both')
+  if (isForEtcd(parsed) && isAllSpaces) usage('--as etcd saves one space: name it with --space')
   if (isForEtcd(parsed) && parsed.text('encryption-key-file') !== undefined)
     usage('etcd cannot read an encrypted snapshot: give either --as etcd or --encryption-key-file')
   if (!isBucket(first)) warnInsideDataDirectory(first, output)
   if (parsed.flag('files')) {
-    if (!isAll) usage('--files requires --all-spaces, because objects and their metadata belong together')
+    if (!isAllSpaces) usage('--files requires --all-spaces, because objects and their metadata belong together')
     const { saveWithObjects } = await import('./backup-objects.ts')
     return saveWithObjects(parsed, output, first)
   }
@@ -59,7 +59,7 @@ export async function backup(parsed: Parsed, output: Output, withClients: WithCl
 async function saveToFiles(path: string, parsed: Parsed, output: Output, withClients: WithClients): Promise<number> {
   const { rejectExisting, saveDirectory, saveFile } = await import('../../ops/node/backup/index.ts')
   const { listSpaces, sourcesOf, stateOf } = await import('../../ops/backup/index.ts')
-  const reading = sourceOptions(parsed)
+  const readOptions = sourceOptions(parsed)
   const options = { replaces: parsed.flag('force'), isForEtcd: isForEtcd(parsed), cipher: await cipherOf(parsed) }
   const printSaved = (file: string, saved: VerifiedFile): number =>
     saved.type === 'etcd'
@@ -68,25 +68,26 @@ async function saveToFiles(path: string, parsed: Parsed, output: Output, withCli
   if (parsed.flag('all-spaces'))
     return withClients(async (client) => {
       const spaces = await listSpaces(client, parsed.flag('serializable'))
-      await saveDirectory(sourcesOf(client, spaces, reading), path, options, (file, result) => {
+      await saveDirectory(sourcesOf(client, spaces, readOptions), path, options, (file, result) => {
         if (result instanceof SkeinError) output.progress(`${file} was not written: ${result.message}`)
         else printSaved(file, result)
       })
       return EXIT.ok
     })
   rejectExisting(path, options)
-  return withClients(async (client, chosen) => {
+  return withClients(async (client, spaceClient) => {
     const name = spaceName(parsed)
     const spaces = name === undefined ? [] : await client.spaces.list({ serializable: true })
-    const source = sourcesOf(client, spaces, reading).get(name ?? '') ?? stateOf(chosen, reading)
+    const source = sourcesOf(client, spaces, readOptions).get(name ?? '') ?? stateOf(spaceClient, readOptions)
     return printSaved(path, await saveFile(source, path, options))
   })
 }
 
 /** `skein backup status`: verifies a backup file, or all files of an `--all-spaces` directory. */
-async function showStatus(place: string, parsed: Parsed, output: Output): Promise<number> {
-  if (isTarget(place)) usage(`${place} holds many backups. Verify them: ${commandLine(`backup check ${quote(place)}`)}`)
-  requireFile(place)
+async function showStatus(location: string, parsed: Parsed, output: Output): Promise<number> {
+  if (isTarget(location))
+    usage(`${location} holds many backups. Verify them: ${commandLine(`backup check ${quote(location)}`)}`)
+  requireFile(location)
   const { keysOfDirectory, verifyFile } = await import('../../ops/node/backup/index.ts')
   const cipher = await cipherOf(parsed)
   const verify = async (path: string, key: FileKey): Promise<number> => {
@@ -95,9 +96,9 @@ async function showStatus(place: string, parsed: Parsed, output: Output): Promis
     if (type === 'skein') return printSummary(output, path, summary, 'is intact')
     return printEtcdSummary(output, path, `is intact: a ${summary.kind} of etcd ${summary.version}`, summary)
   }
-  const files = allSpaceFilesIn(place)
-  if (files.length === 0) return verify(place, { cipher })
-  const keyOf = keysOfDirectory(place, cipher)
+  const files = allSpaceFilesIn(location)
+  if (files.length === 0) return verify(location, { cipher })
+  const keyOf = keysOfDirectory(location, cipher)
   let code: number = EXIT.ok
   for (const { name, file } of files)
     await verify(file, keyOf(name)).catch((error: unknown) => {
@@ -109,11 +110,11 @@ async function showStatus(place: string, parsed: Parsed, output: Output): Promis
   return code
 }
 
-type AboutTarget = 'list' | 'check' | 'forget'
+type TargetSubcommand = 'list' | 'check' | 'forget'
 
-function isAboutTarget(word: string): word is AboutTarget {
+function isTargetSubcommand(word: string): word is TargetSubcommand {
   return word === 'list' || word === 'check' || word === 'forget'
 }
 
 /** Calls `use` with the cluster's client and the selected space's client. */
-export type WithClients = (use: (client: Client, chosen: Client) => Promise<number>) => Promise<number>
+export type WithClients = (use: (client: Client, spaceClient: Client) => Promise<number>) => Promise<number>

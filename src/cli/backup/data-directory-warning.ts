@@ -9,13 +9,13 @@ const isDataDirectory = (path: string): boolean =>
   existsSync(join(path, 'identity.json')) ||
   (existsSync(join(path, 'cluster.json')) && existsSync(join(path, 'S1', 'identity.json')))
 
-export function warnInsideDataDirectory(place: string, output: Output): void {
-  let path = resolve(place)
+export function warnInsideDataDirectory(location: string, output: Output): void {
+  let path = resolve(location)
   while (!existsSync(path) && dirname(path) !== path) path = dirname(path)
   for (path = realpathSync(path); !isDataDirectory(path); path = dirname(path)) if (dirname(path) === path) return
   output.progress(
     inOneLine(
-      `warning: ${place} is inside the data directory ${path}, and would be lost with it. Keep backups on another disk.`,
+      `warning: ${location} is inside the data directory ${path}, and would be lost with it. Keep backups on another disk.`,
     ),
   )
 }

@@ -6,24 +6,25 @@ import type { Parsed } from '../options.ts'
 import { isBucket } from './s3-settings.ts'
 
 /** Whether `place` is a target of `skein backup --files`, rather than a backup file or a directory of them. */
-export function isTarget(place: string): boolean {
-  const has = (name: string): boolean => existsSync(join(place, name))
-  return isBucket(place) || (has('moments') && (has('cluster') || has('pieces')))
+export function isTarget(location: string): boolean {
+  const has = (name: string): boolean => existsSync(join(location, name))
+  return isBucket(location) || (has('moments') && (has('cluster') || has('pieces')))
 }
 
 /**
  * Rejects options such as `--at` and `--bucket` if they do not apply to the backup: ignoring them restores the wrong
  * data.
  */
-export function checkSelection(parsed: Parsed, place: string): void {
-  const given = (names: readonly string[]): string | undefined => names.find((name) => parsed.text(name) !== undefined)
-  const ofBucket = given(['prefix', 'file', 'to'])
-  if (ofBucket !== undefined && parsed.text('bucket') === undefined) usage(`--${ofBucket} requires --bucket`)
-  const ofTarget = given(['at', 'bucket'])
-  if (ofTarget !== undefined && !isTarget(place))
+export function checkSelection(parsed: Parsed, location: string): void {
+  const firstGivenOption = (names: readonly string[]): string | undefined =>
+    names.find((name) => parsed.text(name) !== undefined)
+  const bucketOption = firstGivenOption(['prefix', 'file', 'to'])
+  if (bucketOption !== undefined && parsed.text('bucket') === undefined) usage(`--${bucketOption} requires --bucket`)
+  const targetOption = firstGivenOption(['at', 'bucket'])
+  if (targetOption !== undefined && !isTarget(location))
     refuse(
       'not-found',
-      `${place} has no backups with objects, so --${ofTarget} selects nothing`,
+      `${location} has no backups with objects, so --${targetOption} selects nothing`,
       'skein backup TARGET --all-spaces --files creates them.',
     )
 }

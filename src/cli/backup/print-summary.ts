@@ -9,14 +9,14 @@ import type { EtcdFileSummary } from '../../ops/restore/index.ts'
 import { count } from '../../ops/health/index.ts'
 
 /** `what` (a path) and `how` (such as "written") form the first line of the printed summary. */
-export function printSummary(output: Output, what: string, summary: BackupSummary, how: string): number {
+export function printSummary(output: Output, file: string, summary: BackupSummary, action: string): number {
   const { revision, compactedRevision, pairs, sizeBytes, sha256, clusterId, index, term } = summary
   if (output.json) {
     const fields = { revision, compactedRevision, records: pairs, sizeBytes, sha256: toHex(sha256) }
-    output.object({ file: what, ...fields, cluster: clusterId, index, term })
+    output.object({ file, ...fields, cluster: clusterId, index, term })
     return EXIT.ok
   }
-  output.print(`${what} ${how}`)
+  output.print(`${file} ${action}`)
   if (isAvailableBackup(summary)) output.print('  values of an available space')
   else if (isShardedBackup(summary)) output.print('  keys of a sharded space')
   else output.print(`  revision ${revision}${compactedRevision < 0 ? '' : `, compacted at ${compactedRevision}`}`)
@@ -30,20 +30,20 @@ export function printSummary(output: Output, what: string, summary: BackupSummar
 /** Prints the summary of an etcd snapshot or data directory. A restore passes its own, possibly bumped, revisions. */
 export function printEtcdSummary(
   output: Output,
-  what: string,
-  how: string,
+  file: string,
+  action: string,
   etcd: EtcdFileSummary,
   { revision, compactedRevision }: Pick<BackupSummary, 'revision' | 'compactedRevision'> = etcd,
 ): number {
-  const { version, kind: _kind, ...found } = etcd
+  const { version, kind: _kind, ...counts } = etcd
   if (output.json) {
-    output.object({ file: what, ...found, revision, compactedRevision, etcd: version })
+    output.object({ file, ...counts, revision, compactedRevision, etcd: version })
     return EXIT.ok
   }
-  const { keys, versions, leases, users } = found
-  output.print(`${what} ${how}`)
+  const { keys, versions, leases, users } = counts
+  output.print(`${file} ${action}`)
   output.print(`  revision ${revision}${compactedRevision < 0 ? '' : `, compacted at ${compactedRevision}`}`)
-  const others = `${count(leases, 'lease')}, ${count(users, 'user')}`
-  output.print(`  ${count(keys, 'key')} in ${count(versions, 'version')}, ${others}`)
+  const leasesAndUsers = `${count(leases, 'lease')}, ${count(users, 'user')}`
+  output.print(`  ${count(keys, 'key')} in ${count(versions, 'version')}, ${leasesAndUsers}`)
   return EXIT.ok
 }

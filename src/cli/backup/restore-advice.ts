@@ -6,7 +6,7 @@ import type { Output } from '../output.ts'
 import { S3_OPTIONS } from './s3-settings.ts'
 
 /** The location of a backup that holds more than the space `default`. `at` selects one of its snapshots. */
-type Rest = { readonly place: string; readonly at?: string }
+type RemainingBackup = { readonly place: string; readonly at?: string }
 
 type NewCluster = {
   readonly addresses: readonly string[]
@@ -18,17 +18,22 @@ type NewCluster = {
   readonly sizeCommands: readonly string[]
 }
 
-const given = (parsed: Parsed, names: readonly string[]): readonly string[] =>
+const givenOptions = (parsed: Parsed, names: readonly string[]): readonly string[] =>
   names.flatMap((name) => {
     const value = parsed.text(name)
     return value === undefined ? [] : [`--${name}`, value]
   })
 
-const line = (...words: readonly string[]): string => commandLine(words.map(quote).join(' '))
+const quotedCommand = (...words: readonly string[]): string => commandLine(words.map(quote).join(' '))
 
 /** The command by which a cluster takes over the target at `place`, without the options that name the cluster. */
-export const adoptCommand = (parsed: Parsed, place: string): string =>
-  line('backup', 'adopt', place, ...given(parsed, ['encryption-key-file', ...Object.keys(S3_OPTIONS)]))
+export const adoptCommand = (parsed: Parsed, location: string): string =>
+  quotedCommand(
+    'backup',
+    'adopt',
+    location,
+    ...givenOptions(parsed, ['encryption-key-file', ...Object.keys(S3_OPTIONS)]),
+  )
 
 export function adviseAdoption(output: Output, command: string): void {
   output.print(
@@ -40,34 +45,45 @@ export function adviseAdoption(output: Output, command: string): void {
 export function adviseStart(parsed: Parsed, output: Output): void {
   output.print('do the same for each server of the new cluster, then start them all')
   output.print('add the options that the old servers had, such as --cluster-key-file and those for TLS')
-  output.print(`start it with: ${line('server', ...given(parsed, ['name', 'data', 'cluster', 'cluster-token']))}`)
+  output.print(
+    `start it with: ${quotedCommand('server', ...givenOptions(parsed, ['name', 'data', 'cluster', 'cluster-token']))}`,
+  )
 }
 
-export function adviseRest(parsed: Parsed, output: Output, rest: Rest | undefined, cluster: NewCluster): void {
+export function adviseRemaining(
+  parsed: Parsed,
+  output: Output,
+  remaining: RemainingBackup | undefined,
+  cluster: NewCluster,
+): void {
   const connection = connectionTo(parsed, cluster)
   for (const command of cluster.sizeCommands)
-    output.print(`once it runs, size it like the old one: ${line(...command.split(' '), ...connection)}`)
-  if (rest === undefined) return
-  const { place, at } = rest
+    output.print(`once it runs, size it like the old one: ${quotedCommand(...command.split(' '), ...connection)}`)
+  if (remaining === undefined) return
+  const { place: location, at } = remaining
   if (cluster.level < LEVELS.restores) {
     output.print('The cluster has the feature level of the backup, at which other spaces would lose their revisions.')
-    output.print(`unless older servers must run it, raise the level first: ${line('upgrade', 'finish', ...connection)}`)
+    output.print(
+      `unless older servers must run it, raise the level first: ${quotedCommand('upgrade', 'finish', ...connection)}`,
+    )
   }
   const options = [
     ...(at === undefined ? [] : ['--at', at]),
-    ...given(parsed, ['bump-revision', 'encryption-key-file', ...Object.keys(S3_OPTIONS)]),
+    ...givenOptions(parsed, ['bump-revision', 'encryption-key-file', ...Object.keys(S3_OPTIONS)]),
   ]
-  output.print(`once it runs, restore the rest: ${line('restore', place, '--all-spaces', ...options, ...connection)}`)
-  if (at !== undefined) adviseAdoption(output, [adoptCommand(parsed, place), ...connection.map(quote)].join(' '))
+  output.print(
+    `once it runs, restore the rest: ${quotedCommand('restore', location, '--all-spaces', ...options, ...connection)}`,
+  )
+  if (at !== undefined) adviseAdoption(output, [adoptCommand(parsed, location), ...connection.map(quote)].join(' '))
 }
 
 function connectionTo(parsed: Parsed, { addresses, directory, hasAuth }: NewCluster): readonly string[] {
   const [SKEIN_ENDPOINTS, SKEIN_USER] = ['SKEIN_ENDPOINTS', 'SKEIN_USER'].map((name) => process.env[name]?.trim() ?? '')
   // SKEIN_ENDPOINTS overrides --data, and may still name the old cluster.
-  const where =
+  const clusterArgs =
     directory !== undefined && SKEIN_ENDPOINTS === '' ? ['--data', directory] : ['--endpoints', addresses.join(',')]
   const user = hasAuth && SKEIN_USER === '' ? ['--user', 'root'] : []
-  return [...where, ...user, ...given(parsed, ['tls-ca', 'tls-cert', 'tls-key'])]
+  return [...clusterArgs, ...user, ...givenOptions(parsed, ['tls-ca', 'tls-cert', 'tls-key'])]
 }
 
 /**

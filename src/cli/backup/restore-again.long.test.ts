@@ -54,10 +54,10 @@ test('a resumed restore keeps newer writes and restores the rest', async (t) => 
     const orders = client.space('orders')
     const users = client.space('users', { kind: 'wide' })
     const carts = client.space('carts', { kind: 'available' })
-    const large = 'x'.repeat(1_500_000)
+    const largeCluster = 'x'.repeat(1_500_000)
     for (const space of [orders, users]) {
       for (const key of ['a/changed', 'a/lost', 'b/same']) await space.put(key, 'saved')
-      await space.put('c/large', large)
+      await space.put('c/large', largeCluster)
     }
     for (const name of ['changed', 'lost']) {
       await carts.register(name).put('saved')
@@ -90,7 +90,7 @@ test('a resumed restore keeps newer writes and restores the rest', async (t) => 
       const found: unknown[] = []
       for (const key of ['a/changed', 'a/lost', 'b/same', 'c/large', 'd/new', 'skein/restoring'])
         found.push((await space.get(key))?.value)
-      assert.deepEqual(found.map(shown), ['newer', 'saved', 'saved', large, 'newer', ''])
+      assert.deepEqual(found.map(shown), ['newer', 'saved', 'saved', largeCluster, 'newer', ''])
     }
     assert.deepEqual(await carts.register('changed').all(), ['newer'])
     assert.equal(await carts.counter('changed').get(), 7)

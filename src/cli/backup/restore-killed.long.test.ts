@@ -23,9 +23,9 @@ test('three empty servers get all replicated state from an encrypted bucket, des
   const key = ['--encryption-key-file', join(storage.directory, 'backup-key')]
   await ends(0, 'keygen', key[1] ?? '')
   const env = { ...variablesOf(storage.address, storage.key), TMPDIR: storage.directory }
-  const place = 's3://photos/backups'
+  const location = 's3://photos/backups'
   const backUp = async (): Promise<void> => {
-    const words = ['backup', place, '--all-spaces', '--files', ...key, '--endpoints', endpoint, ...AS_ROOT]
+    const words = ['backup', location, '--all-spaces', '--files', ...key, '--endpoints', endpoint, ...AS_ROOT]
     const running = startSkein(words, { env })
     assert.equal((await running.ended()).code, 0, running.stderr())
   }
@@ -34,7 +34,7 @@ test('three empty servers get all replicated state from an encrypted bucket, des
   t.after(async () => fresh.close())
   const at = ['--endpoints', fresh.endpoints.join(','), ...AS_ROOT]
   const start = (): ReturnType<typeof startSkein> =>
-    startSkein(['restore', place, '--whole-cluster', ...key, ...at], { env })
+    startSkein(['restore', location, '--whole-cluster', ...key, ...at], { env })
 
   let unfinished = 0
   for (const step of [1, 2, 3, 4, 5]) {

@@ -18,7 +18,7 @@ import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 import { parseCluster, readClusterKey } from '../server/server.ts'
 import { printEtcdSummary, printSummary } from './print-summary.ts'
-import { adviseBump, adviseRest, adviseStart } from './restore-advice.ts'
+import { adviseBump, adviseRemaining, adviseStart } from './restore-advice.ts'
 import { NOTHING_CHANGED } from './restore-plan.ts'
 import { bumpOf, type RestoreSource } from './restore-source.ts'
 
@@ -35,32 +35,32 @@ export async function createCluster(
   world: World,
   parsed: Parsed,
   output: Output,
-  { place, saved, snapshot }: RestoreSource,
+  { place: location, saved, snapshot }: RestoreSource,
 ): Promise<number> {
   const upData = parsed.text('up-data')
   const create = upData === undefined ? oneServer(world, parsed) : localCluster(world, parsed, upData)
-  const hasRest = snapshot !== undefined || allSpaceFilesIn(place).some(({ name }) => name !== 'default')
+  const hasRemaining = snapshot !== undefined || allSpaceFilesIn(location).some(({ name }) => name !== 'default')
   return saved.withFile('default', async (file, etcd) => {
     const { directory, what, summary, addresses } = await create(file)
     if (parsed.flag('dry-run')) {
       const { keys } = await describeBackup(world, file)
       if (output.json)
-        output.object({ dryRun: true, space: 'default', file: place, path: 'directory', directory, keys })
+        output.object({ dryRun: true, space: 'default', file: location, path: 'directory', directory, keys })
       else {
         output.print(`${directory} would be made: ${what} of a new cluster, with ${count(keys, 'key')} in default`)
         output.print(NOTHING_CHANGED)
       }
       return EXIT.ok
     }
-    const how = `made: ${what} of a new cluster`
-    if (etcd === undefined) printSummary(output, directory, summary, how)
-    else printEtcdSummary(output, directory, how, etcd, summary)
+    const action = `made: ${what} of a new cluster`
+    if (etcd === undefined) printSummary(output, directory, summary, action)
+    else printEtcdSummary(output, directory, action, etcd, summary)
     if (output.json) return EXIT.ok
     if (upData === undefined) adviseStart(parsed, output)
     else output.print(`start it with: ${commandLine('up', upData)}`)
     if (bumpOf(parsed) === 0) adviseBump(output)
     const { users, size } = await describeBackup(world, file)
-    const hasAuth = users.some((one) => one.type === 'auth' && one.auth.isEnabled)
+    const hasAuth = users.some((user) => user.type === 'auth' && user.auth.isEnabled)
     const cluster = {
       addresses,
       level: summary.level,
@@ -68,7 +68,12 @@ export async function createCluster(
       sizeCommands: sizeCommands(size),
       ...(upData !== undefined && { directory }),
     }
-    adviseRest(parsed, output, hasRest ? { place, ...(snapshot && { at: snapshot.name }) } : undefined, cluster)
+    adviseRemaining(
+      parsed,
+      output,
+      hasRemaining ? { place: location, ...(snapshot && { at: snapshot.name }) } : undefined,
+      cluster,
+    )
     return EXIT.ok
   })
 }
@@ -76,14 +81,14 @@ export async function createCluster(
 function oneServer(world: World, parsed: Parsed): Create {
   if (parsed.text('cluster-key-file') !== undefined)
     usage('--cluster-key-file requires --up-data; skein server takes it as well')
-  const need = (name: string): string =>
+  const requiredOption = (name: string): string =>
     parsed.text(name) ?? usage(`skein restore needs --${name}, or --up-data DIR, or --whole-cluster`)
-  const directory = need('data')
+  const directory = requiredOption('data')
   const clusterToken = parsed.text('cluster-token')
   const options = {
     dataDirectory: resolve(directory),
-    name: need('name'),
-    cluster: parseCluster('cluster', need('cluster')),
+    name: requiredOption('name'),
+    cluster: parseCluster('cluster', requiredOption('cluster')),
     ...(clusterToken !== undefined && { clusterToken }),
     bumpRevision: bumpOf(parsed),
     follows: parsed.flag('follow'),
@@ -102,7 +107,7 @@ function localCluster(world: World, parsed: Parsed, directory: string): Create {
   for (const name of ['data', 'name', 'cluster', 'cluster-token'])
     if (parsed.text(name) !== undefined) usage(`--${name} cannot be used with --up-data`)
   const keyFile = parsed.text('cluster-key-file')
-  const wanted = {
+  const clusterSettings = {
     servers: parsed.number('servers', 1, 15),
     port: parsed.number('port', 1, 65_535),
     key: keyFile === undefined ? undefined : readClusterKey(keyFile),
@@ -112,7 +117,7 @@ function localCluster(world: World, parsed: Parsed, directory: string): Create {
     // Verify the backup before creating anything: a wrong file is the most common error.
     await summaryOf(file)
     const create = parsed.flag('dry-run') ? checkLocalCluster : restoreLocalCluster
-    const { summary, addresses } = await create(world, directory, wanted, { ...options, file })
+    const { summary, addresses } = await create(world, directory, clusterSettings, { ...options, file })
     return { directory, what: count(addresses.length, 'server'), summary, addresses }
   }
 }

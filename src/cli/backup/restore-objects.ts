@@ -12,9 +12,13 @@ import { inOneLine } from '../printable.ts'
 import { printPlan } from './restore-plan.ts'
 import { restoreOptions, withObjectCalls, type Snapshot } from './restore-source.ts'
 
-export async function restoreOneBucket(parsed: Parsed, output: Output, { context, moment }: Snapshot): Promise<number> {
+export async function restoreOneBucket(
+  parsed: Parsed,
+  output: Output,
+  { context, manifest }: Snapshot,
+): Promise<number> {
   const options = restoreOptionsOf(parsed)
-  const saved = moment.files ?? refuse('not-found', 'this snapshot has no objects', 'Choose another one with --at.')
+  const saved = manifest.files ?? refuse('not-found', 'this snapshot has no objects', 'Choose another one with --at.')
   return withClient(parsed, async (client, session) =>
     withObjectCalls(session, async (calls) => {
       const operator = {
@@ -41,7 +45,7 @@ function restoreOptionsOf(parsed: Parsed): RestoreOptions {
   if (prefix !== undefined && file !== undefined) usage('give either --prefix or --file, not both')
   return {
     start: storedName(`${bucket}/${prefix ?? file ?? ''}`),
-    isOne: file !== undefined,
+    isExactName: file !== undefined,
     replaces: parsed.flag('force'),
     ...(to !== undefined && { to }),
   }
@@ -51,25 +55,31 @@ function restoreOptionsOf(parsed: Parsed): RestoreOptions {
 const LAST_DATE_MS = 8.64e15
 
 /** Prints the summary and returns the exit code. `whole` is given if all of a snapshot's objects were restored. */
-export function printObjects(output: Output, restored: RestoredObjects, whole?: SavedObjects): number {
+export function printObjects(output: Output, restored: RestoredObjects, allObjects?: SavedObjects): number {
   const { report } = restored
   if (output.json) output.object(report)
-  else describeObjects(output, restored, whole)
+  else describeObjects(output, restored, allObjects)
   return isComplete(report) ? EXIT.ok : EXIT.refused
 }
 
-function describeObjects(output: Output, { report, withKeys }: RestoredObjects, whole: SavedObjects | undefined): void {
+function describeObjects(
+  output: Output,
+  { report, withKeys }: RestoredObjects,
+  allObjects: SavedObjects | undefined,
+): void {
   const { files, bytes, kept, lackOldVersions, damaged, buckets, staysClosed, missingUsers, accessKeys } = report
-  const where = buckets.length === 0 ? '' : ` in ${buckets.join(', ')}`
-  output.print(`${count(files, 'object')} with ${formatSize(bytes)} ${files === 1 ? 'is' : 'are'} back${where}`)
+  const inBuckets = buckets.length === 0 ? '' : ` in ${buckets.join(', ')}`
+  output.print(`${count(files, 'object')} with ${formatSize(bytes)} ${files === 1 ? 'is' : 'are'} back${inBuckets}`)
   if (report.wasDeleted)
     output.print('  The object was already deleted when this backup was made. Choose an earlier one with --at.')
   for (const { bucket, rule, isOld, count: number, firstKey, firstMs } of report.expiring) {
-    const what = count(number, isOld ? 'restored noncurrent version' : 'restored object')
-    const first = `${number === 1 ? '' : 'the first, '}${JSON.stringify(firstKey)}`
-    const when = new Date(Math.min(firstMs, LAST_DATE_MS)).toISOString()
+    const objectsText = count(number, isOld ? 'restored noncurrent version' : 'restored object')
+    const firstKeyText = `${number === 1 ? '' : 'the first, '}${JSON.stringify(firstKey)}`
+    const expiryTime = new Date(Math.min(firstMs, LAST_DATE_MS)).toISOString()
     output.print(
-      inOneLine(`  The lifecycle rule ${JSON.stringify(rule)} of ${bucket} will expire ${what}: ${first} at ${when}`),
+      inOneLine(
+        `  The lifecycle rule ${JSON.stringify(rule)} of ${bucket} will expire ${objectsText}: ${firstKeyText} at ${expiryTime}`,
+      ),
     )
   }
   if (report.expiring.length > 0)
@@ -84,7 +94,7 @@ function describeObjects(output: Output, { report, withKeys }: RestoredObjects, 
         ? `  Public, as in the backup: ${publicPatterns(bucket).join(', ')}`
         : `  Public access to ${publicPatterns(bucket).join(', ')} was not restored: an existing bucket keeps its own setting, and all servers need 0.6.0.`,
     )
-  if (whole !== undefined && buckets.length > 0 && whole.withRules !== true)
+  if (allObjects !== undefined && buckets.length > 0 && allObjects.withRules !== true)
     output.print('  Backups of versions before 0.5.0 have no lifecycle rules. If the buckets had any, set them again.')
   if (kept.length > 0)
     output.print(`  ${count(kept.length, 'object')} existed and were left unchanged. --force replaces them.`)
@@ -102,6 +112,6 @@ function describeObjects(output: Output, { report, withKeys }: RestoredObjects, 
     output.print(`  These users of the backup do not exist in this cluster: ${missingUsers.join(', ')}`)
   if (accessKeys.length > 0)
     output.print(`  ${count(accessKeys.length, 'access key')} restored; they work only with the old cluster’s key`)
-  else if (whole !== undefined && !withKeys)
+  else if (allObjects !== undefined && !withKeys)
     output.print('  Access keys were left out, because the cluster had buckets or access keys already.')
 }

@@ -28,8 +28,8 @@ export function printPlan(output: Output, plan: RestorePlan, lacksObjects = fals
 }
 
 function fieldsOf(space: PlannedSpace): Record<string, unknown> {
-  const { name, place, plan } = space
-  const common = { space: name, file: place, path: plan.type }
+  const { name, place: location, plan } = space
+  const common = { space: name, file: location, path: plan.type }
   const backup = 'kind' in space && { kind: KIND_NAMES[space.kind], keys: space.keys }
   if ('reason' in plan) return { ...common, ...backup, reason: plan.reason.message }
   const reason = plan.type === 'values' ? plan.obstacle?.why : undefined
@@ -42,14 +42,14 @@ const fieldsOfObjects = ({ refusal, ...counts }: ObjectsPlan): Record<string, un
 const PATHS = { revisions: 'with revisions and history', merge: 'by merging', values: 'by value' } as const
 
 function describeSpace(space: PlannedSpace): string {
-  const { name, place } = space
+  const { name, place: location } = space
   if (!('kind' in space)) return `${name} would not be restored: ${space.plan.reason.message}`
   const { plan, kind, keys, replicas = DEFAULT_REPLICAS } = space
   if (plan.type === 'refused') return `${name} cannot be restored: ${plan.reason.message}`
   if (plan.type === 'in-use') return `${name} would stay as it is: ${plan.reason.message}`
-  const what = `${name} would get ${keys === undefined ? 'all values' : count(keys, 'key')} from ${place}, ${PATHS[plan.type]}`
-  if (plan.creates) return `${what}, as a new ${KIND_NAMES[kind]} space with ${count(replicas, 'replica')}`
-  return plan.resumes ? `${what}, resuming an interrupted restore` : what
+  const description = `${name} would get ${keys === undefined ? 'all values' : count(keys, 'key')} from ${location}, ${PATHS[plan.type]}`
+  if (plan.creates) return `${description}, as a new ${KIND_NAMES[kind]} space with ${count(replicas, 'replica')}`
+  return plan.resumes ? `${description}, resuming an interrupted restore` : description
 }
 
 function describeObjects(plan: ObjectsPlan): readonly string[] {

@@ -26,31 +26,35 @@ export type RestoreSource = {
 /** `resumed` is the snapshot of an interrupted restore, which is used unless `--at` names another. */
 export async function openSource(
   world: World,
-  place: string,
+  location: string,
   parsed: Parsed,
   output: Output,
   resumed?: string,
 ): Promise<RestoreSource> {
-  if (!isTarget(place)) return { place, saved: spacesInFiles(place, await cipherOf(parsed)) }
-  const open = await targetAt(place, parsed, output)
-  const context = { world, target: await open(world) }
+  if (!isTarget(location)) return { place: location, saved: spacesInFiles(location, await cipherOf(parsed)) }
+  const openTarget = await targetAt(location, parsed, output)
+  const context = { world, target: await openTarget(world) }
   // Choose the snapshot only once: the old cluster may still be writing newer ones to the same target.
   const chosen = await chooseSnapshot(context, {
     at: parsed.text('at') ?? resumed,
     needsObjects:
       parsed.flag('all-spaces') ||
       parsed.flag('whole-cluster') ||
-      ['bucket', 'up-data'].some((one) => parsed.text(one) !== undefined),
+      ['bucket', 'up-data'].some((option) => parsed.text(option) !== undefined),
     warn: (line) => output.progress(line),
   })
   if (!output.json) output.print(`from the snapshot ${chosen.name}:`)
-  return { place, saved: spacesInSnapshot(context, chosen, withScratchFile), snapshot: { ...chosen, context } }
+  return {
+    place: location,
+    saved: spacesInSnapshot(context, chosen, withScratchFile),
+    snapshot: { ...chosen, context },
+  }
 }
 
 export const bumpOf = (parsed: Parsed): number => parsed.number('bump-revision', 0, 2 ** 50) ?? 0
 
 export const lacksObjects = ({ snapshot }: RestoreSource): boolean =>
-  snapshot !== undefined && snapshot.moment.files === undefined
+  snapshot !== undefined && snapshot.manifest.files === undefined
 
 type Options = Pick<Restore, 'copies' | 'bumpRevision' | 'commandLine'>
 
@@ -62,16 +66,16 @@ export const restoreOptions = (parsed: Parsed): Options => ({
 
 /** Calls `use` with all that a restore into a running cluster needs. */
 export function withRestore<T>(
-  given: Options & Pick<Restore, 'client' | 'output'>,
+  restoreBase: Options & Pick<Restore, 'client' | 'output'>,
   session: CommandSession,
   { saved, snapshot }: RestoreSource,
   use: (restore: Restore) => Promise<T>,
 ): Promise<T> {
-  const restore = { ...given, world: session.world, addresses: session.endpoints.addresses, saved }
-  const files = snapshot?.moment.files
-  if (snapshot === undefined || files === undefined) return use({ ...restore, objects: undefined })
+  const restore = { ...restoreBase, world: session.world, addresses: session.endpoints.addresses, saved }
+  const savedObjects = snapshot?.manifest.files
+  if (snapshot === undefined || savedObjects === undefined) return use({ ...restore, objects: undefined })
   return withObjectCalls(session, async (calls) =>
-    use({ ...restore, objects: { context: snapshot.context, calls, saved: files } }),
+    use({ ...restore, objects: { context: snapshot.context, calls, saved: savedObjects } }),
   )
 }
 

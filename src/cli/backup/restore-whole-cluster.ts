@@ -17,38 +17,39 @@ export async function restoreCluster(parsed: Parsed, output: Output): Promise<nu
     [...OTHER_MODES, 'cluster-key-file'].find((name) => parsed.text(name) !== undefined) ??
     ['all-spaces', 'follow', 'force'].find((name) => parsed.flag(name))
   if (misplaced !== undefined) usage(`--${misplaced} cannot be used with --whole-cluster`)
-  const [place] = parsed.positionals
-  if (place === undefined) return abandon(parsed, output)
+  const [location] = parsed.positionals
+  if (location === undefined) return abandon(parsed, output)
   const options = restoreOptions(parsed)
   return withClient(parsed, async (client, session) => {
     const status = await inspectCluster({ client, addresses: session.endpoints.addresses })
     // Resume with the same snapshot, even if the backup target has a newer one by now.
-    const source = await openSource(session.world, place, parsed, output, status.restore?.snapshot || undefined)
+    const source = await openSource(session.world, location, parsed, output, status.restore?.snapshot || undefined)
     const { restore: earlier } = status
     if (earlier !== undefined && earlier.done < earlier.steps && !output.json)
       output.print(`resuming at step ${earlier.done + 1} of ${earlier.steps}`)
     return withRestore({ ...options, client, output }, session, source, async (restore) => {
-      const whole = {
+      const clusterRestore = {
         ...restore,
         status,
         snapshot: source.snapshot?.name ?? '',
         hasCredentials: session.options.auth !== undefined || session.options.tls?.cert !== undefined,
       }
-      if (parsed.flag('dry-run')) return printPlan(output, await previewWholeCluster(whole), lacksObjects(source))
+      if (parsed.flag('dry-run'))
+        return printPlan(output, await previewWholeCluster(clusterRestore), lacksObjects(source))
       const display = showProgress(output)
       const failed = await restoreWholeCluster({
-        ...whole,
+        ...clusterRestore,
         ...display,
         onObjects: (restored) => void printObjects(display.output, restored, restore.objects?.saved),
       }).finally(display.close)
-      const code = conclude(output, source, failed)
+      const code = printOutcome(output, source, failed)
       await resumeBackups(parsed, output, source, session)
       return code
     })
   })
 }
 
-function conclude(output: Output, source: RestoreSource, failed: readonly string[]): number {
+function printOutcome(output: Output, source: RestoreSource, failed: readonly string[]): number {
   const { snapshot } = source
   const code = lacksObjects(source) ? printNoObjects(output) : EXIT.ok
   if (output.json) output.object({ event: 'restored', snapshot: snapshot?.name, failed })

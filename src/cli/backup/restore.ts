@@ -62,7 +62,7 @@ export async function restore(parsed: Parsed, output: Output): Promise<number> {
     )
   )
     usage('--follow creates a cluster with the revisions of the etcd: use it with --up-data or --data alone')
-  const [file, ...more] = parsed.positionals
+  const [file, ...extra] = parsed.positionals
   const restoreCluster = async (): Promise<number> =>
     (await import('./restore-whole-cluster.ts')).restoreCluster(parsed, output)
   if (parsed.flag('abandon')) {
@@ -71,7 +71,7 @@ export async function restore(parsed: Parsed, output: Output): Promise<number> {
     if (parsed.flag('dry-run')) usage('--abandon has no --dry-run')
     return restoreCluster()
   }
-  if (file === undefined || more.length > 0) usage('skein restore takes one backup file')
+  if (file === undefined || extra.length > 0) usage('skein restore takes one backup file')
   checkSelection(parsed, file)
   if (parsed.flag('whole-cluster')) return restoreCluster()
   const isIntoSpaces = parsed.flag('all-spaces') || parsed.text('space') !== undefined

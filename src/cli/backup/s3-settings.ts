@@ -20,7 +20,7 @@ export const S3_OPTIONS: OptionSpecs = {
 
 const SCHEME = 's3://'
 
-export const isBucket = (place: string): boolean => place.startsWith(SCHEME)
+export const isBucket = (location: string): boolean => location.startsWith(SCHEME)
 
 export type S3Settings = {
   readonly url: URL
@@ -32,17 +32,17 @@ export type S3Settings = {
 }
 
 export function settingsOf(
-  place: string,
+  location: string,
   parsed: Pick<Parsed, 'text'>,
   variables: Variables = process.env,
 ): S3Settings {
   /** The option's value, or else the first variable's, and which of them it is. */
   const setting = (name: string, ...names: readonly string[]): readonly [value: string | undefined, source: string] => {
-    const source = parsed.text(name) === undefined ? names.find((one) => variable(one, variables)) : undefined
+    const source = parsed.text(name) === undefined ? names.find((name) => variable(name, variables)) : undefined
     return source === undefined ? [parsed.text(name), `--${name}`] : [variable(source, variables), source]
   }
-  const [, bucket = '', path = ''] = /^s3:\/\/([^/]*)\/?([^]*)$/.exec(place) ?? []
-  if (bucket === '') usage(`${JSON.stringify(place)} names no bucket: write s3://BUCKET or s3://BUCKET/PREFIX`)
+  const [, bucket = '', path = ''] = /^s3:\/\/([^/]*)\/?([^]*)$/.exec(location) ?? []
+  if (bucket === '') usage(`${JSON.stringify(location)} names no bucket: write s3://BUCKET or s3://BUCKET/PREFIX`)
   const prefix = path.replace(/\/*$/, '')
   const [address, addressSource] = setting('endpoint-url', 'AWS_ENDPOINT_URL_S3', 'AWS_ENDPOINT_URL')
   const [region, regionSource] = setting('region', 'AWS_REGION', 'AWS_DEFAULT_REGION')

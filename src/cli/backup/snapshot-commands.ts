@@ -14,21 +14,21 @@ import { lockHolder, targetAt } from './targets.ts'
 const DAY_MS = 86_400_000
 
 export async function useTarget(
-  what: 'list' | 'check' | 'forget',
-  place: string,
+  subcommand: 'list' | 'check' | 'forget',
+  location: string,
   parsed: Parsed,
   output: Output,
 ): Promise<number> {
-  const open = await targetAt(place, parsed, output)
+  const openTarget = await targetAt(location, parsed, output)
   return withDisk(async (world) => {
-    const context = { world, target: await open(world) }
+    const context = { world, target: await openTarget(world) }
     await requireTarget(context)
-    if (what === 'list') return list(context, output)
-    return what === 'check' ? check(context, parsed, output) : pruneSnapshots(context, parsed, output)
+    if (subcommand === 'list') return list(context, output)
+    return subcommand === 'check' ? check(context, parsed, output) : pruneSnapshots(context, parsed, output)
   })
 }
 
-type Shown = {
+type SnapshotSummary = {
   readonly moment: string
   readonly spaces: readonly string[]
   /** The number of S3 objects in the backup snapshot. Undefined if it was made without objects. */
@@ -39,22 +39,22 @@ type Shown = {
 }
 
 async function list(context: BackupContext, output: Output): Promise<number> {
-  const shown = (await readManifests(context)).map(({ name, moment, problem }): Shown => ({
+  const summaries = (await readManifests(context)).map(({ name, manifest, problem }): SnapshotSummary => ({
     moment: name,
-    spaces: moment?.spaces.map((space) => space.name) ?? [],
-    files: moment?.files?.count,
-    bytes: moment?.files?.bytes,
+    spaces: manifest?.spaces.map((space) => space.name) ?? [],
+    files: manifest?.files?.count,
+    bytes: manifest?.files?.bytes,
     problem: problem?.message,
   }))
-  for (const { problem } of shown) if (problem !== undefined) output.progress(inOneLine(problem))
-  const code = shown.some(({ problem }) => problem !== undefined) ? EXIT.refused : EXIT.ok
+  for (const { problem } of summaries) if (problem !== undefined) output.progress(inOneLine(problem))
+  const code = summaries.some(({ problem }) => problem !== undefined) ? EXIT.refused : EXIT.ok
   if (output.json) {
-    output.object({ moments: shown })
+    output.object({ moments: summaries })
     return code
   }
-  const rows = shown.map(({ moment, spaces, files, bytes = 0, problem }) => ({
+  const rows = summaries.map(({ moment: manifest, spaces, files, bytes = 0, problem }) => ({
     cells: [
-      { text: moment },
+      { text: manifest },
       {
         text:
           problem !== undefined ? 'unreadable' : files === undefined ? 'not saved' : `${files} (${formatSize(bytes)})`,
@@ -78,7 +78,8 @@ async function check(context: BackupContext, parsed: Parsed, output: Output): Pr
   else if (damage.length === 0)
     output.print(`${count(moments.length, 'snapshot')} and ${count(chunks, 'chunk')} are intact`)
   else {
-    for (const { moment, what, reason } of damage) output.print(`${moment} ${inOneLine(what)}: ${inOneLine(reason)}`)
+    for (const { moment: manifest, what, reason } of damage)
+      output.print(`${manifest} ${inOneLine(what)}: ${inOneLine(reason)}`)
     output.print(
       notRecorded === undefined
         ? 'The next backup sends it again if the cluster still has it.'
@@ -90,13 +91,14 @@ async function check(context: BackupContext, parsed: Parsed, output: Output): Pr
 
 async function pruneSnapshots(context: BackupContext, parsed: Parsed, output: Output): Promise<number> {
   const days = parsed.number('keep-days', 0, 100_000)
-  const moment = parsed.text('at')
-  if ((days === undefined) === (moment === undefined)) usage('skein backup forget needs --keep-days N or --at SNAPSHOT')
+  const snapshot = parsed.text('at')
+  if ((days === undefined) === (snapshot === undefined))
+    usage('skein backup forget needs --keep-days N or --at SNAPSHOT')
   if (parsed.text('space') !== undefined) usage('skein backup forget deletes whole backups, so it takes no --space')
   const report = await prune(context, {
     ...lockHolder(output),
     ...(days !== undefined && { beforeMs: Date.now() - days * DAY_MS }),
-    ...(moment !== undefined && { moment }),
+    ...(snapshot !== undefined && { snapshot }),
   })
   if (output.json) output.object(report)
   else {

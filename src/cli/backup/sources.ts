@@ -1,7 +1,7 @@
 /** The options with which `skein backup` reads spaces. */
 import type { SourceOptions } from '../../ops/backup/index.ts'
 import { nodeChecksums } from '../../platform/world/node/index.ts'
-import { addressesFromHere } from '../cluster/survey.ts'
+import { reachableAddresses } from '../cluster/survey.ts'
 import { findEndpoints } from '../endpoints.ts'
 import { usage } from '../exit.ts'
 import type { Parsed } from '../options.ts'
@@ -16,5 +16,5 @@ export const sourceOptions = (parsed: Parsed): SourceOptions => ({
   checksums: nodeChecksums,
   serializable: parsed.flag('serializable'),
   format: isForEtcd(parsed) ? 'etcd' : 'skein',
-  servers: async (client) => addressesFromHere(client, findEndpoints(parsed).addresses),
+  servers: async (client) => reachableAddresses(client, findEndpoints(parsed).addresses),
 })

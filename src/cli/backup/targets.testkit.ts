@@ -108,22 +108,22 @@ export async function startGarage(t: TestContext, directory: string): Promise<st
 
 /** Backs up twice, restores from the first backup, and prunes it. Resolves with what the prune wrote to stderr. */
 export async function roundTrip({ at, s3 }: Source, address: string): Promise<string> {
-  const place = 's3://backups/every night+größe'
+  const location = 's3://backups/every night+größe'
   const run = async (...words: readonly string[]): ReturnType<typeof skein> => {
     const ran = await skein(words, { env: variablesOf(address, KEY) })
     assert.equal(ran.code, 0, ran.stderr)
     assert.doesNotMatch(ran.stderr, /cluster itself/)
     return ran
   }
-  const { moment } = JSON.parse((await run('backup', place, ...EVERYTHING, '--json', ...at)).stdout) as {
+  const { moment } = JSON.parse((await run('backup', location, ...EVERYTHING, '--json', ...at)).stdout) as {
     moment: string
   }
   await s3('DELETE', '/photos/cat')
-  await run('backup', place, ...EVERYTHING, ...at)
-  await run('restore', place, '--bucket', 'photos', '--at', moment, ...at)
+  await run('backup', location, ...EVERYTHING, ...at)
+  await run('restore', location, '--bucket', 'photos', '--at', moment, ...at)
   assert.deepEqual((await s3('GET', '/photos/cat')).bytes, LARGE.subarray(0, 200_000))
-  const pruned = await run('backup', 'forget', place, '--at', moment)
+  const pruned = await run('backup', 'forget', location, '--at', moment)
   assert.match(pruned.stdout, /1 snapshot forgotten, 1 kept, \d+ KiB freed/)
-  assert.match((await run('backup', 'check', place)).stdout, /1 snapshot and 0 chunks are intact/)
+  assert.match((await run('backup', 'check', location)).stdout, /1 snapshot and 0 chunks are intact/)
   return pruned.stderr
 }

@@ -17,10 +17,10 @@ type OpenTarget = (world: World) => Promise<Target>
  * Returns a function that opens the directory or s3:// URL `place`. Rejects if S3's endpoint or credentials are missing,
  * or the key file is unusable.
  */
-export async function targetAt(place: string, parsed: Parsed, output: Output): Promise<OpenTarget> {
-  const open = storageAt(place, parsed, output)
+export async function targetAt(location: string, parsed: Parsed, output: Output): Promise<OpenTarget> {
+  const openStorage = storageAt(location, parsed, output)
   const cipher = await cipherOf(parsed)
-  return async (world) => withEncryption(place, open(world), cipher)
+  return async (world) => withEncryption(location, openStorage(world), cipher)
 }
 
 /** How this command appears in the target's lock, and what it prints while it waits for that. */
@@ -31,15 +31,15 @@ export const lockHolder = (output: Output): { readonly owner: string; readonly o
 
 /** Like `targetAt`, without the encryption of backups. */
 export function storageAt(
-  place: string,
+  location: string,
   parsed: Parsed,
   output: Output,
   options: StorageOptions = {},
 ): (world: World) => Target {
-  if (!isBucket(place)) return (world) => withDeadlines(world, openDirectory(place, undefined, options))
-  const settings = settingsOf(place, parsed)
+  if (!isBucket(location)) return (world) => withDeadlines(world, openDirectory(location, undefined, options))
+  const settings = settingsOf(location, parsed)
   const { url, bucket, prefix, signer } = settings
-  const reload = reloader(place, parsed, settings)
+  const reload = reloader(location, parsed, settings)
   const onWeak = (): void =>
     output.progress(
       `${url.host} does not support If-None-Match, so the command waits a few seconds to detect a concurrent writer.`,
@@ -73,14 +73,14 @@ export function storageAt(
  * Returns a function that reads the credentials file and the CA bundle again: a command may outlive a key. It keeps the
  * last good settings while a file is missing or half written.
  */
-function reloader(place: string, parsed: Parsed, first: S3Settings): () => S3Settings {
+function reloader(location: string, parsed: Parsed, initial: S3Settings): () => S3Settings {
   const paths = [parsed.text('access-key-file') ?? variable('AWS_SHARED_CREDENTIALS_FILE'), variable('AWS_CA_BUNDLE')]
   // A pipe can be read once, and opening a FIFO again would block.
   const hasPipe = paths.some((path) => path !== undefined && existsSync(path) && !statSync(path).isFile())
-  let latest = first
+  let latest = initial
   return () => {
     try {
-      if (!hasPipe) latest = settingsOf(place, parsed)
+      if (!hasPipe) latest = settingsOf(location, parsed)
     } catch (error) {
       if (!(error instanceof SkeinError)) throw error
     }
@@ -89,15 +89,15 @@ function reloader(place: string, parsed: Parsed, first: S3Settings): () => S3Set
 }
 
 /** Trusts a renewed CA bundle once a connection has failed. */
-function renewingSender(first: S3Settings, reload: () => S3Settings, maxBodyBytes?: number): S3Bucket['send'] {
-  let { ca } = first
-  let send = s3Sender(first.url, ca, maxBodyBytes)
+function renewingSender(initial: S3Settings, reload: () => S3Settings, maxBodyBytes?: number): S3Bucket['send'] {
+  let { ca } = initial
+  let send = s3Sender(initial.url, ca, maxBodyBytes)
   return async (request, signal) => {
     try {
       return await send(request, signal)
     } catch (error) {
       const renewed = ca === undefined ? ca : reload().ca
-      if (renewed !== ca) send = s3Sender(first.url, renewed, maxBodyBytes)
+      if (renewed !== ca) send = s3Sender(initial.url, renewed, maxBodyBytes)
       ca = renewed
       throw error
     }

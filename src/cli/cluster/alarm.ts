@@ -10,11 +10,11 @@ import type { Output } from '../output.ts'
 export const ALARM_FORMS = ['list', 'disarm'] as const
 
 /** Prints the active alarms, or those that were disarmed. */
-export async function alarm(client: Client, chosen: Client, parsed: Parsed, output: Output): Promise<number> {
-  const [word, ...more] = parsed.positionals
-  const form = ALARM_FORMS.find((one) => one === word)
-  if (form === undefined || more.length > 0) usage(`usage: ${commandName()} alarm ${ALARM_FORMS.join(' | ')}`)
-  const run = async ({ maintenance }: Client): Promise<readonly AlarmMember[]> => {
+export async function alarm(client: Client, spaceClient: Client, parsed: Parsed, output: Output): Promise<number> {
+  const [word, ...extra] = parsed.positionals
+  const form = ALARM_FORMS.find((candidate) => candidate === word)
+  if (form === undefined || extra.length > 0) usage(`usage: ${commandName()} alarm ${ALARM_FORMS.join(' | ')}`)
+  const runOn = async ({ maintenance }: Client): Promise<readonly AlarmMember[]> => {
     if (form === 'list') return maintenance.alarms()
     if (!parsed.flag('all-spaces')) return maintenance.disarm()
     // The hint for a full quota names this command, which must not let writes into a corrupt space.
@@ -22,12 +22,13 @@ export async function alarm(client: Client, chosen: Client, parsed: Parsed, outp
   }
   const alarms: (AlarmMember & { readonly space?: string })[] = []
   let code: number = EXIT.ok
-  if (!parsed.flag('all-spaces')) alarms.push(...(await run(chosen)))
+  if (!parsed.flag('all-spaces')) alarms.push(...(await runOn(spaceClient)))
   else if (parsed.text('space') !== undefined) usage('give --space or --all-spaces, but not both')
   else
     for (const space of await strongSpaces(client)) {
       try {
-        for (const one of await run(space === 'default' ? client : client.space(space))) alarms.push({ ...one, space })
+        for (const alarm of await runOn(space === 'default' ? client : client.space(space)))
+          alarms.push({ ...alarm, space })
       } catch (error) {
         // A space without a quorum must not keep the others from accepting writes again.
         if (!(error instanceof SkeinError)) throw error
@@ -37,11 +38,13 @@ export async function alarm(client: Client, chosen: Client, parsed: Parsed, outp
     }
   if (output.json)
     output.object({
-      [form === 'list' ? 'alarms' : 'disarmed']: alarms.map((one) => Object.assign(plain(one), { space: one.space })),
+      [form === 'list' ? 'alarms' : 'disarmed']: alarms.map((alarm) =>
+        Object.assign(alarmJson(alarm), { space: alarm.space }),
+      ),
     })
   else
-    for (const one of alarms)
-      output.print(`memberID:${one.memberId} alarm:${nameOf(one)}${one.space ? ` space:${one.space}` : ''}`)
+    for (const alarm of alarms)
+      output.print(`memberID:${alarm.memberId} alarm:${nameOf(alarm)}${alarm.space ? ` space:${alarm.space}` : ''}`)
   return code
 }
 
@@ -52,8 +55,8 @@ async function strongSpaces(client: Client): Promise<readonly string[]> {
   return [...new Set(['default', ...names])]
 }
 
-function plain(one: AlarmMember): object {
-  return { memberId: one.memberId, alarm: nameOf(one) }
+function alarmJson(alarm: AlarmMember): object {
+  return { memberId: alarm.memberId, alarm: nameOf(alarm) }
 }
 
 /** Returns the name from etcd's protocol. An alarm that only newer servers know is printed as its number. */

@@ -45,23 +45,23 @@ export async function bench(session: CommandSession, parsed: Parsed, output: Out
   const serializable = parsed.flag('serializable')
   const prefix = `skein-bench/${toHex(randomBytes(8))}/`
   const key = (i: number): string => prefix + String(i % keys).padStart(8, '0')
-  const first = clients[0] as Client
+  const firstClient = clients[0] as Client
   const get = serializable ? 'serializable get' : 'get'
   const signals = listenForStop()
   let isStopped = false
-  void signals.asked.then(() => (isStopped = true))
-  const go = async (kind: string, request: Request): Promise<BenchSummary> =>
+  void signals.requested.then(() => (isStopped = true))
+  const runPhase = async (kind: string, request: Request): Promise<BenchSummary> =>
     measure(kind, { requests, concurrency, clients, isStopped: () => isStopped }, request)
   try {
     // One put before measuring, to fail early with a clear error if the cluster is unusable.
-    await first.put(key(0), value)
-    const summaries = [await go('put', (client, i) => client.put(key(i), value))]
-    if (!isStopped) summaries.push(await go(get, (client, i) => client.range({ key: key(i), serializable })))
+    await firstClient.put(key(0), value)
+    const summaries = [await runPhase('put', (client, i) => client.put(key(i), value))]
+    if (!isStopped) summaries.push(await runPhase(get, (client, i) => client.range({ key: key(i), serializable })))
     if (output.json) for (const summary of summaries) output.object(summary)
     else for (const line of render(summaries, output)) output.print(line)
     return summaries.every(({ failed }) => failed === 0) ? EXIT.ok : EXIT.refused
   } finally {
-    await first.deleteRange({ key: prefix, rangeEnd: `${prefix.slice(0, -1)}0` }).catch(() => undefined)
+    await firstClient.deleteRange({ key: prefix, rangeEnd: `${prefix.slice(0, -1)}0` }).catch(() => undefined)
     signals.release()
   }
 }
@@ -79,15 +79,15 @@ type BenchLoad = {
 async function measure(kind: string, load: BenchLoad, request: Request): Promise<BenchSummary> {
   const { requests, concurrency, clients, isStopped } = load
   const tookMs = new Float64Array(requests)
-  let next = 0
-  let done = 0
+  let started = 0
+  let completed = 0
   let failed = 0
   const worker = async (client: Client): Promise<void> => {
-    while (next < requests && !isStopped()) {
-      const began = performance.now()
+    while (started < requests && !isStopped()) {
+      const startedMs = performance.now()
       try {
-        await request(client, next++)
-        tookMs[done++] = performance.now() - began
+        await request(client, started++)
+        tookMs[completed++] = performance.now() - startedMs
       } catch {
         failed++
       }
@@ -98,20 +98,20 @@ async function measure(kind: string, load: BenchLoad, request: Request): Promise
     Array.from({ length: Math.min(concurrency, requests) }, (_, i) => worker(clients[i % clients.length] as Client)),
   )
   const elapsedMs = performance.now() - beganMs
-  return { kind, failed, ...summarise(tookMs.subarray(0, done), elapsedMs) }
+  return { kind, failed, ...summarise(tookMs.subarray(0, completed), elapsedMs) }
 }
 
 export function summarise(tookMs: Float64Array, elapsedMs: number): Omit<BenchSummary, 'kind' | 'failed'> {
   const sorted = tookMs.slice().sort()
   /** Nearest-rank percentile of the latencies. */
-  const at = (part: number): number => sorted[Math.max(0, Math.ceil(sorted.length * part) - 1)] ?? 0
+  const percentile = (fraction: number): number => sorted[Math.max(0, Math.ceil(sorted.length * fraction) - 1)] ?? 0
   return {
     requests: sorted.length,
     perSecond: elapsedMs > 0 ? (sorted.length * 1000) / elapsedMs : 0,
-    p50Ms: at(0.5),
-    p90Ms: at(0.9),
-    p99Ms: at(0.99),
-    maxMs: at(1),
+    p50Ms: percentile(0.5),
+    p90Ms: percentile(0.9),
+    p99Ms: percentile(0.99),
+    maxMs: percentile(1),
   }
 }
 

@@ -38,8 +38,10 @@ export const CLUSTER_COMMANDS: readonly Command[] = [
     run: (parsed, output) =>
       withSession(parsed, (session) => {
         const since = parsed.text('since')
-        const all = parsed.flag('all')
-        return since === undefined ? showStatus(session, output, all) : showHistory(session, output, since, all)
+        const queriesAll = parsed.flag('all')
+        return since === undefined
+          ? showStatus(session, output, queriesAll)
+          : showHistory(session, output, since, queriesAll)
       }),
   },
   {
@@ -115,7 +117,8 @@ export const CLUSTER_COMMANDS: readonly Command[] = [
       'Each strong space has its own users. If authentication is enabled in the default space, new spaces start with its user root.',
     ],
     examples: ['user add root', 'user grant root root', 'auth enable', 'auth status --user root'],
-    run: (parsed, output) => withSpaceAndCluster(parsed, (client, chosen) => auth(client, chosen, parsed, output)),
+    run: (parsed, output) =>
+      withSpaceAndCluster(parsed, (client, spaceClient) => auth(client, spaceClient, parsed, output)),
   },
   {
     name: 'user',
@@ -221,7 +224,8 @@ export const CLUSTER_COMMANDS: readonly Command[] = [
       'CORRUPT: a server’s replica differs from the others. If a majority of them agrees, replace that server, then disarm the alarm.',
     ],
     examples: ['alarm list', 'alarm disarm --all-spaces'],
-    run: (parsed, output) => withSpaceAndCluster(parsed, (client, chosen) => alarm(client, chosen, parsed, output)),
+    run: (parsed, output) =>
+      withSpaceAndCluster(parsed, (client, spaceClient) => alarm(client, spaceClient, parsed, output)),
   },
   {
     name: 'backup',

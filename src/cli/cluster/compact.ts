@@ -6,9 +6,9 @@ import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 
 export async function compact(client: Client, parsed: Parsed, output: Output): Promise<number> {
-  const [text, ...more] = parsed.positionals
+  const [text, ...extra] = parsed.positionals
   const revision = Number(text)
-  if (text === undefined || more.length > 0 || !/^\d+$/.test(text) || !Number.isSafeInteger(revision))
+  if (text === undefined || extra.length > 0 || !/^\d+$/.test(text) || !Number.isSafeInteger(revision))
     usage('skein compact takes a revision; the history before it can then no longer be read')
   try {
     await client.compact(revision, { physical: parsed.flag('physical') })

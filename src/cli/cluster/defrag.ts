@@ -1,6 +1,6 @@
 /** `skein defrag`. Defragments one server at a time, because a server is slower while it does so. */
 import { SkeinError } from '../../platform/base/index.ts'
-import { addressesFromHere } from './survey.ts'
+import { reachableAddresses } from './survey.ts'
 import { shortReason } from '../../ops/doctor/index.ts'
 import { CLIENT_OPTIONS, type CommandSession } from '../client-session.ts'
 import { EXIT, usage } from '../exit.ts'
@@ -22,7 +22,7 @@ export async function defrag(session: CommandSession, parsed: Parsed, output: Ou
     usage(`skein defrag takes options only, not ${JSON.stringify(parsed.positionals[0])}`)
   const { connect, endpoints, options } = session
   const client = connect({ ...options, endpoints: endpoints.addresses })
-  const addresses = parsed.flag('cluster') ? await addressesFromHere(client, endpoints.addresses) : endpoints.addresses
+  const addresses = parsed.flag('cluster') ? await reachableAddresses(client, endpoints.addresses) : endpoints.addresses
   const timeoutMs = options.timeoutMs ?? DEFRAG_TIMEOUT_MS
   let code: number = EXIT.ok
   for (const address of addresses) {
@@ -38,8 +38,8 @@ export async function defrag(session: CommandSession, parsed: Parsed, output: Ou
       if (output.json)
         output.object({ event: 'not-defragmented', endpoint: address, code: error.code, message: error.message })
       else {
-        const why = error.code === 'unreachable' ? shortReason(error) : error.message
-        output.progress(`Failed to defragment ${address}: ${why} (${error.code}; see: ${commandName()} status)`)
+        const reason = error.code === 'unreachable' ? shortReason(error) : error.message
+        output.progress(`Failed to defragment ${address}: ${reason} (${error.code}; see: ${commandName()} status)`)
       }
     }
   }

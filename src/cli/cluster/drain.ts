@@ -17,8 +17,8 @@ export const DRAIN_OPTIONS: OptionSpecs = {
 }
 
 export async function drain(parsed: Parsed, output: Output): Promise<number> {
-  const [word, ...more] = parsed.positionals
-  if (more.length > 0) usage(`usage: ${commandName()} drain [SERVER] [--undo]`)
+  const [word, ...extra] = parsed.positionals
+  if (extra.length > 0) usage(`usage: ${commandName()} drain [SERVER] [--undo]`)
   if (word === undefined && parsed.flag('undo')) usage('--undo needs the name of a drained server')
   return withClient(parsed, async (client, { world }) => {
     if (word === undefined) {
@@ -51,7 +51,7 @@ const drainedMessage = (parsed: Parsed, name: string, isMember: boolean): string
 const drainedWhileDownMessage = (name: string): string =>
   `All replicas are on other servers, but ${name} is unreachable. It may hold unreplicated writes to available spaces: let it reach the others before you delete its data.`
 
-type Emptied = { readonly isAway: boolean; readonly isMember: boolean; readonly spaces: readonly SpaceInfo[] }
+type DrainOutcome = { readonly isAway: boolean; readonly isMember: boolean; readonly spaces: readonly SpaceInfo[] }
 
 /** Resolves once the server has no replicas. Rejects if the drain is cancelled, or no server may take them. */
 async function waitUntilEmpty(
@@ -59,10 +59,10 @@ async function waitUntilEmpty(
   client: Client,
   { id, name }: { readonly id: bigint; readonly name: string },
   output: Output,
-): Promise<Emptied> {
+): Promise<DrainOutcome> {
   let reason = ''
   const result = await drainServer(world, client, id, {
-    onProgress: ({ left }) => output.progress(describeLeft(name, left)),
+    onProgress: ({ left: remaining }) => output.progress(describeRemaining(name, remaining)),
     async onStall(progress) {
       const why = await explainStall(client, name, progress)
       if (why !== reason) output.progress(why)
@@ -70,17 +70,17 @@ async function waitUntilEmpty(
     },
   })
   if (result.type === 'drained') return result
-  const still = describeLeft(name, result.left)
-  if (result.type === 'undone') refuse('drain-undone', `the drain of ${name} was undone, and ${still}`)
+  const stillRemaining = describeRemaining(name, result.left)
+  if (result.type === 'undone') refuse('drain-undone', `the drain of ${name} was undone, and ${stillRemaining}`)
   return refuse(
     'config-change-refused',
-    `${still}. No other server may take them, so ${name} keeps them, and stays drained`,
+    `${stillRemaining}. No other server may take them, so ${name} keeps them, and stays drained`,
     `Add a server, or let one hold replicas again: ${commandName()} drain SERVER --undo`,
   )
 }
 
-function describeLeft(name: string, left: readonly SpaceInfo[]): string {
-  const first = left.slice(0, 5).map((space) => space.name)
-  const which = `${first.join(', ')}${left.length > 5 ? ', …' : ''}`
-  return `${left.length} ${left.length === 1 ? 'replica is' : 'replicas are'} still on ${name}: ${which}`
+function describeRemaining(name: string, remaining: readonly SpaceInfo[]): string {
+  const first = remaining.slice(0, 5).map((space) => space.name)
+  const namesText = `${first.join(', ')}${remaining.length > 5 ? ', …' : ''}`
+  return `${remaining.length} ${remaining.length === 1 ? 'replica is' : 'replicas are'} still on ${name}: ${namesText}`
 }

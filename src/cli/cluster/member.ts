@@ -43,7 +43,7 @@ type MemberContext = {
 
 export async function member(parsed: Parsed, output: Output): Promise<number> {
   const [word, ...words] = parsed.positionals
-  const form = Object.keys(FORMS).find((one): one is MemberForm => one === word)
+  const form = Object.keys(FORMS).find((candidate): candidate is MemberForm => candidate === word)
   if (form === undefined) usage(`usage: ${commandName()} member ${Object.keys(FORMS).join(' | ')}`)
   if (parsed.flag('learner') && form !== 'add') usage('--learner can only be used with skein member add')
   if (parsed.flag('disk-lost') && form !== 'remove' && form !== 'replace')
@@ -53,63 +53,65 @@ export async function member(parsed: Parsed, output: Output): Promise<number> {
 
 async function run(form: MemberForm, words: readonly string[], context: MemberContext): Promise<number> {
   const { client, output, parsed } = context
-  const wrong = (): never => usage(`usage: ${commandName()} member ${form} ${FORMS[form]}`)
+  const rejectUsage = (): never => usage(`usage: ${commandName()} member ${form} ${FORMS[form]}`)
   const [first = '', second = '', third, ...rest] = words
   switch (form) {
     case 'list':
-      if (words.length > 0) wrong()
+      if (words.length > 0) rejectUsage()
       await list(client, output)
       return EXIT.ok
     case 'add': {
-      if (words.length < 1 || words.length > 2) wrong()
+      if (words.length < 1 || words.length > 2) rejectUsage()
       const [name, address] = words.length === 2 ? [first, second] : [undefined, first]
       await add(context, name, address, undefined, parsed.flag('learner'))
       return EXIT.ok
     }
     case 'replace': {
-      if (words.length < 2 || rest.length > 0) wrong()
-      const old = await findMember(client, first)
-      const [name, address] = third === undefined ? [old.name, second] : [second, third]
+      if (words.length < 2 || rest.length > 0) rejectUsage()
+      const member = await findMember(client, first)
+      const [name, address] = third === undefined ? [member.name, second] : [second, third]
       // Declare the disk lost before adding the new member: if the old server still responds, this fails with nothing
       // changed.
-      if (parsed.flag('disk-lost')) await client.spaces.drain(old.id, { diskLost: true })
-      await add(context, name, address, old, false)
+      if (parsed.flag('disk-lost')) await client.spaces.drain(member.id, { diskLost: true })
+      await add(context, name, address, member, false)
       return EXIT.ok
     }
     case 'remove': {
-      if (words.length !== 1) wrong()
-      const old = await findMember(client, first)
-      if (parsed.flag('disk-lost')) await client.spaces.drain(old.id, { diskLost: true })
-      const { members } = await removeMember(context.session.world, client, old.id, ({ message }) =>
+      if (words.length !== 1) rejectUsage()
+      const member = await findMember(client, first)
+      if (parsed.flag('disk-lost')) await client.spaces.drain(member.id, { diskLost: true })
+      const { members } = await removeMember(context.session.world, client, member.id, ({ message }) =>
         output.progress(message),
       )
-      if (output.json) output.object({ event: 'removed', member: plain(old), members: members.map(plain) })
+      if (output.json) output.object({ event: 'removed', member: memberJson(member), members: members.map(memberJson) })
       else
         output.print(
           parsed.flag('disk-lost')
-            ? `${called(old)} is no longer a member. If its disk turns up, it may hold data that no other server has.`
-            : `${called(old)} is no longer a member. Its server stops by itself, and you can delete its data directory.`,
+            ? `${memberName(member)} is no longer a member. If its disk turns up, it may hold data that no other server has.`
+            : `${memberName(member)} is no longer a member. Its server stops by itself, and you can delete its data directory.`,
         )
       return EXIT.ok
     }
     case 'promote': {
-      if (words.length !== 1) wrong()
+      if (words.length !== 1) rejectUsage()
       const learner = await findMember(client, first)
       const { members } = await client.memberPromote(learner.id)
-      if (output.json) output.object({ event: 'promoted', member: plain(learner), members: members.map(plain) })
-      else output.print(`${called(learner)} votes from now on.`)
+      if (output.json)
+        output.object({ event: 'promoted', member: memberJson(learner), members: members.map(memberJson) })
+      else output.print(`${memberName(learner)} votes from now on.`)
       return EXIT.ok
     }
     case 'update': {
-      if (words.length !== 2) wrong()
+      if (words.length !== 2) rejectUsage()
       const moved = await findMember(client, first)
       const { members } = await client.memberUpdate({ id: moved.id, peerUrls: [urlOf(context, second)] })
-      if (output.json) output.object({ event: 'updated', member: plain(moved), members: members.map(plain) })
-      else output.print(`The other servers now expect ${called(moved)} at ${second}: start it with --listen ${second}`)
+      if (output.json) output.object({ event: 'updated', member: memberJson(moved), members: members.map(memberJson) })
+      else
+        output.print(`The other servers now expect ${memberName(moved)} at ${second}: start it with --listen ${second}`)
       return EXIT.ok
     }
     case 'voters':
-      if (words.length !== 1 || !/^\d{1,9}$/.test(first)) wrong()
+      if (words.length !== 1 || !/^\d{1,9}$/.test(first)) rejectUsage()
       await setVoters(context, Number(first))
       return EXIT.ok
     default:
@@ -145,28 +147,28 @@ async function add(
   })
   const added = response.member
   if (added === undefined) refuse('protocol-error', 'the server did not say which member it has added')
-  const called = name === undefined || name === '' ? 'NAME' : name
+  const memberName = name === undefined || name === '' ? 'NAME' : name
   // A replacement with the old member's name gets a new data directory: on the old one it would start as the old
   // member.
-  const folder = replaces?.name === called ? `${called}-${added.id.toString(16)}` : called
-  const command = commandFor(context, called, address, folder, response.members)
+  const directory = replaces?.name === memberName ? `${memberName}-${added.id.toString(16)}` : memberName
+  const command = commandFor(context, memberName, address, directory, response.members)
   if (output.json) {
-    output.object({ event: 'added', member: plain(added), members: response.members.map(plain), command })
+    output.object({ event: 'added', member: memberJson(added), members: response.members.map(memberJson), command })
     return
   }
   const id = added.id.toString(16)
-  output.print(`${called} (member ${id}) is added. ${whatFollows(added, replaces)}`)
+  output.print(`${memberName} (member ${id}) is added. ${nextSteps(added, replaces)}`)
   output.print('Start it on its machine, on an empty directory and with the key of the cluster:')
   output.print(`  ${command}`)
 }
 
-function whatFollows({ id, isLearner, isData, replaces: pending }: Member, replaces: Member | undefined): string {
+function nextSteps({ id, isLearner, isData, replaces: pending }: Member, replaces: Member | undefined): string {
   if (isData === true && pending !== undefined && replaces !== undefined)
-    return `It is a data server. ${called(replaces)} leaves once it has started and the replicas have moved. To undo this until then: ${commandName()} member remove ${id.toString(16)}`
+    return `It is a data server. ${memberName(replaces)} leaves once it has started and the replicas have moved. To undo this until then: ${commandName()} member remove ${id.toString(16)}`
   if (isData === true) return 'It is a data server. The member that it replaces leaves when its replicas have moved.'
   if (isLearner) return 'It gets all data once it has started, and does not vote until it is promoted.'
   if (replaces === undefined) return 'It votes once it has started and caught up; until then nothing depends on it.'
-  return `Once it has started and caught up, it votes in the place of ${called(replaces)}, which leaves when its replicas have moved.`
+  return `Once it has started and caught up, it votes in the place of ${memberName(replaces)}, which leaves when its replicas have moved.`
 }
 
 /** Returns the `skein server` command line that starts a newly added member. */
@@ -175,17 +177,22 @@ function commandFor(
   name: string,
   address: string,
   /** The name of the new server's data directory. */
-  folder: string,
+  dataDirectory: string,
   members: readonly Member[],
 ): string {
   const { directory } = session.endpoints
-  const others = members.flatMap((one) => (one.name === '' ? [] : one.clientUrls.slice(0, 1).map(addressOfUrl)))
+  const joinAddresses = members.flatMap((member) =>
+    member.name === '' ? [] : member.clientUrls.slice(0, 1).map(addressOfUrl),
+  )
   const words = [
     ['--name', quote(name)],
-    ['--join', quote(others.join(','))],
+    ['--join', quote(joinAddresses.join(','))],
     ['--listen', quote(address)],
     ['--cluster-key-file', directory === undefined ? 'cluster-key' : quote(resolve(directory, 'cluster-key'))],
-    ['--data', directory === undefined ? `./skein-data/${quote(folder)}` : quote(resolve(directory, folder))],
+    [
+      '--data',
+      directory === undefined ? `./skein-data/${quote(dataDirectory)}` : quote(resolve(directory, dataDirectory)),
+    ],
   ]
   const ca = parsed.text('tls-ca')
   if (ca !== undefined) words.push(['--tls-cert', 'FILE'], ['--tls-key', 'FILE'], ['--tls-ca', quote(ca)])
@@ -207,26 +214,26 @@ function urlOf({ session }: Pick<MemberContext, 'session'>, address: string): st
 export async function findMember(client: Client, word: string): Promise<Member> {
   const { members } = await client.memberList()
   const id = /^(?:0x)?([0-9a-f]{1,16})$/i.exec(word)?.[1]
-  const all = members.filter(
-    (one) =>
-      (word !== '' && one.name.toLowerCase() === word.toLowerCase()) ||
-      (id !== undefined && one.id === BigInt(`0x${id}`)) ||
-      one.peerUrls.some((url) => addressOfUrl(url) === word),
+  const matches = members.filter(
+    (member) =>
+      (word !== '' && member.name.toLowerCase() === word.toLowerCase()) ||
+      (id !== undefined && member.id === BigInt(`0x${id}`)) ||
+      member.peerUrls.some((url) => addressOfUrl(url) === word),
   )
-  const staying = all.filter(({ leaves }) => leaves !== true)
-  const found = staying.length > 0 ? staying : all
+  const notLeaving = matches.filter(({ leaves }) => leaves !== true)
+  const found = notLeaving.length > 0 ? notLeaving : matches
   const [only] = found
   if (only === undefined)
-    refuse('member-not-found', `there is no member ${JSON.stringify(word)}: ${members.map(called).join(', ')}`)
+    refuse('member-not-found', `there is no member ${JSON.stringify(word)}: ${members.map(memberName).join(', ')}`)
   if (found.length > 1)
     usage(
-      `several members are called ${word}: use one of their ids, ${found.map((one) => one.id.toString(16)).join(', ')}`,
+      `several members are called ${word}: use one of their ids, ${found.map((member) => member.id.toString(16)).join(', ')}`,
     )
   return only
 }
 
 /** Returns the name of a member. A member that has not started has no name yet, so its id and address are used. */
-function called({ name, id, peerUrls }: Member): string {
+function memberName({ name, id, peerUrls }: Member): string {
   return name === '' ? `${id.toString(16)} at ${peerUrls.map(addressOfUrl).join(', ')}` : name
 }
 
@@ -240,31 +247,31 @@ const COLUMNS: readonly Column[] = [
 
 /** Describes a leaving member, with its count of remaining replicas if the user may list spaces. */
 async function leavingText(client: Client, { id }: Member): Promise<string> {
-  const left = await client.spaces.drain().then(
+  const remaining = await client.spaces.drain().then(
     ({ spaces }) => countReplicasOn(id, spaces),
     () => undefined,
   )
-  return left === undefined ? 'leaves' : `leaves: ${left} ${left === 1 ? 'replica' : 'replicas'} to go`
+  return remaining === undefined ? 'leaves' : `leaves: ${remaining} ${remaining === 1 ? 'replica' : 'replicas'} to go`
 }
 
 async function list(client: Client, output: Output): Promise<void> {
   const { members } = await client.memberList()
-  if (output.json) return output.object({ members: members.map(plain) })
+  if (output.json) return output.object({ members: members.map(memberJson) })
   const leaving = new Map<bigint, string>()
-  for (const one of members) if (one.leaves === true) leaving.set(one.id, await leavingText(client, one))
+  for (const member of members) if (member.leaves === true) leaving.set(member.id, await leavingText(client, member))
   const nameOf = (id: bigint): string => {
-    const found = members.find((one) => one.id === id)
-    return found === undefined ? id.toString(16) : called(found)
+    const found = members.find((member) => member.id === id)
+    return found === undefined ? id.toString(16) : memberName(found)
   }
-  const rows = members.map((one): Row => {
-    const place = one.replaces === undefined ? '' : `, in the place of ${nameOf(one.replaces)}`
-    const role = leaving.get(one.id) ?? (one.joining === true ? `joins${place}` : roleOf(one))
+  const rows = members.map((member): Row => {
+    const replacesText = member.replaces === undefined ? '' : `, in the place of ${nameOf(member.replaces)}`
+    const role = leaving.get(member.id) ?? (member.joining === true ? `joins${replacesText}` : roleOf(member))
     const cells = [
-      one.id.toString(16),
-      one.name === '' ? '(not started)' : one.name,
+      member.id.toString(16),
+      member.name === '' ? '(not started)' : member.name,
       role,
-      one.peerUrls.map(addressOfUrl).join(','),
-      one.clientUrls.map(addressOfUrl).join(','),
+      member.peerUrls.map(addressOfUrl).join(','),
+      member.clientUrls.map(addressOfUrl).join(','),
     ]
     return { cells: cells.map((text) => ({ text })) }
   })
@@ -273,7 +280,7 @@ async function list(client: Client, output: Output): Promise<void> {
 
 const roleOf = ({ isLearner, isData }: Member): string => (isData === true ? 'data' : isLearner ? 'learner' : 'voter')
 
-function plain({
+function memberJson({
   id,
   name,
   peerUrls,

@@ -10,26 +10,26 @@ const CONCURRENCY = 16
 
 /** Returns the lag of each replica of each available space. Omits spaces with no reachable replica. */
 export async function fetchLag(client: Client, spaces: readonly SpaceInfo[]): Promise<LagBySpace> {
-  const found = new Map<string, readonly ReplicaLag[]>()
+  const lagBySpace = new Map<string, readonly ReplicaLag[]>()
   const names = spaces.flatMap(({ name, kind }) => (kind === 'available' ? [name] : []))
-  const ask = async (name: string): Promise<void> => {
+  const fetchSpaceLag = async (name: string): Promise<void> => {
     const space = client.space(name, { kind: 'available' })
-    const copies = await space.replicationLag({ timeoutMs: REQUEST_TIMEOUT_MS }).catch((): undefined => undefined)
-    if (copies !== undefined) found.set(name, copies)
+    const replicas = await space.replicationLag({ timeoutMs: REQUEST_TIMEOUT_MS }).catch((): undefined => undefined)
+    if (replicas !== undefined) lagBySpace.set(name, replicas)
   }
-  await fanOut(names, ask, CONCURRENCY)
-  return found
+  await fanOut(names, fetchSpaceLag, CONCURRENCY)
+  return lagBySpace
 }
 
 /** Formats lag, as in `S3 lacks 12 changes, the oldest for 340 ms`. Empty if all replicas have converged. */
-export function describeLag(copies: readonly ReplicaLag[]): string {
-  return copies.flatMap((copy) => behind(copy) ?? []).join('; ')
+export function describeLag(replicas: readonly ReplicaLag[]): string {
+  return replicas.flatMap((replica) => describeReplicaLag(replica) ?? []).join('; ')
 }
 
-function behind({ name, lacks, behindMs, awayMs }: ReplicaLag): string | undefined {
-  const away = awayMs > 0 ? `is away for ${spanText(awayMs)}` : undefined
-  if (lacks === undefined || lacks === 0) return away === undefined ? undefined : `${name} ${away}`
+function describeReplicaLag({ name, lacks, behindMs, awayMs }: ReplicaLag): string | undefined {
+  const awayText = awayMs > 0 ? `is away for ${spanText(awayMs)}` : undefined
+  if (lacks === undefined || lacks === 0) return awayText === undefined ? undefined : `${name} ${awayText}`
   const changes = lacks === 1 ? 'lacks 1 change' : `lacks ${lacks} changes`
   const since = behindMs > 0 ? `, the oldest for ${spanText(behindMs)}` : ''
-  return `${name} ${away === undefined ? '' : `${away} and `}${changes}${since}`
+  return `${name} ${awayText === undefined ? '' : `${awayText} and `}${changes}${since}`
 }

@@ -33,12 +33,12 @@ const KUBERNETES_REPEAT_MS = 5_000
 const RETRY_MS = 1_000
 
 type Bounds = Readonly<Record<'min' | 'max' | 'shrinkAfterMs', number | undefined>>
-type HookOf = (client: Client, stopped: AbortSignal) => { readonly hook: Hook; readonly repeatMs?: number }
+type HookFactory = (client: Client, stopped: AbortSignal) => { readonly hook: Hook; readonly repeatMs?: number }
 
 export async function scale(parsed: Parsed, output: Output): Promise<number> {
   if (parsed.positionals.length > 0) usage('skein scale takes options only, such as --min 3 --max 12')
   const bounds = boundsOf(parsed)
-  const hookOf = hookIn(parsed, output)
+  const hookOf = hookFromOptions(parsed, output)
   if (parsed.flag('off') && (bounds ?? hookOf) !== undefined) usage('--off takes no bounds and no hook')
   return withClient(parsed, async (client, session) => {
     const apply = async (): Promise<void> => {
@@ -69,15 +69,15 @@ export async function applyBounds({ scaling }: Client, bounds: Bounds | undefine
   const { policy } = status
   const min = bounds.min ?? policy?.min ?? MIN_SCALING_VOTERS
   const max = bounds.max ?? policy?.max ?? usage('a new scaling policy needs --max')
-  const named = (name: 'min' | 'max', value: number): string =>
+  const describeBound = (name: 'min' | 'max', value: number): string =>
     bounds[name] === undefined ? `the policy’s --${name} ${value}` : `--${name} ${value}`
-  if (min > max) usage(`${named('min', min)} is above ${named('max', max)}`)
+  if (min > max) usage(`${describeBound('min', min)} is above ${describeBound('max', max)}`)
   const shrinkAfterMs = bounds.shrinkAfterMs ?? policy?.shrinkAfterMs
   if (min === policy?.min && max === policy.max && shrinkAfterMs === policy.shrinkAfterMs) return status
   return scaling.setPolicy({ min, max, ...(shrinkAfterMs !== undefined && { shrinkAfterMs }) })
 }
 
-function hookIn(parsed: Parsed, output: Output): HookOf | undefined {
+function hookFromOptions(parsed: Parsed, output: Output): HookFactory | undefined {
   const [program, statefulSet] = [parsed.text('run'), parsed.text('kubernetes')]
   if (program !== undefined && statefulSet !== undefined) usage('give --run or --kubernetes, but not both')
   const report = (servers: number, isGrowOnly = false): void =>
@@ -86,12 +86,12 @@ function hookIn(parsed: Parsed, output: Output): HookOf | undefined {
       : output.print(`Scaled to ${isGrowOnly ? 'at least ' : ''}${servers} servers.`)
   if (program !== undefined) {
     const path = executable(program)
-    let last = ''
+    let lastResize = ''
     return (client, stopped) => ({
-      hook: underLock(client, async (resize, lost) => {
-        await runCommand(path, resize, [lost, stopped])
-        if (last !== JSON.stringify(resize)) report(resize.servers, resize.isGrowOnly)
-        last = JSON.stringify(resize)
+      hook: underLock(client, async (resize, lockLost) => {
+        await runCommand(path, resize, [lockLost, stopped])
+        if (lastResize !== JSON.stringify(resize)) report(resize.servers, resize.isGrowOnly)
+        lastResize = JSON.stringify(resize)
       }),
     })
   }
@@ -123,14 +123,14 @@ function executable(program: string): string {
 async function follow(
   client: Client,
   { world, connect, options, endpoints }: CommandSession,
-  { hookOf, apply }: { readonly hookOf: HookOf; readonly apply: () => Promise<void> },
+  { hookOf, apply }: { readonly hookOf: HookFactory; readonly apply: () => Promise<void> },
   output: Output,
 ): Promise<void> {
   const signals = listenForStop()
   const stopped = new AbortController()
   const { signal } = stopped
-  void signals.asked.then(() => stopped.abort())
-  const warn = warnSparingly(output)
+  void signals.requested.then(() => stopped.abort())
+  const warn = createThrottledWarning(output)
   const onError = (error: unknown): void => {
     // Only a restart brings a new password.
     if (error instanceof SkeinError && error.code === 'authentication-failed') throw error
@@ -160,13 +160,13 @@ async function follow(
 }
 
 /** Prints a failed round, but the same error only once a minute. */
-export function warnSparingly(output: Output): (error: unknown) => void {
-  let last = { what: '', atMs: 0 }
+export function createThrottledWarning(output: Output): (error: unknown) => void {
+  let lastWarning = { what: '', atMs: 0 }
   return (error) => {
     const message = messageOf(error)
     const what = error instanceof SkeinError ? error.code : message
-    if (what === last.what && performance.now() - last.atMs < 60_000) return
-    last = { what, atMs: performance.now() }
+    if (what === lastWarning.what && performance.now() - lastWarning.atMs < 60_000) return
+    lastWarning = { what, atMs: performance.now() }
     output.progress(`skein: scaling will be retried: ${inOneLine(message)}`)
   }
 }

@@ -66,14 +66,16 @@ const WORDS: Readonly<Record<SpaceForm, number>> = {
 export async function space(parsed: Parsed, output: Output): Promise<number> {
   const [word, ...names] = parsed.positionals
   // `cut` is the old name of `split`.
-  const form = Object.keys(FORMS).find((one): one is SpaceForm => one === (word === 'cut' ? 'split' : word))
+  const form = Object.keys(FORMS).find(
+    (candidate): candidate is SpaceForm => candidate === (word === 'cut' ? 'split' : word),
+  )
   if (form === undefined) usage(`usage: ${commandName()} space ${Object.keys(FORMS).join(' | ')}`)
-  const copies = parsed.number('replicas', 1, MAX_REPLICATION_FACTOR)
+  const replicas = parsed.number('replicas', 1, MAX_REPLICATION_FACTOR)
   const zone = parsed.text('zone')
-  const isIncomplete = (form === 'resize' && copies === undefined) || (form === 'lead' && !zone)
+  const isIncomplete = (form === 'resize' && replicas === undefined) || (form === 'lead' && !zone)
   if (names.length !== WORDS[form] || isIncomplete) usage(`usage: ${commandName()} space ${form} ${FORMS[form]}`)
   const [name = '', from = '', to = ''] = names
-  if (copies !== undefined && form !== 'create' && form !== 'resize')
+  if (replicas !== undefined && form !== 'create' && form !== 'resize')
     usage('--replicas can only be used with skein space create and resize')
   if (parsed.flag('available') && form !== 'create') usage('--available can only be used with skein space create')
   const splits = parsed.texts('splits')
@@ -84,15 +86,15 @@ export async function space(parsed: Parsed, output: Output): Promise<number> {
   if (form === 'delete' && !parsed.flag('yes')) await confirm(name)
   return withClient(parsed, async (client) => {
     if (parsed.flag('sharded'))
-      await createSharded(client, name, { splits, ...(copies !== undefined && { replicas: copies }) }, output)
-    else if (form === 'create') await create(client, name, { copies, parsed }, output)
-    else if (form === 'resize') printMoves(await client.spaces.resize(name, copies ?? 1), 'resized', output)
+      await createSharded(client, name, { splits, ...(replicas !== undefined && { replicas }) }, output)
+    else if (form === 'create') await create(client, name, { copies: replicas, parsed }, output)
+    else if (form === 'resize') printMoves(await client.spaces.resize(name, replicas ?? 1), 'resized', output)
     else if (form === 'move') await move(client, name, [from, to], output)
     else if (form === 'split') await split(client, name, from, output)
     else if (form === 'lead') await lead(client, name, zone === 'any' ? undefined : zone, output)
     else if (form === 'delete') await remove(client, name, output)
     else if (form === 'users' || form === 'allow' || form === 'disallow') {
-      const shared = { what: 'space', name, rights: PERMISSION_TYPES, calls: client.spaces } as const
+      const shared = { kind: 'space', name, permissions: PERMISSION_TYPES, calls: client.spaces } as const
       await managePermissions(form, shared, [from, to], output)
     } else {
       const spaces = await client.spaces.list({ serializable: parsed.flag('serializable') })
@@ -144,15 +146,16 @@ async function confirm(name: string): Promise<void> {
 async function create(
   client: Client,
   name: string,
-  { copies, parsed }: { readonly copies: number | undefined; readonly parsed: Parsed },
+  { copies: replicas, parsed }: { readonly copies: number | undefined; readonly parsed: Parsed },
   output: Output,
 ): Promise<void> {
   const isAvailable = parsed.flag('available')
   const kind = isAvailable ? 'available' : 'strong'
-  const made = await client.spaces.create(name, copies === undefined ? { kind } : { replicas: copies, kind })
-  if (output.json) return output.object({ event: 'created', space: made })
-  const fewer = made.copies.length < made.wanted ? `; there are not enough servers for ${made.wanted} replicas` : ''
-  output.print(`${name} is on ${serversOf(made)}${fewer}.`)
+  const created = await client.spaces.create(name, replicas === undefined ? { kind } : { replicas, kind })
+  if (output.json) return output.object({ event: 'created', space: created })
+  const fewerReplicasNote =
+    created.copies.length < created.wanted ? `; there are not enough servers for ${created.wanted} replicas` : ''
+  output.print(`${name} is on ${serversOf(created)}${fewerReplicasNote}.`)
   const example = isAvailable
     ? followUp(parsed, ['value', 'counter', 'views', 'add', '1'], { space: name })
     : followUp(parsed, ['put', 'greeting', 'hello'], { space: name })
@@ -165,10 +168,10 @@ async function createSharded(
   options: NonNullable<Parameters<Client['spaces']['createSharded']>[1]>,
   output: Output,
 ): Promise<void> {
-  const parts = await client.spaces.createSharded(name, options)
-  if (output.json) return output.object({ event: 'created', parts })
+  const shards = await client.spaces.createSharded(name, options)
+  if (output.json) return output.object({ event: 'created', parts: shards })
   output.print(
-    `${name} has ${parts.length === 1 ? 'one shard' : `${parts.length} shards`}: ${commandName()} space list`,
+    `${name} has ${shards.length === 1 ? 'one shard' : `${shards.length} shards`}: ${commandName()} space list`,
   )
   return output.print(`Use it in a program as client.space(${JSON.stringify(name)}, { kind: 'sharded' }).`)
 }
@@ -192,8 +195,8 @@ const serversOf = ({ copies }: SpaceInfo): string =>
 function keysOf({ name, part }: SpaceInfo, spaces: readonly SpaceInfo[]): string {
   if (part === undefined) return ''
   const [from, to] = [part.from, part.to].map((key) => key && JSON.stringify(inOneLine(text(key))))
-  const isAlone = spaces.every((other) => other.part?.of !== part.of || other.name === name)
-  return [from && `from ${from}`, to && `to ${to}`].filter(Boolean).join(' ') || (isAlone ? 'all' : '')
+  const isOnlyShard = spaces.every((other) => other.part?.of !== part.of || other.name === name)
+  return [from && `from ${from}`, to && `to ${to}`].filter(Boolean).join(' ') || (isOnlyShard ? 'all' : '')
 }
 
 const SPLIT_REASONS: Readonly<Record<string, string>> = {
@@ -233,25 +236,25 @@ function list(spaces: readonly SpaceInfo[], distances: LagBySpace, output: Outpu
   if (output.json)
     return output.object({ spaces: spaces.map((space) => ({ ...space, distance: distances.get(space.name) })) })
   const hasShards = spaces.some(({ part }) => part !== undefined)
-  const rows = spaces.map((one): Row => {
-    const leads = one.copies.find(({ memberId }) => memberId === one.leader)?.name ?? ''
-    const leader = one.leadZone === undefined ? leads : `${leads} (asked: ${one.leadZone})`.trimStart()
-    const count = one.copies.filter(({ state, isFull }) => state === undefined && isFull !== true).length
-    const copies = count === one.wanted ? `${one.wanted}` : `${count} of ${one.wanted}`
-    const distance = distances.get(one.name)
+  const rows = spaces.map((space): Row => {
+    const leaderName = space.copies.find(({ memberId }) => memberId === space.leader)?.name ?? ''
+    const leader = space.leadZone === undefined ? leaderName : `${leaderName} (asked: ${space.leadZone})`.trimStart()
+    const count = space.copies.filter(({ state, isFull }) => state === undefined && isFull !== true).length
+    const replicasText = count === space.wanted ? `${space.wanted}` : `${count} of ${space.wanted}`
+    const distance = distances.get(space.name)
     const between = distance === undefined ? '' : describeLag(distance) || 'equal'
-    const size = one.sizeBytes === undefined ? '' : formatSize(one.sizeBytes)
+    const size = space.sizeBytes === undefined ? '' : formatSize(space.sizeBytes)
     const cells = [
-      one.name,
-      one.kind === 'wide' ? 'sharded' : one.kind,
-      copies,
+      space.name,
+      space.kind === 'wide' ? 'sharded' : space.kind,
+      replicasText,
       leader,
       size,
-      rateOf(one),
-      serversOf(one),
-      ...(hasShards ? [[keysOf(one, spaces), describeSplit(one)].filter(Boolean).join(' ')] : []),
+      rateOf(space),
+      serversOf(space),
+      ...(hasShards ? [[keysOf(space, spaces), describeSplit(space)].filter(Boolean).join(' ')] : []),
       between,
-      movesOf(one),
+      movesOf(space),
     ]
     return { cells: cells.map((text) => ({ text })) }
   })

@@ -24,16 +24,16 @@ export async function showHistory(
   session: CommandSession,
   output: Output,
   since: string,
-  asksAll = false,
+  queriesAll = false,
 ): Promise<number> {
   const from = sinceOf(since)
-  const { standing } = await surveyCluster(session, asksAll)
+  const { cluster } = await surveyCluster(session, queriesAll)
   const lengthMs = 'withinMs' in from ? from.withinMs : Math.max(0, Date.now() - from.since.getTime())
   const stepMs = lengthMs > MINUTE_RETENTION_MS ? HOUR_MS : MINUTE_MS
-  const figures = { stepMs, names: SLOW_WRITE_METRICS }
-  const { eventHistory, answers } = await fetchHistory(session, standing.asked, { lengthMs, figures })
-  const incidents = incidentsWithSlowWrites(incidentReportOf(eventHistory), eventHistory, answers, stepMs)
-  const older = standing.asked.filter((server) => keepsNoHistory(server) && eventHistory.silent.includes(server.name))
+  const metrics = { stepMs, names: SLOW_WRITE_METRICS }
+  const { eventHistory, responses } = await fetchHistory(session, cluster.probes, { lengthMs, metrics })
+  const incidents = incidentsWithSlowWrites(incidentReportOf(eventHistory), eventHistory, responses, stepMs)
+  const older = cluster.probes.filter((server) => keepsNoHistory(server) && eventHistory.silent.includes(server.name))
   if (output.json) {
     const { fromMs, toMs, silent } = eventHistory
     output.object({ from: timeOf(fromMs), to: timeOf(toMs), events: incidents.toReversed().map(incidentJson), silent })
@@ -41,33 +41,36 @@ export async function showHistory(
     const [first] = eventHistory.events
     if (first !== undefined && first.atMs > eventHistory.fromMs)
       output.print(`The history begins at ${secondOf(first.atMs)}.`)
-    for (const one of incidents.toReversed()) output.print(incidentLine(one, output))
+    for (const incident of incidents.toReversed()) output.print(incidentLine(incident, output))
     if (eventHistory.silent.length === eventHistory.servers.length)
       output.print('No server returned its event history.')
     else if (incidents.length === 0) output.print('No server was down, and every space accepted writes throughout.')
     if (older.length > 0)
       output.print(`${older.map(({ name }) => name).join(', ')} sent no history: that version keeps none.`)
-    const away = eventHistory.silent.filter((name) => !older.some((one) => one.name === name))
-    if (away.length > 0 && away.length < eventHistory.servers.length)
-      output.print(`This is what the others know: ${away.join(', ')} did not answer.`)
+    const unreachable = eventHistory.silent.filter((name) => !older.some((server) => server.name === name))
+    if (unreachable.length > 0 && unreachable.length < eventHistory.servers.length)
+      output.print(`This is what the others know: ${unreachable.join(', ')} did not answer.`)
   }
-  return isWritable(standing) ? EXIT.ok : EXIT.unreachable
+  return isWritable(cluster) ? EXIT.ok : EXIT.unreachable
 }
 
 /** Returns the ongoing incidents: servers that are down, and spaces that reject writes. */
-export async function ongoingIncidents(session: CommandSession, { asked }: ClusterState): Promise<readonly Incident[]> {
-  const answering = asked.filter(({ status }) => status !== undefined)
-  if (answering.length === 0) return []
-  const { eventHistory } = await fetchHistory(session, asked, { lengthMs: 0 })
-  return incidentReportOf(eventHistory).told.filter(({ toMs }) => toMs === undefined)
+export async function ongoingIncidents(
+  session: CommandSession,
+  { probes }: ClusterState,
+): Promise<readonly Incident[]> {
+  const responding = probes.filter(({ status }) => status !== undefined)
+  if (responding.length === 0) return []
+  const { eventHistory } = await fetchHistory(session, probes, { lengthMs: 0 })
+  return incidentReportOf(eventHistory).incidents.filter(({ toMs }) => toMs === undefined)
 }
 
 export const secondOf = (ms: number): string => `${timeOf(ms).slice(0, 19)}Z`
 const timeOf = (ms: number): string => new Date(ms).toISOString()
 
 export function incidentLine({ atMs, text, isOutage }: Incident, output: Output): string {
-  const sentence = inOneLine(text.replaceAll('\u00a0', ' '))
-  return `${secondOf(atMs)}  ${isOutage ? paint(output, 'red', sentence) : sentence}`
+  const description = inOneLine(text.replaceAll('\u00a0', ' '))
+  return `${secondOf(atMs)}  ${isOutage ? paint(output, 'red', description) : description}`
 }
 
 export function incidentJson({ atMs, toMs, text, isOutage, stalls }: Incident): Record<string, unknown> {

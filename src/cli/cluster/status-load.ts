@@ -22,12 +22,18 @@ export function overloadedIn(
     .flatMap(({ name: server }, i) => {
       const samples = (name: string) => scrapes[i]?.get(name) ?? []
       const load = samples('skein_load')[0]?.value ?? 0
-      const known = [
+      const attributed = [
         ...samples('skein_space_load').map(({ labels, value }) => ({ cause: labels['space'] ?? '', weight: value })),
         { cause: 'forwarded calls', weight: samples('skein_relay_load')[0]?.value ?? 0 },
       ]
-      const other = { cause: 'other work', weight: load - known.reduce((sum, { weight }) => sum + weight, 0) }
-      const largest = known.reduce((most, one) => (one.weight > most.weight ? one : most), other)
+      const unattributed = {
+        cause: 'other work',
+        weight: load - attributed.reduce((sum, { weight }) => sum + weight, 0),
+      }
+      const largest = attributed.reduce(
+        (heaviest, candidate) => (candidate.weight > heaviest.weight ? candidate : heaviest),
+        unattributed,
+      )
       return load > OVERLOADED ? [{ server, load, ...largest }] : []
     })
     .sort((a, b) => b.load - a.load)
@@ -40,6 +46,6 @@ export function loadLines(overloaded: readonly ServerLoadInfo[]): readonly strin
       ({ server, load, cause, weight }) =>
         `${server} has a load of ${load.toFixed(2)}, ${weight.toFixed(2)} of it from ${cause}.`,
     )
-  const more = overloaded.length - lines.length
-  return [...lines.map(inOneLine), ...(more > 0 ? [`${more} more with a load above ${OVERLOADED}.`] : [])]
+  const omitted = overloaded.length - lines.length
+  return [...lines.map(inOneLine), ...(omitted > 0 ? [`${omitted} more with a load above ${OVERLOADED}.`] : [])]
 }

@@ -19,14 +19,16 @@ export async function surveyRetention(
     ({ name, kind, part, leader }) =>
       kind === 'strong' && part === undefined && leader !== undefined && !name.startsWith('.'),
   )
-  const found = await Promise.allSettled(
+  const results = await Promise.allSettled(
     ['default', ...strong.map(({ name }) => name)].slice(0, MAX_SPACES).map(async (space) => {
-      const chosen = space === 'default' ? client : client.space(space)
-      const { oldestRevision, oldestMs, newestRevision } = await chosen.historyBounds({ timeoutMs: REQUEST_TIMEOUT_MS })
+      const spaceClient = space === 'default' ? client : client.space(space)
+      const { oldestRevision, oldestMs, newestRevision } = await spaceClient.historyBounds({
+        timeoutMs: REQUEST_TIMEOUT_MS,
+      })
       return { space, oldestRevision, oldestMs, newestRevision }
     }),
   )
-  return found.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []))
+  return results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []))
 }
 
 export function retentionLines(retention: readonly Retention[], nowMs: number): readonly string[] {

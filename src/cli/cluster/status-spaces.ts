@@ -49,17 +49,17 @@ export function zonesIn(spaces: readonly SpaceInfo[]): Zones {
   return zones
 }
 
-export function plainSpace(
-  { name, kind, wanted, copies, leader }: SpaceInfo,
+export function spaceJson(
+  { name, kind, wanted, copies: replicas, leader }: SpaceInfo,
   distances: LagBySpace,
 ): Record<string, unknown> {
-  const nameOf = copies.find(({ memberId }) => memberId === leader)?.name
+  const nameOf = replicas.find(({ memberId }) => memberId === leader)?.name
   const distance = distances.get(name)
   return {
     name,
     kind,
     leader: nameOf,
-    copies: copies.map((copy) => copy.name),
+    copies: replicas.map((replica) => replica.name),
     wanted,
     ...(distance !== undefined && { distance }),
   }
@@ -68,29 +68,29 @@ export function plainSpace(
 /** Returns one summary line, plus a line for each unhealthy space. `isBrief` shortens the lists of a large cluster. */
 export function spaceLines(surveyed: SpaceSurvey, output: Output, isBrief = false): readonly string[] {
   const { spaces, zones, problem } = surveyed
-  const silent = spaces.filter(({ leader, kind }) => leader === undefined && kind !== 'available')
+  const leaderless = spaces.filter(({ leader, kind }) => leader === undefined && kind !== 'available')
   const count = spaces.length === 1 ? '1 space' : `${spaces.length} spaces`
-  const unstored = spaces.filter(
+  const withoutStorage = spaces.filter(
     (space) => (space.leader !== undefined || space.kind === 'available') && !canStore(space),
   )
-  const led = spaces.length - silent.length - unstored.length
-  const places = Array.from(zones, ([zone, names]) => `${zone} has ${isBrief ? names.length : names.join(', ')}`)
+  const healthyCount = spaces.length - leaderless.length - withoutStorage.length
+  const zoneTexts = Array.from(zones, ([zone, names]) => `${zone} has ${isBrief ? names.length : names.join(', ')}`)
   const summary = [
     ...(problem === undefined ? [] : [paint(output, 'yellow', `The spaces could not be listed: ${problem}.`)]),
-    ...(places.length === 0 ? [] : [`Zones: ${places.join('; ')}.`]),
+    ...(zoneTexts.length === 0 ? [] : [`Zones: ${zoneTexts.join('; ')}.`]),
     ...(spaces.length === 0
       ? []
-      : [`Besides default there ${spaces.length === 1 ? 'is' : 'are'} ${count}; ${led} can be written.`]),
+      : [`Besides default there ${spaces.length === 1 ? 'is' : 'are'} ${count}; ${healthyCount} can be written.`]),
   ]
   const details = [
-    ...silent.map(({ name, copies }) => {
-      const servers = copies.map((copy) => copy.name).join(', ')
+    ...leaderless.map(({ name, copies: replicas }) => {
+      const servers = replicas.map((replica) => replica.name).join(', ')
       return paint(output, 'red', `${name} has no leader. A quorum of its replicas must be up; they are on ${servers}.`)
     }),
-    ...unstored.map(({ name, copies }) => {
-      const servers = copies.flatMap((copy) => (copy.isFull === true ? [copy.name] : [])).join(', ')
-      const why = servers === '' ? 'its replicas are down' : `the disks of ${servers} are full`
-      return paint(output, 'red', `${name} cannot be written, because ${why}.`)
+    ...withoutStorage.map(({ name, copies: replicas }) => {
+      const servers = replicas.flatMap((replica) => (replica.isFull === true ? [replica.name] : [])).join(', ')
+      const reason = servers === '' ? 'its replicas are down' : `the disks of ${servers} are full`
+      return paint(output, 'red', `${name} cannot be written, because ${reason}.`)
     }),
     ...lagLines(surveyed, output),
   ]
@@ -100,15 +100,15 @@ export function spaceLines(surveyed: SpaceSurvey, output: Output, isBrief = fals
 
 /** Returns one line for all converged available spaces, and one for each that lags or is unreachable. */
 function lagLines({ spaces, distances }: SpaceSurvey, output: Output): readonly string[] {
-  const silent = spaces.filter(({ name, kind }) => kind === 'available' && !distances.has(name))
-  const found = Array.from(distances, ([name, copies]) => ({ name, distance: describeLag(copies) }))
-  const equal = found.filter(({ distance }) => distance === '').map(({ name }) => name)
+  const unmeasured = spaces.filter(({ name, kind }) => kind === 'available' && !distances.has(name))
+  const lags = Array.from(distances, ([name, replicas]) => ({ name, distance: describeLag(replicas) }))
+  const equal = lags.filter(({ distance }) => distance === '').map(({ name }) => name)
   const names = equal.length > MAX_LISTED_SPACES ? `${equal.length} available spaces` : equal.join(', ')
   return [
     ...(equal.length === 0 ? [] : [`All replicas of ${names} are equal.`]),
-    ...found.flatMap(({ name, distance }) =>
+    ...lags.flatMap(({ name, distance }) =>
       distance === '' ? [] : [paint(output, 'yellow', `Replicas of ${name} differ: ${distance}.`)],
     ),
-    ...silent.map(({ name }) => paint(output, 'yellow', `Whether the replicas of ${name} are equal is not known.`)),
+    ...unmeasured.map(({ name }) => paint(output, 'yellow', `Whether the replicas of ${name} are equal is not known.`)),
   ]
 }

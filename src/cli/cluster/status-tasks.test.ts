@@ -6,18 +6,18 @@ import type { Output } from '../output.ts'
 import { taskLines } from './status-tasks.ts'
 
 const OUTPUT = { columns: 200, color: false } as unknown as Output
-const standing = (tasks: readonly BackgroundTask[]): ClusterState =>
+const cluster = (tasks: readonly BackgroundTask[]): ClusterState =>
   ({
-    asked: [{ name: 'S1', status: { tasks } }, { name: 'S2' }, { name: 'S3', status: {} }],
+    probes: [{ name: 'S1', status: { tasks } }, { name: 'S2' }, { name: 'S3', status: {} }],
   }) as unknown as ClusterState
 
 test('status shows long-running and failing background tasks', () => {
-  assert.deepEqual(taskLines(standing([]), OUTPUT), [])
+  assert.deepEqual(taskLines(cluster([]), OUTPUT), [])
   const tasks = [
     { name: 'count spaces', runningMs: 12_000, failingMs: 0, problem: '' },
     { name: 'move copies', runningMs: 0, failingMs: 240_000, problem: 'nobody\nleads (no-leader)' },
   ]
-  assert.deepEqual(taskLines(standing(tasks), OUTPUT), [
+  assert.deepEqual(taskLines(cluster(tasks), OUTPUT), [
     '',
     'SERVER  IN THE BACKGROUND',
     'S1      count spaces       for 12 s',

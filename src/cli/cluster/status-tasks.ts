@@ -11,8 +11,8 @@ const COLUMNS: readonly Column[] = [
 ]
 
 /** Returns the table of background tasks, or no lines if all servers are idle or run only short tasks. */
-export function taskLines({ asked }: ClusterState, output: Output): readonly string[] {
-  const rows = asked.flatMap(({ name, status }) =>
+export function taskLines({ probes }: ClusterState, output: Output): readonly string[] {
+  const rows = probes.flatMap(({ name, status }) =>
     (status?.tasks ?? []).map(({ name: task, runningMs, failingMs, problem }): Row => {
       const cells = [{ text: name }, { text: inOneLine(task) }]
       const fails: Cell = { text: `has failed for ${spanText(failingMs)}: ${inOneLine(problem)}`, style: 'yellow' }

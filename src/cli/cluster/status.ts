@@ -1,10 +1,10 @@
 /** `skein status`: shows which servers are up, the leader, and each server's log position. */
 import {
   formatSize,
-  aboutFollowing,
+  describeMigration,
   describeGroup,
   examineRestore,
-  followingIn,
+  migrationStateIn,
   fullVoters,
   isFull,
   isUp,
@@ -14,8 +14,8 @@ import {
   marginOf,
   SLOW_SERVER_ADVICE,
   slowServersIn,
-  storing,
-  takingPart,
+  writableVoters,
+  participatingVoters,
   unfinishedRestoreIn,
   versionsIn,
   votersIn,
@@ -39,119 +39,121 @@ import type { ClusterState, LargeCluster, Margin, ServerProbe, ServerState } fro
 import { incidentJson, incidentLine, ongoingIncidents } from './status-history.ts'
 import { loadLines, overloadedIn } from './status-load.ts'
 import { retentionLines, surveyRetention } from './status-retention.ts'
-import { plainSpace, spaceLines, surveySpaces } from './status-spaces.ts'
+import { spaceJson, spaceLines, surveySpaces } from './status-spaces.ts'
 import { taskLines } from './status-tasks.ts'
 import { table, type Cell, type Column, type Row } from '../table.ts'
-import { aboutVersions } from './versions.ts'
+import { describeVersions } from './versions.ts'
 import { fanOut } from '../../ops/doctor/index.ts'
 
 const SCRAPE_MS = 2_000
 
-export async function showStatus(session: CommandSession, output: Output, asksAll = false): Promise<number> {
+export async function showStatus(session: CommandSession, output: Output, queriesAll = false): Promise<number> {
   const { endpoints, options } = session
-  const [{ standing, strangers, large }, surveyed] = await Promise.all([
-    surveyCluster(session, asksAll),
+  const [{ cluster, foreignEndpoints, large: largeCluster }, surveyed] = await Promise.all([
+    surveyCluster(session, queriesAll),
     surveySpaces(session),
   ])
   const { spaces, distances, zones } = surveyed
   const scrapes = await fanOut(
-    standing.asked,
+    cluster.probes,
     async ({ address, status }) => status && scrape(address, options.tls, SCRAPE_MS),
   )
-  const margin = marginOf({ standing, spaces: surveyed.problem === undefined ? spaces : undefined, scrapes })
-  const isWhole = isWritable(standing) && isAllThere(standing, large)
-  const lasting = isWhole ? [] : await ongoingIncidents(session, standing)
-  const retention = isWritable(standing) ? await surveyRetention(session, spaces) : []
-  const overloaded = overloadedIn(standing.asked, scrapes)
+  const margin = marginOf({ cluster, spaces: surveyed.problem === undefined ? spaces : undefined, scrapes })
+  const isHealthy = isWritable(cluster) && areAllParticipating(cluster, largeCluster)
+  const ongoing = isHealthy ? [] : await ongoingIncidents(session, cluster)
+  const retention = isWritable(cluster) ? await surveyRetention(session, spaces) : []
+  const overloaded = overloadedIn(cluster.probes, scrapes)
   if (output.json)
     output.object({
-      ...plain(standing, large),
-      ...(large && { away: large.away, diskFull: large.full }),
+      ...statusJson(cluster, largeCluster),
+      ...(largeCluster && { away: largeCluster.away, diskFull: largeCluster.full }),
       failureMargin: { servers: margin.servers, group: margin.group, complete: margin.isComplete },
-      ...(strangers.length > 0 && { others: strangers.map(plainOther) }),
-      ...(lasting.length > 0 && { lasting: lasting.map(incidentJson) }),
+      ...(foreignEndpoints.length > 0 && { others: foreignEndpoints.map(foreignEndpointJson) }),
+      ...(ongoing.length > 0 && { lasting: ongoing.map(incidentJson) }),
       ...(zones.size > 0 && { zones: Object.fromEntries(zones) }),
-      ...(spaces.length > 0 && { spaces: spaces.map((space) => plainSpace(space, distances)) }),
+      ...(spaces.length > 0 && { spaces: spaces.map((space) => spaceJson(space, distances)) }),
       ...(retention.length > 0 && { history: retention }),
       ...(overloaded.length > 0 && { overloaded }),
     })
   else {
     const notes = [...retentionLines(retention, Date.now()), ...loadLines(overloaded)]
-    for (const line of render(standing, output, endpoints, {
+    for (const line of render(cluster, output, endpoints, {
       speaksTls: options.tls !== undefined,
       margin,
-      large,
+      large: largeCluster,
       notes,
     }))
       output.print(line)
-    for (const { what, fix } of examineRestore(standing, scrapes, (words) => lineFor(endpoints, words)))
+    for (const { what, fix } of examineRestore(cluster, scrapes, (words) => commandLineFor(endpoints, words)))
       output.print(`${paint(output, 'red', what)} ${fix}`)
-    for (const told of large ? lasting.slice(0, WORST_COUNT) : lasting) output.print(incidentLine(told, output))
-    for (const stranger of strangers) output.print(`${stranger.address}: ${whatIsThere(stranger)}.`)
+    for (const incident of largeCluster ? ongoing.slice(0, WORST_COUNT) : ongoing)
+      output.print(incidentLine(incident, output))
+    for (const endpoint of foreignEndpoints) output.print(`${endpoint.address}: ${describeForeignEndpoint(endpoint)}.`)
     // If no server responded, do not also report that listing the spaces failed: the cause is already printed.
-    const { problem, ...known } = surveyed
-    const told = standing.asked.some(({ status }) => status !== undefined) && problem !== undefined
-    for (const line of spaceLines(told ? surveyed : known, output, large !== undefined)) output.print(line)
-    for (const line of taskLines(standing, output)) output.print(line)
+    const { problem, ...withoutProblem } = surveyed
+    const showsProblem = cluster.probes.some(({ status }) => status !== undefined) && problem !== undefined
+    for (const line of spaceLines(showsProblem ? surveyed : withoutProblem, output, largeCluster !== undefined))
+      output.print(line)
+    for (const line of taskLines(cluster, output)) output.print(line)
   }
-  return isWritable(standing) ? EXIT.ok : EXIT.unreachable
+  return isWritable(cluster) ? EXIT.ok : EXIT.unreachable
 }
 
-function isAllThere(standing: ClusterState, large: LargeCluster | undefined): boolean {
-  return storing(standing) === votersIn(standing) && countServers(standing, large).down.length === 0
+function areAllParticipating(cluster: ClusterState, largeCluster: LargeCluster | undefined): boolean {
+  return writableVoters(cluster) === votersIn(cluster) && countServers(cluster, largeCluster).down.length === 0
 }
 
 /** Builds a suggested command that reaches the same cluster. */
-function lineFor({ from, addresses, directory }: Endpoints, words: string): string {
+function commandLineFor({ from, addresses, directory }: Endpoints, words: string): string {
   return commandLine(from === 'option' ? `${words} --endpoints ${addresses.join(',')}` : words, directory)
 }
 
 /** Describes an endpoint at which no member of the cluster answers. */
-function whatIsThere({ status, problem }: ServerProbe): string {
+function describeForeignEndpoint({ status, problem }: ServerProbe): string {
   return status === undefined ? (problem ?? 'no answer') : 'the server at this address is not a member of this cluster'
 }
 
-function plainOther(stranger: ServerProbe): Record<string, unknown> {
-  return { address: stranger.address, up: stranger.status !== undefined, problem: whatIsThere(stranger) }
+function foreignEndpointJson(endpoint: ServerProbe): Record<string, unknown> {
+  return { address: endpoint.address, up: endpoint.status !== undefined, problem: describeForeignEndpoint(endpoint) }
 }
 
 type Role = { readonly leads: boolean; readonly takesPart: boolean; readonly isBusy: boolean }
 
-function plain(standing: ClusterState, large: LargeCluster | undefined): Record<string, unknown> {
-  const { asked, leader, takesPart } = standing
-  const versions = versionsIn(standing)
-  const busy = slowServersIn(standing)
-  const following = followingIn(standing)
-  const { total, up } = countServers(standing, large)
+function statusJson(cluster: ClusterState, largeCluster: LargeCluster | undefined): Record<string, unknown> {
+  const { probes, leader, isParticipating } = cluster
+  const versions = versionsIn(cluster)
+  const busy = slowServersIn(cluster)
+  const migration = migrationStateIn(cluster)
+  const { total, up: upCount } = countServers(cluster, largeCluster)
   return {
-    leader: leader === undefined ? undefined : asked[leader]?.name,
+    leader: leader === undefined ? undefined : probes[leader]?.name,
     // Scripts compare `up` with `majority`, so it counts voters.
-    up: votersUp(standing),
-    voters: votersIn(standing),
-    takingPart: takingPart(standing),
-    storing: storing(standing),
-    writable: isWritable(standing),
+    up: votersUp(cluster),
+    voters: votersIn(cluster),
+    takingPart: participatingVoters(cluster),
+    storing: writableVoters(cluster),
+    writable: isWritable(cluster),
     servers: total,
-    serversUp: up,
-    majority: majorityOf(votersIn(standing)),
-    level: levelIn(standing),
-    unfinishedRestore: unfinishedRestoreIn(standing),
-    ...(following && {
-      following: { ...following, etcd: following.etcd.toString(16), alarm: following.alarm.toString(16) },
+    serversUp: upCount,
+    majority: majorityOf(votersIn(cluster)),
+    level: levelIn(cluster),
+    unfinishedRestore: unfinishedRestoreIn(cluster),
+    ...(migration && {
+      following: { ...migration, etcd: migration.etcd.toString(16), alarm: migration.alarm.toString(16) },
     }),
-    members: asked.map((server, i) =>
-      plainMember(
+    members: probes.map((server, i) =>
+      memberJson(
         server,
-        { leads: i === leader, takesPart: takesPart[i] === true, isBusy: busy.includes(server) },
+        { leads: i === leader, takesPart: isParticipating[i] === true, isBusy: busy.includes(server) },
         versions[i],
       ),
     ),
   }
 }
 
-function plainMember(
+function memberJson(
   server: ServerProbe,
-  { leads, takesPart, isBusy }: Role,
+  { leads, takesPart: isParticipating, isBusy }: Role,
   version: string | undefined,
 ): Record<string, unknown> {
   const { name, address, process, status, problem, seenBy } = server
@@ -159,7 +161,7 @@ function plainMember(
     name,
     address,
     up: isUp(server),
-    takesPart,
+    takesPart: isParticipating,
     leader: leads,
     ...(isBusy && { busy: true }),
     ...(isFull(server) && { diskFull: true }),
@@ -202,49 +204,60 @@ type SummaryOptions = {
 }
 
 export function render(
-  standing: ClusterState,
+  cluster: ClusterState,
   output: Output,
   endpoints: Endpoints,
-  known: SummaryOptions = {},
+  options: SummaryOptions = {},
 ): string[] {
-  const { asked, leader, takesPart } = standing
-  const writable = isWritable(standing) && (known.margin?.servers ?? 0) >= 0
-  const style: Style = !writable ? 'red' : isAllThere(standing, known.large) ? 'green' : 'yellow'
-  const busy = slowServersIn(standing)
-  const rows = asked.map((server, i) => {
-    const role = { leads: i === leader, takesPart: takesPart[i] === true, isBusy: busy.includes(server) }
+  const { probes, leader, isParticipating } = cluster
+  const writable = isWritable(cluster) && (options.margin?.servers ?? 0) >= 0
+  const style: Style = !writable ? 'red' : areAllParticipating(cluster, options.large) ? 'green' : 'yellow'
+  const busy = slowServersIn(cluster)
+  const rows = probes.map((server, i) => {
+    const role = { leads: i === leader, takesPart: isParticipating[i] === true, isBusy: busy.includes(server) }
     return rowOf(server, role, endpoints.directory)
   })
   const lines = [
     ...table(output, COLUMNS, rows),
     '',
-    ...(known.notes ?? []),
-    paint(output, style, summary(standing, endpoints, known)),
+    ...(options.notes ?? []),
+    paint(output, style, summary(cluster, endpoints, options)),
   ]
-  const line = (words: string): string => commandLine(words, endpoints.directory)
-  if (known.large) lines.push(`${describeLargeCluster(known.large)} To ask all: ${lineFor(endpoints, 'status --all')}`)
-  return [...lines, ...aboutFollowing(standing, line), ...aboutVersions(standing)]
+  const command = (words: string): string => commandLine(words, endpoints.directory)
+  if (options.large)
+    lines.push(`${describeLargeCluster(options.large)} To ask all: ${commandLineFor(endpoints, 'status --all')}`)
+  return [...lines, ...describeMigration(cluster, command), ...describeVersions(cluster)]
 }
 
-function rowOf(server: ServerProbe, { leads, takesPart, isBusy }: Role, directory: string | undefined): Row {
+function rowOf(
+  server: ServerProbe,
+  { leads, takesPart: isParticipating, isBusy }: Role,
+  directory: string | undefined,
+): Row {
   const { name, address, status, process, problem, seenBy } = server
-  const who: Cell[] = [leads ? { text: name, style: 'bold' } : { text: name }, { text: address }]
+  const identityCells: Cell[] = [leads ? { text: name, style: 'bold' } : { text: name }, { text: address }]
   if (isBusy) {
     const witness = seenBy === undefined ? '' : `; ${seenBy} has a connection with it`
-    return { cells: [...who, { text: 'slow', style: 'yellow' }], remark: { text: `${problem ?? ''}${witness}` } }
+    return {
+      cells: [...identityCells, { text: 'slow', style: 'yellow' }],
+      remark: { text: `${problem ?? ''}${witness}` },
+    }
   }
   if (status === undefined && seenBy !== undefined) {
     const remark = `not reachable from here (${problem}); ${seenBy} has a connection with it`
-    return { cells: [...who, { text: leads ? 'leader' : 'up', style: 'green' }], remark: { text: remark } }
+    return { cells: [...identityCells, { text: leads ? 'leader' : 'up', style: 'green' }], remark: { text: remark } }
   }
   if (status === undefined) {
     const [role, remark] = absence(name, process, problem, directory)
-    return { cells: [...who, { text: role, style: role === 'paused' ? 'yellow' : 'red' }], remark: { text: remark } }
+    return {
+      cells: [...identityCells, { text: role, style: role === 'paused' ? 'yellow' : 'red' }],
+      remark: { text: remark },
+    }
   }
-  if (!takesPart) {
-    const why = status.leader === 0n ? 'no leader known' : 'follows a leader that the others do not'
+  if (!isParticipating) {
+    const reason = status.leader === 0n ? 'no leader known' : 'follows a leader that the others do not'
     const log = directory === undefined ? 'its server.log' : `${directory}/${name}/server.log`
-    return { cells: [...who, { text: 'cut off', style: 'red' }], remark: { text: `${why}; see ${log}` } }
+    return { cells: [...identityCells, { text: 'cut off', style: 'red' }], remark: { text: `${reason}; see ${log}` } }
   }
   const role: Cell = isFull(server)
     ? { text: leads ? 'leader, disk full' : 'disk full', style: 'red' }
@@ -253,7 +266,7 @@ function rowOf(server: ServerProbe, { leads, takesPart, isBusy }: Role, director
       : status.leader === 0n
         ? { text: 'no leader', style: 'yellow' }
         : { text: status.isData === true ? 'data' : status.isLearner ? 'learner' : 'follower' }
-  const rest = [
+  const statusCells = [
     String(status.raftTerm),
     String(status.raftIndex),
     String(status.raftAppliedIndex),
@@ -261,7 +274,7 @@ function rowOf(server: ServerProbe, { leads, takesPart, isBusy }: Role, director
     formatSize(status.dbSize),
     `${server.latencyMs.toFixed(1)} ms`,
   ]
-  return { cells: [...who, role, ...rest.map((text) => ({ text }))] }
+  return { cells: [...identityCells, role, ...statusCells.map((text) => ({ text }))] }
 }
 
 function absence(
@@ -287,52 +300,53 @@ function absence(
 }
 
 /** The quorum, and then, if some servers have no vote, a count of all. */
-export function summary(standing: ClusterState, endpoints: Endpoints, known: SummaryOptions = {}): string {
-  const quorum = aboutQuorum(standing, endpoints, known)
-  const { total, up, down } = countServers(standing, known.large)
+export function summary(cluster: ClusterState, endpoints: Endpoints, options: SummaryOptions = {}): string {
+  const quorum = describeQuorum(cluster, endpoints, options)
+  const { total, up: upCount, down } = countServers(cluster, options.large)
   // If a large cluster's spaces could not be listed, the state of most servers is unknown.
-  if (total === votersIn(standing) || up === 0 || known.large?.problem !== undefined) return quorum
-  const which = down.length === 0 ? '' : `: ${formatList(down)} ${down.length === 1 ? 'is' : 'are'} down`
-  return `${quorum} In all, ${up} of ${total} servers are up${which}.`
+  if (total === votersIn(cluster) || upCount === 0 || options.large?.problem !== undefined) return quorum
+  const downText = down.length === 0 ? '' : `: ${formatList(down)} ${down.length === 1 ? 'is' : 'are'} down`
+  return `${quorum} In all, ${upCount} of ${total} servers are up${downText}.`
 }
 
-function aboutQuorum(
-  standing: ClusterState,
+function describeQuorum(
+  cluster: ClusterState,
   endpoints: Endpoints,
-  { speaksTls = false, margin }: SummaryOptions,
+  { speaksTls: usesTls = false, margin }: SummaryOptions,
 ): string {
-  const noun = votersNoun(standing)
-  const servers = votersIn(standing)
+  const noun = votersNoun(cluster)
+  const servers = votersIn(cluster)
   const majority = majorityOf(servers)
-  const up = votersUp(standing)
-  const count = takingPart(standing)
-  const are = count === up ? 'are up' : 'take part'
-  const leader = standing.leader === undefined ? undefined : standing.asked[standing.leader]?.name
-  const starting = standing.asked.filter(({ process }) => process === 'starting').length
+  const upCount = votersUp(cluster)
+  const count = participatingVoters(cluster)
+  const verb = count === upCount ? 'are up' : 'take part'
+  const leader = cluster.leader === undefined ? undefined : cluster.probes[cluster.leader]?.name
+  const starting = cluster.probes.filter(({ process }) => process === 'starting').length
   if (starting > 0 && count < majority && count + starting >= majority)
-    return `${count} of ${servers} ${noun} ${are} and ${starting} ${starting === 1 ? 'is' : 'are'} starting: nothing can be written yet. Ask again in a moment.`
-  const busy = slowServersIn(standing)
+    return `${count} of ${servers} ${noun} ${verb} and ${starting} ${starting === 1 ? 'is' : 'are'} starting: nothing can be written yet. Ask again in a moment.`
+  const busy = slowServersIn(cluster)
   const unseen = busy.filter(({ seenBy }) => seenBy === undefined).length
-  if (busy.length > 0 && (up === 0 || (count < majority && count + unseen >= majority))) return busyText(busy, leader)
-  if (!standing.asked.some(isUp)) return `No server answers. ${recoveryHint(standing.asked, endpoints, speaksTls)}`
+  if (busy.length > 0 && (upCount === 0 || (count < majority && count + unseen >= majority)))
+    return busyText(busy, leader)
+  if (!cluster.probes.some(isUp)) return `No server answers. ${recoveryHint(cluster.probes, endpoints, usesTls)}`
   if (count < majority)
-    return `${count} of ${servers} ${noun} ${are} and ${majority} are needed: nothing can be written. Bring back ${majority - count} more.`
+    return `${count} of ${servers} ${noun} ${verb} and ${majority} are needed: nothing can be written. Bring back ${majority - count} more.`
   if (leader === undefined)
-    return `${count} of ${servers} ${noun} ${are}, and none leads yet: nothing can be written. Ask again in a second.`
-  const full = fullVoters(standing).map(({ name }) => name)
+    return `${count} of ${servers} ${noun} ${verb}, and none leads yet: nothing can be written. Ask again in a second.`
+  const full = fullVoters(cluster).map(({ name }) => name)
   const stored = count - full.length
   if (stored < majority)
     return `The disks of ${full.join(', ')} are full. ${stored} of ${servers} ${noun} can store and ${majority} are needed: nothing can be written. Free space there.`
   const but =
     full.length === 0 ? '' : `, but ${full.join(', ')} ${full.length === 1 ? 'has a full disk' : 'have full disks'}`
-  return `${leader} leads. ${count} of ${servers} ${noun} ${are}${but}, ${majority} ${majority === 1 ? 'is' : 'are'} needed${aboutMargin(stored - majority, margin)}`
+  return `${leader} leads. ${count} of ${servers} ${noun} ${verb}${but}, ${majority} ${majority === 1 ? 'is' : 'are'} needed${describeMargin(stored - majority, margin)}`
 }
 
 const mayFail = (servers: number): string =>
   servers === 0 ? 'no further server may fail' : servers === 1 ? 'one more may fail' : `${servers} more may fail`
 
 /** Ends the status summary with how many more servers may fail. `ofDefault` is that number for the space `default`. */
-function aboutMargin(ofDefault: number, margin: Margin | undefined): string {
+function describeMargin(ofDefault: number, margin: Margin | undefined): string {
   if (margin === undefined) return `: ${mayFail(ofDefault)}.`
   const { group, servers, groups, isComplete } = margin
   if (servers < 0) return ` for default. But ${describeGroup(group)} is unavailable: see ${commandName()} doctor.`
@@ -344,15 +358,15 @@ function aboutMargin(ofDefault: number, margin: Margin | undefined): string {
 /** Reports the servers that timed out, and the leader if another server named it. */
 function busyText(busy: readonly ServerProbe[], leader: string | undefined): string {
   const names = busy.map(({ name, address }) => (name === '?' ? address : name)).join(', ')
-  const late = [...new Set(busy.map(({ problem }) => problem ?? 'no answer in time'))].join(', ')
-  const known = leader === undefined ? '' : ` ${leader} leads.`
-  return `No answer in time from ${names} (${late}).${known} ${SLOW_SERVER_ADVICE}`
+  const problems = [...new Set(busy.map(({ problem }) => problem ?? 'no answer in time'))].join(', ')
+  const leaderText = leader === undefined ? '' : ` ${leader} leads.`
+  return `No answer in time from ${names} (${problems}).${leaderText} ${SLOW_SERVER_ADVICE}`
 }
 
 /** Suggests how to restart or reach the servers when none responds. */
-function recoveryHint(asked: readonly ServerProbe[], endpoints: Endpoints, speaksTls: boolean): string {
-  const processes = asked.map(({ name, process }) => ({ name, state: process }))
-  const hints = asked.map(({ problem }) => (problem === undefined ? undefined : tlsHint(problem, speaksTls)))
+function recoveryHint(probes: readonly ServerProbe[], endpoints: Endpoints, usesTls: boolean): string {
+  const processes = probes.map(({ name, process }) => ({ name, state: process }))
+  const hints = probes.map(({ problem }) => (problem === undefined ? undefined : tlsHint(problem, usesTls)))
   return (
     restartHint(processes, endpoints.directory) ?? hints.find((hint) => hint !== undefined) ?? howToReach(endpoints)
   )

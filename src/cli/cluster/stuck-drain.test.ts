@@ -13,15 +13,21 @@ const spaceOf = (name: string): SpaceInfo =>
 
 test('a stalled drain reports that objects wait for disk capacity', async () => {
   const spaces = ['default', OBJECT_METADATA_SPACE].map(spaceOf)
-  const why = async (isFull: boolean, left: readonly SpaceInfo[]): Promise<string> => {
+  const reason = async (isFull: boolean, left: readonly SpaceInfo[]): Promise<string> => {
     const check = async () => ({ servers: [{ memberId: 2n, isFull }] })
     return explainStall({ buckets: { check } } as unknown as Client, 'S1', { spaces, left })
   }
   const files = spaces.slice(1)
-  assert.match(await why(true, files), /^Nothing has left S1 for a while: the disk of S2 takes no more objects \(free/)
+  assert.match(
+    await reason(true, files),
+    /^Nothing has left S1 for a while: the disk of S2 takes no more objects \(free/,
+  )
   // The disk may have free space, but not enough for the remaining objects.
-  assert.match(await why(false, files), /objects are still being copied, or no other server has free space for them\.$/)
-  assert.match(await why(false, [spaceOf('orders')]), /see \S*skein doctor\.$/)
+  assert.match(
+    await reason(false, files),
+    /objects are still being copied, or no other server has free space for them\.$/,
+  )
+  assert.match(await reason(false, [spaceOf('orders')]), /see \S*skein doctor\.$/)
 })
 
 test('a stalled drain names a space without a leader', async () => {

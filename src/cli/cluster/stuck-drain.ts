@@ -14,11 +14,11 @@ export async function explainStall(
   { spaces, left }: { readonly spaces: readonly SpaceInfo[]; readonly left: readonly SpaceInfo[] },
 ): Promise<string> {
   const members = allServersIn(spaces).filter(({ name }) => name !== server)
-  const away = members.filter(({ isAway }) => isAway === true).map(({ name }) => name)
+  const unreachable = members.filter(({ isAway }) => isAway === true).map(({ name }) => name)
   const leaderless = left.find(({ kind, leader }) => kind !== 'available' && leader === undefined)
   const reasons = [
     ...(leaderless === undefined ? [] : [`${leaderless.name} has no leader, and cannot move without a quorum`]),
-    ...(away.length > 0 ? [`${away.join(', ')} ${away.length === 1 ? 'is' : 'are'} away`] : []),
+    ...(unreachable.length > 0 ? [`${unreachable.join(', ')} ${unreachable.length === 1 ? 'is' : 'are'} away`] : []),
     ...members.flatMap(({ name, isFull }) => (isFull === true ? [`the disk of ${name} is full`] : [])),
     ...(left.some(isObjectMetadataSpace) ? await fullDiskReasons(client, members) : []),
   ]
@@ -39,8 +39,8 @@ export async function underReplicationWarning(
   if (check === undefined)
     return `Could not verify that all objects are fully replicated. See ${commandName()} bucket check.`
   if (check.missing === 0) return undefined
-  const [why] = await fullDiskReasons(client, members)
-  return `Some objects are now under-replicated${why === undefined ? '' : `: ${why}`}. See ${commandName()} bucket check.`
+  const [reason] = await fullDiskReasons(client, members)
+  return `Some objects are now under-replicated${reason === undefined ? '' : `: ${reason}`}. See ${commandName()} bucket check.`
 }
 
 async function fullDiskReasons(client: Client, members: SpaceInfo['copies']): Promise<readonly string[]> {

@@ -9,7 +9,7 @@ import { test } from 'node:test'
 import type { Client } from '../../client/index.ts'
 import { failure, SkeinError } from '../../platform/base/index.ts'
 import type { Member, StatusResponse } from '../../protocol/etcd/index.ts'
-import { addressesFromHere, surveyCluster } from './survey.ts'
+import { reachableAddresses, surveyCluster } from './survey.ts'
 import type { CommandSession } from '../client-session.ts'
 import { isWritable } from '../../ops/health/cluster-state.ts'
 
@@ -71,23 +71,23 @@ async function withMetrics(peers: readonly bigint[], use: (address: string) => P
 test('through a tunnel to one server, infers the cluster’s state from its status and peer connections', async () => {
   await withMetrics([2n, 3n], async (tunnel) => {
     const session = sessionWith(new Map([[tunnel, statusOf(1n, 2n)]]), [tunnel])
-    const { standing, strangers } = await surveyCluster(session)
-    const told = standing.asked.map(({ name, address, seenBy }) => [name, address, seenBy])
+    const { cluster, foreignEndpoints } = await surveyCluster(session)
+    const told = cluster.probes.map(({ name, address, seenBy }) => [name, address, seenBy])
     assert.deepEqual(told, [
       ['S1', tunnel, undefined],
       ['S2', '10.9.9.2:7701', 'S1'],
       ['S3', '10.9.9.3:7701', 'S1'],
     ])
-    assert.deepEqual([standing.leader, isWritable(standing), strangers], [1, true, []])
+    assert.deepEqual([cluster.leader, isWritable(cluster), foreignEndpoints], [1, true, []])
     const client = session.connect({ endpoints: [tunnel] })
-    assert.deepEqual(await addressesFromHere(client, [tunnel]), [tunnel, '10.9.9.2:7701', '10.9.9.3:7701'])
+    assert.deepEqual(await reachableAddresses(client, [tunnel]), [tunnel, '10.9.9.2:7701', '10.9.9.3:7701'])
   })
 })
 
 test('a member that no peer reaches is down, also through a tunnel', async () => {
   await withMetrics([2n], async (tunnel) => {
-    const { standing } = await surveyCluster(sessionWith(new Map([[tunnel, statusOf(1n, 1n)]]), [tunnel]))
-    assert.deepEqual([standing.takesPart, standing.leader], [[true, true, false], 0])
+    const { cluster } = await surveyCluster(sessionWith(new Map([[tunnel, statusOf(1n, 1n)]]), [tunnel]))
+    assert.deepEqual([cluster.isParticipating, cluster.leader], [[true, true, false], 0])
   })
 })
 
@@ -97,28 +97,28 @@ test('another server at a member’s advertised address is not mistaken for that
       [tunnel, statusOf(1n, 0n)],
       ['10.9.9.2:7701', statusOf(2n, 2n, 8n)],
     ])
-    const { standing, strangers } = await surveyCluster(sessionWith(answers, [tunnel, '127.0.0.1:1']))
+    const { cluster, foreignEndpoints } = await surveyCluster(sessionWith(answers, [tunnel, '127.0.0.1:1']))
     assert.deepEqual(
-      standing.asked.map(({ problem }) => problem),
+      cluster.probes.map(({ problem }) => problem),
       [undefined, 'another server answers there', 'nothing listens there'],
     )
     assert.deepEqual(
-      strangers.map(({ address, problem }) => [address, problem]),
+      foreignEndpoints.map(({ address, problem }) => [address, problem]),
       [['127.0.0.1:1', 'nothing listens there']],
     )
   })
 })
 
 test('a server that rejects the client is reported with its reason, not as a timeout', async () => {
-  const why = '127.0.0.1:7701: skein: refused: the client shows no certificate'
+  const reason = '127.0.0.1:7701: skein: refused: the client shows no certificate'
   const refuse = async (): Promise<never> => {
-    throw new SkeinError(failure('certificate-refused', why))
+    throw new SkeinError(failure('certificate-refused', reason))
   }
   const connect = (): Client => ({ memberList: refuse, status: refuse }) as unknown as Client
   const endpoints = { addresses: ['127.0.0.1:7701'], from: 'option', directory: undefined } as const
-  const { standing } = await surveyCluster({ connect, options: {}, endpoints })
+  const { cluster } = await surveyCluster({ connect, options: {}, endpoints })
   assert.deepEqual(
-    standing.asked.map(({ problem }) => problem),
+    cluster.probes.map(({ problem }) => problem),
     ['the client shows no certificate'],
   )
 })
@@ -132,8 +132,8 @@ test('retries the survey until an election is over', async () => {
   const status = async (address: string): Promise<StatusResponse | undefined> =>
     (asked++ < MEMBERS.length ? before : after).get(address)
   const connect: CommandSession['connect'] = (options) => Object.assign(session.connect(options), { status })
-  const { standing } = await surveyCluster({ ...session, connect })
-  assert.deepEqual([standing.leader, asked], [1, 2 * MEMBERS.length])
+  const { cluster } = await surveyCluster({ ...session, connect })
+  assert.deepEqual([cluster.leader, asked], [1, 2 * MEMBERS.length])
 })
 
 test('of 1,000 servers, asks the voters and the 20 worst, or all with a bounded number in flight', async () => {
@@ -156,11 +156,14 @@ test('of 1,000 servers, asks the voters and the 20 worst, or all with a bounded 
   }
   const endpoints = { addresses: ['s1:7701', 's100:7701'], from: 'option', directory: undefined } as const
   const session = { connect: () => client as unknown as Client, options: {}, endpoints }
-  const { standing, strangers, large } = await surveyCluster(session)
-  assert.deepEqual([counts.asked, standing.asked[5]?.name, isWritable(standing), strangers], [25, 'S971', true, []])
-  assert.ok(large)
-  assert.match(describeLargeCluster(large), /^1000 servers: 30 unreachable, 1 with a full disk/)
-  assert.match(examineUnexamined(large, String)[0]?.what ?? '', /^11 more servers are/)
+  const { cluster, foreignEndpoints, large: largeCluster } = await surveyCluster(session)
+  assert.deepEqual(
+    [counts.asked, cluster.probes[5]?.name, isWritable(cluster), foreignEndpoints],
+    [25, 'S971', true, []],
+  )
+  assert.ok(largeCluster)
+  assert.match(describeLargeCluster(largeCluster), /^1000 servers: 30 unreachable, 1 with a full disk/)
+  assert.match(examineUnexamined(largeCluster, String)[0]?.what ?? '', /^11 more servers are/)
   const all = await surveyCluster(session, true)
-  assert.deepEqual([all.standing.asked.length, all.large, counts.most], [1_000, undefined, 64])
+  assert.deepEqual([all.cluster.probes.length, all.large, counts.most], [1_000, undefined, 64])
 })

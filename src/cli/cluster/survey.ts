@@ -25,17 +25,17 @@ export const surveyorOf = ({ connect, options, endpoints }: Omit<CommandSession,
   connect: (addresses) => connect({ ...options, endpoints: addresses }),
   scrape: (address, timeoutMs) => scrape(address, options.tls, timeoutMs),
   processes: () => processesOf(endpoints.directory),
-  nameAt: (index) => knownName(endpoints, index),
+  nameAt: (index) => guessName(endpoints, index),
 })
 
-export const surveyCluster = (session: Omit<CommandSession, 'world'>, asksAll = false): Promise<Survey> =>
-  surveyWith(surveyorOf(session), asksAll)
+export const surveyCluster = (session: Omit<CommandSession, 'world'>, queriesAll = false): Promise<Survey> =>
+  surveyWith(surveyorOf(session), queriesAll)
 
-export const addressesFromHere = (client: Client, given: readonly string[]): Promise<readonly string[]> =>
-  memberAddresses(client, CLOCK, given)
+export const reachableAddresses = (client: Client, endpoints: readonly string[]): Promise<readonly string[]> =>
+  memberAddresses(client, CLOCK, endpoints)
 
 /** Guesses the name of the server at an endpoint: in a local cluster, S1, S2, … by the endpoint's position. */
-function knownName({ from }: CommandSession['endpoints'], index: number): string {
+function guessName({ from }: CommandSession['endpoints'], index: number): string {
   return from === 'data' || from === 'default' ? serverName(index) : '?'
 }
 
@@ -44,6 +44,6 @@ async function processesOf(
   directory: string | undefined,
 ): Promise<ReadonlyMap<string, { readonly name: string; readonly state: ServerState }>> {
   if (directory === undefined) return new Map()
-  const answer = await sendControlRequest(directory, { command: 'list' }).catch(() => undefined)
-  return new Map((answer?.servers ?? []).map((server) => [server.address, server]))
+  const response = await sendControlRequest(directory, { command: 'list' }).catch(() => undefined)
+  return new Map((response?.servers ?? []).map((server) => [server.address, server]))
 }

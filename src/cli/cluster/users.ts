@@ -41,11 +41,11 @@ function formOf<Forms extends Readonly<Record<string, string>>>(
   forms: Forms,
   [word, ...rest]: readonly string[],
 ): { readonly form: keyof Forms; readonly words: readonly string[] } {
-  const form = Object.keys(forms).find((one) => one === word)
+  const form = Object.keys(forms).find((candidate) => candidate === word)
   if (form === undefined) usage(`usage: ${commandName()} ${command} ${Object.keys(forms).join(' | ')}`)
-  const wanted = (forms[form] ?? '').split(' ').filter((one) => one !== '')
-  const least = wanted.filter((one) => !one.startsWith('[')).length
-  if (rest.length < least || rest.length > wanted.length)
+  const parameters = (forms[form] ?? '').split(' ').filter((parameter) => parameter !== '')
+  const requiredCount = parameters.filter((parameter) => !parameter.startsWith('[')).length
+  if (rest.length < requiredCount || rest.length > parameters.length)
     usage(`usage: ${commandName()} ${command} ${form} ${forms[form]}`.trim())
   return { form, words: rest }
 }
@@ -55,14 +55,14 @@ export async function auth(client: Client, space: Client, parsed: Parsed, output
   const { form } = formOf('auth', AUTH_FORMS, parsed.positionals)
   if (form === 'enable') {
     // List the unprotected spaces before enabling authentication, which would lock out this client.
-    const open = client === space ? await openSpaces(client) : []
+    const unprotected = client === space ? await spacesWithoutAuth(client) : []
     await space.users.enable()
-    if (output.json) output.object({ enabled: true, openSpaces: open })
+    if (output.json) output.object({ enabled: true, openSpaces: unprotected })
     else {
       output.print('Authentication is enabled. Every request needs a user: --user NAME')
-      if (open.length > 0)
+      if (unprotected.length > 0)
         output.print(
-          `Any client can still use ${open.join(', ')}. Each space has users of its own: ${followUp(parsed, ['auth', 'enable'], { space: open[0] as string })}`,
+          `Any client can still use ${unprotected.join(', ')}. Each space has users of its own: ${followUp(parsed, ['auth', 'enable'], { space: unprotected[0] as string })}`,
         )
     }
   } else if (form === 'disable') {
@@ -76,8 +76,8 @@ export async function auth(client: Client, space: Client, parsed: Parsed, output
 }
 
 /** Lists the strong spaces besides `default` that have authentication off. Other kinds use the users of `default`. */
-async function openSpaces(client: Client): Promise<readonly string[]> {
-  const open: string[] = []
+async function spacesWithoutAuth(client: Client): Promise<readonly string[]> {
+  const unprotected: string[] = []
   for (const { name, kind } of await client.spaces.list()) {
     if (name === 'default' || kind !== 'strong') continue
     const status = await client
@@ -88,9 +88,9 @@ async function openSpaces(client: Client): Promise<readonly string[]> {
         if (error instanceof SkeinError && REFUSED.has(error.code)) return { enabled: true }
         throw error
       })
-    if (!status.enabled) open.push(name)
+    if (!status.enabled) unprotected.push(name)
   }
-  return open
+  return unprotected
 }
 
 const REFUSED: ReadonlySet<string> = new Set(['authentication-failed', 'permission-denied', 'invalid-request'])
@@ -98,8 +98,8 @@ const REFUSED: ReadonlySet<string> = new Set(['authentication-failed', 'permissi
 export async function user({ users }: Client, parsed: Parsed, output: Output): Promise<number> {
   const { form, words } = formOf('user', USER_FORMS, parsed.positionals)
   const [name = '', role = ''] = words
-  const isWithout = parsed.flag('no-password')
-  if (isWithout && form !== 'add') usage('--no-password can only be used with skein user add')
+  const isPasswordless = parsed.flag('no-password')
+  if (isPasswordless && form !== 'add') usage('--no-password can only be used with skein user add')
   switch (form) {
     case 'list':
       list(output, 'users', await users.list())
@@ -108,7 +108,7 @@ export async function user({ users }: Client, parsed: Parsed, output: Output): P
       list(output, 'roles', await users.get(name))
       break
     case 'add':
-      await users.add(name, isWithout ? undefined : await newPassword(name))
+      await users.add(name, isPasswordless ? undefined : await newPassword(name))
       report(
         output,
         { user: name },
@@ -163,14 +163,14 @@ export async function role({ users: { roles } }: Client, parsed: Parsed, output:
       break
     case 'allow': {
       const [word, ...keys] = rest
-      const right = PERMISSION_TYPES.find((one) => one === word)
-      if (right === undefined)
+      const permission = PERMISSION_TYPES.find((type) => type === word)
+      if (permission === undefined)
         return usage(`a permission must be one of ${PERMISSION_TYPES.join(', ')}, not ${JSON.stringify(word)}`)
-      await roles.allow(name, right, keysIn(keys, parsed))
+      await roles.allow(name, permission, keysIn(keys, parsed))
       report(
         output,
-        { role: name, right },
-        `${name} may ${permissionText(right)} ${inFull(keys, parsed.flag('prefix'))}.`,
+        { role: name, right: permission },
+        `${name} may ${permissionText(permission)} ${describeRange(keys, parsed.flag('prefix'))}.`,
       )
       break
     }
@@ -185,7 +185,7 @@ export async function role({ users: { roles } }: Client, parsed: Parsed, output:
 }
 
 /** Describes a permission's key range as it was given on the command line. */
-function inFull([key = '', end]: readonly string[], isPrefix: boolean): string {
+function describeRange([key = '', end]: readonly string[], isPrefix: boolean): string {
   if (!isPrefix) return end === undefined ? key : `${key} to ${end}`
   return key === '' ? 'every key' : `every key that begins with ${key}`
 }
@@ -201,23 +201,23 @@ function keysIn(
 type Permissions = Awaited<ReturnType<Client['users']['roles']['get']>>
 
 function show(name: string, permissions: Permissions, output: Output): void {
-  const rows = permissions.map(({ right, key, rangeEnd }) => ({
-    right,
+  const rows = permissions.map(({ right: permission, key, rangeEnd }) => ({
+    right: permission,
     key: text(key),
     // As in etcd, a range end of `\0` means all keys from `key` on.
     ...(rangeEnd.length > 0 && { end: rangeEnd.length === 1 && rangeEnd[0] === 0 ? '' : text(rangeEnd) }),
   }))
   if (output.json) return output.object({ role: name, permissions: rows })
-  for (const { right, key, end } of rows) {
+  for (const { right: permission, key, end } of rows) {
     const isAll = end === '' && (key === '' || key === '\0')
     const after = isAll ? 'every key' : `${key} and all keys after it`
     const keys = end === undefined ? key : end === '' ? after : `${key} to ${end}`
-    output.print(`${right} ${keys}`)
+    output.print(`${permission} ${keys}`)
   }
 }
 
-function list(output: Output, what: string, names: readonly string[]): void {
-  if (output.json) return output.object({ [what]: names })
+function list(output: Output, field: string, names: readonly string[]): void {
+  if (output.json) return output.object({ [field]: names })
   for (const name of names) output.print(name)
 }
 

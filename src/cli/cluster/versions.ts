@@ -4,17 +4,17 @@ import { commandName } from '../command-name.ts'
 import { canFinishUpgrade, levelIn, versionsIn, type ClusterState } from '../../ops/health/index.ts'
 
 /** During an upgrade, lists the servers on an older version and says whether a rollback is still possible. */
-export function aboutVersions(standing: ClusterState): readonly string[] {
-  const versions = versionsIn(standing)
+export function describeVersions(cluster: ClusterState): readonly string[] {
+  const versions = versionsIn(cluster)
   const newest = versions.reduce((a = '', b = '') => (compareVersions(a, b) < 0 ? b : a), '') ?? ''
-  const older = standing.asked.flatMap(({ name }, i) => {
+  const older = cluster.probes.flatMap(({ name }, i) => {
     const version = versions[i]
     return version !== undefined && compareVersions(version, newest) < 0 ? [`${name} (${version})`] : []
   })
-  const level = levelIn(standing)
+  const level = levelIn(cluster)
   return [
     ...(older.length > 0 ? [`An older version runs on ${older.join(', ')}: install ${newest} there too.`] : []),
-    ...(canFinishUpgrade(standing)
+    ...(canFinishUpgrade(cluster)
       ? [
           `The upgrade can be finished, which makes queues faster and leaves no way back: ${commandName()} upgrade finish`,
         ]

@@ -22,15 +22,15 @@ export async function fetchStatuses(
 export async function waitForLeader(
   client: Client,
   addresses: readonly string[],
-  givenUp: () => boolean,
+  isCancelled: () => boolean,
   majority: number = majorityOf(addresses.length),
 ): Promise<number | undefined> {
-  while (!givenUp()) {
+  while (!isCancelled()) {
     const statuses = await fetchStatuses(client, addresses)
-    const at = leaderAmong(statuses)
-    const leader = at === undefined ? undefined : statuses[at]?.leader
-    const known = statuses.filter((status) => leader !== undefined && status?.leader === leader).length
-    if (at !== undefined && known >= majority) return at
+    const leaderIndex = leaderAmong(statuses)
+    const leader = leaderIndex === undefined ? undefined : statuses[leaderIndex]?.leader
+    const agreeing = statuses.filter((status) => leader !== undefined && status?.leader === leader).length
+    if (leaderIndex !== undefined && agreeing >= majority) return leaderIndex
     await pause(POLL_MS)
   }
   return undefined
@@ -38,14 +38,14 @@ export async function waitForLeader(
 
 /** Counts the servers that have persisted the highest applied index. Waits up to `limitMs` for lagging ones. */
 export async function countCaughtUp(client: Client, addresses: readonly string[], limitMs: number): Promise<number> {
-  const end = performance.now() + limitMs
+  const deadlineMs = performance.now() + limitMs
   const effective = (await fetchStatuses(client, addresses)).map((status) => status?.raftAppliedIndex ?? 0)
   const target = Math.max(...effective)
   for (;;) {
     // A Skein server's `raftIndex` is its last durable log index.
     const statuses = await fetchStatuses(client, addresses)
     const agreed = statuses.filter((status) => status !== undefined && status.raftIndex >= target).length
-    if (agreed === addresses.length || performance.now() >= end) return agreed
+    if (agreed === addresses.length || performance.now() >= deadlineMs) return agreed
     await pause(POLL_MS)
   }
 }

@@ -10,24 +10,24 @@ import type { Output } from '../output.ts'
 import { inOneLine } from '../printable.ts'
 import { requireBucket } from './require-bucket.ts'
 
-type Names = (id: bigint) => string
+type NameOfMember = (id: bigint) => string
 
 export function checkBucket(parsed: Parsed, output: Output): Promise<number> {
-  const [, bucket, ...more] = parsed.positionals
-  const asked = parsed.text('without')
-  const words = asked?.split(',').map((word) => word.trim()) ?? []
-  if (more.length > 0 || bucket === '' || words.includes(''))
+  const [, bucket, ...extra] = parsed.positionals
+  const withoutOption = parsed.text('without')
+  const words = withoutOption?.split(',').map((word) => word.trim()) ?? []
+  if (extra.length > 0 || bucket === '' || words.includes(''))
     usage(`usage: ${commandName()} bucket check [BUCKET] [--without S1,S2]`)
   return withClient(parsed, async (client) => {
     if (bucket !== undefined) await requireBucket(client, bucket)
     const without = await idsOf(client, words)
     const { members } = await client.memberList()
-    const nameOf: Names = (id) => members.find((one) => one.id === id)?.name || id.toString(16)
+    const nameOf: NameOfMember = (id) => members.find((member) => member.id === id)?.name || id.toString(16)
     const check = await client.buckets.check({ ...(bucket !== undefined && { bucket }), without })
-    const isWell = without.length > 0 ? !wouldLose(check) : isFullyReplicated(check)
-    if (output.json) output.object({ isWell, ...check })
+    const isHealthy = without.length > 0 ? !wouldLose(check) : isFullyReplicated(check)
+    if (output.json) output.object({ isWell: isHealthy, ...check })
     else for (const line of describeCheck(check, without, nameOf)) output.print(line)
-    return isWell ? EXIT.ok : EXIT.refused
+    return isHealthy ? EXIT.ok : EXIT.refused
   })
 }
 
@@ -49,87 +49,92 @@ const lacksMetadataQuorum = ({ nameCopies, nameCopiesLeft }: BucketCheck): boole
 const wouldLose = (check: BucketCheck): boolean => check.files.length > 0 || lacksMetadataQuorum(check)
 
 /** Formats the output of `skein bucket check`: a one-sentence summary, then the affected objects. */
-export function describeCheck(check: BucketCheck, without: readonly bigint[], nameOf: Names): readonly string[] {
+export function describeCheck(check: BucketCheck, without: readonly bigint[], nameOf: NameOfMember): readonly string[] {
   if (without.length > 0) {
-    const unchecked = check.servers.filter((one) => !one.isAway && one.unchecked > 0 && !without.includes(one.memberId))
-    const away = check.servers.filter((one) => one.isAway && !without.includes(one.memberId))
+    const unchecked = check.servers.filter(
+      (server) => !server.isAway && server.unchecked > 0 && !without.includes(server.memberId),
+    )
+    const unreachable = check.servers.filter((server) => server.isAway && !without.includes(server.memberId))
     return [
       describeWhatIf(check, {
-        servers: listed(without.map(nameOf)),
+        servers: joinWithAnd(without.map(nameOf)),
         unchecked: names(unchecked, nameOf),
-        away: names(away, nameOf),
+        away: names(unreachable, nameOf),
       }),
       ...check.files.map(lineOf),
-      ...rest(check),
+      ...moreLine(check),
     ]
   }
-  return [present(check, nameOf), ...check.files.map(lineOf), ...rest(check)]
+  return [present(check, nameOf), ...check.files.map(lineOf), ...moreLine(check)]
 }
 
 /** Server names for `skein bucket check --without`: assumed lost, not yet done verifying their objects, and down. */
 type WhatIfServers = { readonly servers: string; readonly unchecked: string; readonly away: string }
 
-function describeWhatIf(check: BucketCheck, { servers, unchecked, away }: WhatIfServers): string {
+function describeWhatIf(check: BucketCheck, { servers, unchecked, away: unreachable }: WhatIfServers): string {
   const { files, nameCopies, nameCopiesLeft } = check
-  if (nameCopies > 0 && nameCopiesLeft === 0 && away === '')
+  if (nameCopies > 0 && nameCopiesLeft === 0 && unreachable === '')
     return `Without ${servers} every object would be lost, because no other server has their metadata.`
-  const where = away === '' ? 'there' : `there or away with ${away}`
+  const whereText = unreachable === '' ? 'there' : `there or away with ${unreachable}`
   const stops = lacksMetadataQuorum(check)
-    ? `Without ${servers} no object could be read, because a quorum of the metadata replicas is ${where}`
+    ? `Without ${servers} no object could be read, because a quorum of the metadata replicas is ${whereText}`
     : undefined
   if (files.length === 0) return stops === undefined ? `Without ${servers} no object would be lost.` : `${stops}.`
   const content = `the content of ${count(check)}`
-  const lost =
+  const lostText =
     unchecked === ''
       ? `${content} would be lost`
       : `${content} may be lost, as ${unchecked} did not check all objects yet`
-  return stops === undefined ? `Without ${servers} ${lost}:` : `${stops}, and ${lost}:`
+  return stops === undefined ? `Without ${servers} ${lostText}:` : `${stops}, and ${lostText}:`
 }
 
-function present(check: BucketCheck, nameOf: Names): string {
+function present(check: BucketCheck, nameOf: NameOfMember): string {
   const { files, servers } = check
-  const away = servers.filter(({ isAway }) => isAway)
+  const unreachable = servers.filter(({ isAway }) => isAway)
   const filled = servers.filter(({ isAway, isFull, late }) => !isAway && !isFull && late > 0)
-  const unchecked = servers.filter((one) => !one.isAway && one.unchecked > 0)
+  const unchecked = servers.filter((server) => !server.isAway && server.unchecked > 0)
   const replicas = filled.reduce((sum, { late }) => sum + late, 0)
-  const whole = files.length > 0 ? capital(`${count(check)} cannot be read completely`) : undefined
+  const unreadableText = files.length > 0 ? capitalise(`${count(check)} cannot be read completely`) : undefined
   const reasons = [
-    ...(away.length > 0 ? [`${names(away, nameOf)} ${away.length === 1 ? 'is' : 'are'} away`] : []),
+    ...(unreachable.length > 0
+      ? [`${names(unreachable, nameOf)} ${unreachable.length === 1 ? 'is' : 'are'} away`]
+      : []),
     ...(filled.length > 0
       ? [`${replicas} ${replicas === 1 ? 'replica is' : 'replicas are'} being rebuilt on ${names(filled, nameOf)}`]
       : []),
     ...(unchecked.length > 0
       ? [`${names(unchecked, nameOf)} still ${unchecked.length === 1 ? 'checks its' : 'check their'} objects`]
       : []),
-    ...lacking(check, nameOf),
+    ...describeMissingReplicas(check, nameOf),
   ]
-  if (whole === undefined && reasons.length === 0) return 'Every object is fully replicated.'
-  if (whole === undefined) return `Every object can be read, but some are under-replicated: ${listed(reasons)}.`
-  return reasons.length === 0 ? `${whole}:` : `${whole}, and ${listed(reasons)}:`
+  if (unreadableText === undefined && reasons.length === 0) return 'Every object is fully replicated.'
+  if (unreadableText === undefined)
+    return `Every object can be read, but some are under-replicated: ${joinWithAnd(reasons)}.`
+  return reasons.length === 0 ? `${unreadableText}:` : `${unreadableText}, and ${joinWithAnd(reasons)}:`
 }
 
 /** Describes missing object replicas that are not being repaired. If full disks are the cause, says how to fix that. */
-function lacking({ servers, missing }: BucketCheck, nameOf: Names): readonly string[] {
+function describeMissingReplicas({ servers, missing }: BucketCheck, nameOf: NameOfMember): readonly string[] {
   const full = servers.filter(({ isAway, isFull }) => !isAway && isFull)
   const replicas = full.reduce((sum, { late }) => sum + late, missing)
   if (replicas === 0) return []
-  const what = `${replicas} ${replicas === 1 ? 'replica is' : 'replicas are'} missing`
-  if (full.length === 0) return [what]
-  return [`${what} because ${describeFullDisks(full.map(({ memberId }) => nameOf(memberId)))}`]
+  const description = `${replicas} ${replicas === 1 ? 'replica is' : 'replicas are'} missing`
+  if (full.length === 0) return [description]
+  return [`${description} because ${describeFullDisks(full.map(({ memberId }) => nameOf(memberId)))}`]
 }
 
 /** Formats the message that the given servers' disks are too full for more objects, with advice. */
 export const describeFullDisks = (servers: readonly string[]): string =>
-  `the ${servers.length === 1 ? 'disk' : 'disks'} of ${listed(servers)} ${
+  `the ${servers.length === 1 ? 'disk' : 'disks'} of ${joinWithAnd(servers)} ${
     servers.length === 1 ? 'takes' : 'take'
   } no more objects (free space there, or add a server)`
 
-const capital = (text: string): string => text.slice(0, 1).toUpperCase() + text.slice(1)
+const capitalise = (text: string): string => text.slice(0, 1).toUpperCase() + text.slice(1)
 
-const names = (servers: BucketCheck['servers'], nameOf: Names): string =>
-  listed(servers.map(({ memberId }) => nameOf(memberId)))
+const names = (servers: BucketCheck['servers'], nameOf: NameOfMember): string =>
+  joinWithAnd(servers.map(({ memberId }) => nameOf(memberId)))
 
-const listed = (words: readonly string[]): string =>
+const joinWithAnd = (words: readonly string[]): string =>
   words.length < 2 ? words.join('') : `${words.slice(0, -1).join(', ')} and ${words.at(-1)}`
 
 const count = ({ files, hasMore }: BucketCheck): string =>
@@ -141,4 +146,4 @@ const lineOf = ({ bucket, key, sizeBytes, lostBytes, version }: UnreadableObject
     lostBytes === 0 ? formatSize(sizeBytes) : `${formatSize(lostBytes)} of ${formatSize(sizeBytes)} lost`
   }`
 
-const rest = ({ hasMore }: BucketCheck): readonly string[] => (hasMore ? ['  and more'] : [])
+const moreLine = ({ hasMore }: BucketCheck): readonly string[] => (hasMore ? ['  and more'] : [])

@@ -158,6 +158,6 @@ test('fails over if a server accepts the connection and never responds', async (
     rmSync(folder, { recursive: true, force: true })
   })
   const addresses = [await listening(silent), await listening(sound)]
-  const copied = await copyFiles(folder, { addresses, tls: undefined, signer, place: 'films', patienceMs: 100 })
+  const copied = await copyFiles(folder, { addresses, tls: undefined, signer, place: 'films', socketTimeoutMs: 100 })
   assert.deepEqual(copied, { files: 1, bytes: 5, leftOut: 1, failed: [] })
 })

@@ -21,7 +21,7 @@ const SIZE_WIDTH = 10
 const DATE_WIDTH = 20
 const DELETE_CONCURRENCY = 8
 /** This many deletes in a row without a response mean an outage, rather than a fault of single objects. */
-const MAX_UNANSWERED_DELETES = 2 * DELETE_CONCURRENCY
+const MAX_TRANSIENT_FAILURES = 2 * DELETE_CONCURRENCY
 const STANDARD = '-'
 
 type ObjectPath = { readonly bucket: string; readonly key: string }
@@ -33,79 +33,88 @@ export function parseObjectPath(text: string): ObjectPath {
 }
 
 /** Parses `BUCKET/KEY`, and throws a usage error if it names a bucket or a folder. */
-function fileIn(text: string): ObjectPath {
-  const place = parseObjectPath(text)
-  if (place.key === '' || place.key.endsWith('/')) usage(`${JSON.stringify(text)} names no object: write BUCKET/KEY`)
-  return place
+function parseObjectName(text: string): ObjectPath {
+  const location = parseObjectPath(text)
+  if (location.key === '' || location.key.endsWith('/'))
+    usage(`${JSON.stringify(text)} names no object: write BUCKET/KEY`)
+  return location
 }
 
 /** Yields the ListObjectsV2 pages for a prefix. `byFolder` sets the delimiter `/`. */
 async function* pagesOf(servers: Servers, { bucket, key }: ObjectPath, byFolder: boolean): AsyncGenerator<ListPage> {
-  let next: string | undefined
+  let continuationToken: string | undefined
   do {
     const query = new Map([
-      ...(next === undefined ? [] : [['continuation-token', next] as const]),
+      ...(continuationToken === undefined ? [] : [['continuation-token', continuationToken] as const]),
       ...(byFolder ? [['delimiter', '/'] as const] : []),
       ['encoding-type', 'url'],
       ['list-type', '2'],
       ['prefix', key],
     ])
-    const body = await requestWithRetry(servers, () => ({ method: 'GET', place: bucket, query }), whole)
+    const body = await requestWithRetry(servers, () => ({ method: 'GET', place: bucket, query }), readBody)
     const page = readListPage(body)
     if (!page.ok) throw new SkeinError(page.error)
     yield page.value
-    next = page.value.next
-  } while (next !== undefined)
+    continuationToken = page.value.next
+  } while (continuationToken !== undefined)
 }
 
-async function whole(answer: IncomingMessage): Promise<Uint8Array> {
-  if (answer.statusCode !== 200) throw await errorOfResponse(answer)
-  return bytesOf(answer)
+async function readBody(response: IncomingMessage): Promise<Uint8Array> {
+  if (response.statusCode !== 200) throw await errorOfResponse(response)
+  return bytesOf(response)
 }
 
 /**
  * `skein bucket ls`: lists one folder, or all below it with `isDeep`. Prints names as `bucket get` and `rm` accept
  * them.
  */
-export async function listObjects(servers: Servers, text: string, isDeep: boolean, output: Output): Promise<number> {
-  const place = parseObjectPath(text)
-  let found = 0
+export async function listObjects(
+  servers: Servers,
+  text: string,
+  isRecursive: boolean,
+  output: Output,
+): Promise<number> {
+  const location = parseObjectPath(text)
+  let listedCount = 0
   const show = async (from: ObjectPath): Promise<void> => {
-    for await (const { files, folders, next } of pagesOf(servers, from, !isDeep)) {
+    for await (const { files, folders, next } of pagesOf(servers, from, !isRecursive)) {
       // If the prefix matches exactly one folder, list that folder: its name may be given without the trailing slash.
-      const inner = `${from.key}/`
-      const isFolder = from.key !== '' && files.length === 0 && folders.length === 1 && folders[0] === inner
-      if (found === 0 && isFolder && next === undefined) return show({ bucket: place.bucket, key: inner })
-      if (found === 0 && !output.json && files.length + folders.length > 0)
+      const folderPrefix = `${from.key}/`
+      const isFolder = from.key !== '' && files.length === 0 && folders.length === 1 && folders[0] === folderPrefix
+      if (listedCount === 0 && isFolder && next === undefined)
+        return show({ bucket: location.bucket, key: folderPrefix })
+      if (listedCount === 0 && !output.json && files.length + folders.length > 0)
         output.print(paint(output, 'dim', lineOf('CHANGED', 'SIZE', 'NAME')))
-      found += files.length + folders.length
+      listedCount += files.length + folders.length
       for (const folder of folders) {
         if (output.json) output.object({ folder })
-        else output.print(lineOf('', '', inOneLine(`${place.bucket}/${folder}`)))
+        else output.print(lineOf('', '', inOneLine(`${location.bucket}/${folder}`)))
       }
       for (const { key, sizeBytes, modified } of files) {
         const modifiedMs = Date.parse(modified)
         if (output.json) output.object({ key, sizeBytes, modifiedMs })
-        else output.print(lineOf(dateOf(modifiedMs), formatSize(sizeBytes), inOneLine(`${place.bucket}/${key}`)))
+        else output.print(lineOf(dateOf(modifiedMs), formatSize(sizeBytes), inOneLine(`${location.bucket}/${key}`)))
       }
     }
   }
-  await show(place)
-  if (found === 0 && place.key !== '') refuse('not-found', `there is nothing in ${inOneLine(text)}`, seeAll(place))
+  await show(location)
+  if (listedCount === 0 && location.key !== '')
+    refuse('not-found', `there is nothing in ${inOneLine(text)}`, listHint(location))
   return EXIT.ok
 }
 
 const lineOf = (date: string, size: string, name: string): string =>
   `${date.padEnd(DATE_WIDTH)}  ${size.padStart(SIZE_WIDTH)}  ${name}`
 const dateOf = (ms: number): string => new Date(ms).toISOString().replace(/\.\d+Z$/, 'Z')
-const seeAll = ({ bucket }: ObjectPath): string => `See what is there: ${commandName()} bucket ls ${inOneLine(bucket)}`
+const listHint = ({ bucket }: ObjectPath): string =>
+  `See what is there: ${commandName()} bucket ls ${inOneLine(bucket)}`
 
 /** Thrown for a missing S3 object, which has its own exit code so that scripts can detect it. */
 class ObjectNotFound extends SkeinError {}
 
 /** Maps a missing object to `EXIT.notFound`, as `skein get` does for a missing key. */
-function unlessMissing(work: Promise<number>, output: Output): Promise<number> {
-  return work.catch((error: unknown) => {
+function unlessMissing(request: Promise<number>, output: Output): Promise<number> {
+  return request.catch((error: unknown) => {
     if (!(error instanceof ObjectNotFound)) throw error
     output.progress(`skein: ${error.message}`)
     return EXIT.notFound
@@ -113,29 +122,29 @@ function unlessMissing(work: Promise<number>, output: Output): Promise<number> {
 }
 
 /** Downloads an object. `to` is a path, a directory, `-` for stdout, or empty for the object's base name. */
-export const getObject = (servers: Servers, text: string, to: string, output: Output): Promise<number> =>
-  unlessMissing(saveFile(servers, text, to, output), output)
+export const getObject = (servers: Servers, text: string, destination: string, output: Output): Promise<number> =>
+  unlessMissing(saveFile(servers, text, destination, output), output)
 
-async function saveFile(servers: Servers, text: string, to: string, output: Output): Promise<number> {
-  const place = fileIn(text)
-  if (to === STANDARD) {
-    await receive(servers, text, async (part) => {
-      if (!process.stdout.write(part)) await once(process.stdout, 'drain')
+async function saveFile(servers: Servers, text: string, destination: string, output: Output): Promise<number> {
+  const location = parseObjectName(text)
+  if (destination === STANDARD) {
+    await receive(servers, text, async (chunk) => {
+      if (!process.stdout.write(chunk)) await once(process.stdout, 'drain')
     })
     return EXIT.ok
   }
-  const path = await pathFor(to, basename(place.key))
-  const { path: half, remove } = temporaryAt(join(dirname(path), `.${basename(path)}.${process.pid}.part`))
-  const file = createWriteStream(half, { flags: 'wx' })
+  const path = await pathFor(destination, basename(location.key))
+  const { path: partialPath, remove } = temporaryAt(join(dirname(path), `.${basename(path)}.${process.pid}.part`))
+  const file = createWriteStream(partialPath, { flags: 'wx' })
   // Without an `error` listener, a full disk would crash the process.
   const failed = once(file, 'error').then(([error]) => Promise.reject(error as Error))
   failed.catch(() => {})
   try {
-    const sizeBytes = await receive(servers, text, async (part) => {
-      if (!file.write(part)) await Promise.race([once(file, 'drain'), failed])
+    const sizeBytes = await receive(servers, text, async (chunk) => {
+      if (!file.write(chunk)) await Promise.race([once(file, 'drain'), failed])
     })
     await Promise.race([new Promise<void>((done) => void file.end(done)), failed])
-    await rename(half, path)
+    await rename(partialPath, path)
     if (output.json) output.object({ event: 'saved', path, sizeBytes })
     else output.print(`${inOneLine(path)} has ${formatSize(sizeBytes)}.`)
     return EXIT.ok
@@ -148,51 +157,55 @@ async function saveFile(servers: Servers, text: string, to: string, output: Outp
 }
 
 /** Chooses the local path of a download. If the user named no path, an existing file is never overwritten. */
-async function pathFor(to: string, name: string): Promise<string> {
-  const found = await stat(to === '' ? name : to).catch(() => undefined)
-  if (to !== '') return found?.isDirectory() === true ? join(to, name) : to
-  if (found !== undefined) refuse('already-exists', `${inOneLine(name)} already exists`, 'Give a destination path.')
+async function pathFor(destination: string, name: string): Promise<string> {
+  const stats = await stat(destination === '' ? name : destination).catch(() => undefined)
+  if (destination !== '') return stats?.isDirectory() === true ? join(destination, name) : destination
+  if (stats !== undefined) refuse('already-exists', `${inOneLine(name)} already exists`, 'Give a destination path.')
   return name
 }
 
 /** Streams an object to `write` and returns its size. After a failure it resumes with `Range` and `If-Match`. */
-async function receive(servers: Servers, place: string, write: (part: Uint8Array) => Promise<void>): Promise<number> {
-  let at = 0
+async function receive(
+  servers: Servers,
+  location: string,
+  write: (chunk: Uint8Array) => Promise<void>,
+): Promise<number> {
+  let offset = 0
   let etag = ''
   const md5 = createHash('md5')
-  const rest = (): ReadonlyMap<string, string> =>
-    at === 0
+  const resumeHeaders = (): ReadonlyMap<string, string> =>
+    offset === 0
       ? new Map()
       : new Map([
-          ['range', `bytes=${at}-`],
+          ['range', `bytes=${offset}-`],
           ['if-match', etag],
         ])
-  const take = async (answer: IncomingMessage): Promise<void> => {
-    const { statusCode, headers } = answer
+  const consume = async (response: IncomingMessage): Promise<void> => {
+    const { statusCode, headers } = response
     if (statusCode === 412)
-      refuse('invalid-request', `${inOneLine(place)} was changed while it was read`, 'Read it again.')
-    if (statusCode === 404) throw new ObjectNotFound(failure('not-found', `there is no ${inOneLine(place)}`))
-    if (statusCode !== (at === 0 ? 200 : 206)) throw await errorOfResponse(answer)
+      refuse('invalid-request', `${inOneLine(location)} was changed while it was read`, 'Read it again.')
+    if (statusCode === 404) throw new ObjectNotFound(failure('not-found', `there is no ${inOneLine(location)}`))
+    if (statusCode !== (offset === 0 ? 200 : 206)) throw await errorOfResponse(response)
     etag = headers.etag ?? ''
-    const end = at + Number(headers['content-length'])
-    const parts = answer[Symbol.asyncIterator]()
+    const end = offset + Number(headers['content-length'])
+    const chunks = response[Symbol.asyncIterator]()
     for (;;) {
-      const next = await parts.next().catch((error: Error) => {
+      const next = await chunks.next().catch((error: Error) => {
         throw new TransientError(`the download was interrupted: ${error.message}`)
       })
       if (next.done === true) break
-      const part = next.value as Buffer
-      md5.update(part)
-      await write(part)
-      at += part.length
+      const chunk = next.value as Buffer
+      md5.update(chunk)
+      await write(chunk)
+      offset += chunk.length
     }
-    if (at < end) throw new TransientError('the download was interrupted')
+    if (offset < end) throw new TransientError('the download was interrupted')
   }
-  await requestWithRetry(servers, () => ({ method: 'GET', place, fields: rest() }), take)
+  await requestWithRetry(servers, () => ({ method: 'GET', place: location, fields: resumeHeaders() }), consume)
   // The ETag of a multipart upload is not the content's MD5, so it cannot be verified.
   if (/^"[0-9a-f]{32}"$/.test(etag) && etag !== `"${md5.digest('hex')}"`)
-    throw new SkeinError(failure('connection-lost', `${inOneLine(place)} was corrupted in transit`))
-  return at
+    throw new SkeinError(failure('connection-lost', `${inOneLine(location)} was corrupted in transit`))
+  return offset
 }
 
 /** Uploads a local file, or stdin for `-`. */
@@ -200,14 +213,14 @@ export async function putObject(servers: Servers, from: string, text: string, ou
   const { bucket, key } = parseObjectPath(text)
   const isFolder = key === '' || key.endsWith('/')
   if (isFolder && from === STANDARD) usage(`${JSON.stringify(text)} names no object: write BUCKET/KEY`)
-  const place = isFolder ? `${bucket}/${key}${basename(from)}` : text
+  const location = isFolder ? `${bucket}/${key}${basename(from)}` : text
   const { path, remove } = from === STANDARD ? await savedInput() : { path: from, remove: () => {} }
   try {
-    const stored = await putFile({ path: Buffer.from(path) }, { name: place, place }, servers)
+    const stored = await putFile({ path: Buffer.from(path) }, { name: location, place: location }, servers)
     if (typeof stored !== 'number')
       return refuse('invalid-request', `${inOneLine(from)} was not stored: ${stored.reason}`)
-    if (output.json) output.object({ event: 'stored', place, sizeBytes: stored })
-    else output.print(`${inOneLine(place)} has ${formatSize(stored)}.`)
+    if (output.json) output.object({ event: 'stored', place: location, sizeBytes: stored })
+    else output.print(`${inOneLine(location)} has ${formatSize(stored)}.`)
     return EXIT.ok
   } finally {
     remove()
@@ -216,8 +229,8 @@ export async function putObject(servers: Servers, from: string, text: string, ou
 
 /** Spools stdin to a temporary file, because PutObject needs a `Content-Length`. */
 async function savedInput(): Promise<Temporary> {
-  const { path: folder, remove } = temporaryDirectory('skein-put-')
-  const path = join(folder, 'input')
+  const { path: directory, remove } = temporaryDirectory('skein-put-')
+  const path = join(directory, 'input')
   try {
     await pipeline(process.stdin, createWriteStream(path, { mode: 0o600 }))
   } catch (error) {
@@ -231,41 +244,46 @@ type FailedDelete = { readonly key: string; readonly error: SkeinError }
 type Removal = { removed: number; readonly failed: FailedDelete[] }
 
 /** Deletes one object, or with `isDeep` everything in a folder or bucket. One that fails does not stop the others. */
-export async function removeObjects(servers: Servers, text: string, isDeep: boolean, output: Output): Promise<number> {
-  const place = isDeep ? parseObjectPath(text) : fileIn(text)
-  const { bucket, key } = place
+export async function removeObjects(
+  servers: Servers,
+  text: string,
+  isRecursive: boolean,
+  output: Output,
+): Promise<number> {
+  const location = isRecursive ? parseObjectPath(text) : parseObjectName(text)
+  const { bucket, key } = location
   // Append a slash, or the prefix would also match sibling keys that start with the folder's name.
-  const start = key === '' || key.endsWith('/') || !isDeep ? key : `${key}/`
+  const start = key === '' || key.endsWith('/') || !isRecursive ? key : `${key}/`
   const removal: Removal = { removed: 0, failed: [] }
   try {
-    for await (const { files } of pagesOf(servers, { bucket, key: start }, !isDeep)) {
-      const names = files.map((one) => one.key).filter((name) => isDeep || name === key)
+    for await (const { files } of pagesOf(servers, { bucket, key: start }, !isRecursive)) {
+      const names = files.map((file) => file.key).filter((name) => isRecursive || name === key)
       await removeEach(servers, bucket, names, removal)
       // A user who may delete nothing gets an error, not a list of all objects.
       const [first] = removal.failed
       const isDenied = removal.removed === 0 && removal.failed.every(({ error }) => error.code === 'permission-denied')
-      if (first !== undefined && (isDenied || !isDeep)) throw first.error
-      if (!isDeep) break
+      if (first !== undefined && (isDenied || !isRecursive)) throw first.error
+      if (!isRecursive) break
     }
   } catch (error) {
-    if (removal.removed > 0) reportRemoval(text, isDeep, removal, output)
+    if (removal.removed > 0) reportRemoval(text, isRecursive, removal, output)
     throw error
   }
   if (removal.removed + removal.failed.length === 0)
-    refuse('not-found', `there is no ${inOneLine(text)}`, seeAll(place))
-  reportRemoval(text, isDeep, removal, output)
+    refuse('not-found', `there is no ${inOneLine(text)}`, listHint(location))
+  reportRemoval(text, isRecursive, removal, output)
   return removal.failed.length === 0 ? EXIT.ok : EXIT.refused
 }
 
 /** Deletes objects concurrently. Throws only if no server takes any delete, after those in flight have completed. */
 async function removeEach(servers: Servers, bucket: string, names: readonly string[], removal: Removal): Promise<void> {
-  const left = [...names]
+  const pending = [...names]
   /** The deletes since the last successful one that used up their retries. */
   let unanswered: SkeinError[] = []
-  const isOutage = (): boolean => unanswered.length >= MAX_UNANSWERED_DELETES
-  const work = async (): Promise<void> => {
+  const isOutage = (): boolean => unanswered.length >= MAX_TRANSIENT_FAILURES
+  const worker = async (): Promise<void> => {
     while (!isOutage()) {
-      const key = left.pop()
+      const key = pending.pop()
       if (key === undefined) return
       try {
         await removeOne(servers, `${bucket}/${key}`)
@@ -278,29 +296,29 @@ async function removeEach(servers: Servers, bucket: string, names: readonly stri
       }
     }
   }
-  await Promise.all(Array.from({ length: DELETE_CONCURRENCY }, work))
+  await Promise.all(Array.from({ length: DELETE_CONCURRENCY }, worker))
   if (isOutage()) throw unanswered[0] as SkeinError
 }
 
-async function removeOne(servers: Servers, place: string): Promise<void> {
+async function removeOne(servers: Servers, location: string): Promise<void> {
   await requestWithRetry(
     servers,
-    () => ({ method: 'DELETE', place }),
-    async (answer) => {
-      if (answer.statusCode !== 204) throw await errorOfResponse(answer)
-      answer.resume()
+    () => ({ method: 'DELETE', place: location }),
+    async (response) => {
+      if (response.statusCode !== 204) throw await errorOfResponse(response)
+      response.resume()
     },
   )
 }
 
-function reportRemoval(text: string, isDeep: boolean, removal: Removal, output: Output): void {
+function reportRemoval(text: string, isRecursive: boolean, removal: Removal, output: Output): void {
   const { removed } = removal
   const failed = removal.failed
     .map(({ key, error }) => ({ key, reason: error.message }))
     .toSorted((a, b) => (a.key < b.key ? -1 : 1))
   if (output.json)
     return output.object({ event: 'deleted', place: text, files: removed, ...(failed.length > 0 && { failed }) })
-  if (!isDeep) return output.print(`${inOneLine(text)} is deleted.`)
+  if (!isRecursive) return output.print(`${inOneLine(text)} is deleted.`)
   output.print(`${removed === 1 ? '1 file' : `${removed} files`} in ${inOneLine(text)} deleted.`)
   if (failed.length > 0) output.print(`Objects that could not be deleted: ${failed.length}`)
   for (const { key, reason } of failed) output.print(`  ${inOneLine(key)}: ${inOneLine(reason)}`)

@@ -11,11 +11,11 @@ export const publicPatterns = ({ name, publicPrefixes = [] }: Pick<BucketInfo, '
 export async function changePublicAccess(
   { buckets }: Client,
   { endpoints, options }: CommandSession,
-  { form, place }: { readonly form: 'public' | 'private'; readonly place: string },
+  { form, place: location }: { readonly form: 'public' | 'private'; readonly place: string },
   output: Output,
 ): Promise<void> {
-  const [name = ''] = place.split('/', 1)
-  const prefix = place.slice(name.length + 1)
+  const [name = ''] = location.split('/', 1)
+  const prefix = location.slice(name.length + 1)
   const publicPrefixes = await buckets[form === 'public' ? 'makePublic' : 'makePrivate'](name, { prefix })
   if (output.json) return output.object({ bucket: name, publicPrefixes })
   if (publicPrefixes.length === 0) return output.print(`${name} is private.`)

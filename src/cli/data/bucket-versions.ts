@@ -30,22 +30,22 @@ function describe(bucket: string, { state, days, rules = [] }: BucketVersions): 
   const hasEarlier = rules.some(({ noncurrentDays }) => noncurrentDays > 0 && noncurrentDays < limit)
   const after = `They expire after ${days === 1 ? '1 day' : `${days} days`}${hasEarlier ? ', or earlier by the rules below' : ''}.`
   const never = hasEarlier ? 'Only the rules below expire them.' : 'No lifecycle rule expires them.'
-  const ends = days === undefined ? never : after
+  const expiryText = days === undefined ? never : after
   if (state === 'never')
     return `${bucket} keeps no old versions. Keep them for 30 days: ${commandName()} bucket versions ${bucket} 30d`
-  if (state === 'off') return `${bucket} no longer keeps new versions, and still has the earlier ones. ${ends}`
-  return `${bucket} keeps overwritten and deleted versions. ${ends}`
+  if (state === 'off') return `${bucket} no longer keeps new versions, and still has the earlier ones. ${expiryText}`
+  return `${bucket} keeps overwritten and deleted versions. ${expiryText}`
 }
 
-export async function undelete(client: Client, place: string, parsed: Parsed, output: Output): Promise<number> {
+export async function undelete(client: Client, location: string, parsed: Parsed, output: Output): Promise<number> {
   const since = parsed.text('since')
   if (since === undefined) return usage(`usage: ${commandName()} bucket undelete BUCKET/PREFIX --since 1h [--dry-run]`)
-  const slash = place.indexOf('/')
-  const bucket = slash === -1 ? place : place.slice(0, slash)
-  const prefix = slash === -1 ? '' : place.slice(slash + 1)
+  const slash = location.indexOf('/')
+  const bucket = slash === -1 ? location : location.slice(0, slash)
+  const prefix = slash === -1 ? '' : location.slice(slash + 1)
   const isDryRun = parsed.flag('dry-run')
-  const asked = sinceOf(since)
-  const withinMs = 'withinMs' in asked ? asked.withinMs : Math.max(0, Date.now() - asked.since.getTime())
+  const window = sinceOf(since)
+  const withinMs = 'withinMs' in window ? window.withinMs : Math.max(0, Date.now() - window.since.getTime())
   const expired = parsed.flag('expired')
   const expirations: Expiration[] = []
   const keys = await client.buckets.undelete(bucket, withinMs, {
@@ -61,13 +61,15 @@ export async function undelete(client: Client, place: string, parsed: Parsed, ou
       : await client.buckets.undelete(bucket, withinMs, { prefix, dryRun: true, expired: true })
     output.print(
       byRules.length === 0
-        ? `No object of ${inOneLine(place)} was deleted within that time.`
-        : `Only lifecycle rules deleted objects of ${inOneLine(place)} within that time. Add --expired to restore them.`,
+        ? `No object of ${inOneLine(location)} was deleted within that time.`
+        : `Only lifecycle rules deleted objects of ${inOneLine(location)} within that time. Add --expired to restore them.`,
     )
   } else {
     for (const key of keys) output.print(inOneLine(`${bucket}/${key}`))
-    const files = keys.length === 1 ? '1 file' : `${keys.length} files`
-    output.print(isDryRun ? `${files} would be restored.` : `${files} ${keys.length === 1 ? 'is' : 'are'} back.`)
+    const objectsText = keys.length === 1 ? '1 file' : `${keys.length} files`
+    output.print(
+      isDryRun ? `${objectsText} would be restored.` : `${objectsText} ${keys.length === 1 ? 'is' : 'are'} back.`,
+    )
     for (const line of describeExpirations(expirations, utcDay)) output.print(inOneLine(line))
   }
   return EXIT.ok

@@ -5,7 +5,7 @@ import { CLIENT_OPTIONS, withClient, type CommandSession } from '../client-sessi
 import { EXIT, refuse, usage } from '../exit.ts'
 import { checkBucket } from './bucket-check.ts'
 import type { Servers } from './s3-request.ts'
-import type { Copied } from './bucket-copy.ts'
+import type { CopyReport } from './bucket-copy.ts'
 import { commandName } from '../command-name.ts'
 import { flag, option, type OptionSpecs, type Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
@@ -56,47 +56,49 @@ function formOf<Form extends string>(
   forms: Forms<Form>,
   { positionals }: Parsed,
 ): [Form, string, ...string[]] {
-  const [word, ...given] = positionals
-  const [argument = '', ...more] = given
-  const form = Object.keys(forms).find((one): one is Form => one === word)
+  const [word, ...args] = positionals
+  const [argument = '', ...extra] = args
+  const form = Object.keys(forms).find((candidate): candidate is Form => candidate === word)
   if (form === undefined) usage(`usage: ${commandName()} ${command} ${Object.keys(forms).join(' | ')}`)
-  const wanted = forms[form].split(' ').filter((one) => one !== '' && !one.startsWith('[--'))
-  const least = wanted.filter((one) => !one.startsWith('[')).length
-  if (given.length < least || given.length > wanted.length || given.includes(''))
+  const parameters = forms[form].split(' ').filter((parameter) => parameter !== '' && !parameter.startsWith('[--'))
+  const requiredCount = parameters.filter((parameter) => !parameter.startsWith('[')).length
+  if (args.length < requiredCount || args.length > parameters.length || args.includes(''))
     usage(`usage: ${commandName()} ${command} ${form} ${forms[form]}`.trimEnd())
-  return [form, argument, ...more]
+  return [form, argument, ...extra]
 }
 
 export function bucket(parsed: Parsed, output: Output): Promise<number> {
   if (parsed.positionals[0] === 'check') return checkBucket(parsed, output)
   if (parsed.text('without') !== undefined) usage('--without can only be used with skein bucket check')
-  const [form, name, place = '', right = ''] = formOf('bucket', BUCKET_FORMS, parsed)
-  const isDeep = parsed.flag('recursive')
-  if (isDeep && form !== 'ls' && form !== 'rm') usage('--recursive can only be used with skein bucket ls and rm')
+  const [form, name, location = '', permission = ''] = formOf('bucket', BUCKET_FORMS, parsed)
+  const isRecursive = parsed.flag('recursive')
+  if (isRecursive && form !== 'ls' && form !== 'rm') usage('--recursive can only be used with skein bucket ls and rm')
   // Reject the options of `undelete` elsewhere: `bucket rm` would ignore --dry-run or --since and really delete
   // objects.
-  const misplaced = ['dry-run', 'expired', 'since'].find((one) => parsed.flag(one) || parsed.text(one) !== undefined)
+  const misplaced = ['dry-run', 'expired', 'since'].find(
+    (candidate) => parsed.flag(candidate) || parsed.text(candidate) !== undefined,
+  )
   if (misplaced !== undefined && !['undelete', 'list', 'ls', 'users'].includes(form))
     usage(`--${misplaced} can only be used with skein bucket undelete`)
   return withClient(parsed, async (client, session) => {
     if (form === 'list') await listBuckets(client, output)
-    else if (form === 'copy') return copyTo(client, session, { folder: name, place }, output)
+    else if (form === 'copy') return copyTo(client, session, { directory: name, place: location }, output)
     else if (form === 'ls' || form === 'get' || form === 'put' || form === 'rm') {
       const { getObject, listObjects, removeObjects, putObject } = await import('./bucket-objects.ts')
-      await requireBucket(client, (form === 'put' ? place : name).split('/', 1)[0] ?? '')
+      await requireBucket(client, (form === 'put' ? location : name).split('/', 1)[0] ?? '')
       return withKey(client, session, (servers) => {
-        if (form === 'ls') return listObjects(servers, name, isDeep, output)
-        if (form === 'get') return getObject(servers, name, place, output)
-        if (form === 'put') return putObject(servers, name, place, output)
-        return removeObjects(servers, name, isDeep, output)
+        if (form === 'ls') return listObjects(servers, name, isRecursive, output)
+        if (form === 'get') return getObject(servers, name, location, output)
+        if (form === 'put') return putObject(servers, name, location, output)
+        return removeObjects(servers, name, isRecursive, output)
       })
     } else if (form === 'users' || form === 'allow' || form === 'disallow') {
-      const shared = { what: 'bucket', name, rights: ['read', 'readwrite'], calls: client.buckets } as const
-      await managePermissions(form, shared, [place, right], output)
+      const shared = { kind: 'bucket', name, permissions: ['read', 'readwrite'], calls: client.buckets } as const
+      await managePermissions(form, shared, [location, permission], output)
     } else if (form === 'open') return openRestored(name, session, output)
     else if (form === 'public' || form === 'private')
       await changePublicAccess(client, session, { form, place: name }, output)
-    else if (form === 'versions') await changeVersions(client, name, place, output)
+    else if (form === 'versions') await changeVersions(client, name, location, output)
     else if (form === 'undelete') return undelete(client, name, parsed, output)
     else if (form === 'create') {
       await client.buckets.create(name)
@@ -132,7 +134,7 @@ async function openRestored(
   }
 }
 
-type Way = { readonly folder: string; readonly place: string }
+type CopyPaths = { readonly directory: string; readonly place: string }
 
 /** Calls `use` with a temporary access key, which is revoked afterwards. */
 async function withKey(
@@ -151,17 +153,17 @@ async function withKey(
 async function copyTo(
   client: Client,
   session: CommandSession,
-  { folder, place }: Way,
+  { directory, place: location }: CopyPaths,
   output: Output,
 ): Promise<number> {
-  const [name = ''] = place.split('/', 1)
+  const [name = ''] = location.split('/', 1)
   await requireBucket(client, name)
   // Imported lazily: SigV4 signing pulls in server code, which other commands should not load.
   const { copyFiles } = await import('./bucket-copy.ts')
   return withKey(client, session, async (servers) => {
-    const copied = await copyFiles(folder, { ...servers, place })
+    const copied = await copyFiles(directory, { ...servers, place: location })
     if (output.json) output.object({ event: 'copied', ...copied })
-    else for (const line of describeCopy(copied, place)) output.print(line)
+    else for (const line of describeCopy(copied, location)) output.print(line)
     return copied.failed.length === 0 ? EXIT.ok : EXIT.refused
   })
 }
@@ -169,9 +171,9 @@ async function copyTo(
 /**
  * Summarises a directory upload. Lists every file that failed, because the user may delete the source directory next.
  */
-function describeCopy({ files, bytes, leftOut, failed }: Copied, place: string): readonly string[] {
+function describeCopy({ files, bytes, leftOut, failed }: CopyReport, location: string): readonly string[] {
   return [
-    `${files === 1 ? '1 file' : `${files} files`} with ${formatSize(bytes)} ${files === 1 ? 'is' : 'are'} in ${place}.`,
+    `${files === 1 ? '1 file' : `${files} files`} with ${formatSize(bytes)} ${files === 1 ? 'is' : 'are'} in ${location}.`,
     ...(leftOut > 0 ? [`Links and special files that were not copied: ${leftOut}`] : []),
     ...(failed.length > 0 ? [`Files that could not be copied: ${failed.length}`] : []),
     ...failed.map(({ name, reason }) => `  ${inOneLine(name)}: ${inOneLine(reason)}`),
@@ -184,13 +186,13 @@ async function listBuckets(client: Client, output: Output): Promise<void> {
   const rows = buckets.map((info) => {
     const { name, createdMs, counts } = info
     const { objects, bytes, oldVersions, oldBytes } = counts ?? {}
-    const of = (count: number | undefined, size: number = 0): string =>
+    const usageText = (count: number | undefined, size: number = 0): string =>
       count === undefined ? '' : count === 0 ? '0' : `${count} (${formatSize(size)})`
     const cells = [
       name,
       dateOf(createdMs),
-      of(objects, bytes),
-      of(oldVersions, oldBytes),
+      usageText(objects, bytes),
+      usageText(oldVersions, oldBytes),
       publicPatterns(info).join(' '),
     ]
     return { cells: cells.map((text) => ({ text })) }
@@ -212,10 +214,10 @@ export function accessKey(parsed: Parsed, output: Output): Promise<number> {
       const key = await client.accessKeys.create(word === '' ? {} : { user: word })
       const urls = endpoints.addresses.map((address) => `${options.tls === undefined ? 'http' : 'https'}://${address}`)
       if (output.json) output.object({ ...key, endpoints: urls })
-      else for (const line of howToUse(key, urls)) output.print(line)
+      else for (const line of describeKeyUsage(key, urls)) output.print(line)
     } else if (form === 'revoke') {
       const keys = await client.accessKeys.list()
-      if (!keys.some((one) => one.id === word))
+      if (!keys.some((key) => key.id === word))
         refuse(
           'not-found',
           `there is no access key ${JSON.stringify(word)}`,
@@ -244,7 +246,10 @@ export function accessKey(parsed: Parsed, output: Output): Promise<number> {
 const dateOf = (ms: number): string => new Date(ms).toISOString().replace(/\.\d+Z$/, 'Z')
 
 /** Formats an access key as the environment variables of the AWS CLI and SDKs, and as an rclone command. */
-function howToUse({ id, secret }: { readonly id: string; readonly secret: string }, urls: readonly string[]): string[] {
+function describeKeyUsage(
+  { id, secret }: { readonly id: string; readonly secret: string },
+  urls: readonly string[],
+): string[] {
   const [url = ''] = urls
   return [
     `export AWS_ACCESS_KEY_ID=${id}`,

@@ -62,10 +62,10 @@ test('with authentication, an available space admits root and users with permiss
 
   await succeed('value set ann add book --space carts --user root:secret')
   assert.equal(await succeed('value set ann --space carts --user root:secret'), 'book\n')
-  const asAnn = async (line: string, why: RegExp | undefined): Promise<void> => {
+  const asAnn = async (line: string, reason: RegExp | undefined): Promise<void> => {
     const { code, stderr } = await run(`${line} --space carts --user ann:secret`)
-    assert.equal(code, why === undefined ? 0 : 1, `${line}: ${stderr}`)
-    if (why !== undefined) assert.match(stderr, why)
+    assert.equal(code, reason === undefined ? 0 : 1, `${line}: ${stderr}`)
+    if (reason !== undefined) assert.match(stderr, reason)
   }
   for (const line of ['value set ann', 'watch ann']) await asAnn(line, /ann may not read the space carts/)
   await asAnn('value set ann add pen', /ann may not write the space carts\n +Use another .*skein space allow/)

@@ -19,15 +19,15 @@ import { option, type OptionSpecs, type Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 
 /** Parses the staleness bound `--at-most-stale-ms`. */
-function staleness(parsed: Parsed): AvailableReadOptions {
+function readOptions(parsed: Parsed): AvailableReadOptions {
   const atMostStaleMs = parsed.number('at-most-stale-ms', 0, Number.MAX_SAFE_INTEGER)
   return atMostStaleMs === undefined ? {} : { atMostStaleMs }
 }
 
-function writing(parsed: Parsed): AvailableWriteOptions {
+function writeOptions(parsed: Parsed): AvailableWriteOptions {
   const ttlSeconds = parsed.number('ttl', 1, 999_999_999)
-  const copies = parsed.number('replicas', 1, MAX_REPLICATION_FACTOR)
-  return { ...(ttlSeconds !== undefined && { ttlSeconds }), ...(copies !== undefined && { replicas: copies }) }
+  const replicas = parsed.number('replicas', 1, MAX_REPLICATION_FACTOR)
+  return { ...(ttlSeconds !== undefined && { ttlSeconds }), ...(replicas !== undefined && { replicas }) }
 }
 
 export const VALUE_OPTIONS: OptionSpecs = {
@@ -43,10 +43,11 @@ const ONLY_STRONG = {
 } as const
 
 function keyOf(command: string, parsed: Parsed): string {
-  const strange =
+  const unsupported =
     ONLY_STRONG.flags.find((name) => parsed.flag(name)) ??
     ONLY_STRONG.texts.find((name) => parsed.text(name) !== undefined)
-  if (strange !== undefined) usage(`--${strange} is for strong spaces, and ${parsed.text('space')} is available`)
+  if (unsupported !== undefined)
+    usage(`--${unsupported} is for strong spaces, and ${parsed.text('space')} is available`)
   const [key = '', ...rest] = parsed.positionals
   if (key === '' || rest.length > (command === 'put' ? 1 : 0)) {
     usage(`usage in an available space: ${commandName()} ${command} KEY${command === 'put' ? ' [VALUE]' : ''}`)
@@ -57,7 +58,7 @@ function keyOf(command: string, parsed: Parsed): string {
 /** Prints all concurrent values of a multi-value register, latest first. */
 export async function getRegister(space: AvailableSpace, parsed: Parsed, output: Output): Promise<number> {
   const key = keyOf('get', parsed)
-  const values = await space.register(key, codecs.bytes).all(staleness(parsed))
+  const values = await space.register(key, codecs.bytes).all(readOptions(parsed))
   const [latest] = values
   if (output.json) output.object({ key, values: values.map(plainBytes) })
   else if (latest !== undefined && parsed.flag('value-only') && !output.terminal) output.raw(latest)
@@ -72,9 +73,10 @@ export async function getRegister(space: AvailableSpace, parsed: Parsed, output:
 
 export async function putRegister(space: AvailableSpace, parsed: Parsed, output: Output): Promise<number> {
   const key = keyOf('put', parsed)
-  const given = parsed.positionals[1]
-  const value = given === undefined ? await readInput(`the value of ${key}, from standard input`) : utf8(given)
-  const written = await space.register(key, codecs.bytes).put(value, writing(parsed))
+  const valueArgument = parsed.positionals[1]
+  const value =
+    valueArgument === undefined ? await readInput(`the value of ${key}, from standard input`) : utf8(valueArgument)
+  const written = await space.register(key, codecs.bytes).put(value, writeOptions(parsed))
   return printWritten(written, parsed, output)
 }
 
@@ -97,15 +99,15 @@ export async function value(space: AvailableSpace, parsed: Parsed, output: Outpu
   const change = changeOf(values, name, {
     what: verb === undefined ? type : `${type} ${verb}`,
     word,
-    reading: staleness(parsed),
-    writing: writing(parsed),
+    reading: readOptions(parsed),
+    writing: writeOptions(parsed),
   })
   if (name === '' || rest.length > 0 || change === undefined) usage(`usage: ${commandName()} value ${FORMS}`)
-  const found = await change()
-  if (typeof found === 'object' && 'copies' in found) return printWritten(found, parsed, output)
-  if (output.json) output.object({ type, name, ...(map !== undefined && { map }), value: found })
+  const result = await change()
+  if (typeof result === 'object' && 'copies' in result) return printWritten(result, parsed, output)
+  if (output.json) output.object({ type, name, ...(map !== undefined && { map }), value: result })
   else
-    for (const line of [found].flat()) output.print(typeof line === 'string' ? show(utf8(line), output) : String(line))
+    for (const line of [result].flat()) output.print(typeof line === 'string' ? show(utf8(line), output) : String(line))
   return EXIT.ok
 }
 
@@ -115,13 +117,13 @@ type ValueRequest = {
   readonly reading: AvailableReadOptions
   readonly writing: AvailableWriteOptions
 }
-type ValueAnswer = number | readonly string[] | Written
+type ValueResult = number | readonly string[] | Written
 
 function changeOf(
   values: AvailableValues,
   name: string,
   { what, word, reading, writing: options }: ValueRequest,
-): (() => Promise<ValueAnswer>) | undefined {
+): (() => Promise<ValueResult>) | undefined {
   if (word === undefined) {
     if (what === 'counter') return async () => values.counter(name).get(reading)
     if (what === 'set') return async () => values.set(name).values(reading)
@@ -135,9 +137,9 @@ function changeOf(
   return what === 'register put' ? async () => values.register(name).put(word, options) : undefined
 }
 
-function printWritten({ copies }: Written, parsed: Parsed, output: Output): number {
-  if (output.json) output.object({ ok: true, copies })
+function printWritten({ copies: replicas }: Written, parsed: Parsed, output: Output): number {
+  if (output.json) output.object({ ok: true, copies: replicas })
   else if (parsed.text('replicas') === undefined) output.print('OK')
-  else output.print(`OK on ${copies === 1 ? '1 replica' : `${copies} replicas`}`)
+  else output.print(`OK on ${replicas === 1 ? '1 replica' : `${replicas} replicas`}`)
   return EXIT.ok
 }

@@ -14,10 +14,10 @@ import { listenForStop } from '../../ops/node/index.ts'
 const ONLY_STRONG = { flags: ['from-key', 'hex', 'prev', 'no-put', 'no-delete'], texts: ['rev'] } as const
 
 export async function watchValues(space: AvailableSpace, parsed: Parsed, output: Output): Promise<number> {
-  const strange =
+  const unsupported =
     ONLY_STRONG.flags.find((name) => parsed.flag(name)) ??
     ONLY_STRONG.texts.find((name) => parsed.text(name) !== undefined)
-  if (strange !== undefined) usage(`--${strange} is for strong spaces, and this one is available`)
+  if (unsupported !== undefined) usage(`--${unsupported} is for strong spaces, and this one is available`)
   const [name, ...rest] = parsed.positionals
   const isPrefix = parsed.flag('prefix')
   if (name === undefined || rest.length > 0 || (name === '' && !isPrefix))
@@ -30,13 +30,13 @@ export async function watchValues(space: AvailableSpace, parsed: Parsed, output:
     ...(after !== undefined && { after }),
   })
   const signals = listenForStop()
-  void signals.asked.then(() => watched.close())
+  void signals.requested.then(() => watched.close())
   onStdoutClosed(() => watched.close())
   try {
     watched.started.then(() => output.progress('skein: watching; Ctrl-C stops it')).catch(() => undefined)
     for await (const change of watched) {
-      if (output.json) output.object({ ...plain(change), token: watched.token })
-      else output.print(line(change, output))
+      if (output.json) output.object({ ...changeJson(change), token: watched.token })
+      else output.print(formatChange(change, output))
     }
     return EXIT.ok
   } finally {
@@ -46,19 +46,19 @@ export async function watchValues(space: AvailableSpace, parsed: Parsed, output:
 }
 
 /** Formats a CRDT change as one line, such as `set ann + book`, `counter views = 12` or `register theme deleted`. */
-function line(change: AvailableChange<Uint8Array>, output: Output): string {
+function formatChange(change: AvailableChange<Uint8Array>, output: Output): string {
   if (change.type === 'reset') return 'reset: some changes were missed, so all existing values follow'
   const { type, name, map } = change
-  const shown = (word: string): string => show(utf8(word), output)
-  const what = `${map === undefined ? '' : `map ${shown(map)} `}${type} ${shown(name)}`
-  if (type === 'set') return `${what} ${change.has ? '+' : '-'} ${show(change.element, output)}`
-  if (type === 'counter') return change.value === undefined ? `${what} deleted` : `${what} = ${change.value}`
+  const display = (word: string): string => show(utf8(word), output)
+  const subject = `${map === undefined ? '' : `map ${display(map)} `}${type} ${display(name)}`
+  if (type === 'set') return `${subject} ${change.has ? '+' : '-'} ${show(change.element, output)}`
+  if (type === 'counter') return change.value === undefined ? `${subject} deleted` : `${subject} = ${change.value}`
   const values = change.values.map((value) => show(value, output))
-  return values.length === 0 ? `${what} deleted` : `${what} = ${values.join(' | ')}`
+  return values.length === 0 ? `${subject} deleted` : `${subject} = ${values.join(' | ')}`
 }
 
 /** The JSON form of a CRDT change. Values that are not valid UTF-8 are also given in hex, since their text is lossy. */
-function plain(change: AvailableChange<Uint8Array>): Record<string, unknown> {
+function changeJson(change: AvailableChange<Uint8Array>): Record<string, unknown> {
   if (change.type === 'set') {
     const { element } = change
     return {

@@ -31,7 +31,7 @@ export const DATA_COMMANDS: readonly Command[] = [
     run: (parsed, output) =>
       withSpace(parsed, (client) => get(client, parsed, output), {
         available: (space) => getRegister(space, parsed, output),
-        wide: (space) => getSharded(space, parsed, output),
+        sharded: (space) => getSharded(space, parsed, output),
       }),
   },
   {
@@ -47,7 +47,7 @@ export const DATA_COMMANDS: readonly Command[] = [
     run: (parsed, output) =>
       withSpace(parsed, (client) => put(client, parsed, output), {
         available: (space) => putRegister(space, parsed, output),
-        wide: (space) => putSharded(space, parsed, output),
+        sharded: (space) => putSharded(space, parsed, output),
       }),
   },
   {
@@ -61,7 +61,7 @@ export const DATA_COMMANDS: readonly Command[] = [
     run: (parsed, output) =>
       withSpace(parsed, (client) => del(client, parsed, output), {
         available: (space) => deleteRegister(space, parsed, output),
-        wide: (space) => delSharded(space, parsed, output),
+        sharded: (space) => delSharded(space, parsed, output),
       }),
   },
   {
@@ -133,7 +133,7 @@ export const DATA_COMMANDS: readonly Command[] = [
     run: (parsed, output) =>
       withSpace(parsed, (client) => undo(client, parsed, output), {
         available: () => refuseUndo('available'),
-        wide: () => refuseUndo('sharded'),
+        sharded: () => refuseUndo('sharded'),
       }),
   },
   {

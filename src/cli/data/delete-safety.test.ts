@@ -21,9 +21,9 @@ test('bucket rm, delete and versions reject the options of undelete', () => {
     ['delete', 'photos'],
     ['versions', 'photos', '1d'],
   ])
-    for (const more of [['--dry-run'], ['--since', '1h'], ['--expired']]) {
+    for (const extra of [['--dry-run'], ['--since', '1h'], ['--expired']]) {
       // A missing data directory ensures that the command could not reach a server if it tried.
-      const parsed = parseOptions('bucket', [...form, ...more, '--data', 'no-such-cluster'], BUCKET_OPTIONS)
+      const parsed = parseOptions('bucket', [...form, ...extra, '--data', 'no-such-cluster'], BUCKET_OPTIONS)
       assert.throws(() => bucket(parsed, createOutput(false)), /can only be used with skein bucket undelete/)
     }
 })

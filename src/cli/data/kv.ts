@@ -76,7 +76,7 @@ export async function get(client: Client, parsed: Parsed, output: Output): Promi
       revision: response.header?.revision,
       count: response.count,
       more: response.more,
-      kvs: response.kvs.map(plain),
+      kvs: response.kvs.map(keyValueJson),
     })
   } else if (parsed.flag('count-only')) output.print(String(response.count))
   else if (parsed.flag('value-only') && !output.terminal) {
@@ -98,11 +98,12 @@ export async function get(client: Client, parsed: Parsed, output: Output): Promi
 }
 
 export async function put(client: Client, parsed: Parsed, output: Output): Promise<number> {
-  const [key, given, ...rest] = parsed.positionals
+  const [key, valueArgument, ...rest] = parsed.positionals
   if (key === undefined || rest.length > 0)
     usage(`usage: ${commandName()} put KEY VALUE (or the value on standard input)`)
   if (key === '') usage('KEY must not be empty')
-  const value = given === undefined ? await readInput(`the value of ${key}, from standard input`) : utf8(given)
+  const value =
+    valueArgument === undefined ? await readInput(`the value of ${key}, from standard input`) : utf8(valueArgument)
   const leaseId = parsed.text('lease')
   if (parsed.text('ttl') !== undefined) usage('--ttl is for available spaces; in a strong space, use --lease ID')
   if (parsed.text('replicas') !== undefined)
@@ -112,7 +113,10 @@ export async function put(client: Client, parsed: Parsed, output: Output): Promi
     ...(leaseId !== undefined && { lease: leaseIdOf(leaseId) }),
   })
   if (output.json) {
-    output.object({ revision: response.header?.revision, ...(response.prevKv && { prev: plain(response.prevKv) }) })
+    output.object({
+      revision: response.header?.revision,
+      ...(response.prevKv && { prev: keyValueJson(response.prevKv) }),
+    })
   } else {
     output.print(`OK at revision ${response.header?.revision}`)
     if (response.prevKv !== undefined) output.print(show(response.prevKv.value, output))
@@ -123,7 +127,11 @@ export async function put(client: Client, parsed: Parsed, output: Output): Promi
 export async function del(client: Client, parsed: Parsed, output: Output): Promise<number> {
   const response = await client.deleteRange({ ...rangeOf('del', parsed), prevKv: parsed.flag('prev') })
   if (output.json) {
-    output.object({ revision: response.header?.revision, deleted: response.deleted, prev: response.prevKvs.map(plain) })
+    output.object({
+      revision: response.header?.revision,
+      deleted: response.deleted,
+      prev: response.prevKvs.map(keyValueJson),
+    })
   } else {
     output.print(String(response.deleted))
     for (const kv of response.prevKvs) output.print(`${show(kv.key, output)}\n${show(kv.value, output)}`)
@@ -138,7 +146,7 @@ export async function txn(client: Client, parsed: Parsed, output: Output): Promi
   if (input.trim() === '') usage('skein txn reads the transaction from standard input, which is empty')
   const request = parseTxn(input)
   const response = await client.txn(request)
-  if (output.json) output.object({ revision: response.header?.revision, ...plainTxn(response) })
+  if (output.json) output.object({ revision: response.header?.revision, ...txnJson(response) })
   else {
     output.print(response.succeeded ? 'SUCCESS' : 'FAILURE')
     for (const op of response.responses) for (const line of showOp(op, output)) output.print(line)
@@ -192,7 +200,7 @@ export function show(bytes: Uint8Array, output: Output): string {
   return output.terminal ? printable(readable) : readable
 }
 
-export function plain(kv: KeyValue): Record<string, unknown> {
+export function keyValueJson(kv: KeyValue): Record<string, unknown> {
   return {
     key: text(kv.key),
     value: text(kv.value),
@@ -206,24 +214,24 @@ export function plain(kv: KeyValue): Record<string, unknown> {
   }
 }
 
-function plainTxn(response: TxnResponse): Record<string, unknown> {
-  return { succeeded: response.succeeded, responses: response.responses.map(plainOp) }
+function txnJson(response: TxnResponse): Record<string, unknown> {
+  return { succeeded: response.succeeded, responses: response.responses.map(opJson) }
 }
 
-function plainOp(op: ResponseOp): Record<string, unknown> {
+function opJson(op: ResponseOp): Record<string, unknown> {
   switch (op.type) {
     case 'range':
-      return { type: 'range', count: op.range.count, kvs: op.range.kvs.map(plain) }
+      return { type: 'range', count: op.range.count, kvs: op.range.kvs.map(keyValueJson) }
     case 'put':
-      return { type: 'put', ...(op.put.prevKv && { prev: plain(op.put.prevKv) }) }
+      return { type: 'put', ...(op.put.prevKv && { prev: keyValueJson(op.put.prevKv) }) }
     case 'deleteRange':
       return {
         type: 'deleteRange',
         deleted: op.deleteRange.deleted,
-        ...(op.deleteRange.prevKvs.length > 0 && { prev: op.deleteRange.prevKvs.map(plain) }),
+        ...(op.deleteRange.prevKvs.length > 0 && { prev: op.deleteRange.prevKvs.map(keyValueJson) }),
       }
     case 'txn':
-      return { type: 'txn', ...plainTxn(op.txn) }
+      return { type: 'txn', ...txnJson(op.txn) }
     case 'take':
       return { type: 'take', jobs: op.take.jobs.length }
     case 'enqueue':

@@ -48,7 +48,7 @@ function secondsOf(word: string): number {
   return Number(word)
 }
 
-function shown(id: bigint): string {
+function formatLeaseId(id: bigint): string {
   return BigInt.asUintN(64, id).toString(16).padStart(16, '0')
 }
 
@@ -57,35 +57,35 @@ async function grant(client: Client, seconds: number, id: string | undefined, ou
     keepAlive: false,
     ...(id !== undefined && { id: leaseIdOf(id) }),
   })
-  if (output.json) output.object({ id: shown(granted.id), ttlSeconds: granted.ttlSeconds })
-  else output.print(`lease ${shown(granted.id)} granted with TTL(${granted.ttlSeconds}s)`)
+  if (output.json) output.object({ id: formatLeaseId(granted.id), ttlSeconds: granted.ttlSeconds })
+  else output.print(`lease ${formatLeaseId(granted.id)} granted with TTL(${granted.ttlSeconds}s)`)
   return EXIT.ok
 }
 
 async function revoke(client: Client, id: bigint, output: Output): Promise<number> {
   await client.revokeLease(id)
-  if (output.json) output.object({ id: shown(id), revoked: true })
-  else output.print(`lease ${shown(id)} revoked`)
+  if (output.json) output.object({ id: formatLeaseId(id), revoked: true })
+  else output.print(`lease ${formatLeaseId(id)} revoked`)
   return EXIT.ok
 }
 
 async function keepAlive(client: Client, id: bigint, isOnce: boolean, output: Output): Promise<number> {
   const report = (ttlSeconds: number): void => {
-    if (output.json) output.object({ id: shown(id), ttlSeconds })
-    else output.print(`lease ${shown(id)} keepalived with TTL(${ttlSeconds})`)
+    if (output.json) output.object({ id: formatLeaseId(id), ttlSeconds })
+    else output.print(`lease ${formatLeaseId(id)} keepalived with TTL(${ttlSeconds})`)
   }
   report(await client.renewLease(id))
   if (isOnce) return EXIT.ok
-  const held = await client.adoptLease(id)
+  const adopted = await client.adoptLease(id)
   const signals = listenForStop()
   try {
     output.progress('skein: the lease is kept alive until Ctrl-C')
     const lost = new Promise<'lost'>((resolve) => {
-      held.signal.addEventListener('abort', () => resolve('lost'))
-      if (held.signal.aborted) resolve('lost')
+      adopted.signal.addEventListener('abort', () => resolve('lost'))
+      if (adopted.signal.aborted) resolve('lost')
     })
-    if ((await Promise.race([lost, signals.asked])) !== 'lost') return EXIT.ok
-    if (held.signal.reason instanceof SkeinError) throw held.signal.reason
+    if ((await Promise.race([lost, signals.requested])) !== 'lost') return EXIT.ok
+    if (adopted.signal.reason instanceof SkeinError) throw adopted.signal.reason
     return EXIT.refused
   } finally {
     signals.release()
@@ -96,17 +96,17 @@ async function timeToLive(client: Client, id: bigint, keys: boolean, output: Out
   const times = await client.leaseTimeToLive(id, { keys })
   if (output.json) {
     output.object({
-      id: shown(id),
+      id: formatLeaseId(id),
       ttlSeconds: times?.ttlSeconds ?? -1,
       ...(times && { grantedSeconds: times.grantedSeconds }),
       ...(times?.name !== undefined && { holder: times.name }),
       ...(keys && times && { keys: times.keys.map((key) => show(key, output)) }),
     })
-  } else if (times === undefined) output.print(`lease ${shown(id)} already expired`)
+  } else if (times === undefined) output.print(`lease ${formatLeaseId(id)} already expired`)
   else {
     const attached = keys ? `, attached keys(${times.keys.map((key) => show(key, output)).join(' ')})` : ''
     output.print(
-      `lease ${shown(id)} granted with TTL(${times.grantedSeconds}s), remaining(${times.ttlSeconds}s)${attached}`,
+      `lease ${formatLeaseId(id)} granted with TTL(${times.grantedSeconds}s), remaining(${times.ttlSeconds}s)${attached}`,
     )
   }
   return times === undefined ? EXIT.notFound : EXIT.ok
@@ -116,14 +116,19 @@ async function list(client: Client, output: Output): Promise<number> {
   const holders = await client.leaseHolders()
   const ids = [...holders.keys()]
   if (output.json) {
-    const named = [...holders].flatMap(([id, name]) => (name === undefined ? [] : [[shown(id), name] as const]))
-    output.object({ leases: ids.map(shown), ...(named.length > 0 && { holders: Object.fromEntries(named) }) })
+    const holderNames = [...holders].flatMap(([id, name]) =>
+      name === undefined ? [] : [[formatLeaseId(id), name] as const],
+    )
+    output.object({
+      leases: ids.map(formatLeaseId),
+      ...(holderNames.length > 0 && { holders: Object.fromEntries(holderNames) }),
+    })
     return EXIT.ok
   }
   output.print(`found ${ids.length} leases`)
   for (const [id, name] of holders) {
     // Print lease holders' names only on a terminal: piped output has only lease ids, like etcdctl's.
-    output.print(name !== undefined && output.terminal ? `${shown(id)}  ${inOneLine(name)}` : shown(id))
+    output.print(name !== undefined && output.terminal ? `${formatLeaseId(id)}  ${inOneLine(name)}` : formatLeaseId(id))
   }
   return EXIT.ok
 }

@@ -94,8 +94,8 @@ describe('skein lock and skein elect', () => {
     assert.equal(again?.value, 'bad')
     await again?.fail(new Error('still bad'))
     assert.equal((await skein(['queue', 'shown', '--value', 'x', ...at])).code, 3)
-    for (const more of [[], ['--batched'], ['--cancel', 'a']])
-      assert.equal((await skein(['queue', '', ...more, ...at])).code, 3)
+    for (const extra of [[], ['--batched'], ['--cancel', 'a']])
+      assert.equal((await skein(['queue', '', ...extra, ...at])).code, 3)
     const changed = ['--retry', 'b', '--value', 'better']
     assert.equal((await skein(['queue', 'shown', ...changed, ...at])).stdout, '1 job retried\n')
     assert.equal((await queue.tryTake())?.value, 'better')
@@ -117,8 +117,8 @@ describe('skein lock and skein elect', () => {
     assert.match(limited.stdout, /\nlimits: 50 per 2000 ms\neach group: 1 at once\ndefaults: attempts 3\n$/)
     assert.doesNotMatch((await skein(['queue', 'limited', '--rate', 'none', ...at])).stdout, /limits/)
     assert.equal((await skein(['queue', 'limited', '--rate', '50', ...at])).code, 3)
-    for (const more of [[], ['--retry', 'all'], ['--pause']]) {
-      const typo = await skein(['queue', 'show', ...more, ...at])
+    for (const extra of [[], ['--retry', 'all'], ['--pause']]) {
+      const typo = await skein(['queue', 'show', ...extra, ...at])
       assert.equal(typo.code, 1)
       assert.match(typo.stderr, /there is no queue show/)
     }

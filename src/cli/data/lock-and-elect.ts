@@ -24,7 +24,7 @@ const MAX_TTL_SECONDS = 9_000_000_000
 /** Shells report death by a signal as 128 plus the signal number. */
 const SIGNAL_EXIT = 128
 
-const WHY_NOT_RUN: Readonly<Record<string, string>> = {
+const SPAWN_ERROR_TEXTS: Readonly<Record<string, string>> = {
   ENOENT: 'there is no such program',
   EACCES: 'it is not executable for this user',
 }
@@ -36,14 +36,14 @@ export async function lock(client: Client, parsed: Parsed, output: Output): Prom
   // `skein lock list` lists locks. With `--` (`lock -- list`, `lock list -- COMMAND`), it acquires a lock named "list".
   if (name === 'list' && parsed.literals === 0) return listLocks(client, command, output)
   rejectEmptyName(name, 'lock')
-  return holding(
+  return whileHolding(
     parsed,
     output,
     (options) => client.lock(name, options),
     async (held, signals) => {
       if (command.length > 0) return runHolding(held, command, signals)
       printHeld(held, output)
-      return untilOver(held, signals)
+      return untilStoppedOrLost(held, signals)
     },
   )
 }
@@ -59,27 +59,27 @@ export async function elect(client: Client, parsed: Parsed, output: Output): Pro
   rejectEmptyName(name, 'election')
   const election = client.election(name)
   if (isListening) return listen(election, output)
-  return holding(
+  return whileHolding(
     parsed,
     output,
     (options) => election.campaign(proposal ?? '', options),
     (held, signals) => {
       printHeld(held, output, proposal)
-      return untilOver(held, signals)
+      return untilStoppedOrLost(held, signals)
     },
   )
 }
 
 /** Rejects an empty lock or election name, which usually comes from an unset shell variable. */
-function rejectEmptyName(name: string, what: string): void {
+function rejectEmptyName(name: string, kind: string): void {
   if (name === '')
-    refuse('invalid-request', `the name of the ${what} is empty`, 'Give it a name that all participants use.')
+    refuse('invalid-request', `the name of the ${kind} is empty`, 'Give it a name that all participants use.')
 }
 
-async function holding(
+async function whileHolding(
   parsed: Parsed,
   output: Output,
-  take: (options: { signal: AbortSignal; ttlSeconds?: number; timeoutMs?: number }) => Promise<Held>,
+  acquire: (options: { signal: AbortSignal; ttlSeconds?: number; timeoutMs?: number }) => Promise<Held>,
   use: (held: Held, signals: StopSignals) => Promise<number>,
 ): Promise<number> {
   const ttlSeconds = parsed.number('ttl', 1, MAX_TTL_SECONDS)
@@ -87,12 +87,12 @@ async function holding(
   const signals = listenForStop()
   const stopped = new AbortController()
   let isStopped = false
-  void signals.asked.then(() => {
+  void signals.requested.then(() => {
     isStopped = true
     stopped.abort()
   })
   try {
-    const held = await take({
+    const held = await acquire({
       signal: stopped.signal,
       ...(ttlSeconds !== undefined && { ttlSeconds }),
       ...(timeoutMs !== undefined && { timeoutMs }),
@@ -130,8 +130,8 @@ function lossOf({ signal }: Held): Promise<void> {
   })
 }
 
-async function untilOver(held: Held, signals: StopSignals): Promise<number> {
-  const isLost = await Promise.race([lossOf(held).then(() => true), signals.asked.then(() => false)])
+async function untilStoppedOrLost(held: Held, signals: StopSignals): Promise<number> {
+  const isLost = await Promise.race([lossOf(held).then(() => true), signals.requested.then(() => false)])
   if (!isLost) return EXIT.ok
   if (held.signal.reason instanceof SkeinError) throw held.signal.reason
   return EXIT.refused
@@ -144,16 +144,19 @@ async function untilOver(held: Held, signals: StopSignals): Promise<number> {
 async function runHolding(held: Held, command: readonly string[], signals: StopSignals): Promise<number> {
   const [program = '', ...words] = command
   const token = String(held.token)
-  const own = { SKEIN_LOCK_KEY: held.key, SKEIN_LOCK_TOKEN: token }
+  const skeinVariables = { SKEIN_LOCK_KEY: held.key, SKEIN_LOCK_TOKEN: token }
   // Also set the environment variables of `etcdctl lock`, so that scripts written for it keep working.
-  const etcds = { ETCD_LOCK_KEY: held.key, ETCD_LOCK_REV: token }
-  const child = spawn(program, words, { stdio: 'inherit', env: { ...process.env, ...own, ...etcds } })
+  const etcdVariables = { ETCD_LOCK_KEY: held.key, ETCD_LOCK_REV: token }
+  const child = spawn(program, words, {
+    stdio: 'inherit',
+    env: { ...process.env, ...skeinVariables, ...etcdVariables },
+  })
   let isLost = false
   void lossOf(held).then(() => {
     isLost = true
     child.kill('SIGTERM')
   })
-  void signals.asked.then(() => child.kill('SIGTERM'))
+  void signals.requested.then(() => child.kill('SIGTERM'))
   const code = await new Promise<number>((resolve, reject) => {
     child.on('error', reject)
     child.on('close', (status, signal) =>
@@ -162,7 +165,7 @@ async function runHolding(held: Held, command: readonly string[], signals: StopS
   }).catch((error: NodeJS.ErrnoException) =>
     refuse(
       'not-found',
-      `${program} cannot be run: ${WHY_NOT_RUN[error.code ?? ''] ?? error.message}`,
+      `${program} cannot be run: ${SPAWN_ERROR_TEXTS[error.code ?? ''] ?? error.message}`,
       'Check the command after --.',
     ),
   )
@@ -173,7 +176,7 @@ async function runHolding(held: Held, command: readonly string[], signals: StopS
 async function listen(election: ReturnType<Client['election']>, output: Output): Promise<number> {
   const signals = listenForStop()
   const stopped = new AbortController()
-  void signals.asked.then(() => stopped.abort())
+  void signals.requested.then(() => stopped.abort())
   onStdoutClosed(() => stopped.abort())
   try {
     for await (const leader of election.observe({ signal: stopped.signal })) {

@@ -4,7 +4,7 @@
 import { strictText, toHex } from '../../platform/base/index.ts'
 import type { Client, PastChange } from '../../client/index.ts'
 import { EXIT } from '../exit.ts'
-import { plain, RANGE_OPTIONS, rangeOf } from './kv.ts'
+import { keyValueJson, RANGE_OPTIONS, rangeOf } from './kv.ts'
 import { option, type OptionSpecs, type Parsed } from '../options.ts'
 import { onStdoutClosed, type Output } from '../output.ts'
 import { inOneLine } from '../printable.ts'
@@ -37,21 +37,21 @@ export async function log(client: Client, parsed: Parsed, output: Output): Promi
   return EXIT.ok
 }
 
-function warnIfCompacted(isCut: boolean | undefined, output: Output): void {
-  if (isCut === true) output.progress('skein: older changes are missing, because they were compacted')
+function warnIfCompacted(isCompacted: boolean | undefined, output: Output): void {
+  if (isCompacted === true) output.progress('skein: older changes are missing, because they were compacted')
 }
 
 function print({ type, kv, timeMs, user }: PastChange, output: Output): void {
   const time = timeMs === undefined ? undefined : new Date(timeMs).toISOString()
-  if (output.json) return output.object({ time, user, type, ...plain(kv) })
-  const when = time === undefined ? 'earlier'.padEnd(20) : `${time.slice(0, 19)}Z`
+  if (output.json) return output.object({ time, user, type, ...keyValueJson(kv) })
+  const timeText = time === undefined ? 'earlier'.padEnd(20) : `${time.slice(0, 19)}Z`
   // Keys and values come last in the line, so that they cannot spoof the user name.
-  const what = `${type === 'put' ? 'PUT' : 'DELETE'}${user === undefined ? '' : ` by ${user}`}`
-  const value = type === 'put' ? ` = ${truncate(shown(kv.value))}` : ''
-  return output.print(inOneLine(`${when}  ${kv.modRevision}  ${what}  ${shown(kv.key)}${value}`))
+  const action = `${type === 'put' ? 'PUT' : 'DELETE'}${user === undefined ? '' : ` by ${user}`}`
+  const value = type === 'put' ? ` = ${truncate(displayBytes(kv.value))}` : ''
+  return output.print(inOneLine(`${timeText}  ${kv.modRevision}  ${action}  ${displayBytes(kv.key)}${value}`))
 }
 
-function shown(bytes: Uint8Array): string {
+function displayBytes(bytes: Uint8Array): string {
   return strictText(bytes) ?? `0x${toHex(bytes)}`
 }
 

@@ -43,6 +43,6 @@ const TYPES: ReadonlyMap<string, string | undefined> = new Map(Object.entries({ 
 
 /** Returns the MIME type for a file name's extension, ignoring case, or undefined if it is unknown. */
 export function mediaTypeOf(name: string): string | undefined {
-  const [, end] = /[^/]\.([^./]+)$/.exec(name) ?? []
-  return end === undefined ? undefined : TYPES.get(end.toLowerCase())
+  const [, extension] = /[^/]\.([^./]+)$/.exec(name) ?? []
+  return extension === undefined ? undefined : TYPES.get(extension.toLowerCase())
 }

@@ -70,7 +70,7 @@ const QUEUES: readonly Column[] = [
 const timeOf = (ms: number): string => new Date(ms).toISOString()
 
 export async function queue(client: Client, parsed: Parsed, output: Output): Promise<number> {
-  const [name, ...more] = parsed.positionals
+  const [name, ...extra] = parsed.positionals
   const retried = parsed.text('retry')
   const forgotten = parsed.text('forget')
   const cancelled = parsed.text('cancel')
@@ -82,7 +82,7 @@ export async function queue(client: Client, parsed: Parsed, output: Output): Pro
   ).length
   const value = parsed.text('value')
   const isMisplaced = value !== undefined && (retried === undefined || retried === 'all')
-  if (more.length > 0 || isMisplaced || asked > (name === undefined ? 0 : 1))
+  if (extra.length > 0 || isMisplaced || asked > (name === undefined ? 0 : 1))
     usage(
       `usage: ${commandName()} queue [NAME] [--retry ID [--value TEXT] | --forget ID | --cancel ID | --pause | --resume | --batched | --unbatched | LIMITS AND DEFAULTS]`,
     )

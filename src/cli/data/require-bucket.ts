@@ -5,6 +5,6 @@ import { commandName } from '../command-name.ts'
 
 export async function requireBucket(client: Client, name: string): Promise<void> {
   const buckets = await client.buckets.list()
-  if (buckets.some((one) => one.name === name)) return
+  if (buckets.some((bucket) => bucket.name === name)) return
   refuse('not-found', `there is no bucket ${JSON.stringify(name)}`, `See all buckets: ${commandName()} bucket list`)
 }

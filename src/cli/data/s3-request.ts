@@ -16,7 +16,7 @@ export type Servers = {
   readonly tls: TlsOptions | undefined
   readonly signer: Signer
   /** Socket inactivity timeout. Defaults to one minute. */
-  readonly patienceMs?: number
+  readonly socketTimeoutMs?: number
 }
 
 export type BucketRequest = {
@@ -36,13 +36,13 @@ export class TransientError extends Error {}
 export async function requestWithRetry<T>(
   servers: Servers,
   request: () => BucketRequest,
-  take: (answer: IncomingMessage) => Promise<T>,
+  consume: (response: IncomingMessage) => Promise<T>,
 ): Promise<T> {
   const { addresses } = servers
   for (let attempt = 1; ; attempt++) {
     const address = addresses[(attempt - 1) % addresses.length] ?? ''
     try {
-      return await take(await sendOnce(servers, address, request()))
+      return await consume(await sendOnce(servers, address, request()))
     } catch (error) {
       if (!(error instanceof TransientError)) throw error
       if (attempt >= Math.max(ATTEMPTS, addresses.length)) throw new SkeinError(failure('unreachable', error.message))
@@ -59,25 +59,25 @@ type SignedRequest = {
 
 /** Opens a SigV4-signed S3 request to one server. The caller sends the body and listens for errors. */
 export function openRequest(
-  { tls, signer, patienceMs = SOCKET_TIMEOUT_MS }: Servers,
+  { tls, signer, socketTimeoutMs: socketTimeoutMs = SOCKET_TIMEOUT_MS }: Servers,
   address: string,
   { method, path, fields }: SignedRequest,
-  onAnswer: (answer: IncomingMessage) => void,
+  onResponse: (response: IncomingMessage) => void,
 ): ClientRequest {
-  const given = new Map([['host', address], ...fields])
+  const allFields = new Map([['host', address], ...fields])
   const { ca, cert, key } = tls ?? {}
   const options = {
     method,
     path,
-    headers: Object.fromEntries(signedFields({ method, path, fields: given }, signer, Date.now())),
+    headers: Object.fromEntries(signedFields({ method, path, fields: allFields }, signer, Date.now())),
     agent: false,
-    timeout: patienceMs,
+    timeout: socketTimeoutMs,
     ...(ca && { ca }),
     ...(cert && { cert }),
     ...(key && { key }),
   }
-  const ask = tls === undefined ? askPlainly : askSecurely
-  const request = ask(`${tls === undefined ? 'http' : 'https'}://${address}`, options, onAnswer)
+  const httpRequest = tls === undefined ? askPlainly : askSecurely
+  const request = httpRequest(`${tls === undefined ? 'http' : 'https'}://${address}`, options, onResponse)
   return request.on('timeout', () => request.destroy(new Error(`${address} does not answer`)))
 }
 
@@ -85,16 +85,16 @@ export function openRequest(
 function sendOnce(
   servers: Servers,
   address: string,
-  { method, place, query = new Map(), fields = new Map(), body }: BucketRequest,
+  { method, place: location, query = new Map(), fields = new Map(), body }: BucketRequest,
 ): Promise<IncomingMessage> {
   const parameters = Array.from(query, ([name, value]) => `${name}=${percentEncoded(utf8(value))}`).join('&')
-  const path = `/${percentEncoded(utf8(place), true)}${parameters === '' ? '' : `?${parameters}`}`
-  const given = new Map([['content-length', String(body?.length ?? 0)], ...fields])
+  const path = `/${percentEncoded(utf8(location), true)}${parameters === '' ? '' : `?${parameters}`}`
+  const allFields = new Map([['content-length', String(body?.length ?? 0)], ...fields])
   return new Promise((resolve, reject) => {
-    const request = openRequest(servers, address, { method, path, fields: given }, (answer) => {
-      const { statusCode = 0 } = answer
-      if (statusCode < 500 || statusCode === 501) return resolve(answer)
-      answer.resume()
+    const request = openRequest(servers, address, { method, path, fields: allFields }, (response) => {
+      const { statusCode = 0 } = response
+      if (statusCode < 500 || statusCode === 501) return resolve(response)
+      response.resume()
       return reject(new TransientError(`${address} has answered ${statusCode}`))
     })
     request.on('error', (error) => reject(new TransientError(`the request to ${address} failed: ${error.message}`)))
@@ -103,23 +103,23 @@ function sendOnce(
 }
 
 /** Buffers a whole response body, which must be small. */
-export async function bytesOf(answer: IncomingMessage): Promise<Uint8Array> {
-  const parts: Buffer[] = []
+export async function bytesOf(response: IncomingMessage): Promise<Uint8Array> {
+  const chunks: Buffer[] = []
   try {
-    for await (const part of answer) parts.push(part as Buffer)
+    for await (const chunk of response) chunks.push(chunk as Buffer)
   } catch (error) {
     throw new TransientError(`the response was interrupted: ${(error as Error).message}`)
   }
-  return Buffer.concat(parts)
+  return Buffer.concat(chunks)
 }
 
 const KINDS = { 403: 'permission-denied', 404: 'not-found' } as const
 
 /** Converts an S3 error response to a `SkeinError`. */
-export async function errorOfResponse(answer: IncomingMessage): Promise<SkeinError> {
-  const status = answer.statusCode ?? 0
-  const read = readXml(await bytesOf(answer))
-  const message = read.ok ? read.value.children.find((one) => one.name === 'Message')?.text : undefined
+export async function errorOfResponse(response: IncomingMessage): Promise<SkeinError> {
+  const status = response.statusCode ?? 0
+  const read = readXml(await bytesOf(response))
+  const message = read.ok ? read.value.children.find((candidate) => candidate.name === 'Message')?.text : undefined
   const code = KINDS[status as keyof typeof KINDS] ?? 'invalid-request'
   return new SkeinError(failure(code, message ?? `the server has answered ${status}`))
 }

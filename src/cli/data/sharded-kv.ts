@@ -6,7 +6,7 @@ import { readInput } from '../input.ts'
 import { commandName } from '../command-name.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
-import { keyOf, plain, rangeOf, show } from './kv.ts'
+import { keyOf, keyValueJson, rangeOf, show } from './kv.ts'
 
 type Space = ShardedSpace<Uint8Array>
 
@@ -17,10 +17,11 @@ const ONLY_STRONG = {
 } as const
 
 function rejectUnsupportedOptions(parsed: Parsed): void {
-  const strange =
+  const unsupported =
     ONLY_STRONG.flags.find((name) => parsed.flag(name)) ??
     ONLY_STRONG.texts.find((name) => parsed.text(name) !== undefined)
-  if (strange !== undefined) usage(`--${strange} is for spaces of other kinds, and ${parsed.text('space')} is sharded`)
+  if (unsupported !== undefined)
+    usage(`--${unsupported} is for spaces of other kinds, and ${parsed.text('space')} is sharded`)
 }
 
 export async function getSharded(space: Space, parsed: Parsed, output: Output): Promise<number> {
@@ -45,22 +46,23 @@ export async function getSharded(space: Space, parsed: Parsed, output: Output): 
 }
 
 function print(entry: Entry<Uint8Array>, parsed: Parsed, output: Output): void {
-  if (output.json) return output.object(plain({ ...entry, key: entry.keyBytes, value: entry.bytes }))
+  if (output.json) return output.object(keyValueJson({ ...entry, key: entry.keyBytes, value: entry.bytes }))
   if (!parsed.flag('value-only')) output.print(show(entry.keyBytes, output))
   if (!parsed.flag('keys-only')) output.print(show(entry.bytes, output))
 }
 
-const isEndless = (rangeEnd: Uint8Array): boolean => rangeEnd.length === 1 && rangeEnd[0] === 0
+const isUnbounded = (rangeEnd: Uint8Array): boolean => rangeEnd.length === 1 && rangeEnd[0] === 0
 
 function viewRange(from: Uint8Array, rangeEnd: Uint8Array): ViewRange {
-  return isEndless(rangeEnd) ? { from } : { from, to: rangeEnd }
+  return isUnbounded(rangeEnd) ? { from } : { from, to: rangeEnd }
 }
 
 export async function putSharded(space: Space, parsed: Parsed, output: Output): Promise<number> {
   rejectUnsupportedOptions(parsed)
-  const [key = '', given, ...rest] = parsed.positionals
+  const [key = '', valueArgument, ...rest] = parsed.positionals
   if (key === '' || rest.length > 0) usage(`usage: ${commandName()} put KEY VALUE (or the value on standard input)`)
-  const value = given === undefined ? await readInput(`the value of ${key}, from standard input`) : utf8(given)
+  const value =
+    valueArgument === undefined ? await readInput(`the value of ${key}, from standard input`) : utf8(valueArgument)
   await space.put(keyOf(key, parsed), value)
   if (output.json) output.object({ key })
   else output.print('OK')

@@ -26,7 +26,7 @@ type OperationLine = {
   readonly verb: string
   readonly args: readonly Uint8Array[]
   readonly flags: ReadonlyMap<string, string>
-  readonly reject: (why: string) => never
+  readonly reject: (reason: string) => never
 }
 
 export function parseOperation(source: string): RequestOp {
@@ -71,10 +71,10 @@ export function parseOperation(source: string): RequestOp {
 }
 
 function splitLine(source: string): OperationLine {
-  const reject = (why: string): never => usage(`${JSON.stringify(source)} is not an operation: ${why}`)
+  const reject = (reason: string): never => usage(`${JSON.stringify(source)} is not an operation: ${reason}`)
   const [first = '', ...words] = wordsOf(source)
   const verb = text(unquote(first))
-  const known = FLAGS.get(verb) ?? reject('write put KEY VALUE, get KEY or del KEY')
+  const allowedFlags = FLAGS.get(verb) ?? reject('write put KEY VALUE, get KEY or del KEY')
   const args: Uint8Array[] = []
   const flags = new Map<string, string>()
   for (let word = words.shift(); word !== undefined; word = words.shift()) {
@@ -83,10 +83,11 @@ function splitLine(source: string): OperationLine {
     if (word === '--') args.push(...words.splice(0).map(unquote))
     else if (!word.startsWith('--')) {
       // Reject a quoted flag such as "--prefix": this parser would read it as a key, but etcdctl as a flag.
-      if (verb !== 'put' && args.length > 0 && known.includes(name))
+      if (verb !== 'put' && args.length > 0 && allowedFlags.includes(name))
         reject(`write the flag ${word} without quotes, or a key after --`)
       args.push(bytes)
-    } else if (!known.includes(name)) reject(`${verb} takes ${known.map((one) => `--${one}`).join(', ')}`)
+    } else if (!allowedFlags.includes(name))
+      reject(`${verb} takes ${allowedFlags.map((flag) => `--${flag}`).join(', ')}`)
     else if (inline !== undefined || !WITH_VALUE.includes(name)) flags.set(name, inline ?? 'true')
     else flags.set(name, text(unquote(words.shift() ?? reject(`--${name} needs a value`))))
   }
@@ -110,15 +111,15 @@ function choice<T>(
   name: string,
   choices: Readonly<Record<string, T>>,
 ): T | undefined {
-  const given = flags.get(name)?.toLowerCase()
-  if (given === undefined) return undefined
-  return Object.hasOwn(choices, given)
-    ? choices[given]
+  const value = flags.get(name)?.toLowerCase()
+  if (value === undefined) return undefined
+  return Object.hasOwn(choices, value)
+    ? choices[value]
     : reject(`--${name} is one of ${Object.keys(choices).join(', ')}`)
 }
 
 /** Parses a numeric flag's value. Rejects leading zeros, which etcdctl (Go) would read as octal. */
 function wholeNumber({ flags, reject }: OperationLine, name: string): number {
-  const given = flags.get(name) ?? '0'
-  return /^(?:0|[1-9]\d{0,14})$/.test(given) ? Number(given) : reject(`--${name} takes a whole number`)
+  const value = flags.get(name) ?? '0'
+  return /^(?:0|[1-9]\d{0,14})$/.test(value) ? Number(value) : reject(`--${name} takes a whole number`)
 }

@@ -7,13 +7,13 @@ import { readdir } from 'node:fs/promises'
 import { strictText } from '../../platform/base/index.ts'
 
 /** A file found by the walk. `name` is relative to the root directory, with `/` as separator on every platform. */
-export type FolderFile = { readonly path: Buffer; readonly name: Buffer }
+export type DirectoryFile = { readonly path: Buffer; readonly name: Buffer }
 /** A skipped file or directory: its printable name and the reason. */
-export type Failed = { readonly name: string; readonly reason: string }
+export type FailedFile = { readonly name: string; readonly reason: string }
 
-export type Listed = {
-  readonly files: readonly FolderFile[]
-  readonly failed: readonly Failed[]
+export type DirectoryListing = {
+  readonly files: readonly DirectoryFile[]
+  readonly failed: readonly FailedFile[]
   /** The number of symlinks and special files, such as sockets. */
   readonly others: number
 }
@@ -21,29 +21,29 @@ export type Listed = {
 const SLASH = Buffer.from('/')
 
 /** Lists all regular files under a directory. Rejects with the file system's error only if the root cannot be read. */
-export async function filesBelow(folder: string): Promise<Listed> {
-  const files: FolderFile[] = []
-  const failed: Failed[] = []
+export async function filesBelow(directory: string): Promise<DirectoryListing> {
+  const files: DirectoryFile[] = []
+  const failed: FailedFile[] = []
   let others = 0
-  const place = (path: Buffer, name: Buffer, entries: readonly Dirent<Buffer>[]): readonly FolderFile[] => {
-    const folders: FolderFile[] = []
+  const collect = (path: Buffer, name: Buffer, entries: readonly Dirent<Buffer>[]): readonly DirectoryFile[] => {
+    const subdirectories: DirectoryFile[] = []
     for (const entry of entries) {
       const found = {
         path: Buffer.concat([path, SLASH, entry.name]),
         name: name.length === 0 ? entry.name : Buffer.concat([name, SLASH, entry.name]),
       }
       if (entry.isFile()) files.push(found)
-      else if (entry.isDirectory()) folders.push(found)
+      else if (entry.isDirectory()) subdirectories.push(found)
       else others++
     }
-    return folders
+    return subdirectories
   }
-  const root = Buffer.from(folder)
-  const left = [...place(root, Buffer.alloc(0), await entriesOf(root))]
-  for (let next = left.pop(); next !== undefined; next = left.pop()) {
+  const root = Buffer.from(directory)
+  const pending = [...collect(root, Buffer.alloc(0), await entriesOf(root))]
+  for (let next = pending.pop(); next !== undefined; next = pending.pop()) {
     const { path, name } = next
     try {
-      left.push(...place(path, name, await entriesOf(path)))
+      pending.push(...collect(path, name, await entriesOf(path)))
     } catch (error) {
       failed.push({ name: `${readable(name)}/`, reason: reasonOf(error) })
     }

@@ -1,7 +1,7 @@
 /** `skein watch`: prints changes to a key or range as they happen, across server failures. */
 import type { Client, WatchEvent } from '../../client/index.ts'
 import { EXIT, usage } from '../exit.ts'
-import { plain, RANGE_OPTIONS, rangeOf, show } from './kv.ts'
+import { keyValueJson, RANGE_OPTIONS, rangeOf, show } from './kv.ts'
 import { commandName } from '../command-name.ts'
 import { flag, option, type OptionSpecs, type Parsed } from '../options.ts'
 import { onStdoutClosed, type Output } from '../output.ts'
@@ -38,7 +38,7 @@ export async function watch(client: Client, parsed: Parsed, output: Output): Pro
     output.progress(`skein: no server has answered yet; the watch begins once one does. See: ${commandName()} status`)
   }, WARN_AFTER_MS)
   const signals = listenForStop()
-  void signals.asked.then(() => watched.close())
+  void signals.requested.then(() => watched.close())
   onStdoutClosed(() => watched.close())
   try {
     // A failure to establish the watch is ignored here, because iterating over its events throws the same error.
@@ -59,7 +59,7 @@ export async function watch(client: Client, parsed: Parsed, output: Output): Pro
 
 /** Prints the same lines as etcdctl: PUT or DELETE, the previous key and value if wanted, the key, and the value. */
 function print({ type, kv, prevKv }: WatchEvent, output: Output): void {
-  if (output.json) return output.object({ type, ...plain(kv), ...(prevKv && { prev: plain(prevKv) }) })
+  if (output.json) return output.object({ type, ...keyValueJson(kv), ...(prevKv && { prev: keyValueJson(prevKv) }) })
   output.print(type === 'put' ? 'PUT' : 'DELETE')
   if (prevKv !== undefined) {
     output.print(show(prevKv.key, output))

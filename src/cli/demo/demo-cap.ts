@@ -11,9 +11,9 @@ import { expect, type Narrator } from './demo-failover.ts'
 import { until } from './demo-until.ts'
 import type { Cell } from '../table.ts'
 
-const COUNT = 5
-const FEW = [0, 1] as const
-const MANY = [2, 3, 4] as const
+const SERVER_COUNT = 5
+const MINORITY = [0, 1] as const
+const MAJORITY = [2, 3, 4] as const
 const LIMIT_MS = 30_000
 const POLL_MS = 50
 
@@ -32,116 +32,126 @@ export async function runPartitionDemo(
   narrator: Narrator,
   opened: (deployment: Deployment) => void,
 ): Promise<void> {
-  const cluster = await deploy('skein', COUNT, 0, directory)
+  const cluster = await deploy('skein', SERVER_COUNT, 0, directory)
   opened(cluster)
   for (const server of cluster.processes) server.start()
-  const places = cluster.clientPorts.map((port, i): DemoServer => {
+  const servers = cluster.clientPorts.map((port, i): DemoServer => {
     const address = `127.0.0.1:${port}`
     const client = connect({ endpoints: [address], timeoutMs: LIMIT_MS })
     const carts = client.space('carts', { kind: 'available' })
     return { name: `S${i + 1}`, address, stock: client.space('stock'), carts }
   }) as unknown as CapServers
-  const client = connect({ endpoints: places.map(({ address }) => address), timeoutMs: LIMIT_MS })
+  const client = connect({ endpoints: servers.map(({ address }) => address), timeoutMs: LIMIT_MS })
 
   narrator.chapter('Five servers keep two spaces, each with a replica on every server.')
-  await begin(client, places, narrator)
+  await begin(client, servers, narrator)
 
   narrator.chapter('The network is partitioned.')
-  const cut = FEW.flatMap((few) => MANY.flatMap((many) => cluster.link(few, many)))
-  for (const { proxy } of cut) proxy.set({ type: 'cut' })
-  await writeOnBothSides(places, narrator)
+  const partitionedLinks = MINORITY.flatMap((minority) =>
+    MAJORITY.flatMap((majority) => cluster.link(minority, majority)),
+  )
+  for (const { proxy } of partitionedLinks) proxy.set({ type: 'cut' })
+  await writeOnBothSides(servers, narrator)
 
   narrator.chapter('The network heals.')
-  for (const { proxy } of cut) proxy.set(undefined)
-  await compareAll(places, narrator)
+  for (const { proxy } of partitionedLinks) proxy.set(undefined)
+  await compareAll(servers, narrator)
 }
 
-async function begin(client: Client, places: CapServers, { say }: Narrator): Promise<void> {
-  const copies = COUNT
+async function begin(client: Client, servers: CapServers, { narrate }: Narrator): Promise<void> {
+  const replicas = SERVER_COUNT
   await until('both spaces are created', async () => {
-    const known = (await client.spaces.list()).map(({ name }) => name)
-    if (!known.includes('stock')) await client.spaces.create('stock', { copies })
-    if (!known.includes('carts')) await client.spaces.create('carts', { copies, kind: 'available' })
+    const spaceNames = (await client.spaces.list()).map(({ name }) => name)
+    if (!spaceNames.includes('stock')) await client.spaces.create('stock', { copies: replicas })
+    if (!spaceNames.includes('carts')) await client.spaces.create('carts', { copies: replicas, kind: 'available' })
     return true
   })
-  const [first] = places
-  const last = places[4]
+  const [first] = servers
+  const last = servers[4]
   await first.stock.put('book', '7')
   await first.carts.set('ann').add('book')
   await first.carts.register('note').put('call first')
   await first.carts.counter('views').add(10)
-  const left = await last.stock.get('book')
-  expect(left !== undefined && text(left.value) === '7', 'S5 should have 7 books in stock')
+  const stock = await last.stock.get('book')
+  expect(stock !== undefined && text(stock.value) === '7', 'S5 should have 7 books in stock')
   await until('all replicas have the cart', async () => {
-    const views = await Promise.all(places.map(async ({ carts }) => carts.counter('views').get()))
-    return views.every((one) => one === 10)
+    const views = await Promise.all(servers.map(async ({ carts }) => carts.counter('views').get()))
+    return views.every((view) => view === 10)
   })
-  say('stock is strong: a quorum of its replicas agrees on each write, in one order.', { strong: 'stock' })
-  say('carts is available: one replica is enough to write, and the others get it afterwards.', { available: 'carts' })
-  say('Written through S1 and read through S5: 7 books in stock, and a book in Ann’s cart.', {})
+  narrate('stock is strong: a quorum of its replicas agrees on each write, in one order.', { strong: 'stock' })
+  narrate('carts is available: one replica is enough to write, and the others get it afterwards.', {
+    available: 'carts',
+  })
+  narrate('Written through S1 and read through S5: 7 books in stock, and a book in Ann’s cart.', {})
 }
 
-async function writeOnBothSides(places: CapServers, { say, show }: Narrator): Promise<void> {
-  const [s1, , s3] = places
+async function writeOnBothSides(servers: CapServers, { narrate, show }: Narrator): Promise<void> {
+  const [s1, , s3] = servers
   await until('two servers alone have no leader', async () => (await s1.stock.status(s1.address)).leader === 0n)
   await until('three servers have one', async () => (await s3.stock.status(s3.address)).leader !== 0n)
   const refusal = await refusalOf(s1.stock.put('book', '6 (from S1)'))
   expect(refusal === 'no-leader', `S1 should refuse to sell a book with no-leader, not with ${refusal}`)
   await s3.stock.put('book', '5')
-  for (const [place, item] of [
+  for (const [server, item] of [
     [s1, 'pen'],
     [s3, 'lamp'],
   ] as const) {
-    await place.carts.set('ann').add(item)
-    await place.carts.register('note').put(`ring at ${place.name}`)
-    await place.carts.counter('views').add(1)
+    await server.carts.set('ann').add(item)
+    await server.carts.register('note').put(`ring at ${server.name}`)
+    await server.carts.counter('views').add(1)
     // Give the writes on the two sides of the partition different timestamps, so that concurrent values sort
     // predictably.
     await pause(POLL_MS)
   }
   await s3.carts.set('ann').delete('book')
-  const [here, there] = await Promise.all([s1, s3].map(async ({ carts }) => carts.set('ann').values()))
-  expect(here?.join() === 'book,pen' && there?.join() === 'lamp', `the carts are ${here?.join()} and ${there?.join()}`)
-  say('S1 and S2 no longer reach S3, S4 and S5. Clients on both sides try to write:', {
+  const [minorityCart, majorityCart] = await Promise.all([s1, s3].map(async ({ carts }) => carts.set('ann').values()))
+  expect(
+    minorityCart?.join() === 'book,pen' && majorityCart?.join() === 'lamp',
+    `the carts are ${minorityCart?.join()} and ${majorityCart?.join()}`,
+  )
+  narrate('S1 and S2 no longer reach S3, S4 and S5. Clients on both sides try to write:', {
     refused: refusal,
-    carts: [here, there],
+    carts: [minorityCart, majorityCart],
   })
-  const done: Cell = { text: 'written', style: 'green' }
+  const writtenCell: Cell = { text: 'written', style: 'green' }
   show(
     ['', 'S1, S2', 'S3, S4, S5'].map((title) => ({ title, leaveOut: 0 })),
     [
-      { cells: [{ text: 'stock (strong)' }, { text: 'refused: no-leader', style: 'red' }, done] },
-      { cells: [{ text: 'carts (available)' }, done, done] },
+      { cells: [{ text: 'stock (strong)' }, { text: 'refused: no-leader', style: 'red' }, writtenCell] },
+      { cells: [{ text: 'carts (available)' }, writtenCell, writtenCell] },
     ],
   )
-  say('This is the CAP theorem: during a network partition, a space can be consistent or available, but not both.', {})
-  say('stock stays consistent. Two of five replicas refuse, because the other three may decide otherwise.', {})
-  say('carts stays available. So for now S1 shows a book and a pen in Ann’s cart, and S3 shows a lamp.', {})
+  narrate(
+    'This is the CAP theorem: during a network partition, a space can be consistent or available, but not both.',
+    {},
+  )
+  narrate('stock stays consistent. Two of five replicas refuse, because the other three may decide otherwise.', {})
+  narrate('carts stays available. So for now S1 shows a book and a pen in Ann’s cart, and S3 shows a lamp.', {})
 }
 
-async function compareAll(places: CapServers, { say }: Narrator): Promise<void> {
-  const began = performance.now()
-  const all = async ({ carts }: DemoServer): Promise<string> => {
+async function compareAll(servers: CapServers, { narrate }: Narrator): Promise<void> {
+  const startedMs = performance.now()
+  const stateOf = async ({ carts }: DemoServer): Promise<string> => {
     const [items, notes] = [await carts.set('ann').values(), await carts.register('note').all()]
     return JSON.stringify([items, notes, await carts.counter('views').get()])
   }
   const agreed = JSON.stringify([['lamp', 'pen'], ['ring at S3', 'ring at S1'], 12])
   await until('all replicas of the cart agree', async () =>
-    (await Promise.all(places.map(all))).every((one) => one === agreed),
+    (await Promise.all(servers.map(stateOf))).every((state) => state === agreed),
   )
-  const seconds = ((performance.now() - began) / 1000).toFixed(1)
-  say(`After ${seconds} s all five replicas of carts have converged, without coordination.`, {
+  const seconds = ((performance.now() - startedMs) / 1000).toFixed(1)
+  narrate(`After ${seconds} s all five replicas of carts have converged, without coordination.`, {
     seconds: Number(seconds),
     agreed: JSON.parse(agreed) as unknown,
   })
-  say('Ann’s cart has the pen and the lamp. The book is gone, because S3 had seen it when it was taken out.', {})
-  say('Her note was written on both sides. Both texts are kept, the later one first, until she writes again.', {})
-  say('The counter has the views of both sides: 10 + 1 + 1 = 12.', {})
-  for (const { name, stock } of places) {
+  narrate('Ann’s cart has the pen and the lamp. The book is gone, because S3 had seen it when it was taken out.', {})
+  narrate('Her note was written on both sides. Both texts are kept, the later one first, until she writes again.', {})
+  narrate('The counter has the views of both sides: 10 + 1 + 1 = 12.', {})
+  for (const { name, stock } of servers) {
     const found = await until(`${name} reads the stock`, async () => stock.get('book'))
     expect(text(found.value) === '5', `${name} should have 5 books in stock, and has ${text(found.value)}`)
   }
-  say('stock has lost nothing: each of the five servers answers with 5 books, and the refused write is nowhere.', {
+  narrate('stock has lost nothing: each of the five servers answers with 5 books, and the refused write is nowhere.', {
     stock: 5,
   })
 }

@@ -28,24 +28,24 @@ export async function runGrowthDemo(servers: DemoServers, connect: Connect, narr
   narrator.chapter('Three servers keep six spaces.')
   await makeSpaces(client, first.servers, narrator)
   const load = startLoad(client, SPACES)
-  narrator.say('From now on an application keeps writing to all of them.', {})
+  narrator.narrate('From now on an application keeps writing to all of them.', {})
   try {
     const scene = { client, load, narrator }
     narrator.chapter('Three more servers join.')
-    const more = await servers.join(3)
-    const all = [...first.servers, ...more.servers]
-    await untilSpread(scene, all, more.servers)
+    const added = await servers.join(3)
+    const all = [...first.servers, ...added.servers]
+    await untilSpread(scene, all, added.servers)
 
     narrator.chapter('One server is killed, and never comes back.')
     const lost = first.servers[1] as ServerView
     const before = await listSpaces(client)
     await first.kill(lost.name)
-    const left = all.filter(({ name }) => name !== lost.name)
-    await untilHealed(scene, lost, left, before)
+    const survivors = all.filter(({ name }) => name !== lost.name)
+    await untilRepaired(scene, lost, survivors, before)
 
     narrator.chapter('Every write is there.')
     await load.stop()
-    await compareAll(connect, left, load, narrator)
+    await compareAll(connect, survivors, load, narrator)
   } finally {
     await load.stop()
   }
@@ -53,14 +53,17 @@ export async function runGrowthDemo(servers: DemoServers, connect: Connect, narr
 
 async function makeSpaces(client: Client, servers: readonly ServerView[], narrator: Narrator): Promise<void> {
   for (const name of SPACES) await client.spaces.create(name, { copies: REPLICATION_FACTOR })
-  const each = SPACES.length / servers.length
-  const spaces = await untilTrue(client, `each of ${namesOf(servers)} leads ${each} spaces`, (now) =>
-    servers.every(({ name }) => ledBy(now, name).length === each),
+  const spacesPerServer = SPACES.length / servers.length
+  const spaces = await untilTrue(client, `each of ${namesOf(servers)} leads ${spacesPerServer} spaces`, (current) =>
+    servers.every(({ name }) => ledBy(current, name).length === spacesPerServer),
   )
-  narrator.say(`Each space has a replica on ${namesOf(servers)}, and each server leads ${each} of them:`, {
-    leads: leadsOf(spaces, servers),
-  })
-  showPlaces(spaces, servers, narrator)
+  narrator.narrate(
+    `Each space has a replica on ${namesOf(servers)}, and each server leads ${spacesPerServer} of them:`,
+    {
+      leads: leaderCountOf(spaces, servers),
+    },
+  )
+  showPlacement(spaces, servers, narrator)
 }
 
 async function untilSpread(
@@ -68,39 +71,43 @@ async function untilSpread(
   servers: readonly ServerView[],
   joined: readonly ServerView[],
 ): Promise<void> {
-  const began = performance.now()
+  const startedMs = performance.now()
   load.longestMs()
-  const fair = (SPACES.length * REPLICATION_FACTOR) / servers.length
-  const spaces = await untilTrue(client, 'replicas and leaders are spread over six servers', (now) =>
-    servers.every(({ name }) => ledBy(now, name).length === 1 && Math.abs(replicasOn(now, name).length - fair) <= 1),
+  const fairShare = (SPACES.length * REPLICATION_FACTOR) / servers.length
+  const spaces = await untilTrue(client, 'replicas and leaders are spread over six servers', (current) =>
+    servers.every(
+      ({ name }) => ledBy(current, name).length === 1 && Math.abs(replicasOn(current, name).length - fairShare) <= 1,
+    ),
   )
-  const seconds = secondsSince(began)
-  narrator.say(
+  const seconds = secondsSince(startedMs)
+  narrator.narrate(
     `${namesOf(joined)} were only given the addresses of the first three. After ${seconds} s replicas have moved to them, and each of the six servers leads one space:`,
-    { joined: joined.map(({ name }) => name), seconds: Number(seconds), leads: leadsOf(spaces, servers) },
+    { joined: joined.map(({ name }) => name), seconds: Number(seconds), leads: leaderCountOf(spaces, servers) },
   )
-  showPlaces(spaces, servers, narrator)
+  showPlacement(spaces, servers, narrator)
   reportLoad(load, narrator)
 }
 
-async function untilHealed(
+async function untilRepaired(
   { client, load, narrator }: Scene,
   lost: ServerView,
-  left: readonly ServerView[],
+  survivors: readonly ServerView[],
   before: readonly SpaceInfo[],
 ): Promise<void> {
-  const began = performance.now()
+  const startedMs = performance.now()
   load.longestMs()
   const had = replicasOn(before, lost.name)
-  const spaces = await untilTrue(client, `the replicas on ${lost.name} are rebuilt`, (now) =>
-    now.every(({ copies }) => copies.length === REPLICATION_FACTOR && copies.every(({ name }) => name !== lost.name)),
+  const spaces = await untilTrue(client, `the replicas on ${lost.name} are rebuilt`, (current) =>
+    current.every(
+      ({ copies }) => copies.length === REPLICATION_FACTOR && copies.every(({ name }) => name !== lost.name),
+    ),
   )
-  const seconds = secondsSince(began)
-  narrator.say(
+  const seconds = secondsSince(startedMs)
+  narrator.narrate(
     `SIGKILL stops ${lost.name}, which led ${ledBy(before, lost.name).join(' and ')} and had replicas of ${list(had)}. Another server leads at once. The replicas are rebuilt on other servers after 3 s; without --replace-after it would be 10 minutes. After ${seconds} s each space has its ${REPLICATION_FACTOR} replicas:`,
     { killed: lost.name, copies: had, seconds: Number(seconds) },
   )
-  showPlaces(spaces, left, narrator)
+  showPlacement(spaces, survivors, narrator)
   reportLoad(load, narrator)
 }
 
@@ -114,7 +121,7 @@ async function compareAll(
     const missing = await load.missing(connect({ endpoints: [address], timeoutMs: LIMIT_MS }))
     expect(missing.length === 0, `${name} lacks ${missing.length} acknowledged writes, for instance ${missing[0]}`)
   }
-  narrator.say(
+  narrator.narrate(
     `Asked one by one, ${namesOf(servers)} answer with all ${load.acknowledged} writes that were acknowledged, whether they have a replica of the space or not.`,
     { acknowledged: load.acknowledged, failed: load.failed },
   )
@@ -122,7 +129,7 @@ async function compareAll(
 
 function reportLoad(load: Load, narrator: Narrator): void {
   const slowestMs = Math.round(load.longestMs())
-  narrator.say(
+  narrator.narrate(
     `The application has made ${load.acknowledged} writes by now. The slowest one of this step took ${slowestMs} ms.`,
     {
       writes: load.acknowledged,
@@ -134,29 +141,34 @@ function reportLoad(load: Load, narrator: Narrator): void {
 /** Polls the spaces other than `default` until no replica is moving and the condition holds. */
 async function untilTrue(
   client: Client,
-  what: string,
+  description: string,
   isTrue: (spaces: readonly SpaceInfo[]) => boolean,
 ): Promise<readonly SpaceInfo[]> {
-  const end = performance.now() + LIMIT_MS
+  const deadlineMs = performance.now() + LIMIT_MS
   for (;;) {
     const spaces = await listSpaces(client)
-    const isAtRest = spaces.every(({ copies }) => copies.every(({ state }) => state === undefined))
-    if (isAtRest && isTrue(spaces)) return spaces
-    const found = spaces.map(placementOf).join('; ')
-    expect(performance.now() < end, `after ${LIMIT_MS / 1000} s it is still not true that ${what} (${found})`)
+    const isSettled = spaces.every(({ copies }) => copies.every(({ state }) => state === undefined))
+    if (isSettled && isTrue(spaces)) return spaces
+    const placement = spaces.map(placementOf).join('; ')
+    expect(
+      performance.now() < deadlineMs,
+      `after ${LIMIT_MS / 1000} s it is still not true that ${description} (${placement})`,
+    )
     await pause(POLL_MS)
   }
 }
 
 function placementOf({ name, copies, leader }: SpaceInfo): string {
-  const replicas = copies.map((one) => [one.name, one.memberId === leader ? 'leader' : one.state].join(' ').trim())
+  const replicas = copies.map((replica) =>
+    [replica.name, replica.memberId === leader ? 'leader' : replica.state].join(' ').trim(),
+  )
   return `${name}: ${replicas.join(', ')}`
 }
 
 const listSpaces = async (client: Client): Promise<readonly SpaceInfo[]> =>
   (await client.spaces.list()).filter(({ name }) => name !== 'default')
 
-function showPlaces(spaces: readonly SpaceInfo[], servers: readonly ServerView[], narrator: Narrator): void {
+function showPlacement(spaces: readonly SpaceInfo[], servers: readonly ServerView[], narrator: Narrator): void {
   const columns = ['', ...spaces.map(({ name }) => name)].map((title) => ({ title, leaveOut: 0 }))
   const rows = servers.map(({ name }) => {
     const cells = spaces.map((space) => {
@@ -176,7 +188,7 @@ const ledBy = (spaces: readonly SpaceInfo[], server: string): readonly string[] 
     .filter(({ copies, leader }) => copies.some(({ name, memberId }) => name === server && memberId === leader))
     .map(({ name }) => name)
 
-const leadsOf = (
+const leaderCountOf = (
   spaces: readonly SpaceInfo[],
   servers: readonly ServerView[],
 ): Readonly<Record<string, readonly string[]>> =>
@@ -187,4 +199,4 @@ const list = (words: readonly string[]): string =>
 
 const namesOf = (servers: readonly ServerView[]): string => list(servers.map(({ name }) => name))
 
-const secondsSince = (began: number): string => ((performance.now() - began) / 1000).toFixed(1)
+const secondsSince = (startedMs: number): string => ((performance.now() - startedMs) / 1000).toFixed(1)

@@ -28,7 +28,7 @@ export function startLoad(client: Client, spaces: readonly string[]): Load {
     const into = client.space(space)
     for (let n = 1; !running.signal.aborted; n++) {
       const [key, value] = [`${PREFIX}${n}`, `${n} to ${space}`]
-      const began = performance.now()
+      const startedMs = performance.now()
       try {
         await into.put(key, value)
         acknowledged.set(key, value)
@@ -36,7 +36,7 @@ export function startLoad(client: Client, spaces: readonly string[]): Load {
         if (!(error instanceof SkeinError)) throw error
         failed++
       }
-      longestMs = Math.max(longestMs, performance.now() - began)
+      longestMs = Math.max(longestMs, performance.now() - startedMs)
       await pause(PAUSE_MS)
     }
   }
@@ -60,10 +60,10 @@ export function startLoad(client: Client, spaces: readonly string[]): Load {
       running.abort()
       await writers
     },
-    async missing(other) {
+    async missing(reader) {
       const lost: string[] = []
       for (const [space, acknowledged] of written) {
-        const { kvs } = await other.space(space).range({ prefix: PREFIX })
+        const { kvs } = await reader.space(space).range({ prefix: PREFIX })
         const found = new Map(kvs.map(({ key, value }) => [text(key), text(value)]))
         for (const [key, value] of acknowledged) if (found.get(key) !== value) lost.push(`${space}: ${key}`)
       }

@@ -10,7 +10,7 @@ import type { Narrator } from './demo-failover.ts'
 /** In fully busy servers. `npm run bench -- large-cluster growth` offers the load of twelve. */
 const PEAK_LOAD = 3
 
-export async function runScaleDemo({ chapter, say }: Narrator): Promise<void> {
-  const { problems } = await growAndShrink({ seed: 1, peakLoad: PEAK_LOAD, yieldMacrotask }, { chapter, say })
+export async function runScaleDemo({ chapter, narrate }: Narrator): Promise<void> {
+  const { problems } = await growAndShrink({ seed: 1, peakLoad: PEAK_LOAD, yieldMacrotask }, { chapter, say: narrate })
   if (problems.length > 0) throw new SkeinError(failure('internal', problems.join('; ')))
 }

@@ -20,7 +20,7 @@ export interface DemoServers {
 export function createDemoServers(
   cluster: ClusterDirectory,
   directory: string,
-  more: readonly string[],
+  extraArgs: readonly string[],
   output: Output,
 ): DemoServers {
   const supervisors: Supervisor[] = []
@@ -35,10 +35,10 @@ export function createDemoServers(
       directory,
       keyFile: cluster.keyFile,
       token: cluster.token,
-      more,
+      extraArgs,
       logLevel: 'info',
-      onDown: (name, how) => output.progress(`${name} is down: ${how}`),
-      onStopAsked: () => process.kill(process.pid, 'SIGTERM'),
+      onDown: (name, reason) => output.progress(`${name} is down: ${reason}`),
+      onStopRequested: () => process.kill(process.pid, 'SIGTERM'),
       onLine: (line) => output.progress(line),
     })
     // Register the supervisor before it starts servers, so that an interrupted demo stops them too.

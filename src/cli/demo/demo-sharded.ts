@@ -24,31 +24,34 @@ const POLL_MS = 100
 export async function runShardedDemo(
   servers: DemoServers,
   connect: Connect,
-  { chapter, say }: Narrator,
+  { chapter, narrate }: Narrator,
 ): Promise<void> {
   const cluster = await servers.begin(SERVERS)
   const addresses = cluster.servers.map(({ address }) => address)
   const client = connect({ endpoints: addresses, timeoutMs: LIMIT_MS })
-  const end = performance.now() + LIMIT_MS
-  const leader = await waitForLeader(client, addresses, () => performance.now() > end)
+  const deadlineMs = performance.now() + LIMIT_MS
+  const leader = await waitForLeader(client, addresses, () => performance.now() > deadlineMs)
   expect(leader !== undefined, 'the servers have found no leader')
   const users = client.space('users', { kind: 'wide' })
 
   chapter(`Six servers form one space of ${SPLIT_KEYS.length + 1} shards.`)
   await client.spaces.createWide('users', { cuts: SPLIT_KEYS })
-  const shards = await untilLed(client)
-  const most = Math.max(...cluster.servers.map(({ name }) => replicasOn(shards, name).length))
-  expect(most < shards.length, `one server has a replica of each of the ${shards.length} shards`)
-  say(`Each shard has its own keys, and replicas on three servers. No server has more than ${most} of them.`, {
-    parts: shards.length,
-    most,
-  })
+  const shards = await untilAllHaveLeaders(client)
+  const maxReplicas = Math.max(...cluster.servers.map(({ name }) => replicasOn(shards, name).length))
+  expect(maxReplicas < shards.length, `one server has a replica of each of the ${shards.length} shards`)
+  narrate(
+    `Each shard has its own keys, and replicas on three servers. No server has more than ${maxReplicas} of them.`,
+    {
+      parts: shards.length,
+      most: maxReplicas,
+    },
+  )
 
   chapter(`The space gets ${QUOTAS} times as much as a space may have on a server.`)
   const written = await fill(users)
   const sizeBytes = written.size * VALUE_BYTES
   expect(sizeBytes >= QUOTAS * QUOTA_BYTES, `only ${sizeBytes} bytes were written`)
-  say(
+  narrate(
     `${written.size} users have ${formatSize(sizeBytes)} together, and the servers were started with --quota-bytes ${QUOTA_BYTES}.`,
     { keys: written.size, sizeBytes, quotaBytes: QUOTA_BYTES },
   )
@@ -56,10 +59,10 @@ export async function runShardedDemo(
   chapter('One server is killed.')
   const lost = cluster.servers[1] as ServerView
   await cluster.kill(lost.name)
-  const began = performance.now()
-  await together(Array.from(written), async (key) => users.update(key, (value = '') => `2${value.slice(1)}`))
-  const seconds = ((performance.now() - began) / 1000).toFixed(1)
-  say(`Every user was changed after that, in ${seconds} s.`, { killed: lost.name, seconds: Number(seconds) })
+  const startedMs = performance.now()
+  await forEachConcurrently(Array.from(written), async (key) => users.update(key, (value = '') => `2${value.slice(1)}`))
+  const seconds = ((performance.now() - startedMs) / 1000).toFixed(1)
+  narrate(`Every user was changed after that, in ${seconds} s.`, { killed: lost.name, seconds: Number(seconds) })
 
   chapter('Every user is there.')
   const found = new Set<string>()
@@ -71,18 +74,20 @@ export async function runShardedDemo(
     before = key
   }
   expect(found.size === written.size, `${written.size - found.size} users are missing`)
-  say(`One scan reads all ${found.size} of them, in the order of their keys, from every shard.`, { found: found.size })
+  narrate(`One scan reads all ${found.size} of them, in the order of their keys, from every shard.`, {
+    found: found.size,
+  })
 }
 
 /** Retries `act` on retryable errors, to outlast a leader failover, which takes seconds on a busy machine. */
-async function withRetries(act: () => Promise<unknown>): Promise<void> {
-  const end = performance.now() + LIMIT_MS
+async function withRetries(action: () => Promise<unknown>): Promise<void> {
+  const deadlineMs = performance.now() + LIMIT_MS
   for (;;) {
     try {
-      await act()
+      await action()
       return
     } catch (error) {
-      if (!(error instanceof SkeinError) || !error.retryable || performance.now() > end) throw error
+      if (!(error instanceof SkeinError) || !error.retryable || performance.now() > deadlineMs) throw error
     }
     await pause(POLL_MS)
   }
@@ -92,28 +97,28 @@ async function withRetries(act: () => Promise<unknown>): Promise<void> {
 async function fill(users: ShardedSpace): Promise<ReadonlySet<string>> {
   const count = Math.ceil((QUOTAS * QUOTA_BYTES) / VALUE_BYTES)
   const keys = Array.from({ length: count }, (_, n) => `${String.fromCharCode(97 + (n % 26))}/${n}`)
-  await together(keys, async (key) => users.put(key, '1'.repeat(VALUE_BYTES)))
+  await forEachConcurrently(keys, async (key) => users.put(key, '1'.repeat(VALUE_BYTES)))
   return new Set(keys)
 }
 
 /** Runs `act` for every key, with at most `WRITERS` calls in flight. */
-async function together(keys: readonly string[], act: (key: string) => Promise<unknown>): Promise<void> {
-  const left = [...keys]
-  const work = async (): Promise<void> => {
-    for (let key = left.shift(); key !== undefined; key = left.shift()) {
-      const one = key
-      await withRetries(async () => act(one))
+async function forEachConcurrently(keys: readonly string[], action: (key: string) => Promise<unknown>): Promise<void> {
+  const pending = [...keys]
+  const worker = async (): Promise<void> => {
+    for (let key = pending.shift(); key !== undefined; key = pending.shift()) {
+      const current = key
+      await withRetries(async () => action(current))
     }
   }
-  await Promise.all(Array.from({ length: WRITERS }, work))
+  await Promise.all(Array.from({ length: WRITERS }, worker))
 }
 
-async function untilLed(client: Client): Promise<readonly SpaceInfo[]> {
-  const end = performance.now() + LIMIT_MS
+async function untilAllHaveLeaders(client: Client): Promise<readonly SpaceInfo[]> {
+  const deadlineMs = performance.now() + LIMIT_MS
   for (;;) {
     const shards = (await client.spaces.list()).filter(({ part }) => part?.of === 'users')
     if (shards.every(({ leader }) => leader !== undefined)) return shards
-    expect(performance.now() < end, 'a shard has no leader')
+    expect(performance.now() < deadlineMs, 'a shard has no leader')
     await pause(POLL_MS)
   }
 }

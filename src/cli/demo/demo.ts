@@ -23,29 +23,29 @@ type Demo = {
   /** The initial number of servers. */
   readonly servers: number
   /** Extra command-line flags for each server. */
-  readonly more: readonly string[]
+  readonly extraArgs: readonly string[]
   readonly run: (servers: DemoServers, connect: Connect, narrator: Narrator, stage: Stage) => Promise<void>
 }
 type Stage = {
   readonly directory: string
   /** Cleanup functions for whatever a demo opens besides its servers. */
-  readonly ends: (() => Promise<void>)[]
+  readonly cleanups: (() => Promise<void>)[]
   /** True on a terminal, where a demo may be interactive. */
-  readonly isWatched: boolean
+  readonly isInteractive: boolean
   /** True once an interactive demo is only waiting for Ctrl-C. */
   isOpen: boolean
 }
 
 const FAILOVER: Demo = {
   servers: 5,
-  more: [],
+  extraArgs: [],
   run: async (servers, connect, narrator) => runFailoverDemo(await servers.begin(5), connect, narrator),
 }
-const GROWTH: Demo = { servers: 3, more: ['--replace-after=3s'], run: runGrowthDemo }
+const GROWTH: Demo = { servers: 3, extraArgs: ['--replace-after=3s'], run: runGrowthDemo }
 const PARTITION: Demo = {
   servers: 5,
-  more: [],
-  async run(_servers, connect, narrator, { directory, ends }) {
+  extraArgs: [],
+  async run(_servers, connect, narrator, { directory, cleanups }) {
     // Imported lazily: only this demo needs the test lab's network partition proxies, which would slow other commands'
     // start.
     const { runPartitionDemo } = await import('./demo-cap.ts')
@@ -53,14 +53,14 @@ const PARTITION: Demo = {
       join(directory, 'servers'),
       connect,
       narrator,
-      (selected) => void ends.push(() => selected.close()),
+      (selected) => void cleanups.push(() => selected.close()),
     )
   },
 }
-const SHARDED: Demo = { servers: 6, more: [`--quota-bytes=${QUOTA_BYTES}`], run: runShardedDemo }
+const SHARDED: Demo = { servers: 6, extraArgs: [`--quota-bytes=${QUOTA_BYTES}`], run: runShardedDemo }
 const TRAIN: Demo = {
   servers: 3,
-  more: [],
+  extraArgs: [],
   async run(servers, connect, narrator, stage) {
     // Imported lazily: no other command needs the offline client.
     const { runTrainDemo } = await import('./demo-train.ts')
@@ -69,7 +69,7 @@ const TRAIN: Demo = {
 }
 const MARS: Demo = {
   servers: 1,
-  more: [],
+  extraArgs: [],
   run: async (_servers, connect, narrator, stage) =>
     (await import('./demo-mars.ts')).runMarsDemo(connect, narrator, stage),
 }
@@ -88,7 +88,7 @@ const WIDTH = 80
 export async function demo(parsed: Parsed, output: Output): Promise<number> {
   if (parsed.positionals.join(' ') === 'scale') {
     // Imported lazily: it loads the simulator, and starts no process.
-    await perform((await import('./demo-scale.ts')).runScaleDemo, output)
+    await runNarrated((await import('./demo-scale.ts')).runScaleDemo, output)
     return EXIT.ok
   }
   const selected =
@@ -101,20 +101,20 @@ export async function demo(parsed: Parsed, output: Output): Promise<number> {
       throw violation
     },
   })
-  const stage: Stage = { directory, ends: [], isWatched: output.terminal && !output.json, isOpen: false }
+  const stage: Stage = { directory, cleanups: [], isInteractive: output.terminal && !output.json, isOpen: false }
   const running: { servers?: DemoServers; cluster?: ClusterDirectory } = {}
   try {
     const cluster = await openClusterDirectory(world, directory, { servers: selected.servers, port: undefined })
     running.cluster = cluster
     await cluster.save()
-    const servers = createDemoServers(cluster, directory, selected.more, output)
+    const servers = createDemoServers(cluster, directory, selected.extraArgs, output)
     running.servers = servers
     const finished = withWorld(async (connect) => {
-      await perform(async (narrator) => selected.run(servers, connect, narrator, stage), output)
+      await runNarrated(async (narrator) => selected.run(servers, connect, narrator, stage), output)
       return EXIT.ok
     })
-    const interrupted = signals.asked.then((why) => {
-      output.progress(`skein: stopping (${why})`)
+    const interrupted = signals.requested.then((reason) => {
+      output.progress(`skein: stopping (${reason})`)
       return stage.isOpen ? EXIT.ok : INTERRUPTED
     })
     // Ctrl-C also kills the child servers, so the demo may fail before this process sees SIGINT. Waiting for the
@@ -127,7 +127,7 @@ export async function demo(parsed: Parsed, output: Output): Promise<number> {
     return await Promise.race([failed, interrupted])
   } finally {
     await running.servers?.stop()
-    for (const end of stage.ends) await end()
+    for (const cleanup of stage.cleanups) await cleanup()
     running.cluster?.release()
     world.stop()
     remove()
@@ -135,26 +135,26 @@ export async function demo(parsed: Parsed, output: Output): Promise<number> {
   }
 }
 
-async function perform(tell: (narrator: Narrator) => Promise<void>, output: Output): Promise<void> {
-  const began = performance.now()
+async function runNarrated(script: (narrator: Narrator) => Promise<void>, output: Output): Promise<void> {
+  const startedMs = performance.now()
   const indent = '   '
   const width = Math.min(WIDTH, output.columns ?? WIDTH) - indent.length
   let step = 0
-  await tell({
+  await script({
     chapter(title) {
       step++
       if (!output.json) output.print(`${step}. ${title}`)
     },
-    say(sentence, facts) {
-      if (output.json) output.object({ step, ...facts, told: sentence })
-      else for (const line of wrap(sentence, width)) output.print(indent + line)
+    narrate(text, facts) {
+      if (output.json) output.object({ step, ...facts, told: text })
+      else for (const line of wrap(text, width)) output.print(indent + line)
     },
     show(columns, rows) {
       if (!output.json)
         for (const line of table({ ...output, columns: width }, columns, rows)) output.print(indent + line)
     },
   })
-  const seconds = (performance.now() - began) / 1000
+  const seconds = (performance.now() - startedMs) / 1000
   if (output.json) output.object({ event: 'done', seconds: Number(seconds.toFixed(1)) })
   else output.print(`All of it was checked, in ${seconds.toFixed(1)} s.`)
 }

@@ -14,8 +14,8 @@ import { clusterStateOf, type ServerProbe } from '../../ops/health/cluster-state
 
 const NOW_MS = 1_800_000_000_000
 
-function statusOf(i: number, more: Partial<StatusResponse> & { readonly cluster?: bigint } = {}): StatusResponse {
-  const { cluster = 7n, ...rest } = more
+function statusOf(i: number, extra: Partial<StatusResponse> & { readonly cluster?: bigint } = {}): StatusResponse {
+  const { cluster = 7n, ...rest } = extra
   return {
     header: { clusterId: cluster, memberId: BigInt(i), revision: 10, raftTerm: 3 },
     version: '3.4.0',
@@ -31,27 +31,32 @@ function statusOf(i: number, more: Partial<StatusResponse> & { readonly cluster?
   }
 }
 
-const asked = (i: number, status: StatusResponse | undefined, more: Partial<ServerProbe> = {}): ServerProbe => ({
+const asked = (i: number, status: StatusResponse | undefined, extra: Partial<ServerProbe> = {}): ServerProbe => ({
   name: `S${i}`,
   address: `127.0.0.1:770${i}`,
   status,
   latencyMs: 1,
   problem: status === undefined ? 'nothing listens there' : undefined,
   process: undefined,
-  ...more,
+  ...extra,
 })
 
 const healthy = (): ServerProbe[] => [1, 2, 3].map((i) => asked(i, statusOf(i)))
 
 const NOWHERE: Endpoints = { addresses: ['127.0.0.1:7701', '127.0.0.1:7702'], from: 'default', directory: undefined }
 
-function examine(servers: readonly ServerProbe[], more: Partial<LiveState> = {}): readonly Finding[] {
-  const live = { standing: clusterStateOf(servers), scrapes: [], strangers: [], commands: commandsFor(NOWHERE, false) }
-  return examineCluster({ ...live, ...more }, NOW_MS)
+function examine(servers: readonly ServerProbe[], extra: Partial<LiveState> = {}): readonly Finding[] {
+  const live = {
+    cluster: clusterStateOf(servers),
+    scrapes: [],
+    foreignEndpoints: [],
+    commands: commandsFor(NOWHERE, false),
+  }
+  return examineCluster({ ...live, ...extra }, NOW_MS)
 }
 
-function codesOf(servers: readonly ServerProbe[], more: Partial<LiveState> = {}): string[] {
-  return examine(servers, more).map(({ code, server }) => (server === undefined ? code : `${code} ${server}`))
+function codesOf(servers: readonly ServerProbe[], extra: Partial<LiveState> = {}): string[] {
+  return examine(servers, extra).map(({ code, server }) => (server === undefined ? code : `${code} ${server}`))
 }
 
 const withMetrics = (text: string): string[] => codesOf(healthy(), { scrapes: [parseMetrics(text)] })
@@ -81,8 +86,8 @@ test('an unreachable cluster is one finding, with how to start or select one', (
     examine(nobody, { commands: commandsFor({ ...NOWHERE, from, directory }, false) }).map(
       ({ what, fix }) => `${what} ${fix}`,
     )
-  const [said, ...more] = told('default')
-  assert.deepEqual(more, [])
+  const [said, ...extra] = told('default')
+  assert.deepEqual(extra, [])
   assert.match(
     said ?? '',
     /^No server answers at any of 127.0.0.1:7701, 127.0.0.1:7702\. .* up ; or name .*--endpoints/,
@@ -115,7 +120,7 @@ test('certificates are reported days before they expire', () => {
 
 test('reports mismatched clusters, mixed versions and alarms', () => {
   const [one, two, three] = healthy() as [ServerProbe, ServerProbe, ServerProbe]
-  assert.deepEqual(codesOf([one, two, three], { strangers: [asked(9, statusOf(9, { cluster: 8n }))] }), [
+  assert.deepEqual(codesOf([one, two, three], { foreignEndpoints: [asked(9, statusOf(9, { cluster: 8n }))] }), [
     'cluster-mismatch',
   ])
   assert.deepEqual(codesOf([one, two, asked(3, statusOf(3, { version: '3.3.0' }))]), ['mixed-versions'])
@@ -199,8 +204,8 @@ test('the metrics parser handles escaped labels, and sums histograms over labels
 
 test('full disks count as servers that cannot store', () => {
   const full = { errors: ['skein: the disk is full'] }
-  const of = (...more: Partial<StatusResponse>[]): readonly string[] =>
-    codesOf(more.map((one, i) => asked(i + 1, statusOf(i + 1, one))))
+  const of = (...extra: Partial<StatusResponse>[]): readonly string[] =>
+    codesOf(extra.map((one, i) => asked(i + 1, statusOf(i + 1, one))))
   assert.deepEqual(of({}, {}, {}, {}, full), [])
   assert.deepEqual(of({}, {}, full), ['none-to-spare'])
   assert.deepEqual(of({}, full, full), ['too-few-store'])

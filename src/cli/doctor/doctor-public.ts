@@ -8,9 +8,9 @@ const TIMEOUT_MS = 2_000
 
 export async function publicPatternsOf(
   { connect, options }: CommandSession,
-  { asked, leader }: ClusterState,
+  { probes, leader }: ClusterState,
 ): Promise<readonly string[]> {
-  const endpoints = asked.flatMap(({ address, status }) => (status === undefined ? [] : [address]))
+  const endpoints = probes.flatMap(({ address, status }) => (status === undefined ? [] : [address]))
   if (endpoints.length === 0 || leader === undefined) return []
   const client = connect({ ...options, endpoints })
   const buckets = await client.buckets.list({ timeoutMs: TIMEOUT_MS }).catch(skip)

@@ -49,44 +49,44 @@ export async function doctor(parsed: Parsed, output: Output): Promise<number> {
     const findings = [...(await examineDisk(directory, true)), ...logs.flatMap((log) => examineLog(log))]
     return report(output, { servers: 0, logs, findings })
   }
-  const named: Parsed = {
+  const withDirectory: Parsed = {
     ...parsed,
     text: (name) => (name === 'data' && directory !== undefined ? directory : parsed.text(name)),
   }
-  return withSession(named, async (session) => {
+  return withSession(withDirectory, async (session) => {
     const { world, options, endpoints } = session
     const commands = commandsFor(endpoints, options.tls !== undefined, clusterOptions(parsed))
     const {
       live,
-      large,
+      large: largeCluster,
       history,
       findings: reported,
     } = await diagnose({ ...surveyorOf(session), world, options, commands }, parsed.flag('all'))
-    const where = directory ?? endpoints.directory
-    const logs = where === undefined ? [] : readLogs(where)
-    const areSilent = live.scrapes.every((one) => one === undefined)
+    const dataDirectory = directory ?? endpoints.directory
+    const logs = dataDirectory === undefined ? [] : readLogs(dataDirectory)
+    const lacksMetrics = live.scrapes.every((scrape) => scrape === undefined)
     const findings = [
-      ...reported.map(inOneLineEach),
-      ...(where === undefined ? [] : await examineDisk(where, areSilent)),
+      ...reported.map(escapeFinding),
+      ...(dataDirectory === undefined ? [] : await examineDisk(dataDirectory, lacksMetrics)),
       ...logs.flatMap((log) => examineLogOf(log, live)),
     ]
-    const servers = isClusterUnreachable(live.standing) ? 0 : live.standing.asked.length
-    const publicObjects = await publicPatternsOf(session, live.standing)
-    const examined = { servers, large, logs, publicObjects, findings: withSince(findings, history) }
-    return report(output, examined, live.standing)
+    const servers = isClusterUnreachable(live.cluster) ? 0 : live.cluster.probes.length
+    const publicObjects = await publicPatternsOf(session, live.cluster)
+    const examined = { servers, large: largeCluster, logs, publicObjects, findings: withSince(findings, history) }
+    return report(output, examined, live.cluster)
   })
 }
 
 /** Findings quote what users have stored, such as the ids of lifecycle rules. */
-const inOneLineEach = (finding: Finding): Finding => ({
+const escapeFinding = (finding: Finding): Finding => ({
   ...finding,
   what: inOneLine(finding.what),
   evidence: finding.evidence.map(inOneLine),
 })
 
 /** Diagnoses a server's log file. Drops findings for which the server's current metrics give newer information. */
-function examineLogOf(log: ServerLog, { standing, scrapes }: LiveState): readonly Finding[] {
-  const metrics = scrapes[standing.asked.findIndex(({ name }) => name === log.server)]
+function examineLogOf(log: ServerLog, { cluster, scrapes }: LiveState): readonly Finding[] {
+  const metrics = scrapes[cluster.probes.findIndex(({ name }) => name === log.server)]
   if (metrics === undefined) return examineLog(log)
   return examineLog(log, Date.now()).filter((finding) => !isSupersededByMetrics(finding, metrics))
 }
@@ -95,9 +95,9 @@ function examineLogOf(log: ServerLog, { standing, scrapes }: LiveState): readonl
  * Checks the data directory's file system type. Checks free space too if no server's metrics, which report it, were
  * read.
  */
-async function examineDisk(directory: string, areSilent: boolean): Promise<readonly Finding[]> {
+async function examineDisk(directory: string, lacksMetrics: boolean): Promise<readonly Finding[]> {
   const stats = await statfs(directory)
-  const space = areSilent ? await diskSpaceOf(directory) : undefined
+  const space = lacksMetrics ? await diskSpaceOf(directory) : undefined
   return [...examineFileSystem(directory, stats), ...(space === undefined ? [] : examineSpace(directory, space))]
 }
 
@@ -112,47 +112,56 @@ type Examined = {
   readonly findings: readonly Finding[]
 }
 
-function report(output: Output, examined: Examined, standing?: LiveState['standing']): number {
-  const { servers, large, logs, publicObjects = [], findings } = examined
-  const all = errorsFirst(rootCausesOf(findings, standing)).map((one) =>
-    Object.assign({}, one, { fix: withFlags(one.fix) }),
+function report(output: Output, examined: Examined, cluster?: LiveState['cluster']): number {
+  const { servers, large: largeCluster, logs, publicObjects = [], findings } = examined
+  const rootCauses = errorsFirst(rootCausesOf(findings, cluster)).map((finding) =>
+    Object.assign({}, finding, { fix: withFlags(finding.fix) }),
   )
   if (output.json) {
     output.object({
-      healthy: all.length === 0,
+      healthy: rootCauses.length === 0,
       servers,
-      ...(large && { members: large.servers }),
+      ...(largeCluster && { members: largeCluster.servers }),
       logs: logs.map(({ path }) => path),
       ...(publicObjects.length > 0 && { public: publicObjects }),
-      findings: all,
+      findings: rootCauses,
     })
-  } else for (const line of render({ ...examined, findings: all }, output)) output.print(line)
-  return all.length === 0 ? EXIT.ok : EXIT.refused
+  } else for (const line of render({ ...examined, findings: rootCauses }, output)) output.print(line)
+  return rootCauses.length === 0 ? EXIT.ok : EXIT.refused
 }
 
-function render({ findings, servers, large, logs, publicObjects = [] }: Examined, output: Output): string[] {
-  const looked = [
+function render(
+  { findings, servers, large: largeCluster, logs, publicObjects = [] }: Examined,
+  output: Output,
+): string[] {
+  const scopeText = [
     ...(servers > 0
-      ? [`${servers}${large ? ` of ${large.servers}` : ''} ${servers === 1 ? 'server' : 'servers'}`]
+      ? [`${servers}${largeCluster ? ` of ${largeCluster.servers}` : ''} ${servers === 1 ? 'server' : 'servers'}`]
       : []),
     ...(logs.length > 0 ? [`the last day of ${logs.length} ${logs.length === 1 ? 'log' : 'logs'}`] : []),
   ].join(' and ')
   const merged = mergeFindings(findings)
-  const most = large === undefined ? Infinity : WORST_COUNT
+  const maxShown = largeCluster === undefined ? Infinity : WORST_COUNT
   const linesOf = ({ severity, what, evidence, fix, sinceMs }: Finding): string[] => [
     `${paint(output, severity === 'error' ? 'red' : 'yellow', severity === 'error' ? 'error' : 'warning')}  ${what}`,
-    ...evidence.slice(0, most).map((line) => `    seen: ${line}`),
+    ...evidence.slice(0, maxShown).map((line) => `    seen: ${line}`),
     ...(sinceMs === undefined ? [] : [`    since: ${secondOf(sinceMs)}`]),
     `    do:   ${fix}`,
     '',
   ]
-  const lines = merged.slice(0, most).flatMap(linesOf)
+  const lines = merged.slice(0, maxShown).flatMap(linesOf)
   const count = merged.length === 1 ? '1 finding' : `${merged.length} findings`
-  const end =
+  const conclusion =
     findings.length === 0
-      ? paint(output, 'green', `Healthy: looked at ${looked}.`)
-      : `${count}${looked === '' ? '' : ` in ${looked}`}.`
-  const cut = merged.length > most ? `The first ${most} are shown. ` : ''
-  const open = publicObjects.length === 0 ? [] : [`Public, readable without a signature: ${publicObjects.join(', ')}`]
-  return [...lines, ...open, end, ...(large ? [`${cut}Pass --all to examine every server.`] : [])]
+      ? paint(output, 'green', `Healthy: looked at ${scopeText}.`)
+      : `${count}${scopeText === '' ? '' : ` in ${scopeText}`}.`
+  const truncationNote = merged.length > maxShown ? `The first ${maxShown} are shown. ` : ''
+  const publicLines =
+    publicObjects.length === 0 ? [] : [`Public, readable without a signature: ${publicObjects.join(', ')}`]
+  return [
+    ...lines,
+    ...publicLines,
+    conclusion,
+    ...(largeCluster ? [`${truncationNote}Pass --all to examine every server.`] : []),
+  ]
 }

@@ -5,7 +5,7 @@ import type { Client } from '../../client/index.ts'
 import { createSimulation } from '../../lab/index.ts'
 import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import { codeOf, makePair } from './follow.testkit.ts'
-import { beginToFollow, follow } from '../../ops/follow/follower.ts'
+import { startFollowing, follow } from '../../ops/follow/follower.ts'
 import { cutOver } from '../../ops/node/follow/cutover.ts'
 
 type Work = (etcd: Client) => Promise<unknown>
@@ -15,15 +15,15 @@ async function takeOverAfter(beforeSnapshot: Work, whileFollowed: Work): Promise
   const simulation = createSimulation({ seed: 1, yieldMacrotask })
   return simulation.runAsync(async () => {
     const pair = await makePair(simulation, 1, async (etcd) => void (await beforeSnapshot(etcd)))
-    const sides = pair.sides('follower')
-    const known = await beginToFollow(sides)
-    await follow(sides, ({ revision, etcd }) => revision >= etcd)
-    await whileFollowed(sides.etcd)
+    const clusters = pair.sides('follower')
+    const known = await startFollowing(clusters)
+    await follow(clusters, ({ revision, etcd }) => revision >= etcd)
+    await whileFollowed(clusters.etcd)
     const [etcd, skein] = [
-      { client: sides.etcd, endpoint: pair.old.endpoints[0] as string },
-      { client: sides.skein, endpoint: pair.endpoints[0] as string },
+      { client: clusters.etcd, endpoint: pair.old.endpoints[0] as string },
+      { client: clusters.skein, endpoint: pair.endpoints[0] as string },
     ]
-    const codes = [await codeOf(cutOver(sides, etcd, skein, known)), await codeOf(sides.skein.put('after', 'x'))]
+    const codes = [await codeOf(cutOver(clusters, etcd, skein, known)), await codeOf(clusters.skein.put('after', 'x'))]
     for (const { client } of [etcd, skein]) client.close()
     return codes
   })
@@ -69,16 +69,18 @@ test('the follower fails instead of hanging if the etcd skips a compacted deleti
     const simulation = createSimulation({ seed: 1, yieldMacrotask })
     await simulation.runAsync(async () => {
       const pair = await makePair(simulation, 1, async (etcd) => void (await etcd.put('a', '1')))
-      const sides = pair.sides('follower')
-      await sides.etcd.delete('a')
-      await sides.etcd.compact(3)
-      if (writesAgain) await sides.etcd.put('b', '1')
+      const clusters = pair.sides('follower')
+      await clusters.etcd.delete('a')
+      await clusters.etcd.compact(3)
+      if (writesAgain) await clusters.etcd.put('b', '1')
       // The Skein server that stands for the etcd would deliver the deletion, which etcd 3.4 does not.
-      const watch = () => sides.etcd.watch({ prefix: '', startRevision: 4 })
-      const etcd = new Proxy(sides.etcd, { get: (from, name) => (name === 'watch' ? watch : Reflect.get(from, name)) })
-      await beginToFollow(sides)
-      assert.equal(await codeOf(follow({ ...sides, etcd }, (at) => at.revision >= at.etcd)), 'compacted')
-      for (const client of [sides.etcd, sides.skein]) client.close()
+      const watch = () => clusters.etcd.watch({ prefix: '', startRevision: 4 })
+      const etcd = new Proxy(clusters.etcd, {
+        get: (from, name) => (name === 'watch' ? watch : Reflect.get(from, name)),
+      })
+      await startFollowing(clusters)
+      assert.equal(await codeOf(follow({ ...clusters, etcd }, (at) => at.revision >= at.etcd)), 'compacted')
+      for (const client of [clusters.etcd, clusters.skein]) client.close()
     })
   }
 })
@@ -87,20 +89,20 @@ test('the follower stops if the etcd is recreated with the same cluster id', asy
   const simulation = createSimulation({ seed: 1, yieldMacrotask })
   await simulation.runAsync(async () => {
     const pair = await makePair(simulation, 1, async (etcd) => void (await etcd.put('a', '1')))
-    const sides = pair.sides('follower')
-    await beginToFollow(sides)
-    await sides.etcd.put('b', '1')
+    const clusters = pair.sides('follower')
+    await startFollowing(clusters)
+    await clusters.etcd.put('b', '1')
     let polls = 0
     const range: Client['range'] = async (...words) => {
-      const response = await sides.etcd.range(...words)
+      const response = await clusters.etcd.range(...words)
       const { header } = response
       return polls === 0 || header === undefined ? response : { ...response, header: { ...header, revision: 1 } }
     }
-    const etcd = new Proxy(sides.etcd, { get: (from, name) => (name === 'range' ? range : Reflect.get(from, name)) })
+    const etcd = new Proxy(clusters.etcd, { get: (from, name) => (name === 'range' ? range : Reflect.get(from, name)) })
     await assert.rejects(
-      follow({ ...sides, etcd }, () => ++polls === 2),
+      follow({ ...clusters, etcd }, () => ++polls === 2),
       { code: 'wrong-cluster', message: /was at revision 3, and is now at 1/ },
     )
-    for (const client of [sides.etcd, sides.skein]) client.close()
+    for (const client of [clusters.etcd, clusters.skein]) client.close()
   })
 })

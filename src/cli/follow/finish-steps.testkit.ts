@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict'
 import type { Simulation } from '../../lab/index.ts'
 import { codeOf, makePair, type Pair } from './follow.testkit.ts'
-import { beginToFollow, follow } from '../../ops/follow/follower.ts'
+import { startFollowing, follow } from '../../ops/follow/follower.ts'
 import { runWatchdog } from '../../ops/follow/watchdog.ts'
-import { retry, MAX_WRITE_BLOCK_MS, type Sides } from '../../ops/follow/phases.ts'
+import { retry, MAX_WRITE_BLOCK_MS, type MigrationClusters } from '../../ops/follow/phases.ts'
 import { cutOver } from '../../ops/node/follow/cutover.ts'
 import { withWritesBlocked, type Watchdog } from '../../ops/follow/block-writes.ts'
 
@@ -23,7 +23,11 @@ export const makeStoppable = async (simulation: Simulation): Promise<Pair> =>
   })
 
 /** Wraps both clients to await `before` ahead of each call, and `onStep` once it is sent. */
-function watched(sides: Sides, before: () => Promise<void>, onStep: () => Promise<void>): Sides {
+function watched(
+  clusters: MigrationClusters,
+  before: () => Promise<void>,
+  onStep: () => Promise<void>,
+): MigrationClusters {
   const around = <T extends object>(target: T): T =>
     new Proxy(target, {
       get(from, name, receiver) {
@@ -32,13 +36,13 @@ function watched(sides: Sides, before: () => Promise<void>, onStep: () => Promis
         if (typeof value !== 'function' || name === 'watch' || name === 'close') return value
         return async (...words: readonly unknown[]): Promise<unknown> => {
           await before()
-          const answer = (value as (...all: readonly unknown[]) => unknown).apply(from, [...words])
+          const response = (value as (...all: readonly unknown[]) => unknown).apply(from, [...words])
           await onStep()
-          return answer
+          return response
         }
       },
     })
-  return { ...sides, etcd: around(sides.etcd), skein: around(sides.skein) }
+  return { ...clusters, etcd: around(clusters.etcd), skein: around(clusters.skein) }
 }
 
 export type Killing = {
@@ -90,7 +94,7 @@ export async function endAt(
   const before = async (): Promise<void> => {
     if (stands && steps === at) await simulation.sleep(MAX_WRITE_BLOCK_MS + STANDS_MS)
   }
-  const sides = watched(pair.sides(finisher), before, async () => {
+  const clusters = watched(pair.sides(finisher), before, async () => {
     if (steps++ === at) {
       if (arrives) await simulation.sleep(ARRIVES_MS)
       for (const victim of victims) kill(victim)
@@ -105,7 +109,7 @@ export async function endAt(
     const process = simulation.process(watcher)
     guarding.push(runWatchdog(pair.sides(watcher), gone))
     return {
-      whyOver: () => (!process.running ? 'the guard has ended' : simulation.nowMs > endMs ? 'too late' : undefined),
+      abortReason: () => (!process.running ? 'the guard has ended' : simulation.nowMs > endMs ? 'too late' : undefined),
       async end() {
         tellGone()
         if (process.running) await guarding[0]
@@ -113,10 +117,10 @@ export async function endAt(
     }
   }
   const finish = async (): Promise<'ended'> => {
-    const known = await beginToFollow(sides)
-    await follow(sides, ({ revision, etcd }) => revision >= etcd)
+    const known = await startFollowing(clusters)
+    await follow(clusters, ({ revision, etcd }) => revision >= etcd)
     const [there, here] = [pair.old.endpoints[0] as string, pair.endpoints[0] as string]
-    await withWritesBlocked(sides, startGuard, known, async (of, from) =>
+    await withWritesBlocked(clusters, startGuard, known, async (of, from) =>
       cutOver(of, { client: of.etcd, endpoint: there }, { client: of.skein, endpoint: here }, from),
     )
     return 'ended'
@@ -127,7 +131,7 @@ export async function endAt(
   const healer = pair.sides(`healer${number}`)
   // A restarted follower cleans up after a dead `finish` and watchdog.
   const state = await retry(healer, async () => healer.skein.maintenance.follow({ type: 'look' }))
-  if (state.phase !== 'open') await retry(healer, async () => beginToFollow(healer))
+  if (state.phase !== 'open') await retry(healer, async () => startFollowing(healer))
   // Wait until the etcd is up again, or it would seem to reject writes.
   const there = await retry(healer, async () => client.get('last'))
 

@@ -11,7 +11,7 @@ import { EXIT, refuse, usage } from '../exit.ts'
 import { commandLine } from '../command-name.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
-import { beginToFollow, follow, withWritesBlocked, type Sides } from '../../ops/follow/index.ts'
+import { startFollowing, follow, withWritesBlocked, type MigrationClusters } from '../../ops/follow/index.ts'
 import { startWatchdog, type WatchdogSettings } from './start-watchdog.ts'
 import { cutOver, type Compared } from '../../ops/node/follow/index.ts'
 
@@ -23,26 +23,34 @@ export function withoutToken({ auth, ...options }: CommandSession['options']): C
 }
 
 export async function finish(
-  sides: Sides,
+  clusters: MigrationClusters,
   settings: WatchdogSettings,
   session: CommandSession,
   { parsed, output }: { readonly parsed: Parsed; readonly output: Output },
 ): Promise<number> {
   const stopsWrites = parsed.flag('stop-writes')
-  const known = await beginToFollow(sides)
-  await follow(sides, ({ revision, etcd }) => revision >= etcd)
-  if (!stopsWrites && !parsed.flag('while-etcd-answers')) await requireEtcdUnreachable(sides.etcd, session)
+  const state = await startFollowing(clusters)
+  await follow(clusters, ({ revision, etcd }) => revision >= etcd)
+  if (!stopsWrites && !parsed.flag('while-etcd-answers')) await requireEtcdUnreachable(clusters.etcd, session)
   await confirm(parsed, output)
   const [etcd] = settings.etcd.endpoints as readonly [string]
   const [skein] = settings.skein.endpoints as readonly [string]
-  const timedCutover = async (of: Sides, from: typeof known): Promise<Compared & { readonly tookMs: number }> => {
+  const timedCutover = async (
+    currentSides: MigrationClusters,
+    fromState: typeof state,
+  ): Promise<Compared & { readonly tookMs: number }> => {
     const beganMs = performance.now()
-    const compared = await cutOver(of, { client: of.etcd, endpoint: etcd }, { client: of.skein, endpoint: skein }, from)
+    const compared = await cutOver(
+      currentSides,
+      { client: currentSides.etcd, endpoint: etcd },
+      { client: currentSides.skein, endpoint: skein },
+      fromState,
+    )
     return { ...compared, tookMs: Math.round(performance.now() - beganMs) }
   }
   const compared = stopsWrites
-    ? await withWritesBlocked(sides, async () => startWatchdog(settings), known, timedCutover)
-    : await timedCutover(sides, known)
+    ? await withWritesBlocked(clusters, async () => startWatchdog(settings), state, timedCutover)
+    : await timedCutover(clusters, state)
   if (output.json) {
     output.object(compared)
     return EXIT.ok
@@ -63,23 +71,23 @@ async function requireEtcdUnreachable(etcd: Client, session: CommandSession): Pr
   const options = withoutToken(session.options)
   const reached = await Promise.all(
     [...addresses].map(async (address) =>
-      (await answers(session.connect({ ...options, endpoints: [address] }), address, header?.clusterId))
+      (await responds(session.connect({ ...options, endpoints: [address] }), address, header?.clusterId))
         ? address
         : undefined,
     ),
   )
-  const open = reached.filter((address) => address !== undefined)
-  if (open.length === 0) return
+  const reachable = reached.filter((address) => address !== undefined)
+  if (reachable.length === 0) return
   const hint =
     'Add --stop-writes, which blocks its writes with an alarm. Or restart each of its members with another --listen-client-urls and the old --advertise-client-urls, and name one of the new addresses here.'
-  refuse('invalid-request', `clients still reach the etcd at ${open.join(', ')}`, hint)
+  refuse('invalid-request', `clients still reach the etcd at ${reachable.join(', ')}`, hint)
 }
 
 /**
  * True if the source etcd responds at `address`, even with an error. The cluster id tells it from Skein at that
  * address.
  */
-async function answers(client: Client, address: string, clusterId: bigint | undefined): Promise<boolean> {
+async function responds(client: Client, address: string, clusterId: bigint | undefined): Promise<boolean> {
   try {
     const { header } = await client.status(address, { timeoutMs: PROBE_MS })
     return header?.clusterId === clusterId
@@ -90,7 +98,7 @@ async function answers(client: Client, address: string, clusterId: bigint | unde
   }
 }
 
-const WHAT = {
+const CONSEQUENCES = {
   stopped:
     'The etcd now stops accepting writes, and both sides are compared. If they are equal, this cluster serves clients, and a rollback needs a snapshot. Programs that read from the etcd get stale values until you stop it. If they differ, the etcd accepts writes again.',
   hidden:
@@ -99,10 +107,10 @@ const WHAT = {
 
 async function confirm(parsed: Parsed, output: Output): Promise<void> {
   if (parsed.flag('yes')) return
-  output.progress(parsed.flag('stop-writes') ? WHAT.stopped : WHAT.hidden)
+  output.progress(parsed.flag('stop-writes') ? CONSEQUENCES.stopped : CONSEQUENCES.hidden)
   if (!process.stdin.isTTY) usage(`${commandLine('follow finish')} needs confirmation to open the cluster: add --yes`)
   const lines = createInterface({ input: process.stdin, output: process.stderr })
-  const answer = await lines.question('Go on? (yes) ')
+  const response = await lines.question('Go on? (yes) ')
   lines.close()
-  if (answer.trim() !== 'yes') usage('nothing was changed')
+  if (response.trim() !== 'yes') usage('nothing was changed')
 }

@@ -8,7 +8,7 @@ import { codecs } from '../../client/index.ts'
 import { createSimulation } from '../../lab/index.ts'
 import { yieldMacrotask } from '../../platform/world/node/index.ts'
 import { codeOf, makePair } from './follow.testkit.ts'
-import { beginToFollow, follow } from '../../ops/follow/follower.ts'
+import { startFollowing, follow } from '../../ops/follow/follower.ts'
 import { transition } from '../../ops/follow/phases.ts'
 import { cutOver } from '../../ops/node/follow/cutover.ts'
 
@@ -23,8 +23,8 @@ for (let seed = SEED; seed < SEED + SEEDS; seed++)
         for (let i = 0; i < 20; i++) await client.put(`key/${i}`, 'before')
         await client.put('with-lease', 'x', { lease: await client.grantLease(5) })
       })
-      const sides = pair.sides('follower')
-      const { skein } = sides
+      const clusters = pair.sides('follower')
+      const { skein } = clusters
       const etcd = pair.connect('client', pair.old.endpoints)
 
       // Longer than the lease's TTL: only the etcd may expire it.
@@ -52,25 +52,30 @@ for (let seed = SEED; seed < SEED + SEEDS; seed++)
           await pair.crash(at, 500)
         }
       }
-      await beginToFollow(sides)
+      await startFollowing(clusters)
       // The first follower is stopped midway, and a second one resumes.
       let looks = 0
-      await Promise.all([crash(), follow(sides, () => ++looks > 10)])
+      await Promise.all([crash(), follow(clusters, () => ++looks > 10)])
       load.abort()
       await writing
-      const known = await beginToFollow(sides)
-      const { revision } = await follow(sides, (at) => at.revision >= at.etcd)
+      const known = await startFollowing(clusters)
+      const { revision } = await follow(clusters, (at) => at.revision >= at.etcd)
       assert.equal(
-        await codeOf(transition(sides, { ...known, revision }, { phase: 'open' })),
+        await codeOf(transition(clusters, { ...known, revision }, { phase: 'open' })),
         'invalid-request',
         'nothing was compared',
       )
       const [there, here] = [pair.old.endpoints[0] as string, pair.endpoints[0] as string]
-      const compared = await cutOver(sides, { client: etcd, endpoint: there }, { client: skein, endpoint: here }, known)
+      const compared = await cutOver(
+        clusters,
+        { client: etcd, endpoint: there },
+        { client: skein, endpoint: here },
+        known,
+      )
       assert.ok(compared.leases >= 1)
       const now = await skein.maintenance.follow({ type: 'look' })
       assert.equal(
-        await codeOf(transition(sides, now, { phase: 'cancelled' })),
+        await codeOf(transition(clusters, now, { phase: 'cancelled' })),
         'invalid-request',
         'clients may have written',
       )
@@ -78,6 +83,6 @@ for (let seed = SEED; seed < SEED + SEEDS; seed++)
       // The lease's owner is gone, so it expires normally in the new cluster.
       await simulation.sleep(30_000)
       assert.equal(await skein.get('with-lease'), undefined)
-      for (const client of [etcd, sides.etcd, skein]) client.close()
+      for (const client of [etcd, clusters.etcd, skein]) client.close()
     })
   })

@@ -35,14 +35,14 @@ async function makeFollower(
   name: string,
   own: string,
   user = '',
-): Promise<(...more: readonly string[]) => Promise<ReturnType<typeof startSkein>>> {
+): Promise<(...extra: readonly string[]) => Promise<ReturnType<typeof startSkein>>> {
   const [file, data] = [join(temporary.path, `${name}.db`), join(temporary.path, name)]
   await ctl(etcd, `${user} snapshot save ${file}`)
   const words = ['--data', data, '--name', 'S1', '--cluster', `S1=${own}`]
   const made = await skein(['restore', file, ...words, '--follow'])
   assert.equal(made.code, 0, made.stderr)
-  return async (...more) => {
-    const server = startSkein(['server', ...words, ...more])
+  return async (...extra) => {
+    const server = startSkein(['server', ...words, ...extra])
     await server.line(/^serving/)
     return server
   }

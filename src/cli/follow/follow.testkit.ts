@@ -5,8 +5,8 @@ import { connectClient, type Client } from '../../client/index.ts'
 import { startServer } from '../../server/index.ts'
 import { createSimCluster, type SimCluster, type Simulation } from '../../lab/index.ts'
 import { restoreServer } from '../../cluster/member/index.ts'
-import { sidesOf } from '../../ops/node/follow/sides.ts'
-import type { Sides } from '../../ops/follow/phases.ts'
+import { migrationClustersOf } from '../../ops/node/follow/sides.ts'
+import type { MigrationClusters } from '../../ops/follow/phases.ts'
 
 export type Pair = {
   readonly old: SimCluster
@@ -15,7 +15,7 @@ export type Pair = {
   crash(at: number, downMs: number): Promise<void>
   connect(process: string, endpoints: readonly string[]): Client
   /** The migration dependencies of a simulated follower or `finish` process. */
-  sides(process: string): Sides
+  sides(process: string): MigrationClusters
 }
 
 const CLIENT_MS = 60_000
@@ -79,7 +79,7 @@ export async function makePair(
     sides(name) {
       const { world } = simulation.process(name)
       const pause = async (ms: number): Promise<void> => simulation.sleep(ms)
-      return { ...sidesOf(world, connect(name, old.endpoints), connect(name, endpoints)), pause }
+      return { ...migrationClustersOf(world, connect(name, old.endpoints), connect(name, endpoints)), pause }
     },
   }
 }

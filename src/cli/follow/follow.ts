@@ -10,17 +10,17 @@ import { readPemFile } from '../option-files.ts'
 import type { Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
 import { finish, withoutToken } from './finish.ts'
-import type { Progress, Sides } from '../../ops/follow/index.ts'
-import { beginToFollow, follow, retry, transition, unblockWrites } from '../../ops/follow/index.ts'
-import { sidesOf } from '../../ops/node/follow/index.ts'
+import type { Progress, MigrationClusters } from '../../ops/follow/index.ts'
+import { startFollowing, follow, retry, transition, unblockWrites } from '../../ops/follow/index.ts'
+import { migrationClustersOf } from '../../ops/node/follow/index.ts'
 
 const PROGRESS_INTERVAL_MS = 5_000
 
 export async function followEtcd(parsed: Parsed, output: Output): Promise<number> {
-  const [first, second, ...more] = parsed.positionals
+  const [first, second, ...extra] = parsed.positionals
   const word = first === 'finish' || first === 'cancel' ? first : undefined
   const address = word === undefined ? first : second
-  if (more.length > 0 || (word === undefined && second !== undefined))
+  if (extra.length > 0 || (word === undefined && second !== undefined))
     usage('skein follow takes the addresses of one etcd')
   if (address === undefined && word !== 'cancel')
     usage(`skein follow ${word ?? ''} needs an address of the etcd, such as 10.0.0.1:2379`)
@@ -33,17 +33,22 @@ export async function followEtcd(parsed: Parsed, output: Output): Promise<number
       etcd: { ...common, ...tlsOf(parsed), endpoints },
     }
     const skein = connect(settings.skein)
-    const knowsEtcd = endpoints.length > 0
-    const onTrouble = (why: string): void => output.progress(`waits: ${why}`)
-    const sides = sidesOf(session.world, knowsEtcd ? connect(settings.etcd) : skein, skein, onTrouble)
-    if (word === 'cancel') return cancel(sides, knowsEtcd, parsed, output)
-    const running = word === 'finish' ? finish(sides, settings, session, { parsed, output }) : run(sides, output)
-    return running.catch((error: unknown) => Promise.reject(aboutEtcd(error, endpoints)))
+    const hasEtcdEndpoints = endpoints.length > 0
+    const onRetrying = (reason: string): void => output.progress(`waits: ${reason}`)
+    const clusters = migrationClustersOf(
+      session.world,
+      hasEtcdEndpoints ? connect(settings.etcd) : skein,
+      skein,
+      onRetrying,
+    )
+    if (word === 'cancel') return cancel(clusters, hasEtcdEndpoints, parsed, output)
+    const running = word === 'finish' ? finish(clusters, settings, session, { parsed, output }) : run(clusters, output)
+    return running.catch((error: unknown) => Promise.reject(withEtcdHint(error, endpoints)))
   })
 }
 
 /** Names the etcd as the party that failed, with its own flags. Otherwise the error would be taken for Skein's. */
-function aboutEtcd(error: unknown, endpoints: readonly string[]): unknown {
+function withEtcdHint(error: unknown, endpoints: readonly string[]): unknown {
   if (!(error instanceof SkeinError) || (error.code !== 'unreachable' && error.code !== 'certificate-refused'))
     return error
   const words = new Set(error.message.split(/:? /))
@@ -70,27 +75,27 @@ function tlsOf(parsed: Parsed): Pick<ClientOptions, 'tls'> {
   return { tls: { files: { ...(ca && { ca }), ...(cert && { cert }), ...(key && { key }) } } }
 }
 
-async function run(sides: Sides, output: Output): Promise<number> {
+async function run(clusters: MigrationClusters, output: Output): Promise<number> {
   let reportedMs = 0
-  const onProgress = (at: Progress): void => {
+  const onProgress = (progress: Progress): void => {
     if (Date.now() - reportedMs < PROGRESS_INTERVAL_MS) return
     reportedMs = Date.now()
-    if (output.json) output.object(at)
-    else if (at.revision >= at.etcd) output.print(`at revision ${at.revision}, nothing behind`)
-    else output.print(`at revision ${at.revision}, ${at.etcd - at.revision} behind`)
+    if (output.json) output.object(progress)
+    else if (progress.revision >= progress.etcd) output.print(`at revision ${progress.revision}, nothing behind`)
+    else output.print(`at revision ${progress.revision}, ${progress.etcd - progress.revision} behind`)
   }
-  let begin = async (): ReturnType<typeof beginToFollow> => beginToFollow(sides)
+  let begin = async (): ReturnType<typeof startFollowing> => startFollowing(clusters)
   for (;;) {
     const { revision } = await begin()
     // An unreachable etcd or Skein endpoint is fatal only at startup. After that, reconnecting is retried.
-    begin = async () => retry(sides, async () => beginToFollow(sides))
+    begin = async () => retry(clusters, async () => startFollowing(clusters))
     output.progress(`follows the etcd from revision ${revision} on; stop with Ctrl-C, and resume with the same command`)
     try {
-      await follow({ ...sides, onProgress }, () => false)
+      await follow({ ...clusters, onProgress }, () => false)
     } catch (error) {
       if (!(error instanceof SkeinError) || error.code !== 'invalid-request') throw error
       // Replication is rejected if another process has begun the cutover or cancelled the migration: check the phase.
-      const { phase } = await sides.skein.maintenance.follow({ type: 'look' })
+      const { phase } = await clusters.skein.maintenance.follow({ type: 'look' })
       if (phase === 'following') throw error
       if (phase !== 'equal') {
         output.print(phase === 'open' ? 'the cluster now serves clients' : 'the migration was cancelled')
@@ -100,21 +105,26 @@ async function run(sides: Sides, output: Output): Promise<number> {
   }
 }
 
-async function cancel(sides: Sides, knowsEtcd: boolean, parsed: Parsed, output: Output): Promise<number> {
-  const known = await sides.skein.maintenance.follow({ type: 'look' })
-  if (known.phase === 'open')
+async function cancel(
+  clusters: MigrationClusters,
+  hasEtcdEndpoints: boolean,
+  parsed: Parsed,
+  output: Output,
+): Promise<number> {
+  const state = await clusters.skein.maintenance.follow({ type: 'look' })
+  if (state.phase === 'open')
     refuse(
       'invalid-request',
       'the cluster already serves clients, and has writes that the etcd lacks',
       'To roll back, use a snapshot: etcdctl snapshot save FILE, then etcdctl snapshot restore FILE.',
     )
-  if (known.alarm !== 0n && !knowsEtcd)
+  if (state.alarm !== 0n && !hasEtcdEndpoints)
     refuse(
       'invalid-request',
       'skein follow finish was interrupted, and the etcd may reject writes',
       `Name an address of the etcd, so that its writes are unblocked: ${followUp(parsed, ['follow', 'cancel', 'ADDRESS'])}`,
     )
-  await transition(sides, known.alarm === 0n ? known : await unblockWrites(sides), { phase: 'cancelled' })
+  await transition(clusters, state.alarm === 0n ? state : await unblockWrites(clusters), { phase: 'cancelled' })
   output.print('cancelled: the cluster rejects clients. The etcd is unchanged.')
   return EXIT.ok
 }

@@ -5,28 +5,28 @@
 import { withWorld } from '../client-session.ts'
 import type { WatchdogSettings } from './start-watchdog.ts'
 import { runWatchdog } from '../../ops/follow/index.ts'
-import { sidesOf } from '../../ops/node/follow/index.ts'
+import { migrationClustersOf } from '../../ops/node/follow/index.ts'
 
-const gone = new Promise<void>((resolve) => process.once('disconnect', resolve))
+const disconnected = new Promise<void>((resolve) => process.once('disconnect', resolve))
 
 async function watch({ etcd, skein }: WatchdogSettings): Promise<void> {
   await withWorld(async (connect, world) => {
-    const sides = sidesOf(world, connect(etcd), connect(skein))
+    const clusters = migrationClustersOf(world, connect(etcd), connect(skein))
     // Check now that etcd and Skein are both reachable: otherwise this watchdog could not unblock etcd's writes later.
-    await sides.skein.maintenance.follow({ type: 'look' })
-    await sides.etcd.maintenance.alarms()
+    await clusters.skein.maintenance.follow({ type: 'look' })
+    await clusters.etcd.maintenance.alarms()
     process.send?.('watching')
-    await runWatchdog(sides, gone)
+    await runWatchdog(clusters, disconnected)
   })
 }
 
 // Exit explicitly, or the watchdog's 30 s timer would keep this process alive, and `skein follow finish` waits for it.
-const end = (): never => process.exit()
+const exit = (): never => process.exit()
 
 process.once('message', (settings) => {
-  watch(settings as WatchdogSettings).then(end, (error: unknown) => {
+  watch(settings as WatchdogSettings).then(exit, (error: unknown) => {
     process.exitCode = 1
-    if (!process.connected) end()
-    process.send?.({ problem: error instanceof Error ? error.message : String(error) }, end)
+    if (!process.connected) exit()
+    process.send?.({ problem: error instanceof Error ? error.message : String(error) }, exit)
   })
 })

@@ -25,19 +25,19 @@ export async function startWatchdog(settings: WatchdogSettings): Promise<Watchdo
       resolve()
     })
   })
-  const said = await new Promise<unknown>((resolve) => {
+  const ready = await new Promise<unknown>((resolve) => {
     child.once('message', resolve)
     child.once('exit', () => resolve(undefined))
     child.once('error', resolve)
     child.send(settings)
   })
-  if (said !== 'watching') {
-    const why = typeof said === 'object' && said !== null && 'problem' in said ? `: ${String(said.problem)}` : ''
-    return refuse('internal', `the watchdog process did not start${why}`)
+  if (ready !== 'watching') {
+    const reason = typeof ready === 'object' && ready !== null && 'problem' in ready ? `: ${String(ready.problem)}` : ''
+    return refuse('internal', `the watchdog process did not start${reason}`)
   }
   const endMs = performance.now() + MAX_WRITE_BLOCK_MS
   return {
-    whyOver() {
+    abortReason() {
       if (hasEnded) return 'the watchdog process has exited'
       return performance.now() > endMs ? `it took longer than ${MAX_WRITE_BLOCK_MS / 1_000} s` : undefined
     },

@@ -22,22 +22,22 @@ import type { Outcome } from './lab-worker.ts'
 
 /** An HTML trace needs a rerun and takes megabytes, so only the first failures per invariant and scenario get one. */
 const MAX_TRACE_PAGES = 12
-const DRAWN_ALIKE = 2
+const MAX_TRACES_PER_KIND = 2
 /** The most failed runs that the report shows in detail. The rest are only marked in its overview. */
 const MAX_SHOWN_FAILURES = 300
-const SHOWN_OF_CHECK = 50
+const MAX_SHOWN_PER_CHECK = 50
 const SHOWN_PROBLEMS = 3
 const PROBLEM_CHARS = 300
 
 const PAGE = 'campaign.html'
 
-type DrawnFailure = Pick<ShownFailure, 'page'> & { readonly whole: WholeRun }
+type TracedFailure = Pick<ShownFailure, 'page'> & { readonly whole: WholeRun }
 
 export type ReportWriter = {
   /** Whether to rerun a failed simulation to record an HTML trace of it. */
   readonly wants: (failed: FailedSeed) => boolean
   /** Writes the HTML trace that the rerun of a failed simulation recorded. */
-  readonly add: (failed: FailedSeed, again: Result) => void
+  readonly add: (failed: FailedSeed, rerun: Result) => void
   /** Writes the report of all runs. A write error is printed instead of thrown, so that the results are not lost. */
   readonly finish: (campaign: Campaign, replayOf: (failed: FailedSeed) => string) => void
 }
@@ -46,9 +46,9 @@ export type ReportWriter = {
 export function createReportWriter(
   output: Pick<Output, 'progress'>,
   directory: string = DEFAULT_OUT,
-  ran?: string,
+  buildId?: string,
 ): ReportWriter {
-  const drawn = new Map<FailedSeed, DrawnFailure | undefined>()
+  const traced = new Map<FailedSeed, TracedFailure | undefined>()
   const write = (text: string, file: string): string | undefined => {
     const path = join(directory, file)
     try {
@@ -63,65 +63,65 @@ export function createReportWriter(
   }
   return {
     wants(failed) {
-      const alike = [...drawn.keys()].filter(
-        (one) => one.scenario === failed.scenario && checkIn(one) === checkIn(failed),
+      const similar = [...traced.keys()].filter(
+        (other) => other.scenario === failed.scenario && failedCheckOf(other) === failedCheckOf(failed),
       ).length
       // Do not rerun a simulation that never finished (it has no trace hash): it would hang again.
-      const isWanted = failed.traceHash !== undefined && drawn.size < MAX_TRACE_PAGES && alike < DRAWN_ALIKE
-      if (isWanted) drawn.set(failed, undefined)
+      const isWanted = failed.traceHash !== undefined && traced.size < MAX_TRACE_PAGES && similar < MAX_TRACES_PER_KIND
+      if (isWanted) traced.set(failed, undefined)
       return isWanted
     },
-    add(failed, { picture, whole }) {
-      if (picture === undefined || whole === undefined) return
-      const path = write(picture, `${failed.scenario}-${failed.seed}.html`)
-      drawn.set(failed, { whole, ...(path !== undefined && { page: basename(path) }) })
+    add(failed, { trace, whole }) {
+      if (trace === undefined || whole === undefined) return
+      const path = write(trace, `${failed.scenario}-${failed.seed}.html`)
+      traced.set(failed, { whole, ...(path !== undefined && { page: basename(path) }) })
     },
     finish(campaign, replayOf) {
       // A single simulation run needs no overview report: its own HTML trace is enough.
       if (campaign.outcomes.length < 2) return
-      const failures = shownOf(campaign.failures, drawn).map((failed): ShownFailure => {
+      const failures = selectShown(campaign.failures, traced).map((failed): ShownFailure => {
         const { scenario, seed, problems } = failed
         const short = problems.slice(0, SHOWN_PROBLEMS).map((text) => text.slice(0, PROBLEM_CHARS))
-        const shown = { scenario, seed, check: checkIn(failed), problems: short, replay: replayOf(failed) }
-        return Object.assign(shown, drawn.get(failed))
+        const shown = { scenario, seed, check: failedCheckOf(failed), problems: short, replay: replayOf(failed) }
+        return Object.assign(shown, traced.get(failed))
       })
-      const path = write(campaignPageOf(pictureOf(campaign, failures, ran ?? buildOf())), PAGE)
+      const path = write(campaignPageOf(reportDataOf(campaign, failures, buildId ?? buildOf())), PAGE)
       if (path !== undefined) output.progress(`${path} shows all runs on one page`)
     },
   }
 }
 
-const checkIn = ({ problems: [first = ''] }: FailedSeed): string => checkOf(first)
+const failedCheckOf = ({ problems: [first = ''] }: FailedSeed): string => checkOf(first)
 
 /**
  * Picks the failed runs for the report: round-robin over the violated invariants, preferring runs with an HTML trace.
  */
-function shownOf(
+function selectShown(
   failures: readonly FailedSeed[],
-  drawn: ReadonlyMap<FailedSeed, DrawnFailure | undefined>,
+  traced: ReadonlyMap<FailedSeed, TracedFailure | undefined>,
 ): readonly FailedSeed[] {
-  const isDrawn = (failed: FailedSeed): number => (drawn.get(failed) === undefined ? 0 : 1)
-  const alike = [...new Set(failures.map(checkIn))].map((check) =>
+  const isTraced = (failed: FailedSeed): number => (traced.get(failed) === undefined ? 0 : 1)
+  const byCheck = [...new Set(failures.map(failedCheckOf))].map((check) =>
     failures
-      .filter((failed) => checkIn(failed) === check)
-      .sort((one, other) => isDrawn(other) - isDrawn(one))
-      .slice(0, SHOWN_OF_CHECK),
+      .filter((failed) => failedCheckOf(failed) === check)
+      .sort((a, b) => isTraced(b) - isTraced(a))
+      .slice(0, MAX_SHOWN_PER_CHECK),
   )
-  const inTurn = Array.from({ length: SHOWN_OF_CHECK }, (_, i) => alike.flatMap((found) => found[i] ?? []))
-  const shown = new Set(inTurn.flat().slice(0, MAX_SHOWN_FAILURES))
-  return alike.flat().filter((failed) => shown.has(failed))
+  const interleaved = Array.from({ length: MAX_SHOWN_PER_CHECK }, (_, i) => byCheck.flatMap((found) => found[i] ?? []))
+  const shown = new Set(interleaved.flat().slice(0, MAX_SHOWN_FAILURES))
+  return byCheck.flat().filter((failed) => shown.has(failed))
 }
 
-function pictureOf(
+function reportDataOf(
   { scenarios = [], outcomes, failures, wallSeconds }: Campaign,
   shown: readonly ShownFailure[],
   build: string,
 ): CampaignPicture {
   const kinds = new Map<string, number>()
   const kindOf = (name: string): number => {
-    const known = kinds.get(name) ?? kinds.size
-    kinds.set(name, known)
-    return known
+    const kindIndex = kinds.get(name) ?? kinds.size
+    kinds.set(name, kindIndex)
+    return kindIndex
   }
   const names = new Set([
     ...scenarios,
@@ -130,8 +130,8 @@ function pictureOf(
   ])
   const failed = new Set(failures.map(({ scenario, seed }) => `${scenario} ${seed}`))
   const checks = new Map<string, number>()
-  for (const check of failures.map(checkIn)) checks.set(check, (checks.get(check) ?? 0) + 1)
-  const runs = [...outcomes, ...failures.filter((one) => !isOutcome(one) && one.traceHash === undefined)]
+  for (const check of failures.map(failedCheckOf)) checks.set(check, (checks.get(check) ?? 0) + 1)
+  const runs = [...outcomes, ...failures.filter((failure) => !isOutcome(failure) && failure.traceHash === undefined)]
   const pairs = pairCoverageOf(outcomes)
   return {
     runs: runs.length,
@@ -140,18 +140,18 @@ function pictureOf(
     build,
     again: `${commandName()} lab run --scenario SCENARIO --seed SEED --seeds 1 --keep`,
     scenarios: [...names].map((name) => {
-      const own = runs.filter(({ scenario }) => scenario === name).sort((one, other) => one.seed - other.seed)
+      const scenarioRuns = runs.filter(({ scenario }) => scenario === name).sort((a, b) => a.seed - b.seed)
       const column = <T>(read: (outcome: Outcome) => T, missing: T): T[] =>
-        own.map((run) => (isOutcome(run) ? read(run) : missing))
+        scenarioRuns.map((run) => (isOutcome(run) ? read(run) : missing))
       return {
         name,
         summary: scenarioOf(name)?.summary ?? '',
-        seeds: own.map(({ seed }) => seed),
+        seeds: scenarioRuns.map(({ seed }) => seed),
         answered: column(({ answered }) => answered, 0),
         elections: column(({ elections }) => elections, 0),
         seconds: column(({ simulatedMs }) => Math.round(simulatedMs / 1_000), 0),
         faults: column(({ faults }) => Object.entries(faults).flatMap(([kind, count]) => [kindOf(kind), count]), []),
-        failed: own.flatMap(({ seed }, i) => (failed.has(`${name} ${seed}`) ? [i] : [])),
+        failed: scenarioRuns.flatMap(({ seed }, i) => (failed.has(`${name} ${seed}`) ? [i] : [])),
       }
     }),
     // Keep this property after `scenarios`: computing that one collects the fault kinds listed here.

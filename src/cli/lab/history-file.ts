@@ -25,9 +25,9 @@ function* bytesOf(file: string, fd: number): Generator<Uint8Array, void> {
     let length = 0
     // A pipe may first return fewer bytes than are needed to recognise the format.
     while (length < BEGINNING_BYTES) {
-      const more = read(file, fd, bytes.subarray(length))
-      if (more === 0) break
-      length += more
+      const bytesRead = read(file, fd, bytes.subarray(length))
+      if (bytesRead === 0) break
+      length += bytesRead
     }
     if (length === 0) return
     yield bytes.subarray(0, length)
@@ -35,7 +35,7 @@ function* bytesOf(file: string, fd: number): Generator<Uint8Array, void> {
 }
 
 /** The most characters buffered to reread a history that comes from a pipe, which can be read only once. */
-const MAX_KEPT = 512 * 1024 * 1024
+const MAX_BUFFERED_CHARS = 512 * 1024 * 1024
 
 /** Returns a function that yields the file's whole text on each call, even for a pipe. Throws as `readPieces` does. */
 export function rereadable(file: string): () => Iterable<string> {
@@ -44,10 +44,10 @@ export function rereadable(file: string): () => Iterable<string> {
   let length = 0
   for (const piece of readPieces(file)) {
     length += piece.length
-    if (length > MAX_KEPT)
+    if (length > MAX_BUFFERED_CHARS)
       refuse(
         'request-too-large',
-        `${file} is a stream of more than ${MAX_KEPT} characters`,
+        `${file} is a stream of more than ${MAX_BUFFERED_CHARS} characters`,
         'Write it to a file first.',
       )
     pieces.push(piece)

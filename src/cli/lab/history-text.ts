@@ -10,7 +10,7 @@ export const BEGINNING_BYTES = 512
 const MAX_UNPACKED_BYTES = 512 * 1024 * 1024
 
 /** Magic bytes of unsupported binary formats, each with a hint. */
-const NO_TEXT: readonly {
+const BINARY_FORMATS: readonly {
   readonly magic: string
   readonly at: number
   readonly what: string
@@ -29,7 +29,7 @@ const NO_TEXT: readonly {
   },
 ]
 
-const NEITHER =
+const UNKNOWN_FORMAT_HINT =
   'Name the history itself, as text. If it is compressed, decompress it first. If it has another encoding: iconv -f latin1 -t utf-8 FILE > history'
 
 /**
@@ -42,30 +42,30 @@ export function* textOf(file: string, chunks: Iterable<Uint8Array>): Generator<s
   if (first.done === true) return
   const beginning = first.value
   if (beginning[0] === 0x1f && beginning[1] === 0x8b) {
-    yield* textOf(file, [unpacked(file, beginning, source)])
+    yield* textOf(file, [decompress(file, beginning, source)])
     return
   }
-  for (const { magic, at, what, hint } of NO_TEXT)
-    if (latin1(beginning.subarray(at, at + magic.length)) === magic)
-      refuse('invalid-request', `${file} is ${what}`, hint)
+  for (const { magic, at: offset, what: reason, hint } of BINARY_FORMATS)
+    if (latin1(beginning.subarray(offset, offset + magic.length)) === magic)
+      refuse('invalid-request', `${file} is ${reason}`, hint)
   const encoding = encodingOf(beginning)
   const decoder = new TextDecoder(encoding, { fatal: true })
-  let at = 0
+  let offset = 0
   const decode = (bytes: Uint8Array | undefined): string => {
     try {
       return decoder.decode(bytes, { stream: bytes !== undefined })
     } catch {
       const name = encoding.toUpperCase().replace(/[BL]E$/, '')
-      const what =
+      const reason =
         bytes === undefined
           ? `ends in the middle of a character of ${name}`
-          : `is not text: bytes ${at} to ${at + bytes.length} are not valid ${name}`
-      return refuse('invalid-request', `${file} ${what}`, NEITHER)
+          : `is not text: bytes ${offset} to ${offset + bytes.length} are not valid ${name}`
+      return refuse('invalid-request', `${file} ${reason}`, UNKNOWN_FORMAT_HINT)
     }
   }
   for (let next: IteratorResult<Uint8Array, unknown> = first; next.done !== true; next = source.next()) {
     const text = decode(next.value)
-    at += next.value.length
+    offset += next.value.length
     if (text !== '') yield text
   }
   decode(undefined)
@@ -75,7 +75,7 @@ function latin1(bytes: Uint8Array): string {
   return String.fromCharCode(...bytes)
 }
 
-function unpacked(file: string, beginning: Uint8Array, rest: Iterator<Uint8Array>): Uint8Array {
+function decompress(file: string, beginning: Uint8Array, rest: Iterator<Uint8Array>): Uint8Array {
   const tooLarge = (): never =>
     refuse(
       'request-too-large',

@@ -38,8 +38,8 @@ test('a campaign runs its seeds in threads, and prints a one-line JSON summary',
   const part = ['--seeds', '2', '--shard', '0/2', '--results', results, '--keep', '--out', directory]
   const args = ['lab', 'run', '--scenario', 'kv', '--seed', String(SEED), ...part, '--json']
   assert.equal(await runCommandLine(args, recording(out, told)), 0, told.join('\n'))
-  const [line = '', ...more] = out
-  assert.deepEqual(more, [])
+  const [line = '', ...extra] = out
+  assert.deepEqual(extra, [])
   const summary = JSON.parse(line) as Record<string, unknown>
   const kv = scenarioOf('kv')
   assert.ok(kv !== undefined)
@@ -205,8 +205,8 @@ test('unwritable output files are reported before the campaign starts, not as a 
   appendFileSync(taken, '')
   for (const option of ['--out', '--results']) {
     const [out, told]: [string[], string[]] = [[], []]
-    const place = option === '--out' ? taken : join(taken, 'results')
-    assert.equal(await runCommandLine(['lab', 'run', '--seeds', '1', option, place], recording(out, told)), 3)
+    const location = option === '--out' ? taken : join(taken, 'results')
+    assert.equal(await runCommandLine(['lab', 'run', '--seeds', '1', option, location], recording(out, told)), 3)
     assert.deepEqual([out, told.length], [[], 1])
     assert.match(told[0] ?? '', /cannot be written, because there is a file in the place of a directory/)
   }

@@ -31,8 +31,8 @@ export type CampaignOptions = {
   /**
    * Called after `onFailure`. If it returns true, the failed simulation is rerun with tracing and passed to `onDrawn`.
    */
-  readonly isDrawn?: (failure: FailedSeed) => boolean
-  readonly onDrawn?: (failure: FailedSeed, again: Result) => void
+  readonly wantsTrace?: (failure: FailedSeed) => boolean
+  readonly onTraced?: (failure: FailedSeed, rerun: Result) => void
 }
 
 export type FailedSeed = {
@@ -70,7 +70,7 @@ export type RunningCampaign = {
 
 export function startCampaign(options: CampaignOptions): RunningCampaign {
   const { scenarios, firstSeed, from, to, runLimitMs, limitMs, workers, verifyAll } = options
-  const began = performance.now()
+  const startedMs = performance.now()
   const outcomes: Outcome[] = []
   const failures: FailedSeed[] = []
   const threads: LabThread[] = []
@@ -78,44 +78,44 @@ export function startCampaign(options: CampaignOptions): RunningCampaign {
   let next = from
   let stopped = false
   /** Set by `stop`: failed runs are then no longer rerun for HTML traces, because the user is waiting. */
-  let isCutShort = false
+  let isInterrupted = false
   /** Wall time of the runs finished before the campaign was resumed, divided by the current number of threads. */
   let earlierMs = 0
-  let begun = 0
+  let startedCount = 0
   const campaign: Campaign = {
     scenarios,
     outcomes,
     failures,
     get wallSeconds() {
-      return (performance.now() - began + earlierMs) / 1_000
+      return (performance.now() - startedMs + earlierMs) / 1_000
     },
   }
 
-  const known = new Map(options.before.map((result) => [runKey(result), result]))
+  const earlierResults = new Map(options.before.map((result) => [runKey(result), result]))
   /**
    * True if no time is left to start run `id`. A round (one seed per scenario) is admitted as a whole at its first run.
    */
   const isLate = (id: number): boolean => {
-    const tookMs = performance.now() - began
+    const tookMs = performance.now() - startedMs
     if (id % scenarios.length !== 0) return tookMs >= OVERTIME * limitMs
-    const roundMs = begun === 0 ? 0 : (tookMs / begun) * scenarios.length
+    const roundMs = startedCount === 0 ? 0 : (tookMs / startedCount) * scenarios.length
     return tookMs + roundMs > limitMs
   }
   const isOver = (): boolean => (stopped ||= next >= to || isLate(next))
-  const deal = (): SimulationJob | undefined => {
+  const nextJob = (): SimulationJob | undefined => {
     while (!isOver()) {
       const id = next++
       // Rotate the scenario order by the first seed, so that leftover runs do not always go to the same scenarios.
-      const place = (id + firstSeed) % scenarios.length
+      const position = (id + firstSeed) % scenarios.length
       const round = Math.floor(id / scenarios.length)
-      const seed = firstSeed + place * SEEDS_APART + round
-      const scenario = scenarios[place] as string
+      const seed = firstSeed + position * SEEDS_APART + round
+      const scenario = scenarios[position] as string
       // Stagger the determinism checks across scenarios, so that short campaigns also rerun only a tenth of their
       // seeds.
-      const verify = verifyAll || (round + place) % VERIFY_EVERY === 0
-      const result = known.get(runKey({ scenario, seed }))
+      const verify = verifyAll || (round + position) % VERIFY_EVERY === 0
+      const result = earlierResults.get(runKey({ scenario, seed }))
       if (result === undefined || (verify && isOutcome(result) && !result.verify)) {
-        begun++
+        startedCount++
         return { id, scenario, seed, verify }
       }
       if (isOutcome(result)) {
@@ -131,27 +131,27 @@ export function startCampaign(options: CampaignOptions): RunningCampaign {
     options.onFailure(failed)
   }
   /** Runs simulations on one worker thread until none is left. A hang or a thread crash fails only that run. */
-  const work = async (): Promise<void> => {
+  const runWorker = async (): Promise<void> => {
     const thread = openLabThread()
     threads.push(thread)
-    for (let job = deal(); job !== undefined; job = deal()) {
+    for (let job = nextJob(); job !== undefined; job = nextJob()) {
       const result = await thread.run(job, runLimitMs)
       if (isOutcome(result)) {
         outcomes.push(result)
         if (result.problems.length > 0) fail(result)
         options.onOutcome(result)
-        if (result.problems.length > 0 && !isCutShort && options.isDrawn?.(result) === true) {
+        if (result.problems.length > 0 && !isInterrupted && options.wantsTrace?.(result) === true) {
           const [about = ''] = result.problems
           // A determinism failure shows only if the seed is run twice and the traces are compared.
           const verify = checkOf(about) === 'deterministic'
-          options.onDrawn?.(result, await thread.run({ ...job, verify, about, shown: 'page' }, runLimitMs))
+          options.onTraced?.(result, await thread.run({ ...job, verify, about, traceFormat: 'page' }, runLimitMs))
         }
       } else if (result.problems.length > 0) fail({ scenario: job.scenario, seed: job.seed, problems: result.problems })
     }
   }
-  const workAll = async (): Promise<Campaign> => {
+  const runWorkers = async (): Promise<Campaign> => {
     try {
-      await Promise.all(Array.from({ length: width }, work))
+      await Promise.all(Array.from({ length: width }, runWorker))
     } finally {
       stopped = true
       for (const thread of threads) thread.close()
@@ -161,9 +161,9 @@ export function startCampaign(options: CampaignOptions): RunningCampaign {
   }
   const stop = (): void => {
     stopped = true
-    isCutShort = true
+    isInterrupted = true
   }
-  return { stop, campaign, done: workAll() }
+  return { stop, campaign, done: runWorkers() }
 }
 
 /** True if the simulation ran to its end, rather than hanging or crashing its thread. */
@@ -178,9 +178,9 @@ export function runKey({ scenario, seed }: Pick<Outcome, 'scenario' | 'seed'>): 
 
 /** Orders simulation results by the scenario's position in `SCENARIOS`, then by seed. */
 export function inOrder(a: Outcome, b: Outcome): number {
-  const place = ({ scenario }: Outcome): number =>
+  const positionOf = ({ scenario }: Outcome): number =>
     SCENARIOS.findIndex(({ name }) => name === currentScenarioName(scenario))
-  return place(a) - place(b) || a.seed - b.seed
+  return positionOf(a) - positionOf(b) || a.seed - b.seed
 }
 
 /**
@@ -188,8 +188,8 @@ export function inOrder(a: Outcome, b: Outcome): number {
  * hash.
  */
 export function traceHashOf(outcomes: readonly Outcome[]): string {
-  const [only, ...more] = outcomes
-  if (only !== undefined && more.length === 0) return only.traceHash
+  const [only, ...extra] = outcomes
+  if (only !== undefined && extra.length === 0) return only.traceHash
   const hash = createHash('sha256')
   for (const outcome of outcomes) hash.update(`${runKey(outcome)} ${outcome.traceHash}\n`)
   return hash.digest('hex').slice(0, 16)

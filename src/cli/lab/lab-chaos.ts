@@ -27,7 +27,7 @@ export async function labChaos(parsed: Parsed, output: Output): Promise<number> 
     usage(`usage: ${commandName()} lab chaos --target ${TARGETS.join('|')} --minutes M`)
   const asked = parsed.text('target') ?? 'skein'
   const target =
-    TARGETS.find((one) => one === asked) ??
+    TARGETS.find((target) => target === asked) ??
     usage(`--target is one of ${TARGETS.join(', ')}, not ${JSON.stringify(asked)}`)
   const servers = parsed.number('servers', 3, 5) ?? 3
   if (servers === 4) usage('--servers must be 3 or 5, because 4 servers survive no more failures than 3')

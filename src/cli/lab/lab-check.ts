@@ -34,9 +34,9 @@ export const LAB_CHECK_OPTIONS: OptionSpecs = {
 export function labCheck(parsed: Parsed, output: Output): number {
   const [, file, ...rest] = parsed.positionals
   if (file === undefined || rest.length > 0) usage(`usage: ${commandName()} lab check FILE`)
-  const model = modelAsked(parsed)
-  const given = parsed.text('format')
-  const asked = given === undefined ? undefined : oneOf('format', given, FORMATS)
+  const model = modelOption(parsed)
+  const option = parsed.text('format')
+  const requestedFormat = option === undefined ? undefined : oneOf('format', option, FORMATS)
   const initial = parsed.text('initial')
   const maxSteps = parsed.number('max-steps', 1, Number.MAX_SAFE_INTEGER)
   const lateMs = parsed.number('late', 0, Number.MAX_SAFE_INTEGER)
@@ -48,16 +48,16 @@ export function labCheck(parsed: Parsed, output: Output): number {
     ...(maxSteps !== undefined && { maxSteps }),
     ...(lateMs !== undefined && { lateMs }),
   }
-  return check(file, asked, model, options, output)
+  return check(file, requestedFormat, model, options, output)
 }
 
-type Act = (parsed: Parsed, output: Output) => Promise<number> | number
+type CommandHandler = (parsed: Parsed, output: Output) => Promise<number> | number
 
 /** Maps errors to exit code 3, because `skein lab check` uses 1 and 2 for verdicts. */
-export function withCheckerExitCodes(name: string, act: Act): Act {
+export function withCheckerExitCodes(name: string, handler: CommandHandler): CommandHandler {
   return async (parsed, output) => {
     try {
-      return await act(parsed, output)
+      return await handler(parsed, output)
     } catch (error) {
       if (!(error instanceof SkeinError) || error.code === 'internal') throw error
       output.progress(output.json ? toJson(describeForPrograms(error, EXIT.usage)) : describe(error, `lab ${name}`))
@@ -67,29 +67,29 @@ export function withCheckerExitCodes(name: string, act: Act): Act {
 }
 
 /** Parses `--model`, the consistency model to check. Undefined means that it is detected from the history file. */
-export function modelAsked(parsed: Parsed): ModelName | undefined {
-  const given = parsed.text('model')
-  return given === undefined ? undefined : oneOf('model', given, MODELS)
+export function modelOption(parsed: Parsed): ModelName | undefined {
+  const option = parsed.text('model')
+  return option === undefined ? undefined : oneOf('model', option, MODELS)
 }
 
 /** Validates the value of the option `--name`. Throws a usage error if it is not in `allowed`. */
 export function oneOf<Name extends string>(name: string, value: string, allowed: readonly Name[]): Name {
-  const found = allowed.find((one) => one === value)
+  const found = allowed.find((candidate) => candidate === value)
   return found ?? usage(`--${name} is one of ${allowed.join(', ')}, not ${JSON.stringify(value)}`)
 }
 
 function check(
   file: string,
-  asked: Format | undefined,
-  wanted: ModelName | undefined,
+  requestedFormat: Format | undefined,
+  requestedModel: ModelName | undefined,
   options: Omit<CheckHistoryOptions, 'format' | 'model'>,
   output: Output,
 ): number {
-  const began = performance.now()
+  const startedMs = performance.now()
   const pieces = readPieces(file)
   const first = pieces.next().value ?? ''
-  const format = asked ?? guessFormat(first)
-  const model = wanted ?? guessModel(first, format)
+  const format = requestedFormat ?? guessFormat(first)
+  const model = requestedModel ?? guessModel(first, format)
   const result = checkHistory(joined(first, pieces), { format, model, ...options })
   pieces.return()
   if (!result.ok) {
@@ -98,7 +98,7 @@ function check(
   }
   const verdict = result.value
   if (output.json) output.object({ verdict: verdict.verdict, file, format, model, ...summary(verdict) })
-  else print(file, model, verdict, performance.now() - began, output)
+  else print(file, model, verdict, performance.now() - startedMs, output)
   return VERDICT_EXIT[verdict.verdict]
 }
 
@@ -108,11 +108,11 @@ function summary(verdict: HistoryVerdict): Record<string, unknown> {
 }
 
 /** The most lines printed to explain a verdict. A history from a store without isolation would produce thousands. */
-const SHOWN = 25
+const MAX_EXPLANATION_LINES = 25
 
 const COLOURS = { yes: 'green', no: 'red', unknown: 'yellow' } as const
 
-function words(model: ModelName, { verdict, violates }: HistoryVerdict): string {
+function verdictText(model: ModelName, { verdict, violates }: HistoryVerdict): string {
   if (verdict === 'unknown') return 'unknown'
   if (model === 'append' || model === 'rw-register') return violates === undefined ? 'no anomaly' : `not ${violates}`
   if (model === 'register' || model === 'cas-register' || model === 'kv')
@@ -121,14 +121,15 @@ function words(model: ModelName, { verdict, violates }: HistoryVerdict): string 
 }
 
 function print(file: string, model: ModelName, verdict: HistoryVerdict, tookMs: number, output: Output): void {
-  const said = words(model, verdict)
-  const over = verdict.objects > 1 ? ` over ${verdict.objects} objects` : ''
+  const verdictLabel = verdictText(model, verdict)
+  const objectsText = verdict.objects > 1 ? ` over ${verdict.objects} objects` : ''
   output.print(
-    `${paint(output, COLOURS[verdict.verdict], said)}  ${file}: ${verdict.operations} operations${over}, ${Math.ceil(tookMs)} ms`,
+    `${paint(output, COLOURS[verdict.verdict], verdictLabel)}  ${file}: ${verdict.operations} operations${objectsText}, ${Math.ceil(tookMs)} ms`,
   )
   const { explanation } = verdict
-  for (const line of explanation.slice(0, SHOWN)) output.print(`  ${inOneLine(line)}`)
-  if (explanation.length > SHOWN) output.print(`  and ${explanation.length - SHOWN} more; --json prints all`)
+  for (const line of explanation.slice(0, MAX_EXPLANATION_LINES)) output.print(`  ${inOneLine(line)}`)
+  if (explanation.length > MAX_EXPLANATION_LINES)
+    output.print(`  and ${explanation.length - MAX_EXPLANATION_LINES} more; --json prints all`)
 }
 
 function* joined(first: string, rest: Iterable<string>): Generator<string, void> {

@@ -19,7 +19,7 @@ import { buildOf } from './build-id.ts'
 import { EXIT, refuse, usage } from '../exit.ts'
 import { rereadable } from './history-file.ts'
 import { rerun } from './rerun.ts'
-import { LAB_CHECK_OPTIONS, modelAsked, oneOf } from './lab-check.ts'
+import { LAB_CHECK_OPTIONS, modelOption, oneOf } from './lab-check.ts'
 import { commandName } from '../command-name.ts'
 import { flag, option, type OptionSpecs, type Parsed } from '../options.ts'
 import type { Output } from '../output.ts'
@@ -52,10 +52,10 @@ const IS_RUN = /^\{\s*"format": "skein-run"/
  */
 export async function labConvert(parsed: Parsed, output: Output): Promise<number> {
   const [, file, ...rest] = parsed.positionals
-  const asked = parsed.text('to')
-  if (file === undefined || rest.length > 0 || asked === undefined)
+  const option = parsed.text('to')
+  if (file === undefined || rest.length > 0 || option === undefined)
     usage(`usage: ${commandName()} lab convert FILE --to ${FORMATS.join('|')} [--out FILE]`)
-  const to = oneOf('to', asked, FORMATS)
+  const to = oneOf('to', option, FORMATS)
   const { pieces, from, model } = await historyOf(file, parsed, output)
   const [initial, key, absent] = [parsed.text('initial'), parsed.text('key'), parsed.text('absent')]
   const options: ConvertOptions = {
@@ -90,10 +90,10 @@ type ConvertSource = { readonly pieces: () => Iterable<string>; readonly from: F
 async function historyOf(file: string, parsed: Parsed, output: Output): Promise<ConvertSource> {
   const pieces = rereadable(file)
   const [beginning = ''] = pieces()
-  const asked = parsed.text('format')
+  const option = parsed.text('format')
   if (!IS_RUN.test(beginning)) {
-    const from = asked === undefined ? guessFormat(beginning) : oneOf('format', asked, FORMATS)
-    return { pieces, from, model: modelAsked(parsed) ?? guessModel(beginning, from) }
+    const from = option === undefined ? guessFormat(beginning) : oneOf('format', option, FORMATS)
+    return { pieces, from, model: modelOption(parsed) ?? guessModel(beginning, from) }
   }
   const recorded = readRun(file, buildOf(), parsed.flag('anyway'))
   const { run, problems } = await rerun(recorded, {}, parsed, output)
@@ -101,7 +101,7 @@ async function historyOf(file: string, parsed: Parsed, output: Output): Promise<
   const lines = run.lines ?? (run.history && historyLines(run.history))
   if (lines === undefined)
     refuse('unimplemented', `${file}: ${recorded.scenario} records no history of its clients’ operations`)
-  return { pieces: () => lines, from: 'skein', model: modelAsked(parsed) ?? guessModel(lines.join(''), 'skein') }
+  return { pieces: () => lines, from: 'skein', model: modelOption(parsed) ?? guessModel(lines.join(''), 'skein') }
 }
 
 /**

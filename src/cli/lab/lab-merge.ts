@@ -15,10 +15,10 @@ export function labMerge(parsed: Parsed, output: Output): number {
     usage(`usage: ${commandName()} lab merge FILE…, with files that lab run --results has written`)
   const campaign = readResults(files)
   const out = parsed.text('out')
-  const keep = createReproducerWriter(output, out, campaign.build)
-  const summary = summaryOf(campaign, keep)
+  const saveReproducer = createReproducerWriter(output, out, campaign.build)
+  const summary = summaryOf(campaign, saveReproducer)
   if (output.json) output.object(summary)
   else printSummary(summary, output)
-  createReportWriter(output, out, campaign.build).finish(campaign, keep)
+  createReportWriter(output, out, campaign.build).finish(campaign, saveReproducer)
   return campaign.failures.length > 0 ? EXIT.refused : EXIT.ok
 }

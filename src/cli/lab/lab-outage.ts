@@ -18,18 +18,18 @@ const SHOWN_PROBLEMS = 5
 /** Exits with 1 if the simulated outage exposes a bug in Skein, such as a lost write. */
 export async function labOutage(parsed: Parsed, output: Output): Promise<number> {
   const [, name, ...rest] = parsed.positionals
-  const outage = OUTAGES.find((one) => one.name === name)
+  const outage = OUTAGES.find((candidate) => candidate.name === name)
   if (outage === undefined || rest.length > 0) return usage(`name one outage: ${OUTAGE_NAMES}`)
   const seed = parsed.number('seed', 0, Number.MAX_SAFE_INTEGER) ?? 1
   const { plan, workload, ...description } = outage
   if (!output.json) printOutage(outage, output)
   const { run, problems } = await rerun({ scenario: 'outages', given: { seed, plan, workload } }, {}, parsed, output)
-  const seen = run?.tally
-  if (output.json) output.object({ ...description, seed, seen, problems })
+  const observations = run?.tally
+  if (output.json) output.object({ ...description, seed, seen: observations, problems })
   else {
     output.print('')
     output.print(paint(output, 'bold', `What clients of Skein saw in this run, with seed ${seed}`))
-    if (seen !== undefined) for (const line of observationLines(seen)) output.print(`  ${line}`)
+    if (observations !== undefined) for (const line of observationLines(observations)) output.print(`  ${line}`)
     for (const problem of problems.slice(0, SHOWN_PROBLEMS)) output.print(paint(output, 'red', `  ${problem}`))
   }
   return problems.length > 0 ? EXIT.refused : EXIT.ok
@@ -46,8 +46,16 @@ function printOutage({ title, happened, source, played, notPlayed }: Outage, out
   }
 }
 
-function observationLines(seen: Readonly<Record<string, number>>): readonly string[] {
-  const { usualMs = 0, longestMs = 0, refused = 0, unknown = 0, acknowledged = 0, lost = 0, leaderChanges = 0 } = seen
+function observationLines(observations: Readonly<Record<string, number>>): readonly string[] {
+  const {
+    usualMs = 0,
+    longestMs = 0,
+    refused = 0,
+    unknown = 0,
+    acknowledged = 0,
+    lost = 0,
+    leaderChanges = 0,
+  } = observations
   const rows: readonly (readonly [string, string])[] = [
     ['maximum write latency', `${longestMs} ms; before the fault ${usualMs} ms`],
     ['refused writes', `${refused} of ${acknowledged + refused + unknown}`],

@@ -221,10 +221,10 @@ test('an invalid reproducer exits with 3 and the reason', async () => {
     ],
     [file('only.json', text.replace('"clients":0', '"clients":0,"only":["x"]')), /workload\.only must be a list/],
   ]
-  for (const [path, why] of cases) {
+  for (const [path, reason] of cases) {
     const { code, told } = await lab('replay', path)
     assert.equal(code, 3, path)
-    assert.match(told, why)
+    assert.match(told, reason)
   }
 })
 

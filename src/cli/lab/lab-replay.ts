@@ -29,33 +29,33 @@ export async function labReplay(parsed: Parsed, output: Output): Promise<number>
   const result = await rerun(recorded, { verify: check === 'deterministic' }, parsed, output)
   const { problems } = result
   const passed = recorded.problem === ''
-  const failsAlike = !passed && problems.some((problem) => checkOf(problem) === check)
+  const failsSameCheck = !passed && problems.some((problem) => checkOf(problem) === check)
   if (output.json) {
     const sameTrace = result.traceHash !== undefined && result.traceHash === recorded.traceHash
-    const found = { failed: problems.length > 0, sameCheck: failsAlike, sameTrace, edited: recorded.isEdited }
-    output.object({ file: path, ...found, ...result.run, problems })
+    const outcome = { failed: problems.length > 0, sameCheck: failsSameCheck, sameTrace, edited: recorded.isEdited }
+    output.object({ file: path, ...outcome, ...result.run, problems })
     return problems.length > 0 ? EXIT.refused : EXIT.ok
   }
-  const [colour, said] = failsAlike
+  const [colour, verdict] = failsSameCheck
     ? (['red', `fails again by ${check}`] as const)
     : problems.length > 0
       ? (['red', passed ? 'fails, but was recorded as passing' : `fails, but not by ${check} as recorded`] as const)
       : passed
         ? (['green', 'does not fail, as recorded'] as const)
         : (['green', `no longer fails; the recorded problem was: ${inOneLine(recorded.problem)}`] as const)
-  output.print(paint(output, colour, said))
+  output.print(paint(output, colour, verdict))
   for (const problem of problems.slice(0, SHOWN_PROBLEMS)) output.print(`  ${problem}`)
   if (problems.length > SHOWN_PROBLEMS) output.print(`  and ${problems.length - SHOWN_PROBLEMS} more`)
-  for (const line of traceWords(result, recorded, recorded.build === build)) output.print(`  ${line}`)
+  for (const line of describeTrace(result, recorded, recorded.build === build)) output.print(`  ${line}`)
   return problems.length > 0 ? EXIT.refused : EXIT.ok
 }
 
-function traceWords({ run }: Result, recorded: Reproducer, isSameBuild: boolean): readonly string[] {
-  const what = `${recorded.scenario}, seed ${recorded.given.seed}`
-  if (run === undefined) return [`${what}: the run did not finish, and left no trace`]
+function describeTrace({ run }: Result, recorded: Reproducer, isSameBuild: boolean): readonly string[] {
+  const runName = `${recorded.scenario}, seed ${recorded.given.seed}`
+  if (run === undefined) return [`${runName}: the run did not finish, and left no trace`]
   const { traceHash, events, simulatedMs } = run
   return [
-    `${what}: ${events} events in ${Math.round(simulatedMs)} ms`,
+    `${runName}: ${events} events in ${Math.round(simulatedMs)} ms`,
     `trace ${traceHash}, ${comparison(traceHash, recorded, isSameBuild)}`,
   ]
 }

@@ -38,7 +38,7 @@ export function appendResults(file: string, build: string): (result: Outcome | F
  * if it is not a results file, and `version-mismatch` if another build wrote it.
  */
 export function resultsSoFar(file: string, build: string): readonly (Outcome | FailedSeed)[] {
-  if (!holdsSomething(file)) return []
+  if (!isNonEmptyFile(file)) return []
   const lines = linesIn(file)
   const other = lines.find((line) => line.build !== build)
   if (other === undefined) return lines
@@ -50,7 +50,7 @@ export function resultsSoFar(file: string, build: string): readonly (Outcome | F
 }
 
 /** True if `file` is a non-empty regular file. Throws if its path cannot be accessed. */
-function holdsSomething(file: string): boolean {
+function isNonEmptyFile(file: string): boolean {
   try {
     // Do not follow symlinks: `/dev/stdout` may point to an unrelated file.
     const stats = lstatSync(file, { throwIfNoEntry: false })
@@ -78,24 +78,28 @@ export function readResults(files: readonly string[]): Campaign & { readonly bui
 }
 
 function merged(results: readonly (Outcome | FailedSeed)[]): Campaign {
-  const ended = new Map<string, Outcome>()
+  const completed = new Map<string, Outcome>()
   const failures = new Map<string, FailedSeed>()
   let wallMs = 0
   for (const result of results) {
     const name = runKey(result)
-    const known = ended.get(name)
+    const earlier = completed.get(name)
     if (isOutcome(result)) {
-      if (known === undefined) {
-        ended.set(name, result)
+      if (earlier === undefined) {
+        completed.set(name, result)
         wallMs += result.wallMs
-      } else if (known.traceHash !== result.traceHash) {
-        const why = `deterministic: trace ${known.traceHash} on one machine, ${result.traceHash} on another`
-        failures.set(name, { ...result, problems: [why] })
+      } else if (earlier.traceHash !== result.traceHash) {
+        const reason = `deterministic: trace ${earlier.traceHash} on one machine, ${result.traceHash} on another`
+        failures.set(name, { ...result, problems: [reason] })
       }
     }
     if (result.problems.length > 0 && !failures.has(name)) failures.set(name, result)
   }
-  return { outcomes: [...ended.values()].sort(inOrder), failures: [...failures.values()], wallSeconds: wallMs / 1_000 }
+  return {
+    outcomes: [...completed.values()].sort(inOrder),
+    failures: [...failures.values()],
+    wallSeconds: wallMs / 1_000,
+  }
 }
 
 function linesIn(file: string): readonly Line[] {
@@ -106,20 +110,20 @@ function linesIn(file: string): readonly Line[] {
   return lines.flatMap((line, i) => {
     // Parse from the line's last result prefix: a container log's timestamp, or a result torn by a crash or full disk,
     // may precede it.
-    const at = line.lastIndexOf(MARK)
-    if (at < 0) return []
-    const wrong = (what: string): never => {
-      throw new SkeinError(failure('invalid-request', `${file}: line ${i + 1} ${what}`))
+    const markOffset = line.lastIndexOf(MARK)
+    if (markOffset < 0) return []
+    const reject = (reason: string): never => {
+      throw new SkeinError(failure('invalid-request', `${file}: line ${i + 1} ${reason}`))
     }
     let read: unknown
     try {
-      read = JSON.parse(line.slice(at))
+      read = JSON.parse(line.slice(markOffset))
     } catch {
       // Tolerate a last line torn by a crash.
-      return i === lines.length - 1 ? [] : wrong('has an incomplete run')
+      return i === lines.length - 1 ? [] : reject('has an incomplete run')
     }
     const bad = badField(read as Readonly<Record<string, unknown>>)
-    return bad === undefined ? [read as Line] : wrong(`is not a run: its ${bad} is missing or wrong`)
+    return bad === undefined ? [read as Line] : reject(`is not a run: its ${bad} is missing or wrong`)
   })
 }
 
@@ -130,9 +134,9 @@ const isCounts = (value: unknown): boolean =>
   typeof value === 'object' && value !== null && Object.values(value).every(isNumber)
 
 type Fields = Readonly<Record<string, (value: unknown) => boolean>>
-const OF_ALL: Fields = { scenario: isText, seed: isNumber, problems: isTexts }
+const COMMON_FIELDS: Fields = { scenario: isText, seed: isNumber, problems: isTexts }
 /** Validators for the fields that a result has only if its simulation ran to the end. */
-const OF_ENDED: Fields = {
+const OUTCOME_FIELDS: Fields = {
   traceHash: isText,
   faults: isCounts,
   probes: isTexts,
@@ -146,6 +150,6 @@ const OF_ENDED: Fields = {
 
 /** Validates a parsed result line, and returns the name of its first missing or invalid field. */
 function badField(line: Readonly<Record<string, unknown>>): string | undefined {
-  const fields = 'events' in line ? { ...OF_ALL, ...OF_ENDED } : OF_ALL
-  return Object.entries(fields).find(([name, isRight]) => !isRight(line[name]))?.[0]
+  const fields = 'events' in line ? { ...COMMON_FIELDS, ...OUTCOME_FIELDS } : COMMON_FIELDS
+  return Object.entries(fields).find(([name, isValid]) => !isValid(line[name]))?.[0]
 }

@@ -67,7 +67,7 @@ export async function labRun(parsed: Parsed, output: Output): Promise<number> {
   const reportProgress = createProgressReporter(output)
   const out = parsed.text('out')
   if (out !== undefined) makeDirectoryFor(out)
-  const keep = createReproducerWriter(output, out)
+  const saveReproducer = createReproducerWriter(output, out)
   const reportWriter = createReportWriter(output, out)
   const { stop, campaign, done } = startCampaign({
     scenarios,
@@ -80,43 +80,43 @@ export async function labRun(parsed: Parsed, output: Output): Promise<number> {
     before,
     onOutcome(outcome) {
       note(outcome)
-      if (parsed.flag('keep')) keep(outcome)
+      if (parsed.flag('keep')) saveReproducer(outcome)
       reportProgress(campaign, false)
     },
     onFailure(failed) {
       // Save only runs that hung or crashed: `onOutcome` has already appended the finished ones to the results file.
       if (failed.traceHash === undefined) note(failed)
-      for (const line of failureLines(failed, keep(failed))) output.progress(line)
+      for (const line of failureLines(failed, saveReproducer(failed))) output.progress(line)
     },
-    isDrawn: reportWriter.wants,
-    onDrawn: reportWriter.add,
+    wantsTrace: reportWriter.wants,
+    onTraced: reportWriter.add,
   })
   let signal: NodeJS.Signals | undefined
-  let isCutShort = false
-  const end = (received: NodeJS.Signals): void => {
+  let isInterrupted = false
+  const interrupt = (received: NodeJS.Signals): void => {
     signal = received
     stop()
     output.progress('stopping after the runs in progress; press Ctrl-C again to exit at once')
   }
-  process.once('SIGINT', end)
-  process.once('SIGTERM', end)
+  process.once('SIGINT', interrupt)
+  process.once('SIGTERM', interrupt)
   try {
     await done
   } finally {
-    process.off('SIGINT', end)
-    process.off('SIGTERM', end)
+    process.off('SIGINT', interrupt)
+    process.off('SIGTERM', interrupt)
     reportProgress(campaign, true)
     // Print the results so far even if the campaign failed.
-    const summary = summaryOf(campaign, keep)
-    const asked = shard.to - shard.from
+    const summary = summaryOf(campaign, saveReproducer)
+    const plannedRuns = shard.to - shard.from
     // Without a planned number of runs (only a time limit), any stop signal counts as an interruption.
-    isCutShort = signal !== undefined && summary.runs < asked
-    if (output.json) output.object({ ...summary, ...(isCutShort && { interrupted: true }) })
-    else printSummary(summary, output, isCutShort ? asked : undefined)
-    reportWriter.finish(campaign, keep)
+    isInterrupted = signal !== undefined && summary.runs < plannedRuns
+    if (output.json) output.object({ ...summary, ...(isInterrupted && { interrupted: true }) })
+    else printSummary(summary, output, isInterrupted ? plannedRuns : undefined)
+    reportWriter.finish(campaign, saveReproducer)
   }
   if (campaign.failures.length > 0 || campaign.outcomes.length === 0) return EXIT.refused
-  return isCutShort && signal !== undefined ? SIGNALLED + constants.signals[signal] : EXIT.ok
+  return isInterrupted && signal !== undefined ? SIGNALLED + constants.signals[signal] : EXIT.ok
 }
 
 /**
@@ -126,9 +126,9 @@ export async function labRun(parsed: Parsed, output: Output): Promise<number> {
 function selectScenarios(list: string): readonly string[] {
   const all = SCENARIOS.map(({ name }) => name)
   if (list === 'all') return all
-  const given = list.split(',')
-  const selected = all.flatMap((current) => given.find((name) => currentScenarioName(name) === current) ?? [])
-  if (selected.length < given.length)
+  const requested = list.split(',')
+  const selected = all.flatMap((current) => requested.find((name) => currentScenarioName(name) === current) ?? [])
+  if (selected.length < requested.length)
     usage(`--scenario must be all or some of ${all.join(', ')}, each once, not ${JSON.stringify(list)}`)
   return selected
 }
@@ -141,37 +141,40 @@ function defaultRuns(scenarios: number): number {
 /** Parses `--shard I/N` into this machine's range of runs. */
 function shardOf(text: string | undefined, runs: number): { readonly from: number; readonly to: number } {
   if (text === undefined) return { from: 0, to: runs }
-  const [, part, parts] = (/^(\d+)\/(\d+)$/.exec(text) ?? []).map(Number)
-  if (part === undefined || parts === undefined || part >= parts)
+  const [, shardNumber, shardCount] = (/^(\d+)\/(\d+)$/.exec(text) ?? []).map(Number)
+  if (shardNumber === undefined || shardCount === undefined || shardNumber >= shardCount)
     return usage(
       `--shard must be an index, counted from 0, and the number of shards, like 0/10, not ${JSON.stringify(text)}`,
     )
   if (runs === Number.POSITIVE_INFINITY)
     return usage('--shard needs --seeds, the number of runs in all shards together')
-  return { from: Math.floor((runs * part) / parts), to: Math.floor((runs * (part + 1)) / parts) }
+  return {
+    from: Math.floor((runs * shardNumber) / shardCount),
+    to: Math.floor((runs * (shardNumber + 1)) / shardCount),
+  }
 }
 
-function failureLines(failed: FailedSeed, again: string): string[] {
+function failureLines(failed: FailedSeed, replayCommand: string): string[] {
   const shown = failed.problems.slice(0, SHOWN_PROBLEMS).map((problem) => `  ${problem}`)
-  const left = failed.problems.length - shown.length
+  const omitted = failed.problems.length - shown.length
   return [
-    `${failed.scenario} failed with seed ${failed.seed}; repeat it with: ${again}`,
+    `${failed.scenario} failed with seed ${failed.seed}; repeat it with: ${replayCommand}`,
     ...shown,
-    ...(left > 0 ? [`  and ${left} more`] : []),
+    ...(omitted > 0 ? [`  and ${omitted} more`] : []),
   ]
 }
 
 /** Returns a progress reporter: one updating line on a terminal, otherwise a periodic log line. */
 function createProgressReporter(output: Output): (campaign: Campaign, isEnd: boolean) => void {
-  const isWatched = process.stderr.isTTY as boolean | undefined
+  const isTerminal = process.stderr.isTTY as boolean | undefined
   let reportedAt = 0
   return (campaign, isEnd) => {
     const { wallSeconds } = campaign
-    const isDue = wallSeconds - reportedAt >= (isWatched === true ? TTY_PROGRESS_INTERVAL_S : PROGRESS_INTERVAL_S)
+    const isDue = wallSeconds - reportedAt >= (isTerminal === true ? TTY_PROGRESS_INTERVAL_S : PROGRESS_INTERVAL_S)
     if (!isEnd && !isDue) return
     reportedAt = wallSeconds
     const line = isEnd ? '' : inOneLine(progressOf(campaign))
-    if (isWatched === true) process.stderr.write(`\r\u001B[K${line.slice(0, process.stderr.columns - 1)}`)
+    if (isTerminal === true) process.stderr.write(`\r\u001B[K${line.slice(0, process.stderr.columns - 1)}`)
     else if (!isEnd) output.progress(`${line}; ${wallSeconds.toFixed(0)} s`)
   }
 }

@@ -18,20 +18,20 @@ export async function labShow(parsed: Parsed, output: Output): Promise<number> {
   const isLog = parsed.flag('shiviz')
   const out = parsed.text('out') ?? (isLog ? path.replace(/(?:\.json)?$/, '.shiviz.log') : pagePath(path))
   const span = spanOf(parsed)
-  const { problems, traceHash, picture } = await rerun(
+  const { problems, traceHash, trace } = await rerun(
     recorded,
-    { shown: isLog ? span : 'page', about: recorded.problem },
+    { traceFormat: isLog ? span : 'page', about: recorded.problem },
     parsed,
     output,
   )
-  if (picture === undefined) {
-    const [why = ''] = problems
+  if (trace === undefined) {
+    const [reason = ''] = problems
     if (output.json) output.object({ file: undefined, problems })
-    else output.print(`nothing to show: the run did not finish\n  ${why}`)
+    else output.print(`nothing to show: the run did not finish\n  ${reason}`)
     return EXIT.refused
   }
-  writeTrace(picture, out)
-  if (isLog) warnIfTooLong(picture, output)
+  writeTrace(trace, out)
+  if (isLog) warnIfTooLong(trace, output)
   if (output.json) output.object({ file: out, problems, traceHash, sameTrace: traceHash === recorded.traceHash })
   else {
     const isFixed = problems.length === 0 && recorded.problem !== ''
@@ -67,9 +67,9 @@ export function pagePath(path: string): string {
 }
 
 /** Throws disk-full or permission-denied if the file cannot be written. */
-export function writeTrace(picture: string, path: string): void {
+export function writeTrace(trace: string, path: string): void {
   try {
-    writeFileSync(path, picture)
+    writeFileSync(path, trace)
   } catch (error) {
     unwritable(path, error)
   }

@@ -47,13 +47,13 @@ export async function labShrink(parsed: Parsed, output: Output): Promise<number>
   if (path === undefined || rest.length > 0) usage(`usage: ${commandName()} lab shrink FILE [--minutes M] [--out FILE]`)
   const build = buildOf()
   const recorded = readRun(path, build, parsed.flag('anyway'))
-  const wanted = parsed.text('check')
-  if (wanted === undefined && recorded.problem === '') {
-    const said =
+  const checkOption = parsed.text('check')
+  if (checkOption === undefined && recorded.problem === '') {
+    const reason =
       'the run was recorded as passing; if it fails since you edited it, name the check that fails with --check'
-    return reportNothingToShrink(output, { file: path }, said)
+    return reportNothingToShrink(output, { file: path }, reason)
   }
-  const check = wanted === undefined ? checkOf(recorded.problem) : currentCheckName(wanted)
+  const check = checkOption === undefined ? checkOf(recorded.problem) : currentCheckName(checkOption)
   const totalMs = limitOf(parsed) ?? DEFAULT_MS
   const out = parsed.text('out') ?? path.replace(/(?:\.json)?$/, '.min.json')
   const from = hashOf(build, check, recorded.given)
@@ -73,17 +73,17 @@ export async function labShrink(parsed: Parsed, output: Output): Promise<number>
     trial.runs = earlier?.search?.runs ?? 0
     const first = await trial.run(larger, hangMs ?? totalMs)
     if (first === undefined) {
-      const said = isStopped
+      const reason = isStopped
         ? 'the command was stopped during the first run'
         : trial.isOver()
           ? `the first run takes longer than ${totalMs / 1_000} s: allow more with --minutes`
           : `the run does not fail by ${check}`
-      return reportNothingToShrink(output, { file: path, check }, said)
+      return reportNothingToShrink(output, { file: path, check }, reason)
     }
     const limitMs = hangMs ?? Math.max(MIN_LIMIT_MS, SLOWER * trial.lastMs)
     const reportProgress = createProgressReporter()
     const tried = new Set(earlier?.search?.tried)
-    const given = await shrink(larger, first, {
+    const smallestCase = await shrink(larger, first, {
       tried,
       leastServers: scenarioOf(recorded.scenario)?.leastServers ?? 1,
       attempt: async (smaller) => trial.run(smaller, limitMs),
@@ -93,9 +93,9 @@ export async function labShrink(parsed: Parsed, output: Output): Promise<number>
     reportProgress('')
     const isWhole = !isStopped && !trial.isOver()
     const { problem, traceHash, operations } = trial.best
-    const all = earlier?.search?.operations ?? first.length
-    const search = { from, operations: all, runs: trial.runs, tried: [...tried] }
-    const smallest = { ...recorded, build, given, problem, traceHash, search }
+    const originalOperations = earlier?.search?.operations ?? first.length
+    const search = { from, operations: originalOperations, runs: trial.runs, tried: [...tried] }
+    const smallest = { ...recorded, build, given: smallestCase, problem, traceHash, search }
     try {
       writeRun(smallest, out)
     } catch (error) {
@@ -105,7 +105,7 @@ export async function labShrink(parsed: Parsed, output: Output): Promise<number>
     }
     const page = traceHash === undefined ? undefined : await pageOf(thread, smallest, limitMs)
     if (page !== undefined) writeTrace(page, pagePath(out))
-    const sizes = { before: sizeOf(recorded.given, all), after: sizeOf(given, operations.length) }
+    const sizes = { before: sizeOf(recorded.given, originalOperations), after: sizeOf(smallestCase, operations.length) }
     report({ file: out, page: page && pagePath(out), check, problem, runs: trial.runs, isWhole, ...sizes }, output)
     return EXIT.ok
   } finally {
@@ -118,15 +118,15 @@ export async function labShrink(parsed: Parsed, output: Output): Promise<number>
 /** Reports why there is nothing to shrink, and returns the exit code. */
 function reportNothingToShrink(
   output: Output,
-  about: { readonly file: string; readonly check?: string },
-  why: string,
+  subject: { readonly file: string; readonly check?: string },
+  reason: string,
 ): number {
-  if (output.json) output.object({ ...about, failed: false, why })
-  else output.print(`nothing to shrink: ${why}`)
+  if (output.json) output.object({ ...subject, failed: false, why: reason })
+  else output.print(`nothing to shrink: ${reason}`)
   return EXIT.refused
 }
 
-type Shrunk = {
+type ShrinkResult = {
   readonly file: string
   /** The path of the minimised run's HTML trace. Undefined if that run hangs or crashes. */
   readonly page: string | undefined
@@ -139,13 +139,13 @@ type Shrunk = {
   readonly after: Size
 }
 
-function report(shrunk: Shrunk, output: Output): void {
+function report(shrunk: ShrinkResult, output: Output): void {
   if (output.json) return output.object(shrunk)
   const { file, page, problem, runs, isWhole, before, after } = shrunk
   output.print(paint(output, 'red', problem))
-  output.print(`  ${words(before)}`)
-  const rest = isWhole ? 'nothing more can be left out' : 'the same command resumes from there'
-  output.print(`  ${words(after)}, after ${runs} runs; ${rest}`)
+  output.print(`  ${describeSize(before)}`)
+  const conclusion = isWhole ? 'nothing more can be left out' : 'the same command resumes from there'
+  output.print(`  ${describeSize(after)}, after ${runs} runs; ${conclusion}`)
   output.print(`  ${commandName()} lab replay ${quote(file)}`)
   output.print(`  ${page ?? 'no page, because the run does not finish'}`)
 }
@@ -160,11 +160,19 @@ function searchedBefore(path: string, from: string): Reproducer | undefined {
 /** Reruns a simulation and renders its trace as HTML. Undefined if the run hangs or crashes. */
 async function pageOf(
   thread: LabThread,
-  { scenario, given, problem }: Pick<Reproducer, 'scenario' | 'given' | 'problem'>,
+  { scenario, given: smallestCase, problem }: Pick<Reproducer, 'scenario' | 'given' | 'problem'>,
   limitMs: number,
 ): Promise<string | undefined> {
-  const job = { id: 0, scenario, seed: given.seed, verify: false, given, shown: 'page', about: problem } as const
-  return (await thread.run(job, limitMs)).picture
+  const job = {
+    id: 0,
+    scenario,
+    seed: smallestCase.seed,
+    verify: false,
+    given: smallestCase,
+    traceFormat: 'page',
+    about: problem,
+  } as const
+  return (await thread.run(job, limitMs)).trace
 }
 
 type Size = {
@@ -182,7 +190,7 @@ function sizeOf({ plan, workload }: Case, operations: number): Size {
   return mix === undefined ? size : { ...size, parts: [...mix.workloads, ...mix.operators] }
 }
 
-function words({ servers, simulatedMs, faults, operations, parts = [] }: Size): string {
+function describeSize({ servers, simulatedMs, faults, operations, parts = [] }: Size): string {
   const mix = parts.length === 0 ? '' : ` (${parts.join(', ')})`
   return `${servers} servers, ${simulatedMs} ms, ${faults} faults, ${operations} operations${mix}`
 }

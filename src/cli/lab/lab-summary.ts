@@ -39,7 +39,7 @@ export function progressOf({ outcomes, failures, wallSeconds }: Campaign): strin
   return [
     `${runsOf(outcomes.length)}, ${failures.length} failed`,
     `per second: ${perSecond(outcomes.length)} runs, ${perSecond(simulatedMs / 1_000)} simulated s, ${perSecond(events)} events`,
-    wordsOf(faultsOf(outcomes)),
+    formatCounts(faultsOf(outcomes)),
   ].join('; ')
 }
 
@@ -64,7 +64,7 @@ function probesOf(outcomes: readonly Outcome[]): Readonly<Record<ProbeName, numb
 }
 
 /** Formats named counts as `crash 12, partition 7`, highest first. */
-function wordsOf(counts: Readonly<Record<string, number>>): string {
+function formatCounts(counts: Readonly<Record<string, number>>): string {
   const sorted = Object.entries(counts).sort(([, a], [, b]) => b - a)
   return sorted.map(([name, count]) => `${name} ${count}`).join(', ')
 }
@@ -112,7 +112,7 @@ function seedsOf(scenarios: Summary['scenarios']): string {
 export function describePairs(pairs: readonly PairCoverage[]): readonly string[] {
   if (pairs.length === 0) return []
   const possible = pairs.filter(({ impossible }) => impossible === undefined).map(({ runs }) => runs)
-  const least = Math.min(...possible)
+  const minPossible = Math.min(...possible)
   const covered = `${possible.filter((runs) => runs > 0).length} of ${possible.length} possible pairs`
   const workloads = [...new Set(pairs.map(({ workload }) => workload))]
   const operators = [...new Set(pairs.map(({ operator }) => operator))]
@@ -123,7 +123,7 @@ export function describePairs(pairs: readonly PairCoverage[]): readonly string[]
       .filter(({ workload }) => workload === name)
       .map(({ runs, impossible }) => (impossible === undefined ? String(runs) : 'never'))
   return [
-    `  overlaps    ${covered} of workload and operator${least > 0 ? `, each in at least ${runsOf(least)}` : ''}`,
+    `  overlaps    ${covered} of workload and operator${minPossible > 0 ? `, each in at least ${runsOf(minPossible)}` : ''}`,
     row('', operators),
     ...workloads.map((name) => row(name, cellsOf(name))),
     ...pairs.flatMap(({ workload, operator, impossible }) =>
@@ -133,20 +133,20 @@ export function describePairs(pairs: readonly PairCoverage[]): readonly string[]
 }
 
 /** `asked` is the planned number of runs, given only if the campaign was interrupted. */
-export function printSummary(summary: Summary, output: Output, asked?: number): void {
+export function printSummary(summary: Summary, output: Output, plannedRuns?: number): void {
   const { runs, scenarios, failures, simulatedSeconds, wallSeconds, events, faults } = summary
-  const ended =
+  const outcomeText =
     failures.length === 0 ? paint(output, 'green', 'none failed') : paint(output, 'red', `${failures.length} failed`)
-  const isBounded = asked !== undefined && asked < Number.POSITIVE_INFINITY
-  const few = `${asked === undefined ? '' : 'interrupted after '}${isBounded ? `${runs} of ${asked} runs` : runsOf(runs)}`
-  output.print(`${few} in ${wallSeconds.toFixed(0)} s, ${ended}`)
+  const isBounded = plannedRuns !== undefined && plannedRuns < Number.POSITIVE_INFINITY
+  const runsText = `${plannedRuns === undefined ? '' : 'interrupted after '}${isBounded ? `${runs} of ${plannedRuns} runs` : runsOf(runs)}`
+  output.print(`${runsText} in ${wallSeconds.toFixed(0)} s, ${outcomeText}`)
   output.print(`  seeds       ${seedsOf(scenarios)}`)
-  output.print(`  engines     ${wordsOf(summary.engines)}`)
+  output.print(`  engines     ${formatCounts(summary.engines)}`)
   output.print(
     `  simulated   ${simulatedSeconds.toFixed(0)} s, ${(simulatedSeconds / wallSeconds).toFixed(1)} per second; ${events} events, ${Math.round(events / wallSeconds)} per second`,
   )
   output.print(`  clients     ${summary.answered} answers; ${summary.elections} elections`)
-  output.print(`  faults      ${wordsOf(faults)}`)
+  output.print(`  faults      ${formatCounts(faults)}`)
   const missed = PROBES.filter((name) => summary.probes[name] === 0)
   const missing = missed.length === 0 ? '' : `; not ${missed.join(', ')}`
   output.print(`  probes      ${PROBES.length - missed.length} of ${PROBES.length} reached${missing}`)

@@ -29,10 +29,10 @@ export function openLabThread(build: string = new URL('./lab-worker.js', import.
   let schedule: string | undefined
   let onResult: ((result: Result) => void) | undefined
 
-  const end = (result: Result): void => {
-    const hear = onResult
+  const finish = (result: Result): void => {
+    const listener = onResult
     onResult = undefined
-    hear?.(result)
+    listener?.(result)
   }
   const start = (): Worker => {
     tuneForSimulations()
@@ -43,20 +43,20 @@ export function openLabThread(build: string = new URL('./lab-worker.js', import.
       // Ignore a late message from a worker that has been terminated.
       if (worker !== started) return
       if ('schedule' in message) schedule = message.schedule
-      else end(message)
+      else finish(message)
     })
     started.on('error', (error) => (died = error.stack ?? error.message))
     started.on('exit', () => {
       if (worker !== started) return
       worker = undefined
-      end({ problems: [`thread: it died: ${died}`] })
+      finish({ problems: [`thread: it died: ${died}`] })
     })
     return started
   }
-  const giveUp = (result: Result): void => {
+  const abort = (result: Result): void => {
     void worker?.terminate()
     worker = undefined
-    end(result)
+    finish(result)
   }
   return {
     run(job, limitMs) {
@@ -64,11 +64,11 @@ export function openLabThread(build: string = new URL('./lab-worker.js', import.
       worker.postMessage(job, [])
       return new Promise((resolve) => {
         let timer: NodeJS.Timeout
-        const watch = (leftMs: number, knownMs: number): void => {
+        const watch = (leftMs: number, countedMs: number): void => {
           timer = setTimeout(() => {
             const nowMs = starvedMs(schedule)
-            if (nowMs - knownMs >= 1) watch(nowMs - knownMs, nowMs)
-            else giveUp({ problems: [`hangs: it runs for more than ${limitMs} ms`] })
+            if (nowMs - countedMs >= 1) watch(nowMs - countedMs, nowMs)
+            else abort({ problems: [`hangs: it runs for more than ${limitMs} ms`] })
           }, leftMs)
         }
         watch(limitMs, starvedMs(schedule))
@@ -78,6 +78,6 @@ export function openLabThread(build: string = new URL('./lab-worker.js', import.
         }
       })
     },
-    close: () => giveUp({ problems: [] }),
+    close: () => abort({ problems: [] }),
   }
 }

@@ -29,7 +29,7 @@ export type SimulationJob = {
    */
   readonly given?: Case
   /** If set, the outcome includes the run's trace in this format. */
-  readonly shown?: TraceFormat
+  readonly traceFormat?: TraceFormat
   readonly about?: string
   /** A check whose first problem is posted at once, for a caller that needs no more and terminates the thread. */
   readonly stopAt?: string
@@ -54,7 +54,7 @@ export type Outcome = SimulationJob & {
   readonly run?: ScenarioRun
 } & Partial<RenderedTrace>
 
-function postingEarly(check: string): ScenarioRunOptions {
+function reportingEarly(check: string): ScenarioRunOptions {
   const onProblem = (problem: string): void => {
     if (checkOf(problem) === check) parentPort?.postMessage({ problems: [problem] }, [])
   }
@@ -67,37 +67,37 @@ function postingEarly(check: string): ScenarioRunOptions {
  */
 async function run(job: SimulationJob): Promise<Outcome> {
   const { scenario: name, seed, labChecks = true } = job
-  const began = performance.now()
+  const startedMs = performance.now()
   const reached = new Set<ProbeName>()
   const scenario = scenarioOf(name)
   if (scenario === undefined) throw new Error(`no scenario ${name}`)
   const given = job.given ?? scenario.draw(seed)
-  const film = job.shown && createFilm()
+  const film = job.traceFormat && createFilm()
   const onProbe = (name: ProbeName): void => void reached.add(name)
   // A scenario that expects problems decides only at its end which of them count.
-  const early = job.stopAt === undefined || scenario.expects !== undefined ? {} : postingEarly(job.stopAt)
+  const earlyReport = job.stopAt === undefined || scenario.expects !== undefined ? {} : reportingEarly(job.stopAt)
   const simulate = async (): Promise<ScenarioRun> =>
     runScenario(scenario, given, {
       yieldMacrotask,
       onProbe,
       labChecks,
-      ...early,
+      ...earlyReport,
       ...(film && { onlooker: film.onlooker }),
     })
   // This thread runs nothing else meanwhile, so any use of real I/O or timers that is detected comes from this
   // simulation.
-  const { result: done, problems: touched } = await guarded(simulate, true)
-  const problems = [...touched, ...done.problems]
+  const { result: simulated, problems: worldViolations } = await guarded(simulate, true)
+  const problems = [...worldViolations, ...simulated.problems]
   if (job.verify) {
-    const difference = await verifyRun(scenario, given, done.traceHash, { yieldMacrotask })
+    const difference = await verifyRun(scenario, given, simulated.traceHash, { yieldMacrotask })
     if (difference !== undefined) problems.push(difference)
   }
   if (job.about !== undefined) {
     const check = checkOf(job.about)
     problems.sort((a, b) => Number(checkOf(b) === check) - Number(checkOf(a) === check))
   }
-  const { traceHash, faults, engine, answered, elections, events, simulatedMs } = done
-  const wallMs = Math.round(performance.now() - began)
+  const { traceHash, faults, engine, answered, elections, events, simulatedMs } = simulated
+  const wallMs = Math.round(performance.now() - startedMs)
   const outcome = {
     ...job,
     traceHash,
@@ -110,12 +110,14 @@ async function run(job: SimulationJob): Promise<Outcome> {
     simulatedMs,
     wallMs,
     probes: [...reached],
-    ...(done.overlaps && { overlaps: done.overlaps }),
+    ...(simulated.overlaps && { overlaps: simulated.overlaps }),
   }
   return {
     ...outcome,
-    ...(job.given && { run: done }),
-    ...(film && job.shown && renderTrace(job.shown, film, { scenario: name, given }, { ...done, problems })),
+    ...(job.given && { run: simulated }),
+    ...(film &&
+      job.traceFormat &&
+      renderTrace(job.traceFormat, film, { scenario: name, given }, { ...simulated, problems })),
   }
 }
 

@@ -17,7 +17,7 @@ import { buildOf } from './build-id.ts'
 export type TraceFormat = 'page' | Span
 
 export type RenderedTrace = {
-  readonly picture: string
+  readonly trace: string
   /** A summary of the run, for the campaign report. */
   readonly whole: WholeRun
 }
@@ -28,14 +28,17 @@ export function renderTrace(
   recorded: { readonly scenario: string; readonly given: Case },
   run: ScenarioRun,
 ): RenderedTrace {
-  const picture = film.develop({ build: buildOf(), ...recorded }, run)
-  const whole = wholeOf(picture)
-  if (shape !== 'page') return { picture: `${[...shivizLines(picture, shape)].join('\n')}\n`, whole }
-  return { picture: pageOf(picture, { script: part('viewer.js'), style: part('style.css') }), whole }
+  const trace = film.develop({ build: buildOf(), ...recorded }, run)
+  const overview = wholeOf(trace)
+  if (shape !== 'page') return { trace: `${[...shivizLines(trace, shape)].join('\n')}\n`, whole: overview }
+  return {
+    trace: pageOf(trace, { script: readViewerFile('viewer.js'), style: readViewerFile('style.css') }),
+    whole: overview,
+  }
 }
 
 export function campaignPageOf(campaign: CampaignPicture): string {
-  return pageOf(campaign, { script: part('campaign.js'), style: part('campaign-style.css') })
+  return pageOf(campaign, { script: readViewerFile('campaign.js'), style: readViewerFile('campaign-style.css') })
 }
 
-const part = (file: string): string => readFileSync(new URL(`../viewer/${file}`, import.meta.url), 'utf8')
+const readViewerFile = (file: string): string => readFileSync(new URL(`../viewer/${file}`, import.meta.url), 'utf8')

@@ -12,7 +12,7 @@ const NOTICE_AFTER_MS = 10_000
 export type RerunOptions = {
   /** Checks determinism: runs the simulation twice and reports where the two traces diverge. */
   readonly verify?: boolean
-  readonly shown?: TraceFormat
+  readonly traceFormat?: TraceFormat
   /** The invariant violation in the reproducer file. The rerun's violations of that invariant are listed first. */
   readonly about?: string
 }
@@ -20,7 +20,7 @@ export type RerunOptions = {
 /** A simulation that exceeds `--minutes` is aborted, and its result has only a `hangs` entry in `problems`. */
 export async function rerun(
   { scenario, given }: Pick<Reproducer, 'scenario' | 'given'>,
-  { verify = false, shown, about }: RerunOptions,
+  { verify = false, traceFormat, about }: RerunOptions,
   parsed: Parsed,
   output: Output,
 ): Promise<Result> {
@@ -30,8 +30,8 @@ export async function rerun(
     output.progress(`still running; the run is stopped after ${limitMs / 60_000} minutes, or after --minutes M`)
   }, NOTICE_AFTER_MS)
   try {
-    const more = { ...(shown && { shown }), ...(about !== undefined && { about }) }
-    return await thread.run({ id: 0, scenario, seed: given.seed, verify, given, ...more }, limitMs)
+    const traceOptions = { ...(traceFormat && { traceFormat }), ...(about !== undefined && { about }) }
+    return await thread.run({ id: 0, scenario, seed: given.seed, verify, given, ...traceOptions }, limitMs)
   } finally {
     clearTimeout(timer)
     thread.close()

@@ -17,11 +17,11 @@ export function createReproducerWriter(
   output: Pick<Output, 'progress'>,
   directory: string = DEFAULT_OUT,
   /** The build id (version and code hash) to record in the reproducers. Defaults to that of the running code. */
-  ran?: string,
+  buildId?: string,
 ): (failed: FailedSeed) => string {
-  const kept = new Map<FailedSeed, string>()
-  let build = ran
-  const keep = ({ scenario, seed, problems, traceHash }: FailedSeed): string => {
+  const commands = new Map<FailedSeed, string>()
+  let build = buildId
+  const save = ({ scenario, seed, problems, traceHash }: FailedSeed): string => {
     const bySeed = `${commandName()} lab run --scenario ${scenario} --seed ${seed} --seeds 1`
     const given = scenarioOf(scenario)?.draw(seed)
     if (given === undefined) return bySeed
@@ -36,8 +36,8 @@ export function createReproducerWriter(
     }
   }
   return (failed) => {
-    const command = kept.get(failed) ?? keep(failed)
-    kept.set(failed, command)
+    const command = commands.get(failed) ?? save(failed)
+    commands.set(failed, command)
     return command
   }
 }

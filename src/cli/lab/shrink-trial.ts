@@ -29,26 +29,27 @@ export function createTrial(
   totalMs: number,
 ): Trial {
   const endMs = performance.now() + totalMs
-  let isCutShort = false
+  let isInterrupted = false
   /** What the original case fails by. A smaller case that fails by anything else has found a different bug. */
   let original: { readonly cause: string; readonly all: ReadonlySet<string> } | undefined
   const trial = {
     runs: 0,
     lastMs: 0,
     best: { problem, traceHash: undefined, operations: [] } as FailedRun,
-    isOver: (): boolean => isCutShort || performance.now() >= endMs,
+    isOver: (): boolean => isInterrupted || performance.now() >= endMs,
     async run(smaller: Case, limitMs: number): Promise<readonly string[] | undefined> {
-      const began = performance.now()
+      const startedMs = performance.now()
       const job = { id: ++trial.runs, scenario, seed: given.seed, verify: check === 'deterministic', given: smaller }
-      const leftMs = Math.max(1, endMs - began)
+      const leftMs = Math.max(1, endMs - startedMs)
       const { problems, traceHash, run } = await thread.run(job, Math.min(limitMs, leftMs))
-      trial.lastMs = performance.now() - began
-      isCutShort = run === undefined && leftMs <= limitMs
-      const isWanted = (one: string): boolean => (original ? causeOf(one) === original.cause : checkOf(one) === check)
-      const found = problems.find(isWanted)
-      if (found === undefined || isCutShort) return undefined
+      trial.lastMs = performance.now() - startedMs
+      isInterrupted = run === undefined && leftMs <= limitMs
+      const isSameFailure = (problem: string): boolean =>
+        original ? causeOf(problem) === original.cause : checkOf(problem) === check
+      const found = problems.find(isSameFailure)
+      if (found === undefined || isInterrupted) return undefined
       const { all } = (original ??= { cause: causeOf(found), all: new Set(problems.map(causeOf)) })
-      if (!problems.every((one) => all.has(causeOf(one)))) return undefined
+      if (!problems.every((problem) => all.has(causeOf(problem)))) return undefined
       const operations = run?.operations ?? []
       trial.best = { problem: found, traceHash, operations }
       return operations

@@ -34,8 +34,8 @@ function checkRedisUrl(url: string): void {
   const { hostname, pathname, searchParams, hash } = new URL(withScheme)
   if (hostname === '' || hash !== '')
     usage('the URL of Redis needs a host; percent-encode special characters in a password')
-  const databases = new Set([pathname.slice(1), ...searchParams.getAll('db')].filter((one) => one !== ''))
-  if (databases.size > 1 || [...databases].some((one) => !/^\d+$/.test(one)))
+  const databases = new Set([pathname.slice(1), ...searchParams.getAll('db')].filter((database) => database !== ''))
+  if (databases.size > 1 || [...databases].some((database) => !/^\d+$/.test(database)))
     usage('the database in the URL of Redis must be one number, as in redis://HOST:6379/3')
   if (searchParams.has('keyPrefix')) usage('the URL of Redis must not have a keyPrefix: make it part of the prefix')
 }
@@ -136,9 +136,9 @@ export async function connectRedis(url: string): Promise<OpenRedis> {
   }
 }
 
-export async function connectPostgresql(given: string | undefined): Promise<OpenPostgresql> {
+export async function connectPostgresql(urlOption: string | undefined): Promise<OpenPostgresql> {
   cleanPostgresqlVariables()
-  const { url, pems } = postgresqlTlsOf(given)
+  const { url, pems } = postgresqlTlsOf(urlOption)
   const pg = await loadDriver({
     name: 'pg',
     oldest: [8, 6],

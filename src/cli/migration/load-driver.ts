@@ -21,10 +21,10 @@ export async function loadDriver<T>(
   version: string | undefined = installedVersion(name),
 ): Promise<T> {
   const [major = Number.NaN, minor = Number.NaN] = (version ?? '').split('.').map((part) => Number.parseInt(part, 10))
-  const unusable = (why: string): never =>
+  const unusable = (reason: string): never =>
     refuse(
       'invalid-request',
-      `this command needs the package ${name} ${oldest.join('.')} or later, and ${why}`,
+      `this command needs the package ${name} ${oldest.join('.')} or later, and ${reason}`,
       `Upgrade it, or run the command from another directory after: npm install skein ${name}`,
     )
   if (major < oldest[0] || (major === oldest[0] && minor < oldest[1])) unusable(`${version} is installed`)

@@ -10,7 +10,7 @@ const TLS_FILES = { sslrootcert: 'ca', sslcert: 'cert', sslkey: 'key' } as const
 
 /** Changes `variables` in place, because the environment is the only way to give `pg` what its URL leaves out. */
 export function cleanPostgresqlVariables(variables: Record<string, string | undefined> = process.env): void {
-  for (const name of VARIABLES.filter((one) => variables[one] !== undefined))
+  for (const name of VARIABLES.filter((variable) => variables[variable] !== undefined))
     variables[name] = (name === 'PGPASSWORD' ? secretVariable : variable)(name, variables) ?? ''
   const mode = variable('PGSSLMODE', variables)
   if (mode !== undefined && !SSL_MODES.includes(mode))

@@ -58,18 +58,18 @@ export async function runImportBullmq(parsed: Parsed, output: Output): Promise<n
 function describeScheduler(key: string, fields: ReadonlyMap<string, string>): string {
   const [name = key, pattern, every] = ['name', 'pattern', 'every'].map((field) => fields.get(field))
   const schedule = pattern ?? (every === undefined ? [] : `every ${every} ms`)
-  const more = ['tz', 'startDate', 'endDate', 'limit', 'data'].flatMap((field) =>
+  const optionalFields = ['tz', 'startDate', 'endDate', 'limit', 'data'].flatMap((field) =>
     fields.has(field) ? `${field} ${fields.get(field)}` : [],
   )
-  return [name, schedule, more].flat().join(', ')
+  return [name, schedule, optionalFields].flat().join(', ')
 }
 
 export async function runImportRedis(parsed: Parsed, output: Output): Promise<number> {
   const prefix = onlyArgument(parsed, 'import redis PREFIX ("" for all keys)')
-  const asked = parsed.text('encoding') ?? 'text'
+  const option = parsed.text('encoding') ?? 'text'
   const encoding =
-    REDIS_ENCODINGS.find((one) => one === asked) ??
-    usage(`--encoding must be one of ${REDIS_ENCODINGS.join(', ')}, not ${JSON.stringify(asked)}`)
+    REDIS_ENCODINGS.find((encoding) => encoding === option) ??
+    usage(`--encoding must be one of ${REDIS_ENCODINGS.join(', ')}, not ${JSON.stringify(option)}`)
   const dryRun = parsed.flag('dry-run')
   const reporter = createReporter(output, 'is not copied')
   const targetPrefix = parsed.text('to') ?? prefix.replaceAll(':', '/')

@@ -10,7 +10,7 @@ import type { Journal } from '../../ops/notary/index.ts'
 const WAIT_MS = 10_000
 const MAX_WAITING = 1_000
 
-type Answer = readonly [status: number, text: string]
+type HttpResult = readonly [status: number, text: string]
 
 export interface NotaryApi {
   readonly server: Server
@@ -25,19 +25,19 @@ export function createNotaryApi(journal: Journal, key: string): NotaryApi {
   const untilSigned = async (revision: number): Promise<void> => {
     if (journal.revision >= revision || journal.note.ended !== undefined || waiting.size >= MAX_WAITING) return
     await new Promise<void>((resolve) => {
-      const look = (isLate: boolean): void => {
+      const check = (isLate: boolean): void => {
         if (!isLate && journal.revision < revision && journal.note.ended === undefined) return
         clearTimeout(timer)
         waiting.delete(onSigned)
         resolve()
       }
-      const onSigned = (): void => look(false)
-      const timer = setTimeout(() => look(true), WAIT_MS)
+      const onSigned = (): void => check(false)
+      const timer = setTimeout(() => check(true), WAIT_MS)
       waiting.add(onSigned)
     })
   }
 
-  const prove = async (revision: number, leaf: string): Promise<Answer> => {
+  const prove = async (revision: number, leaf: string): Promise<HttpResult> => {
     const { first } = journal.note
     if (revision < first) return [404, `this notary has seen changes from revision ${first} on, and not ${revision}`]
     await untilSigned(revision)
@@ -51,7 +51,7 @@ export function createNotaryApi(journal: Journal, key: string): NotaryApi {
       : [404, `the tree has ended before revision ${revision}: ${ended}`]
   }
 
-  const answer = async (url: URL): Promise<Answer> => {
+  const route = async (url: URL): Promise<HttpResult> => {
     const numberOf = (name: string): number | undefined => {
       const digits = url.searchParams.get(name) ?? ''
       return /^\d{1,15}$/.test(digits) ? Number(digits) : undefined
@@ -62,11 +62,11 @@ export function createNotaryApi(journal: Journal, key: string): NotaryApi {
       case '/checkpoint':
         return [200, journal.checkpoint]
       case '/extension': {
-        const old = numberOf('old')
-        if (old === undefined) return [400, 'write /extension?old=NUMBER']
-        return old > journal.size
-          ? [409, `it has signed ${journal.size} changes, and not yet ${old}`]
-          : [200, await journal.extend(old)]
+        const oldSize = numberOf('old')
+        if (oldSize === undefined) return [400, 'write /extension?old=NUMBER']
+        return oldSize > journal.size
+          ? [409, `it has signed ${journal.size} changes, and not yet ${oldSize}`]
+          : [200, await journal.extend(oldSize)]
       }
       case '/proof': {
         const revision = numberOf('revision')
@@ -83,7 +83,7 @@ export function createNotaryApi(journal: Journal, key: string): NotaryApi {
   const serve = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
     const isRead = request.method === 'GET' || request.method === 'HEAD'
     const url = URL.parse(request.url ?? '', 'http://notary')
-    const [status, text] = !isRead || url === null ? [400, 'a notary only answers GET'] : await answer(url)
+    const [status, text] = !isRead || url === null ? [400, 'a notary only answers GET'] : await route(url)
     response.writeHead(status, {
       'content-type': 'text/plain; charset=utf-8',
       'access-control-allow-origin': '*',
@@ -100,7 +100,7 @@ export function createNotaryApi(journal: Journal, key: string): NotaryApi {
   return {
     server,
     onSigned() {
-      for (const look of waiting) look()
+      for (const check of waiting) check()
     },
   }
 }

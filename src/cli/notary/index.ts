@@ -13,8 +13,8 @@ import { printable } from '../printable.ts'
 import { runNotary } from './run.ts'
 
 export async function notary(parsed: Parsed, output: Output): Promise<number> {
-  const [what, ...words] = parsed.positionals
-  switch (what) {
+  const [subcommand, ...words] = parsed.positionals
+  switch (subcommand) {
     case undefined:
       return runNotary(parsed, output)
     case 'check':
@@ -40,7 +40,7 @@ export async function notary(parsed: Parsed, output: Output): Promise<number> {
       return EXIT.ok
     }
     default:
-      return usage(`skein notary has check, prove and verify, and not ${JSON.stringify(what)}`)
+      return usage(`skein notary has check, prove and verify, and not ${JSON.stringify(subcommand)}`)
   }
 }
 
@@ -55,13 +55,13 @@ function keyOf(parsed: Parsed): string {
   return parsed.text('notary-key') ?? usage('give the key of the notary that you trust: --notary-key KEY')
 }
 
-function changeOf(parsed: Parsed, words: readonly string[], what: string): Change {
+function changeOf(parsed: Parsed, words: readonly string[], subcommand: string): Change {
   const [key, value, ...rest] = words
   const revision = parsed.number('rev', 1, Number.MAX_SAFE_INTEGER)
   const isDeleted = parsed.flag('deleted')
   if (key === undefined || revision === undefined || rest.length > 0 || (value === undefined) !== isDeleted)
     return usage(
-      `usage: ${commandName()} notary ${what} KEY VALUE --rev R --notary-key KEY (--deleted instead of VALUE)`,
+      `usage: ${commandName()} notary ${subcommand} KEY VALUE --rev R --notary-key KEY (--deleted instead of VALUE)`,
     )
   return isDeleted ? { key, revision } : { key, value, revision }
 }

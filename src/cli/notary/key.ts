@@ -1,7 +1,7 @@
 /** The notary's Ed25519 signing key, stored in `key.pem` in its directory. */
 import { createPrivateKey, createPublicKey, generateKeyPairSync, sign, type KeyObject } from 'node:crypto'
 import { SkeinError, utf8 } from '../../platform/base/index.ts'
-import { promised, type Signer } from '../../ops/notary/index.ts'
+import { promisify, type Signer } from '../../ops/notary/index.ts'
 import { noteKey } from '../../ops/proof/index.ts'
 import type { Disk } from '../../platform/world/index.ts'
 import { pemOf } from '../../platform/world/node/index.ts'
@@ -15,12 +15,12 @@ const KEY_BYTES = 32
 export async function makeKey(disk: Disk, directory: string): Promise<void> {
   const { privateKey } = generateKeyPairSync('ed25519')
   const pem = utf8(String(privateKey.export({ type: 'pkcs8', format: 'pem' })))
-  await promised<void>((done) => disk.replace(`${directory}/key.pem`, [pem], done))
+  await promisify<void>((done) => disk.replace(`${directory}/key.pem`, [pem], done))
 }
 
 export async function readSignature(disk: Disk, directory: string, origin: string): Promise<Signer> {
   const path = `${directory}/key.pem`
-  const pem = await promised<Uint8Array>((done) => disk.readWhole(path, MAX_PEM_BYTES, done)).catch((error: unknown) =>
+  const pem = await promisify<Uint8Array>((done) => disk.readWhole(path, MAX_PEM_BYTES, done)).catch((error: unknown) =>
     error instanceof SkeinError && error.code === 'not-found'
       ? refuse('not-found', `the key of the tree is lost: there is no ${path}`, LOST)
       : Promise.reject(error),

@@ -28,8 +28,8 @@ describe('skein notary', () => {
     client?.close()
     await cluster?.close()
   })
-  const start = async (more: readonly string[] = []): Promise<{ running: Running; url: string; key: string }> => {
-    const running = startSkein(['notary', '--json', '--listen', '127.0.0.1:0', ...at, ...more])
+  const start = async (extra: readonly string[] = []): Promise<{ running: Running; url: string; key: string }> => {
+    const running = startSkein(['notary', '--json', '--listen', '127.0.0.1:0', ...at, ...extra])
     const { url, key } = JSON.parse(await running.line(/"ready"/)) as { url: string; key: string }
     return { running, url, key }
   }

@@ -8,7 +8,7 @@ import { hostname } from 'node:os'
 import { setTimeout } from 'node:timers/promises'
 import { SkeinError } from '../../platform/base/index.ts'
 import type { Journal, TreeMetadata } from '../../ops/notary/index.ts'
-import { beginTree, follow, oldestRevision, openJournal, promised, readTreeMetadata } from '../../ops/notary/index.ts'
+import { beginTree, follow, oldestRevision, openJournal, promisify, readTreeMetadata } from '../../ops/notary/index.ts'
 import { keyText } from '../../ops/proof/index.ts'
 import { formatAddress, parseAddress, type DirectoryLock, type World } from '../../platform/world/index.ts'
 import { openNodeWorld } from '../../platform/world/node/index.ts'
@@ -35,8 +35,8 @@ export async function runNotary(parsed: Parsed, output: Output): Promise<number>
     },
   })
   const { disk } = world
-  await promised<void>((done) => disk.makeDirectory(directory, done))
-  const lock = await promised<DirectoryLock>((done) => disk.lock(directory, done)).catch((error: unknown) =>
+  await promisify<void>((done) => disk.makeDirectory(directory, done))
+  const lock = await promisify<DirectoryLock>((done) => disk.lock(directory, done)).catch((error: unknown) =>
     error instanceof SkeinError && error.code === 'data-in-use'
       ? refuse('data-in-use', error.message, 'Stop that process, or choose another --dir.')
       : Promise.reject(error),
@@ -46,16 +46,16 @@ export async function runNotary(parsed: Parsed, output: Output): Promise<number>
     const space = spaceName(parsed) ?? 'default'
     if (note.space !== space)
       refuse('data-mismatch', `${directory} has the tree of the space ${note.space}, and not of ${space}`, OTHER_SPACE)
-    const by = await readSignature(disk, directory, note.origin)
-    const journal = await openJournal(disk, directory, note, by)
-    const answers = createNotaryApi(journal, keyText(by.key))
-    const address = await listening(answers, listen)
-    if (output.json) output.object({ event: 'ready', url: `http://${address}`, key: keyText(by.key) })
+    const signer = await readSignature(disk, directory, note.origin)
+    const journal = await openJournal(disk, directory, note, signer)
+    const api = createNotaryApi(journal, keyText(signer.key))
+    const address = await listening(api, listen)
+    if (output.json) output.object({ event: 'ready', url: `http://${address}`, key: keyText(signer.key) })
     else {
       output.print(`ready: the notary of the space ${space} answers at http://${address}`)
-      output.print(`its key, which readers need: ${keyText(by.key)}`)
+      output.print(`its key, which readers need: ${keyText(signer.key)}`)
     }
-    return await untilStopped({ parsed, output, world, journal, answers })
+    return await untilStopped({ parsed, output, world, journal, api })
   } finally {
     lock.release()
     world.stop()
@@ -69,25 +69,28 @@ async function begin({ disk }: World, directory: string, parsed: Parsed): Promis
   const name = parsed.text('name') ?? hostname()
   if (!/^[^\s+\p{Cc}]{1,200}$/u.test(name)) usage('--name must have 1 to 200 characters, without spaces and plus signs')
   const space = spaceName(parsed) ?? 'default'
-  let first = parsed.number('rev', 1, Number.MAX_SAFE_INTEGER)
+  let firstRevision = parsed.number('rev', 1, Number.MAX_SAFE_INTEGER)
   await withSpace(
     parsed,
     async (client) => {
       const oldest = await oldestRevision(client)
-      first ??= oldest
-      if (first < oldest)
-        refuse('compacted', `the changes before revision ${oldest} are compacted, so --rev ${first} is too early`)
+      firstRevision ??= oldest
+      if (firstRevision < oldest)
+        refuse(
+          'compacted',
+          `the changes before revision ${oldest} are compacted, so --rev ${firstRevision} is too early`,
+        )
       return EXIT.ok
     },
     {
       available: async () =>
         refuse('space-kind', `${space} is an available space, whose changes have no order that a tree could keep`),
-      wide: async () =>
+      sharded: async () =>
         refuse('space-kind', `${space} is a sharded space, whose shards have no common order that a tree could keep`),
     },
   )
-  const place = `${encodeURIComponent(space)}/${first}-${randomBytes(8).toString('hex')}`
-  const note: TreeMetadata = { format: 1, origin: `${name}/${place}`, space, first: first ?? 1 }
+  const treeId = `${encodeURIComponent(space)}/${firstRevision}-${randomBytes(8).toString('hex')}`
+  const note: TreeMetadata = { format: 1, origin: `${name}/${treeId}`, space, first: firstRevision ?? 1 }
   await makeKey(disk, directory)
   await beginTree(disk, directory, note, await readSignature(disk, directory, note.origin))
   return note
@@ -98,10 +101,10 @@ async function listening({ server }: NotaryApi, listen: string): Promise<string>
   return new Promise((resolve, reject) => {
     server.once('error', (error: NodeJS.ErrnoException) => {
       const isTaken = error.code === 'EADDRINUSE'
-      const why = `the notary cannot listen at ${listen}: ${error.message}`
+      const reason = `the notary cannot listen at ${listen}: ${error.message}`
       reject(
         refusal(() =>
-          refuse(isTaken ? 'address-in-use' : 'invalid-request', why, 'Choose another --listen HOST:PORT.'),
+          refuse(isTaken ? 'address-in-use' : 'invalid-request', reason, 'Choose another --listen HOST:PORT.'),
         ),
       )
     })
@@ -125,23 +128,23 @@ type Running = {
   readonly output: Output
   readonly world: World
   readonly journal: Journal
-  readonly answers: NotaryApi
+  readonly api: NotaryApi
 }
 
 /** Signs the space's changes until a stop signal. Exits with 1 if the log was closed because the history diverged. */
 async function untilStopped(running: Running): Promise<number> {
-  const { journal, answers } = running
+  const { journal, api } = running
   const stop = new AbortController()
   const signals = listenForStop()
-  void signals.asked.then(() => stop.abort())
+  void signals.requested.then(() => stop.abort())
   try {
-    await followOn(running, stop.signal)
-    await signals.asked
+    await followWithRetries(running, stop.signal)
+    await signals.requested
     return journal.note.ended === undefined ? EXIT.ok : EXIT.refused
   } finally {
     signals.release()
-    answers.server.close()
-    answers.server.closeAllConnections()
+    api.server.close()
+    api.server.closeAllConnections()
     await journal.close()
   }
 }
@@ -150,17 +153,17 @@ async function untilStopped(running: Running): Promise<number> {
  * Watches the space and signs its changes, retrying on errors, until `signal` aborts or the history diverges from the
  * log.
  */
-async function followOn({ parsed, output, world, journal, answers }: Running, signal: AbortSignal): Promise<void> {
+async function followWithRetries({ parsed, output, world, journal, api }: Running, signal: AbortSignal): Promise<void> {
   let lastReported = ''
-  const report = (why: string): void => {
-    if (why === lastReported) return
-    lastReported = why
-    if (output.json) output.object({ event: 'trouble', why })
-    else output.progress(`skein notary: ${why}`)
+  const report = (reason: string): void => {
+    if (reason === lastReported) return
+    lastReported = reason
+    if (output.json) output.object({ event: 'trouble', why: reason })
+    else output.progress(`skein notary: ${reason}`)
   }
   const onSigned = (): void => {
     lastReported = ''
-    answers.onSigned()
+    api.onSigned()
   }
   const onDiskFull = (isFull: boolean): void =>
     report(isFull ? 'the disk is full: new changes wait to be signed until there is space' : 'the disk has space again')
@@ -175,9 +178,9 @@ async function followOn({ parsed, output, world, journal, answers }: Running, si
       // Only a restart brings a new password, and meanwhile the changes to sign would be compacted.
       if (error.code === 'authentication-failed') throw error
       report(error.message)
-      if (error.code === 'history-changed') return answers.onSigned()
-      const isNews = error.retryable || error.code === 'wrong-cluster'
-      await setTimeout(isNews ? RETRY_MS : LONG_RETRY_MS, undefined, { signal }).catch(() => undefined)
+      if (error.code === 'history-changed') return api.onSigned()
+      const isChanged = error.retryable || error.code === 'wrong-cluster'
+      await setTimeout(isChanged ? RETRY_MS : LONG_RETRY_MS, undefined, { signal }).catch(() => undefined)
     }
   }
 }

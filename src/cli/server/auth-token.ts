@@ -11,24 +11,24 @@ export function jwtOf(text: string): Pick<ServerOptions, 'jwt'> {
   const [kind, ...pairs] = text.split(',')
   if (kind === 'simple' && pairs.length === 0) return {}
   if (kind !== 'jwt') return usage(`--auth-token must be simple or like ${EXAMPLE}, not ${JSON.stringify(text)}`)
-  const given = new Map<string, string>()
+  const settings = new Map<string, string>()
   for (const pair of pairs) {
     const [name = '', value = ''] = pair.split(/=(.*)/s)
-    if (!NAMES.includes(name) || value === '' || given.has(name))
+    if (!NAMES.includes(name) || value === '' || settings.has(name))
       usage(`--auth-token takes each of ${NAMES.join(', ')} once, with a value, but not ${JSON.stringify(pair)}`)
-    given.set(name, value)
+    settings.set(name, value)
   }
-  return { jwt: optionsOf(given) }
+  return { jwt: optionsOf(settings) }
 }
 
-function optionsOf(given: ReadonlyMap<string, string>): JwtOptions {
-  const signMethod = given.get('sign-method') ?? usage(`--auth-token jwt needs a sign-method: ${EXAMPLE}`)
-  const ttl = given.get('ttl')
+function optionsOf(settings: ReadonlyMap<string, string>): JwtOptions {
+  const signMethod = settings.get('sign-method') ?? usage(`--auth-token jwt needs a sign-method: ${EXAMPLE}`)
+  const ttl = settings.get('ttl')
   // Reject a JWT `ttl` without a unit: durations default to hours, which would make tokens dangerously long-lived.
   const ttlMs = ttl === undefined || /^\d+$/.test(ttl) ? undefined : durationMs(ttl)
   if (ttl !== undefined && !ttlMs) usage(`--auth-token: ttl must be a time like 10m or 30s, not ${JSON.stringify(ttl)}`)
   const read = (name: string, part: 'key' | 'publicKey'): Uint8Array | undefined => {
-    const [path, source] = [given.get(name), `--auth-token ${name}`]
+    const [path, source] = [settings.get(name), `--auth-token ${name}`]
     if (path === undefined) return undefined
     // An HMAC secret is raw bytes, as in etcd.
     return /^[RPE]S/.test(signMethod) ? Buffer.from(readPemFile(part, path, source)) : readOptionBytes(path, source)

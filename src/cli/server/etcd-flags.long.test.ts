@@ -86,8 +86,8 @@ function http(address: string, path: string, headers = {}): Promise<{ status?: n
   const body = path.startsWith('/v3/') ? '{"key":"YQ=="}' : undefined
   return new Promise((resolve, reject) => {
     request(`http://${address}${path}`, { method: body === undefined ? 'GET' : 'POST', headers, agent: false })
-      .on('response', (answer) =>
-        resolve({ status: answer.resume().statusCode, origin: answer.headers['access-control-allow-origin'] }),
+      .on('response', (response) =>
+        resolve({ status: response.resume().statusCode, origin: response.headers['access-control-allow-origin'] }),
       )
       .on('error', reject)
       .end(body)

@@ -35,7 +35,7 @@ export function translate(words: readonly string[], variables: EtcdVariables): T
   const hasTls = textOf(values, 'cert-file') !== undefined
   const { listen, address, listeners } = clientUrlsOf(values, hasTls)
   const level = values.get('log-level') ?? 'info'
-  const open = [{ address: listen, hasTls }, ...listeners.clients].filter(
+  const exposed = [{ address: listen, hasTls }, ...listeners.clients].filter(
     (url) => !url.hasTls && !isLoopback(url.address),
   )
   const hosts = hostWhitelistOf(values)
@@ -49,7 +49,7 @@ export function translate(words: readonly string[], variables: EtcdVariables): T
       `--listen=${listen}`,
       '--log-to=stderr',
       `--log-level=${/panic|fatal/.test(level) ? 'error' : level}`,
-      ...(open.length > 0 ? ['--insecure'] : []),
+      ...(exposed.length > 0 ? ['--insecure'] : []),
       ...word('cluster-token', textOf(values, 'initial-cluster-token')),
       ...tlsWords(values, CLIENT_TLS),
       ...word('cors', corsOf(values)),
@@ -72,7 +72,7 @@ export function translate(words: readonly string[], variables: EtcdVariables): T
       ...(!hasTls && textOf(values, 'trusted-ca-file') !== undefined
         ? ['--trusted-ca-file has no effect without --cert-file: clients need no certificate']
         : []),
-      ...open.map((url) => `${url.address} has no TLS, and other machines may reach it`),
+      ...exposed.map((url) => `${url.address} has no TLS, and other machines may reach it`),
     ],
   }
 }
@@ -121,8 +121,8 @@ function retentionOf(values: Values): string | undefined {
 
 /** As in etcd, an interval of 0 or less selects the default, and one that is too short is raised. */
 function progressIntervalOf(values: Values): string | undefined {
-  const flag = ['watch-progress-notify-interval', 'experimental-watch-progress-notify-interval'].find((one) =>
-    values.has(one),
+  const flag = ['watch-progress-notify-interval', 'experimental-watch-progress-notify-interval'].find((candidate) =>
+    values.has(candidate),
   )
   if (flag === undefined) return undefined
   const intervalMs = goDurationMs(values.get(flag) ?? '') ?? invalid(values, flag, 'a time like 5s or 10m')

@@ -31,7 +31,7 @@ export function initialNames(values: Values): ReadonlySet<string> {
 }
 
 /** Whether a server has ever had a peer. */
-const hasMet = (identity: Identity | undefined): boolean =>
+const hasJoined = (identity: Identity | undefined): boolean =>
   identity !== undefined && (identity.joined || identity.peers.size > 0)
 
 export function peeringOf(server: Pick<Translated, 'name' | 'address' | 'settings'>, stored: Stored): Peering {
@@ -50,7 +50,7 @@ export function peeringOf(server: Pick<Translated, 'name' | 'address' | 'setting
     return { ...peering, words: [...peering.words, ...keyWords] }
   } catch (error) {
     const { identity } = stored
-    const hasOthers = listsOthers || hasMet(identity) || (identity?.bootstrap.length ?? 0) > 1
+    const hasOthers = listsOthers || hasJoined(identity) || (identity?.bootstrap.length ?? 0) > 1
     if (hasOthers || !(error instanceof SkeinError)) throw error
     // A single server needs no peer URL, and 0.4.0 started with any flags for peers.
     return { ...alone, warnings: [`the peer URL stays closed, so no member can join: ${error.message}`] }
@@ -66,7 +66,7 @@ function withPeerUrls(values: Values, name: string, { identity, hasKey }: Stored
     )
   }
   const addressesOf = (flag: string): readonly string[] => urlsOf(values, flag).map((url) => checked(flag, url))
-  const [first = invalid(values, 'listen-peer-urls', 'like http://127.0.0.1:2380'), ...more] =
+  const [first = invalid(values, 'listen-peer-urls', 'like http://127.0.0.1:2380'), ...extra] =
     addressesOf('listen-peer-urls')
   const entries = initialEntries(values).map((entry) => ({
     name: entry.name,
@@ -78,14 +78,14 @@ function withPeerUrls(values: Values, name: string, { identity, hasKey }: Stored
   if (identity === undefined && initialNames(values).size > 1 && !listedAt.includes(address))
     usage(`--initial-cluster must list this member, ${name}, with its advertised peer address ${address}`)
   const others = othersOf(name, entries, identity)
-  const joins = identity === undefined ? values.get('initial-cluster-state') === 'existing' : hasMet(identity)
-  const handsKeyOver = values.get(PEER_TLS.auth) === 'true'
-  if (others.length > 0 && !handsKeyOver && !hasKey && textOf(values, 'cluster-key-file') === undefined)
+  const joins = identity === undefined ? values.get('initial-cluster-state') === 'existing' : hasJoined(identity)
+  const sharesKey = values.get(PEER_TLS.auth) === 'true'
+  if (others.length > 0 && !sharesKey && !hasKey && textOf(values, 'cluster-key-file') === undefined)
     usage(
       'several members need a cluster key: give each the same --cluster-key-file, from skein keygen, or --peer-client-cert-auth and --peer-trusted-ca-file',
     )
   const sources = others.map((other) => other.address)
-  const keyHandover: KeyHandover = { sources, otherwise: joins ? 'time-out' : founderOr(name, others) }
+  const keyHandover: KeyHandover = { sources, otherwise: joins ? 'time-out' : keyFallbackFor(name, others) }
   const list = [{ name, address }, ...others].map((member) => `${member.name}=${member.address}`)
   return {
     words: [
@@ -95,18 +95,18 @@ function withPeerUrls(values: Values, name: string, { identity, hasKey }: Stored
       ...word('heartbeat-interval-ms', integerOf(values, 'heartbeat-interval')),
       ...word('election-timeout-ms', integerOf(values, 'election-timeout')),
     ],
-    peers: { listen: [first, ...more], tls, ...(handsKeyOver && { keyHandover }) },
+    peers: { listen: [first, ...extra], tls, ...(sharesKey && { keyHandover }) },
     warnings:
       tls === undefined
-        ? [first, ...more]
-            .filter((one) => !isLoopback(one))
-            .map((one) => `${one} has no TLS, and other machines may reach it`)
+        ? [first, ...extra]
+            .filter((address) => !isLoopback(address))
+            .map((address) => `${address} has no TLS, and other machines may reach it`)
         : [],
   }
 }
 
 /** In a new cluster, the member whose name sorts first generates the cluster key. */
-function founderOr(name: string, others: readonly BootstrapMember[]): KeyHandover['otherwise'] {
+function keyFallbackFor(name: string, others: readonly BootstrapMember[]): KeyHandover['otherwise'] {
   return others.every((other) => name < other.name) ? 'generate' : 'wait'
 }
 
@@ -128,7 +128,9 @@ function othersOf(
   entries: readonly BootstrapMember[],
   identity: Identity | undefined,
 ): readonly BootstrapMember[] {
-  const listed = entries.filter((entry, at) => entries.findIndex((one) => one.name === entry.name) === at)
+  const listed = entries.filter(
+    (entry, index) => entries.findIndex((candidate) => candidate.name === entry.name) === index,
+  )
   if (identity === undefined) return listed.length > 1 ? listed.filter((entry) => entry.name !== name) : []
   return identity.bootstrap
     .filter(({ id }) => id !== identity.member)

@@ -52,8 +52,8 @@ for (const hasWalDirectory of [false, true])
     assert.ok((await advice()).includes(`taken over already: start this again with ${target}\n`))
     for (const last of ['two', 'three']) {
       // As in etcd, the token counts at the first start only.
-      const more = last === 'two' ? [token] : ['--initial-cluster-state=existing']
-      const running = startSkein(['etcd', ...flags, ...more, ...(await wordsOf(target))])
+      const extra = last === 'two' ? [token] : ['--initial-cluster-state=existing']
+      const running = startSkein(['etcd', ...flags, ...extra, ...(await wordsOf(target))])
       await running.line(/^serving default/)
       assert.equal(await ctl('get', 'settings', '--print-value-only'), last)
       assert.equal(await revision(), last === 'two' ? 3 : 4)

@@ -153,9 +153,10 @@ export function readSettings(words: readonly string[], variables: EtcdVariables)
   if (conflict !== undefined)
     usage(`--${conflict} and ${variableOf(conflict)} differ, which etcd refuses too: give only one of them`)
   const values = new Map([...known, ...flags])
-  for (const [name, { harmless, why }] of Object.entries(REFUSED)) {
+  for (const [name, { harmless, why: reason }] of Object.entries(REFUSED)) {
     const value = values.get(name)
-    if (value !== undefined && !harmless.includes(value)) usage(`skein etcd cannot do what --${name} asks for: ${why}`)
+    if (value !== undefined && !harmless.includes(value))
+      usage(`skein etcd cannot do what --${name} asks for: ${reason}`)
   }
   const ignored = [...values.keys()].filter(isIgnored).map((name) => `--${name}`)
   return {
@@ -175,9 +176,9 @@ export function readSettings(words: readonly string[], variables: EtcdVariables)
 function readVariables(variables: EtcdVariables): { known: Map<string, string>; unknown: string[] } {
   const known = new Map<string, string>()
   const unknown: string[] = []
-  for (const [variable, given = ''] of Object.entries(variables)) {
+  for (const [variable, source = ''] of Object.entries(variables)) {
     // Earlier releases kept a line end and quotes, even in the name of the directory that has the data.
-    const value = variable === 'ETCD_DATA_DIR' && existsSync(given) ? given : unquoted(given.trim())
+    const value = variable === 'ETCD_DATA_DIR' && existsSync(source) ? source : unquoted(source.trim())
     if (!variable.startsWith('ETCD_') || value === '') continue
     const name = variable.slice('ETCD_'.length).toLowerCase().replaceAll('_', '-')
     if (!isKnown(name)) unknown.push(variable)
@@ -210,9 +211,9 @@ function takesWord(name: string, next: string | undefined): boolean {
   return !STRICT_BOOLEANS.has(name) && !TUNING_BOOLEANS.has(name)
 }
 
-function checked(name: string, value: string, given: string): string {
+function checked(name: string, value: string, source: string): string {
   if (!STRICT_BOOLEANS.has(name)) return value
-  return String(goBool(value) ?? usage(`${given} must be true or false, not ${JSON.stringify(value)}`))
+  return String(goBool(value) ?? usage(`${source} must be true or false, not ${JSON.stringify(value)}`))
 }
 
 export type Values = EtcdSettings['values']

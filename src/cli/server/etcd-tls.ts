@@ -35,7 +35,7 @@ export function tlsWords(values: Values, flags: TlsFlags): readonly string[] {
     const names = textOf(values, flag)
     // Reject allowed names that would match more certificates than in etcd: Skein trims spaces, and OpenSSL reads a
     // leading dot as any subdomain.
-    const isWidened = names?.split(',').some((one) => one !== one.trim() || one.startsWith('.'))
+    const isWidened = names?.split(',').some((name) => name !== name.trim() || name.startsWith('.'))
     return isWidened === true ? invalid(values, flag, 'whole names with only commas between them') : names
   })
   if (hosts !== undefined && commonNames !== undefined)

@@ -42,9 +42,10 @@ export function clientUrlsOf(
     invalid(values, 'listen-client-urls', 'like http://127.0.0.1:2379')
   const listens = listed.length === 0 ? [{ address: '127.0.0.1:2379', hasTls }] : listed
   const main = mainOf('listen-client-urls', listens)
-  const named = read('advertise-client-urls')
-  if (named.length === 0 && listed.length > 0) usage('--listen-client-urls needs --advertise-client-urls, as in etcd')
-  const advertised = (named.length === 0 ? [main] : named).map(reachable)
+  const advertisedUrls = read('advertise-client-urls')
+  if (advertisedUrls.length === 0 && listed.length > 0)
+    usage('--listen-client-urls needs --advertise-client-urls, as in etcd')
+  const advertised = (advertisedUrls.length === 0 ? [main] : advertisedUrls).map(reachable)
   return {
     listen: main.address,
     address: mainOf('advertise-client-urls', advertised).address,

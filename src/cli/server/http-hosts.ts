@@ -15,8 +15,10 @@ export function httpHostsOf(parsed: Parsed): Pick<ServerOptions, 'httpHosts'> {
   const text = parsed.text('http-host')
   if (text === undefined) return {}
   const httpHosts = text.split(',').map((name) => name.trim())
-  const wrong = httpHosts.find((name) => !isHostName(name))
-  if (wrong !== undefined)
-    usage(`--http-host takes names without scheme and port, such as skein.example.com, not ${JSON.stringify(wrong)}`)
+  const invalidName = httpHosts.find((name) => !isHostName(name))
+  if (invalidName !== undefined)
+    usage(
+      `--http-host takes names without scheme and port, such as skein.example.com, not ${JSON.stringify(invalidName)}`,
+    )
   return { httpHosts }
 }

@@ -63,7 +63,7 @@ async function namesAfter(
     await temporary.remove()
   }
 }
-const kept = (...more: string[]): string[] => [...[...OWN, ...more].map((name) => `/${name}`), ...OTHERS].toSorted()
+const kept = (...extra: string[]): string[] => [...[...OWN, ...extra].map((name) => `/${name}`), ...OTHERS].toSorted()
 
 test('the files of an empty removed member are deleted, and no others', async () => {
   assert.deepEqual(await namesAfter({}), OTHERS)

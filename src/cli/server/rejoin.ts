@@ -13,7 +13,7 @@ import type { DirectoryLock, World } from '../../platform/world/index.ts'
 const IDENTITY = 'identity.json'
 const BLOBS = 'files'
 /** A member's files besides its identity. The cluster key and the server's log serve the next member too. */
-const OF_MEMBER = /^(?:log|engine|files|metadata|metadata-delta|copies\.json|past\.[\w.-]+)$/
+const MEMBER_FILES = /^(?:log|engine|files|metadata|metadata-delta|copies\.json|past\.[\w.-]+)$/
 
 /** What became of a removed member's files. Undefined if the directory does not belong to a removed `name`. */
 export type SetAside = { readonly keptIn: string | undefined } | undefined
@@ -30,7 +30,7 @@ export async function setRemovedMemberAside(world: World, directory: string, nam
     }
     mkdirSync(aside, { recursive: true, mode: 0o700 })
     for (const file of readdirSync(directory))
-      if (OF_MEMBER.test(file)) renameSync(join(directory, file), join(aside, file))
+      if (MEMBER_FILES.test(file)) renameSync(join(directory, file), join(aside, file))
     // The identity moves last: until then a start after a crash resumes here, and no new member finds old data.
     await sync()
     renameSync(join(directory, IDENTITY), join(aside, IDENTITY))
@@ -47,9 +47,11 @@ async function mayHoldData(world: World, directory: string, { isData }: Identity
   // A home server has a replica of `default`.
   if (isData !== true) return true
   const names = readdirSync(directory)
-  if (names.some((name) => name !== IDENTITY && !OF_MEMBER.test(name))) return true
+  if (names.some((name) => name !== IDENTITY && !MEMBER_FILES.test(name))) return true
   const hosted = await completed<HostedReplicas>((done) => openHostedReplicas(world, directory, done)).catch(() => {})
   if (hosted === undefined || hosted.list.length > 0) return true
   if (!names.includes(BLOBS)) return false
-  return readdirSync(join(directory, BLOBS), { recursive: true, withFileTypes: true }).some((one) => !one.isDirectory())
+  return readdirSync(join(directory, BLOBS), { recursive: true, withFileTypes: true }).some(
+    (entry) => !entry.isDirectory(),
+  )
 }

@@ -51,22 +51,22 @@ export function tlsOf(
   parsed: Parsed,
   { hasOthers }: { readonly hasOthers: boolean },
 ): Pick<ServerOptions, 'tls' | 'peerTls'> {
-  const asksForCertificates = parsed.flag('client-cert-auth')
+  const requiresClientCertificates = parsed.flag('client-cert-auth')
   for (const name of ['tls-crl', ...Object.values(CLIENT_NAMES), ...Object.values(PEER_NAMES)]) {
-    if (parsed.text(name) !== undefined && !asksForCertificates)
+    if (parsed.text(name) !== undefined && !requiresClientCertificates)
       usage(`--${name} needs --client-cert-auth, which makes clients and members show certificates`)
   }
   const paths = filesOf(parsed)
-  if (asksForCertificates && paths?.ca === undefined)
+  if (requiresClientCertificates && paths?.ca === undefined)
     usage('--client-cert-auth needs --tls-cert, --tls-key and --tls-ca')
   if (paths === undefined) {
-    const name = ['tls-min-version', 'cipher-suites'].find((one) => parsed.text(one) !== undefined)
+    const name = ['tls-min-version', 'cipher-suites'].find((candidate) => parsed.text(candidate) !== undefined)
     return name === undefined ? {} : usage(`--${name} needs TLS: add --tls-cert and --tls-key`)
   }
-  checkPair(parsed, asksForCertificates && hasOthers)
+  checkPair(parsed, requiresClientCertificates && hasOthers)
   const shared: TlsOptions = {
     files: paths,
-    ...(asksForCertificates && { requestClientCert: true }),
+    ...(requiresClientCertificates && { requestClientCert: true }),
     ...protocolOf(parsed),
   }
   return {
@@ -81,10 +81,10 @@ export function tlsOf(
  */
 function filesOf(parsed: Parsed): TlsOptions['files'] {
   const path = (part: 'cert' | 'key' | 'ca' | 'crl'): string | undefined => {
-    const given = parsed.text(`tls-${part}`)
-    if (given === undefined) return undefined
-    readPemFile(part, given, `--tls-${part}`)
-    return resolve(given)
+    const option = parsed.text(`tls-${part}`)
+    if (option === undefined) return undefined
+    readPemFile(part, option, `--tls-${part}`)
+    return resolve(option)
   }
   if ((parsed.text('tls-cert') === undefined) !== (parsed.text('tls-key') === undefined))
     usage('--tls-cert and --tls-key go together')
@@ -100,7 +100,7 @@ function protocolOf(parsed: Parsed): Pick<TlsOptions, 'minVersion' | 'cipherSuit
   const suites = parsed
     .text('cipher-suites')
     ?.split(',')
-    .map((one) => one.trim())
+    .map((item) => item.trim())
   const unknown = suites?.find((name) => opensslCipher(name) === undefined)
   if (unknown !== undefined)
     usage(
@@ -116,33 +116,33 @@ function allowed(
   names: typeof CLIENT_NAMES | typeof PEER_NAMES,
 ): Pick<TlsOptions, 'allowedHostNames' | 'allowedCommonNames'> {
   const list = (name: string): readonly string[] | undefined => {
-    const all = parsed
+    const items = parsed
       .text(name)
       ?.split(',')
-      .map((one) => one.trim())
-    return all?.includes('') ? usage(`--${name} must be names with commas between them, but one is empty`) : all
+      .map((item) => item.trim())
+    return items?.includes('') ? usage(`--${name} must be names with commas between them, but one is empty`) : items
   }
   const [hosts, common] = [list(names.hosts), list(names.common)]
   return { ...(hosts && { allowedHostNames: hosts }), ...(common && { allowedCommonNames: common }) }
 }
 
 /** Validates the certificate and key early, because later TLS errors would not name the file. */
-function checkPair(parsed: Parsed, isShownToOthers: boolean): void {
+function checkPair(parsed: Parsed, isPeerCertificate: boolean): void {
   const read = (part: 'cert' | 'key'): string =>
     readPemFile(part, parsed.text(`tls-${part}`) as string, `--tls-${part}`)
   const certificate = new X509Certificate(read('cert'))
-  const own = createPrivateKey(read('key'))
-  if (!certificate.checkPrivateKey(own)) {
-    const which = `${parsed.text('tls-key')} is not the key of ${parsed.text('tls-cert')}`
-    refuse('invalid-request', which, 'Name the key that belongs to this certificate.')
+  const privateKey = createPrivateKey(read('key'))
+  if (!certificate.checkPrivateKey(privateKey)) {
+    const message = `${parsed.text('tls-key')} is not the key of ${parsed.text('tls-cert')}`
+    refuse('invalid-request', message, 'Name the key that belongs to this certificate.')
   }
   // Node.js returns undefined for a certificate without extendedKeyUsage, although its types say string[].
   const usages = certificate.keyUsage as readonly string[] | undefined
-  if (isShownToOthers && usages?.includes(CLIENT_AUTH) === false) {
-    const which = `${parsed.text('tls-cert')} is only for servers, but members also show it as clients of each other`
+  if (isPeerCertificate && usages?.includes(CLIENT_AUTH) === false) {
+    const message = `${parsed.text('tls-cert')} is only for servers, but members also show it as clients of each other`
     refuse(
       'invalid-request',
-      which,
+      message,
       'Issue it with extendedKeyUsage=serverAuth,clientAuth, or without extendedKeyUsage.',
     )
   }

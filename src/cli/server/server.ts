@@ -90,8 +90,9 @@ export async function runServer(parsed: Parsed, output: Output, etcdMode?: EtcdM
   const level = parsed.text('log-level') ?? 'info'
   if (!LOG_LEVELS.includes(level))
     usage(`--log-level must be one of ${LOG_LEVELS.join(', ')}, not ${JSON.stringify(level)}`)
-  const where = parsed.text('log-to') ?? 'file'
-  if (where !== 'file' && where !== 'stderr') usage(`--log-to must be file or stderr, not ${JSON.stringify(where)}`)
+  const logTarget = parsed.text('log-to') ?? 'file'
+  if (logTarget !== 'file' && logTarget !== 'stderr')
+    usage(`--log-to must be file or stderr, not ${JSON.stringify(logTarget)}`)
   const disk = openNodeWorld({
     onFail: (violation) => {
       throw violation
@@ -99,7 +100,7 @@ export async function runServer(parsed: Parsed, output: Output, etcdMode?: EtcdM
   })
   await makeDataDirectory(disk, options.dataDirectory).finally(() => disk.stop())
   if (parsed.flag('rejoin')) await makeRoom(options, output)
-  const diagnostics = openLog(options, level as LogLevel, where)
+  const diagnostics = openLog(options, level as LogLevel, logTarget)
   try {
     // Imported lazily, because loading the server's code would slow down the start of every other command.
     const { serve } = await import('./serving.ts')
@@ -131,10 +132,10 @@ async function makeRoom({ name, dataDirectory: directory }: ServerOptions, outpu
 function openLog(
   options: ServerOptions,
   level: LogLevel,
-  where: 'file' | 'stderr',
+  logTarget: 'file' | 'stderr',
 ): Diagnostics & { close(done: () => void): void } {
   const fields = { server: options.name }
-  if (where === 'file') return fileDiagnostics(joinPath(options.dataDirectory, 'server.log'), level, fields)
+  if (logTarget === 'file') return fileDiagnostics(joinPath(options.dataDirectory, 'server.log'), level, fields)
   return { ...streamDiagnostics(process.stderr, level, fields), close: (done) => done() }
 }
 
@@ -177,19 +178,19 @@ function restartOptions(identity: Identity, name: string, listen?: string): Reco
 const isWildcard = (address: string): boolean => /^(?:0\.0\.0\.0|\[::\]):/.test(address)
 
 function serverOptions(parsed: Parsed, etcdMode: EtcdModeOptions | undefined): ServerOptions {
-  const need = (name: string, example: string): string =>
+  const requiredOption = (name: string, example: string): string =>
     parsed.text(name) ?? usage(`skein server needs --${name}, for instance --${name} ${example}`)
-  const name = need('name', 'S1')
+  const name = requiredOption('name', 'S1')
   const joins = parsed.text('join')
   if (joins !== undefined && parsed.text('cluster') !== undefined)
     usage('give --cluster to begin a new cluster, or --join to join a running one, but not both')
   const join = joins === undefined ? undefined : parseEndpoints(joins)
   const cluster =
     join === undefined
-      ? parseCluster('cluster', need('cluster', 'S1=10.0.0.1:7701,S2=10.0.0.2:7701,S3=10.0.0.3:7701'))
+      ? parseCluster('cluster', requiredOption('cluster', 'S1=10.0.0.1:7701,S2=10.0.0.2:7701,S3=10.0.0.3:7701'))
       : []
-  const own = cluster.find((member) => member.name === name)
-  if (own === undefined && join === undefined)
+  const ownMember = cluster.find((member) => member.name === name)
+  if (ownMember === undefined && join === undefined)
     usage(`--cluster names ${cluster.map((member) => member.name).join(', ')}, but not this server, ${name}`)
   const engine = parsed.text('engine') ?? 'lmdb'
   if (engine !== 'lmdb' && engine !== 'memory') usage(`--engine must be lmdb or memory, not ${JSON.stringify(engine)}`)
@@ -202,13 +203,13 @@ function serverOptions(parsed: Parsed, etcdMode: EtcdModeOptions | undefined): S
   const listenSpace = parsed.text('listen-space')
   const clusterToken = parsed.text('cluster-token')
   const cors = parsed.text('cors')
-  const listen = parsed.text('listen') ?? own?.address ?? advertise ?? need('listen', '10.0.0.4:7701')
+  const listen = parsed.text('listen') ?? ownMember?.address ?? advertise ?? requiredOption('listen', '10.0.0.4:7701')
   const data = dataDirectory(parsed, `./skein-data/${name}`)
   // `--cluster-key-file` is optional only for a single server on loopback, for `skein etcd`, or if the data directory
   // has a key.
   const keepsKey =
     etcdMode !== undefined || (cluster.length === 1 && isLoopback(listen)) || existsSync(joinPath(data, 'cluster-key'))
-  const keyFile = keepsKey ? parsed.text('cluster-key-file') : need('cluster-key-file', './cluster-key')
+  const keyFile = keepsKey ? parsed.text('cluster-key-file') : requiredOption('cluster-key-file', './cluster-key')
   return {
     name,
     dataDirectory: data,
@@ -252,8 +253,8 @@ function dialOverrides(
   cluster: readonly BootstrapMember[] | undefined,
 ): Readonly<Record<string, string>> {
   const members = parseCluster('dial', text)
-  const stranger = members.find((member) => cluster?.every((known) => known.name !== member.name))
-  if (stranger !== undefined) usage(`--dial names ${stranger.name}, which --cluster does not`)
+  const unknownMember = members.find((member) => cluster?.every((listedMember) => listedMember.name !== member.name))
+  if (unknownMember !== undefined) usage(`--dial names ${unknownMember.name}, which --cluster does not`)
   return Object.fromEntries(members.map((member) => [member.name, member.address]))
 }
 

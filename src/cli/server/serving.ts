@@ -27,7 +27,7 @@ export function serve(
   return new Promise((resolve, reject) => {
     let running: RunningServer | undefined
     let ending = false
-    const end = (code: number): void => resolve(code)
+    const finish = (code: number): void => resolve(code)
     const world = openNodeWorld({
       diagnostics,
       onFail: (violation) => {
@@ -37,17 +37,17 @@ export function serve(
           stack: violation.stack,
         })
         output.progress(`skein server ${options.name}: ${violation.message}`)
-        end(EXIT.internal)
+        finish(EXIT.internal)
       },
     })
-    const stop = (why: string): void => {
+    const stop = (reason: string): void => {
       if (ending) return
       ending = true
-      diagnostics.log('info', 'asked-to-stop', { why })
-      if (supervised) output.object({ event: 'stopping', why })
-      setTimeout(() => end(EXIT.ok), STOP_LIMIT_MS).unref()
-      if (running === undefined) end(EXIT.ok)
-      else running.stop(() => end(EXIT.ok))
+      diagnostics.log('info', 'asked-to-stop', { why: reason })
+      if (supervised) output.object({ event: 'stopping', why: reason })
+      setTimeout(() => finish(EXIT.ok), STOP_LIMIT_MS).unref()
+      if (running === undefined) finish(EXIT.ok)
+      else running.stop(() => finish(EXIT.ok))
     }
     for (const signal of STOP_SIGNALS) process.on(signal, () => stop(signal))
     if (supervised) {
@@ -69,7 +69,7 @@ export function serve(
         running = result.value
         if (output.json) output.object({ event: 'serving', name: options.name, address: running.address })
         else output.print(`serving ${options.name} at ${running.address}`)
-        if (ending) running.stop(() => end(EXIT.ok))
+        if (ending) running.stop(() => finish(EXIT.ok))
         return undefined
       },
       readPageFiles(import.meta.url),
@@ -78,12 +78,12 @@ export function serve(
 }
 
 /** Builds the error of a failed start. Adds a hint if only one side of a join uses TLS, or names etcd's flags. */
-function notStarted(why: Failure, { join, tls, listeners }: ServerOptions): SkeinError {
-  if (why.code === 'address-in-use' && listeners !== undefined)
-    return new SkeinError({ ...why, hint: 'Stop it, or change the --listen-*-urls flag that names this address.' })
-  const error = new SkeinError(why)
-  const hint = join && why.code === 'unreachable' ? tlsHint(shortReason(error), tls !== undefined) : undefined
-  return hint === undefined ? error : new SkeinError({ ...why, hint })
+function notStarted(reason: Failure, { join, tls, listeners }: ServerOptions): SkeinError {
+  if (reason.code === 'address-in-use' && listeners !== undefined)
+    return new SkeinError({ ...reason, hint: 'Stop it, or change the --listen-*-urls flag that names this address.' })
+  const error = new SkeinError(reason)
+  const hint = join && reason.code === 'unreachable' ? tlsHint(shortReason(error), tls !== undefined) : undefined
+  return hint === undefined ? error : new SkeinError({ ...reason, hint })
 }
 
 /** Returns the stderr message for a server event, if it needs one. */
@@ -92,6 +92,6 @@ function eventMessage(event: ServerEvent, options: ServerOptions, supervised: bo
   // confuse.
   if (event.type === 'warning') return supervised ? undefined : event.message
   if (event.type !== 'peer-refused') return undefined
-  const lost = afterLostDisk(event.reason, options.name, options.advertise ?? options.listen)
-  return lost === undefined ? event.reason.message : `${lost.message}\n  ${lost.hint}`
+  const lostDiskAdvice = afterLostDisk(event.reason, options.name, options.advertise ?? options.listen)
+  return lostDiskAdvice === undefined ? event.reason.message : `${lostDiskAdvice.message}\n  ${lostDiskAdvice.hint}`
 }

@@ -61,11 +61,11 @@ export async function join(parsed: Parsed, output: Output): Promise<number> {
   if (!existsSync(linkFile)) requireUnused(directory)
   return withClient(parsed, (client, { world }) =>
     withLock(world, directory, async () => {
-      const isKnown = existsSync(linkFile)
-      if (isKnown && !isDeepStrictEqual(readLink(directory), link)) rejectOtherLink(directory)
+      const hasLink = existsSync(linkFile)
+      if (hasLink && !isDeepStrictEqual(readLink(directory), link)) rejectOtherLink(directory)
       await joinSpace(await client.space(space, { kind: 'available' }).exchange(), markerOf(link))
-      if (!isKnown) await writeSecret(linkFile, link)
-      if (!isKnown && self === key.sites[0] && !output.json)
+      if (!hasLink) await writeSecret(linkFile, link)
+      if (!hasLink && self === key.sites[0] && !output.json)
         output.progress(`${self} is the site that invited. The invited site joins with --as ${peerOf(link)}.`)
       if (output.json) output.object({ space, site: self, peer: peerOf(link) })
       else output.print(`${printable(space)} is linked with ${peerOf(link)}, and takes writes now.`)
@@ -76,11 +76,11 @@ export async function join(parsed: Parsed, output: Output): Promise<number> {
 
 /** The agent would overwrite another program's files, or send and import the bundles of an earlier link's space. */
 function requireUnused(directory: string): void {
-  const found = ['ledger', 'writer', 'in', 'out', STATUS_FILE].find((name) => existsSync(pathIn(directory, name)))
-  if (found !== undefined)
+  const leftover = ['ledger', 'writer', 'in', 'out', STATUS_FILE].find((name) => existsSync(pathIn(directory, name)))
+  if (leftover !== undefined)
     refuse(
       'already-exists',
-      `${pathIn(directory, found)} exists already, and the agent needs that name`,
+      `${pathIn(directory, leftover)} exists already, and the agent needs that name`,
       'Choose a new --dir.',
     )
 }

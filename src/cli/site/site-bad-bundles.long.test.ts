@@ -104,12 +104,12 @@ test('bad files are refused with their cause, change nothing, and do not hold up
 
   const agent = startSkein(syncWords(earth, join(root, 'carrier'), '--every', '100ms'))
   await untilTrue('the first visit is over', () => existsSync(join(earth.link, 'status.json')))
-  const causes = [...bad.map(([why]) => why), /has 209715200 bytes, the limit/, /it is empty/]
+  const causes = [...bad.map(([reason]) => reason), /has 209715200 bytes, the limit/, /it is empty/]
   const refusals = (): readonly string[] => agent.stderr().split('\n').slice(0, -1)
   await untilTrue(`all are refused`, () => refusals().length >= causes.length)
-  for (const [i, why] of causes.entries()) {
-    const isNamed = i < bad.length && !why.source.startsWith('rejects')
-    assert.match(refusals().find((line) => (isNamed ? line.includes(`/${i}.bundle`) : why.test(line))) ?? '', why)
+  for (const [i, reason] of causes.entries()) {
+    const isNamed = i < bad.length && !reason.source.startsWith('rejects')
+    assert.match(refusals().find((line) => (isNamed ? line.includes(`/${i}.bundle`) : reason.test(line))) ?? '', reason)
   }
   assert.equal(refusals().length, causes.length, agent.stderr())
 

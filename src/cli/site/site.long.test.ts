@@ -6,9 +6,9 @@ import { test } from 'node:test'
 import { runHere, startSkein, untilTrue } from '../cli.testkit.ts'
 import { linkSites, scratch, startSite, succeed, syncWords, type Site } from './site.testkit.ts'
 
-async function assertRefused(words: readonly string[], why: RegExp, code = 1): Promise<void> {
+async function assertRefused(words: readonly string[], reason: RegExp, code = 1): Promise<void> {
   const ran = await runHere(words)
-  assert.match(ran.stderr, why)
+  assert.match(ran.stderr, reason)
   assert.equal(ran.code, code, ran.stderr)
 }
 
@@ -19,7 +19,7 @@ test('two clusters share a space through a directory', async (t) => {
   await earth.crew.counter('days').add(5)
   await earth.crew.set('aboard').add('ann')
   const { key, via } = await linkSites(root, earth, mars)
-  const once = (site: Site, ...more: readonly string[]) => succeed(...syncWords(site, via, '--once', ...more))
+  const once = (site: Site, ...extra: readonly string[]) => succeed(...syncWords(site, via, '--once', ...extra))
   const folderOf = ({ name }: Site): string => join(via, readdirSync(via)[0] ?? '', name)
   const settle = async (): Promise<void> => {
     for (const site of [earth, mars, earth, mars]) await once(site)

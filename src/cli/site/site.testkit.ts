@@ -59,7 +59,7 @@ export async function linkSites(root: string, earth: Site, mars: Site): Promise<
   return { key, via }
 }
 
-export const syncWords = ({ link, at }: Site, via: string, ...more: readonly string[]): readonly string[] => [
+export const syncWords = ({ link, at }: Site, via: string, ...extra: readonly string[]): readonly string[] => [
   'site',
   'sync',
   '--dir',
@@ -67,5 +67,5 @@ export const syncWords = ({ link, at }: Site, via: string, ...more: readonly str
   '--via',
   via,
   ...at,
-  ...more,
+  ...extra,
 ]

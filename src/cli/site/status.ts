@@ -44,14 +44,14 @@ const bundlesText = (count: number): string => `${count} bundle${count === 1 ? '
 function linesOf({ heardMs, unacknowledged, waiting, refusedFiles, refusals, errors }: LinkStatus): readonly string[] {
   const { bundles, bytes, oldestMs = Date.now() } = unacknowledged
   const outstanding = `${bundlesText(bundles)} (${formatSize(bytes)}) unacknowledged, the oldest for ${ageOf(oldestMs)}`
-  const held = `${bundlesText(waiting)} ${waiting === 1 ? 'waits' : 'wait'} for an earlier one`
+  const waitingText = `${bundlesText(waiting)} ${waiting === 1 ? 'waits' : 'wait'} for an earlier one`
   const refused =
     refusedFiles === 0 ? '' : `, ${refusedFiles} ${refusedFiles === 1 ? 'file was' : 'files were'} refused`
   return [
     heardMs === undefined ? 'not heard yet' : `last heard ${ageOf(heardMs)} ago`,
     `out  ${bundles === 0 ? 'all acknowledged' : outstanding}`,
-    `in   ${waiting === 0 ? 'nothing waits' : held}${refused}`,
-    ...refusals.map(({ name, why }) => `     ${name}: ${why}`),
+    `in   ${waiting === 0 ? 'nothing waits' : waitingText}${refused}`,
+    ...refusals.map(({ name, why: reason }) => `     ${name}: ${reason}`),
     ...errors.map((error) => `error: ${error}`),
   ]
 }

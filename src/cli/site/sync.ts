@@ -103,14 +103,14 @@ function everyMsOf(text: string): number {
   return usage(`--every takes a duration from 100ms to 168h, such as 30s, not ${JSON.stringify(text)}`)
 }
 
-function carrierAt(place: string, parsed: Parsed, output: Output): (world: World) => Target {
+function carrierAt(location: string, parsed: Parsed, output: Output): (world: World) => Target {
   // Bundles are encrypted, and the program that carries them may run as another user.
-  const open = storageAt(place, parsed, output, { maxFileBytes: MAX_BUNDLE_BYTES, fileMode: 0o666 })
-  if (isBucket(place)) return open
+  const open = storageAt(location, parsed, output, { maxFileBytes: MAX_BUNDLE_BYTES, fileMode: 0o666 })
+  if (isBucket(location)) return open
   // Creating the directory would put the bundles where an unplugged medium was mounted.
   const requireDirectory = (): void => {
-    if (statSync(place, { throwIfNoEntry: false })?.isDirectory() !== true)
-      refuse('not-found', `the carrier ${place} is not there`, 'Mount or create that directory.')
+    if (statSync(location, { throwIfNoEntry: false })?.isDirectory() !== true)
+      refuse('not-found', `the carrier ${location} is not there`, 'Mount or create that directory.')
   }
   return (world) => {
     const target = open(world)
@@ -145,7 +145,7 @@ function statusSaver(store: Target, agent: Agent): () => Promise<void> {
 
 async function untilStopped(agent: Agent, afterVisit: () => Promise<void>): Promise<number> {
   const signals = listenForStop()
-  void signals.asked.then(() => {
+  void signals.requested.then(() => {
     // A second signal ends the process, even if the carrier hangs.
     signals.release()
     return agent.close()

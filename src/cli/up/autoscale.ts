@@ -4,7 +4,7 @@ import type { ClusterDirectory, Supervisor } from '../../ops/node/supervisor/ind
 import { addressesOf, serverAddress, serverName } from '../../ops/node/supervisor/index.ts'
 import { followSize, type Hook } from '../../ops/scale/index.ts'
 import { withWorld } from '../client-session.ts'
-import { applyBounds, warnSparingly } from '../cluster/scale.ts'
+import { applyBounds, createThrottledWarning } from '../cluster/scale.ts'
 import type { Output } from '../output.ts'
 import { asOwner } from './root-auth.ts'
 
@@ -37,7 +37,7 @@ export async function setUpPolicy({ directory, cluster, max }: Autoscaling): Pro
 /** Follows the policy until `signal` aborts. Only one supervisor can own the directory, so no lock is needed. */
 export async function followPolicy(context: Autoscaling, output: Output): Promise<void> {
   const { directory, cluster, supervisor, max, signal } = context
-  const onError = warnSparingly(output)
+  const onError = createThrottledWarning(output)
   let running = cluster.servers
   const hook: Hook = async (read) => {
     const resize = await read()
@@ -61,14 +61,14 @@ export async function followPolicy(context: Autoscaling, output: Output): Promis
       const client = asRoot({ endpoints })
       const eachServer = endpoints.map((address) => asRoot({ endpoints: [address] }))
       const round = new AbortController()
-      const end = (): void => round.abort()
-      const timer = setTimeout(end, TOKEN_MS)
-      signal.addEventListener('abort', end)
+      const endRound = (): void => round.abort()
+      const timer = setTimeout(endRound, TOKEN_MS)
+      signal.addEventListener('abort', endRound)
       const times = { pollMs: POLL_MS, repeatMs: REPEAT_MS }
       await followSize({ world, client, eachServer, hook, signal: round.signal, onError, ...times })
       clearTimeout(timer)
-      signal.removeEventListener('abort', end)
-      for (const one of [client, ...eachServer]) one.close()
+      signal.removeEventListener('abort', endRound)
+      for (const connection of [client, ...eachServer]) connection.close()
     }
   })
 }

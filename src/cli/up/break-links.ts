@@ -38,11 +38,11 @@ export async function openLinks(servers: readonly LinkedServer[]): Promise<Links
       const others = servers.filter((server) => server.name !== name)
       return `--dial=${others.map((to) => `${to.name}=127.0.0.1:${proxies.get(`${name} ${to.name}`)?.port}`).join(',')}`
     },
-    set([one, other], state) {
-      const found = links.find(({ between }) => between.includes(one) && between.includes(other) && one !== other)
-      if (found === undefined) return refuse('invalid-request', `there is no link between ${one} and ${other}`)
+    set([a, b], state) {
+      const found = links.find(({ between }) => between.includes(a) && between.includes(b) && a !== b)
+      if (found === undefined) return refuse('invalid-request', `there is no link between ${a} and ${b}`)
       found.state = state
-      for (const key of [`${one} ${other}`, `${other} ${one}`]) proxies.get(key)?.set(EFFECTS[state])
+      for (const key of [`${a} ${b}`, `${b} ${a}`]) proxies.get(key)?.set(EFFECTS[state])
       return undefined
     },
     async close() {

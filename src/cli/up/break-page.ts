@@ -29,21 +29,29 @@ export type BreakPageOptions = {
   readonly execute: (command: BreakCommand) => Promise<BreakState>
 }
 
-export async function openBreakPage({ files, servers, execute: obey }: BreakPageOptions): Promise<BreakPage> {
+export async function openBreakPage({
+  files,
+  servers,
+  execute: handleAuthorized,
+}: BreakPageOptions): Promise<BreakPage> {
   const secret = randomBytes(16).toString('hex')
   let hosts: readonly string[] = []
 
-  const answer = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
-    const end = (status: number, contentType: string, body: string | Uint8Array): void => {
+  const handle = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
+    const respond = (status: number, contentType: string, body: string | Uint8Array): void => {
       response.writeHead(status, { 'content-type': contentType, 'x-content-type-options': 'nosniff' }).end(body)
     }
     if (!hosts.includes(request.headers.host?.toLowerCase() ?? ''))
-      return end(421, TEXT, `This page is at http://${hosts[0]}/ only.\n`)
+      return respond(421, TEXT, `This page is at http://${hosts[0]}/ only.\n`)
     const path = request.url?.split('?', 1)[0] ?? ''
     if (request.method === 'POST' && path === BREAK_PATH)
-      return end(200, 'application/json', JSON.stringify(await handleCommand(await bodyOf(request), secret, obey)))
+      return respond(
+        200,
+        'application/json',
+        JSON.stringify(await handleCommand(await bodyOf(request), secret, handleAuthorized)),
+      )
     const file = request.method === 'GET' ? pageFile(files, path.slice(1), servers, 'ws') : undefined
-    if (file === undefined) return end(404, TEXT, 'There is nothing at this address.\n')
+    if (file === undefined) return respond(404, TEXT, 'There is nothing at this address.\n')
     response
       .writeHead(200, { 'content-type': file.contentType, ...Object.fromEntries(file.fields ?? []) })
       .end(file.body)
@@ -52,11 +60,11 @@ export async function openBreakPage({ files, servers, execute: obey }: BreakPage
 
   const server: Server = createServer((request, response) => {
     // Drop the connection if the body is too long or the client has disconnected.
-    answer(request, response).catch(() => request.destroy())
+    handle(request, response).catch(() => request.destroy())
   })
-  await new Promise<void>((listening, failed) => {
-    server.once('error', failed)
-    server.listen(0, '127.0.0.1', listening)
+  await new Promise<void>((resolve, reject) => {
+    server.once('error', reject)
+    server.listen(0, '127.0.0.1', resolve)
   })
   const { port } = server.address() as AddressInfo
   hosts = [`127.0.0.1:${port}`, `localhost:${port}`]
@@ -71,20 +79,20 @@ export async function openBreakPage({ files, servers, execute: obey }: BreakPage
 }
 
 async function bodyOf(request: IncomingMessage): Promise<string> {
-  const parts: Buffer[] = []
+  const chunks: Buffer[] = []
   let bytes = 0
-  for await (const part of request as AsyncIterable<Buffer>) {
-    parts.push(part)
-    bytes += part.length
+  for await (const chunk of request as AsyncIterable<Buffer>) {
+    chunks.push(chunk)
+    bytes += chunk.length
     if (bytes > MAX_BODY_BYTES) throw new Error('the body is too long')
   }
-  return Buffer.concat(parts).toString('utf8')
+  return Buffer.concat(chunks).toString('utf8')
 }
 
 async function handleCommand(
   json: string,
   secret: string,
-  obey: (command: BreakCommand) => Promise<BreakState>,
+  handleAuthorized: (command: BreakCommand) => Promise<BreakState>,
 ): Promise<BreakResponse> {
   try {
     const request = Object(JSON.parse(json)) as Readonly<Record<string, unknown>>
@@ -93,7 +101,7 @@ async function handleCommand(
         ok: false,
         message: 'This address is not complete: open the one that skein up has printed, including the part after #.',
       }
-    return { ok: true, state: await obey(commandIn(request)) }
+    return { ok: true, state: await handleAuthorized(commandIn(request)) }
   } catch (error) {
     return { ok: false, message: error instanceof Error ? error.message : String(error) }
   }
@@ -103,22 +111,22 @@ async function handleCommand(
  * Validates a request from the fault injection page and returns its command. Throws `invalid-request` if it is
  * malformed.
  */
-function commandIn({ do: what, server, servers, link }: Readonly<Record<string, unknown>>): BreakCommand {
+function commandIn({ do: action, server, servers, link }: Readonly<Record<string, unknown>>): BreakCommand {
   const isNames = (value: unknown): value is string[] =>
-    Array.isArray(value) && value.every((one) => typeof one === 'string')
-  if (what === 'look' || what === 'mend-all') return { do: what }
-  if ((what === 'kill' || what === 'pause' || what === 'start') && typeof server === 'string')
-    return { do: what, server }
-  if (what === 'split' && isNames(servers)) return { do: what, servers }
-  if ((what === 'cut' || what === 'slow' || what === 'mend') && isNames(link)) {
-    const [one, other] = link
-    if (one !== undefined && other !== undefined) return { do: what, link: [one, other] }
+    Array.isArray(value) && value.every((item) => typeof item === 'string')
+  if (action === 'look' || action === 'mend-all') return { do: action }
+  if ((action === 'kill' || action === 'pause' || action === 'start') && typeof server === 'string')
+    return { do: action, server }
+  if (action === 'split' && isNames(servers)) return { do: action, servers }
+  if ((action === 'cut' || action === 'slow' || action === 'mend') && isNames(link)) {
+    const [a, b] = link
+    if (a !== undefined && b !== undefined) return { do: action, link: [a, b] }
   }
   return refuse('invalid-request', 'the page and this command do not understand each other: load the page again')
 }
 
 /** Compares a request's secret with the expected one in constant time. */
-function isSame(given: unknown, secret: string): boolean {
+function isSame(presented: unknown, secret: string): boolean {
   const hash = (text: string): Buffer => createHash('sha256').update(text).digest()
-  return typeof given === 'string' && timingSafeEqual(hash(given), hash(secret))
+  return typeof presented === 'string' && timingSafeEqual(hash(presented), hash(secret))
 }

@@ -15,16 +15,16 @@ describe('skein up --breakable', { concurrency: false }, () => {
   let page = new URL('http://localhost')
   let addresses: readonly string[] = []
   const clients: Client[] = []
-  const at = (place: number): Client => clients[place] as Client
+  const at = (location: number): Client => clients[location] as Client
 
   const ask = async (command: BreakCommand, secret = page.hash.slice(1)): Promise<BreakResponse> => {
     const body = JSON.stringify({ secret, ...command })
     return (await fetch(new URL(BREAK_PATH, page), { method: 'POST', body })).json() as Promise<BreakResponse>
   }
   const obey = async (command: BreakCommand): Promise<BreakState> => {
-    const answer = await ask(command)
-    if (!answer.ok) throw new Error(answer.message)
-    return answer.state
+    const response = await ask(command)
+    if (!response.ok) throw new Error(response.message)
+    return response.state
   }
   const statesIn = (state: BreakState): readonly string[] => state.servers.map((server) => server.state)
 
@@ -63,8 +63,8 @@ describe('skein up --breakable', { concurrency: false }, () => {
 
   test('commands without the secret or with another Host are rejected', async () => {
     for (const secret of ['', 'wrong', `${page.hash.slice(1)}0`]) {
-      const answer = await ask({ do: 'kill', server: 'S1' }, secret)
-      assert.equal(answer.ok, false)
+      const response = await ask({ do: 'kill', server: 'S1' }, secret)
+      assert.equal(response.ok, false)
     }
     const status = await new Promise((resolve, reject) => {
       const asking = request(new URL('/', page), { headers: { host: 'evil.example' } }, (response) => {
@@ -83,7 +83,8 @@ describe('skein up --breakable', { concurrency: false }, () => {
       links.map(({ state }) => state),
       ['whole', 'cut', 'cut'],
     )
-    const available = (place: number): AvailableSpace => at(place).space(BREAK_SPACES.available, { kind: 'available' })
+    const available = (location: number): AvailableSpace =>
+      at(location).space(BREAK_SPACES.available, { kind: 'available' })
     await available(2).register('note').put('alone')
     await untilTrue('the majority writes', async () =>
       at(0)

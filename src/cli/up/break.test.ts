@@ -35,9 +35,9 @@ const ask = async (url: string, command: object): Promise<BreakResponse> => {
 }
 
 async function obeyed(url: string, command: object): Promise<string> {
-  const answer = await ask(url, command)
-  if (!answer.ok) return answer.message
-  return shown(answer.state)
+  const response = await ask(url, command)
+  if (!response.ok) return response.message
+  return shown(response.state)
 }
 
 const shown = ({ servers, links }: BreakState): string =>

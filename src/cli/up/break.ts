@@ -138,17 +138,17 @@ async function wake(running: Supervisor): Promise<void> {
 
 /** Resumes a paused server, or restarts one that is down. */
 async function start(running: Supervisor, name: string): Promise<void> {
-  const server = running.servers.find((one) => one.name === name)
+  const server = running.servers.find((candidate) => candidate.name === name)
   if (server?.state === 'paused') await running.resume(name)
   else if (server === undefined || server.state === 'down') await running.restart(name)
 }
 
-async function makeSpaces(client: Client, copies: number): Promise<void> {
+async function makeSpaces(client: Client, replicas: number): Promise<void> {
   for (const [kind, name] of [
     ['strong', BREAK_SPACES.strong],
     ['available', BREAK_SPACES.available],
   ] as const) {
-    await client.spaces.create(name, { copies, kind }).catch((error: unknown) => {
+    await client.spaces.create(name, { copies: replicas, kind }).catch((error: unknown) => {
       if (!(error instanceof SkeinError) || error.code !== 'space-exists') throw error
     })
   }

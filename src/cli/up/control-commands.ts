@@ -2,7 +2,7 @@
 import { fetchStatuses } from '../cluster/wait-for-leader.ts'
 import { leaderAmong } from '../../ops/health/index.ts'
 import { withWorld } from '../client-session.ts'
-import type { ControlAnswer, ControlCommand, ServerView } from '../../ops/node/supervisor/index.ts'
+import type { ControlResponse, ControlCommand, ServerView } from '../../ops/node/supervisor/index.ts'
 import { sendControlRequest } from '../../ops/node/supervisor/index.ts'
 import { DATA_OPTION, dataDirectory } from '../endpoints.ts'
 import { EXIT, refuse, usage } from '../exit.ts'
@@ -21,11 +21,11 @@ export async function controlServers(
   const directory = dataDirectory(parsed)
   if (parsed.positionals.length === 0)
     usage(`usage: ${commandName()} ${command} SERVER…, for instance: ${commandName()} ${command} S3`)
-  let answer: ControlAnswer = await sendControlRequest(directory, { command: 'list' })
+  let response: ControlResponse = await sendControlRequest(directory, { command: 'list' })
   for (const word of parsed.positionals) {
-    const name = word.toLowerCase() === 'leader' ? await nameOfLeader(answer.servers, directory) : word
-    answer = await sendControlRequest(directory, { command, server: name })
-    const server = answer.servers.find((one) => one.name.toLowerCase() === name.toLowerCase())
+    const name = word.toLowerCase() === 'leader' ? await nameOfLeader(response.servers, directory) : word
+    response = await sendControlRequest(directory, { command, server: name })
+    const server = response.servers.find((candidate) => candidate.name.toLowerCase() === name.toLowerCase())
     if (server === undefined) continue
     if (output.json) output.object({ event: command, ...server })
     else output.print(resultMessage(command, server, directory))
@@ -37,18 +37,20 @@ async function nameOfLeader(servers: readonly ServerView[], directory: string): 
   const addresses = servers.map((server) => server.address)
   return withWorld(async (connectAnonymously) => {
     const connect = await asOwner(connectAnonymously, directory)
-    const at = leaderAmong(await fetchStatuses(connect({ endpoints: addresses }), addresses))
-    return at === undefined ? refuse('no-leader', 'no server leads at the moment') : (servers[at] as ServerView).name
+    const leaderIndex = leaderAmong(await fetchStatuses(connect({ endpoints: addresses }), addresses))
+    return leaderIndex === undefined
+      ? refuse('no-leader', 'no server leads at the moment')
+      : (servers[leaderIndex] as ServerView).name
   })
 }
 
 function resultMessage(command: Exclude<ControlCommand, 'list'>, server: ServerView, directory: string): string {
-  const then = (next: string): string => commandLine(`${next} ${server.name}`, directory)
+  const suggest = (next: string): string => commandLine(`${next} ${server.name}`, directory)
   switch (command) {
     case 'kill':
-      return `${server.name} was killed. Bring it back with: ${then('restart')}`
+      return `${server.name} was killed. Bring it back with: ${suggest('restart')}`
     case 'pause':
-      return `${server.name} is paused: it keeps its connections and answers nothing. Resume it with: ${then('resume')}`
+      return `${server.name} is paused: it keeps its connections and answers nothing. Resume it with: ${suggest('resume')}`
     case 'resume':
       return `${server.name} is resumed.`
     case 'restart':

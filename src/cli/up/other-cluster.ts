@@ -23,23 +23,23 @@ export async function rejectOtherCluster({ directory, addresses }: Endpoints, co
   const cluster = directory === undefined ? undefined : readClusterFile(directory)
   if (directory === undefined || cluster === undefined || (await isSupervised(directory))) return
   const client = connect()
-  const answer = await Promise.any(
+  const response = await Promise.any(
     addresses.map(async (address) => {
       const { header } = await client.status(address, { timeoutMs: STATUS_TIMEOUT_MS })
       return { address, id: header?.clusterId }
     }),
   ).catch(() => undefined)
   client.close()
-  if (answer === undefined) return
+  if (response === undefined) return
   const { clusterIdOf } = await import('../../cluster/member/index.ts')
   const members = addressesOf(cluster)
     .slice(0, cluster.founders)
     .map((address, i) => ({ name: serverName(i), address }))
-  if (answer.id === clusterIdOf(cluster.token, members)) return
+  if (response.id === clusterIdOf(cluster.token, members)) return
   refuse(
     'wrong-cluster',
-    `the cluster of ${directory} is not running, but another one answers at ${answer.address}`,
-    `Start it on other ports: ${commandLine(`up --port ${otherPort(cluster.port)}`, directory)} ; or use the other one: --endpoints ${answer.address}`,
+    `the cluster of ${directory} is not running, but another one answers at ${response.address}`,
+    `Start it on other ports: ${commandLine(`up --port ${otherPort(cluster.port)}`, directory)} ; or use the other one: --endpoints ${response.address}`,
   )
 }
 

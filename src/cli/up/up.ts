@@ -26,7 +26,7 @@ import {
   serverName,
   type ClusterDirectory,
   type Control,
-  type ControlAnswer,
+  type ControlResponse,
   type ControlRequest,
   type NotStarted,
   type Supervisor,
@@ -102,27 +102,27 @@ export async function up(parsed: Parsed, output: Output): Promise<number> {
     if (isBreakable) breakable = await (await import('./break.ts')).openBreakable(all)
     const running = createSupervisor({
       script: SCRIPT,
-      servers: all.map(({ name, address }) => ({ name, address, more: breakable?.optionsOf(name) ?? [] })),
+      servers: all.map(({ name, address }) => ({ name, address, extraArgs: breakable?.optionsOf(name) ?? [] })),
       founders: cluster.founders,
       rejoins: max !== undefined,
       directory,
       keyFile: cluster.keyFile,
       token: cluster.token,
       logLevel,
-      more: Object.keys({ ...MAINTENANCE_OPTIONS, ...HOST_OPTIONS }).flatMap((name) => {
+      extraArgs: Object.keys({ ...MAINTENANCE_OPTIONS, ...HOST_OPTIONS }).flatMap((name) => {
         const value = parsed.text(name)
         return value === undefined ? [] : [`--${name}=${value}`]
       }),
-      onDown(name, how, isRemoved) {
-        if (output.json) output.object({ event: 'server-down', server: name, how })
+      onDown(name, reason, isRemoved) {
+        if (output.json) output.object({ event: 'server-down', server: name, how: reason })
         else {
-          const next = isRemoved ? '.' : `; start it with: ${commandLine(`restart ${name}`, directory)}`
-          output.progress(`${name} is down: ${how}. The others continue${next}`)
+          const restartAdvice = isRemoved ? '.' : `; start it with: ${commandLine(`restart ${name}`, directory)}`
+          output.progress(`${name} is down: ${reason}. The others continue${restartAdvice}`)
         }
       },
       // Ctrl-C also signals the child servers, and one may report its SIGINT before this process receives its own.
-      onStopAsked: (name, why) =>
-        signals.ask(why === 'SIGINT' ? why : `${name} received a stop signal, which stops all servers`),
+      onStopRequested: (name, reason) =>
+        signals.request(reason === 'SIGINT' ? reason : `${name} received a stop signal, which stops all servers`),
       onLine: (line) => output.progress(line),
     })
     supervisor = running
@@ -133,11 +133,11 @@ export async function up(parsed: Parsed, output: Output): Promise<number> {
       `skein: ${verb} ${cluster.servers === 1 ? '1 server' : `${cluster.servers} servers`} on ${directory}`,
     )
     const scaling = max === undefined ? undefined : { directory, cluster, supervisor, max, signal: stopped.signal }
-    const whyStop = signals.asked.then((why) => {
+    const stopReason = signals.requested.then((reason) => {
       stopped.abort()
       // Keep a new cluster's files when it is stopped during startup: its servers may already have acknowledged writes.
       shouldUndo = false
-      return why
+      return reason
     })
     const isReady = running.startAll().then(async (missing) => {
       if (stopped.signal.aborted) return
@@ -154,7 +154,7 @@ export async function up(parsed: Parsed, output: Output): Promise<number> {
       if (!stopped.signal.aborted) await breakable?.announce(directory, output)
       if (scaling !== undefined) await followPolicy(scaling, output)
     })
-    const why = await Promise.race([whyStop, isReady.then(() => whyStop)])
+    const why = await Promise.race([stopReason, isReady.then(() => stopReason)])
     output.progress(`skein: stopping (${why})`)
     // Ignore startup errors caused by the shutdown.
     isReady.catch(() => undefined)
@@ -190,9 +190,11 @@ function settingsOf(parsed: Parsed): Settings {
   const port = parsed.number('port', 1, 65_535)
   const max = parsed.number('max-servers', MIN_SCALING_VOTERS, MAX_SERVERS)
   const count = servers ?? readClusterFile(directory)?.servers ?? DEFAULT_SERVERS
-  const most = Math.max(count, max ?? 0)
-  if (port !== undefined && port + most - 1 > 65_535)
-    usage(`--port ${port} is too high: ${most} servers need ports up to ${port + most - 1}, and 65535 is the last`)
+  const maxServers = Math.max(count, max ?? 0)
+  if (port !== undefined && port + maxServers - 1 > 65_535)
+    usage(
+      `--port ${port} is too high: ${maxServers} servers need ports up to ${port + maxServers - 1}, and 65535 is the last`,
+    )
   if (isBreakable && count > MAX_REPLICATION_FACTOR)
     usage(`--breakable takes at most ${MAX_REPLICATION_FACTOR} servers, because its spaces have a replica on each`)
   const logLevel = parsed.text('log-level') ?? 'info'
@@ -245,14 +247,14 @@ function reportNotStarted(
   // Votes can move to other servers, so only the number is known.
   const majority = majorityOf(voters)
   const started = servers - missing.length
-  const [first, ...more] = missing
+  const [first, ...extra] = missing
   if (first === undefined) return
   if (started < majority) {
     if (servers === 1) throw first.error
     const { code, message, hint } = first.error
-    const others = more.length === 0 ? '' : `; ${more.map(({ name }) => name).join(', ')} did not start either`
-    const told = `${first.name} did not start: ${message}${others}. ${started} of ${servers} servers are not a quorum`
-    refuse(code, told, hint)
+    const otherFailures = extra.length === 0 ? '' : `; ${extra.map(({ name }) => name).join(', ')} did not start either`
+    const description = `${first.name} did not start: ${message}${otherFailures}. ${started} of ${servers} servers are not a quorum`
+    refuse(code, description, hint)
   }
   for (const { name, error } of missing) {
     const { code, message, hint } = error
@@ -279,7 +281,7 @@ async function announce(
   await withWorld(async (connectAnonymously) => {
     const connect = await asOwner(connectAnonymously, directory)
     const client = connect({ endpoints: addresses })
-    const impatient = setInterval(() => {
+    const noLeaderNotice = setInterval(() => {
       output.progress(`skein: no leader yet; see the logs of the servers, such as ${directory}/S1/server.log`)
     }, NO_LEADER_NOTICE_MS)
     const leader = await waitForLeader(
@@ -287,15 +289,15 @@ async function announce(
       addresses,
       isStopping,
       Math.min(servers.length, majorityOf(all.length)),
-    ).finally(() => clearInterval(impatient))
+    ).finally(() => clearInterval(noLeaderNotice))
     if (leader === undefined) return
-    const leads = servers[leader]?.name as string
+    const leaderName = servers[leader]?.name as string
     const page = readPageFiles(import.meta.url) === undefined ? undefined : `http://${addresses[0]}/console/`
     const proof = isWelcomed ? await prove(connect, servers, leader) : undefined
     if (output.json) {
       output.object({
         event: 'ready',
-        leader: leads,
+        leader: leaderName,
         servers: servers.map(({ name, address, pid }) => ({ name, address, pid })),
         of: all.length,
         data: resolve(directory),
@@ -304,14 +306,14 @@ async function announce(
       })
       return
     }
-    const some = servers.length === all.length ? '' : `${servers.length} of `
-    const count = all.length === 1 ? '1 server' : `${some}${all.length} servers that act as one`
+    const partialCount = servers.length === all.length ? '' : `${servers.length} of `
+    const count = all.length === 1 ? '1 server' : `${partialCount}${all.length} servers that act as one`
     if (proof === undefined) {
-      output.print(`ready: ${count}, ${leads} leads; ${addresses.join(',')}`)
+      output.print(`ready: ${count}, ${leaderName} leads; ${addresses.join(',')}`)
       if (page !== undefined) output.print(`See it in a browser: ${page}`)
       return
     }
-    output.print(`ready: ${count}, ${leads} leads`)
+    output.print(`ready: ${count}, ${leaderName} leads`)
     for (const line of welcome(output, servers, leader, proof, { directory, page })) output.print(line)
   })
 }
@@ -320,10 +322,10 @@ async function announce(
 async function requireFreePorts(cluster: ClusterDirectory, directory: string): Promise<void> {
   for (let i = 0; i < cluster.servers; i++) {
     const port = cluster.port + i
-    const problem = await new Promise<NodeJS.ErrnoException | undefined>((told) => {
+    const problem = await new Promise<NodeJS.ErrnoException | undefined>((resolve) => {
       const probe = createServer()
-      probe.once('error', told)
-      probe.listen({ host: '127.0.0.1', port, exclusive: true }, () => probe.close(() => told(undefined)))
+      probe.once('error', resolve)
+      probe.listen({ host: '127.0.0.1', port, exclusive: true }, () => probe.close(() => resolve(undefined)))
     })
     if (problem?.code === 'EADDRINUSE') {
       refuse(
@@ -336,7 +338,7 @@ async function requireFreePorts(cluster: ClusterDirectory, directory: string): P
   }
 }
 
-async function handleControlRequest(supervisor: Supervisor, request: ControlRequest): Promise<ControlAnswer> {
+async function handleControlRequest(supervisor: Supervisor, request: ControlRequest): Promise<ControlResponse> {
   const name = typeof request.server === 'string' ? request.server : ''
   switch (request.command) {
     case 'kill':

@@ -5,7 +5,7 @@
 import { text, utf8 } from '../../platform/base/index.ts'
 import type { Client, ClientOptions } from '../../client/index.ts'
 import { countCaughtUp } from '../cluster/wait-for-leader.ts'
-import { aboutMember, majorityOf } from '../../ops/health/index.ts'
+import { memberIdentity, majorityOf } from '../../ops/health/index.ts'
 import { refuse } from '../exit.ts'
 import { commandLine } from '../command-name.ts'
 import { paint, type Output } from '../output.ts'
@@ -42,31 +42,31 @@ export async function prove(
   servers: readonly Server[],
   leader: number,
 ): Promise<Proof> {
-  const at = (offset: number): Server => servers[(leader + offset) % servers.length] as Server
-  const [writer, reader] = [at(1), at(2)]
+  const serverAt = (offset: number): Server => servers[(leader + offset) % servers.length] as Server
+  const [writer, reader] = [serverAt(1), serverAt(2)]
   const through = connect({ endpoints: [writer.address] })
-  const other = connect({ endpoints: [reader.address] })
+  const readerClient = connect({ endpoints: [reader.address] })
   // Open the connections and warm up client and server first, so that the measured latency is only that of the write.
-  await other.status(reader.address)
+  await readerClient.status(reader.address)
   for (let i = 0; i < WARM_UP_READS; i++) await through.get(utf8(KEY))
 
-  let began = performance.now()
+  let startedMs = performance.now()
   let value = await through.get(utf8(KEY))
   const saved = value === undefined
   if (saved) {
-    began = performance.now()
+    startedMs = performance.now()
     await through.put(utf8(KEY), utf8(VALUE))
   }
-  const tookMs = performance.now() - began
-  value = await other.get(utf8(KEY))
+  const tookMs = performance.now() - startedMs
+  value = await readerClient.get(utf8(KEY))
   if (value === undefined)
     return refuse('internal', `${KEY} was saved through ${writer.name}, but ${reader.name} does not have it`)
   // Data servers have no replica of the key. Voters that did not start still count towards the quorum.
-  const members = (await other.memberList()).members.map(aboutMember)
+  const members = (await readerClient.memberList()).members.map(memberIdentity)
   const nonVoters = new Set(members.flatMap(({ name, votes }) => (votes === false ? [name] : [])))
   const voters = members.filter(({ votes }) => votes !== false).length
   const addresses = servers.flatMap(({ name, address }) => (nonVoters.has(name) ? [] : [address]))
-  const agreedBy = await countCaughtUp(other, addresses, AGREE_MS)
+  const agreedBy = await countCaughtUp(readerClient, addresses, AGREE_MS)
   return {
     key: KEY,
     value: text(value.value),

@@ -106,7 +106,7 @@ export async function openRestore(
   print: (line: string) => void = () => {},
 ): Promise<Restore> {
   const snapshot = await chooseSnapshot(context, { at, needsObjects: false, warn: print })
-  const { files } = snapshot.moment
+  const { files } = snapshot.manifest
   return {
     world,
     client,

@@ -76,11 +76,11 @@ function machine({ simulation, cluster, store, draw, heldMs }: State, name: stri
  */
 function slowly({ simulation, draw }: State, kind: string, client: Client): ReadonlyMap<string, SpaceSource> {
   const source: SpaceSource = {
-    async least() {
+    async minRevision() {
       await simulation.sleep(draw(kind) * MINUTE_MS)
       return 0
     },
-    async *parts() {
+    async *chunks() {
       for await (const { bytes } of client.maintenance.snapshot()) yield bytes
     },
     servers: async () => Promise.resolve([]),

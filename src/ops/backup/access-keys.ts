@@ -15,10 +15,10 @@ export async function mayRestoreAccessKeys(
   { buckets, accessKeys }: Pick<Client, 'buckets' | 'accessKeys'>,
 ): Promise<boolean> {
   if ((await buckets.list()).length > 0) return false
-  const own = new Set((await accessKeys.list()).map(({ id }) => id))
-  if (own.size === 0) return true
+  const existingIds = new Set((await accessKeys.list()).map(({ id }) => id))
+  if (existingIds.size === 0) return true
   // Ignore a damaged part of the backup's access key listing: the restore itself reports it.
   for await (const { name } of readListing(context, listings[0] ?? [], ACCESS_KEYS, () => {}))
-    own.delete(name.slice(ACCESS_KEYS.length))
-  return own.size === 0
+    existingIds.delete(name.slice(ACCESS_KEYS.length))
+  return existingIds.size === 0
 }

@@ -29,17 +29,17 @@ const MAX_CONCURRENT = 4
 
 /** Verifies all backup snapshots, or only the one named by `only`. Rejects with `not-found` if there is none. */
 export async function checkTarget(context: BackupContext, only?: string): Promise<CheckReport> {
-  const all = (await readManifests(context)).filter(({ name }) => only === undefined || name === only)
-  if (all.length === 0) throw only === undefined ? new SkeinError(NO_BACKUP) : noSuchSnapshot(only)
+  const snapshots = (await readManifests(context)).filter(({ name }) => only === undefined || name === only)
+  if (snapshots.length === 0) throw only === undefined ? new SkeinError(NO_BACKUP) : noSuchSnapshot(only)
   const damage: Damage[] = []
   /**
    * Verification results by stored file name (undefined if intact), cached because snapshots share most of their data.
    */
-  const known = new Map<string, string | undefined>()
+  const verdicts = new Map<string, string | undefined>()
   const toRecord = new Set<string>()
   let chunks = 0
   const verify = async (name: string, read: () => Promise<unknown>): Promise<string | undefined> => {
-    if (known.has(name)) return known.get(name)
+    if (verdicts.has(name)) return verdicts.get(name)
     const reason = await read().then(
       () => undefined,
       (error: unknown) => {
@@ -47,53 +47,53 @@ export async function checkTarget(context: BackupContext, only?: string): Promis
         return reasonOf(error)
       },
     )
-    known.set(name, reason)
+    verdicts.set(name, reason)
     return reason
   }
   const verifyChunk = async (chunk: SavedChunk): Promise<string | undefined> => {
-    if (!known.has(chunk.name)) chunks++
+    if (!verdicts.has(chunk.name)) chunks++
     return verify(chunk.name, () => getChunk(context, chunk))
   }
-  const verifyPieces = async (moment: string, what: string, ids: readonly string[]): Promise<void> => {
+  const verifyPieces = async (snapshot: string, subject: string, ids: readonly string[]): Promise<void> => {
     for (const id of ids) {
       const reason = await verify(pieceName(id), () => getPiece(context, id))
-      if (reason !== undefined) damage.push({ moment, what, reason })
+      if (reason !== undefined) damage.push({ moment: snapshot, what: subject, reason })
     }
   }
-  for (const { name: moment, moment: manifest, problem } of all) {
+  for (const { name: snapshot, manifest, problem } of snapshots) {
     try {
       if (problem !== undefined) throw problem
       const { spaces, files } = manifest
-      for (const { name, pieces } of spaces) await verifyPieces(moment, `the space ${name}`, pieces)
+      for (const { name, pieces } of spaces) await verifyPieces(snapshot, `the space ${name}`, pieces)
       const listings = files?.listings ?? []
-      await verifyPieces(moment, 'the object metadata', Array.from(new Set(listings.flat().map(({ id }) => id))))
+      await verifyPieces(snapshot, 'the object metadata', Array.from(new Set(listings.flat().map(({ id }) => id))))
       // Verify the content of every object in the snapshot's listing. Damaged parts of the listing were reported above.
       await forEach(
         mergeObjects(context, listings, '', () => {}),
         MAX_CONCURRENT,
         async ({ name, content }) => {
-          if (content === undefined) damage.push({ moment, what: name, reason: LOST_CONTENT })
+          if (content === undefined) damage.push({ moment: snapshot, what: name, reason: LOST_CONTENT })
           if (content === undefined || !('list' in content)) return
           for (const chunk of blobsOf(content.list).flatMap(chunksOf)) {
             const reason = await verifyChunk(chunk)
-            if (reason !== undefined) damage.push({ moment, what: name, reason })
+            if (reason !== undefined) damage.push({ moment: snapshot, what: name, reason })
           }
         },
       )
     } catch (error) {
-      damage.push({ moment, what: 'the snapshot', reason: reasonOf(error) })
+      damage.push({ moment: snapshot, what: 'the snapshot', reason: reasonOf(error) })
     }
   }
-  const moments = all.map(({ name }) => name)
-  if (damage.length === 0) return { moments, chunks, damage }
+  const snapshotNames = snapshots.map(({ name }) => name)
+  if (damage.length === 0) return { moments: snapshotNames, chunks, damage }
   // Ignore damage in snapshots that no longer exist: verification takes no lock, so a concurrent prune may have deleted
   // them.
-  const left = new Set(await listSnapshots(context))
-  const confirmed = damage.filter(({ moment }) => left.has(moment))
-  if (!moments.some((name) => left.has(name))) throw noSuchSnapshot(moments.join(', '))
+  const remaining = new Set(await listSnapshots(context))
+  const confirmed = damage.filter(({ moment }) => remaining.has(moment))
+  if (!snapshotNames.some((name) => remaining.has(name))) throw noSuchSnapshot(snapshotNames.join(', '))
   const notRecorded = confirmed.length === 0 ? undefined : await record(context, toRecord)
   return {
-    moments: moments.filter((name) => left.has(name)),
+    moments: snapshotNames.filter((name) => remaining.has(name)),
     chunks,
     damage: confirmed,
     ...(notRecorded !== undefined && { notRecorded }),

@@ -4,7 +4,7 @@ import { isDamage, type BackupContext } from './context.ts'
 import { noSuchSnapshot, readManifests, type Manifest } from './manifest.ts'
 import { describeStale } from './save-spaces.ts'
 
-export type ChosenSnapshot = { readonly name: string; readonly moment: Manifest }
+export type ChosenSnapshot = { readonly name: string; readonly manifest: Manifest }
 
 export type SnapshotChoice = {
   /** A snapshot's name, or a prefix of it. Undefined for the newest. */
@@ -18,31 +18,31 @@ export async function chooseSnapshot(
   context: BackupContext,
   { at, needsObjects, warn }: SnapshotChoice,
 ): Promise<ChosenSnapshot> {
-  const all = await readManifests(context)
-  const found = all.findLast(({ name }) => name.startsWith(at ?? ''))
+  const snapshots = await readManifests(context)
+  const found = snapshots.findLast(({ name }) => name.startsWith(at ?? ''))
   if (found === undefined) {
     if (at !== undefined) throw noSuchSnapshot(at)
     return refuse('not-found', 'there is no backup yet')
   }
-  const { name, moment, problem } = found
+  const { name, manifest, problem } = found
   if (problem !== undefined) {
-    const other = all.findLast((one) => one.moment !== undefined)
-    if (other === undefined || !isDamage(problem)) throw problem
-    refuse(problem.code, problem.message, `The newest that can be read: --at ${other.name}`)
+    const readable = snapshots.findLast((candidate) => candidate.manifest !== undefined)
+    if (readable === undefined || !isDamage(problem)) throw problem
+    refuse(problem.code, problem.message, `The newest that can be read: --at ${readable.name}`)
   }
-  for (const stale of moment.staleSpaces ?? []) warn(`warning: in the snapshot ${name}, ${describeStale(stale)}`)
-  if (at !== undefined) return { name, moment }
-  const laterDated = all.findLast((one) => one.name > name)
+  for (const stale of manifest.staleSpaces ?? []) warn(`warning: in the snapshot ${name}, ${describeStale(stale)}`)
+  if (at !== undefined) return { name, manifest }
+  const laterDated = snapshots.findLast((candidate) => candidate.name > name)
   if (laterDated !== undefined)
     warn(
       `warning: ${name} was made last, although ${laterDated.name} has a later date: a clock was wrong, or a version before 0.5.0 made that one. --at chooses it.`,
     )
-  const withObjects = all.findLast((one) => one.moment?.files !== undefined)
-  if (needsObjects && moment.files === undefined && withObjects !== undefined)
+  const withObjects = snapshots.findLast((candidate) => candidate.manifest?.files !== undefined)
+  if (needsObjects && manifest.files === undefined && withObjects !== undefined)
     refuse(
       'not-found',
       `the newest snapshot, ${name}, has no objects`,
       `The newest with objects: --at ${withObjects.name}. To restore without objects: --at ${name}.`,
     )
-  return { name, moment }
+  return { name, manifest }
 }

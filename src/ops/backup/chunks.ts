@@ -47,7 +47,7 @@ export const encodeChunk = (
 /** Rejects with `backup-damaged` if the chunk is missing, has the wrong size or fails its checksum. */
 export async function getChunk(context: BackupContext, { name, chunk, sizeBytes }: SavedChunk): Promise<Uint8Array> {
   const bytes = await context.target.get(name)
-  const broken = (why: string): SkeinError => new SkeinError(failure('backup-damaged', `${name} ${why}`))
+  const broken = (reason: string): SkeinError => new SkeinError(failure('backup-damaged', `${name} ${reason}`))
   if (bytes === undefined) throw broken('is missing')
   if (bytes.length !== sizeBytes) throw broken(`has ${bytes.length} of ${sizeBytes} bytes`)
   const content = verifyBlocks(checksumOptions(context), chunk, 0, bytes.slice())

@@ -31,20 +31,20 @@ export type SizeRestore = {
   readonly client: Client
   readonly onRestored: (line: string) => void
   /** The new cluster may be too small for a setting, or its names unfit. `command` sets it later. */
-  readonly onSkipped: (why: string, command: string) => void
+  readonly onSkipped: (reason: string, command: string) => void
 }
 
 /** Idempotent. Keeps a policy that the new cluster has already. */
 export async function restoreSize(restore: SizeRestore, size: ClusterSize): Promise<void> {
   const { client, onRestored, onSkipped } = restore
-  const attempt = async (what: string, command: string, act: () => Promise<string>): Promise<void> => {
+  const attempt = async (description: string, command: string, action: () => Promise<string>): Promise<void> => {
     try {
-      onRestored(await act())
+      onRestored(await action())
     } catch (error) {
       const isRejected =
         error instanceof SkeinError && ['invalid-request', 'unimplemented', 'not-enough-started'].includes(error.code)
       if (!isRejected) throw error
-      onSkipped(`${what} was not restored: ${error.message}`, command)
+      onSkipped(`${description} was not restored: ${error.message}`, command)
     }
   }
   const voters = votersOf(size)
@@ -56,11 +56,11 @@ export async function restoreSize(restore: SizeRestore, size: ClusterSize): Prom
   const { policy } = size
   if (policy === undefined) return
   await attempt('the scaling policy', policyCommand(policy), async () => {
-    const own = (await client.scaling.status()).policy
-    if (own !== undefined && (own.min !== policy.min || own.max !== policy.max))
-      return `the cluster keeps its scaling policy of ${own.min} to ${own.max} servers; the backup has ${policy.min} to ${policy.max}`
+    const currentPolicy = (await client.scaling.status()).policy
+    if (currentPolicy !== undefined && (currentPolicy.min !== policy.min || currentPolicy.max !== policy.max))
+      return `the cluster keeps its scaling policy of ${currentPolicy.min} to ${currentPolicy.max} servers; the backup has ${policy.min} to ${policy.max}`
     if (voters !== undefined && voters <= policy.max) await untilVotersAtMost(restore, policy.max)
-    if (own === undefined) await client.scaling.setPolicy(policy)
+    if (currentPolicy === undefined) await client.scaling.setPolicy(policy)
     return `the scaling policy is ${policy.min} to ${policy.max} servers; it needs its hook, skein scale --run or --kubernetes`
   })
 }

@@ -45,19 +45,23 @@ export function withCluster(use: (stage: Stage) => Promise<void>): () => Promise
         context,
         store,
         async s3(method, path, body) {
-          const answer = await askS3(process, cluster.endpoints[0] ?? '', key, { method, path, ...(body && { body }) })
-          return [answer.status, answer.body]
+          const response = await askS3(process, cluster.endpoints[0] ?? '', key, {
+            method,
+            path,
+            ...(body && { body }),
+          })
+          return [response.status, response.body]
         },
         async save(between = async () => Promise.resolve(), files = calls) {
           const spaces: BackupSource['spaces'] = new Map([
             [
               'default',
               {
-                least: async () => {
+                minRevision: async () => {
                   await between()
                   return 0
                 },
-                async *parts() {
+                async *chunks() {
                   for await (const { bytes } of client.maintenance.snapshot()) yield bytes
                 },
                 servers: async () => Promise.resolve([]),
@@ -66,9 +70,9 @@ export function withCluster(use: (stage: Stage) => Promise<void>): () => Promise
           ])
           return saveCluster(context, { cluster: 'c', spaces, files, owner: 'test' })
         },
-        async restore({ moment }, restoreOptions = {}, own = calls) {
-          assert.ok(moment.files !== undefined)
-          return restoreObjects(context, own, moment.files, { start: '', ...restoreOptions })
+        async restore({ manifest }, restoreOptions = {}, own = calls) {
+          assert.ok(manifest.files !== undefined)
+          return restoreObjects(context, own, manifest.files, { start: '', ...restoreOptions })
         },
       })
       client.close()

@@ -28,7 +28,7 @@ test(
   'an object written during a backup is included, even if the first replica asked is stale',
   withCluster(async ({ calls, s3, save, restore }) => {
     await s3('PUT', '/photos/old', LARGE)
-    let asked = 0
+    let probes = 0
     const early: Awaited<ReturnType<typeof first>>[] = []
     const first = async (): Promise<{ bytes: Uint8Array }[]> => {
       const parts = []
@@ -38,9 +38,9 @@ test(
     const behind = {
       ...calls,
       async *snapshot() {
-        asked++
-        if (asked === 1) early.push(await first())
-        yield* asked <= 2 ? (early[0] ?? []) : await first()
+        probes++
+        if (probes === 1) early.push(await first())
+        yield* probes <= 2 ? (early[0] ?? []) : await first()
       },
     } as unknown as ObjectBackupCalls
     const saved = await save(async () => s3('PUT', '/photos/new', LARGE), behind)
@@ -61,8 +61,8 @@ test(
     await client.buckets.allow('photos', 'ann', 'readwrite')
     assert.deepEqual((await restore(saved)).kept.toSorted(), ['photos/cat', 'photos/note'])
     const blobIds = async (): Promise<string> => {
-      const { moment } = await save()
-      return JSON.stringify(moment.files?.listings)
+      const { manifest } = await save()
+      return JSON.stringify(manifest.files?.listings)
     }
     const before = await blobIds()
     assert.equal((await restore(saved, { replaces: true })).files, 2)
@@ -87,7 +87,7 @@ test(
     for (const name of ['a', 'b', 'c']) await s3('DELETE', `/photos/${name}`)
     const { files, damaged } = await restore(saved)
     assert.deepEqual([files, damaged.length], [2, 1])
-    const [piece] = saved.moment.files?.listings[0] ?? []
+    const [piece] = saved.manifest.files?.listings[0] ?? []
     const name = Array.from(store.files.keys()).find((one) => one.endsWith(piece?.id ?? '-')) ?? ''
     store.files.delete(name)
     assert.match((await restore(saved)).damaged[0]?.reason ?? '', /is missing/)
@@ -145,7 +145,7 @@ test(
     const contents = await contentsOf(before)
     assert.equal(contents.length, 9)
     const saved = await save()
-    assert.equal(saved.moment.files?.count, 1, 'only bird is there, and the others are deleted')
+    assert.equal(saved.manifest.files?.count, 1, 'only bird is there, and the others are deleted')
     for (const path of paths(before)) assert.equal((await s3('DELETE', path))[0], 204)
     await client.buckets.delete('photos')
     const { files, damaged } = await restore(saved)
@@ -187,7 +187,7 @@ test(
       },
     }
     await assert.rejects(restore(saved, {}, failing), { code: 'permission-denied' })
-    const answers = await Promise.all([
+    const responses = await Promise.all([
       s3('GET', '/photos/a'),
       s3('PUT', '/photos/new', LARGE),
       s3('GET', '/photos?list-type=2'),
@@ -195,10 +195,10 @@ test(
       s3('DELETE', '/photos'),
     ])
     assert.deepEqual(
-      answers.map(([status]) => status),
+      responses.map(([status]) => status),
       [503, 503, 503, 503, 503],
     )
-    assert.match(text(answers[0]?.[1] ?? LARGE), /being restored from a backup/)
+    assert.match(text(responses[0]?.[1] ?? LARGE), /being restored from a backup/)
     assert.deepEqual(new Set(seen), new Set([503]))
     assert.equal((await s3('GET', '/docs/one'))[0], 200, 'the other bucket is whole already')
     assert.equal((await s3('PUT', '/photos'))[0], 200, 'programs that make their bucket find it')

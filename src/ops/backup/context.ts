@@ -40,16 +40,16 @@ export const randomId = ({ random }: Pick<World, 'random'>): string => toHex(ran
 
 /** Runs `act` on each item, `concurrency` at a time. Rejects with the first error, once calls in flight have settled. */
 export async function forEach<T>(
-  all: AsyncIterable<T> | Iterable<T>,
+  items: AsyncIterable<T> | Iterable<T>,
   concurrency: number,
-  act: (one: T) => Promise<void>,
+  action: (item: T) => Promise<void>,
 ): Promise<void> {
   let problem: { readonly error: unknown } | undefined
   const running = new Set<Promise<void>>()
   try {
-    for await (const one of all) {
+    for await (const item of items) {
       if (problem !== undefined) break
-      const run: Promise<void> = act(one)
+      const run: Promise<void> = action(item)
         .catch((error: unknown) => {
           problem ??= { error }
         })
@@ -69,12 +69,12 @@ export async function forEach<T>(
  * unrun.
  */
 export function sequentialByName<T extends { readonly name: string }>(
-  act: (one: T) => Promise<void>,
-): (one: T) => Promise<void> {
+  action: (item: T) => Promise<void>,
+): (item: T) => Promise<void> {
   let last: { readonly name: string; readonly ended: Promise<void> } | undefined
-  return (one) => {
-    const ended = last?.name === one.name ? last.ended.then(() => act(one)) : act(one)
-    last = { name: one.name, ended }
+  return (item) => {
+    const ended = last?.name === item.name ? last.ended.then(() => action(item)) : action(item)
+    last = { name: item.name, ended }
     return ended
   }
 }

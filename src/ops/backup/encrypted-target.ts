@@ -22,31 +22,35 @@ export interface Cipher {
 }
 
 /** Throws unless `cipher` has the key `keyId`, with which the backup at `place` is encrypted. Undefined means none. */
-export function requireKey(place: string, keyId: string | undefined, cipher: Pick<Cipher, 'keyId'> | undefined): void {
+export function requireKey(
+  location: string,
+  keyId: string | undefined,
+  cipher: Pick<Cipher, 'keyId'> | undefined,
+): void {
   if (keyId === cipher?.keyId) return
   if (cipher === undefined)
-    refuse('invalid-request', `${place} is encrypted`, 'Give its key with --encryption-key-file FILE.')
+    refuse('invalid-request', `${location} is encrypted`, 'Give its key with --encryption-key-file FILE.')
   if (keyId === undefined)
     refuse(
       'invalid-request',
-      `${place} is not encrypted, although a key was given`,
+      `${location} is not encrypted, although a key was given`,
       'If it never was, read it without --encryption-key-file. Encrypted backups need a directory or prefix of their own.',
     )
   refuse(
     'invalid-request',
-    `${place} is encrypted with the key ${keyId}, but the given key is ${cipher.keyId}`,
+    `${location} is encrypted with the key ${keyId}, but the given key is ${cipher.keyId}`,
     'Give --encryption-key-file the key with which this backup was made.',
   )
 }
 
 /** Returns `target`, encrypted if there is a cipher. Rejects if its backups were made with another key, or none. */
-export async function withEncryption(place: string, target: Target, cipher: Cipher | undefined): Promise<Target> {
+export async function withEncryption(location: string, target: Target, cipher: Cipher | undefined): Promise<Target> {
   const owner = text((await target.get(OWNER_FILE)) ?? new Uint8Array())
   const claimed = owner.trim() === '' ? undefined : { keyId: OWNER.exec(owner)?.[1] }
   // The manifests also name the key, so that a lost or damaged owner file does not block a restore.
   const isDecided = claimed !== undefined && (cipher === undefined || claimed.keyId === cipher.keyId)
   const found = isDecided ? claimed : ((await keyOfNewestManifest(target)) ?? claimed)
-  if (found !== undefined) requireKey(place, found.keyId, cipher)
+  if (found !== undefined) requireKey(location, found.keyId, cipher)
   return cipher === undefined ? target : encrypted(target, cipher)
 }
 

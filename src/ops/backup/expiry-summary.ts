@@ -10,9 +10,9 @@ export type Expiring = {
   readonly firstMs: number
 }
 
-export function addExpiring(all: Map<string, Expiring>, one: Omit<Expiring, 'count'>): void {
-  const id = JSON.stringify([one.bucket, one.rule, one.isOld])
-  const known = all.get(id)
-  const first = known !== undefined && known.firstMs <= one.firstMs ? known : one
-  all.set(id, { ...first, count: (known?.count ?? 0) + 1 })
+export function addExpiring(byRule: Map<string, Expiring>, entry: Omit<Expiring, 'count'>): void {
+  const id = JSON.stringify([entry.bucket, entry.rule, entry.isOld])
+  const existing = byRule.get(id)
+  const earliest = existing !== undefined && existing.firstMs <= entry.firstMs ? existing : entry
+  byRule.set(id, { ...earliest, count: (existing?.count ?? 0) + 1 })
 }

@@ -21,7 +21,7 @@ test(
       writeBlob: async () => Promise.reject(new SkeinError(failure('permission-denied', 'it is interrupted'))),
     }
     await assert.rejects(restore(saved, {}, failing), { code: 'permission-denied' })
-    for (const options of [{ start: 'photos/a', isOne: true }, { start: 'photos/a' }]) {
+    for (const options of [{ start: 'photos/a', isExactName: true }, { start: 'photos/a' }]) {
       assert.deepEqual((await restore(saved, options)).staysClosed, ['photos'])
       assert.equal((await s3('GET', '/photos/b'))[0], 503)
     }
@@ -31,7 +31,7 @@ test(
     // A missing bucket is created and opened with just the requested object.
     for (const name of ['a', 'b']) await s3('DELETE', `/photos/${name}`)
     await client.buckets.delete('photos')
-    assert.equal((await restore(saved, { start: 'photos/a', isOne: true })).files, 1)
+    assert.equal((await restore(saved, { start: 'photos/a', isExactName: true })).files, 1)
     assert.equal((await s3('GET', '/photos/a'))[0], 200)
   }),
 )
@@ -42,7 +42,7 @@ test(
     await s3('PUT', '/photos/a', LARGE)
     await client.accessKeys.create()
     const saved = await save()
-    const { files } = saved.moment
+    const { files } = saved.manifest
     assert.ok(files !== undefined)
     const mayTake = async (): Promise<boolean> => mayRestoreAccessKeys(context, files, client)
     assert.equal(await mayTake(), false, 'a bucket is in use')

@@ -23,7 +23,7 @@ const PAIRS: MessageCodec<{ readonly pairs: readonly Pair[] }> = message('SavedP
 })
 
 /** A piece ends after one key in `ONE_OF` on average, chosen by its checksum, within the two size limits below. */
-const ONE_OF = 64
+const KEYS_PER_PIECE = 64
 const MIN_PIECE_BYTES = 65_536
 const MAX_PIECE_BYTES = 4_194_304
 
@@ -38,7 +38,7 @@ export function writeListing({ world }: Pick<BackupContext, 'world'>, pieces: Pi
   let pairs: Pair[] = []
   let from = ''
   let sizeBytes = 0
-  const end = async (): Promise<void> => {
+  const endPiece = async (): Promise<void> => {
     if (pairs.length === 0) return
     listing.push({ from, id: await pieces.put(PAIRS.encode({ pairs })) })
     pairs = []
@@ -50,11 +50,11 @@ export function writeListing({ world }: Pick<BackupContext, 'world'>, pieces: Pi
       if (pairs.length === 0) from = name
       pairs.push({ key, value: value.slice() })
       sizeBytes += key.length + value.length
-      const isBoundary = sizeBytes >= MIN_PIECE_BYTES && world.checksum(key) % ONE_OF === 0
-      if (isBoundary || sizeBytes >= MAX_PIECE_BYTES) await end()
+      const isBoundary = sizeBytes >= MIN_PIECE_BYTES && world.checksum(key) % KEYS_PER_PIECE === 0
+      if (isBoundary || sizeBytes >= MAX_PIECE_BYTES) await endPiece()
     },
     async finish() {
-      await end()
+      await endPiece()
       return listing
     },
   }
@@ -74,8 +74,8 @@ export async function* readListing(
   onDamage?: OnDamage,
 ): AsyncGenerator<SavedRecord> {
   const isBefore = (name: string): boolean => name < prefix && !name.startsWith(prefix)
-  for (const [at, { from, id }] of listing.entries()) {
-    const next = listing[at + 1]
+  for (const [index, { from, id }] of listing.entries()) {
+    const next = listing[index + 1]
     // If the next piece of the listing also starts before `prefix`, this piece cannot hold a matching key.
     if (next !== undefined && isBefore(next.from)) continue
     if (!isBefore(from) && !from.startsWith(prefix)) return

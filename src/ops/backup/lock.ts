@@ -85,11 +85,11 @@ export async function takeLock(
   let isOver = false
   let timer: Timer | undefined
   const confirm = async (): Promise<void> => {
-    const sinceAsked = stopwatch(world)
+    const sinceRequest = stopwatch(world)
     const isLate = sinceRenewal() > VALID_MS
     if (isOver || isLate || (await newest()) !== number)
       throw inUse('another command has taken over, because this one did not renew its lock for minutes')
-    sinceCheck = sinceAsked
+    sinceCheck = sinceRequest
   }
   const renewLater = (): void => {
     timer = clock.setTimer(RENEW_MS, () => {
@@ -142,9 +142,9 @@ async function waitForRelease({ world, target }: BackupContext, name: string, on
   onWait()
   while (clock.monotonicMs() - seenMs < ABANDONED_MS) {
     await sleep(world, RENEW_MS / 3)
-    const now = await read()
-    if (recordIn(now)?.isOver === true || hasExited()) return
-    if (now !== first) throw inUse(`${record.owner} is writing there now`)
+    const current = await read()
+    if (recordIn(current)?.isOver === true || hasExited()) return
+    if (current !== first) throw inUse(`${record.owner} is writing there now`)
   }
 }
 
@@ -157,8 +157,8 @@ function recordIn(json: string): LockRecord | undefined {
   }
 }
 
-function inUse(why: string): SkeinError {
+function inUse(reason: string): SkeinError {
   const hint =
     'One command at a time writes to a target or prunes backups there. Try again when the other one has finished.'
-  return new SkeinError({ ...failure('data-in-use', `the backups are in use: ${why}`), hint })
+  return new SkeinError({ ...failure('data-in-use', `the backups are in use: ${reason}`), hint })
 }

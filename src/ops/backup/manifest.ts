@@ -62,17 +62,17 @@ export type Manifest = {
 export const snapshotName = (ms: number): string => isoDate(ms).slice(0, 19).replaceAll(':', '-')
 
 /** Matches only manifests, not stray files such as `.DS_Store`. */
-const NAMED = /^moments\/(\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d)\.json$/
+const SNAPSHOT_NAME = /^moments\/(\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d)\.json$/
 
-export const isManifestPath = (path: string): boolean => NAMED.test(path)
+export const isManifestPath = (path: string): boolean => SNAPSHOT_NAME.test(path)
 
 const pathOf = (name: string): string => `${MANIFESTS}${name}${SUFFIX}`
 
 /** Writes the manifest, and resolves with the snapshot's name. */
-export async function writeManifest({ target }: BackupContext, moment: Omit<Manifest, 'format'>): Promise<string> {
-  const bytes = utf8(JSON.stringify({ format: FORMAT, ...moment }))
+export async function writeManifest({ target }: BackupContext, manifest: Omit<Manifest, 'format'>): Promise<string> {
+  const bytes = utf8(JSON.stringify({ format: FORMAT, ...manifest }))
   // Snapshots are named by their start time in seconds. If that name is taken, try the next second.
-  for (let ms = moment.beganMs; ; ms += 1_000) {
+  for (let ms = manifest.beganMs; ; ms += 1_000) {
     const name = snapshotName(ms)
     if (await target.put(pathOf(name), bytes, 'new')) return name
   }
@@ -82,8 +82,8 @@ export const deleteManifest = ({ target }: BackupContext, name: string): Promise
 
 /** A backup snapshot's name with its manifest (`moment`), or the error from reading the manifest. */
 export type ListedSnapshot =
-  | { readonly name: string; readonly moment: Manifest; readonly problem?: undefined }
-  | { readonly name: string; readonly moment?: undefined; readonly problem: SkeinError }
+  | { readonly name: string; readonly manifest: Manifest; readonly problem?: undefined }
+  | { readonly name: string; readonly manifest?: undefined; readonly problem: SkeinError }
 
 const MAX_CONCURRENT_READS = 8
 
@@ -91,24 +91,25 @@ const MAX_CONCURRENT_READS = 8
 export async function readManifests(context: BackupContext): Promise<readonly ListedSnapshot[]> {
   // A crash can leave an empty manifest, which does not count as a snapshot.
   const stored = (await context.target.list(MANIFESTS)).filter(({ sizeBytes }) => sizeBytes > 0)
-  const names = stored.flatMap(({ name }) => NAMED.exec(name)?.[1] ?? [])
-  const found: ListedSnapshot[] = []
+  const names = stored.flatMap(({ name }) => SNAPSHOT_NAME.exec(name)?.[1] ?? [])
+  const snapshots: ListedSnapshot[] = []
   await forEach(names, MAX_CONCURRENT_READS, async (name) => {
     try {
-      found.push({ name, moment: await readManifest(context, name) })
+      snapshots.push({ name, manifest: await readManifest(context, name) })
     } catch (error) {
       if (!(error instanceof SkeinError)) throw error
-      if (error.code === 'backup-damaged' || error.code === 'data-newer') found.push({ name, problem: error })
+      if (error.code === 'backup-damaged' || error.code === 'data-newer') snapshots.push({ name, problem: error })
       // A concurrent prune may have deleted the manifest since the listing.
       else if (error.code !== 'not-found') throw error
     }
   })
-  const byName = found.toSorted((a, b) => (a.name < b.name ? -1 : 1))
-  const ordered = byName.filter(({ moment }) => moment !== undefined)
-  ordered.sort((a, b) => (a.moment?.sequence ?? 0) - (b.moment?.sequence ?? 0))
+  const byName = snapshots.toSorted((a, b) => (a.name < b.name ? -1 : 1))
+  const ordered = byName.filter(({ manifest }) => manifest !== undefined)
+  ordered.sort((a, b) => (a.manifest?.sequence ?? 0) - (b.manifest?.sequence ?? 0))
   // An unreadable manifest has no sequence number, so place it by name.
-  for (const one of byName)
-    if (one.moment === undefined) ordered.splice(ordered.findLastIndex(({ name }) => name < one.name) + 1, 0, one)
+  for (const snapshot of byName)
+    if (snapshot.manifest === undefined)
+      ordered.splice(ordered.findLastIndex(({ name }) => name < snapshot.name) + 1, 0, snapshot)
   return ordered
 }
 
@@ -118,15 +119,15 @@ export const listSnapshots = async (context: BackupContext): Promise<readonly st
 
 /** Returns the sequence number for a new backup snapshot. Hold the backup target's lock. */
 export const nextSequence = async (context: BackupContext): Promise<number> =>
-  (await readManifests(context)).reduce((highest, { moment }) => Math.max(highest, moment?.sequence ?? 0), 0) + 1
+  (await readManifests(context)).reduce((highest, { manifest }) => Math.max(highest, manifest?.sequence ?? 0), 0) + 1
 
 export const noSuchSnapshot = (name: string): SkeinError =>
   new SkeinError({ ...failure('not-found', `there is no snapshot ${name}`), hint: 'See all: skein backup list TARGET' })
 
 /** The error for a manifest that is encrypted differently than the rest of its target. */
-export const foreignSnapshot = (path: string, how: string): SkeinError =>
+export const foreignSnapshot = (path: string, reason: string): SkeinError =>
   new SkeinError({
-    ...failure('backup-damaged', `${path} ${how}, unlike the other snapshots`, { isForeign: true }),
+    ...failure('backup-damaged', `${path} ${reason}, unlike the other snapshots`, { isForeign: true }),
     hint: 'It was copied from elsewhere, or changed. Move it away, or delete it: skein backup forget TARGET --at SNAPSHOT',
   })
 
@@ -134,17 +135,17 @@ export async function readManifest({ target }: BackupContext, name: string): Pro
   const bytes = await target.get(pathOf(name))
   if (bytes === undefined) throw noSuchSnapshot(name)
   const damaged = (): SkeinError => new SkeinError(failure('backup-damaged', `the snapshot ${name} is damaged`))
-  let moment: Manifest
+  let manifest: Manifest
   try {
-    moment = JSON.parse(text(bytes)) as Manifest
-    if (moment.format <= FORMAT && isWellFormed(moment)) return moment
+    manifest = JSON.parse(text(bytes)) as Manifest
+    if (manifest.format <= FORMAT && isWellFormed(manifest)) return manifest
   } catch {
     throw damaged()
   }
-  if (moment.format === ENCRYPTED_FORMAT) throw foreignSnapshot(pathOf(name), 'is encrypted')
-  if (!(moment.format > FORMAT)) throw damaged()
+  if (manifest.format === ENCRYPTED_FORMAT) throw foreignSnapshot(pathOf(name), 'is encrypted')
+  if (!(manifest.format > FORMAT)) throw damaged()
   throw new SkeinError(
-    failure('data-newer', `the snapshot ${name} has format ${moment.format}; this version knows ${FORMAT}`),
+    failure('data-newer', `the snapshot ${name} has format ${manifest.format}; this version knows ${FORMAT}`),
   )
 }
 

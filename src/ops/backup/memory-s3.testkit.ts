@@ -39,17 +39,17 @@ export class MemoryS3 {
     await sleep?.()
     const early = before?.(request, count)
     if (early !== undefined) return early
-    const answer = this.#answer(request)
+    const response = this.#answer(request)
     await sleep?.()
     if (losesAnswer?.(request, count) === true) throw new SkeinError(failure('connection-lost', 'no answer'))
-    return answer
+    return response
   }
 
   #answer({ method, path, fields, body }: S3Request): S3Response {
     const { conditions = 'known' } = this.quirks
-    const [place = '', query] = path.split('?')
+    const [location = '', query] = path.split('?')
     if (query !== undefined) return this.#list(new URLSearchParams(query))
-    const name = text(percentDecoded(place)).replace(/^\/[^/]*\//, '')
+    const name = text(percentDecoded(location)).replace(/^\/[^/]*\//, '')
     if (method === 'GET') {
       const found = this.files.get(name)
       return found === undefined ? errorOf(404, 'NoSuchKey') : { status: 200, body: found.slice() }

@@ -11,7 +11,7 @@ import { encodeEntryKey, type CrdtType } from '../../replication/crdt/index.ts'
 import { MARKER_KEY } from './formats/index.ts'
 
 /** Reads the records of `AvailableSpace.backup.save` from the start, in order. */
-export type ReadRecords = (take: (record: Uint8Array) => Promise<void> | void) => Promise<unknown>
+export type ReadRecords = (consume: (record: Uint8Array) => Promise<void> | void) => Promise<unknown>
 
 /** The position of the last record of each value that may have several, by its entry key. */
 export type LastRecords = ReadonlyMap<string, number>
@@ -41,11 +41,11 @@ export async function findLastRecords(read: ReadRecords): Promise<LastRecords> {
 export async function eachChange(
   read: ReadRecords,
   { last, actor, marker }: { readonly last: LastRecords; readonly actor: bigint; readonly marker: string },
-  take: (change: Change) => Promise<void> | void,
+  consume: (change: Change) => Promise<void> | void,
 ): Promise<Change> {
   const first: Dot = { run: actor, number: 1 }
   let number = first.number
-  await take({
+  await consume({
     dot: first,
     cell: MARKER_CELL,
     replaces: [],
@@ -57,7 +57,7 @@ export async function eachChange(
     if (compareBytes(cell, MARKER_CELL) === 0) return
     for (const effectAt of effectsOf(value)) {
       const dot = { run: actor, number: ++number }
-      await take({ dot, cell, replaces: [], effect: effectAt(dot) })
+      await consume({ dot, cell, replaces: [], effect: effectAt(dot) })
     }
   })
   return { dot: { run: actor, number: number + 1 }, cell: MARKER_CELL, replaces: [first], effect: { type: 'remove' } }
@@ -71,7 +71,7 @@ function effectsOf({
   leftMs,
 }: AvailableChange): readonly ((dot: Dot) => Change['effect'])[] {
   if (type === VALUE_TYPE.counter)
-    return [(life) => ({ type: 'add', life, amount: BigInt.asIntN(64, sum - endingSum) })]
+    return [(expiry) => ({ type: 'add', life: expiry, amount: BigInt.asIntN(64, sum - endingSum) })]
   const ttl = leftMs === 0 ? {} : { endsMs: leftMs }
   // Of concurrent values with one timestamp the highest dot is shown, so the latest goes last.
   const saved = type === VALUE_TYPE.set ? [EMPTY] : values.map(({ value }) => value).toReversed()
@@ -86,7 +86,7 @@ const TYPES: ReadonlyMap<number, CrdtType> = new Map([
 
 async function eachValue(
   read: ReadRecords,
-  take: (cell: Uint8Array, value: AvailableChange, position: number) => Promise<void> | void,
+  consume: (cell: Uint8Array, value: AvailableChange, position: number) => Promise<void> | void,
 ): Promise<void> {
   let position = 0
   await read(async (record) => {
@@ -95,7 +95,7 @@ async function eachValue(
     for (const value of decoded.value.changes) {
       const type =
         TYPES.get(value.type) ?? refuse('data-newer', `the backup has a value of the unknown type ${value.type}`)
-      await take(encodeEntryKey({ ...value, type }, type === 'set' ? value.element : undefined), value, position++)
+      await consume(encodeEntryKey({ ...value, type }, type === 'set' ? value.element : undefined), value, position++)
     }
   })
 }

@@ -71,8 +71,8 @@ export async function findMerge(merge: Merge): Promise<MergeProgress> {
     return marker === markerOf(saved, round) ? { type: 'begun', round } : { type: 'other' }
   }
   for (let round = 0; ; round++) {
-    const known = vector.get(actorOf(merge, round)) ?? 0
-    if (known < saved.changes) return { type: known === 0 ? 'new' : 'begun', round }
+    const mergedUpTo = vector.get(actorOf(merge, round)) ?? 0
+    if (mergedUpTo < saved.changes) return { type: mergedUpTo === 0 ? 'new' : 'begun', round }
   }
 }
 
@@ -99,7 +99,7 @@ async function sendMissing(merge: Merge, { round, read, onSent }: Attempt): Prom
   const actor = actorOf(merge, round)
   const exchange = await space.exchange()
   try {
-    const known = (await request(exchange, { type: 'what', number: 0 })).get(actor) ?? 0
+    const mergedUpTo = (await request(exchange, { type: 'what', number: 0 })).get(actor) ?? 0
     let changes: Change[] = []
     let sizeBytes = 0
     const flush = async (): Promise<void> => {
@@ -111,7 +111,7 @@ async function sendMissing(merge: Merge, { round, read, onSent }: Attempt): Prom
       ;[changes, sizeBytes] = [[], 0]
     }
     const end = await eachChange(read, { last: saved.last, actor, marker: markerOf(saved, round) }, async (change) => {
-      if (change.dot.number <= known) return
+      if (change.dot.number <= mergedUpTo) return
       changes.push(change)
       sizeBytes += CHANGE_BYTES + change.cell.length + (change.effect.type === 'put' ? change.effect.bytes.length : 0)
       if (sizeBytes >= BATCH_BYTES) await flush()

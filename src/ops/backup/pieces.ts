@@ -42,24 +42,24 @@ export async function openPieces(context: BackupContext): Promise<Pieces> {
 export async function getPiece(context: BackupContext, id: string): Promise<Uint8Array> {
   const bytes = await context.target.get(pieceName(id))
   if (bytes !== undefined && idOf(context, bytes) === id) return bytes
-  const why = bytes === undefined ? 'is missing' : 'is damaged'
+  const reason = bytes === undefined ? 'is missing' : 'is damaged'
   const hint = 'skein backup check TARGET finds everything that is damaged, and the next backup sends it again.'
-  throw new SkeinError({ ...failure('backup-damaged', `the backup is damaged: ${pieceName(id)} ${why}`), hint })
+  throw new SkeinError({ ...failure('backup-damaged', `the backup is damaged: ${pieceName(id)} ${reason}`), hint })
 }
 
 /** Regroups a byte stream into pieces of `pieceBytes`. The last may be shorter. */
 export async function* inPieces(
-  parts: AsyncIterable<Uint8Array>,
+  chunks: AsyncIterable<Uint8Array>,
   pieceBytes: number = PIECE_BYTES,
 ): AsyncGenerator<Uint8Array> {
   let gathered: Uint8Array[] = []
   let length = 0
-  for await (const part of parts) {
-    for (let at = 0; at < part.length;) {
-      const some = part.subarray(at, at + pieceBytes - length)
-      gathered.push(some)
-      length += some.length
-      at += some.length
+  for await (const chunk of chunks) {
+    for (let offset = 0; offset < chunk.length;) {
+      const slice = chunk.subarray(offset, offset + pieceBytes - length)
+      gathered.push(slice)
+      length += slice.length
+      offset += slice.length
       if (length < pieceBytes) continue
       yield concatBytes(gathered)
       gathered = []

@@ -57,12 +57,12 @@ export async function pinBlobs(
   let timer: Timer | undefined
   const confirm = async (): Promise<number> => {
     for (;;) {
-      const askedMs = clock.monotonicMs()
+      const requestedMs = clock.monotonicMs()
       try {
         const revision = hasExpired ? 0 : await calls.hold(id, 'renew')
         hasExpired = revision === 0
         if (hasExpired) throw PIN_EXPIRED()
-        renewedMs = askedMs
+        renewedMs = requestedMs
         return revision
       } catch (error) {
         // Keep retrying the renewal: a cluster without a leader expires no pins, and usually elects one soon.

@@ -73,8 +73,8 @@ test(
     const only = await add(21, 'ab')
     files.delete(chunkOf('a'))
     assert.deepEqual((await prune(context, RETENTION)).kept, [only])
-    await assert.rejects(prune(context, { moment: only, owner: 'prune' }), { message: /stays/ })
-    await assert.rejects(prune(context, { moment: '2020-01-01T00-00-00', owner: 'prune' }), { code: 'not-found' })
+    await assert.rejects(prune(context, { snapshot: only, owner: 'prune' }), { message: /stays/ })
+    await assert.rejects(prune(context, { snapshot: '2020-01-01T00-00-00', owner: 'prune' }), { code: 'not-found' })
     files.set(`moments/${only}.json`, utf8('{}'))
     assert.deepEqual((await prune(context, RETENTION)).unreadable, [only])
     files.delete(`moments/${only}.json`)
@@ -104,12 +104,12 @@ test(
     files.set(`moments/${first}.json`, utf8('null'))
     files.set(`moments/${second}.json`, utf8('{"format":1,"beg'))
     assert.deepEqual(
-      (await checkTarget(context)).damage.map(({ moment }) => moment),
+      (await checkTarget(context)).damage.map(({ moment: manifest }) => manifest),
       [first, second],
     )
-    const { unreadable, removedBytes } = await prune(context, { moment: first, owner: 'prune' })
+    const { unreadable, removedBytes } = await prune(context, { snapshot: first, owner: 'prune' })
     assert.deepEqual([unreadable, removedBytes], [[second], 0])
-    assert.deepEqual((await prune(context, { moment: second, owner: 'prune' })).kept, [intact])
+    assert.deepEqual((await prune(context, { snapshot: second, owner: 'prune' })).kept, [intact])
     assert.deepEqual(
       Array.from('abc', (key) => files.has(chunkOf(key))),
       [false, false, true],
@@ -199,7 +199,7 @@ test(
     files.get(chunkOf('c'))?.fill(1)
     const { forgotten, kept } = await prune(context, RETENTION)
     assert.deepEqual({ forgotten, kept }, { forgotten: [superseded], kept: [intact, newest] })
-    await assert.rejects(prune(context, { moment: intact, owner: 'prune' }), { message: /stays/ })
+    await assert.rejects(prune(context, { snapshot: intact, owner: 'prune' }), { message: /stays/ })
   }),
 )
 
@@ -207,9 +207,9 @@ test(
   'a snapshot of other data, which an older version has accepted, does not replace the last real one',
   withTarget(async ({ context, files, add }) => {
     const change = async (name: string, revision: number, identity?: string): Promise<string> => {
-      const moment = await readManifest(context, name)
-      const spaces = moment.spaces.map((space) => Object.assign({}, space, { revision }))
-      files.set(`moments/${name}.json`, utf8(JSON.stringify({ ...moment, spaces, identity })))
+      const manifest = await readManifest(context, name)
+      const spaces = manifest.spaces.map((space) => Object.assign({}, space, { revision }))
+      files.set(`moments/${name}.json`, utf8(JSON.stringify({ ...manifest, spaces, identity })))
       return name
     }
     await change(await add(30, 'a'), 50, 'real')
@@ -218,6 +218,6 @@ test(
     assert.deepEqual((await prune(context, RETENTION)).kept, [real, fallen])
     const twin = await change(await add(27, 'b'), 500, 'twin')
     assert.deepEqual((await prune(context, RETENTION)).kept, [real, twin])
-    assert.deepEqual((await prune(context, { moment: real, owner: 'prune' })).kept, [twin])
+    assert.deepEqual((await prune(context, { snapshot: real, owner: 'prune' })).kept, [twin])
   }),
 )

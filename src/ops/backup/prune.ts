@@ -22,28 +22,28 @@ export type PruneOptions = {
   /** Delete snapshots that began before this time. */
   readonly beforeMs?: number
   /** The name of one snapshot to delete, regardless of its age. */
-  readonly moment?: string
+  readonly snapshot?: string
   readonly owner: string
   readonly onWait?: () => void
 }
 
-/** Rejects if the snapshot named by `options.moment` does not exist, or must be retained. */
+/** Rejects if the snapshot named by `options.snapshot` does not exist, or must be retained. */
 export async function prune(context: BackupContext, options: PruneOptions): Promise<PruneReport> {
   const lock = await takeLock(context, options.owner, options.onWait)
   try {
     // List snapshots only once the lock is held, so that a backup that completed while we waited keeps its data.
-    const all = await readManifests(context)
-    const newer = all.find(({ problem }) => problem?.code === 'data-newer')
+    const snapshots = await readManifests(context)
+    const newer = snapshots.find(({ problem }) => problem?.code === 'data-newer')
     if (newer?.problem !== undefined) throw newer.problem
     // A snapshot with another key is not damaged, so retention must not delete it or its content.
-    const foreign = all.filter(({ problem }) => problem?.details['isForeign'] === true)
-    if (foreign[0]?.problem !== undefined && !foreign.some(({ name }) => name === options.moment))
+    const foreign = snapshots.filter(({ problem }) => problem?.details['isForeign'] === true)
+    if (foreign[0]?.problem !== undefined && !foreign.some(({ name }) => name === options.snapshot))
       throw foreign[0].problem
     await removeUnfinished(context)
     const chunks = await takeInventory(context, 'chunks/')
     const pieces = await takeInventory(context, 'pieces/')
-    const forgotten = await choose(context, all, options, chunks)
-    const kept = all.filter(({ name }) => !forgotten.has(name))
+    const forgotten = await choose(context, snapshots, options, chunks)
+    const kept = snapshots.filter(({ name }) => !forgotten.has(name))
     const { needed, unreadable } = await neededBy(context, kept)
     for (const name of forgotten) {
       await lock.check()
@@ -62,29 +62,30 @@ export async function prune(context: BackupContext, options: PruneOptions): Prom
 
 async function choose(
   context: BackupContext,
-  all: readonly ListedSnapshot[],
-  { beforeMs = 0, moment }: PruneOptions,
+  snapshots: readonly ListedSnapshot[],
+  { beforeMs = 0, snapshot }: PruneOptions,
   chunks: Inventory,
 ): Promise<ReadonlySet<string>> {
-  if (moment !== undefined) {
-    const named = all.find(({ name }) => name === moment)
-    if (named === undefined) throw noSuchSnapshot(moment)
-    if (await mayDelete(all, named, await damageFinder(context, chunks, named.moment))) return new Set([moment])
+  if (snapshot !== undefined) {
+    const named = snapshots.find(({ name }) => name === snapshot)
+    if (named === undefined) throw noSuchSnapshot(snapshot)
+    if (await mayDelete(snapshots, named, await damageFinder(context, chunks, named.manifest)))
+      return new Set([snapshot])
     throw new SkeinError({
       ...failure(
         'invalid-request',
-        `${moment} stays: it is the newest intact backup, or the last one that can be restored`,
+        `${snapshot} stays: it is the newest intact backup, or the last one that can be restored`,
       ),
       hint: 'Make a new backup first.',
     })
   }
-  const old = expired(all, beforeMs, context.world.clock.wallMs())
-  if (old.length === 0) return new Set()
-  const oldest = old.find((one) => one.moment?.files !== undefined)?.moment
+  const expiredSnapshots = expired(snapshots, beforeMs, context.world.clock.wallMs())
+  if (expiredSnapshots.length === 0) return new Set()
+  const oldest = expiredSnapshots.find((candidate) => candidate.manifest?.files !== undefined)?.manifest
   const adoption = await readAdoption(context)
   const findDamage = await damageFinder(context, chunks, oldest)
-  const staying = await irreplaceable(all, findDamage, (newer, older) => continues(newer, older, adoption))
-  return new Set(old.map(({ name }) => name).filter((name) => !staying.has(name)))
+  const retained = await irreplaceable(snapshots, findDamage, (newer, older) => continues(newer, older, adoption))
+  return new Set(expiredSnapshots.map(({ name }) => name).filter((name) => !retained.has(name)))
 }
 
 type Needed = { readonly needed: ReadonlySet<string>; readonly unreadable: readonly string[] }
@@ -92,10 +93,10 @@ type Needed = { readonly needed: ReadonlySet<string>; readonly unreadable: reado
 async function neededBy(context: BackupContext, kept: readonly ListedSnapshot[]): Promise<Needed> {
   const needed = new Set<string>()
   const unreadable = new Set<string>()
-  for (const { name, moment } of kept) {
-    if (moment === undefined) unreadable.add(name)
-    for (const { pieces } of moment?.spaces ?? []) for (const id of pieces) needed.add(pieceName(id))
-    for (const listing of moment?.files?.listings ?? []) {
+  for (const { name, manifest } of kept) {
+    if (manifest === undefined) unreadable.add(name)
+    for (const { pieces } of manifest?.spaces ?? []) for (const id of pieces) needed.add(pieceName(id))
+    for (const listing of manifest?.files?.listings ?? []) {
       for (const { id } of listing) needed.add(pieceName(id))
       for await (const blob of blobsIn(context, listing, () => unreadable.add(name)))
         for (const chunk of chunksOf(blob)) needed.add(chunk.name)

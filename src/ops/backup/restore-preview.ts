@@ -24,11 +24,11 @@ export async function bucketsToRestore(
   options: RestoreOptions,
 ): Promise<readonly PlannedBucket[]> {
   await requireInBackup(context, saved, options)
-  const [wanted = ''] = options.start.split('/', 1)
+  const [selectedBucket = ''] = options.start.split('/', 1)
   const buckets = []
   // The restore itself reports damage.
-  for await (const { name, record, listing } of mergeBuckets(context, saved.listings, wanted, () => {})) {
-    if (wanted !== '' && name !== wanted) continue
+  for await (const { name, record, listing } of mergeBuckets(context, saved.listings, selectedBucket, () => {})) {
+    if (selectedBucket !== '' && name !== selectedBucket) continue
     const bucket = decodeBucket(record)
     const isVersioned = bucket.ok && bucket.value.versions !== VERSIONING.never
     const publicPrefixes = publicPrefixesIn(await savedValue(context, listing, POLICIES + name, () => {}))
@@ -42,27 +42,27 @@ export async function countObjects(
   context: BackupContext,
   calls: ObjectBackupCalls | undefined,
   { listings }: SavedObjects,
-  { start, isOne = false, replaces = false, to }: RestoreOptions,
+  { start, isExactName: isExactName = false, replaces = false, to }: RestoreOptions,
 ): Promise<ObjectCounts> {
   const kept: string[] = []
   const damaged = new Map<string, string>()
-  let files = 0
+  let objectCount = 0
   let wasDeleted = false
   const exists = async ({ name, head }: SavedObject): Promise<boolean> => {
     if (calls === undefined) return false
     const slash = name.indexOf('/')
     const object = { bucket: to ?? name.slice(0, slash), key: fromLatin1(name.slice(slash + 1)), head }
-    const question = { hold: '', file: '', content: EMPTY, blobs: EMPTY, replaces: false, isOld: false, asks: true }
-    return !(await calls.restoreFile({ ...object, ...question })).isNew
+    const probe = { hold: '', file: '', content: EMPTY, blobs: EMPTY, replaces: false, isOld: false, asks: true }
+    return !(await calls.restoreFile({ ...object, ...probe })).isNew
   }
   const objects = mergeObjects(context, listings, start, (names, reason) => void damaged.set(names, reason))
   await forEach(objects, MAX_CONCURRENT, async (object) => {
-    if (isOne && object.name !== start) return
-    wasDeleted ||= isOne && object.isMarker && !object.isOld
+    if (isExactName && object.name !== start) return
+    wasDeleted ||= isExactName && object.isMarker && !object.isOld
     if (object.content === undefined) damaged.set(object.name, LOST_CONTENT)
     else if (object.isOld || object.isMarker) return
     else if (!replaces && (await exists(object))) kept.push(object.name)
-    else files++
+    else objectCount++
   })
-  return { files, kept, damaged: Array.from(damaged, ([name, reason]) => ({ name, reason })), wasDeleted }
+  return { files: objectCount, kept, damaged: Array.from(damaged, ([name, reason]) => ({ name, reason })), wasDeleted }
 }

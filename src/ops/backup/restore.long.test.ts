@@ -79,10 +79,10 @@ test(
       ],
     )
     await s3('DELETE', '/photos/logs/a')
-    const own = await restore(saved, { start: 'photos/logs/a', isOne: true })
+    const own = await restore(saved, { start: 'photos/logs/a', isExactName: true })
     assert.deepEqual([own.files, own.expiring, own.wasDeleted], [1, [], false])
     await s3('DELETE', '/photos/logs/a')
-    assert.equal((await restore(await save(), { start: 'photos/logs/a', isOne: true })).wasDeleted, true)
+    assert.equal((await restore(await save(), { start: 'photos/logs/a', isExactName: true })).wasDeleted, true)
   }),
 )
 
@@ -98,8 +98,8 @@ test(
       { start: 'photo/' },
       { start: '/' },
       { start: 'photos/2027/' },
-      { start: 'photos/2026/cat', isOne: true },
-      { start: 'photos/', isOne: true },
+      { start: 'photos/2026/cat', isExactName: true },
+      { start: 'photos/', isExactName: true },
       { start: 'photos/', to: 'nowhere' },
     ])
       await assert.rejects(restore(saved, options), { code: 'not-found' }, JSON.stringify(options))
@@ -128,7 +128,7 @@ test('an object that is written while it is being restored stays, with or withou
           return calls.writeBlob(blob, content)
         },
       }
-      const { files, kept } = await restore(saved, { start: `photos/${key}`, isOne: true }, racing)
+      const { files, kept } = await restore(saved, { start: `photos/${key}`, isExactName: true }, racing)
       assert.equal(text((await s3('GET', `/photos/${key}`))[1]), 'written meanwhile')
       assert.deepEqual({ files, kept }, { files: 0, kept: [`photos/${key}`] })
     }

@@ -23,7 +23,7 @@ export type RestoreOptions = {
   /** The `BUCKET/KEY` prefix to restore, in Latin-1. Empty for everything. */
   readonly start: string
   /** Treat `start` as an exact object name. */
-  readonly isOne?: boolean
+  readonly isExactName?: boolean
   /** Whether objects that already exist in the cluster are overwritten. */
   readonly replaces?: boolean
   /** An existing bucket to restore the objects into, instead of their original bucket. */
@@ -77,9 +77,9 @@ export async function restoreObjects(
   /**
    * Damaged parts of the backup's metadata listing, by key range. A map, because several passes report the same part.
    */
-  const lost = new Map<string, string>()
-  const onDamage = (names: string, reason: string): void => void lost.set(names, reason)
-  const [wanted = ''] = options.start.split('/', 1)
+  const damagedObjects = new Map<string, string>()
+  const onDamage = (names: string, reason: string): void => void damagedObjects.set(names, reason)
+  const [selectedBucket = ''] = options.start.split('/', 1)
   await requireInBackup(context, saved, options)
   const buckets: string[] = []
   const withoutRules: string[] = []
@@ -87,98 +87,102 @@ export async function restoreObjects(
   /** Buckets that stay hidden until all their objects are restored. */
   const closed: string[] = []
   const staysClosed: string[] = []
-  const coversBuckets = options.isOne !== true && (options.start === '' || options.start === `${wanted}/`)
+  const coversBuckets = options.isExactName !== true && (options.start === '' || options.start === `${selectedBucket}/`)
   if (options.to === undefined)
-    for await (const { name: bucket, record, listing: own } of mergeBuckets(
+    for await (const { name: bucket, record, listing: bucketListing } of mergeBuckets(
       context,
       saved.listings,
-      wanted,
+      selectedBucket,
       onDamage,
     )) {
-      if (wanted !== '' && bucket !== wanted) continue
-      const rights = await grantsOf(context, own, saved.users, bucket, onDamage)
-      const rules = await savedValue(context, own, RULES + bucket, onDamage)
-      const policy = await savedValue(context, own, POLICIES + bucket, onDamage)
-      const made = await calls.restoreBucket({ bucket, record, ...rights, rules, policy, opens: false })
-      if (policy.length > 0 && (made.isNew || coversBuckets))
+      if (selectedBucket !== '' && bucket !== selectedBucket) continue
+      const grants = await grantsOf(context, bucketListing, saved.users, bucket, onDamage)
+      const rules = await savedValue(context, bucketListing, RULES + bucket, onDamage)
+      const policy = await savedValue(context, bucketListing, POLICIES + bucket, onDamage)
+      const created = await calls.restoreBucket({ bucket, record, ...grants, rules, policy, opens: false })
+      if (policy.length > 0 && (created.isNew || coversBuckets))
         publicBuckets.push({
           name: bucket,
           publicPrefixes: publicPrefixesIn(policy),
-          isRestored: made.hasSamePolicy === true,
+          isRestored: created.hasSamePolicy === true,
         })
-      if (rules.length > 0 && made.hasSameRules !== true && (made.isNew || coversBuckets)) withoutRules.push(bucket)
-      for (const user of made.missingUsers) missingUsers.add(user)
-      if (made.isNew) (made.wasClosed === true && !coversBuckets ? staysClosed : closed).push(bucket)
+      if (rules.length > 0 && created.hasSameRules !== true && (created.isNew || coversBuckets))
+        withoutRules.push(bucket)
+      for (const user of created.missingUsers) missingUsers.add(user)
+      if (created.isNew) (created.wasClosed === true && !coversBuckets ? staysClosed : closed).push(bucket)
       buckets.push(bucket)
     }
   const accessKeys = options.withKeys === true ? await restoreAccessKeys(context, calls, saved, onDamage) : []
 
   const report = { files: 0, bytes: 0, kept: [] as string[], damaged: [] as { name: string; reason: string }[] }
-  const lacking = new Set<string>()
+  const lackingVersions = new Set<string>()
   const expiring = new Map<string, Expiring>()
   let wasDeleted = false
-  const whole = (): RestoreReport => ({
+  const finalReport = (): RestoreReport => ({
     ...report,
-    damaged: [...report.damaged, ...Array.from(lost, ([name, reason]) => ({ name, reason }))],
+    damaged: [...report.damaged, ...Array.from(damagedObjects, ([name, reason]) => ({ name, reason }))],
     withoutRules,
     publicBuckets,
     expiring: Array.from(expiring.values()),
     wasDeleted,
-    lackOldVersions: Array.from(lacking),
+    lackOldVersions: Array.from(lackingVersions),
     buckets,
     staysClosed,
     missingUsers: Array.from(missingUsers),
     accessKeys,
   })
   // A backup of a cluster that never had objects needs no pin, which an unfinished upgrade would refuse.
-  const hold = saved.listings.length === 0 ? undefined : await pinBlobs(context, calls)
-  if (hold === undefined && options.to !== undefined)
+  const pin = saved.listings.length === 0 ? undefined : await pinBlobs(context, calls)
+  if (pin === undefined && options.to !== undefined)
     throw new SkeinError(failure('not-found', `there is no bucket ${options.to}`))
-  if (hold === undefined) return whole()
+  if (pin === undefined) return finalReport()
   try {
     const opener = createBucketOpener(closed, async (bucket) => {
       await calls.restoreBucket({ bucket, record: EMPTY, readers: [], writers: [], opens: true })
     })
-    const chosen = async function* (): AsyncGenerator<SavedObject> {
+    const selectedObjects = async function* (): AsyncGenerator<SavedObject> {
       for await (const file of mergeObjects(context, saved.listings, options.start, onDamage))
-        if (options.isOne !== true || file.name === options.start) {
-          wasDeleted ||= options.isOne === true && file.isMarker && !file.isOld
+        if (options.isExactName !== true || file.name === options.start) {
+          wasDeleted ||= options.isExactName === true && file.isMarker && !file.isOld
           await opener.begin(file)
           yield file
         }
     }
     // Restore an object's versions sequentially, newest first: the first one restored becomes current.
-    const restoreOne = sequentialByName<SavedObject>(async (file) => {
+    const restoreOne = sequentialByName<SavedObject>(async (object) => {
       try {
-        const done = await restoreObject(context, hold, file, options)
-        if (done.isLeftOut === true && !file.isMarker) lacking.add(file.name)
-        if (!done.isNew) {
-          if (!file.isOld && !file.isMarker) report.kept.push(file.name)
+        const outcome = await restoreObject(context, pin, object, options)
+        if (outcome.isLeftOut === true && !object.isMarker) lackingVersions.add(object.name)
+        if (!outcome.isNew) {
+          if (!object.isOld && !object.isMarker) report.kept.push(object.name)
         } else {
-          if (!file.isOld && !file.isMarker) report.files++
-          report.bytes += done.bytes
-          const { expiresMs: firstMs = 0, ruleId: rule = '' } = done
-          const slash = file.name.indexOf('/')
-          const [bucket, firstKey] = [options.to ?? file.name.slice(0, slash), shownName(file.name.slice(slash + 1))]
-          if (firstMs > 0) addExpiring(expiring, { bucket, rule, isOld: file.isOld, firstKey, firstMs })
+          if (!object.isOld && !object.isMarker) report.files++
+          report.bytes += outcome.bytes
+          const { expiresMs: firstMs = 0, ruleId: rule = '' } = outcome
+          const slash = object.name.indexOf('/')
+          const [bucket, firstKey] = [
+            options.to ?? object.name.slice(0, slash),
+            shownName(object.name.slice(slash + 1)),
+          ]
+          if (firstMs > 0) addExpiring(expiring, { bucket, rule, isOld: object.isOld, firstKey, firstMs })
         }
       } catch (error) {
         // A bucket is missing if its metadata was in a damaged part of the backup. Skip its objects, and restore the
         // other buckets.
         const isLeftOut = (code: string): boolean =>
-          code === 'backup-damaged' || (code === 'not-found' && options.to === undefined && lost.size > 0)
+          code === 'backup-damaged' || (code === 'not-found' && options.to === undefined && damagedObjects.size > 0)
         if (!(error instanceof SkeinError) || !isLeftOut(error.code)) throw error
-        report.damaged.push({ name: file.name, reason: error.message })
+        report.damaged.push({ name: object.name, reason: error.message })
       }
-      if (!file.isOld && !file.isMarker) options.onObject?.()
-      await opener.end(file)
+      if (!object.isOld && !object.isMarker) options.onObject?.()
+      await opener.end(object)
     })
-    await forEach(chosen(), MAX_CONCURRENT, restoreOne)
+    await forEach(selectedObjects(), MAX_CONCURRENT, restoreOne)
     await opener.openAll()
   } finally {
-    await hold.end()
+    await pin.end()
   }
-  return whole()
+  return finalReport()
 }
 
 /** Resolves with the ids of the keys that the cluster lacked. */
@@ -200,7 +204,7 @@ async function restoreAccessKeys(
 export async function requireInBackup(
   context: BackupContext,
   { listings }: SavedObjects,
-  { start, isOne }: RestoreOptions,
+  { start, isExactName }: RestoreOptions,
 ): Promise<void> {
   if (start === '') return
   // If the backup's listing is damaged, the requested object may be in that part: let the restore proceed and report
@@ -211,15 +215,15 @@ export async function requireInBackup(
   let hasBucket = false
   for await (const { name } of mergeBuckets(context, listings, bucket, onDamage)) hasBucket ||= name === bucket
   const key = shownName(start.slice(bucket.length + 1))
-  if (hasBucket && key === '' && isOne !== true) return
+  if (hasBucket && key === '' && isExactName !== true) return
   // Objects are sorted by name, so the first one with the prefix is the exact match, if there is one.
   const first = await mergeObjects(context, listings, start, onDamage).next()
-  if (isDamaged || (first.done !== true && (isOne !== true || first.value.name === start))) return
-  const what = hasBucket
-    ? `object ${isOne === true ? '' : 'with the prefix '}${JSON.stringify(key)} in the bucket ${bucket}`
+  if (isDamaged || (first.done !== true && (isExactName !== true || first.value.name === start))) return
+  const subject = hasBucket
+    ? `object ${isExactName === true ? '' : 'with the prefix '}${JSON.stringify(key)} in the bucket ${bucket}`
     : `bucket ${JSON.stringify(shownName(bucket))}`
   const hint = 'Check the name, or choose another backup with --at. skein backup list TARGET shows them.'
-  throw new SkeinError({ ...failure('not-found', `this backup has no ${what}`), hint })
+  throw new SkeinError({ ...failure('not-found', `this backup has no ${subject}`), hint })
 }
 
 /** Returns the value of a metadata record in the backup. Empty if there is none. */
@@ -240,16 +244,16 @@ async function grantsOf(
   bucket: string,
   onDamage: OnDamage,
 ): Promise<{ readonly readers: readonly string[]; readonly writers: readonly string[] }> {
-  const rights = { read: new Set<string>(), write: new Set<string>() }
+  const grants = { read: new Set<string>(), write: new Set<string>() }
   const prefix = `${GRANTS}${bucket}/`
   for await (const { name } of readListing(context, listing, prefix, onDamage)) {
-    const [right, number = ''] = name.slice(prefix.length).split('/')
+    const [permission, number = ''] = name.slice(prefix.length).split('/')
     const user = users[number]
     // Ignore the grants of deleted users.
-    if (user !== undefined && (right === 'read' || right === 'write')) rights[right].add(user)
+    if (user !== undefined && (permission === 'read' || permission === 'write')) grants[permission].add(user)
   }
-  const writers = Array.from(rights.write)
-  return { readers: Array.from(rights.read).filter((user) => !rights.write.has(user)), writers }
+  const writers = Array.from(grants.write)
+  return { readers: Array.from(grants.read).filter((user) => !grants.write.has(user)), writers }
 }
 
 function userOf({ users }: SavedObjects, id: string): string {
@@ -257,19 +261,19 @@ function userOf({ users }: SavedObjects, id: string): string {
   return typeof owner === 'number' ? (users[owner] ?? '') : ''
 }
 
-type Done = Pick<RestoreResponse, 'isNew' | 'isLeftOut' | 'expiresMs' | 'ruleId'> & { readonly bytes: number }
+type ObjectOutcome = Pick<RestoreResponse, 'isNew' | 'isLeftOut' | 'expiresMs' | 'ruleId'> & { readonly bytes: number }
 
 async function restoreObject(
   context: BackupContext,
-  hold: Pin,
+  pin: Pin,
   saved: SavedObject,
   options: RestoreOptions,
-): Promise<Done> {
-  const { calls } = hold
+): Promise<ObjectOutcome> {
+  const { calls } = pin
   const slash = saved.name.indexOf('/')
   const file = randomId(context.world)
   const request = {
-    hold: hold.id,
+    hold: pin.id,
     file,
     bucket: options.to ?? saved.name.slice(0, slash),
     key: fromLatin1(saved.name.slice(slash + 1)),
@@ -287,13 +291,13 @@ async function restoreObject(
   // First ask the server whether the object already exists, as after an interrupted restore, to avoid uploading its
   // content.
   if (saved.isOld || !request.replaces) {
-    const wanted = await calls.restoreFile({ ...request, content: EMPTY, blobs: EMPTY, asks: true })
-    if (!wanted.isNew) return { isNew: false, isLeftOut: wanted.isLeftOut === true, bytes: 0 }
+    const probe = await calls.restoreFile({ ...request, content: EMPTY, blobs: EMPTY, asks: true })
+    if (!probe.isNew) return { isNew: false, isLeftOut: probe.isLeftOut === true, bytes: 0 }
   }
   const list = decodeBlobList(content.list)
   if (!list.ok) throw new SkeinError(failure('backup-damaged', `the blobs of ${saved.name} cannot be read`))
   const blobs: StoredBlob[] = []
-  for (const blob of list.value.blobs) blobs.push(await restoreBlob(context, hold, file, blob))
+  for (const blob of list.value.blobs) blobs.push(await restoreBlob(context, pin, file, blob))
   const response = await calls.restoreFile({
     ...request,
     content: EMPTY,
@@ -308,18 +312,19 @@ const MESSAGE_BYTES = 262_144
 /**
  * Uploads a blob (object content) from the backup under a new id. A transient failure restarts the upload from byte 0.
  */
-async function restoreBlob(context: BackupContext, hold: Pin, file: string, blob: StoredBlob): Promise<StoredBlob> {
+async function restoreBlob(context: BackupContext, pin: Pin, file: string, blob: StoredBlob): Promise<StoredBlob> {
   const content = async function* (): AsyncGenerator<Uint8Array> {
     for (const chunk of chunksOf(blob)) {
       const bytes = await getChunk(context, chunk)
-      for (let at = 0; at < bytes.length; at += MESSAGE_BYTES) yield bytes.subarray(at, at + MESSAGE_BYTES)
+      for (let offset = 0; offset < bytes.length; offset += MESSAGE_BYTES)
+        yield bytes.subarray(offset, offset + MESSAGE_BYTES)
     }
   }
   for (let attempt = 1; ; attempt++) {
     try {
-      const written = decodeBlobList(await hold.calls.writeBlob({ hold: hold.id, file }, content()))
-      const [own] = written.ok ? written.value.blobs : []
-      if (own?.sizeBytes === blob.sizeBytes) return own
+      const written = decodeBlobList(await pin.calls.writeBlob({ hold: pin.id, file }, content()))
+      const [restoredBlob] = written.ok ? written.value.blobs : []
+      if (restoredBlob?.sizeBytes === blob.sizeBytes) return restoredBlob
       throw new SkeinError(failure('outcome-unknown', 'a server has not stored all of the content'))
     } catch (error) {
       if (!isTransient(error) || attempt >= ATTEMPTS) throw error

@@ -15,16 +15,22 @@ const MAX_CLOCK_SKEW_MS = 86_400_000
  * Returns the backup snapshots older than `beforeMs`. Creation order overrides dates: one created after a recent
  * snapshot counts as recent, and one dated in the future is as old as its successor.
  */
-export function expired(all: readonly ListedSnapshot[], beforeMs: number, nowMs: number): readonly ListedSnapshot[] {
-  const isBefore = ({ name, moment }: ListedSnapshot, ms: number): boolean =>
-    moment === undefined ? name < snapshotName(ms) : moment.beganMs < ms
-  const firstRecent = all.findIndex((one) => !isBefore(one, beforeMs) && isBefore(one, nowMs + MAX_CLOCK_SKEW_MS))
-  const earlier = firstRecent === -1 ? all : all.slice(0, firstRecent)
-  return earlier.slice(0, earlier.findLastIndex((one) => isBefore(one, beforeMs)) + 1)
+export function expired(
+  snapshots: readonly ListedSnapshot[],
+  beforeMs: number,
+  nowMs: number,
+): readonly ListedSnapshot[] {
+  const isBefore = ({ name, manifest }: ListedSnapshot, ms: number): boolean =>
+    manifest === undefined ? name < snapshotName(ms) : manifest.beganMs < ms
+  const firstRecent = snapshots.findIndex(
+    (candidate) => !isBefore(candidate, beforeMs) && isBefore(candidate, nowMs + MAX_CLOCK_SKEW_MS),
+  )
+  const earlier = firstRecent === -1 ? snapshots : snapshots.slice(0, firstRecent)
+  return earlier.slice(0, earlier.findLastIndex((snapshot) => isBefore(snapshot, beforeMs)) + 1)
 }
 
 /** Returns what cannot be restored from a snapshot: spaces, chunks, or its object listing. */
-export type FindDamage = (moment: Manifest) => Promise<ReadonlySet<string>>
+export type FindDamage = (manifest: Manifest) => Promise<ReadonlySet<string>>
 
 const LISTING = 'listing'
 const spaceDamage = (name: string): string => `space ${name}`
@@ -82,28 +88,29 @@ const succeeds = (read: Promise<unknown>): Promise<boolean> =>
  * stay, and a chunk missing from all of them does not block pruning. It must also be of the same data, by `continues`.
  */
 export async function irreplaceable(
-  all: readonly ListedSnapshot[],
+  snapshots: readonly ListedSnapshot[],
   findDamage: FindDamage,
   continues: (newer: Manifest, older: Manifest) => boolean = () => true,
 ): Promise<ReadonlySet<string>> {
   const names = new Set<string>()
-  const newer: { readonly rival: Manifest; readonly damage: readonly string[] }[] = []
-  for (const { name, moment } of all.toReversed()) {
-    const rivals = newer.filter(
-      ({ rival }) =>
-        moment === undefined || ((rival.files !== undefined || moment.files === undefined) && continues(rival, moment)),
+  const newer: { readonly alternative: Manifest; readonly damage: readonly string[] }[] = []
+  for (const { name, manifest } of snapshots.toReversed()) {
+    const alternatives = newer.filter(
+      ({ alternative: rival }) =>
+        manifest === undefined ||
+        ((rival.files !== undefined || manifest.files === undefined) && continues(rival, manifest)),
     )
-    if (rivals.some(({ damage }) => damage.length === 0)) continue
-    if (moment === undefined) {
-      if (rivals.length === 0) names.add(name)
+    if (alternatives.some(({ damage }) => damage.length === 0)) continue
+    if (manifest === undefined) {
+      if (alternatives.length === 0) names.add(name)
       continue
     }
-    const own = await findDamage(moment)
+    const ownDamage = await findDamage(manifest)
     // A snapshot with a damaged object listing supersedes no other: two damaged listings may each have objects that the
     // other lacks.
-    if (rivals.some(({ damage }) => damage.every((part) => part !== LISTING && own.has(part)))) continue
+    if (alternatives.some(({ damage }) => damage.every((item) => item !== LISTING && ownDamage.has(item)))) continue
     names.add(name)
-    newer.push({ rival: moment, damage: Array.from(own) })
+    newer.push({ alternative: manifest, damage: Array.from(ownDamage) })
   }
   return names
 }
@@ -113,20 +120,20 @@ export async function irreplaceable(
  * it.
  */
 export async function mayDelete(
-  all: readonly ListedSnapshot[],
-  { name, moment }: ListedSnapshot,
+  snapshots: readonly ListedSnapshot[],
+  { name, manifest }: ListedSnapshot,
   findDamage: FindDamage,
 ): Promise<boolean> {
-  if (moment === undefined || !(await irreplaceable(all, findDamage)).has(name)) return true
-  const own = await findDamage(moment)
-  if (own.size === 0) return false
-  for (const other of all.toReversed()) {
-    if (other.name === name || other.moment === undefined) continue
-    if (moment.files !== undefined && other.moment.files === undefined) continue
-    const damage = await findDamage(other.moment)
+  if (manifest === undefined || !(await irreplaceable(snapshots, findDamage)).has(name)) return true
+  const ownDamage = await findDamage(manifest)
+  if (ownDamage.size === 0) return false
+  for (const other of snapshots.toReversed()) {
+    if (other.name === name || other.manifest === undefined) continue
+    if (manifest.files !== undefined && other.manifest.files === undefined) continue
+    const damage = await findDamage(other.manifest)
     if (
-      [LISTING, ...moment.spaces.map((space) => spaceDamage(space.name))].every(
-        (part) => own.has(part) || !damage.has(part),
+      [LISTING, ...manifest.spaces.map((space) => spaceDamage(space.name))].every(
+        (item) => ownDamage.has(item) || !damage.has(item),
       )
     )
       return true

@@ -122,14 +122,14 @@ test(
       [errorOf(403, 'QuotaExceeded'), 'disk-full', /is full/],
       [errorOf(301, 'PermanentRedirect', 'use eu-west-1'), 'invalid-request', /use eu-west-1/],
     ] as const
-    for (const [answer, code, message] of refusals) {
+    for (const [response, code, message] of refusals) {
       const before = s3.requests.length
-      s3.quirks = { before: () => answer }
+      s3.quirks = { before: () => response }
       await assert.rejects(open().put('a', ONE), { code, message, retryable: false })
       assert.equal(s3.requests.length, before + 1)
       await assert.rejects(open().list(''), { code })
       await assert.rejects(open().put('a', ONE, 'new'), { code })
-      if (answer.status !== 404) await assert.rejects(open().get('a'), { code })
+      if (response.status !== 404) await assert.rejects(open().get('a'), { code })
     }
     s3.quirks = { before: () => errorOf(404, 'NoSuchBucket') }
     await assert.rejects(open().get('a'), { code: 'not-found' })

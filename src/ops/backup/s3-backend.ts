@@ -63,57 +63,57 @@ type RequestDraft = Pick<S3Request, 'method' | 'path'> & Partial<S3Request>
 /** `isRepeated`: the request was retried, so an earlier attempt may have taken effect. */
 type RetriedResponse = S3Response & { readonly isRepeated: boolean }
 
-export function openBucket(given: S3Bucket): Backend {
-  const { world, bucket, prefix } = given
+export function openBucket(config: S3Bucket): Backend {
+  const { world, bucket, prefix } = config
   const root = `/${percentEncoded(utf8(bucket))}`
   const pathOf = (name: string): string => `${root}/${percentEncoded(utf8(prefix + name), true)}`
-  const request = retrying(given)
+  const request = retrying(config)
 
-  const get: Backend['get'] = async (name, limit) => {
-    const answer = await request({ method: 'GET', path: pathOf(name) }, limit)
-    if (answer.status === 200) return answer.body
-    if (isNoSuchKey(answer)) return undefined
-    throw errorFor(given, answer)
+  const get: Backend['get'] = async (name, deadline) => {
+    const response = await request({ method: 'GET', path: pathOf(name) }, deadline)
+    if (response.status === 200) return response.body
+    if (isNoSuchKey(response)) return undefined
+    throw errorFor(config, response)
   }
-  const replace = async (name: string, body: Uint8Array, limit: Deadline): Promise<void> => {
-    const answer = await request({ method: 'PUT', path: pathOf(name), body }, limit)
-    if (answer.status !== 200) throw errorFor(given, answer)
+  const replace = async (name: string, body: Uint8Array, deadline: Deadline): Promise<void> => {
+    const response = await request({ method: 'PUT', path: pathOf(name), body }, deadline)
+    if (response.status !== 200) throw errorFor(config, response)
   }
   /** Create-if-absent. Resolves with undefined if the server rejects `If-None-Match`. */
-  const claim = async (name: string, body: Uint8Array, limit: Deadline): Promise<boolean | undefined> => {
-    const answer = await request({ method: 'PUT', path: pathOf(name), body, fields: ONLY_NEW }, limit)
-    if (answer.status === 200) return true
-    if (rejectsConditions(answer)) return undefined
-    if (answer.status !== 412) throw errorFor(given, answer)
+  const claim = async (name: string, body: Uint8Array, deadline: Deadline): Promise<boolean | undefined> => {
+    const response = await request({ method: 'PUT', path: pathOf(name), body, fields: ONLY_NEW }, deadline)
+    if (response.status === 200) return true
+    if (rejectsConditions(response)) return undefined
+    if (response.status !== 412) throw errorFor(config, response)
     // A 412 after a retry may be caused by our own first attempt, whose response was lost: compare the object's
     // content.
-    return answer.isRepeated && equalBytes((await get(name, limit)) ?? EMPTY, body)
+    return response.isRepeated && equalBytes((await get(name, deadline)) ?? EMPTY, body)
   }
   /**
    * Probes for conditional writes: a server that ignores the condition accepts a second put. The bytes are random,
    * because `claim` compares them after a retry, and other commands may probe concurrently.
    */
-  const supportsConditions = async (limit: Deadline): Promise<boolean> => {
-    const probe = (): Promise<boolean | undefined> => claim(PROBE, world.random.bytes(16), limit)
+  const supportsConditions = async (deadline: Deadline): Promise<boolean> => {
+    const probe = (): Promise<boolean | undefined> => claim(PROBE, world.random.bytes(16), deadline)
     // The probe object is never deleted, so later commands reuse it and a versioned bucket does not collect versions of
     // it.
     const first = await probe()
-    const isKnown = (first === true ? await probe() : first) === false
-    if (!isKnown) given.onWeak?.()
-    return isKnown
+    const isSupported = (first === true ? await probe() : first) === false
+    if (!isSupported) config.onWeak?.()
+    return isSupported
   }
-  let known: Promise<boolean> | undefined
+  let conditionSupport: Promise<boolean> | undefined
   /** ListObjectsV2 can answer 200 with invalid XML, if the server fails after it has sent the status. */
-  const listPage = async (path: string, limit: Deadline): Promise<ListPage> => {
+  const listPage = async (path: string, deadline: Deadline): Promise<ListPage> => {
     for (let attempt = 1; ; attempt++) {
-      const answer = await request({ method: 'GET', path }, limit)
-      if (answer.status !== 200) throw errorFor(given, answer)
-      const page = readListPage(answer.body)
+      const response = await request({ method: 'GET', path }, deadline)
+      if (response.status !== 200) throw errorFor(config, response)
+      const page = readListPage(response.body)
       if (page.ok) return page.value
       if (attempt >= FIRST_ATTEMPTS)
         throw new SkeinError({
           ...page.error,
-          message: `the S3 endpoint ${given.host} sends no valid listing: ${page.error.message}`,
+          message: `the S3 endpoint ${config.host} sends no valid listing: ${page.error.message}`,
         })
       await sleep(world, PAUSE_MS * 2 ** attempt)
     }
@@ -121,21 +121,21 @@ export function openBucket(given: S3Bucket): Backend {
 
   return {
     get,
-    async put(name, bytes, only, limit) {
+    async put(name, bytes, only, deadline) {
       if (only !== 'new') {
-        await replace(name, bytes, limit)
+        await replace(name, bytes, deadline)
         return true
       }
-      known ??= supportsConditions(limit)
-      const isKnown = await known.catch((error: unknown) => {
-        known = undefined
+      conditionSupport ??= supportsConditions(deadline)
+      const isSupported = await conditionSupport.catch((error: unknown) => {
+        conditionSupport = undefined
         throw error
       })
-      const claimed = isKnown ? await claim(name, bytes, limit) : undefined
-      return claimed ?? emulateCreateIfAbsent(world, { get, replace }, { name, bytes }, limit)
+      const claimed = isSupported ? await claim(name, bytes, deadline) : undefined
+      return claimed ?? emulateCreateIfAbsent(world, { get, replace }, { name, bytes }, deadline)
     },
-    async list(start, limit) {
-      const found: Stored[] = []
+    async list(start, deadline) {
+      const objects: Stored[] = []
       let token: string | undefined
       do {
         const query = new Map([
@@ -145,37 +145,39 @@ export function openBucket(given: S3Bucket): Backend {
           ['prefix', prefix + start],
         ])
         const parameters = Array.from(query, ([name, value]) => `${name}=${percentEncoded(utf8(value))}`).join('&')
-        const page = await listPage(`${root}?${parameters}`, limit)
+        const page = await listPage(`${root}?${parameters}`, deadline)
         if (page.next !== undefined && page.next === token)
-          throw new SkeinError(failure('protocol-error', `the S3 endpoint ${given.host} repeats a page of its listing`))
+          throw new SkeinError(
+            failure('protocol-error', `the S3 endpoint ${config.host} repeats a page of its listing`),
+          )
         for (const { key, sizeBytes } of page.files)
-          if (key.startsWith(prefix + start)) found.push({ name: key.slice(prefix.length), sizeBytes })
+          if (key.startsWith(prefix + start)) objects.push({ name: key.slice(prefix.length), sizeBytes })
         token = page.next
       } while (token !== undefined)
-      return found
+      return objects
     },
-    async delete(name, limit) {
-      const answer = await request({ method: 'DELETE', path: pathOf(name) }, limit)
-      if (answer.status >= 300 && !isNoSuchKey(answer)) throw errorFor(given, answer)
-      if (answer.fields?.get('x-amz-delete-marker') === 'true') given.onDeleteMarker?.(name)
+    async delete(name, deadline) {
+      const response = await request({ method: 'DELETE', path: pathOf(name) }, deadline)
+      if (response.status >= 300 && !isNoSuchKey(response)) throw errorFor(config, response)
+      if (response.fields?.get('x-amz-delete-marker') === 'true') config.onDeleteMarker?.(name)
     },
   }
 }
 
 /** Returns a function that signs and sends a request, retrying with exponential backoff until the deadline. */
-function retrying(given: S3Bucket): (asked: RequestDraft, limit: Deadline) => Promise<RetriedResponse> {
-  const { world, send, host, reloadSigner } = given
-  let latest = given.signer
+function retrying(config: S3Bucket): (draft: RequestDraft, deadline: Deadline) => Promise<RetriedResponse> {
+  const { world, send, host, reloadSigner } = config
+  let latest = config.signer
   let attempts = FIRST_ATTEMPTS
   /** The server's clock offset, learned from a `RequestTimeTooSkewed` response. */
   let skewMs = 0
-  return async ({ method, path, body = EMPTY, fields = [] }, limit) => {
+  return async ({ method, path, body = EMPTY, fields = [] }, deadline) => {
     const payload = digestOf(world, body)
     const toSign = new Map([['host', host], ...fields])
     // Object Lock buckets require `Content-MD5`, and unlike the newer checksums every server supports it.
     if (method === 'PUT') toSign.set('content-md5', md5Of(world, body))
     for (let attempt = 1; ; attempt++) {
-      limit.check()
+      deadline.check()
       const signer = latest
       const signed = new Map(
         signedFields({ method, path, fields: toSign }, signer, world.clock.wallMs() + skewMs, payload),
@@ -184,16 +186,16 @@ function retrying(given: S3Bucket): (asked: RequestDraft, limit: Deadline) => Pr
       if (method === 'PUT') signed.set('content-length', String(body.length))
       let pauseMs = PAUSE_MS * 2 ** attempt
       try {
-        const answer = await send({ method, path, fields: signed, body }, limit.signal)
-        const serverMs = serverTimeIfSkewed(answer)
+        const response = await send({ method, path, fields: signed, body }, deadline.signal)
+        const serverMs = serverTimeIfSkewed(response)
         if (serverMs !== undefined) skewMs = serverMs - world.clock.wallMs()
-        if (reloadSigner !== undefined && refusesKey(answer)) latest = reloadSigner()
-        if (refusesKey(answer) && !isSameKey(signer, latest) && attempt <= attempts) continue
-        if (attempt >= attempts || (serverMs === undefined && !isRetryable(answer))) {
+        if (reloadSigner !== undefined && refusesKey(response)) latest = reloadSigner()
+        if (refusesKey(response) && !isSameKey(signer, latest) && attempt <= attempts) continue
+        if (attempt >= attempts || (serverMs === undefined && !isRetryable(response))) {
           attempts = ATTEMPTS
-          return { ...answer, isRepeated: attempt > 1 }
+          return { ...response, isRepeated: attempt > 1 }
         }
-        const retryAfterMs = Number(answer.fields?.get('retry-after')) * 1_000
+        const retryAfterMs = Number(response.fields?.get('retry-after')) * 1_000
         if (retryAfterMs > pauseMs) pauseMs = Math.min(retryAfterMs, MAX_RETRY_AFTER_MS)
       } catch (error) {
         if (attempt >= attempts || !isTransient(error)) throw error
@@ -211,7 +213,7 @@ function md5Of(world: S3Bucket['world'], body: Uint8Array): string {
   return toBase64(hash.digest())
 }
 
-function serverTimeIfSkewed(answer: S3Response): number | undefined {
-  if (answer.status !== 403 || parseError(answer).code !== 'RequestTimeTooSkewed') return undefined
-  return parseHttpDate(answer.fields?.get('date') ?? '')
+function serverTimeIfSkewed(response: S3Response): number | undefined {
+  if (response.status !== 403 || parseError(response).code !== 'RequestTimeTooSkewed') return undefined
+  return parseHttpDate(response.fields?.get('date') ?? '')
 }

@@ -47,7 +47,9 @@ async function saveAnyReplica(
   source: SpaceSource,
 ): Promise<SavedSpace | undefined> {
   try {
-    return await saveSpace(context, pieces, name, { source: { ...source, least: async () => Promise.resolve(0) } })
+    return await saveSpace(context, pieces, name, {
+      source: { ...source, minRevision: async () => Promise.resolve(0) },
+    })
   } catch (error) {
     if (!isUnavailable(error)) throw error
     return undefined
@@ -55,16 +57,16 @@ async function saveAnyReplica(
 }
 
 async function lastSaved(context: BackupContext, name: string): Promise<SavedSpace | undefined> {
-  const newest = (await readManifests(context)).findLast(({ moment }) => moment !== undefined)
-  return newest?.moment?.spaces.find((space) => space.name === name)
+  const newest = (await readManifests(context)).findLast(({ manifest }) => manifest !== undefined)
+  return newest?.manifest?.spaces.find((space) => space.name === name)
 }
 
 /** Says what a snapshot has of a space that had no quorum. */
 export function describeStale({ name, from, reason }: StaleSpace): string {
-  const what = {
+  const descriptions = {
     replica: 'is saved from one replica, and may lack its latest writes',
     'earlier-snapshot': 'is saved as it was in the previous snapshot',
     nowhere: 'is not saved',
   }[from]
-  return `the space ${name} ${what}: ${reason}`
+  return `the space ${name} ${descriptions}: ${reason}`
 }

@@ -21,7 +21,7 @@ import { removeUnfinished, takeLock, type TargetLock } from './lock.ts'
 import { deleteManifest, nextSequence, writeManifest, type Manifest, type SavedObjects } from './manifest.ts'
 import { openPieces, type Pieces } from './pieces.ts'
 import { saveSpaces } from './save-spaces.ts'
-import { checkedParts, type SpaceSource } from './spaces.ts'
+import { verifiedChunks, type SpaceSource } from './spaces.ts'
 import type { ClusterHistory } from './same-history.ts'
 import { claimTarget, requireSameData, type TargetOwner } from './target-owner.ts'
 
@@ -40,7 +40,7 @@ export type BackupSource = TargetOwner & {
 
 export type SaveReport = {
   readonly name: string
-  readonly moment: Omit<Manifest, 'format'>
+  readonly manifest: Omit<Manifest, 'format'>
   /** The number of blob chunks in the snapshot, and how many had to be uploaded. */
   readonly chunks: number
   readonly sentChunks: number
@@ -48,7 +48,7 @@ export type SaveReport = {
   /** Chunks that no server could supply. Their objects are incomplete in the snapshot. */
   readonly lostChunks: number
   /** Why S3 objects were left out of the backup although they were requested. */
-  readonly lacksFiles?: Failure
+  readonly lacksObjects?: Failure
   /** True if the backup was written to a bucket of the very cluster that it backs up. */
   readonly isInsideCluster: boolean
 }
@@ -57,23 +57,23 @@ export async function saveCluster(context: BackupContext, input: BackupSource): 
   const { clock } = context.world
   await claimTarget(context, input.cluster)
   const lock = await takeLock(context, input.owner, input.onWait)
-  let hold: Pin | undefined
+  let pin: Pin | undefined
   try {
     await requireSameData(context, input)
     await removeUnfinished(context)
     const sequence = await nextSequence(context)
     const pieces = await openPieces(context)
-    const { files } = input
-    let lacksFiles: Failure | undefined
-    hold = await (files && pinBlobs(context, files))?.catch((error: unknown) => {
+    const { files: objectCalls } = input
+    let lacksObjects: Failure | undefined
+    pin = await (objectCalls && pinBlobs(context, objectCalls))?.catch((error: unknown) => {
       // Objects cannot be backed up during an unfinished upgrade, or while their metadata has no quorum. Either may
       // last for days: back up the spaces anyway.
       if (!(error instanceof SkeinError) || !(error.code === 'unimplemented' || isTransient(error))) throw error
-      lacksFiles = error
+      lacksObjects = error
       return undefined
     })
     const servers = async (): Promise<readonly string[]> => (await input.spaces.get('default')?.servers()) ?? []
-    const first = hold === undefined ? undefined : await saveListing(context, pieces, { hold, servers })
+    const first = pin === undefined ? undefined : await saveListing(context, pieces, { hold: pin, servers })
     const isInsideCluster = await holdsLock(context, first?.listing ?? [], input.s3Prefix, lock)
     const beganMs = Math.floor(clock.wallMs())
     const users: Record<string, string> = {}
@@ -86,15 +86,16 @@ export async function saveCluster(context: BackupContext, input: BackupSource): 
     const { spaces, stale } = await saveSpaces(context, pieces, input.spaces, noteUsers)
     const sent = { chunks: 0, sentChunks: 0, sentBytes: 0, lostChunks: 0 }
     let saved: SavedObjects | undefined
-    if (hold !== undefined && first !== undefined) {
-      const last = await saveListing(context, pieces, { hold, servers })
+    if (pin !== undefined && first !== undefined) {
+      const last = await saveListing(context, pieces, { hold: pin, servers })
       const isSame = JSON.stringify(first.listing) === JSON.stringify(last.listing)
       const listings = isSame ? [last.listing] : [last.listing, first.listing]
-      await saveContent(context, hold, listings, sent)
+      await saveContent(context, pin, listings, sent)
       saved = { listings, users, count: last.count, bytes: last.bytes, withRules: true }
-      await hold.confirm()
-    } else if (files !== undefined && lacksFiles === undefined) saved = { listings: [], users, count: 0, bytes: 0 }
-    const moment = {
+      await pin.confirm()
+    } else if (objectCalls !== undefined && lacksObjects === undefined)
+      saved = { listings: [], users, count: 0, bytes: 0 }
+    const manifest = {
       sequence,
       cluster: input.cluster,
       ...(input.identity !== undefined && { identity: input.identity }),
@@ -106,7 +107,7 @@ export async function saveCluster(context: BackupContext, input: BackupSource): 
       ...(saved !== undefined && { files: saved }),
     }
     await lock.confirm()
-    const name = await writeManifest(context, moment)
+    const name = await writeManifest(context, manifest)
     // Recheck the backup target's lock: a prune that just took it over may have deleted data that the new manifest
     // references.
     await lock.confirm().catch(async (error: unknown) => {
@@ -114,13 +115,13 @@ export async function saveCluster(context: BackupContext, input: BackupSource): 
       throw error
     })
     const sentBytes = sent.sentBytes + pieces.sentBytes
-    return { name, moment, ...sent, sentBytes, isInsideCluster, ...(lacksFiles !== undefined && { lacksFiles }) }
+    return { name, manifest, ...sent, sentBytes, isInsideCluster, ...(lacksObjects !== undefined && { lacksObjects }) }
   } catch (error) {
     // If the backup target's lock was lost, throw that error instead: a concurrent prune may have caused this failure.
     await lock.confirm()
     throw error
   } finally {
-    await hold?.end()
+    await pin?.end()
     await lock.release()
   }
 }
@@ -152,15 +153,15 @@ type ListingSource = { readonly hold: Pin; readonly servers: () => Promise<reado
 async function saveListing(
   context: BackupContext,
   pieces: Pieces,
-  { hold, servers }: ListingSource,
+  { hold: pin, servers }: ListingSource,
 ): Promise<ListingResult> {
-  const revision = await hold.confirm()
-  const first = await listingFrom(context, pieces, hold.calls)
+  const revision = await pin.confirm()
+  const first = await listingFrom(context, pieces, pin.calls)
   if (first.revision >= revision) return first
   const others = await servers()
   for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
     const server = others[attempt % others.length]
-    const names = await listingFrom(context, pieces, hold.calls, server).catch((error: unknown) => {
+    const names = await listingFrom(context, pieces, pin.calls, server).catch((error: unknown) => {
       if (isTransient(error)) return undefined
       throw error
     })
@@ -177,24 +178,24 @@ async function listingFrom(
   calls: ObjectBackupCalls,
   server?: string,
 ): Promise<ListingResult & { readonly revision: number }> {
-  let found: SavedRecord[] = []
+  let pendingRecords: SavedRecord[] = []
   let [count, bytes] = [0, 0]
   const writer = writeListing(context, pieces)
   const received = (async function* () {
-    for await (const part of calls.snapshot(server)) yield part.bytes
+    for await (const next of calls.snapshot(server)) yield next.bytes
   })()
   const onPairs = (pairs: readonly BackupPair[]): void => {
     for (const { key, value } of pairs) {
       const newest = liveRecordOf(key, value)
       if (newest?.type !== 'pair') continue
       const name = latin1(newest.pair.key)
-      if (isSaved(name)) found.push({ name, value: newest.pair.value })
+      if (isSaved(name)) pendingRecords.push({ name, value: newest.pair.value })
     }
   }
-  const parts = checkedParts(context, received, { onPairs })
-  const take = async (): Promise<void> => {
-    const records = found
-    found = []
+  const chunks = verifiedChunks(context, received, { onPairs })
+  const flush = async (): Promise<void> => {
+    const records = pendingRecords
+    pendingRecords = []
     for (const record of records) {
       const sizeBytes = sizeIn(record)
       if (sizeBytes !== undefined) count++
@@ -202,31 +203,36 @@ async function listingFrom(
       await writer.add(record)
     }
   }
-  let part = await parts.next()
-  for (; part.done !== true; part = await parts.next()) await take()
-  return { listing: await writer.finish(), count, bytes, revision: part.value.revision }
+  let next = await chunks.next()
+  for (; next.done !== true; next = await chunks.next()) await flush()
+  return { listing: await writer.finish(), count, bytes, revision: next.value.revision }
 }
 
 const MAX_CONCURRENT_CHUNKS = 4
-type Sent = { chunks: number; sentChunks: number; sentBytes: number; lostChunks: number }
+type UploadTotals = { chunks: number; sentChunks: number; sentBytes: number; lostChunks: number }
 
 /** Uploads the chunks of object content that the backup target does not have yet. */
-async function saveContent(context: BackupContext, hold: Pin, listings: readonly Listing[], sent: Sent): Promise<void> {
+async function saveContent(
+  context: BackupContext,
+  pin: Pin,
+  listings: readonly Listing[],
+  sent: UploadTotals,
+): Promise<void> {
   const inventory = await takeInventory(context, 'chunks/')
   const queued = new Set<string>()
   const missing = async function* (): AsyncGenerator<SavedChunk> {
-    for (const [at, listing] of listings.entries())
+    for (const [index, listing] of listings.entries())
       for await (const blob of blobsIn(context, listing))
         for (const chunk of chunksOf(blob)) {
-          if (at === 0) sent.chunks++
+          if (index === 0) sent.chunks++
           if (inventory.has(chunk.name, chunk.sizeBytes) || queued.has(chunk.name)) continue
           queued.add(chunk.name)
           yield chunk
         }
   }
   await forEach(missing(), MAX_CONCURRENT_CHUNKS, async (chunk) => {
-    await hold.check()
-    const content = await readChunk(hold, chunk)
+    await pin.check()
+    const content = await readChunk(pin, chunk)
     if (content === undefined) {
       sent.lostChunks++
       return
@@ -238,20 +244,20 @@ async function saveContent(context: BackupContext, hold: Pin, listings: readonly
 }
 
 /** Reads a chunk of object content from the cluster. Undefined if no server has it, so that the backup can continue. */
-async function readChunk(hold: Pin, { chunk: { blob }, from, to }: SavedChunk): Promise<Uint8Array[] | undefined> {
+async function readChunk(pin: Pin, { chunk: { blob }, from, to }: SavedChunk): Promise<Uint8Array[] | undefined> {
   const content: Uint8Array[] = []
   try {
-    for (let at = from; at < to;) {
-      const bytes = await hold.calls.readBlob({ group: blob.group, id: blob.id, from: at, to })
+    for (let offset = from; offset < to;) {
+      const bytes = await pin.calls.readBlob({ group: blob.group, id: blob.id, from: offset, to })
       if (bytes.length === 0) throw new SkeinError(failure('data-corrupt', `the blob ${blob.id} is truncated`))
       content.push(bytes)
-      at += bytes.length
+      offset += bytes.length
     }
     return content
   } catch (error) {
     if (!(error instanceof SkeinError) || (error.code !== 'not-found' && error.code !== 'data-corrupt')) throw error
     // Confirm the pin against garbage collection: if it has expired, the blob may have been collected rather than lost.
-    await hold.confirm()
+    await pin.confirm()
     return undefined
   }
 }

@@ -58,12 +58,12 @@ async function filesIn(moments: readonly Records[]): Promise<readonly SavedObjec
 }
 
 test('an inline object keeps its content despite a leftover empty blob list', async () => {
-  const place = ['photos', 'note'] as const
-  const empty = [listKey(...place), encodeBlobList({ blobs: [] })] as const
-  const small = [headKey(...place), headOf('small', 5)] as const
-  const [file] = await filesIn([[small, [contentKey(...place), utf8('small')], empty]])
+  const location = ['photos', 'note'] as const
+  const empty = [listKey(...location), encodeBlobList({ blobs: [] })] as const
+  const small = [headKey(...location), headOf('small', 5)] as const
+  const [file] = await filesIn([[small, [contentKey(...location), utf8('small')], empty]])
   assert.deepEqual(file?.content, { value: utf8('small') })
-  const [upload] = await filesIn([[[headKey(...place), headOf('empty-1', 0)], empty]])
+  const [upload] = await filesIn([[[headKey(...location), headOf('empty-1', 0)], empty]])
   assert.deepEqual(upload?.content, { value: EMPTY })
 })
 
@@ -74,9 +74,16 @@ test('a check reports objects whose content is missing from the backup', async (
   ]
   await withListings([records], async (context, listings) => {
     const files = { count: 2, bytes: 5, listings, users: {} }
-    const moment = await writeManifest(context, { cluster: 'c', owner: 'o', beganMs: 0, endedMs: 0, spaces: [], files })
+    const manifest = await writeManifest(context, {
+      cluster: 'c',
+      owner: 'o',
+      beganMs: 0,
+      endedMs: 0,
+      spaces: [],
+      files,
+    })
     const { damage } = await checkTarget(context)
-    assert.deepEqual(damage, [{ moment, what: 'photos/lost', reason: 'its content is missing' }])
+    assert.deepEqual(damage, [{ moment: manifest, what: 'photos/lost', reason: 'its content is missing' }])
   })
 })
 
@@ -112,7 +119,7 @@ test('an object changed during a backup has one current version, and is not dele
     assert.deepEqual(etags, saved, name)
     assert.deepEqual(
       versions.map(({ isOld }) => isOld),
-      saved.map((_, place) => place > 0),
+      saved.map((_, location) => location > 0),
       name,
     )
   }

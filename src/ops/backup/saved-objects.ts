@@ -107,34 +107,34 @@ async function* objectsIn(
   listing: Listing,
   start: string,
   onDamage?: OnDamage,
-): AsyncGenerator<SavedObject & { readonly place: string; readonly isNull: boolean }> {
+): AsyncGenerator<SavedObject & { readonly sortKey: string; readonly isNull: boolean }> {
   const read = (prefix: string, begin: string): AsyncGenerator<SavedRecord> =>
     readListing(context, listing, prefix + begin, onDamage)
-  const ofNull = { value: sortedLookup(read(INLINE_CONTENT, start)), list: sortedLookup(read(BLOB_LISTS, start)) }
-  const own = escapedName(start)
-  const ofOthers = {
-    value: sortedLookup(read(VERSION_CONTENT, own)),
-    list: sortedLookup(read(VERSION_BLOB_LISTS, own)),
+  const nullVersions = { value: sortedLookup(read(INLINE_CONTENT, start)), list: sortedLookup(read(BLOB_LISTS, start)) }
+  const escapedStart = escapedName(start)
+  const otherVersions = {
+    value: sortedLookup(read(VERSION_CONTENT, escapedStart)),
+    list: sortedLookup(read(VERSION_BLOB_LISTS, escapedStart)),
   }
   const heads = [
     headsIn(read(HEADS, start)),
     headsIn(read(DELETE_MARKERS, start)),
-    noncurrentHeadsIn(read(NONCURRENT_VERSIONS, own)),
+    noncurrentHeadsIn(read(NONCURRENT_VERSIONS, escapedStart)),
   ]
-  for await (const { one } of mergeSorted(heads)) {
-    const { name: place, path: name, isOld } = one
-    const head = decodeObjectHead(one.head)
+  for await (const { item } of mergeSorted(heads)) {
+    const { name: sortKey, path: name, isOld } = item
+    const head = decodeObjectHead(item.head)
     const { sizeBytes, isMarker, ...version } = head.ok ? head.value : { sizeBytes: 0, ...NO_VERSION }
     const names = contentKeys(name, version)
     const isNull = isNullVersion(version)
-    const content = isNull ? ofNull : ofOthers
+    const content = isNull ? nullVersions : otherVersions
     const list = isMarker ? undefined : await content.list(names.list)
     const value = (isMarker ? undefined : await content.value(names.value)) ?? EMPTY
     // Ignore an empty blob list: an empty multipart upload leaves one behind, even after the object is overwritten
     // inline.
     const isListed = list !== undefined && hasBlobs(list)
-    const found = isListed ? { list } : value.length === sizeBytes ? { value } : undefined
-    yield { place, name, isOld, isMarker, isNull, head: one.head, content: found }
+    const source = isListed ? { list } : value.length === sizeBytes ? { value } : undefined
+    yield { sortKey, name, isOld, isMarker, isNull, head: item.head, content: source }
   }
 }
 
@@ -153,8 +153,8 @@ async function* headsIn(records: AsyncGenerator<SavedRecord>): AsyncGenerator<Sa
 
 async function* noncurrentHeadsIn(records: AsyncGenerator<SavedRecord>): AsyncGenerator<SavedHead, void> {
   for await (const { name, value } of records) {
-    const place = name.slice(NONCURRENT_VERSIONS.length)
-    yield { name: place, path: parseVersionKey(place).name, head: value, isOld: true }
+    const sortKey = name.slice(NONCURRENT_VERSIONS.length)
+    yield { name: sortKey, path: parseVersionKey(sortKey).name, head: value, isOld: true }
   }
 }
 
@@ -175,7 +175,7 @@ type MergeState = {
    * Whether the object existed at the backup's start or end. Saved keys may then refer to it, so newer delete markers
    * are dropped.
    */
-  readonly isThere: boolean
+  readonly exists: boolean
   /** Whether the object's latest delete marker was dropped, so that the version below it becomes current again. */
   isRevived: boolean
   /** True until the first version of this object has been yielded. */
@@ -194,25 +194,25 @@ export async function* mergeObjects(
   onDamage?: OnDamage,
 ): AsyncGenerator<SavedObject> {
   const sources = listings.map((listing) => objectsIn(context, listing, start, onDamage))
-  let merge: MergeState = { name: '', isThere: false, isRevived: false, isFirst: true, hasNull: false }
-  for await (const { one, heads } of mergeSorted(sources, ({ place }) => place)) {
-    if (one.name !== merge.name) {
-      const newest = heads.flatMap((head) => (head.done !== true && head.value.name === one.name ? [head.value] : []))
-      const isThere = newest.some(({ isOld, isMarker }) => !isOld && !isMarker)
-      merge = { name: one.name, isThere, isRevived: false, isFirst: true, hasNull: false }
+  let merge: MergeState = { name: '', exists: false, isRevived: false, isFirst: true, hasNull: false }
+  for await (const { item, heads } of mergeSorted(sources, ({ sortKey }) => sortKey)) {
+    if (item.name !== merge.name) {
+      const newest = heads.flatMap((head) => (head.done !== true && head.value.name === item.name ? [head.value] : []))
+      const exists = newest.some(({ isOld, isMarker }) => !isOld && !isMarker)
+      merge = { name: item.name, exists, isRevived: false, isFirst: true, hasNull: false }
     }
-    const { isThere, isFirst, isRevived, hasNull } = merge
-    if (isFirst && isThere && one.isMarker) {
+    const { exists, isFirst, isRevived, hasNull } = merge
+    if (isFirst && exists && item.isMarker) {
       merge.isRevived = true
       continue
     }
     // S3 allows one version with the id `null` per object. If the merged listings have several, keep the newest.
-    if (one.isNull && hasNull) continue
+    if (item.isNull && hasNull) continue
     // The listings from the backup's start and end may each have a current version of the object: only the newest stays
     // current.
-    yield { ...one, isOld: isFirst ? one.isOld && !isRevived : true }
+    yield { ...item, isOld: isFirst ? item.isOld && !isRevived : true }
     merge.isFirst = false
-    merge.hasNull ||= one.isNull
+    merge.hasNull ||= item.isNull
   }
 }
 
@@ -226,28 +226,37 @@ export async function* mergeBuckets(
   start: string,
   onDamage?: OnDamage,
 ): AsyncGenerator<SavedBucket> {
-  const places = listings.flatMap((listing) => [BUCKETS, RESTORING].map((prefix) => ({ listing, prefix })))
-  const sources = places.map(({ listing, prefix }) => readListing(context, listing, prefix + start, onDamage))
+  const prefixes = listings.flatMap((listing) => [BUCKETS, RESTORING].map((prefix) => ({ listing, prefix })))
+  const sources = prefixes.map(({ listing, prefix }) => readListing(context, listing, prefix + start, onDamage))
   // Merge by bucket name, not by metadata key: a bucket's key changes if versioning is enabled during the backup.
-  for await (const { one, at } of mergeSorted(sources, ({ name }) => bucketNameOf(fromLatin1(name))))
-    yield { name: bucketNameOf(fromLatin1(one.name)), record: one.value, listing: places[at]?.listing ?? [] }
+  for await (const { item, sourceIndex } of mergeSorted(sources, ({ name }) => bucketNameOf(fromLatin1(name))))
+    yield {
+      name: bucketNameOf(fromLatin1(item.name)),
+      record: item.value,
+      listing: prefixes[sourceIndex]?.listing ?? [],
+    }
 }
 
 /** A k-way merge of sorted sources. On equal names the first source wins. `heads` holds each source's next item. */
 async function* mergeSorted<T extends { readonly name: string }>(
   sources: readonly AsyncGenerator<T, void>[],
-  nameOf: (one: T) => string = ({ name }) => name,
-): AsyncGenerator<{ readonly one: T; readonly at: number; readonly heads: readonly IteratorResult<T, void>[] }> {
+  nameOf: (item: T) => string = ({ name }) => name,
+): AsyncGenerator<{
+  readonly item: T
+  readonly sourceIndex: number
+  readonly heads: readonly IteratorResult<T, void>[]
+}> {
   const heads = await Promise.all(sources.map((source) => source.next()))
   for (;;) {
-    let least: { readonly one: T; readonly at: number } | undefined
-    for (const [at, head] of heads.entries())
-      if (head.done !== true && (least === undefined || nameOf(head.value) < nameOf(least.one)))
-        least = { one: head.value, at }
-    if (least === undefined) return
-    const name = nameOf(least.one)
-    yield { ...least, heads }
-    for (const [at, head] of heads.entries())
-      if (head.done !== true && nameOf(head.value) === name) heads[at] = (await sources[at]?.next()) ?? head
+    let smallest: { readonly item: T; readonly sourceIndex: number } | undefined
+    for (const [sourceIndex, head] of heads.entries())
+      if (head.done !== true && (smallest === undefined || nameOf(head.value) < nameOf(smallest.item)))
+        smallest = { item: head.value, sourceIndex }
+    if (smallest === undefined) return
+    const name = nameOf(smallest.item)
+    yield { ...smallest, heads }
+    for (const [sourceIndex, head] of heads.entries())
+      if (head.done !== true && nameOf(head.value) === name)
+        heads[sourceIndex] = (await sources[sourceIndex]?.next()) ?? head
   }
 }

@@ -54,35 +54,38 @@ export function sourcesOf(
   spaces: readonly SpaceInfo[],
   options: SourceOptions,
 ): ReadonlyMap<string, SpaceSource> {
-  const wide = Array.from(shardedSpacesIn(spaces), ([name, parts]) => {
+  const sharded = Array.from(shardedSpacesIn(spaces), ([name, shards]) => {
     const source = {
-      least: async () => Promise.resolve(0),
-      parts: () => saveShardedSpace(options.checksums, client, name, parts),
+      minRevision: async () => Promise.resolve(0),
+      chunks: () => saveShardedSpace(options.checksums, client, name, shards),
       servers: noOtherServers,
     }
     return [name, source] as const
   })
-  const others = spaces.flatMap((space) => {
+  const unsharded = spaces.flatMap((space) => {
     if (space.kind === 'wide') return []
-    const own = space.name === 'default' ? client : client.space(space.name)
+    const spaceClient = space.name === 'default' ? client : client.space(space.name)
     return [
-      [space.name, space.kind === 'available' ? valuesOf(client, space, options) : stateOf(own, options)] as const,
+      [
+        space.name,
+        space.kind === 'available' ? valuesOf(client, space, options) : stateOf(spaceClient, options),
+      ] as const,
     ]
   })
-  return new Map<string, SpaceSource>([...others, ...wide])
+  return new Map<string, SpaceSource>([...unsharded, ...sharded])
 }
 
 export const stateOf = (client: Client, { serializable, format, servers }: SourceOptions): SpaceSource => ({
-  least: async () => (serializable ? 0 : revisionNow(client)),
-  async *parts(server) {
+  minRevision: async () => (serializable ? 0 : revisionNow(client)),
+  async *chunks(server) {
     for await (const { bytes } of client.maintenance.snapshot(server, format)) yield bytes
   },
   servers: async () => servers(client),
 })
 
 const valuesOf = (client: Client, space: SpaceInfo, { checksums }: SourceOptions): SpaceSource => ({
-  least: async () => Promise.resolve(0),
-  parts: () => saveAvailableSpace(checksums, client, space),
+  minRevision: async () => Promise.resolve(0),
+  chunks: () => saveAvailableSpace(checksums, client, space),
   servers: noOtherServers,
 })
 

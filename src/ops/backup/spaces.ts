@@ -9,9 +9,9 @@ import { getPiece, inPieces, type Pieces } from './pieces.ts'
 /** Where the backup of one space is read from. */
 export type SpaceSource = {
   /** Resolves with the lowest revision that the backup must include. */
-  readonly least: () => Promise<number>
+  readonly minRevision: () => Promise<number>
   /** Streams the space's backup file from the given server, or from any. */
-  readonly parts: (server?: string) => AsyncIterable<Uint8Array>
+  readonly chunks: (server?: string) => AsyncIterable<Uint8Array>
   /** Resolves with the addresses of other servers to try if the first one's backup lacks recent writes. */
   readonly servers: () => Promise<readonly string[]>
 }
@@ -19,14 +19,14 @@ export type SpaceSource = {
 type DecodeHooks = { readonly onPairs?: (pairs: readonly BackupPair[]) => void }
 
 /** Passes a backup file through while verifying it, and returns its summary. Rejects if it is incomplete or corrupt. */
-export async function* checkedParts(
+export async function* verifiedChunks(
   { world }: { readonly world: Parameters<typeof createBackupDecoder>[0] },
-  parts: AsyncIterable<Uint8Array>,
+  chunks: AsyncIterable<Uint8Array>,
   { onPairs = () => {} }: DecodeHooks = {},
 ): AsyncGenerator<Uint8Array, BackupHeader & BackupTrailer> {
   let header: BackupHeader | undefined
   const decoder = createBackupDecoder(world, { onHeader: (found) => void (header = found), onPairs })
-  for await (const bytes of parts) {
+  for await (const bytes of chunks) {
     const problem = decoder.push(bytes)
     if (problem !== undefined) throw new SkeinError(problem)
     yield bytes
@@ -46,16 +46,16 @@ export async function saveSpace(
   name: string,
   { source, onPairs }: DecodeHooks & { readonly source: SpaceSource },
 ): Promise<SavedSpace> {
-  const least = await source.least()
-  const from = async (server?: string): Promise<SavedSpace> => {
+  const minRevision = await source.minRevision()
+  const saveFrom = async (server?: string): Promise<SavedSpace> => {
     const ids: string[] = []
     let sizeBytes = 0
     let revision = 0
     const watched = async function* (): AsyncGenerator<Uint8Array> {
-      const parts = checkedParts(context, source.parts(server), onPairs === undefined ? {} : { onPairs })
-      let part = await parts.next()
-      for (; part.done !== true; part = await parts.next()) yield part.value
-      ;({ revision } = part.value)
+      const chunks = verifiedChunks(context, source.chunks(server), onPairs === undefined ? {} : { onPairs })
+      let chunk = await chunks.next()
+      for (; chunk.done !== true; chunk = await chunks.next()) yield chunk.value
+      ;({ revision } = chunk.value)
     }
     for await (const piece of inPieces(watched())) {
       ids.push(await pieces.put(piece))
@@ -63,16 +63,16 @@ export async function saveSpace(
     }
     return { name, pieces: ids, sizeBytes, revision }
   }
-  const first = await from()
-  if (first.revision >= least) return first
+  const first = await saveFrom()
+  if (first.revision >= minRevision) return first
   for (const server of await source.servers()) {
-    const other = await from(server).catch((error: unknown) => {
+    const other = await saveFrom(server).catch((error: unknown) => {
       if (error instanceof SkeinError && error.retryable) return undefined
       throw error
     })
-    if (other !== undefined && other.revision >= least) return other
+    if (other !== undefined && other.revision >= minRevision) return other
   }
-  const text = `the backup of ${name} ends at revision ${first.revision}, but revision ${least} was written before it`
+  const text = `the backup of ${name} ends at revision ${first.revision}, but revision ${minRevision} was written before it`
   throw new SkeinError(failure('no-leader', text))
 }
 

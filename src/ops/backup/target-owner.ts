@@ -24,22 +24,22 @@ export type TargetOwner = {
 /** The last `skein backup adopt`. Snapshots before `firstSequence` belong to earlier owners. */
 export type Adoption = { readonly identity?: string | undefined; readonly firstSequence: number }
 
-function refuseOwner(why: string): never {
+function refuseOwner(reason: string): never {
   return refuse(
     'wrong-cluster',
-    why,
+    reason,
     'Give each cluster a directory or a prefix of its own. If this cluster replaces that one, as after a restore: skein backup adopt TARGET',
   )
 }
 
 export async function claimTarget({ target }: Pick<BackupContext, 'target'>, cluster: string): Promise<void> {
-  const own = utf8(`${cluster}\n`)
-  if (await target.put(OWNER_FILE, own, 'new')) return
-  const found = text((await target.get(OWNER_FILE)) ?? own).trim()
-  if (found === cluster) return
+  const ownerBytes = utf8(`${cluster}\n`)
+  if (await target.put(OWNER_FILE, ownerBytes, 'new')) return
+  const storedOwner = text((await target.get(OWNER_FILE)) ?? ownerBytes).trim()
+  if (storedOwner === cluster) return
   // The file with the cluster id is empty if a crash interrupted its creation: write it again.
-  if (found === '') return void (await target.put(OWNER_FILE, own))
-  refuseOwner(`these are backups of the cluster ${found}, and not of ${cluster}`)
+  if (storedOwner === '') return void (await target.put(OWNER_FILE, ownerBytes))
+  refuseOwner(`these are backups of the cluster ${storedOwner}, and not of ${cluster}`)
 }
 
 /** Rejects unless the cluster continues the target's snapshots. Hold the target's lock. */
@@ -50,15 +50,15 @@ export async function requireSameData(
   // The target may have been adopted while this command waited for the lock.
   await requireOwner(context, cluster)
   const adoption = await readAdoption(context)
-  const own = (await readManifests(context)).flatMap(({ moment }) =>
-    moment === undefined || isOfEarlierOwner(moment, adoption) ? [] : [moment],
+  const ownManifests = (await readManifests(context)).flatMap(({ manifest }) =>
+    manifest === undefined || isOfEarlierOwner(manifest, adoption) ? [] : [manifest],
   )
-  const expected = own.findLast((moment) => moment.identity !== undefined)?.identity ?? adoption?.identity
+  const expected = ownManifests.findLast((manifest) => manifest.identity !== undefined)?.identity ?? adoption?.identity
   if (expected !== undefined && expected !== identity)
     refuseOwner(
       `these are backups of another cluster with the same id: its identity is ${expected}, and this one has ${identity ?? 'none'}`,
     )
-  const newest = own.at(-1)
+  const newest = ownManifests.at(-1)
   const saved = homeOf(newest)
   if (newest === undefined || saved === undefined || history === undefined) return
   // Even a cluster with the same identity has lost writes if its disks were rolled back.
@@ -73,12 +73,12 @@ export async function requireSameData(
 }
 
 async function requireOwner({ target }: BackupContext, cluster: string): Promise<void> {
-  const found = text((await target.get(OWNER_FILE)) ?? utf8(cluster)).trim()
-  if (found !== cluster) refuseOwner(`these are backups of the cluster ${found}, and not of ${cluster}`)
+  const storedOwner = text((await target.get(OWNER_FILE)) ?? utf8(cluster)).trim()
+  if (storedOwner !== cluster) refuseOwner(`these are backups of the cluster ${storedOwner}, and not of ${cluster}`)
 }
 
-const homeOf = (moment: Manifest | undefined): SavedSpace | undefined =>
-  moment?.spaces.find(({ name }) => name === 'default')
+const homeOf = (manifest: Manifest | undefined): SavedSpace | undefined =>
+  manifest?.spaces.find(({ name }) => name === 'default')
 
 const isOfEarlierOwner = ({ sequence = 0 }: Manifest, adoption: Adoption | undefined): boolean =>
   sequence < (adoption?.firstSequence ?? 0)

@@ -1,7 +1,7 @@
 /** Collects what the servers report, and runs the health checks on it. */
 import { SkeinError } from '../../platform/base/index.ts'
 import type { TlsOptions, World } from '../../platform/world/index.ts'
-import type { Commands, Finding, KnownHistory, LargeCluster, LiveState } from '../health/index.ts'
+import type { Commands, Finding, OnsetSources, LargeCluster, LiveState } from '../health/index.ts'
 import {
   examineCluster,
   examineGrowth,
@@ -32,7 +32,7 @@ export type Diagnosis = {
   readonly live: LiveState
   /** Set if only some servers of a large cluster were examined. */
   readonly large: LargeCluster | undefined
-  readonly history: KnownHistory
+  readonly history: OnsetSources
   /** Causes and consequences alike. `rootCausesOf` reduces them. */
   readonly findings: readonly Finding[]
 }
@@ -44,71 +44,77 @@ const DAY_MS = 24 * HOUR_MS
 /** How far back `skein doctor` looks for slow writes. */
 const RECENT_MS = 15 * MINUTE_MS
 
-export async function diagnose(examiner: Examiner, asksAll: boolean): Promise<Diagnosis> {
+export async function diagnose(examiner: Examiner, queriesAll: boolean): Promise<Diagnosis> {
   const {
     world: { clock },
     commands,
   } = examiner
-  const { standing, strangers, large } = await surveyCluster(examiner, asksAll)
-  const readings = await fanOut(standing.asked, async ({ address, status }) => {
+  const { cluster, foreignEndpoints, large: largeCluster } = await surveyCluster(examiner, queriesAll)
+  const readings = await fanOut(cluster.probes, async ({ address, status }) => {
     const beganMs = clock.wallMs()
     const metrics = status === undefined ? undefined : await examiner.scrape(address, SCRAPE_MS)
     return { metrics, offset: readClock(metrics, beganMs, clock.wallMs()) }
   })
   const scrapes = readings.map(({ metrics }) => metrics)
-  const live = { standing, scrapes, strangers, clocks: readings.map(({ offset }) => offset), commands }
+  const live = {
+    cluster,
+    scrapes,
+    foreignEndpoints,
+    clocks: readings.map(({ offset }) => offset),
+    commands,
+  }
   const history = await examineHistory(examiner, live)
   const findings = [
-    ...(large === undefined ? [] : examineUnexamined(large, commands.line)),
+    ...(largeCluster === undefined ? [] : examineUnexamined(largeCluster, commands.line)),
     ...examineCluster(live, clock.wallMs()),
     ...history.findings,
-    ...unreadMetrics(standing, scrapes),
+    ...unreadMetrics(cluster, scrapes),
     ...(await examineSpacesOf(examiner, live)),
     ...examineObjectGroups({ ...live, spaces: undefined }),
   ]
-  return { live, large, history, findings }
+  return { live, large: largeCluster, history, findings }
 }
 
 /** Fetches the servers' event history and past metrics, and checks them for slow writes and disk growth. */
 async function examineHistory(
   examiner: Examiner,
-  { standing: { asked }, scrapes }: LiveState,
-): Promise<KnownHistory & { readonly findings: readonly Finding[] }> {
+  { cluster: { probes }, scrapes }: LiveState,
+): Promise<OnsetSources & { readonly findings: readonly Finding[] }> {
   const [day, week] = await Promise.all([
-    fetchHistory(examiner, asked, {
+    fetchHistory(examiner, probes, {
       lengthMs: DAY_MS,
-      figures: { stepMs: MINUTE_MS, names: [...SLOW_WRITE_METRICS, 'freeBytes'] },
+      metrics: { stepMs: MINUTE_MS, names: [...SLOW_WRITE_METRICS, 'freeBytes'] },
     }),
-    fetchHistory(examiner, asked, { lengthMs: 7 * DAY_MS, figures: { stepMs: HOUR_MS, names: ['freeBytes'] } }),
+    fetchHistory(examiner, probes, { lengthMs: 7 * DAY_MS, metrics: { stepMs: HOUR_MS, names: ['freeBytes'] } }),
   ])
-  const { eventHistory, answers } = day
+  const { eventHistory, responses } = day
   const incidents = incidentReportOf(eventHistory)
-  const lately = { fromMs: eventHistory.toMs - RECENT_MS, toMs: eventHistory.toMs + MINUTE_MS, stepMs: MINUTE_MS }
+  const recent = { fromMs: eventHistory.toMs - RECENT_MS, toMs: eventHistory.toMs + MINUTE_MS, stepMs: MINUTE_MS }
   return {
     eventHistory,
     incidents,
-    answers,
+    responses,
     diskBytesOf(server) {
-      const metrics = scrapes[asked.findIndex(({ name }) => name === server)]
+      const metrics = scrapes[probes.findIndex(({ name }) => name === server)]
       return metrics?.get('skein_disk_size_bytes')?.[0]?.value
     },
-    findings: [...examineSlowWrites(answers, lately, incidents.outages), ...examineGrowth(week.answers)],
+    findings: [...examineSlowWrites(responses, recent, incidents.outages), ...examineGrowth(week.responses)],
   }
 }
 
-async function examineSpacesOf({ connect }: Examiner, { standing, commands }: LiveState): Promise<readonly Finding[]> {
-  const endpoints = standing.asked.flatMap(({ address, status }) => (status === undefined ? [] : [address]))
+async function examineSpacesOf({ connect }: Examiner, { cluster, commands }: LiveState): Promise<readonly Finding[]> {
+  const endpoints = cluster.probes.flatMap(({ address, status }) => (status === undefined ? [] : [address]))
   // If no server is reachable, skip the spaces: the cluster check already reports the outage.
   if (endpoints.length === 0) return []
   // If the space `default` has no leader, list the spaces with a serializable read: each has its own quorum and may be
   // up.
-  const serializable = standing.leader === undefined
+  const serializable = cluster.leader === undefined
   try {
     const client = connect(endpoints)
     const spaces = await client.spaces.list({ timeoutMs: SCRAPE_MS, serializable })
     return [
       ...examineSpaces(spaces, commands),
-      ...examineLeaving(standing.asked, spaces, commands),
+      ...examineLeaving(cluster.probes, spaces, commands),
       // A cluster before the feature level `scaling` has no policy, and other checks report outages.
       ...(await client.scaling.status({ timeoutMs: SCRAPE_MS, serializable }).then(examineScaling, () => [])),
       ...(serializable ? [] : await examineLifecycle(client)),

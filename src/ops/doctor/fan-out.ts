@@ -5,14 +5,14 @@ const CONCURRENCY = 64
 /** Like `Promise.all(items.map(ask))`, with at most `limit` in flight. */
 export async function fanOut<Item, Answer>(
   items: readonly Item[],
-  ask: (item: Item) => Promise<Answer>,
+  request: (item: Item) => Promise<Answer>,
   limit: number = CONCURRENCY,
 ): Promise<Answer[]> {
-  const answers: Answer[] = []
-  const left = items.entries()
-  const work = async (): Promise<void> => {
-    for (const [at, item] of left) answers[at] = await ask(item)
+  const results: Answer[] = []
+  const pending = items.entries()
+  const worker = async (): Promise<void> => {
+    for (const [index, item] of pending) results[index] = await request(item)
   }
-  await Promise.all(Array.from({ length: Math.min(limit, items.length) }, work))
-  return answers
+  await Promise.all(Array.from({ length: Math.min(limit, items.length) }, worker))
+  return results
 }

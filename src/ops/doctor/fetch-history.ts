@@ -11,29 +11,29 @@ const MAX_RESPONSE_BYTES = 4 * 1024 * 1024
 export type FetchedHistory = {
   readonly eventHistory: ClusterHistory
   /** Each server's response, with the requested metrics. */
-  readonly answers: readonly EventHistoryResponse[]
+  readonly responses: readonly EventHistoryResponse[]
 }
 
 type HistoryQuery = {
   readonly lengthMs: number
-  readonly figures?: { readonly stepMs: number; readonly names: readonly HistoryMetric[] }
+  readonly metrics?: { readonly stepMs: number; readonly names: readonly HistoryMetric[] }
 }
 
 export async function fetchHistory(
   { world, options }: { readonly world: World; readonly options: { readonly tls?: TlsOptions } },
-  asked: readonly ServerProbe[],
-  { lengthMs, figures }: HistoryQuery,
+  probes: readonly ServerProbe[],
+  { lengthMs, metrics }: HistoryQuery,
 ): Promise<FetchedHistory> {
   const fromMs = Math.max(0, Math.floor(world.clock.wallMs() - lengthMs))
-  const query = figures === undefined ? '' : `?step=${figures.stepMs}&from=${fromMs}&figures=${figures.names.join()}`
-  const ask = async (address: string): Promise<EventHistoryResponse | undefined> => {
-    const about = { tls: options.tls, timeoutMs: REQUEST_TIMEOUT_MS, maxBytes: MAX_RESPONSE_BYTES }
-    const text = await httpGetText(world, { address, path: `${EVENT_HISTORY_PATH}${query}`, ...about })
+  const query = metrics === undefined ? '' : `?step=${metrics.stepMs}&from=${fromMs}&figures=${metrics.names.join()}`
+  const fetchFrom = async (address: string): Promise<EventHistoryResponse | undefined> => {
+    const fetchOptions = { tls: options.tls, timeoutMs: REQUEST_TIMEOUT_MS, maxBytes: MAX_RESPONSE_BYTES }
+    const text = await httpGetText(world, { address, path: `${EVENT_HISTORY_PATH}${query}`, ...fetchOptions })
     return text === undefined ? undefined : (JSON.parse(text) as EventHistoryResponse)
   }
-  const responses = await fanOut(asked, async ({ name, address }) => [name, await ask(address)] as const)
+  const responses = await fanOut(probes, async ({ name, address }) => [name, await fetchFrom(address)] as const)
   return {
     eventHistory: mergeHistories(new Map(responses), lengthMs),
-    answers: responses.flatMap(([, answer]) => answer ?? []),
+    responses: responses.flatMap(([, response]) => response ?? []),
   }
 }

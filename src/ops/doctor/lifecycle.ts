@@ -6,7 +6,7 @@ import type { Client } from '../../client/index.ts'
 import type { Finding } from '../health/index.ts'
 
 const TIMEOUT_MS = 2_000
-const BUCKETS_AT_ONCE = 16
+const CONCURRENCY = 16
 
 export async function examineLifecycle({ buckets }: Pick<Client, 'buckets'>): Promise<readonly Finding[]> {
   const options = { timeoutMs: TIMEOUT_MS }
@@ -20,11 +20,11 @@ export async function examineLifecycle({ buckets }: Pick<Client, 'buckets'>): Pr
       fix: `Correct the rule, and store the configuration of ${bucket} again with PutBucketLifecycleConfiguration.`,
     }))
   }
-  const all = (await buckets.list(options).catch(skip)) ?? []
+  const allBuckets = (await buckets.list(options).catch(skip)) ?? []
   const findings: Finding[] = []
-  for (let at = 0; at < all.length; at += BUCKETS_AT_ONCE) {
-    const some = await Promise.all(all.slice(at, at + BUCKETS_AT_ONCE).map(({ name }) => examine(name)))
-    findings.push(...some.flat())
+  for (let offset = 0; offset < allBuckets.length; offset += CONCURRENCY) {
+    const batch = await Promise.all(allBuckets.slice(offset, offset + CONCURRENCY).map(({ name }) => examine(name)))
+    findings.push(...batch.flat())
   }
   return findings
 }

@@ -5,7 +5,7 @@ import type { Member, StatusResponse } from '../../protocol/etcd/index.ts'
 import { addressOfUrl, type Clock } from '../../platform/world/index.ts'
 import type { ClusterState, LargeCluster, Scrape, ServerProbe, ServerState } from '../health/index.ts'
 import {
-  aboutMember,
+  memberIdentity,
   clusterStateOf,
   isInDoubt,
   isSettled,
@@ -46,9 +46,9 @@ export type Surveyor = {
 
 /** The state of a cluster as seen from a command's endpoints. */
 export type Survey = {
-  readonly standing: ClusterState
+  readonly cluster: ClusterState
   /** Endpoints that are unreachable or belong to another cluster. */
-  readonly strangers: readonly ServerProbe[]
+  readonly foreignEndpoints: readonly ServerProbe[]
   /** Set if `standing` has only some servers of a large cluster. */
   readonly large?: LargeCluster
 }
@@ -58,42 +58,42 @@ export type Survey = {
  * unreachable from here. Retries for up to `SETTLE_MS` during an election or restart. In a large cluster, asks only
  * the voters and the worst others, unless `asksAll`.
  */
-export async function surveyCluster(surveyor: Surveyor, asksAll = false): Promise<Survey> {
+export async function surveyCluster(surveyor: Surveyor, queriesAll = false): Promise<Survey> {
   const { clock, connect, addresses: endpoints } = surveyor
-  const [all, processes] = await Promise.all([membersFrom(surveyor), surveyor.processes?.()])
-  const large = asksAll ? undefined : await summariseCluster(connect(endpoints), all, SLOW_TIMEOUT_MS)
-  const members = large?.examined ?? all
-  const advertised = new Set(large && all.flatMap(addressesOf))
-  const given = endpoints.filter((address) => !advertised.has(address))
-  const addresses = [...new Set([...given, ...members.flatMap(addressesOf)])]
+  const [allMembers, processes] = await Promise.all([membersFrom(surveyor), surveyor.processes?.()])
+  const largeCluster = queriesAll ? undefined : await summariseCluster(connect(endpoints), allMembers, SLOW_TIMEOUT_MS)
+  const members = largeCluster?.examined ?? allMembers
+  const advertised = new Set(largeCluster && allMembers.flatMap(addressesOf))
+  const extraEndpoints = endpoints.filter((address) => !advertised.has(address))
+  const addresses = [...new Set([...extraEndpoints, ...members.flatMap(addressesOf)])]
   const client = connect(addresses)
   const survey = async (timeoutMs = STATUS_TIMEOUT_MS): Promise<Survey> => {
-    const answers = await fanOut(addresses, async (address) =>
+    const probes = await fanOut(addresses, async (address) =>
       probeServer({ client, clock }, address, processes?.get(address)?.state, timeoutMs),
     )
-    if (members.length > 0) return matchMembers({ members, all }, answers, given, surveyor)
-    const named = answers.map((answer, i) => {
-      const name = processes?.get(answer.address)?.name ?? surveyor.nameAt?.(i) ?? '?'
-      return Object.assign(answer, { name })
+    if (members.length > 0) return matchMembers({ members, all: allMembers }, probes, extraEndpoints, surveyor)
+    const namedProbes = probes.map((probe, i) => {
+      const name = processes?.get(probe.address)?.name ?? surveyor.nameAt?.(i) ?? '?'
+      return Object.assign(probe, { name })
     })
-    return { standing: clusterStateOf(named), strangers: [] }
+    return { cluster: clusterStateOf(namedProbes), foreignEndpoints: [] }
   }
-  const end = clock.monotonicMs() + SETTLE_MS
-  let found = await survey()
-  if (isUnclear(found.standing)) found = await survey(SLOW_TIMEOUT_MS)
-  while (!isSettled(found.standing) && !isUnclear(found.standing) && clock.monotonicMs() < end) {
+  const deadlineMs = clock.monotonicMs() + SETTLE_MS
+  let result = await survey()
+  if (isInconclusive(result.cluster)) result = await survey(SLOW_TIMEOUT_MS)
+  while (!isSettled(result.cluster) && !isInconclusive(result.cluster) && clock.monotonicMs() < deadlineMs) {
     await new Promise<void>((resolve) => void clock.setTimer(RETRY_MS, resolve))
-    found = await survey()
+    result = await survey()
   }
-  return { ...found, ...(large && { large }) }
+  return { ...result, ...(largeCluster && { large: largeCluster }) }
 }
 
 /** True if fewer than a quorum responded and some of the others may only be slow. */
-function isUnclear(standing: ClusterState): boolean {
-  const answered = standing.asked.filter(({ status }) => status !== undefined).length
+function isInconclusive(cluster: ClusterState): boolean {
+  const responded = cluster.probes.filter(({ status }) => status !== undefined).length
   return (
-    answered < majorityOf(votersIn(standing)) &&
-    standing.asked.some(({ isSilent, process = 'up' }) => isSilent === true && process === 'up')
+    responded < majorityOf(votersIn(cluster)) &&
+    cluster.probes.some(({ isSilent, process = 'up' }) => isSilent === true && process === 'up')
   )
 }
 
@@ -101,49 +101,49 @@ function isUnclear(standing: ClusterState): boolean {
 export async function memberAddresses(
   client: Client,
   clock: Timing,
-  given: readonly string[],
+  endpoints: readonly string[],
 ): Promise<readonly string[]> {
-  const [{ members }, answers] = await Promise.all([
+  const [{ members }, probes] = await Promise.all([
     client.memberList(),
-    Promise.all(given.map(async (address) => probeServer({ client, clock }, address, undefined))),
+    Promise.all(endpoints.map(async (address) => probeServer({ client, clock }, address, undefined))),
   ])
   return members
     .filter(({ name }) => name !== '')
     .flatMap((member) => {
-      const answer = answers.find(({ status }) => status?.header?.memberId === member.id)
-      return answer?.address ?? addressesOf(member)[0] ?? []
+      const probe = probes.find(({ status }) => status?.header?.memberId === member.id)
+      return probe?.address ?? addressesOf(member)[0] ?? []
     })
 }
 
 /** Matches responses to members by id, because through a tunnel the endpoint differs from the advertised address. */
 async function matchMembers(
-  { members, all }: { readonly members: readonly Member[]; readonly all: readonly Member[] },
-  answers: readonly ServerProbe[],
-  given: readonly string[],
+  { members, all: allMembers }: { readonly members: readonly Member[]; readonly all: readonly Member[] },
+  probes: readonly ServerProbe[],
+  endpoints: readonly string[],
   surveyor: Surveyor,
 ): Promise<Survey> {
-  const cluster = answers.find(({ status }) => members.some(({ id }) => id === status?.header?.memberId))
+  const cluster = probes.find(({ status }) => members.some(({ id }) => id === status?.header?.memberId))
   const clusterId = cluster?.status?.header?.clusterId
   const isFrom = ({ status }: ServerProbe, { id }: Member): boolean =>
     status?.header?.memberId === id && status.header.clusterId === clusterId
-  const asked = members.map((member): ServerProbe => {
-    const answer = answers.find((one) => isFrom(one, member)) ?? failedProbeOf(member, answers)
-    return { ...answer, ...aboutMember(member) }
+  const memberProbes = members.map((member): ServerProbe => {
+    const probe = probes.find((candidate) => isFrom(candidate, member)) ?? failedProbeOf(member, probes)
+    return { ...probe, ...memberIdentity(member) }
   })
-  const own = new Set(members.flatMap(addressesOf))
-  const strangers = answers.filter(
-    (answer) =>
-      given.includes(answer.address) &&
-      !all.some((member) => isFrom(answer, member)) &&
-      (answer.status !== undefined || !own.has(answer.address)),
+  const ownAddresses = new Set(members.flatMap(addressesOf))
+  const foreignEndpoints = probes.filter(
+    (probe) =>
+      endpoints.includes(probe.address) &&
+      !allMembers.some((member) => isFrom(probe, member)) &&
+      (probe.status !== undefined || !ownAddresses.has(probe.address)),
   )
-  return { standing: clusterStateOf(await withConnections(asked, surveyor)), strangers }
+  return { cluster: clusterStateOf(await withConnections(memberProbes, surveyor)), foreignEndpoints }
 }
 
 /** Builds the probe result of a member that did not respond, with the reason. */
-function failedProbeOf(member: Member, answers: readonly ServerProbe[]): ServerProbe {
+function failedProbeOf(member: Member, probes: readonly ServerProbe[]): ServerProbe {
   const address = addressesOf(member)[0] ?? ''
-  const found = answers.find((one) => one.address === address)
+  const found = probes.find((probe) => probe.address === address)
   const silence = {
     name: '?',
     address,
@@ -156,21 +156,24 @@ function failedProbeOf(member: Member, answers: readonly ServerProbe[]): ServerP
 }
 
 /** For unreachable members, checks whether their peers are still connected to them, in which case they are running. */
-async function withConnections(asked: readonly ServerProbe[], { scrape }: Surveyor): Promise<readonly ServerProbe[]> {
-  if (!asked.some(isInDoubt)) return asked
-  const scrapes = fanOut(asked, async ({ status, address }) =>
+async function withConnections(
+  memberProbes: readonly ServerProbe[],
+  { scrape }: Surveyor,
+): Promise<readonly ServerProbe[]> {
+  if (!memberProbes.some(isInDoubt)) return memberProbes
+  const scrapes = fanOut(memberProbes, async ({ status, address }) =>
     status === undefined ? undefined : scrape(address, SLOW_TIMEOUT_MS),
   )
-  return withPeerConnections(asked, await scrapes)
+  return withPeerConnections(memberProbes, await scrapes)
 }
 
 /** Asks the first endpoints for the list of members, and returns the first answer. */
 async function membersFrom({ connect, addresses }: Surveyor): Promise<readonly Member[]> {
-  const answers = addresses.slice(0, MAX_SMALL_CLUSTER).map(async (address) => {
+  const attempts = addresses.slice(0, MAX_SMALL_CLUSTER).map(async (address) => {
     const response = await connect([address]).memberList({ timeoutMs: SLOW_TIMEOUT_MS })
     return response.members
   })
-  return Promise.any(answers).catch(() => [])
+  return Promise.any(attempts).catch(() => [])
 }
 
 /** Returns one server's status, or the reason why the request failed. */
@@ -180,12 +183,12 @@ async function probeServer(
   process: ServerState | undefined,
   timeoutMs: number = STATUS_TIMEOUT_MS,
 ): Promise<ServerProbe> {
-  const began = clock.monotonicMs()
+  const startedMs = clock.monotonicMs()
   const toProbe = (status: StatusResponse | undefined, problem: string | undefined, isSilent = false): ServerProbe => ({
     name: '?',
     address,
     status,
-    latencyMs: clock.monotonicMs() - began,
+    latencyMs: clock.monotonicMs() - startedMs,
     problem,
     process,
     ...(isSilent && { isSilent }),

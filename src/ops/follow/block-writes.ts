@@ -5,12 +5,12 @@
 import { failure, SkeinError } from '../../platform/base/index.ts'
 import type { FollowState } from '../../protocol/wire/index.ts'
 import { follow } from './follower.ts'
-import { blockWrites, drawAlarm, unblockWrites, type Sides } from './phases.ts'
+import { blockWrites, randomAlarmId, unblockWrites, type MigrationClusters } from './phases.ts'
 
 /** A handle to the watchdog process (`watchdog.ts`). */
 export type Watchdog = {
   /** Why the cutover must be aborted: the watchdog has exited or its deadline has passed. Otherwise undefined. */
-  whyOver(): string | undefined
+  abortReason(): string | undefined
   /** Tells the watchdog that the cutover attempt is over, and waits for it to exit. */
   end(): Promise<void>
 }
@@ -20,21 +20,21 @@ export type Watchdog = {
  * re-enabled.
  */
 export async function withWritesBlocked<T>(
-  sides: Sides,
+  clusters: MigrationClusters,
   startGuard: () => Promise<Watchdog>,
-  known: FollowState,
-  act: (sides: Sides, known: FollowState) => Promise<T>,
+  state: FollowState,
+  action: (clusters: MigrationClusters, state: FollowState) => Promise<T>,
 ): Promise<T> {
   const guard = await startGuard()
-  const alarm = drawAlarm(sides)
-  const watched = { ...sides, whyOver: () => guard.whyOver() }
+  const alarm = randomAlarmId(clusters)
+  const watched = { ...clusters, abortReason: () => guard.abortReason() }
   try {
     // Before blocking etcd's writes, replicate the changes that it accepted while the watchdog was starting.
     await follow(watched, ({ revision, etcd }) => revision >= etcd)
-    return await act(watched, await blockWrites(watched, known, alarm))
+    return await action(watched, await blockWrites(watched, state, alarm))
   } catch (error) {
     // Re-enable etcd's writes here after a failed cutover: the watchdog would do it too, but it may have been killed.
-    const { phase } = await unblockWrites(sides, alarm)
+    const { phase } = await unblockWrites(clusters, alarm)
     if (phase === 'open') throw error
     const cause = error instanceof SkeinError ? error : failure('internal', String(error))
     const { code, message, retryable, hint } = cause

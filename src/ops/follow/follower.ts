@@ -11,11 +11,11 @@ import type {
   FollowEntry,
   FollowState,
 } from '../../protocol/wire/index.ts'
-import { MAX_WRITE_BLOCK_MS, retry, transition, unblockWrites, type Sides } from './phases.ts'
+import { MAX_WRITE_BLOCK_MS, retry, transition, unblockWrites, type MigrationClusters } from './phases.ts'
 
-export type Follower = Sides & {
+export type Follower = MigrationClusters & {
   /** Called with the replication position after each poll of the etcd. */
-  readonly onProgress?: (at: Progress) => void
+  readonly onProgress?: (progress: Progress) => void
 }
 
 /** The revision that Skein has replicated, and the source etcd's revision at the last poll. */
@@ -29,7 +29,7 @@ const MAX_BATCH_REVISIONS = 2_000
 const MAX_BUFFERED_BYTES = 8_000_000
 /** The most batches of changes sent to Skein between two polls of the source etcd's revision and leases. */
 const ENTRIES_PER_POLL = 20
-const LEASES_AT_ONCE = 50
+const LEASE_CONCURRENCY = 50
 const POLL_MS = 200
 /** After this many polls of etcd without a change, the follower sends Skein an empty batch as a heartbeat. */
 const HEARTBEAT_POLLS = 10
@@ -48,8 +48,8 @@ type Waiting = { readonly main: number; readonly changes: FollowedChange[]; size
  *
  * Waits for a `skein follow finish` that runs elsewhere. If that was interrupted, re-enables etcd's writes.
  */
-export async function beginToFollow(sides: Sides): Promise<FollowState> {
-  const { etcd, skein, pause, onTrouble } = sides
+export async function startFollowing(clusters: MigrationClusters): Promise<FollowState> {
+  const { etcd, skein, pause, onRetrying } = clusters
   for (;;) {
     const state = await skein.maintenance.follow({ type: 'look' })
     if (state.phase === 'open') refuse('the cluster already serves clients, and no longer follows an etcd')
@@ -61,44 +61,45 @@ export async function beginToFollow(sides: Sides): Promise<FollowState> {
       )
     const isFinishing = state.phase === 'equal' || state.alarm !== 0n
     if (!isFinishing) {
-      const isGoing = state.phase === 'following' && state.etcd === clusterId
-      return isGoing ? state : transition(sides, state, { phase: 'following', etcd: clusterId })
+      const isInProgress = state.phase === 'following' && state.etcd === clusterId
+      return isInProgress ? state : transition(clusters, state, { phase: 'following', etcd: clusterId })
     }
-    if (state.nowMs - state.heardMs > MAX_WRITE_BLOCK_MS) await unblockWrites(sides)
+    if (state.nowMs - state.heardMs > MAX_WRITE_BLOCK_MS) await unblockWrites(clusters)
     else {
-      onTrouble?.('skein follow finish is under way, or was just interrupted')
+      onRetrying?.('skein follow finish is under way, or was just interrupted')
       await pause(BUSY_MS)
     }
   }
 }
 
 /** Replicates etcd's changes into Skein until `isEnough`, which is called after each poll of etcd, returns true. */
-export async function follow(follower: Follower, isEnough: (at: Progress) => boolean): Promise<Progress> {
+export async function follow(follower: Follower, isEnough: (progress: Progress) => boolean): Promise<Progress> {
   const { etcd, skein, pause, onProgress } = follower
-  const again = <T>(ask: () => Promise<T>): Promise<T> => retry(follower, ask)
-  let quietLooks = 0
-  const state = await again(async () => skein.maintenance.follow({ type: 'look' }))
+  const withRetry = <T>(request: () => Promise<T>): Promise<T> => retry(follower, request)
+  let quietPolls = 0
+  const state = await withRetry(async () => skein.maintenance.follow({ type: 'look' }))
   const leases = new Set(state.leases.map(({ id }) => id))
   let { revision } = state
   let seen = revision
   const watch = etcd.watch({ prefix: '', startRevision: revision + 1 })
-  const news = bufferWatch(watch, pause)
+  const buffer = bufferWatch(watch, pause)
   const propose = async (entry: Omit<Extract<FollowEntry, { type: 'news' }>, 'type'>): Promise<void> => {
-    ;({ revision } = await again(async () => skein.maintenance.follow({ type: 'news', ...entry })))
-    quietLooks = 0
+    ;({ revision } = await withRetry(async () => skein.maintenance.follow({ type: 'news', ...entry })))
+    quietPolls = 0
   }
   try {
     for (;;) {
-      const { header } = await again(async () => etcd.range({ key: 'x', countOnly: true }))
+      const { header } = await withRetry(async () => etcd.range({ key: 'x', countOnly: true }))
       if (header?.clusterId !== state.etcd) refuse('a different etcd answers than before')
-      const at = header.revision
+      const etcdRevision = header.revision
       // An etcd that was restored, or started on empty disks, keeps its cluster id.
-      if (at < seen) refuse(`the etcd was at revision ${seen}, and is now at ${at}: it was restored or recreated`)
-      seen = at
-      const isBehind = (): boolean => revision < at
+      if (etcdRevision < seen)
+        refuse(`the etcd was at revision ${seen}, and is now at ${etcdRevision}: it was restored or recreated`)
+      seen = etcdRevision
+      const isBehind = (): boolean => revision < etcdRevision
       for (let entries = 0, idle = 0; isBehind() && entries < ENTRIES_PER_POLL;) {
-        if (news.problem !== undefined) throw explained(news.problem)
-        const revisions = news.take()
+        if (buffer.problem !== undefined) throw explained(buffer.problem)
+        const revisions = buffer.take()
         const [first] = revisions
         // etcd 3.4 accepts a watch from its compacted revision, but skips the deletions of that revision.
         const mayHaveSkipped = first === undefined ? ++idle % STALLED_PAUSES === 0 : first.main > revision + 1
@@ -106,19 +107,19 @@ export async function follow(follower: Follower, isEnough: (at: Progress) => boo
         if (first === undefined) await pause(IDLE_MS)
         else {
           idle = 0
-          await propose({ seen: at, revisions, granted: [], gone: [] })
+          await propose({ seen: etcdRevision, revisions, granted: [], gone: [] })
           entries++
         }
       }
-      const changed = await again(async () => changedLeases(etcd, leases))
-      if (changed.granted.length + changed.gone.length > 0 || ++quietLooks >= HEARTBEAT_POLLS) {
-        await propose({ seen: at, revisions: [], ...changed })
+      const changed = await withRetry(async () => changedLeases(etcd, leases))
+      if (changed.granted.length + changed.gone.length > 0 || ++quietPolls >= HEARTBEAT_POLLS) {
+        await propose({ seen: etcdRevision, revisions: [], ...changed })
         for (const { id } of changed.granted) leases.add(id)
         for (const id of changed.gone) leases.delete(id)
       }
-      onProgress?.({ revision, etcd: at })
-      if (isEnough({ revision, etcd: at })) return { revision, etcd: at }
-      if (revision >= at) await pause(POLL_MS)
+      onProgress?.({ revision, etcd: etcdRevision })
+      if (isEnough({ revision, etcd: etcdRevision })) return { revision, etcd: etcdRevision }
+      if (revision >= etcdRevision) await pause(POLL_MS)
     }
   } finally {
     watch.close()
@@ -162,10 +163,10 @@ function bufferWatch(watch: Watch, pause: Follower['pause']): WatchBuffer {
     },
     take() {
       let [count, sizeBytes] = [0, 0]
-      for (const one of waiting) {
-        if (count > 0 && (count >= MAX_BATCH_REVISIONS || sizeBytes + one.sizeBytes > ENTRY_BYTES)) break
+      for (const entry of waiting) {
+        if (count > 0 && (count >= MAX_BATCH_REVISIONS || sizeBytes + entry.sizeBytes > ENTRY_BYTES)) break
         count++
-        sizeBytes += one.sizeBytes
+        sizeBytes += entry.sizeBytes
       }
       const taken = waiting.slice(0, count)
       waiting = waiting.slice(count)
@@ -181,35 +182,37 @@ function bufferWatch(watch: Watch, pause: Follower['pause']): WatchBuffer {
  */
 async function changedLeases(
   etcd: Client,
-  known: ReadonlySet<bigint>,
+  knownIds: ReadonlySet<bigint>,
 ): Promise<{ readonly granted: readonly FollowedLease[]; readonly gone: readonly bigint[] }> {
-  const there = new Set(await etcd.leases())
+  const current = new Set(await etcd.leases())
   const granted = await leaseTimes(
     etcd,
-    [...there].filter((id) => !known.has(id)),
+    [...current].filter((id) => !knownIds.has(id)),
   )
-  return { granted, gone: [...known].filter((id) => !there.has(id)) }
+  return { granted, gone: [...knownIds].filter((id) => !current.has(id)) }
 }
 
 /** Returns the granted TTL of each lease that still exists. */
 export async function leaseTimes(etcd: Client, ids: readonly bigint[]): Promise<readonly FollowedLease[]> {
-  const found: FollowedLease[] = []
-  for (let at = 0; at < ids.length; at += LEASES_AT_ONCE) {
-    const some = ids.slice(at, at + LEASES_AT_ONCE)
-    const times = await Promise.all(some.map(async (id) => etcd.leaseTimeToLive(id)))
-    for (const [i, id] of some.entries()) {
+  const leases: FollowedLease[] = []
+  for (let offset = 0; offset < ids.length; offset += LEASE_CONCURRENCY) {
+    const batch = ids.slice(offset, offset + LEASE_CONCURRENCY)
+    const times = await Promise.all(batch.map(async (id) => etcd.leaseTimeToLive(id)))
+    for (const [i, id] of batch.entries()) {
       const time = times[i]
-      if (time !== undefined) found.push({ id, ttl: time.grantedSeconds })
+      if (time !== undefined) leases.push({ id, ttl: time.grantedSeconds })
     }
   }
-  return found
+  return leases
 }
 
 /** Throws if the etcd has compacted changes that came after `revision`. */
-async function throwIfCompacted(sides: Sides, revision: number): Promise<void> {
-  await retry(sides, async () => sides.etcd.range({ key: 'x', countOnly: true, revision })).catch((error: unknown) => {
-    throw explained(error)
-  })
+async function throwIfCompacted(clusters: MigrationClusters, revision: number): Promise<void> {
+  await retry(clusters, async () => clusters.etcd.range({ key: 'x', countOnly: true, revision })).catch(
+    (error: unknown) => {
+      throw explained(error)
+    },
+  )
 }
 
 function explained(error: unknown): unknown {

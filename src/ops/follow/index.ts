@@ -5,8 +5,8 @@
  */
 export { withWritesBlocked } from './block-writes.ts'
 export type { Watchdog } from './block-writes.ts'
-export { beginToFollow, follow, leaseTimes } from './follower.ts'
+export { startFollowing, follow, leaseTimes } from './follower.ts'
 export type { Progress } from './follower.ts'
 export { MAX_WRITE_BLOCK_MS, retry, transition, unblockWrites } from './phases.ts'
-export type { Sides } from './phases.ts'
+export type { MigrationClusters } from './phases.ts'
 export { runWatchdog } from './watchdog.ts'

@@ -8,16 +8,16 @@ import { ALARM_TYPE } from '../../protocol/etcd/index.ts'
 import type { FollowState, FollowStep } from '../../protocol/wire/index.ts'
 
 /** Clients of the etcd and of Skein, and the migration's other dependencies. */
-export type Sides = {
+export type MigrationClusters = {
   readonly etcd: Client
   readonly skein: Client
   readonly pause: (ms: number) => Promise<void>
   /** Returns a unique random number. */
   readonly draw: () => bigint
   /** Called every few seconds with the error while retries keep failing. */
-  readonly onTrouble?: (why: string) => void
+  readonly onRetrying?: (reason: string) => void
   /** Checked before each attempt of a request to etcd or Skein. Returns a reason to stop retrying, if there is one. */
-  readonly whyOver?: () => string | undefined
+  readonly abortReason?: () => string | undefined
 }
 
 const RETRY_MS = 500
@@ -29,21 +29,21 @@ export const MAX_WRITE_BLOCK_MS = 30_000
  * The prefix of the fake member ids in our write-blocking etcd alarms: ASCII `skein`, unlike real corruption alarms.
  */
 const ALARMS = 0x73_6b_65_69_6e_00_00_00n
-const DRAWN_BITS = 24
+const ALARM_ID_BITS = 24
 
 /** Retries on transient errors and unknown outcomes. `ask` must be idempotent. */
 export async function retry<T>(
-  { pause, onTrouble, whyOver }: Pick<Sides, 'pause' | 'onTrouble' | 'whyOver'>,
-  ask: () => Promise<T>,
+  { pause, onRetrying, abortReason }: Pick<MigrationClusters, 'pause' | 'onRetrying' | 'abortReason'>,
+  request: () => Promise<T>,
 ): Promise<T> {
   for (let attempt = 1; ; attempt++) {
-    const over = whyOver?.()
-    if (over !== undefined) throw new SkeinError(failure('cancelled', over))
+    const aborted = abortReason?.()
+    if (aborted !== undefined) throw new SkeinError(failure('cancelled', aborted))
     try {
-      return await ask()
+      return await request()
     } catch (error) {
       if (!(error instanceof SkeinError) || !(error.retryable || UNCERTAIN.has(error.code))) throw error
-      if (attempt % ATTEMPTS_PER_REPORT === 0) onTrouble?.(error.message)
+      if (attempt % ATTEMPTS_PER_REPORT === 0) onRetrying?.(error.message)
     }
     await pause(RETRY_MS)
   }
@@ -53,33 +53,38 @@ export async function retry<T>(
  * Changes the migration's phase in Skein if its state is still `known` (compare-and-swap), and returns the new state.
  */
 export async function transition(
-  sides: Sides,
-  known: FollowState,
-  to: Partial<Pick<FollowStep, 'phase' | 'etcd' | 'alarm'>>,
+  clusters: MigrationClusters,
+  state: FollowState,
+  changes: Partial<Pick<FollowStep, 'phase' | 'etcd' | 'alarm'>>,
 ): Promise<FollowState> {
-  const { phase, etcd, alarm, revision, turn: after } = known
-  const entry = { type: 'phase', phase, etcd, alarm, ...to, revision, after, turn: sides.draw() } as const
-  return retry(sides, async () => sides.skein.maintenance.follow(entry))
+  const { phase, etcd, alarm, revision, turn: after } = state
+  const entry = { type: 'phase', phase, etcd, alarm, ...changes, revision, after, turn: clusters.draw() } as const
+  return retry(clusters, async () => clusters.skein.maintenance.follow(entry))
 }
 
 /**
  * Generates a random fake member id for etcd's write-blocking alarm, so that one cutover attempt never disarms
  * another's.
  */
-export const drawAlarm = ({ draw }: Pick<Sides, 'draw'>): bigint => ALARMS | BigInt.asUintN(DRAWN_BITS, draw())
+export const randomAlarmId = ({ draw }: Pick<MigrationClusters, 'draw'>): bigint =>
+  ALARMS | BigInt.asUintN(ALARM_ID_BITS, draw())
 
 /**
  * Blocks etcd's writes with a CORRUPT alarm. Its member id is first stored in Skein, so that it can always be disarmed.
  */
-export async function blockWrites(sides: Sides, known: FollowState, memberId: bigint): Promise<FollowState> {
-  const { etcd } = sides
-  const standing = await retry(sides, async () => etcd.maintenance.alarms())
-  if (standing.length > 0) {
+export async function blockWrites(
+  clusters: MigrationClusters,
+  state: FollowState,
+  memberId: bigint,
+): Promise<FollowState> {
+  const { etcd } = clusters
+  const activeAlarms = await retry(clusters, async () => etcd.maintenance.alarms())
+  if (activeAlarms.length > 0) {
     const hint = 'See what is wrong there: etcdctl alarm list. If nothing is: etcdctl alarm disarm'
     throw new SkeinError({ ...failure('invalid-request', 'the etcd already has an alarm'), hint })
   }
-  const next = await transition(sides, known, { alarm: memberId })
-  await retry(sides, async () => etcd.maintenance.raise({ memberId, alarm: ALARM_TYPE.corrupt }))
+  const next = await transition(clusters, state, { alarm: memberId })
+  await retry(clusters, async () => etcd.maintenance.raise({ memberId, alarm: ALARM_TYPE.corrupt }))
   return next
 }
 
@@ -88,26 +93,29 @@ export async function blockWrites(sides: Sides, known: FollowState, memberId: bi
  * and to interrupt. `own` is the caller's alarm id, which Skein no longer records if it was disarmed before being
  * raised. `disarmed` is the recorded alarm id that was disarmed, or 0.
  */
-export async function unblockWrites(sides: Sides, own = 0n): Promise<FollowState & { readonly disarmed: bigint }> {
-  const { etcd, skein } = sides
+export async function unblockWrites(
+  clusters: MigrationClusters,
+  ownAlarm = 0n,
+): Promise<FollowState & { readonly disarmed: bigint }> {
+  const { etcd, skein } = clusters
   const disarm = async (memberId: bigint): Promise<void> => {
     if (memberId === 0n) return
-    await retry(sides, async () => etcd.maintenance.disarm([{ memberId, alarm: ALARM_TYPE.corrupt }]))
+    await retry(clusters, async () => etcd.maintenance.disarm([{ memberId, alarm: ALARM_TYPE.corrupt }]))
   }
   let disarmed = 0n
   for (;;) {
-    const known = await retry(sides, async () => skein.maintenance.follow({ type: 'look' }))
-    if (known.phase === 'open') return { ...known, disarmed }
+    const state = await retry(clusters, async () => skein.maintenance.follow({ type: 'look' }))
+    if (state.phase === 'open') return { ...state, disarmed }
     // Changing the migration state first fences the process that blocked etcd's writes: it can no longer complete the
     // cutover.
-    const phase = known.phase === 'cancelled' ? 'cancelled' : 'following'
-    const stopped = await unlessOvertaken(transition(sides, known, { phase }))
+    const phase = state.phase === 'cancelled' ? 'cancelled' : 'following'
+    const stopped = await unlessOvertaken(transition(clusters, state, { phase }))
     if (stopped === undefined) continue
-    if (stopped.alarm !== own) await disarm(own)
+    if (stopped.alarm !== ownAlarm) await disarm(ownAlarm)
     await disarm(stopped.alarm)
     if (stopped.alarm === 0n) return { ...stopped, disarmed }
     disarmed = stopped.alarm
-    const done = await unlessOvertaken(transition(sides, stopped, { alarm: 0n }))
+    const done = await unlessOvertaken(transition(clusters, stopped, { alarm: 0n }))
     if (done !== undefined) return { ...done, disarmed }
   }
 }

@@ -3,17 +3,17 @@
  * s, or `finish` exits. It is a separate process because `finish` may be killed at any time.
  */
 import type { FollowPhase } from '../../protocol/wire/index.ts'
-import { MAX_WRITE_BLOCK_MS, unblockWrites, type Sides } from './phases.ts'
+import { MAX_WRITE_BLOCK_MS, unblockWrites, type MigrationClusters } from './phases.ts'
 
 /**
  * Returns the migration's final phase. Unless it is `open` (cutover done), etcd accepts writes again. `gone` resolves
  * when `skein follow finish` exits.
  */
-export async function runWatchdog(sides: Sides, gone: Promise<void>): Promise<FollowPhase> {
-  await Promise.race([gone, sides.pause(MAX_WRITE_BLOCK_MS)])
-  const { phase, disarmed } = await unblockWrites(sides)
+export async function runWatchdog(clusters: MigrationClusters, parentExited: Promise<void>): Promise<FollowPhase> {
+  await Promise.race([parentExited, clusters.pause(MAX_WRITE_BLOCK_MS)])
+  const { phase, disarmed } = await unblockWrites(clusters)
   if (phase === 'open') return phase
-  await gone
+  await parentExited
   // A stalled `skein follow finish` may have raised etcd's alarm after it was disarmed above, so disarm it once more.
-  return disarmed === 0n ? phase : (await unblockWrites(sides, disarmed)).phase
+  return disarmed === 0n ? phase : (await unblockWrites(clusters, disarmed)).phase
 }

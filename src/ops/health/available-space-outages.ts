@@ -10,30 +10,30 @@ export function gapsOfAvailableSpaces(
   eventHistory: ClusterHistory,
   runs: ReadonlyMap<string, Incarnation>,
 ): readonly WriteGap[] {
-  const alike = groupSpaces(eventHistory.events, eventHistory.spaces)
+  const spaceGroups = groupSpaces(eventHistory.events, eventHistory.spaces)
   const served = new Map<SpaceGroup, Service[]>()
   const servicesOf = (spaces: SpaceRanges): readonly Service[][] =>
-    (alike.get(spaces) ?? []).map((group) => {
+    (spaceGroups.get(spaces) ?? []).map((group) => {
       const services = served.get(group) ?? []
       served.set(group, services)
       return services
     })
   // Sort events by sequence number rather than time, because a server's clock may have been set back.
-  for (const event of eventHistory.events.toSorted((one, other) => one.number - other.number)) {
+  for (const event of eventHistory.events.toSorted((a, b) => a.number - b.number)) {
     if (event.type !== 'serves' && event.type !== 'leaves' && event.type !== 'stuck') continue
     const { run, atMs } = event
     const endMs = runs.get(run)?.toMs ?? Infinity
     for (const services of servicesOf(event.spaces)) {
       // Only a serving replica logs `stuck` (cannot persist writes), so assume that it served since its process's first
       // known event.
-      if (event.type === 'stuck' && !services.some((one) => one.run === run))
+      if (event.type === 'stuck' && !services.some((service) => service.run === run))
         services.push({
           run,
           fromMs: Math.min(runs.get(run)?.fromMs ?? atMs, event.sinceMs),
           toMs: endMs,
           ranMs: endMs,
         })
-      const last = services.findLast((one) => one.run === run)
+      const last = services.findLast((service) => service.run === run)
       if (last !== undefined) {
         last.toMs = Math.min(last.toMs, event.type === 'stuck' ? Math.max(last.fromMs, event.sinceMs) : atMs)
         if (event.type !== 'stuck') last.ranMs = Math.min(last.ranMs, atMs)
@@ -45,8 +45,8 @@ export function gapsOfAvailableSpaces(
     const gaps = gapsBetween(spaces, services)
     if (gaps.length === 0) return gaps
     const servers = eventHistory.spaces.get(spaces[0])?.servers ?? []
-    const knownMs = Math.max(...servers.map((server) => knownSinceMs(server, services, runs)))
-    return gaps.filter(({ fromMs }) => fromMs >= knownMs)
+    const recordedMs = Math.max(...servers.map((server) => recordedSinceMs(server, services, runs)))
+    return gaps.filter(({ fromMs }) => fromMs >= recordedMs)
   })
 }
 
@@ -54,20 +54,20 @@ export function gapsOfAvailableSpaces(
  * Returns the time from which the event history shows whether a server served a space. Earlier events are lost or
  * unrecorded.
  */
-function knownSinceMs(server: string, services: readonly Service[], runs: ReadonlyMap<string, Incarnation>): number {
-  const own = [...runs].filter(([, run]) => run.server === server)
-  const first = own.findIndex(([name]) => services.some(({ run }) => run === name))
+function recordedSinceMs(server: string, services: readonly Service[], runs: ReadonlyMap<string, Incarnation>): number {
+  const serverRuns = [...runs].filter(([, run]) => run.server === server)
+  const first = serverRuns.findIndex(([name]) => services.some(({ run }) => run === name))
   // Known time starts when the server's previous process exited: while it was down, it certainly accepted no writes.
-  return own[first - 1]?.[1].toMs ?? own[first]?.[1].fromMs ?? Infinity
+  return serverRuns[first - 1]?.[1].toMs ?? serverRuns[first]?.[1].fromMs ?? Infinity
 }
 
 function gapsBetween(spaces: SpaceGroup, services: readonly Service[]): readonly WriteGap[] {
   const gaps: WriteGap[] = []
   const gap = (fromMs: number, toMs: number | undefined): WriteGap => {
-    const hasRun = services.some((one) => one.toMs <= fromMs && one.ranMs > fromMs)
+    const hasRun = services.some((service) => service.toMs <= fromMs && service.ranMs > fromMs)
     return { spaces, fromMs, toMs, ...(hasRun && { why: 'disks' }) }
   }
-  const [first, ...more] = services.toSorted((one, other) => one.fromMs - other.fromMs)
+  const [first, ...more] = services.toSorted((a, b) => a.fromMs - b.fromMs)
   let untilMs = first?.toMs ?? Infinity
   for (const { fromMs, toMs } of more) {
     if (fromMs > untilMs) gaps.push(gap(untilMs, fromMs))

@@ -12,13 +12,13 @@ function spacesIn(scrape: Scrape | undefined, metric: string): readonly string[]
 }
 
 export function examineBlockedReplicas(
-  { asked }: ClusterState,
+  { probes }: ClusterState,
   scrapes: readonly (Scrape | undefined)[],
   line: Commands['line'],
 ): readonly Finding[] {
   const findings: Finding[] = []
-  for (const [at, { name }] of asked.entries()) {
-    const damaged = spacesIn(scrapes[at], 'skein_space_replica_damaged')
+  for (const [index, { name }] of probes.entries()) {
+    const damaged = spacesIn(scrapes[index], 'skein_space_replica_damaged')
     if (damaged.length > 0)
       findings.push({
         code: 'replica-damaged',
@@ -28,7 +28,7 @@ export function examineBlockedReplicas(
         evidence: ['its log has the cause, in the event copy-lost'],
         fix: `A space that has a leader rebuilds the replica by itself. For any other, bring back its other servers, or put the files of ${name} back and restart it.`,
       })
-    const stranded = spacesIn(scrapes[at], 'skein_space_replica_stranded')
+    const stranded = spacesIn(scrapes[index], 'skein_space_replica_stranded')
     if (stranded.length > 0)
       findings.push({
         code: 'drain-blocked',

@@ -37,28 +37,31 @@ export function examineClocks(
   type Clock = (typeof clocks)[number]
   const differenceOf = (a: Clock, b: Clock): number =>
     Math.max(0, Math.abs(a.aheadMs - b.aheadMs) - a.errorMs - b.errorMs)
-  const alike = (clock: Clock): readonly Clock[] => clocks.filter((other) => differenceOf(clock, other) <= MAX_SKEW_MS)
-  const right = clocks.reduce((best, clock) => (alike(clock).length > alike(best).length ? clock : best))
-  const wrong = clocks.filter((clock) => !alike(right).includes(clock))
-  const isCertain = alike(right).length * 2 > clocks.length
-  const farMs = Math.max(0, ...wrong.map((clock) => differenceOf(clock, right)))
+  const agreeingWith = (clock: Clock): readonly Clock[] =>
+    clocks.filter((other) => differenceOf(clock, other) <= MAX_SKEW_MS)
+  const reference = clocks.reduce((best, clock) =>
+    agreeingWith(clock).length > agreeingWith(best).length ? clock : best,
+  )
+  const skewed = clocks.filter((clock) => !agreeingWith(reference).includes(clock))
+  const isCertain = agreeingWith(reference).length * 2 > clocks.length
+  const maxDistanceMs = Math.max(0, ...skewed.map((clock) => differenceOf(clock, reference)))
   const common = {
     code: 'clock-wrong',
-    severity: farMs > WRONG_MS ? ('error' as const) : ('warning' as const),
+    severity: maxDistanceMs > WRONG_MS ? ('error' as const) : ('warning' as const),
     fix: 'Synchronize the clocks with NTP. Auth tokens, certificates, rate limits and job schedules depend on them.',
   }
-  if (wrong.length > 0 && !isCertain) {
+  if (skewed.length > 0 && !isCertain) {
     const evidence = clocks.slice(1).map(({ name, aheadMs }) => `${name}: ${direction(aheadMs)} ${HERE}`)
     return [{ ...common, what: `The clocks of the servers and of ${HERE} differ.`, evidence }]
   }
   const findingOf = (clock: Clock): Finding => ({
     ...common,
-    severity: differenceOf(clock, right) > WRONG_MS ? 'error' : 'warning',
+    severity: differenceOf(clock, reference) > WRONG_MS ? 'error' : 'warning',
     ...(clock.name !== HERE && { server: clock.name }),
     what: `The clock of ${clock.name} is wrong.`,
-    evidence: [`it is ${direction(clock.aheadMs - right.aheadMs)} the others`],
+    evidence: [`it is ${direction(clock.aheadMs - reference.aheadMs)} the others`],
   })
-  return wrong.map((clock) => findingOf(clock))
+  return skewed.map((clock) => findingOf(clock))
 }
 
 const direction = (aheadMs: number): string => `${seconds(Math.abs(aheadMs))} ${aheadMs < 0 ? 'behind' : 'ahead of'}`

@@ -38,21 +38,21 @@ export type ServerProbe = {
 
 /** The cluster's state, derived from all status responses. */
 export type ClusterState = {
-  readonly asked: readonly ServerProbe[]
+  readonly probes: readonly ServerProbe[]
   readonly leader: number | undefined
   /** Per server: whether it follows the leader or, without a leader, whether it can vote. */
-  readonly takesPart: readonly boolean[]
+  readonly isParticipating: readonly boolean[]
 }
 
-export function clusterStateOf(asked: readonly ServerProbe[]): ClusterState {
-  const statuses = asked.map((server) => server.status)
-  const leader = leaderAmong(statuses) ?? unreachedLeader(asked)
-  const id = leader === undefined ? undefined : (statuses[leader]?.leader ?? asked[leader]?.id)
+export function clusterStateOf(probes: readonly ServerProbe[]): ClusterState {
+  const statuses = probes.map((server) => server.status)
+  const leader = leaderAmong(statuses) ?? unreachedLeader(probes)
+  const id = leader === undefined ? undefined : (statuses[leader]?.leader ?? probes[leader]?.id)
   const highest = Math.max(0, ...statuses.map((status) => status?.raftTerm ?? 0))
   return {
-    asked,
+    probes,
     leader,
-    takesPart: asked.map(({ status, seenBy }) => {
+    isParticipating: probes.map(({ status, seenBy }) => {
       if (status === undefined) return seenBy !== undefined
       // A server still in the first term while others are ahead has lost its disk. Its peers reject it, so it cannot
       // vote.
@@ -65,21 +65,23 @@ export function clusterStateOf(asked: readonly ServerProbe[]): ClusterState {
  * Returns the index of the leader that the highest term's servers name, if it is running but this client cannot reach
  * it.
  */
-function unreachedLeader(asked: readonly ServerProbe[]): number | undefined {
-  const highest = Math.max(0, ...asked.map(({ status }) => status?.raftTerm ?? 0))
-  const named = new Set(asked.flatMap(({ status }) => (status?.raftTerm === highest ? [status.leader] : [])))
-  const at = asked.findIndex(({ id, seenBy }) => seenBy !== undefined && id !== undefined && named.has(id))
-  return at === -1 ? undefined : at
+function unreachedLeader(probes: readonly ServerProbe[]): number | undefined {
+  const highest = Math.max(0, ...probes.map(({ status }) => status?.raftTerm ?? 0))
+  const reportedLeaders = new Set(probes.flatMap(({ status }) => (status?.raftTerm === highest ? [status.leader] : [])))
+  const index = probes.findIndex(
+    ({ id, seenBy }) => seenBy !== undefined && id !== undefined && reportedLeaders.has(id),
+  )
+  return index === -1 ? undefined : index
 }
 
 /** The number of voting members. */
-export function votersIn({ asked }: ClusterState): number {
-  return asked.filter(isVoter).length
+export function votersIn({ probes }: ClusterState): number {
+  return probes.filter(isVoter).length
 }
 
 /** What a summary calls the voters: `servers` only if no server is left out. */
-export function votersNoun({ asked }: ClusterState): 'servers' | 'voters' {
-  return asked.every(isVoter) ? 'servers' : 'voters'
+export function votersNoun({ probes }: ClusterState): 'servers' | 'voters' {
+  return probes.every(isVoter) ? 'servers' : 'voters'
 }
 
 function isVoter({ votes }: ServerProbe): boolean {
@@ -87,8 +89,8 @@ function isVoter({ votes }: ServerProbe): boolean {
 }
 
 /** The number of voters that follow the leader, or can vote if there is none. */
-export function takingPart({ asked, takesPart }: ClusterState): number {
-  return asked.filter((server, i) => isVoter(server) && takesPart[i] === true).length
+export function participatingVoters({ probes, isParticipating }: ClusterState): number {
+  return probes.filter((server, i) => isVoter(server) && isParticipating[i] === true).length
 }
 
 /** Whether a server is known to be running. */
@@ -97,8 +99,8 @@ export function isUp({ status, seenBy }: ServerProbe): boolean {
 }
 
 /** The number of running voters. */
-export function votersUp({ asked }: ClusterState): number {
-  return asked.filter((server) => isVoter(server) && isUp(server)).length
+export function votersUp({ probes }: ClusterState): number {
+  return probes.filter((server) => isVoter(server) && isUp(server)).length
 }
 
 /** Whether a server reports a full disk. It still votes and responds, but stores nothing. */
@@ -107,26 +109,26 @@ export function isFull({ status }: ServerProbe): boolean {
 }
 
 /** The voters that follow the leader (or can vote, if there is none) but whose disks are full. */
-export function fullVoters({ asked, takesPart }: ClusterState): readonly ServerProbe[] {
-  return asked.filter((server, i) => isVoter(server) && takesPart[i] === true && isFull(server))
+export function fullVoters({ probes, isParticipating }: ClusterState): readonly ServerProbe[] {
+  return probes.filter((server, i) => isVoter(server) && isParticipating[i] === true && isFull(server))
 }
 
 /** The number of voters that can store a write. */
-export function storing(standing: ClusterState): number {
-  return takingPart(standing) - fullVoters(standing).length
+export function writableVoters(cluster: ClusterState): number {
+  return participatingVoters(cluster) - fullVoters(cluster).length
 }
 
-export function isWritable(standing: ClusterState): boolean {
-  return standing.leader !== undefined && storing(standing) >= majorityOf(votersIn(standing))
+export function isWritable(cluster: ClusterState): boolean {
+  return cluster.leader !== undefined && writableVoters(cluster) >= majorityOf(votersIn(cluster))
 }
 
 /**
  * False while an election is in progress. True if all running voters follow one leader, or too few run to elect one.
  */
-export function isSettled(standing: ClusterState): boolean {
-  const there = votersUp(standing)
-  if (there < majorityOf(votersIn(standing))) return standing.leader === undefined
-  return standing.leader !== undefined && takingPart(standing) === there
+export function isSettled(cluster: ClusterState): boolean {
+  const upCount = votersUp(cluster)
+  if (upCount < majorityOf(votersIn(cluster))) return cluster.leader === undefined
+  return cluster.leader !== undefined && participatingVoters(cluster) === upCount
 }
 
 export function majorityOf(servers: number): number {
@@ -138,13 +140,13 @@ export function majorityOf(servers: number): number {
  * still name itself in an older term.
  */
 export function leaderAmong(statuses: readonly (StatusResponse | undefined)[]): number | undefined {
-  let found: number | undefined
+  let leaderIndex: number | undefined
   let term = -1
   for (const [i, status] of statuses.entries()) {
     if (status === undefined || status.raftTerm < term) continue
-    if (status.raftTerm > term) found = undefined
+    if (status.raftTerm > term) leaderIndex = undefined
     term = status.raftTerm
-    if (status.leader !== 0n && status.leader === status.header?.memberId) found = i
+    if (status.leader !== 0n && status.leader === status.header?.memberId) leaderIndex = i
   }
-  return found
+  return leaderIndex
 }

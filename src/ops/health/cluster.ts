@@ -7,12 +7,12 @@ import {
   fullVoters,
   isUp,
   majorityOf,
-  storing,
+  writableVoters,
   votersIn,
   votersNoun,
   votersUp,
 } from './cluster-state.ts'
-import { examineFollowing, stillFollowing } from './etcd-migration.ts'
+import { examineMigration, examineUnfinishedMigration } from './etcd-migration.ts'
 import type { Finding } from './findings.ts'
 import { examineObjectStorage } from './object-storage.ts'
 import type { Scrape } from './prometheus.ts'
@@ -24,9 +24,9 @@ import { canFinishUpgrade, commonLevelIn, levelIn, versionsIn } from './versions
 import { examineBlockedReplicas } from './blocked-replicas.ts'
 
 export type LiveState = Probes & {
-  /** Each server's scraped Prometheus metrics, in the order of the servers in `standing.asked`. */
+  /** Each server's scraped Prometheus metrics, in the order of the servers in `cluster.probes`. */
   readonly scrapes: readonly (Scrape | undefined)[]
-  /** Each server's clock offset, in the order of `standing.asked`. Undefined for servers before 0.3.0. */
+  /** Each server's clock offset, in the order of `cluster.probes`. Undefined for servers before 0.3.0. */
   readonly clocks?: readonly (ClockReading | undefined)[]
 }
 
@@ -34,15 +34,15 @@ export type LiveState = Probes & {
 const BEHIND_ENTRIES = 10_000
 
 export function examineCluster(live: LiveState, nowMs: number): readonly Finding[] {
-  const { standing, scrapes } = live
-  if (isClusterUnreachable(standing)) return [unreachableFinding(live)]
+  const { cluster, scrapes } = live
+  if (isClusterUnreachable(cluster)) return [unreachableFinding(live)]
   const findings = [
     ...examineReachability(live),
-    ...missingLeader(standing),
-    ...withoutFailureMargin(standing),
-    ...partitionedServers(standing),
-    ...laggingServers(standing),
-    ...alarms(standing),
+    ...missingLeader(cluster),
+    ...withoutFailureMargin(cluster),
+    ...partitionedServers(cluster),
+    ...laggingServers(cluster),
+    ...alarms(cluster),
     ...alarmsOfSpaces(live),
     ...mixedVersions(live),
     ...unfinishedUpgrade(live),
@@ -50,46 +50,46 @@ export function examineCluster(live: LiveState, nowMs: number): readonly Finding
     ...peerRejections(live),
     ...examineObjectStorage({ ...live, line: live.commands.line }),
     ...examineBackups(scrapes, live.commands.line, nowMs),
-    ...examineBlockedReplicas(standing, scrapes, live.commands.line),
-    ...examineRestore(standing, scrapes, live.commands.line),
-    ...stillFollowing(standing, live.commands.line),
-    ...examineFollowing(standing, live.commands.line),
+    ...examineBlockedReplicas(cluster, scrapes, live.commands.line),
+    ...examineRestore(cluster, scrapes, live.commands.line),
+    ...examineUnfinishedMigration(cluster, live.commands.line),
+    ...examineMigration(cluster, live.commands.line),
     ...examineClocks(
-      standing.asked.map(({ name }) => name),
+      cluster.probes.map(({ name }) => name),
       live.clocks ?? [],
     ),
   ]
-  for (const [i, server] of standing.asked.entries()) {
+  for (const [i, server] of cluster.probes.entries()) {
     const metrics = scrapes[i]
     if (metrics !== undefined) findings.push(...examineMetrics(server.name, metrics, nowMs))
   }
   return findings
 }
 
-function missingLeader(standing: ClusterState): Finding[] {
-  const { asked, leader } = standing
-  if (leader !== undefined || !asked.some(isUp)) return []
-  const [up, voters] = [votersUp(standing), votersIn(standing)]
+function missingLeader(cluster: ClusterState): Finding[] {
+  const { probes, leader } = cluster
+  if (leader !== undefined || !probes.some(isUp)) return []
+  const [up, voters] = [votersUp(cluster), votersIn(cluster)]
   const needed = majorityOf(voters)
   return [
     {
       code: 'no-leader',
       severity: 'error',
       what: 'No server leads the space default: nothing can be written to it, and only serializable reads are answered.',
-      evidence: [`${up} of ${voters} ${votersNoun(standing)} answer; ${needed} must reach each other to elect one`],
+      evidence: [`${up} of ${voters} ${votersNoun(cluster)} answer; ${needed} must reach each other to elect one`],
       fix:
         up < needed
-          ? `Bring back ${needed - up} more${voters < asked.length ? ' of the voters' : ''}.`
+          ? `Bring back ${needed - up} more${voters < probes.length ? ' of the voters' : ''}.`
           : 'Check whether the servers reach each other at the addresses in --cluster, and what their server.log says about peers.',
     },
   ]
 }
 
 /** Reports full disks if they leave too few writable voters for a quorum, or exactly a quorum with none to spare. */
-function withoutFailureMargin(standing: ClusterState): Finding[] {
-  const { leader } = standing
-  const full = fullVoters(standing).map(({ name }) => name)
-  const [servers, count] = [votersIn(standing), storing(standing)]
+function withoutFailureMargin(cluster: ClusterState): Finding[] {
+  const { leader } = cluster
+  const full = fullVoters(cluster).map(({ name }) => name)
+  const [servers, count] = [votersIn(cluster), writableVoters(cluster)]
   const needed = majorityOf(servers)
   if (leader === undefined || full.length === 0 || count > needed) return []
   const isOver = count < needed
@@ -101,7 +101,7 @@ function withoutFailureMargin(standing: ClusterState): Finding[] {
         ? 'Nothing can be written: too few servers can persist writes.'
         : 'If one more server fails, nothing can be written.',
       evidence: [
-        `${count} of ${servers} ${votersNoun(standing)} can store, and ${needed} are needed`,
+        `${count} of ${servers} ${votersNoun(cluster)} can store, and ${needed} are needed`,
         `full disks: ${full.join(', ')}`,
       ],
       fix: `Free space on the disks of ${full.join(', ')}, or make them larger. The servers then resume automatically.`,
@@ -109,10 +109,10 @@ function withoutFailureMargin(standing: ClusterState): Finding[] {
   ]
 }
 
-function partitionedServers({ asked, leader, takesPart }: ClusterState): Finding[] {
+function partitionedServers({ probes, leader, isParticipating }: ClusterState): Finding[] {
   if (leader === undefined) return []
-  return asked
-    .filter(({ status }, i) => status !== undefined && takesPart[i] !== true)
+  return probes
+    .filter(({ status }, i) => status !== undefined && isParticipating[i] !== true)
     .map(({ name, status }) => ({
       code: 'cut-off',
       severity: 'error',
@@ -121,32 +121,33 @@ function partitionedServers({ asked, leader, takesPart }: ClusterState): Finding
       evidence: [
         status?.leader === 0n
           ? 'it knows no leader'
-          : `it follows ${status?.leader.toString(16)}, the others ${asked[leader]?.name}`,
+          : `it follows ${status?.leader.toString(16)}, the others ${probes[leader]?.name}`,
       ],
       fix: 'Look for peer-refused and peer-down in its server.log. The reason may be the network, another cluster key, or a lost disk.',
     }))
 }
 
-function laggingServers({ asked, leader }: ClusterState): Finding[] {
-  const front = leader === undefined ? undefined : asked[leader]
-  const head = front?.status?.raftAppliedIndex
-  if (head === undefined) return []
-  return asked
+function laggingServers({ probes, leader }: ClusterState): Finding[] {
+  const leaderProbe = leader === undefined ? undefined : probes[leader]
+  const leaderApplied = leaderProbe?.status?.raftAppliedIndex
+  if (leaderApplied === undefined) return []
+  return probes
     .filter(
-      ({ status }) => status !== undefined && status.isData !== true && head - status.raftAppliedIndex > BEHIND_ENTRIES,
+      ({ status }) =>
+        status !== undefined && status.isData !== true && leaderApplied - status.raftAppliedIndex > BEHIND_ENTRIES,
     )
     .map(({ name, status }) => ({
       code: 'lagging',
       severity: 'warning',
       server: name,
       what: `${name} is far behind the leader.`,
-      evidence: [`it has applied index ${status?.raftAppliedIndex}, and ${front?.name} index ${head}`],
+      evidence: [`it has applied index ${status?.raftAppliedIndex}, and ${leaderProbe?.name} index ${leaderApplied}`],
       fix: 'Wait until it has caught up. If it does not, look for a slow disk, a slow network or too little CPU there.',
     }))
 }
 
-function alarms({ asked }: ClusterState): Finding[] {
-  const texts = new Set(asked.flatMap(({ status }) => status?.errors ?? []))
+function alarms({ probes }: ClusterState): Finding[] {
+  const texts = new Set(probes.flatMap(({ status }) => status?.errors ?? []))
   return [...texts]
     .filter((text) => /alarm/i.test(text))
     .map((text) => ({
@@ -177,11 +178,11 @@ function alarmsOfSpaces({ scrapes, commands }: LiveState): Finding[] {
   }))
 }
 
-function mixedVersions({ standing }: LiveState): Finding[] {
+function mixedVersions({ cluster }: LiveState): Finding[] {
   const versions = new Map<string, string[]>()
-  const known = versionsIn(standing)
-  for (const [i, { name, status }] of standing.asked.entries()) {
-    const version = known[i] ?? status?.version
+  const reported = versionsIn(cluster)
+  for (const [i, { name, status }] of cluster.probes.entries()) {
+    const version = reported[i] ?? status?.version
     if (version !== undefined) versions.set(version, [...(versions.get(version) ?? []), name])
   }
   if (versions.size < 2) return []
@@ -197,16 +198,16 @@ function mixedVersions({ standing }: LiveState): Finding[] {
 }
 
 function unfinishedUpgrade(live: LiveState): Finding[] {
-  const { standing, commands } = live
+  const { cluster, commands } = live
   // Do not suggest `skein upgrade finish` while some servers are disconnected from each other: it would fail.
-  if (!canFinishUpgrade(standing) || brokenLinks(live).length > 0) return []
+  if (!canFinishUpgrade(cluster) || brokenLinks(live).length > 0) return []
   return [
     {
       code: 'upgrade-unfinished',
       severity: 'warning',
       what: 'All servers run the new version, but the upgrade is not finished: new features, such as faster queues, are off.',
       evidence: [
-        `the cluster uses feature level ${levelIn(standing)}, and all servers support ${commonLevelIn(standing)}`,
+        `the cluster uses feature level ${levelIn(cluster)}, and all servers support ${commonLevelIn(cluster)}`,
       ],
       fix: `Once you no longer need to downgrade: ${commands.line('upgrade finish')}`,
     },
@@ -214,9 +215,9 @@ function unfinishedUpgrade(live: LiveState): Finding[] {
 }
 
 /** Reports pairs of servers that are both reachable from here but not connected to each other. */
-function brokenLinks({ standing, scrapes }: LiveState): Finding[] {
-  const up = new Set(standing.asked.filter(({ status }) => status !== undefined).map(({ name }) => name))
-  return standing.asked.flatMap(({ name }, i) =>
+function brokenLinks({ cluster, scrapes }: LiveState): Finding[] {
+  const up = new Set(cluster.probes.filter(({ status }) => status !== undefined).map(({ name }) => name))
+  return cluster.probes.flatMap(({ name }, i) =>
     (scrapes[i]?.get('skein_link_up') ?? [])
       .filter(({ labels, value }) => value === 0 && labels['lane'] === 'control' && up.has(labels['peer'] ?? ''))
       .map(({ labels }) => ({
@@ -234,17 +235,19 @@ function brokenLinks({ standing, scrapes }: LiveState): Finding[] {
 /**
  * Reports servers that reject a peer's connections, from their metrics. Servers before 0.3.0 only log such rejections.
  */
-function peerRejections({ standing, scrapes }: LiveState): Finding[] {
-  return standing.asked.flatMap(({ name }, i) =>
+function peerRejections({ cluster, scrapes }: LiveState): Finding[] {
+  return cluster.probes.flatMap(({ name }, i) =>
     (scrapes[i]?.get('skein_peer_refused') ?? []).map(({ labels: { peer = '', code = '' } }) => {
-      const side = scrapes[i]?.get('skein_peer_instance_changed')?.find(({ labels }) => labels['peer'] === peer)
-      const of = side?.labels['of']
+      const changedSample = scrapes[i]
+        ?.get('skein_peer_instance_changed')
+        ?.find(({ labels }) => labels['peer'] === peer)
+      const changedServer = changedSample?.labels['of']
       const evidence = [
-        of === undefined
+        changedServer === undefined
           ? `skein_peer_refused{peer="${peer}",code="${code}"} 1`
-          : `skein_peer_instance_changed{peer="${peer}",of="${of}"} 1`,
+          : `skein_peer_instance_changed{peer="${peer}",of="${changedServer}"} 1`,
       ]
-      const changed = of === undefined ? undefined : of === 'self' ? name : peer
+      const changed = changedServer === undefined ? undefined : changedServer === 'self' ? name : peer
       return peerRejection({ server: name, peer, code, changed, evidence })
     }),
   )

@@ -12,16 +12,16 @@ const SOON_DAYS = 45
 export type Growth = { readonly server: string; readonly bytesPerDay: number; readonly fullInDays: number }
 
 /** Returns the servers whose free space is shrinking. The responses must have `freeBytes` in hourly steps. */
-export function growthOf(answers: readonly EventHistoryResponse[]): readonly Growth[] {
-  return answers.flatMap(({ name, columns, stepMs }): readonly Growth[] => {
+export function growthOf(responses: readonly EventHistoryResponse[]): readonly Growth[] {
+  return responses.flatMap(({ name, columns, stepMs }): readonly Growth[] => {
     const points = (stepMs === HOUR_MS ? (columns?.freeBytes ?? []) : [])
       .slice(-WEEK_HOURS)
       .flatMap((free, hour) => (free === null ? [] : [{ hour, free }]))
     const [first, last] = [points[0], points.at(-1)]
     if (first === undefined || last === undefined || last.hour - first.hour < MIN_HOURS) return []
     // Fit the trend of free space by least squares, so that a short spike barely changes the forecast.
-    const mean = (of: (point: (typeof points)[number]) => number): number =>
-      points.reduce((sum, point) => sum + of(point), 0) / points.length
+    const mean = (valueOf: (point: (typeof points)[number]) => number): number =>
+      points.reduce((sum, point) => sum + valueOf(point), 0) / points.length
     const [hour, free] = [mean((point) => point.hour), mean((point) => point.free)]
     const slope = mean((point) => (point.hour - hour) * (point.free - free)) / mean((point) => (point.hour - hour) ** 2)
     const bytesPerDay = -slope * 24
@@ -29,8 +29,8 @@ export function growthOf(answers: readonly EventHistoryResponse[]): readonly Gro
   })
 }
 
-export function examineGrowth(answers: readonly EventHistoryResponse[]): readonly Finding[] {
-  return growthOf(answers)
+export function examineGrowth(responses: readonly EventHistoryResponse[]): readonly Finding[] {
+  return growthOf(responses)
     .filter(({ fullInDays }) => fullInDays < SOON_DAYS)
     .map(({ server, bytesPerDay, fullInDays }) => {
       const days = Math.floor(fullInDays)

@@ -1,25 +1,25 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { MigrationStatus } from '../../protocol/etcd/index.ts'
-import { aboutFollowing, examineFollowing } from './etcd-migration.ts'
+import { describeMigration, examineMigration } from './etcd-migration.ts'
 import type { ClusterState } from './cluster-state.ts'
 
 const line = (words: string): string => `skein ${words}`
 const MINUTE_MS = 60_000
 
 /** Two servers, of which the second lags and lacks the latest phase transition. */
-function standing(following: Partial<MigrationStatus> | undefined): ClusterState {
+function cluster(following: Partial<MigrationStatus> | undefined): ClusterState {
   const known: MigrationStatus = { phase: 'following', etcd: 0xa1n, seen: 90, lastsMs: 0, silentMs: 900, alarm: 0n }
   const server = (raftAppliedIndex: number, it: MigrationStatus | undefined): object => ({
     status: { raftAppliedIndex, header: { revision: 88 }, ...(it && { following: it }) },
   })
   const newest = following && { ...known, ...following }
-  return { asked: [server(7, newest), server(5, known), {}] } as unknown as ClusterState
+  return { probes: [server(7, newest), server(5, known), {}] } as unknown as ClusterState
 }
 
 test('status shows the progress of an etcd migration', () => {
   const say = (following?: Partial<MigrationStatus>): string =>
-    aboutFollowing(standing(following), line).join('\n').replaceAll('\u00a0', ' ')
+    describeMigration(cluster(following), line).join('\n').replaceAll('\u00a0', ' ')
   assert.equal(
     say({ lastsMs: 5 * MINUTE_MS }),
     'This cluster follows the etcd a1, and has refused clients for 5 min: at revision 88, 2 behind. Its follower last reported 900 ms ago.',
@@ -35,7 +35,7 @@ test('status shows the progress of an etcd migration', () => {
 
 test('an etcd left with blocked writes is an error, but a cutover in progress is not', () => {
   const codes = (following: Partial<MigrationStatus>): readonly string[] =>
-    examineFollowing(standing(following), line).map(({ code, severity }) => `${severity} ${code}`)
+    examineMigration(cluster(following), line).map(({ code, severity }) => `${severity} ${code}`)
   assert.deepEqual(codes({}), [])
   assert.deepEqual(codes({ alarm: 5n }), [])
   assert.deepEqual(codes({ alarm: 5n, silentMs: MINUTE_MS }), ['error etcd-stopped'])

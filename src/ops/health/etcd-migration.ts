@@ -9,11 +9,11 @@ import type { ClusterState } from './cluster-state.ts'
 const SILENT_MS = 30_000
 const DISARM = 'etcdctl --endpoints=ADDRESS alarm disarm'
 
-type Follows = MigrationStatus & { readonly revision: number }
+type MigrationState = MigrationStatus & { readonly revision: number }
 
 /** The migration state from the most up-to-date server. Undefined if the cluster follows no etcd. */
-export function followingIn({ asked }: ClusterState): Follows | undefined {
-  const state = asked.flatMap(({ status }) =>
+export function migrationStateIn({ probes }: ClusterState): MigrationState | undefined {
+  const state = probes.flatMap(({ status }) =>
     status?.following === undefined
       ? []
       : [{ applied: status.raftAppliedIndex, it: { ...status.following, revision: status.header?.revision ?? 0 } }],
@@ -21,32 +21,32 @@ export function followingIn({ asked }: ClusterState): Follows | undefined {
   return state.toSorted((a, b) => b.applied - a.applied)[0]?.it
 }
 
-const isSilent = ({ silentMs }: Follows): boolean => silentMs > SILENT_MS
+const isSilent = ({ silentMs }: MigrationState): boolean => silentMs > SILENT_MS
 
-const distance = ({ seen, revision }: Follows): string =>
+const distance = ({ seen, revision }: MigrationState): string =>
   `at revision ${revision}, ${seen > revision ? `${seen - revision} behind` : 'nothing behind'}`
 
 /** Describes the migration for `skein status`. Empty if there is none. `line` builds a command for this cluster. */
-export function aboutFollowing(standing: ClusterState, line: Commands['line']): readonly string[] {
-  const state = followingIn(standing)
+export function describeMigration(cluster: ClusterState, line: Commands['line']): readonly string[] {
+  const state = migrationStateIn(cluster)
   if (state === undefined) return []
-  const [finding] = examineFollowing(standing, line)
-  const trouble = finding === undefined ? [] : [`${finding.what} ${finding.fix}`]
+  const [finding] = examineMigration(cluster, line)
+  const problemLines = finding === undefined ? [] : [`${finding.what} ${finding.fix}`]
   if (state.phase === 'cancelled')
-    return ['This cluster’s migration from etcd was cancelled. It rejects clients.', ...trouble]
-  if (state.etcd === 0n) return ['This cluster is to follow an etcd. Until then it refuses clients.', ...trouble]
+    return ['This cluster’s migration from etcd was cancelled. It rejects clients.', ...problemLines]
+  if (state.etcd === 0n) return ['This cluster is to follow an etcd. Until then it refuses clients.', ...problemLines]
   const etcd = state.etcd.toString(16)
-  const is = state.phase === 'equal' ? `is equal to the etcd ${etcd}` : `follows the etcd ${etcd}`
-  const heard = isSilent(state) ? '' : ` Its follower last reported ${formatDuration(state.silentMs)} ago.`
+  const relation = state.phase === 'equal' ? `is equal to the etcd ${etcd}` : `follows the etcd ${etcd}`
+  const lastReport = isSilent(state) ? '' : ` Its follower last reported ${formatDuration(state.silentMs)} ago.`
   return [
-    `This cluster ${is}, and has refused clients for ${formatDuration(state.lastsMs)}: ${distance(state)}.${heard}`,
-    ...trouble,
+    `This cluster ${relation}, and has refused clients for ${formatDuration(state.lastsMs)}: ${distance(state)}.${lastReport}`,
+    ...problemLines,
   ]
 }
 
 /** Reports that the cluster rejects clients because of a migration, even one that goes well. */
-export function stillFollowing(standing: ClusterState, line: Commands['line']): readonly Finding[] {
-  const state = followingIn(standing)
+export function examineUnfinishedMigration(cluster: ClusterState, line: Commands['line']): readonly Finding[] {
+  const state = migrationStateIn(cluster)
   if (state === undefined) return []
   const isCancelled = state.phase === 'cancelled'
   const etcd = state.etcd === 0n ? 'is to follow an etcd' : `follows the etcd ${state.etcd.toString(16)}`
@@ -66,8 +66,8 @@ export function stillFollowing(standing: ClusterState, line: Commands['line']): 
 /**
  * Reports a migration whose source etcd was left with writes blocked, or whose `skein follow` process is not running.
  */
-export function examineFollowing(standing: ClusterState, line: Commands['line']): readonly Finding[] {
-  const state = followingIn(standing)
+export function examineMigration(cluster: ClusterState, line: Commands['line']): readonly Finding[] {
+  const state = migrationStateIn(cluster)
   if (state === undefined) return []
   const evidence = [
     `${state.phase}, ${distance(state)}`,
@@ -84,16 +84,16 @@ export function examineFollowing(standing: ClusterState, line: Commands['line'])
       },
     ]
   if (state.phase === 'cancelled' || (state.etcd !== 0n && !isSilent(state))) return []
-  const begun = state.etcd !== 0n
+  const hasStarted = state.etcd !== 0n
   return [
     {
       code: 'follower-missing',
       severity: 'warning',
-      what: begun
+      what: hasStarted
         ? `The follower of the etcd has not reported for ${formatDuration(state.silentMs)}.`
         : 'No follower of the etcd has started yet.',
       evidence,
-      fix: `Start it${begun ? ' again' : ''}: ${line('follow ADDRESS')}`,
+      fix: `Start it${hasStarted ? ' again' : ''}: ${line('follow ADDRESS')}`,
     },
   ]
 }

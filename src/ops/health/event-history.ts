@@ -65,21 +65,21 @@ export function mergeHistories(
   reported: ReadonlyMap<string, EventHistoryResponse | undefined>,
   lengthMs: number,
 ): ClusterHistory {
-  const answers = [...reported.values()].filter((answer) => answer !== undefined)
+  const responses = [...reported.values()].filter((response) => response !== undefined)
   const events = new Map<string, HistoryEvent>()
   const spaces = new Map<number, HistorySpace>()
-  for (const answer of answers) {
-    for (const event of answer.events) events.set(`${event.run} ${event.number}`, event)
-    for (const [number, space] of Object.entries(answer.spaces)) spaces.set(Number(number), space)
+  for (const response of responses) {
+    for (const event of response.events) events.set(`${event.run} ${event.number}`, event)
+    for (const [number, space] of Object.entries(response.spaces)) spaces.set(Number(number), space)
   }
-  const toMs = Math.max(0, ...answers.map(({ nowMs }) => nowMs))
+  const toMs = Math.max(0, ...responses.map(({ nowMs }) => nowMs))
   return {
     fromMs: toMs - lengthMs,
     toMs,
     servers: [...reported.keys()],
-    silent: [...reported].flatMap(([name, answer]) => (answer === undefined ? [name] : [])),
+    silent: [...reported].flatMap(([name, response]) => (response === undefined ? [name] : [])),
     spaces,
-    events: [...events.values()].toSorted((one, other) => one.atMs - other.atMs || one.number - other.number),
+    events: [...events.values()].toSorted((a, b) => a.atMs - b.atMs || a.number - b.number),
   }
 }
 
@@ -116,8 +116,8 @@ function inOrder(
   return Array.from(
     runs,
     ([run, events]) => [run, events] as [string, readonly [HistoryEvent, ...HistoryEvent[]]],
-  ).toSorted(([one, [first]], [other, [second]]) => {
-    const [[member, count], [otherMember, otherCount]] = [placeOf(one), placeOf(other)]
+  ).toSorted(([runName, [first]], [other, [second]]) => {
+    const [[member, count], [otherMember, otherCount]] = [placeOf(runName), placeOf(other)]
     return member === otherMember ? count - otherCount : first.atMs - second.atMs
   })
 }
@@ -147,7 +147,7 @@ const isOfConnection = (type: HistoryEvent['type']): boolean => type === 'away' 
 const HANDSHAKE_SKEW_MS = 250
 
 /** A disconnect seen by a peer: when it last heard from `server`, and when the connection had been established. */
-type Disconnect = { readonly server: string; readonly heardMs: number; readonly connectedMs: number }
+type Disconnect = { readonly server: string; readonly lastHeardMs: number; readonly connectedMs: number }
 
 function disconnectsIn(events: readonly HistoryEvent[]): readonly Disconnect[] {
   const connected = new Map<string, number>()
@@ -156,7 +156,7 @@ function disconnectsIn(events: readonly HistoryEvent[]): readonly Disconnect[] {
     const { by, server, atMs } = event
     const pair = JSON.stringify([by, server])
     if (event.type === 'away')
-      return [{ server, heardMs: event.sinceMs, connectedMs: connected.get(pair) ?? Number.NEGATIVE_INFINITY }]
+      return [{ server, lastHeardMs: event.sinceMs, connectedMs: connected.get(pair) ?? Number.NEGATIVE_INFINITY }]
     connected.set(pair, atMs)
     return []
   })
@@ -168,30 +168,30 @@ function disconnectsIn(events: readonly HistoryEvent[]): readonly Disconnect[] {
 export function incarnationsOf(eventHistory: ClusterHistory): ReadonlyMap<string, Incarnation> {
   const { events, servers, silent } = eventHistory
   const runs = new Map<string, Incarnation>()
-  const lost = groupBy(disconnectsIn(events), ({ server }) => server)
-  for (const [server, own] of groupBy(events, ({ by }) => by)) {
-    const reported = inOrder(groupBy(own, ({ run }) => run))
+  const disconnects = groupBy(disconnectsIn(events), ({ server }) => server)
+  for (const [server, serverItems] of groupBy(events, ({ by }) => by)) {
+    const reported = inOrder(groupBy(serverItems, ({ run }) => run))
     // A server that was removed from the cluster is missing from `servers`. Treat it like one that did not respond.
     const isOver = (silent.includes(server) || !servers.includes(server)) && isGone(eventHistory, server)
     for (const [i, [run, [first, ...more]]] of reported.entries()) {
       const next = reported[i + 1]?.[1]
-      const all = [first, ...more]
+      const runEvents = [first, ...more]
       const started = next?.find((event) => event.type === 'started')
       const nextMs = started?.atMs ?? next?.[0].atMs ?? Infinity
       // A server process ended at its last sign of life: its own last event or heartbeat, or a peer's last contact with
       // it. Ignore peer connections made after its own signs: they belong to a failed restart. A power loss rolls the
       // heartbeat back, but not the events, which peers have replicated.
-      const lastEventMs = all.at(-1)?.atMs ?? 0
+      const lastEventMs = runEvents.at(-1)?.atMs ?? 0
       const aliveMs = Math.max(started?.aliveMs ?? Infinity, lastEventMs + HANDSHAKE_SKEW_MS)
-      const heard = (lost.get(server) ?? []).flatMap(({ heardMs, connectedMs }) =>
+      const lastHeard = (disconnects.get(server) ?? []).flatMap(({ lastHeardMs: heardMs, connectedMs }) =>
         heardMs < nextMs && heardMs > first.atMs && connectedMs <= aliveMs ? [heardMs] : [],
       )
-      const signs = [lastEventMs, ...heard, Math.min(started?.aliveMs ?? 0, nextMs)]
+      const signs = [lastEventMs, ...lastHeard, Math.min(started?.aliveMs ?? 0, nextMs)]
       runs.set(run, {
         server,
         fromMs: first.atMs,
         toMs: next !== undefined || isOver ? Math.max(...signs) : undefined,
-        wasStopped: all.some(({ type }) => type === 'stopping'),
+        wasStopped: runEvents.some(({ type }) => type === 'stopping'),
       })
     }
   }
@@ -199,16 +199,16 @@ export function incarnationsOf(eventHistory: ClusterHistory): ReadonlyMap<string
 }
 
 export function downtimesOf({ silent }: ClusterHistory, runs: ReadonlyMap<string, Incarnation>): readonly Downtime[] {
-  const away: Downtime[] = []
-  for (const [server, own] of groupBy(runs.values(), (run) => run.server))
-    for (const [i, { toMs, wasStopped }] of own.entries()) {
+  const downtimes: Downtime[] = []
+  for (const [server, serverItems] of groupBy(runs.values(), (run) => run.server))
+    for (const [i, { toMs, wasStopped }] of serverItems.entries()) {
       if (toMs === undefined) continue
-      const next = own[i + 1]
+      const next = serverItems[i + 1]
       const isSilent = next === undefined && silent.includes(server)
       const how = wasStopped ? 'was stopped' : isSilent ? 'stopped answering' : 'was killed'
-      away.push({ server, fromMs: toMs, toMs: next && Math.max(toMs, next.fromMs), how })
+      downtimes.push({ server, fromMs: toMs, toMs: next && Math.max(toMs, next.fromMs), how })
     }
-  return away.toSorted((one, other) => one.fromMs - other.fromMs)
+  return downtimes.toSorted((a, b) => a.fromMs - b.fromMs)
 }
 
 /** One leader's term in a space. */
@@ -227,30 +227,32 @@ type LeaderTerm = {
   readonly isOlder: boolean
 }
 
-function leadsOf(
+function leaderTermsOf(
   { events, spaces: existing }: ClusterHistory,
   runs: ReadonlyMap<string, Incarnation>,
 ): ReadonlyMap<SpaceGroup, readonly LeaderTerm[]> {
-  const alike = groupSpaces(events, existing)
+  const spaceGroups = groupSpaces(events, existing)
   const spaces = new Map<SpaceGroup, Map<number, LeaderTerm>>()
   for (const event of events) {
     if (!('term' in event)) continue
     const { type, term, by, atMs, run } = event
-    for (const space of alike.get(event.spaces) ?? []) {
-      const leads = spaces.get(space) ?? new Map<number, LeaderTerm>()
-      spaces.set(space, leads)
+    for (const space of spaceGroups.get(event.spaces) ?? []) {
+      const leaderTerms = spaces.get(space) ?? new Map<number, LeaderTerm>()
+      spaces.set(space, leaderTerms)
       const fromMs = 'sinceMs' in event ? event.sinceMs : atMs
       const isOlder = type === 'follows'
-      const about = isOlder ? { leader: event.server, endMs: undefined } : { leader: by, endMs: runs.get(run)?.toMs }
-      const lead = leads.get(term) ?? { ...about, term, fromMs, stalls: [], isOlder }
-      leads.set(term, lead)
-      const stall = lead.stalls.at(-1)
-      if (type === 'ends') lead.endMs = event.sinceMs
-      else if (type === 'stalled') lead.stalls.push({ fromMs: event.sinceMs, why: event.why })
+      const leadership = isOlder
+        ? { leader: event.server, endMs: undefined }
+        : { leader: by, endMs: runs.get(run)?.toMs }
+      const leaderTerm = leaderTerms.get(term) ?? { ...leadership, term, fromMs, stalls: [], isOlder }
+      leaderTerms.set(term, leaderTerm)
+      const stall = leaderTerm.stalls.at(-1)
+      if (type === 'ends') leaderTerm.endMs = event.sinceMs
+      else if (type === 'stalled') leaderTerm.stalls.push({ fromMs: event.sinceMs, why: event.why })
       else if (type === 'goes-on' && stall !== undefined) stall.toMs = atMs
     }
   }
-  return new Map(Array.from(spaces, ([space, leads]) => [space, effectiveTerms(leads.values())]))
+  return new Map(Array.from(spaces, ([space, leaderTerms]) => [space, effectiveTerms(leaderTerms.values())]))
 }
 
 /**
@@ -259,8 +261,8 @@ function leadsOf(
  */
 function effectiveTerms(terms: Iterable<LeaderTerm>): readonly LeaderTerm[] {
   const effective: LeaderTerm[] = []
-  for (const one of [...terms].toSorted((a, b) => b.term - a.term))
-    if (one.fromMs <= (effective.at(-1)?.fromMs ?? Infinity)) effective.push(one)
+  for (const term of [...terms].toSorted((a, b) => b.term - a.term))
+    if (term.fromMs <= (effective.at(-1)?.fromMs ?? Infinity)) effective.push(term)
   return effective.toReversed()
 }
 
@@ -269,7 +271,7 @@ function effectiveTerms(terms: Iterable<LeaderTerm>): readonly LeaderTerm[] {
  * until `nextMs`.
  */
 function lostMs({ events }: ClusterHistory, server: string, fromMs: number, nextMs = Infinity): number | undefined {
-  const about = events.flatMap((event) =>
+  const peerEvents = events.flatMap((event) =>
     (event.type === 'away' || event.type === 'back') &&
     event.server === server &&
     event.atMs > fromMs &&
@@ -277,33 +279,35 @@ function lostMs({ events }: ClusterHistory, server: string, fromMs: number, next
       ? [event]
       : [],
   )
-  const last = Array.from(groupBy(about, ({ by }) => by).values(), (reported) => reported.at(-1))
-  const lost = last.flatMap((event) => (event?.type === 'away' ? [event.sinceMs] : []))
-  return lost.length > 0 && lost.length === last.length ? Math.max(fromMs, ...lost) : undefined
+  const last = Array.from(groupBy(peerEvents, ({ by }) => by).values(), (reported) => reported.at(-1))
+  const disconnectTimes = last.flatMap((event) => (event?.type === 'away' ? [event.sinceMs] : []))
+  return disconnectTimes.length > 0 && disconnectTimes.length === last.length
+    ? Math.max(fromMs, ...disconnectTimes)
+    : undefined
 }
 
 /** Returns, for each space, the intervals in which each server was leader, and those in which no write could commit. */
 export function leadershipsOf(
   eventHistory: ClusterHistory,
   runs: ReadonlyMap<string, Incarnation>,
-): { readonly reigns: readonly Leadership[]; readonly gaps: readonly WriteGap[] } {
-  const reigns: Leadership[] = []
+): { readonly leaderships: readonly Leadership[]; readonly gaps: readonly WriteGap[] } {
+  const leaderships: Leadership[] = []
   const gaps: WriteGap[] = []
-  for (const [spaces, leads] of leadsOf(eventHistory, runs))
-    for (const [i, { leader, fromMs, stalls, isOlder, ...reported }] of leads.entries()) {
-      const next = leads[i + 1]
+  for (const [spaces, leaderTerms] of leaderTermsOf(eventHistory, runs))
+    for (const [i, { leader, fromMs, stalls, isOlder, ...reported }] of leaderTerms.entries()) {
+      const next = leaderTerms[i + 1]
       const endMs = isOlder ? lostMs(eventHistory, leader, fromMs, next?.fromMs) : reported.endMs
       const toMs = Math.max(fromMs, Math.min(endMs ?? eventHistory.toMs, next?.fromMs ?? eventHistory.toMs))
-      reigns.push({ space: spaces[0], spaces, leader, fromMs, toMs })
+      leaderships.push({ space: spaces[0], spaces, leader, fromMs, toMs })
       let outMs = endMs === undefined ? undefined : toMs
       for (const stall of stalls)
         // If a stalled leader was deposed, the write outage began with the stall, not when it learned of the new
         // leader.
         if (stall.toMs === undefined || stall.toMs > (next?.fromMs ?? Infinity)) outMs = Math.min(stall.fromMs, toMs)
         else gaps.push({ spaces, ...stall, toMs: stall.toMs, before: leader, after: leader })
-      const why = stalls.at(-1)?.fromMs === outMs ? stalls.at(-1)?.why : undefined
+      const reason = stalls.at(-1)?.fromMs === outMs ? stalls.at(-1)?.why : undefined
       if (outMs !== undefined && outMs < (next?.fromMs ?? Infinity))
-        gaps.push({ spaces, fromMs: outMs, toMs: next?.fromMs, before: leader, after: next?.leader, why })
+        gaps.push({ spaces, fromMs: outMs, toMs: next?.fromMs, before: leader, after: next?.leader, why: reason })
     }
-  return { reigns, gaps: gaps.toSorted((one, other) => one.fromMs - other.fromMs) }
+  return { leaderships, gaps: gaps.toSorted((a, b) => a.fromMs - b.fromMs) }
 }

@@ -34,15 +34,15 @@ const statusOf = (i: number, leader = 1): StatusResponse => ({
 
 /** Runs the health checks with only these servers responding. */
 function examine(up: readonly number[], more: Partial<ClusterResponses> = {}): Health {
-  const answers = new Map(up.map((i) => [BigInt(i), { status: statusOf(i, up.length > 1 ? 1 : 0) }]))
-  return examineResponses({ members: MEMBERS, answers, spaces: [], commands: COMMANDS, ...more }, 0)
+  const responses = new Map(up.map((i) => [BigInt(i), { status: statusOf(i, up.length > 1 ? 1 : 0) }]))
+  return examineResponses({ members: MEMBERS, responses, spaces: [], commands: COMMANDS, ...more }, 0)
 }
 
 const told = ({ findings }: Health): readonly string[] => findings.map(({ code, what }) => `${code}: ${what}`)
 
 test('reports the leader, the findings and the failure margin', () => {
   const well = examine([1, 2, 3])
-  assert.deepEqual([told(well), well.margin.servers, well.standing.leader], [[], 1, 0])
+  assert.deepEqual([told(well), well.margin.servers, well.cluster.leader], [[], 1, 0])
   const two = examine([1, 2])
   assert.deepEqual([told(two), two.margin.servers], [['server-down: S3 does not answer at 10.0.0.3:7701.'], 0])
   const one = examine([1])
@@ -55,8 +55,8 @@ test('reports the leader, the findings and the failure margin', () => {
 
 test('a server whose metrics could not be read is a finding', () => {
   const read = [1n, 2n, 3n].map((id) => [id, parseMetrics('skein_files_parts 3\n')] as const)
-  assert.deepEqual(told(examine([1, 2, 3], { figures: new Map(read) })), [])
-  const [first, ...more] = told(examine([1, 2, 3], { figures: new Map(read.slice(0, 2)) }))
+  assert.deepEqual(told(examine([1, 2, 3], { metrics: new Map(read) })), [])
+  const [first, ...more] = told(examine([1, 2, 3], { metrics: new Map(read.slice(0, 2)) }))
   assert.match(first ?? '', /^metrics-unread: The metrics of S3 could not be read/)
   assert.deepEqual(more, [])
 })
@@ -64,7 +64,7 @@ test('a server whose metrics could not be read is a finding', () => {
 test('reports lost objects, and under-replication unless a down server explains it', () => {
   const codes = (up: readonly number[], metrics: string): readonly string[] => {
     const figures = new Map(up.map((id) => [BigInt(id), parseMetrics(metrics)]))
-    return examine(up, { figures }).findings.map(({ code }) => code)
+    return examine(up, { metrics: figures }).findings.map(({ code }) => code)
   }
   assert.deepEqual(codes([1, 2, 3], 'skein_files_thin_parts 4\n'), ['files-thin'])
   assert.deepEqual(codes([1, 2, 3], 'skein_files_unchecked_shards 256\n'), ['files-thin'])
@@ -78,10 +78,10 @@ test('warns about a stale backup if the cluster was ever backed up', () => {
   const codes = (...daysAgo: readonly number[]): readonly string[] => {
     const nowS = 1_800_000_000
     const texts = daysAgo.map((days) => `skein_backup_last_success_timestamp_seconds ${nowS - days * DAY_S}\n`)
-    const figures = new Map(MEMBERS.map(({ id }, at) => [id, parseMetrics(texts[at] ?? '')]))
-    const answers = new Map(MEMBERS.map(({ id }) => [id, { status: statusOf(Number(id)) }]))
-    const asked = { members: MEMBERS, answers, spaces: [], commands: COMMANDS, figures }
-    return told(examineResponses(asked, nowS * 1000))
+    const metrics = new Map(MEMBERS.map(({ id }, at) => [id, parseMetrics(texts[at] ?? '')]))
+    const responses = new Map(MEMBERS.map(({ id }) => [id, { status: statusOf(Number(id)) }]))
+    const probes = { members: MEMBERS, responses, spaces: [], commands: COMMANDS, metrics }
+    return told(examineResponses(probes, nowS * 1000))
   }
   assert.deepEqual([codes(), codes(1.9), codes(9, 1.9)], [[], [], []])
   assert.deepEqual(codes(9, 3.5), ['backup-old: The last full backup is 3 days old.'])
@@ -89,8 +89,8 @@ test('warns about a stale backup if the cluster was ever backed up', () => {
 
 test('warns that no backup has succeeded only if a server expects backups', () => {
   const codes = (...texts: readonly string[]): readonly string[] => {
-    const figures = new Map(MEMBERS.map(({ id }, at) => [id, parseMetrics(texts[at] ?? '')]))
-    return examine([1, 2, 3], { figures }).findings.map(({ code }) => code)
+    const metrics = new Map(MEMBERS.map(({ id }, at) => [id, parseMetrics(texts[at] ?? '')]))
+    return examine([1, 2, 3], { metrics }).findings.map(({ code }) => code)
   }
   assert.deepEqual(codes('skein_backup_expected 0\n'), [])
   assert.deepEqual(codes('skein_backup_expected 1\n'), ['backup-missing'])
@@ -99,14 +99,16 @@ test('warns that no backup has succeeded only if a server expects backups', () =
 
 test('reports an unfinished restore, and a cluster that follows an etcd', () => {
   const findingsWith = (more: Partial<StatusResponse>): readonly string[] =>
-    told(examine([], { answers: new Map([1, 2, 3].map((i) => [BigInt(i), { status: { ...statusOf(i), ...more } }])) }))
+    told(
+      examine([], { responses: new Map([1, 2, 3].map((i) => [BigInt(i), { status: { ...statusOf(i), ...more } }])) }),
+    )
   assert.deepEqual(findingsWith({ restore: { snapshot: '', steps: 4, done: 4 } }), [])
   assert.deepEqual(findingsWith({ restore: { snapshot: '', steps: 4, done: 2 } }), [
     'restore-unfinished: The restore of this cluster is unfinished, at step 3 of 4: spaces or objects are missing.',
   ])
   const restoring = (...values: readonly number[]): readonly string[] => {
     const scrapeOf = (at: number) => parseMetrics(`skein_space_restoring{space="orders"} ${values[at]}\n`)
-    return told(examine([1, 2, 3], { figures: new Map(MEMBERS.map(({ id }, at) => [id, scrapeOf(at)])) }))
+    return told(examine([1, 2, 3], { metrics: new Map(MEMBERS.map(({ id }, at) => [id, scrapeOf(at)])) }))
   }
   assert.deepEqual(restoring(0, 1, 0), [])
   assert.deepEqual(restoring(1, 1, 1), [
@@ -119,17 +121,17 @@ test('reports an unfinished restore, and a cluster that follows an etcd', () => 
 })
 
 test('a server that a peer reaches is not reported as down', () => {
-  const figures = new Map([
+  const metrics = new Map([
     [1n, parseMetrics('etcd_network_active_peers{Remote="3"} 1\n')],
     [2n, parseMetrics('')],
   ])
-  const { findings, standing, margin } = examine([1, 2], { figures })
+  const { findings, cluster, margin } = examine([1, 2], { metrics })
   assert.deepEqual([findings.map(({ code }) => code), margin.servers], [['not-reachable-from-here'], 1])
-  assert.equal(standing.asked[2]?.seenBy, 'S1')
-  const answers: ClusterResponses['answers'] = new Map([1n, 2n].map((id) => [id, { status: statusOf(Number(id)) }]))
-  const witnessed = new Map([...answers, [3n, { seenBy: 'S2' }]])
+  assert.equal(cluster.probes[2]?.seenBy, 'S1')
+  const responses: ClusterResponses['responses'] = new Map([1n, 2n].map((id) => [id, { status: statusOf(Number(id)) }]))
+  const witnessed = new Map([...responses, [3n, { seenBy: 'S2' }]])
   assert.deepEqual(
-    examine([], { answers: witnessed }).findings.map(({ code }) => code),
+    examine([], { responses: witnessed }).findings.map(({ code }) => code),
     ['not-reachable-from-here'],
   )
 })

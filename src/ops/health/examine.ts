@@ -30,16 +30,16 @@ export type MemberResponse = {
 export type ClusterResponses = {
   readonly members: readonly Member[]
   /** Responses by member id. A missing member did not respond. */
-  readonly answers: ReadonlyMap<bigint, MemberResponse>
+  readonly responses: ReadonlyMap<bigint, MemberResponse>
   readonly spaces: readonly SpaceInfo[]
   /** Metrics by member id, which also show whether peers are connected to an unreachable member. Omit until scraped. */
-  readonly figures?: ReadonlyMap<bigint, Scrape>
+  readonly metrics?: ReadonlyMap<bigint, Scrape>
   readonly commands: Commands
 }
 
 export type Health = {
   /** The leader, and which members follow it. */
-  readonly standing: ClusterState
+  readonly cluster: ClusterState
   /** The problems found, errors before warnings. Empty if the cluster is healthy. */
   readonly findings: readonly Finding[]
   readonly margin: Margin
@@ -47,13 +47,13 @@ export type Health = {
 
 /** Diagnoses a cluster from its members' status, spaces and metrics. `nowMs` is Unix time in milliseconds. */
 export function examineResponses(
-  { members, answers, spaces, figures, commands }: ClusterResponses,
+  { members, responses, spaces, metrics, commands }: ClusterResponses,
   nowMs: number,
 ): Health {
-  const asked = members.map((member): ServerProbe => {
-    const { status, problem = 'no answer', isSilent, latencyMs = 0, seenBy } = answers.get(member.id) ?? {}
+  const probes = members.map((member): ServerProbe => {
+    const { status, problem = 'no answer', isSilent, latencyMs = 0, seenBy } = responses.get(member.id) ?? {}
     return {
-      ...aboutMember(member),
+      ...memberIdentity(member),
       address: addressOfUrl(member.clientUrls[0] ?? member.peerUrls[0] ?? ''),
       status,
       latencyMs,
@@ -63,24 +63,24 @@ export function examineResponses(
       problem: status === undefined ? problem : undefined,
     }
   })
-  const scrapes = members.map(({ id }) => figures?.get(id))
-  const standing = clusterStateOf(withPeerConnections(asked, scrapes))
+  const scrapes = members.map(({ id }) => metrics?.get(id))
+  const cluster = clusterStateOf(withPeerConnections(probes, scrapes))
   const findings = [
-    ...examineCluster({ standing, scrapes, strangers: [], commands }, nowMs),
+    ...examineCluster({ cluster, scrapes, foreignEndpoints: [], commands }, nowMs),
     ...examineSpaces(spaces, commands),
-    ...examineObjectGroups({ standing, spaces, scrapes }),
-    ...(figures === undefined ? [] : unreadMetrics(standing, scrapes)),
-    ...examineLeaving(standing.asked, spaces, commands),
+    ...examineObjectGroups({ cluster, spaces, scrapes }),
+    ...(metrics === undefined ? [] : unreadMetrics(cluster, scrapes)),
+    ...examineLeaving(cluster.probes, spaces, commands),
   ]
   return {
-    standing,
-    findings: mergeFindings(errorsFirst(rootCausesOf(findings, standing))),
-    margin: marginOf({ standing, spaces, scrapes }),
+    cluster,
+    findings: mergeFindings(errorsFirst(rootCausesOf(findings, cluster))),
+    margin: marginOf({ cluster, spaces, scrapes }),
   }
 }
 
 /** Extracts a member's identity and role from its entry in the member list. */
-export function aboutMember({
+export function memberIdentity({
   id,
   name,
   isLearner,

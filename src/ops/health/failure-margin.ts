@@ -3,7 +3,7 @@ import type { SpaceInfo } from '../../client/index.ts'
 import { failureMargin, OBJECT_METADATA_SPACE } from '../../protocol/wire/index.ts'
 import { singleSample, type Sample, type Scrape } from './prometheus.ts'
 import type { Finding } from './findings.ts'
-import { isFull, isUp, storing, votersIn, type ClusterState } from './cluster-state.ts'
+import { isFull, isUp, writableVoters, votersIn, type ClusterState } from './cluster-state.ts'
 
 export type GroupMargin = {
   /** The name of a space, or `placement group N`. */
@@ -20,11 +20,11 @@ export type Margin = GroupMargin & {
 }
 
 export type MarginSources = {
-  readonly standing: ClusterState
+  readonly cluster: ClusterState
   /** The cluster's spaces. Undefined if they could not be listed. */
   readonly spaces: readonly SpaceInfo[] | undefined
   /**
-   * Each server's metrics, in the order of `standing.asked`. They are the only source on object metadata and placement
+   * Each server's metrics, in the order of `cluster.probes`. They are the only source on object metadata and placement
    * groups.
    */
   readonly scrapes: readonly (Scrape | undefined)[]
@@ -35,17 +35,17 @@ const PLACEMENT_GROUP = 'placement group '
 
 /** Finds the group that can lose the fewest servers. On a tie it names the space `default`. */
 export function marginOf(sources: MarginSources): Margin {
-  const { standing, spaces = [], scrapes } = sources
-  const all = [
-    { group: 'default', servers: failureMargin('quorum', votersIn(standing), storing(standing)) },
-    ...spaces.flatMap((space) => (space.name === 'default' ? [] : [marginOfSpace(space, standing)])),
+  const { cluster, spaces = [], scrapes } = sources
+  const margins = [
+    { group: 'default', servers: failureMargin('quorum', votersIn(cluster), writableVoters(cluster)) },
+    ...spaces.flatMap((space) => (space.name === 'default' ? [] : [marginOfSpace(space, cluster)])),
     ...marginOfMetadata(sources),
     ...marginOfPlacement(scrapes),
   ]
-  const weakest = all.reduce((least, one) => (one.servers < least.servers ? one : least))
-  const isSkein = standing.asked.some(({ status }) => status?.knownLevel !== undefined)
+  const weakest = margins.reduce((weaker, margin) => (margin.servers < weaker.servers ? margin : weaker))
+  const isSkein = cluster.probes.some(({ status }) => status?.knownLevel !== undefined)
   const hasMetrics = !isSkein || scrapes.some((scrape) => scrape?.has(MARGIN)) || areAllScraped(sources)
-  return { ...weakest, groups: all.length, isComplete: sources.spaces !== undefined && hasMetrics }
+  return { ...weakest, groups: margins.length, isComplete: sources.spaces !== undefined && hasMetrics }
 }
 
 /** Formats the name of a Raft or placement group for a message, as in `the space orders`. */
@@ -54,15 +54,18 @@ export function describeGroup(group: string): string {
   return group.startsWith(PLACEMENT_GROUP) ? `${group} of large objects` : `the space ${group}`
 }
 
-function marginOfSpace({ name, kind, copies }: SpaceInfo, { asked, leader, takesPart }: ClusterState): GroupMargin {
+function marginOfSpace(
+  { name, kind, copies }: SpaceInfo,
+  { probes, leader, isParticipating }: ClusterState,
+): GroupMargin {
   const replicas = copies.filter(({ state }) => state !== 'joining')
   const usable = replicas.filter((replica) => {
-    const at = asked.findIndex(({ id }) => id === replica.memberId)
-    const server = asked[at]
+    const index = probes.findIndex(({ id }) => id === replica.memberId)
+    const server = probes[index]
     // Prefer each server's own status to the space list's view of it: the server that listed the spaces may be
     // partitioned.
     if (server === undefined) return replica.isAway !== true && replica.isFull !== true
-    return (leader === undefined ? isUp(server) : takesPart[at] === true) && !isFull(server)
+    return (leader === undefined ? isUp(server) : isParticipating[index] === true) && !isFull(server)
   })
   return {
     group: name,
@@ -102,9 +105,12 @@ function marginOfPlacement(scrapes: MarginSources['scrapes']): readonly GroupMar
  * Returns the highest failure margin that any server reports for a group, as a partitioned server sees every group as
  * lost.
  */
-function bestView(scrapes: MarginSources['scrapes'], is: (labels: Sample['labels']) => boolean): Sample | undefined {
-  const views = scrapes.flatMap((scrape) => scrape?.get(MARGIN) ?? []).filter(({ labels }) => is(labels))
-  return views.toSorted((one, other) => other.value - one.value)[0]
+function bestView(
+  scrapes: MarginSources['scrapes'],
+  matches: (labels: Sample['labels']) => boolean,
+): Sample | undefined {
+  const views = scrapes.flatMap((scrape) => scrape?.get(MARGIN) ?? []).filter(({ labels }) => matches(labels))
+  return views.toSorted((a, b) => b.value - a.value)[0]
 }
 
 const ofMetadata = (scrapes: MarginSources['scrapes'], metric: string): readonly number[] =>
@@ -112,15 +118,15 @@ const ofMetadata = (scrapes: MarginSources['scrapes'], metric: string): readonly
     (scrape) => scrape?.get(metric)?.find(({ labels }) => labels['space'] === OBJECT_METADATA_SPACE)?.value ?? [],
   )
 
-const areAllScraped = ({ standing, scrapes }: MarginSources): boolean =>
-  standing.asked.every((server, i) => !isUp(server) || scrapes[i] !== undefined)
+const areAllScraped = ({ cluster, scrapes }: MarginSources): boolean =>
+  cluster.probes.every((server, i) => !isUp(server) || scrapes[i] !== undefined)
 
 /**
  * Reports an unavailable object metadata group or blob placement group, neither of which appears in the list of spaces.
  */
 export function examineObjectGroups(sources: MarginSources): readonly Finding[] {
-  const { standing, scrapes } = sources
-  const down = standing.asked.filter((server) => !isUp(server)).map(({ name }) => name)
+  const { cluster, scrapes } = sources
+  const down = cluster.probes.filter((server) => !isUp(server)).map(({ name }) => name)
   const fix =
     down.length > 0 ? `Bring back ${down.join(', ')}.` : 'Check the disks, and the network between the servers.'
   const findings: Finding[] = []

@@ -20,8 +20,8 @@ export type Finding = {
 
 export const seconds = (ms: number): string => `${(ms / 1000).toFixed(ms < 10_000 ? 1 : 0)} s`
 
-export function percent(part: number): string {
-  return `${(part * 100).toFixed(part < 0.1 ? 1 : 0)}%`
+export function percent(fraction: number): string {
+  return `${(fraction * 100).toFixed(fraction < 0.1 ? 1 : 0)}%`
 }
 
 export function gibibytes(bytes: number): string {
@@ -39,21 +39,21 @@ function isError({ severity }: Finding): boolean {
 
 /** Merges identical findings about several servers into one that names them all. */
 export function mergeFindings(findings: readonly Finding[]): readonly Finding[] {
-  const alike = new Map<string, Finding[]>()
+  const similar = new Map<string, Finding[]>()
   for (const finding of findings) {
     const { code, severity, server = '', fix } = finding
-    const of = JSON.stringify([code, severity, sentence(finding, ''), server === '', fix])
-    const group = alike.get(of)
-    if (group === undefined) alike.set(of, [finding])
+    const key = JSON.stringify([code, severity, textWithServer(finding, ''), server === '', fix])
+    const group = similar.get(key)
+    if (group === undefined) similar.set(key, [finding])
     else group.push(finding)
   }
-  return [...alike.values()].flatMap((group) => {
+  return [...similar.values()].flatMap((group) => {
     const [first] = group
     const names = [...new Set(group.flatMap(({ server }) => server ?? []))]
     const last = names.pop()
     if (first === undefined || last === undefined || names.length === 0) return group
-    const what = sentence(first, `each of ${names.join(', ')} and ${last}`)
-    const evidence = group.flatMap(({ server, evidence }) => evidence.map((seen) => `${server}: ${seen}`))
+    const what = textWithServer(first, `each of ${names.join(', ')} and ${last}`)
+    const evidence = group.flatMap(({ server, evidence }) => evidence.map((line) => `${server}: ${line}`))
     const since = group.flatMap(({ sinceMs }) => sinceMs ?? [])
     return [
       {
@@ -67,6 +67,6 @@ export function mergeFindings(findings: readonly Finding[]): readonly Finding[] 
 }
 
 /** Returns a finding's text with its server's name replaced by `others`. */
-function sentence({ what, server }: Finding, others: string): string {
-  return server === undefined ? what : what.split(server).join(others)
+function textWithServer({ what, server }: Finding, replacement: string): string {
+  return server === undefined ? what : what.split(server).join(replacement)
 }

@@ -28,6 +28,6 @@ export function formatList(names: readonly string[]): string {
 }
 
 /** A number with its noun, as in `1 key` or `7 keys`. */
-export function count(number: number, what: string): string {
-  return `${number} ${what}${number === 1 ? '' : 's'}`
+export function count(number: number, noun: string): string {
+  return `${number} ${noun}${number === 1 ? '' : 's'}`
 }

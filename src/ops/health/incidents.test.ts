@@ -43,11 +43,11 @@ function sentences(
     3: { name: 'carts', kind: 'available' as const, servers: ['S1', 'S2'] },
   }
   const told = servers.map((name) => {
-    const answer = { name, nowMs: nowS * 1_000, mark: '', spaces, events: events.filter(({ by }) => by === name) }
+    const response = { name, nowMs: nowS * 1_000, mark: '', spaces, events: events.filter(({ by }) => by === name) }
     // The other servers also hold an unresponsive server's events.
-    return [name, silent.includes(name) ? undefined : { ...answer, events }] as const
+    return [name, silent.includes(name) ? undefined : { ...response, events }] as const
   })
-  const { told: report } = incidentReportOf(mergeHistories(new Map(told), nowS * 1_000))
+  const { incidents: report } = incidentReportOf(mergeHistories(new Map(told), nowS * 1_000))
   return report.toReversed().map(({ text }) => text.replaceAll('\u00a0', ' '))
 }
 

@@ -36,12 +36,12 @@ export type Incident = {
 }
 export type IncidentReport = {
   /** The incidents, newest first. */
-  readonly told: readonly Incident[]
+  readonly incidents: readonly Incident[]
   /** Every outage, ungrouped. */
   readonly outages: readonly Outage[]
   readonly leaderships: readonly Leadership[]
-  readonly away: readonly Downtime[]
-  readonly runs: readonly Incarnation[]
+  readonly downtimes: readonly Downtime[]
+  readonly incarnations: readonly Incarnation[]
 }
 
 /** An interval without writes that is shorter than this is reported as a failover, not as an outage. */
@@ -59,7 +59,7 @@ const SHORT_STALL_MS = 10_000
 const NEXT_STALL_MS = 600_000
 
 export type Span = Pick<Outage, 'fromMs' | 'toMs'>
-type Some<T> = readonly [T, ...T[]]
+type NonEmpty<T> = readonly [T, ...T[]]
 
 /** An outage or a failover, with its cause. */
 type Interruption = Outage & {
@@ -69,46 +69,44 @@ type Interruption = Outage & {
   readonly isPlanned: boolean
   readonly cause: OutageCause
   /** The downtimes that overlap it. */
-  readonly gone: readonly Downtime[]
+  readonly overlapping: readonly Downtime[]
 }
 
 export function incidentReportOf(eventHistory: ClusterHistory): IncidentReport {
   const runs = incarnationsOf(eventHistory)
-  const away = downtimesOf(eventHistory, runs)
-  const { reigns, gaps: unled } = leadershipsOf(eventHistory, runs)
-  const gaps = [...unled, ...gapsOfAvailableSpaces(eventHistory, runs)].toSorted(
-    (one, other) => one.fromMs - other.fromMs,
-  )
-  const restarts = rollingRestartsIn(away)
+  const allDowntimes = downtimesOf(eventHistory, runs)
+  const { leaderships, gaps: leaderlessGaps } = leadershipsOf(eventHistory, runs)
+  const gaps = [...leaderlessGaps, ...gapsOfAvailableSpaces(eventHistory, runs)].toSorted((a, b) => a.fromMs - b.fromMs)
+  const restarts = rollingRestartsIn(allDowntimes)
   const restarted = new Set(restarts.flat())
   const existing = gaps.filter(({ spaces: [first] }) => eventHistory.spaces.has(first))
   const interruptions = joined(existing, eventHistory.toMs).flatMap(
-    (some) => interruptionOf(eventHistory, some, away, restarted) ?? [],
+    (gapGroup) => interruptionOf(eventHistory, gapGroup, allDowntimes, restarted) ?? [],
   )
   const outages = interruptions.filter(({ isOutage }) => isOutage)
   const isRecent = ({ toMs }: Pick<Span, 'toMs'>): boolean => toMs === undefined || toMs >= eventHistory.fromMs
 
-  const failures = chainsOf(away, isSameFailure)
+  const failures = chainsOf(allDowntimes, isSameFailure)
   const { causes, stalls } = groupByCause(interruptions, failures, isRecent)
-  const incidents = stalls.map(aboutStalls)
+  const incidents = stalls.map(stallIncident)
   const explained = new Set(restarted)
   for (const group of causes) {
     const downtimes = downtimesDuring(group)
-    for (const one of downtimes) explained.add(one)
-    incidents.push(aboutInterruptions(eventHistory, group, downtimes))
+    for (const downtime of downtimes) explained.add(downtime)
+    incidents.push(interruptionIncident(eventHistory, group, downtimes))
   }
   for (const failure of failures) {
-    const rest = failure.filter((one) => !explained.has(one))
-    if (rest.length > 0) incidents.push(aboutFailure(rest, outages))
+    const unexplained = failure.filter((downtime) => !explained.has(downtime))
+    if (unexplained.length > 0) incidents.push(failureIncident(unexplained, outages))
   }
-  for (const chain of restarts) incidents.push(aboutRestarts(chain, outages, eventHistory))
+  for (const chain of restarts) incidents.push(restartIncident(chain, outages, eventHistory))
   for (const rebalancing of rebalancingsIn(eventHistory.events)) incidents.push({ ...rebalancing, isOutage: false })
   return {
-    told: incidents.filter(isRecent).toSorted((one, other) => other.atMs - one.atMs),
+    incidents: incidents.filter(isRecent).toSorted((a, b) => b.atMs - a.atMs),
     outages: outages.filter(isRecent),
-    leaderships: reigns,
-    away,
-    runs: [...runs.values()],
+    leaderships,
+    downtimes: allDowntimes,
+    incarnations: [...runs.values()],
   }
 }
 
@@ -116,28 +114,27 @@ const isLong = ({ fromMs, toMs }: WriteGap, nowMs: number): boolean => (toMs ?? 
 
 /** The interval from the first start to the last end. */
 function spanOf(spans: readonly Span[]): Span {
-  const toMs = spans.reduce((latest, one) => Math.max(latest, one.toMs ?? Infinity), -Infinity)
-  const fromMs = spans.reduce((first, one) => Math.min(first, one.fromMs), Infinity)
+  const toMs = spans.reduce((latest, span) => Math.max(latest, span.toMs ?? Infinity), -Infinity)
+  const fromMs = spans.reduce((first, span) => Math.min(first, span.fromMs), Infinity)
   return { fromMs, toMs: toMs === Infinity ? undefined : toMs }
 }
 
-const overlaps = (one: Span, other: Span): boolean =>
-  one.fromMs < (other.toMs ?? Infinity) && (one.toMs ?? Infinity) > other.fromMs
+const overlaps = (a: Span, b: Span): boolean => a.fromMs < (b.toMs ?? Infinity) && (a.toMs ?? Infinity) > b.fromMs
 
 /** Groups the write outages of different spaces that start and end at about the same time. */
 function joined(gaps: readonly WriteGap[], nowMs: number): readonly (readonly [WriteGap, ...WriteGap[]])[] {
   const groups: { readonly gaps: [WriteGap, ...WriteGap[]]; readonly spaces: Set<number> }[] = []
-  const isNear = (one = Infinity, other = Infinity): boolean => one === other || Math.abs(one - other) < TOGETHER_MS
+  const isNear = (a = Infinity, b = Infinity): boolean => a === b || Math.abs(a - b) < TOGETHER_MS
   for (const gap of gaps) {
-    let at = groups.length - 1
+    let index = groups.length - 1
     // Outages are sorted by start, so search backwards and stop at the first that began too early. This matters with
     // 1,000 spaces.
-    for (; at >= 0; at--) {
+    for (; index >= 0; index--) {
       const {
         gaps: [first],
         spaces,
-      } = groups[at] as (typeof groups)[number]
-      if (!isNear(first.fromMs, gap.fromMs)) at = 0
+      } = groups[index] as (typeof groups)[number]
+      if (!isNear(first.fromMs, gap.fromMs)) index = 0
       // Two write outages of the same space are never merged, however close together they are.
       else if (
         isNear(first.toMs, gap.toMs) &&
@@ -147,7 +144,7 @@ function joined(gaps: readonly WriteGap[], nowMs: number): readonly (readonly [W
       )
         break
     }
-    const group = groups[at]
+    const group = groups[index]
     if (group === undefined) groups.push({ gaps: [gap], spaces: new Set([gap.spaces[0]]) })
     else {
       group.gaps.push(gap)
@@ -159,44 +156,67 @@ function joined(gaps: readonly WriteGap[], nowMs: number): readonly (readonly [W
 
 function interruptionOf(
   eventHistory: ClusterHistory,
-  gaps: Some<WriteGap>,
-  away: readonly Downtime[],
+  gaps: NonEmpty<WriteGap>,
+  allDowntimes: readonly Downtime[],
   restarted: ReadonlySet<Downtime>,
 ): Interruption | undefined {
   const { fromMs, toMs } = spanOf(gaps)
   const endMs = toMs ?? eventHistory.toMs
   const lengthMs = endMs - fromMs
-  const gone = away.filter((one) => one.fromMs <= endMs && (one.toMs ?? Infinity) > fromMs - TOGETHER_MS)
-  const stopped = gone.filter(({ how }) => how === 'was stopped')
-  const allMs = Math.max(...stopped.map((one) => one.fromMs))
+  const overlapping = allDowntimes.filter(
+    (downtime) => downtime.fromMs <= endMs && (downtime.toMs ?? Infinity) > fromMs - TOGETHER_MS,
+  )
+  const stopped = overlapping.filter(({ how }) => how === 'was stopped')
+  const allStoppedMs = Math.max(...stopped.map((downtime) => downtime.fromMs))
   const stoppedMs = (name: string): number =>
-    Math.max(0, ...stopped.flatMap((one) => (one.server === name ? Math.min(one.toMs ?? endMs, endMs) - allMs : [])))
+    Math.max(
+      0,
+      ...stopped.flatMap((downtime) =>
+        downtime.server === name ? Math.min(downtime.toMs ?? endMs, endMs) - allStoppedMs : [],
+      ),
+    )
   const offMs = eventHistory.servers.reduce((leastMs, name) => Math.min(leastMs, stoppedMs(name)), Infinity)
   const isPlanned = offMs > 0 && lengthMs - offMs < STARTING_MS
   const isOutage = !isPlanned && isLong(gaps[0], eventHistory.toMs)
   const before = leadersOf(gaps, 'before')
   // Do not report quick leader transfers for rebalancing or a rolling restart.
-  if (!isPlanned && !isOutage && !gone.some((one) => before.includes(one.server) && !restarted.has(one)))
+  if (
+    !isPlanned &&
+    !isOutage &&
+    !overlapping.some((downtime) => before.includes(downtime.server) && !restarted.has(downtime))
+  )
     return undefined
-  const spaces = [...new Set(gaps.flatMap((gap) => gap.spaces.map((one) => eventHistory.spaces.get(one)?.name ?? '')))]
-  return { spaces, fromMs, toMs, gaps, lengthMs, isOutage, isPlanned, cause: causeOf(eventHistory, gaps, gone), gone }
+  const spaces = [
+    ...new Set(gaps.flatMap((gap) => gap.spaces.map((space) => eventHistory.spaces.get(space)?.name ?? ''))),
+  ]
+  return {
+    spaces,
+    fromMs,
+    toMs,
+    gaps,
+    lengthMs,
+    isOutage,
+    isPlanned,
+    cause: causeOf(eventHistory, gaps, overlapping),
+    overlapping,
+  }
 }
 
 /** Splits spans, which are sorted by start, into chains. `isNext` gets the chain's last span and its latest end. */
 function chainsOf<T extends Span>(
   spans: readonly T[],
   isNext: (next: T, last: T, endMs: number) => boolean,
-): readonly Some<T>[] {
+): readonly NonEmpty<T>[] {
   const chains: [T, ...T[]][] = []
   let endMs = -Infinity
-  for (const one of spans) {
+  for (const span of spans) {
     const chain = chains.at(-1)
-    if (chain !== undefined && isNext(one, chain.at(-1) as T, endMs)) chain.push(one)
+    if (chain !== undefined && isNext(span, chain.at(-1) as T, endMs)) chain.push(span)
     else {
-      chains.push([one])
+      chains.push([span])
       endMs = -Infinity
     }
-    endMs = Math.max(endMs, one.toMs ?? Infinity)
+    endMs = Math.max(endMs, span.toMs ?? Infinity)
   }
   return chains
 }
@@ -206,25 +226,25 @@ const isSameFailure = (next: Span, last: Span, endMs: number): boolean =>
 
 type Grouped = {
   /** Interruptions that have the same cause. */
-  readonly causes: readonly Some<Interruption>[]
+  readonly causes: readonly NonEmpty<Interruption>[]
   /** Series of two or more short stalls. */
-  readonly stalls: readonly Some<Interruption>[]
+  readonly stalls: readonly NonEmpty<Interruption>[]
 }
 
 function groupByCause(
   interruptions: readonly Interruption[],
-  failures: readonly Some<Downtime>[],
-  isRecent: (one: Span) => boolean,
+  failures: readonly NonEmpty<Downtime>[],
+  isRecent: (span: Span) => boolean,
 ): Grouped {
-  const failureOf = new Map(failures.flatMap((failure) => failure.map((one) => [one, failure] as const)))
+  const failureOf = new Map(failures.flatMap((failure) => failure.map((downtime) => [downtime, failure] as const)))
   const keyOf = ({ isPlanned, cause: { type, text, downtimes }, toMs, lengthMs }: Interruption): object | string => {
     if (isPlanned) return 'planned'
     if (type === 'stall') return toMs !== undefined && lengthMs < SHORT_STALL_MS ? 'short stall' : 'stall'
     // A server that has been down for long is only a precondition: the last one to go down caused the outage.
     return failureOf.get(downtimes.at(-1) as Downtime) ?? text
   }
-  const causes: Some<Interruption>[] = []
-  const stalls: Some<Interruption>[] = []
+  const causes: NonEmpty<Interruption>[] = []
+  const stalls: NonEmpty<Interruption>[] = []
   for (const [key, group] of groupBy(interruptions, keyOf)) {
     if (typeof key === 'object') causes.push(group)
     else if (key !== 'short stall')
@@ -238,9 +258,9 @@ function groupByCause(
 }
 
 /** The downtimes that an incident accounts for. One that began long before is an incident of its own. */
-function downtimesDuring(group: Some<Interruption>): readonly Downtime[] {
+function downtimesDuring(group: NonEmpty<Interruption>): readonly Downtime[] {
   const fromMs = group[0].isPlanned ? -Infinity : group[0].fromMs - SAME_FAILURE_MS
-  return [...new Set(group.flatMap(({ gone }) => gone))].filter((one) => one.fromMs >= fromMs)
+  return [...new Set(group.flatMap(({ overlapping }) => overlapping))].filter((downtime) => downtime.fromMs >= fromMs)
 }
 
 function spacesIn(outages: readonly Outage[]): string {
@@ -257,49 +277,52 @@ function lengthOf(group: readonly Interruption[]): string {
 }
 
 /** Describes the worst of the interruptions in full, and sums up the others. */
-function aboutInterruptions(
+function interruptionIncident(
   eventHistory: ClusterHistory,
-  group: Some<Interruption>,
+  group: NonEmpty<Interruption>,
   downtimes: readonly Downtime[],
 ): Incident {
   const { fromMs: atMs, toMs } = spanOf(group)
-  const rank = (one: Interruption): number => Number(one.isOutage) + Number(one.isOutage && one.toMs === undefined)
+  const rank = (interruption: Interruption): number =>
+    Number(interruption.isOutage) + Number(interruption.isOutage && interruption.toMs === undefined)
   const [worst = group[0]] = group.toSorted((a, b) => rank(b) - rank(a) || b.lengthMs - a.lengthMs)
   const { isOutage, cause } = worst
   const length = formatDuration(worst.lengthMs)
   if (worst.isPlanned) {
-    const all = eventHistory.servers.length === 1 ? `${eventHistory.servers[0]} was` : 'All servers were'
-    return { atMs, toMs, text: `${all} stopped for ${length}.`, isOutage: false }
+    const subject = eventHistory.servers.length === 1 ? `${eventHistory.servers[0]} was` : 'All servers were'
+    return { atMs, toMs, text: `${subject} stopped for ${length}.`, isOutage: false }
   }
-  const alike = group.filter((one) => rank(one) === rank(worst) && one.cause.text === cause.text)
-  const further = group.filter((one) => one.isOutage && !alike.includes(one))
-  const gaps = alike.flatMap((one) => one.gaps)
+  const similar = group.filter(
+    (interruption) => rank(interruption) === rank(worst) && interruption.cause.text === cause.text,
+  )
+  const otherOutages = group.filter((interruption) => interruption.isOutage && !similar.includes(interruption))
+  const gaps = similar.flatMap((interruption) => interruption.gaps)
   const [before, after] = [leadersOf(gaps, 'before'), leadersOf(gaps, 'after')]
   const hasNewLeader = after.some((name) => !before.includes(name))
-  const unnamed = downtimes.filter(({ server }) => !cause.downtimes.some((one) => one.server === server))
-  const sentences = [
+  const unnamed = downtimes.filter(({ server }) => !cause.downtimes.some((downtime) => downtime.server === server))
+  const texts = [
     isOutage
-      ? `For ${lengthOf(alike)}${worst.toMs === undefined ? ' until now' : ''} nothing could be written to ${spacesIn(alike)}, because ${cause.text}.`
+      ? `For ${lengthOf(similar)}${worst.toMs === undefined ? ' until now' : ''} nothing could be written to ${spacesIn(similar)}, because ${cause.text}.`
       : `Within ${length} ${spacesIn(group)} got another leader, because ${cause.text}.`,
     hasNewLeader && `${formatList(after)} led from then on.`,
-    further.length > 0 && `Writes to ${spacesIn(further)} also stopped, for ${lengthOf(further)}.`,
+    otherOutages.length > 0 && `Writes to ${spacesIn(otherOutages)} also stopped, for ${lengthOf(otherOutages)}.`,
     unnamed.length > 0 && `${describeDowntimes(unnamed)} too.`,
     recoveryOf(downtimes),
   ]
   return {
     atMs,
     toMs,
-    text: sentences.filter(Boolean).join(' '),
+    text: texts.filter(Boolean).join(' '),
     isOutage,
-    outages: group.filter((one) => one.isOutage),
+    outages: group.filter((interruption) => interruption.isOutage),
   }
 }
 
-function aboutStalls(stalls: Some<Interruption>): Incident {
+function stallIncident(stalls: NonEmpty<Interruption>): Incident {
   const { fromMs, toMs = fromMs } = spanOf(stalls)
   const byCause = [...groupBy(stalls, ({ cause }) => cause.text)]
-  const [cause, most] = byCause.reduce((best, one) => (one[1].length > best[1].length ? one : best))
-  const share = most.length === stalls.length ? 'Each time' : `In ${most.length} of them`
+  const [cause, largest] = byCause.reduce((best, entry) => (entry[1].length > best[1].length ? entry : best))
+  const share = largest.length === stalls.length ? 'Each time' : `In ${largest.length} of them`
   const text = `Writes to ${spacesIn(stalls)} stalled ${stalls.length} times within ${formatDuration(toMs - fromMs)}, for up to ${formatDuration(longestOf(stalls))}. ${share} ${cause}.`
   return { atMs: fromMs, toMs, text, isOutage: true, outages: stalls, stalls: stalls.length }
 }
@@ -307,41 +330,43 @@ function aboutStalls(stalls: Some<Interruption>): Incident {
 /** Says which servers are back, and when. Empty if none is. */
 function recoveryOf(downtimes: readonly Downtime[]): string {
   const down = new Set(downtimes.flatMap(({ server, toMs }) => (toMs === undefined ? [server] : [])))
-  const back = downtimes.filter(({ server }) => !down.has(server))
-  const names = [...new Set(back.map(({ server }) => server))]
-  const longest = formatDuration(back.reduce((most, { fromMs, toMs = fromMs }) => Math.max(most, toMs - fromMs), 0))
+  const recovered = downtimes.filter(({ server }) => !down.has(server))
+  const names = [...new Set(recovered.map(({ server }) => server))]
+  const longest = formatDuration(
+    recovered.reduce((most, { fromMs, toMs = fromMs }) => Math.max(most, toMs - fromMs), 0),
+  )
   if (names.length === 0) return ''
   return names.length === 1
     ? `${names[0]} was back after ${longest}.`
     : `${formatList(names)} were back within ${longest}.`
 }
 
-function aboutFailure(downtimes: readonly Downtime[], outages: readonly Outage[]): Incident {
+function failureIncident(downtimes: readonly Downtime[], outages: readonly Outage[]): Incident {
   const span = spanOf(downtimes)
-  const isCalm = !outages.some((one) => overlaps(one, span))
-  const sentences = [`${describeDowntimes(downtimes)}.`, isCalm && 'There was no outage.', recoveryOf(downtimes)]
-  return { atMs: span.fromMs, toMs: span.toMs, text: sentences.filter(Boolean).join(' '), isOutage: false }
+  const hadNoOutage = !outages.some((outage) => overlaps(outage, span))
+  const texts = [`${describeDowntimes(downtimes)}.`, hadNoOutage && 'There was no outage.', recoveryOf(downtimes)]
+  return { atMs: span.fromMs, toMs: span.toMs, text: texts.filter(Boolean).join(' '), isOutage: false }
 }
 
 /** Finds rolling restarts, as in an upgrade, so that each is reported as one incident. */
-function rollingRestartsIn(away: readonly Downtime[]): readonly (readonly [Downtime, ...Downtime[]])[] {
+function rollingRestartsIn(allDowntimes: readonly Downtime[]): readonly (readonly [Downtime, ...Downtime[]])[] {
   const chains: [Downtime, ...Downtime[]][] = []
-  for (const one of away) {
-    if (one.how !== 'was stopped' || one.toMs === undefined) continue
+  for (const downtime of allDowntimes) {
+    if (downtime.how !== 'was stopped' || downtime.toMs === undefined) continue
     const chain = chains.at(-1)
     const last = chain?.at(-1)
     const isNext =
       last?.toMs !== undefined &&
-      one.server !== last.server &&
-      one.fromMs >= last.toMs - TOGETHER_MS &&
-      one.fromMs - last.toMs < NEXT_RESTART_MS
-    if (chain !== undefined && isNext) chain.push(one)
-    else chains.push([one])
+      downtime.server !== last.server &&
+      downtime.fromMs >= last.toMs - TOGETHER_MS &&
+      downtime.fromMs - last.toMs < NEXT_RESTART_MS
+    if (chain !== undefined && isNext) chain.push(downtime)
+    else chains.push([downtime])
   }
   return chains.filter(({ length }) => length > 1)
 }
 
-function aboutRestarts(
+function restartIncident(
   chain: readonly [Downtime, ...Downtime[]],
   outages: readonly Outage[],
   { toMs: nowMs }: ClusterHistory,
@@ -350,7 +375,7 @@ function aboutRestarts(
   const longestMs = Math.max(...chain.map(({ fromMs, toMs = nowMs }) => toMs - fromMs))
   const [{ fromMs }] = chain
   const toMs = chain.at(-1)?.toMs
-  const isCalm = !outages.some((one) => overlaps(one, { fromMs, toMs }))
+  const hadNoOutage = !outages.some((outage) => overlaps(outage, { fromMs, toMs }))
   const text = `${formatList(names)} were restarted one after another, each within ${formatDuration(longestMs)}.`
-  return { atMs: fromMs, toMs, text: `${text}${isCalm ? ' There was no outage.' : ''}`, isOutage: false }
+  return { atMs: fromMs, toMs, text: `${text}${hadNoOutage ? ' There was no outage.' : ''}`, isOutage: false }
 }

@@ -6,7 +6,7 @@
  * one fix. Never: contacts a server, reads a clock or a file, or uses Node.js, so that it also runs in a browser.
  * Source: the thresholds are those of etcd's documentation and alerting rules.
  */
-export { aboutMember, type ClusterResponses, examineResponses, type Health, type MemberResponse } from './examine.ts'
+export { memberIdentity, type ClusterResponses, examineResponses, type Health, type MemberResponse } from './examine.ts'
 export {
   describeLargeCluster,
   examineUnexamined,
@@ -29,8 +29,8 @@ export {
   isFull,
   isUp,
   isWritable,
-  storing,
-  takingPart,
+  writableVoters,
+  participatingVoters,
   votersIn,
   votersNoun,
   votersUp,
@@ -38,7 +38,7 @@ export {
 export { countServers } from './server-count.ts'
 export { type Scrape, parseMetrics, singleSample } from './prometheus.ts'
 export { lastBackupSeconds } from './backups.ts'
-export { aboutFollowing, followingIn } from './etcd-migration.ts'
+export { describeMigration, migrationStateIn } from './etcd-migration.ts'
 export { examineRestore, unfinishedRestoreIn } from './unfinished-restore.ts'
 export { movesOf, canStore, examineSpaces } from './spaces.ts'
 export { countReplicasOn, examineLeaving } from './leaving-members.ts'
@@ -50,7 +50,7 @@ export { type Downtime, mergeHistories, type ClusterHistory, type Leadership } f
 export { latencyQuantiles, rate, series, type StepRange } from './time-series.ts'
 export { type Interval, unrecordedIn } from './recording-gaps.ts'
 export { examineGrowth } from './disk-growth.ts'
-export { type KnownHistory, withSince } from './onset.ts'
+export { type OnsetSources, withSince } from './onset.ts'
 export { examineSlowWrites, SLOW_WRITE_METRICS, incidentsWithSlowWrites } from './slow-writes.ts'
 export { count, formatDuration, formatList, formatSize } from './format.ts'
 export { type Outage, type IncidentReport, incidentReportOf, type Incident } from './incidents.ts'

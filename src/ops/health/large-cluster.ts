@@ -5,7 +5,7 @@
 import { SkeinError } from '../../platform/base/index.ts'
 import type { Client, SpaceInfo } from '../../client/index.ts'
 import type { Member } from '../../protocol/etcd/index.ts'
-import { aboutMember } from './examine.ts'
+import { memberIdentity } from './examine.ts'
 import type { Finding } from './findings.ts'
 
 /** Up to this size, every server is examined. */
@@ -42,45 +42,45 @@ export async function summariseCluster(
 
 /** Ranks unreachable servers first, then full disks, membership changes, and the most replicas. */
 function summaryOf(members: readonly Member[], spaces: readonly SpaceInfo[]): LargeCluster {
-  const [away, full] = [new Set<bigint>(), new Set<bigint>()]
+  const [unreachable, full] = [new Set<bigint>(), new Set<bigint>()]
   const replicas = new Map<bigint, number>()
   for (const { copies, dataServers = [] } of spaces)
     for (const { memberId, isAway, isFull } of [...copies, ...dataServers]) {
       replicas.set(memberId, (replicas.get(memberId) ?? 0) + 1)
-      if (isAway === true) away.add(memberId)
+      if (isAway === true) unreachable.add(memberId)
       if (isFull === true) full.add(memberId)
     }
-  const badness = ({ id, name, joining, leaves }: Member): number =>
-    away.has(id) ? 3 : full.has(id) ? 2 : Number(name === '' || joining === true || leaves === true)
+  const problemScore = ({ id, name, joining, leaves }: Member): number =>
+    unreachable.has(id) ? 3 : full.has(id) ? 2 : Number(name === '' || joining === true || leaves === true)
   const skipped = new Set(
     members
-      .filter((member) => aboutMember(member).votes === false)
-      .sort((a, b) => badness(b) - badness(a) || (replicas.get(b.id) ?? 0) - (replicas.get(a.id) ?? 0))
+      .filter((member) => memberIdentity(member).votes === false)
+      .sort((a, b) => problemScore(b) - problemScore(a) || (replicas.get(b.id) ?? 0) - (replicas.get(a.id) ?? 0))
       .slice(WORST_COUNT),
   )
   const namesIn = (ids: ReadonlySet<bigint>): string[] =>
-    members.filter(({ id }) => ids.has(id)).map((member) => aboutMember(member).name)
+    members.filter(({ id }) => ids.has(id)).map((member) => memberIdentity(member).name)
   return {
     servers: members.length,
     examined: members.filter((member) => !skipped.has(member)),
-    away: namesIn(away),
+    away: namesIn(unreachable),
     full: namesIn(full),
     problem: undefined,
   }
 }
 
 /** For example `1000 servers: 3 unreachable, 0 with a full disk. Examined: the voters and the 20 worst others.` */
-export function describeLargeCluster({ servers, away, full, problem }: LargeCluster): string {
+export function describeLargeCluster({ servers, away: unreachable, full, problem }: LargeCluster): string {
   const state =
     problem === undefined
-      ? `${away.length} unreachable, ${full.length} with a full disk`
+      ? `${unreachable.length} unreachable, ${full.length} with a full disk`
       : `the state of most is unknown (${problem})`
   return `${servers} servers: ${state}. Examined: the voters and the ${WORST_COUNT} worst others.`
 }
 
 /** Reports failed servers for which there was no room among the examined ones. */
 export function examineUnexamined(
-  { examined, away, full, problem }: LargeCluster,
+  { examined, away: unreachable, full, problem }: LargeCluster,
   line: (words: string) => string,
 ): Finding[] {
   const fix = `Examine every server: ${line('doctor --all')}`
@@ -88,8 +88,8 @@ export function examineUnexamined(
     const what = 'Most servers were not examined, and the list of spaces, which tells their state, could not be read.'
     return [{ code: 'more-servers-failing', severity: 'warning', what, evidence: [problem], fix }]
   }
-  const known = new Set(examined.map((member) => aboutMember(member).name))
-  const names = [...new Set([...away, ...full])].filter((name) => !known.has(name))
+  const examinedNames = new Set(examined.map((member) => memberIdentity(member).name))
+  const names = [...new Set([...unreachable, ...full])].filter((name) => !examinedNames.has(name))
   if (names.length === 0) return []
   return [
     {

@@ -6,7 +6,7 @@ import { countReplicasOn, examineLeaving } from './leaving-members.ts'
 import type { ServerProbe } from './cluster-state.ts'
 
 const ID = 0xabn
-const asked = (more: Partial<ServerProbe>): ServerProbe => ({
+const probes = (more: Partial<ServerProbe>): ServerProbe => ({
   name: 'S3',
   id: ID,
   address: 'h:1',
@@ -30,21 +30,21 @@ const codes = (server: ServerProbe, spaces: readonly SpaceInfo[]): readonly stri
   examineLeaving([server], spaces, commands).map(({ code }) => code)
 
 test('a leaving member whose replicas are moving is no finding', () => {
-  assert.deepEqual(codes(asked({ leaves: true }), [space('default', {}), space('orders', {})]), [])
+  assert.deepEqual(codes(probes({ leaves: true }), [space('default', {}), space('orders', {})]), [])
   assert.equal(countReplicasOn(ID, [space('default', {}), space('orders', {}), space('carts', { copies: [] })]), 1)
 })
 
 test('a dead member that may have unreplicated writes is reported with the command that removes it', () => {
   const carts = space('carts', { kind: 'available' })
-  const [finding] = examineLeaving([asked({ leaves: true })], [carts], commands)
+  const [finding] = examineLeaving([probes({ leaves: true })], [carts], commands)
   assert.equal(finding?.code, 'leaving-with-writes')
   assert.match(finding.fix, /skein member remove ab --disk-lost/)
   // A running member hands its writes over.
-  assert.deepEqual(codes(asked({ leaves: true, seenBy: 'S1' }), [carts]), [])
+  assert.deepEqual(codes(probes({ leaves: true, seenBy: 'S1' }), [carts]), [])
 })
 
 test('a space without a quorum blocks its members’ removal', () => {
   const orders = space('orders', { leader: undefined })
-  assert.deepEqual(codes(asked({ leaves: true }), [orders]), ['leaving-without-majority'])
-  assert.deepEqual(codes(asked({}), [orders]), [])
+  assert.deepEqual(codes(probes({ leaves: true }), [orders]), ['leaving-without-majority'])
+  assert.deepEqual(codes(probes({}), [orders]), [])
 })

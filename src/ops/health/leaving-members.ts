@@ -16,22 +16,22 @@ export const countReplicasOn = (id: bigint, spaces: readonly SpaceInfo[]): numbe
  * moved.
  */
 export function examineLeaving(
-  asked: readonly ServerProbe[],
+  probes: readonly ServerProbe[],
   spaces: readonly SpaceInfo[],
   commands: Pick<Commands, 'line'>,
 ): readonly Finding[] {
-  return asked.flatMap((server): readonly Finding[] => {
+  return probes.flatMap((server): readonly Finding[] => {
     const { id, name } = server
     if (id === undefined) return []
-    const there = spaces.filter((space) => isOn(id, space))
-    const unled = there.filter(({ kind, leader }) => kind !== 'available' && leader === undefined)
-    const alone = isUp(server) ? [] : there.filter((space) => isWaitedFor(id, space))
+    const hosted = spaces.filter((space) => isOn(id, space))
+    const leaderless = hosted.filter(({ kind, leader }) => kind !== 'available' && leader === undefined)
+    const soleReplicas = isUp(server) ? [] : hosted.filter((space) => isWaitedFor(id, space))
     const common = { severity: 'warning', server: name } as const
     const evidence = [
       `its id is ${id.toString(16)}`,
-      `${there.length} ${there.length === 1 ? 'replica is' : 'replicas are'} there`,
+      `${hosted.length} ${hosted.length === 1 ? 'replica is' : 'replicas are'} there`,
     ]
-    const [first] = unled
+    const [first] = leaderless
     return [
       ...(server.leaves !== true || first === undefined
         ? []
@@ -40,18 +40,18 @@ export function examineLeaving(
               ...common,
               code: 'leaving-without-majority',
               evidence,
-              what: `${name} was replaced and cannot leave: most replicas of ${namesOf(unled)} are lost or cannot be reached.`,
+              what: `${name} was replaced and cannot leave: most replicas of ${namesOf(leaderless)} are lost or cannot be reached.`,
               fix: `Start the servers that have them. If they are lost, back up the space and restore it: ${commands.line(`backup ${first.name}.skein --space ${first.name} --serializable`)}`,
             },
           ]),
-      ...(alone.length === 0
+      ...(soleReplicas.length === 0
         ? []
         : [
             {
               ...common,
               code: 'leaving-with-writes',
               evidence,
-              what: `${name} is being drained and does not answer. Only it may have some writes of ${namesOf(alone)}.`,
+              what: `${name} is being drained and does not answer. Only it may have some writes of ${namesOf(soleReplicas)}.`,
               fix: `Start it once more, and the others get them. If its disk is gone: ${commands.line(`member remove ${id.toString(16)} --disk-lost`)}`,
             },
           ]),

@@ -9,7 +9,7 @@ const seen = (server: string, peer: string, changed?: string): Finding =>
   peerRejection({ server, peer, changed, code: 'wrong-instance', evidence: ['seen'] })
 
 function diagnose(voters: number, ...rejections: readonly Finding[]): Finding {
-  const asked = [1, 2, 3, 4, 5].map((i) => ({
+  const probes = [1, 2, 3, 4, 5].map((i) => ({
     name: `S${i}`,
     address: `host-${i}:7701`,
     votes: i <= voters,
@@ -18,7 +18,7 @@ function diagnose(voters: number, ...rejections: readonly Finding[]): Finding {
     problem: undefined,
     process: undefined,
   }))
-  const [finding, ...more] = rootCausesOf(rejections, clusterStateOf(asked))
+  const [finding, ...more] = rootCausesOf(rejections, clusterStateOf(probes))
   assert.deepEqual(more, [])
   return finding as Finding
 }

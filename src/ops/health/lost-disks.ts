@@ -9,41 +9,45 @@ import { formatList } from './format.ts'
 const QUORUM_LOST = 'see "Quorum lost" in docs/operations/troubleshooting.md'
 
 /** Merges all `lost-disk` rejections into one finding. `standing` is undefined if only logs were read. */
-export function lostDiskFinding(rejections: readonly Finding[], standing: ClusterState | undefined): Finding {
+export function lostDiskFinding(rejections: readonly Finding[], cluster: ClusterState | undefined): Finding {
   const involved = sorted(rejections.flatMap(({ server, peer }) => [server, peer]))
   const directed = rejections.filter(({ changed, peer }) => changed !== undefined && peer !== undefined)
   const lost = sorted(directed.map(({ changed }) => changed))
   const witnesses = sorted(directed.map(({ changed, server, peer }) => (changed === server ? peer : server)))
-  const evidence = [...new Set(rejections.flatMap((one) => one.evidence.map((seen) => `${one.server}: ${seen}`)))]
+  const evidence = [
+    ...new Set(rejections.flatMap((rejection) => rejection.evidence.map((line) => `${rejection.server}: ${line}`))),
+  ]
   const common = { code: 'lost-disk', severity: 'error', evidence } as const
   // A witness that is itself rejected may have pinned the id of an empty directory, and now reject the real one.
   if (lost.length === 0 || witnesses.some((name) => lost.includes(name))) {
-    const who = involved.length > 1 ? formatList(involved) : `${involved[0]} and a server that connects to it`
+    const subject = involved.length > 1 ? formatList(involved) : `${involved[0]} and a server that connects to it`
     return {
       ...common,
       server: rejections[0]?.server as string,
-      what: `${who} refuse each other: not all of them run on their original data directories, and it is not known which do.`,
+      what: `${subject} refuse each other: not all of them run on their original data directories, and it is not known which do.`,
       fix: `Replace no server and delete no directory yet. Find out which servers have the data: skein get KEY --serializable --endpoints HOST:PORT, for each alone. Start the others on their original directories. If those are gone, ${QUORUM_LOST}.`,
     }
   }
-  const isOne = lost.length === 1
-  const disks = isOne ? 'has lost its disk, and with it what it' : 'have lost their disks, and with them what they'
-  const original = isOne ? 'start it on its original data directory' : 'start them on their original data directories'
+  const isSingle = lost.length === 1
+  const disks = isSingle ? 'has lost its disk, and with it what it' : 'have lost their disks, and with them what they'
+  const original = isSingle
+    ? 'start it on its original data directory'
+    : 'start them on their original data directories'
   return {
     ...common,
     server: lost[0] as string,
     what: `${formatList(lost)} ${disks} had acknowledged to ${formatList(witnesses)}.`,
-    fix: `Stop ${formatList(lost)}, and ${original}: a volume may not be mounted. If the data is gone, ${recovery(lost, witnesses, standing)}.`,
+    fix: `Stop ${formatList(lost)}, and ${original}: a volume may not be mounted. If the data is gone, ${recovery(lost, witnesses, cluster)}.`,
   }
 }
 
 /** A replacement is a write, so it needs a quorum of the voters that kept their disks. */
-function recovery(lost: readonly string[], witnesses: readonly string[], standing: ClusterState | undefined): string {
+function recovery(lost: readonly string[], witnesses: readonly string[], cluster: ClusterState | undefined): string {
   const replace = `skein member replace ${lost.length === 1 ? lost[0] : 'OLD'} NEW HOST:PORT`
-  if (standing === undefined) return `and the other voters are a quorum: ${replace}. Otherwise ${QUORUM_LOST}`
+  if (cluster === undefined) return `and the other voters are a quorum: ${replace}. Otherwise ${QUORUM_LOST}`
   const addressOf = (name: string | undefined): string =>
-    standing.asked.find((server) => server.name === name)?.address ?? 'HOST:PORT'
-  const voters = standing.asked.filter(({ votes }) => votes !== false)
+    cluster.probes.find((server) => server.name === name)?.address ?? 'HOST:PORT'
+  const voters = cluster.probes.filter(({ votes }) => votes !== false)
   const intact = voters.filter(({ name }) => !lost.includes(name))
   const witness = intact.find(({ name }) => witnesses.includes(name))?.name ?? witnesses[0]
   if (intact.length >= majorityOf(voters.length))

@@ -4,22 +4,22 @@ import { singleSample, type Scrape } from './prometheus.ts'
 import type { Finding } from './findings.ts'
 import { isUp, type ClusterState } from './cluster-state.ts'
 
-type Read = {
-  readonly standing: ClusterState
+type ObjectStorageInput = {
+  readonly cluster: ClusterState
   readonly scrapes: readonly (Scrape | undefined)[]
   readonly line: Commands['line']
 }
 
-export function examineObjectStorage(read: Read): readonly Finding[] {
-  return [...lost(read), ...underReplicated(read), ...withoutCapacity(read)]
+export function examineObjectStorage(input: ObjectStorageInput): readonly Finding[] {
+  return [...lostObjects(input), ...underReplicated(input), ...withoutCapacity(input)]
 }
 
 /**
  * Returns a line `SERVER: METRIC VALUE` for each of the given metrics that is above 0 on a server, as a finding's
  * evidence.
  */
-function nonZeroSamples({ standing, scrapes }: Read, metrics: readonly string[]): readonly string[] {
-  return standing.asked.flatMap(({ name }, i) =>
+function nonZeroSamples({ cluster, scrapes }: ObjectStorageInput, metrics: readonly string[]): readonly string[] {
+  return cluster.probes.flatMap(({ name }, i) =>
     metrics.flatMap((metric) => {
       const value = singleSample(scrapes[i], metric) ?? 0
       return value > 0 ? [`${name}: ${metric} ${value}`] : []
@@ -27,37 +27,40 @@ function nonZeroSamples({ standing, scrapes }: Read, metrics: readonly string[])
   )
 }
 
-function lost(read: Read): readonly Finding[] {
-  const evidence = nonZeroSamples(read, ['skein_files_lost_parts'])
+function lostObjects(input: ObjectStorageInput): readonly Finding[] {
+  const evidence = nonZeroSamples(input, ['skein_files_lost_parts'])
   if (evidence.length === 0) return []
   const what = 'Some objects have lost data on all servers.'
-  const fix = `If an old disk still has them, start its server again. See which: ${read.line('bucket check')}`
+  const fix = `If an old disk still has them, start its server again. See which: ${input.line('bucket check')}`
   return [{ code: 'files-lost', severity: 'error', what, evidence, fix }]
 }
 
 /** Reports under-replication, unless a down server already explains it. */
-function underReplicated(read: Read): readonly Finding[] {
-  if (!read.standing.asked.every(isUp)) return []
-  const evidence = nonZeroSamples(read, [
+function underReplicated(input: ObjectStorageInput): readonly Finding[] {
+  if (!input.cluster.probes.every(isUp)) return []
+  const evidence = nonZeroSamples(input, [
     'skein_files_thin_parts',
     'skein_files_late_parts',
     'skein_files_unchecked_shards',
   ])
   if (evidence.length === 0) return []
   const what = 'Some objects may be under-replicated.'
-  const fix = `Wait: anti-entropy repairs them automatically. For progress, run ${read.line('bucket check')}`
+  const fix = `Wait: anti-entropy repairs them automatically. For progress, run ${input.line('bucket check')}`
   return [{ code: 'files-thin', severity: 'warning', what, evidence, fix }]
 }
 
 /** Reports disks too full for more objects, if the cluster has any objects. Key-value writes still work there. */
-function withoutCapacity({ standing, scrapes }: Read): readonly Finding[] {
+function withoutCapacity({ cluster, scrapes }: ObjectStorageInput): readonly Finding[] {
   if (scrapes.every((metrics) => (singleSample(metrics, 'skein_files_parts') ?? 0) === 0)) return []
-  return standing.asked.flatMap(({ name: server }, i) => {
+  return cluster.probes.flatMap(({ name: server }, i) => {
     const isFull =
       singleSample(scrapes[i], 'skein_files_room_bytes') === 0 && singleSample(scrapes[i], 'skein_log_full') !== 1
     if (!isFull) return []
-    const late = singleSample(scrapes[i], 'skein_files_late_parts') ?? 0
-    const evidence = ['skein_files_room_bytes 0', ...(late > 0 ? [`skein_files_late_parts ${late}`] : [])]
+    const missingReplicas = singleSample(scrapes[i], 'skein_files_late_parts') ?? 0
+    const evidence = [
+      'skein_files_room_bytes 0',
+      ...(missingReplicas > 0 ? [`skein_files_late_parts ${missingReplicas}`] : []),
+    ]
     const what = `The disk of ${server} accepts no more objects: the rest is reserved for the database.`
     const fix = 'Free space there, make the disk larger, or add a server, to which objects then move automatically.'
     return [{ code: 'no-room-for-files', severity: 'warning' as const, server, what, evidence, fix }]

@@ -6,7 +6,7 @@ import type { Finding } from './findings.ts'
 import { examineGrowth } from './disk-growth.ts'
 import { mergeHistories } from './event-history.ts'
 import { withSince } from './onset.ts'
-import { aboutSlowWrites, examineSlowWrites, slowWritesIn } from './slow-writes.ts'
+import { describeSlowWrites, examineSlowWrites, slowWritesIn } from './slow-writes.ts'
 import { incidentReportOf } from './incidents.ts'
 
 const MINUTE_MS = 60_000
@@ -34,10 +34,15 @@ function minutes(
   events: readonly HistoryEvent[],
   columns: Columns = {},
 ): unknown {
-  const answers = SERVERS.map((name) => server(name, name === 'S1' ? columns : {}, events))
-  const told = new Map(answers.map((answer) => [answer.name, answer.name === 'S3' ? undefined : answer]))
+  const responses = SERVERS.map((name) => server(name, name === 'S1' ? columns : {}, events))
+  const told = new Map(responses.map((response) => [response.name, response.name === 'S3' ? undefined : response]))
   const eventHistory = mergeHistories(told, 24 * HOUR_MS)
-  const known = { eventHistory, incidents: incidentReportOf(eventHistory), answers, diskBytesOf: () => 100 }
+  const known = {
+    eventHistory,
+    incidents: incidentReportOf(eventHistory),
+    responses: responses,
+    diskBytesOf: () => 100,
+  }
   const whole = findings.map((finding): Finding => ({
     code: '',
     severity: 'error',
@@ -105,24 +110,24 @@ const busy: Columns = {
 }
 
 test('slow writes are attributed to what was slow in the same minutes', () => {
-  const answers = [
+  const responses = [
     server('S1', busy),
     server('S2', { ...busy, slowWrites: [], syncMs: [4, 512, 4, 256, 4], lateMs: [300, 1, 1, 1, 1] }),
   ]
-  const found = slowWritesIn(answers, RANGE)
+  const found = slowWritesIn(responses, RANGE)
   assert.deepEqual([found?.fromMs, found?.toMs, found?.slow], [ago(3), NOW_MS, 60])
-  const told = found && aboutSlowWrites(found).replaceAll('\u00a0', ' ')
+  const told = found && describeSlowWrites(found).replaceAll('\u00a0', ' ')
   assert.equal(told, 'Writes took up to 1.6 s. The disk of S2 took up to 512 ms to store them.')
-  const [finding] = examineSlowWrites(answers, RANGE, [])
+  const [finding] = examineSlowWrites(responses, RANGE, [])
   assert.match(finding?.fix ?? '', /S2 on a dedicated SSD/)
 })
 
 test('the advice is for the slowest disk, not for the first', () => {
-  const answers = [
+  const responses = [
     server('S1', { ...busy, syncMs: [4, 110, 4, 120, 4] }),
     server('S3', { ...busy, syncMs: [4, 1_500, 4, 4, 4] }),
   ]
-  const [finding] = examineSlowWrites(answers, RANGE, [])
+  const [finding] = examineSlowWrites(responses, RANGE, [])
   assert.match(finding?.evidence[0] ?? '', /disk of S3/)
   assert.equal(finding?.fix, 'Put the data directory of S3 on a dedicated SSD.')
 })

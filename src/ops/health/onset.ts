@@ -4,16 +4,16 @@ import type { Finding } from './findings.ts'
 import type { ClusterHistory } from './event-history.ts'
 import type { IncidentReport } from './incidents.ts'
 
-export type KnownHistory = {
+export type OnsetSources = {
   readonly eventHistory: ClusterHistory
   readonly incidents: IncidentReport
   /** Each server's event history response, which includes its metrics at one-minute resolution. */
-  readonly answers: readonly EventHistoryResponse[]
+  readonly responses: readonly EventHistoryResponse[]
   /** Returns the size of a server's disk in bytes. */
   readonly diskBytesOf: (server: string) => number | undefined
 }
 
-type SinceOf = (finding: Finding, known: KnownHistory) => number | undefined
+type OnsetFinder = (finding: Finding, sources: OnsetSources) => number | undefined
 
 /** When dating a problem's start, recurrences less than this far apart count as one continuous problem. */
 const PAUSE_MS = 3_600_000
@@ -21,11 +21,11 @@ const SLOW_MS = 100
 const LOW_DISK = 0.1
 
 /** When the server went down. */
-const absence: SinceOf = ({ server }, { incidents }) =>
-  incidents.away.findLast((one) => one.server === server && one.toMs === undefined)?.fromMs
+const absence: OnsetFinder = ({ server }, { incidents }) =>
+  incidents.downtimes.findLast((candidate) => candidate.server === server && candidate.toMs === undefined)?.fromMs
 
 /** When the ongoing write outage began: of the space that the finding names, or else of any space. */
-const outage: SinceOf = ({ what }, { incidents }) =>
+const outage: OnsetFinder = ({ what }, { incidents }) =>
   incidents.outages.find(
     ({ spaces, toMs }) =>
       toMs === undefined && (!/\bspace\b/i.test(what) || spaces.some((name) => what.split(/[^\w-]+/).includes(name))),
@@ -34,22 +34,22 @@ const outage: SinceOf = ({ what }, { incidents }) =>
 /**
  * Returns when the finding's server lost its connection to the finding's `peer`, or to its last peer if none is named.
  */
-const disconnection: SinceOf = ({ server, peer }, { eventHistory }) => {
-  const about = eventHistory.events.filter(
+const disconnection: OnsetFinder = ({ server, peer }, { eventHistory }) => {
+  const peerEvents = eventHistory.events.filter(
     (event) => event.by === server && (event.type === 'away' || event.type === 'back'),
   )
-  const last = new Map(about.flatMap((event) => ('server' in event ? [[event.server, event] as const] : [])))
-  const lost = Array.from(last.values()).flatMap((event) =>
+  const last = new Map(peerEvents.flatMap((event) => ('server' in event ? [[event.server, event] as const] : [])))
+  const disconnectTimes = Array.from(last.values()).flatMap((event) =>
     event.type === 'away' && (peer === undefined || event.server === peer) ? [event.sinceMs] : [],
   )
-  return lost.length === 0 ? undefined : Math.max(...lost)
+  return disconnectTimes.length === 0 ? undefined : Math.max(...disconnectTimes)
 }
 
 /** Returns a function that finds since when a server's metric `name` has kept meeting the condition `isBad`. */
-function metricOnset(name: HistoryMetric, isBad: (value: number, diskBytes: number) => boolean): SinceOf {
-  return ({ server }, { answers, diskBytesOf }) => {
-    const answer = answers.find((one) => one.name === server)
-    const { from = 0, stepMs = 1, columns, nowMs = 0 } = answer ?? {}
+function metricOnset(name: HistoryMetric, isBad: (value: number, diskBytes: number) => boolean): OnsetFinder {
+  return ({ server }, { responses, diskBytesOf }) => {
+    const response = responses.find((candidate) => candidate.name === server)
+    const { from = 0, stepMs = 1, columns, nowMs = 0 } = response ?? {}
     const diskBytes = diskBytesOf(server ?? '') ?? 0
     let sinceMs: number | undefined
     for (const [i, value] of (columns?.[name] ?? []).toReversed().entries()) {
@@ -61,7 +61,7 @@ function metricOnset(name: HistoryMetric, isBad: (value: number, diskBytes: numb
   }
 }
 
-const SINCE: Readonly<Record<string, SinceOf>> = {
+const SINCE: Readonly<Record<string, OnsetFinder>> = {
   'server-down': absence,
   'server-paused': absence,
   'server-busy': absence,
@@ -82,9 +82,9 @@ const SINCE: Readonly<Record<string, SinceOf>> = {
 }
 
 /** Sets `sinceMs` on each finding whose start the history shows. */
-export function withSince(findings: readonly Finding[], known: KnownHistory): readonly Finding[] {
+export function withSince(findings: readonly Finding[], sources: OnsetSources): readonly Finding[] {
   return findings.map((finding) => {
-    const sinceMs = finding.sinceMs ?? SINCE[finding.code]?.(finding, known)
+    const sinceMs = finding.sinceMs ?? SINCE[finding.code]?.(finding, sources)
     return sinceMs === undefined ? finding : { ...finding, sinceMs }
   })
 }

@@ -17,8 +17,8 @@ export type OutageCause = {
 /** True if the write outage is of an available space, recognised by its having had no leader. */
 export const isOfAvailableSpace = ({ before }: WriteGap): boolean => before === undefined
 
-export const leadersOf = (gaps: readonly WriteGap[], when: 'before' | 'after'): readonly string[] => [
-  ...new Set(gaps.flatMap((gap) => gap[when] ?? [])),
+export const leadersOf = (gaps: readonly WriteGap[], side: 'before' | 'after'): readonly string[] => [
+  ...new Set(gaps.flatMap((gap) => gap[side] ?? [])),
 ]
 
 /** Describes downtimes, as in `S1 and S2 were killed`. */
@@ -30,10 +30,12 @@ export function describeDowntimes(downtimes: readonly Downtime[]): string {
 }
 
 /** Returns the largest set of servers that were down at the same time during a write outage starting at `fromMs`. */
-function awayTogether(gone: readonly Downtime[], fromMs: number): readonly Downtime[] {
-  const groups = gone.map((one) => {
-    const atMs = Math.max(one.fromMs, fromMs)
-    return gone.filter((other) => other === one || (other.fromMs <= atMs && (other.toMs ?? Infinity) > atMs))
+function downTogether(overlapping: readonly Downtime[], fromMs: number): readonly Downtime[] {
+  const groups = overlapping.map((downtime) => {
+    const atMs = Math.max(downtime.fromMs, fromMs)
+    return overlapping.filter(
+      (other) => other === downtime || (other.fromMs <= atMs && (other.toMs ?? Infinity) > atMs),
+    )
   })
   return groups.reduce((most, group) => (group.length > most.length ? group : most), [])
 }
@@ -42,19 +44,19 @@ function awayTogether(gone: readonly Downtime[], fromMs: number): readonly Downt
 function missingOf(
   eventHistory: ClusterHistory,
   gaps: readonly WriteGap[],
-  gone: readonly Downtime[],
+  overlapping: readonly Downtime[],
 ): OutageCause | undefined {
   const replicaSets = gaps.map(({ spaces: [first] }) => eventHistory.spaces.get(first)?.servers ?? eventHistory.servers)
-  const absent = awayTogether(gone, Math.min(...gaps.map(({ fromMs }) => fromMs))).filter(({ server }) =>
+  const absent = downTogether(overlapping, Math.min(...gaps.map(({ fromMs }) => fromMs))).filter(({ server }) =>
     replicaSets.some((servers) => servers.includes(server)),
   )
   const names = [...new Set(absent.map(({ server }) => server))]
   const hasLost = (servers: readonly string[]): boolean =>
     names.filter((name) => servers.includes(name)).length * 2 >= servers.length
   if (names.length === 0 || !replicaSets.every(hasLost)) return undefined
-  const cause = (more = ''): OutageCause => ({
+  const cause = (suffix = ''): OutageCause => ({
     type: 'down',
-    text: describeDowntimes(absent) + more,
+    text: describeDowntimes(absent) + suffix,
     downtimes: absent,
   })
   const [size = 0, ...otherSizes] = new Set(replicaSets.map(({ length }) => length))
@@ -63,8 +65,8 @@ function missingOf(
   // Omit "N of M are needed" if the affected spaces have different replication factors, and so different quorums.
   if (otherSizes.length > 0) return cause()
   if (size === 1) return cause(', and there is no other replica')
-  const what = size === eventHistory.servers.length ? 'servers' : 'replicas'
-  return cause(`, and ${Math.floor(size / 2) + 1} of ${size} ${what} are needed`)
+  const noun = size === eventHistory.servers.length ? 'servers' : 'replicas'
+  return cause(`, and ${Math.floor(size / 2) + 1} of ${size} ${noun} are needed`)
 }
 
 /** Wording for the causes of write outages with servers running. */
@@ -78,17 +80,17 @@ const OUTAGE_CAUSES: Readonly<Record<NonNullable<WriteGap['why']>, string>> = {
 export function causeOf(
   eventHistory: ClusterHistory,
   gaps: readonly [WriteGap, ...WriteGap[]],
-  gone: readonly Downtime[],
+  overlapping: readonly Downtime[],
 ): OutageCause {
-  const [{ why }] = gaps
-  if (why !== undefined && gaps.every((gap) => gap.why === why))
-    return { type: 'storage', text: OUTAGE_CAUSES[why], downtimes: [] }
-  const missing = missingOf(eventHistory, gaps, gone)
+  const [{ why: reason }] = gaps
+  if (reason !== undefined && gaps.every((gap) => gap.why === reason))
+    return { type: 'storage', text: OUTAGE_CAUSES[reason], downtimes: [] }
+  const missing = missingOf(eventHistory, gaps, overlapping)
   if (missing !== undefined) return missing
   // An available space is down only if all its replicas are. They have moved since, so the servers cannot be named.
-  if (gaps.every(isOfAvailableSpace)) return { type: 'down', text: 'no replica was running', downtimes: gone }
+  if (gaps.every(isOfAvailableSpace)) return { type: 'down', text: 'no replica was running', downtimes: overlapping }
   const before = leadersOf(gaps, 'before')
-  const leaders = gone.filter(({ server }) => before.includes(server))
+  const leaders = overlapping.filter(({ server }) => before.includes(server))
   if (leaders.length === 0) return { type: 'stall', text: describeStall(eventHistory, gaps), downtimes: [] }
   const text = [...new Set(leaders.map(({ server, how }) => `${server} led and ${how}`))].join(', and ')
   return { type: 'down', text, downtimes: leaders }
@@ -98,17 +100,18 @@ function describeStall(eventHistory: ClusterHistory, gaps: readonly WriteGap[]):
   const fromMs = Math.min(...gaps.map((gap) => gap.fromMs))
   const toMs = Math.max(...gaps.map((gap) => gap.toMs ?? eventHistory.toMs))
   const [before, after] = [leadersOf(gaps, 'before'), leadersOf(gaps, 'after')]
-  const cut = eventHistory.events.flatMap((event) =>
+  const disconnected = eventHistory.events.flatMap((event) =>
     event.type === 'away' && event.sinceMs >= fromMs - TOGETHER_MS && event.sinceMs <= toMs
       ? [event.by, event.server]
       : [],
   )
-  const led = `${formatList(before)} led and`
+  const leadersText = `${formatList(before)} led and`
   // If the former leader recorded no events (an older version), all that is known is that it stopped responding.
-  if (before.every((name) => eventHistory.events.every(({ by }) => by !== name))) return `${led} stopped answering`
-  if (before.some((name) => cut.includes(name)))
-    return `${led} ${before.length > 1 ? 'were' : 'was'} partitioned from other servers`
+  if (before.every((name) => eventHistory.events.every(({ by }) => by !== name)))
+    return `${leadersText} stopped answering`
+  if (before.some((name) => disconnected.includes(name)))
+    return `${leadersText} ${before.length > 1 ? 'were' : 'was'} partitioned from other servers`
   return before.join() === after.join()
-    ? `${led} could not replicate writes to a quorum`
-    : `${led} did not answer in time`
+    ? `${leadersText} could not replicate writes to a quorum`
+    : `${leadersText} did not answer in time`
 }

@@ -12,14 +12,14 @@ export function isInDoubt({ status, process }: ServerProbe): boolean {
  * `asked[i]`.
  */
 export function withPeerConnections(
-  asked: readonly ServerProbe[],
+  probes: readonly ServerProbe[],
   scrapes: readonly (Scrape | undefined)[],
 ): readonly ServerProbe[] {
-  const witnesses = asked.flatMap(({ name }, i) => {
+  const witnesses = probes.flatMap(({ name }, i) => {
     const metrics = scrapes[i]
     return metrics === undefined ? [] : [{ name, peers: connectedPeers(metrics), versions: versionsOfPeers(metrics) }]
   })
-  return asked.map((server) => {
+  return probes.map((server) => {
     if (!isInDoubt(server)) return server
     const witness = witnesses.find(({ peers }) => server.id !== undefined && peers.has(server.id))
     return { ...server, seenBy: witness?.name ?? server.seenBy, versionSeen: witness?.versions.get(server.name) }

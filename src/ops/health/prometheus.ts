@@ -12,9 +12,9 @@ const LABEL = /([a-zA-Z_]\w*)="((?:[^"\\]|\\.)*)"/g
 export function parseMetrics(text: string): Scrape {
   const samples = new Map<string, Sample[]>()
   for (const line of text.split('\n')) {
-    const found = SAMPLE.exec(line)
-    if (found === null) continue
-    const [, name = '', inside = '', number = ''] = found
+    const match = SAMPLE.exec(line)
+    if (match === null) continue
+    const [, name = '', inside = '', number = ''] = match
     const labels: Record<string, string> = {}
     for (const [, label = '', value = ''] of inside.matchAll(LABEL))
       labels[label] = value.replaceAll(/\\(.)/g, (_, escaped: string) => (escaped === 'n' ? '\n' : escaped))
@@ -38,7 +38,7 @@ export function singleSample(samples: Scrape | undefined, name: string): number 
 export function quantileOf(
   samples: Scrape | undefined,
   name: string,
-  part: number,
+  quantile: number,
 ): { readonly bound: number; readonly count: number } | undefined {
   const counts = new Map<number, number>()
   for (const { labels, value } of samples?.get(`${name}_bucket`) ?? []) {
@@ -48,6 +48,6 @@ export function quantileOf(
   const count = counts.get(Number.POSITIVE_INFINITY) ?? 0
   if (count === 0) return undefined
   const bounds = [...counts].sort(([a], [b]) => a - b)
-  const [bound = Number.POSITIVE_INFINITY] = bounds.find(([, below]) => below >= part * count) ?? []
+  const [bound = Number.POSITIVE_INFINITY] = bounds.find(([, below]) => below >= quantile * count) ?? []
   return { bound, count }
 }

@@ -22,20 +22,24 @@ export function rebalancingsIn(events: readonly HistoryEvent[]): readonly Rebala
 
 function describe(steps: readonly [Step, ...Step[]]): string {
   const [{ step, space, from, to = '', load }] = steps
-  const what = {
+  const descriptions = {
     leader: `the leadership of ${space} moved to ${to}`,
     replica: `its replica of ${space} moved to ${to}`,
     split: `${space} was split`,
   }
-  if (steps.length === 1) return `${from} was overloaded (load ${load}): ${what[step]}.`
+  if (steps.length === 1) return `${from} was overloaded (load ${load}): ${descriptions[step]}.`
   const count = (kind: Step['step'], noun: string): readonly string[] => {
-    const { length } = steps.filter((one) => one.step === kind)
+    const { length } = steps.filter((step) => step.step === kind)
     return length === 0 ? [] : [`${length} ${noun}${length === 1 ? '' : 's'}`]
   }
-  const done = [...count('split', 'split'), ...count('replica', 'replica move'), ...count('leader', 'leader transfer')]
-  const highest = steps.reduce((most, one) => Math.max(most, one.load), 0)
-  const servers = [...new Set(steps.map((one) => one.from))]
-  const spaces = [...new Set(steps.map((one) => shardedSpaceNameOf(one.space) ?? one.space))]
+  const counts = [
+    ...count('split', 'split'),
+    ...count('replica', 'replica move'),
+    ...count('leader', 'leader transfer'),
+  ]
+  const highest = steps.reduce((most, step) => Math.max(most, step.load), 0)
+  const servers = [...new Set(steps.map((step) => step.from))]
+  const spaces = [...new Set(steps.map((step) => shardedSpaceNameOf(step.space) ?? step.space))]
   const were = servers.length === 1 ? 'was' : 'were'
-  return `${formatList(servers)} ${were} overloaded (load up to ${highest}) by ${formatList(spaces)}: ${formatList(done)}.`
+  return `${formatList(servers)} ${were} overloaded (load up to ${highest}) by ${formatList(spaces)}: ${formatList(counts)}.`
 }

@@ -4,16 +4,19 @@ import type { IncidentReport } from './incidents.ts'
 
 export type Interval = { readonly fromMs: number; readonly toMs: number }
 
-export function unrecordedIn({ fromMs, toMs }: ClusterHistory, { runs, outages }: IncidentReport): readonly Interval[] {
+export function unrecordedIn(
+  { fromMs, toMs }: ClusterHistory,
+  { incarnations, outages }: IncidentReport,
+): readonly Interval[] {
   // An interval is covered if any server was running, or if it belongs to a recorded outage, even one with all servers
   // down.
-  const known = [...runs, ...outages].toSorted((one, other) => one.fromMs - other.fromMs)
-  const found: Interval[] = []
-  let knownMs = fromMs
-  for (const one of known) {
-    if (one.fromMs >= toMs) break
-    if (one.fromMs > knownMs) found.push({ fromMs: knownMs, toMs: one.fromMs })
-    knownMs = Math.max(knownMs, one.toMs ?? toMs)
+  const recorded = [...incarnations, ...outages].toSorted((a, b) => a.fromMs - b.fromMs)
+  const gaps: Interval[] = []
+  let recordedUntilMs = fromMs
+  for (const interval of recorded) {
+    if (interval.fromMs >= toMs) break
+    if (interval.fromMs > recordedUntilMs) gaps.push({ fromMs: recordedUntilMs, toMs: interval.fromMs })
+    recordedUntilMs = Math.max(recordedUntilMs, interval.toMs ?? toMs)
   }
-  return knownMs < toMs ? [...found, { fromMs: knownMs, toMs }] : found
+  return recordedUntilMs < toMs ? [...gaps, { fromMs: recordedUntilMs, toMs }] : gaps
 }

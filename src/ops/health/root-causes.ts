@@ -52,14 +52,14 @@ export function peerRejection(
   }
 }
 
-export function rootCausesOf(findings: readonly Finding[], standing?: ClusterState): readonly Finding[] {
+export function rootCausesOf(findings: readonly Finding[], cluster?: ClusterState): readonly Finding[] {
   const refusals = findings.filter(({ code }) => isPeerRejection(code))
   const codes = [...new Set(refusals.map(({ code }) => code))]
   const refused = codes.map((code) => {
-    const alike = refusals.filter((one) => one.code === code)
-    return code === 'lost-disk' ? lostDiskFinding(alike, standing) : mergeRejections(alike)
+    const sameCode = refusals.filter((refusal) => refusal.code === code)
+    return code === 'lost-disk' ? lostDiskFinding(sameCode, cluster) : mergeRejections(sameCode)
   })
-  const rest = findings.filter((one) => !isPeerRejection(one.code) && !followsFrom(one, refusals, refused))
+  const rest = findings.filter((finding) => !isPeerRejection(finding.code) && !followsFrom(finding, refusals, refused))
   return withReasons([...refused.filter(({ code }) => !isMismatch(code, rest)), ...rest])
 }
 
@@ -67,14 +67,16 @@ export function rootCausesOf(findings: readonly Finding[], standing?: ClusterSta
  * Merges findings of refused peer connections that have the same error code. A server that is in all of them is named.
  */
 function mergeRejections(refusals: readonly Finding[]): Finding {
-  const named = refusals.filter(({ peer }) => peer !== undefined)
-  const [first] = named.length > 0 ? named : refusals
+  const withPeer = refusals.filter(({ peer }) => peer !== undefined)
+  const [first] = withPeer.length > 0 ? withPeer : refusals
   if (first === undefined) throw new Error('there is no refusal')
-  if (named.length === 0) return first
-  const servers = [...new Set(named.flatMap(({ server, peer }) => [server ?? '', peer ?? '']))].sort()
-  const inAll = servers.filter((name) => named.every(({ server, peer }) => server === name || peer === name))
-  const evidence = [...new Set(named.flatMap((one) => one.evidence.map((seen) => `${one.server}: ${seen}`)))]
-  const [cause, ...more] = inAll
+  if (withPeer.length === 0) return first
+  const servers = [...new Set(withPeer.flatMap(({ server, peer }) => [server ?? '', peer ?? '']))].sort()
+  const commonServers = servers.filter((name) => withPeer.every(({ server, peer }) => server === name || peer === name))
+  const evidence = [
+    ...new Set(withPeer.flatMap((refusal) => refusal.evidence.map((line) => `${refusal.server}: ${line}`))),
+  ]
+  const [cause, ...more] = commonServers
   const text = REJECTIONS[first.code]
   if (cause === undefined || more.length > 0 || text === undefined)
     return { ...first, what: `${formatList(servers)} ${refusalText(first.code)}.`, evidence }
@@ -89,25 +91,27 @@ function mergeRejections(refusals: readonly Finding[]): Finding {
 function followsFrom(finding: Finding, refusals: readonly Finding[], causes: readonly Finding[]): boolean {
   const { code, server, peer } = finding
   if (code === 'mixed-versions') return causes.some((cause) => cause.code === 'version-mismatch')
-  if (code === 'cut-off') return refusals.some((one) => one.server === server || one.peer === server)
+  if (code === 'cut-off') return refusals.some((refusal) => refusal.server === server || refusal.peer === server)
   if (code !== 'peer-unreachable') return false
-  const isPair = (one: Finding): boolean =>
-    (one.server === server && one.peer === peer) || (one.server === peer && one.peer === server)
+  const isPair = (refusal: Finding): boolean =>
+    (refusal.server === server && refusal.peer === peer) || (refusal.server === peer && refusal.peer === server)
   return refusals.some(isPair)
 }
 
 function isMismatch(code: string, findings: readonly Finding[]): boolean {
-  return code === 'wrong-cluster' && findings.some((one) => one.code === 'cluster-mismatch')
+  return code === 'wrong-cluster' && findings.some((finding) => finding.code === 'cluster-mismatch')
 }
 
 /** Folds the cause found in a down server's log into its `server-down` finding. */
 function withReasons(findings: readonly Finding[]): readonly Finding[] {
-  const reasons = new Map(findings.flatMap((one) => (one.endsServer === true ? [[one.server, one] as const] : [])))
+  const reasons = new Map(
+    findings.flatMap((finding) => (finding.endsServer === true ? [[finding.server, finding] as const] : [])),
+  )
   const down = new Set(findings.flatMap(({ code, server }) => (code === 'server-down' ? [server] : [])))
   return findings
-    .filter((one) => one.endsServer !== true || !down.has(one.server))
-    .map((one): Finding => {
-      const reason = one.code === 'server-down' ? reasons.get(one.server) : undefined
-      return reason === undefined ? one : Object.assign({}, one, { evidence: reason.evidence, fix: reason.fix })
+    .filter((finding) => finding.endsServer !== true || !down.has(finding.server))
+    .map((finding): Finding => {
+      const reason = finding.code === 'server-down' ? reasons.get(finding.server) : undefined
+      return reason === undefined ? finding : Object.assign({}, finding, { evidence: reason.evidence, fix: reason.fix })
     })
 }

@@ -11,10 +11,10 @@ const listOf = (names: readonly string[]): string =>
 /** The advice, its reasons, the policy and what is under way, one sentence each. */
 export function describeScaling(status: ScalingStatus): readonly string[] {
   const { members, needed, policy, reasons, bottlenecks, draining, emptySlots } = status
-  const has = `The cluster has ${members} ${members === 1 ? 'server' : 'servers'}`
-  const why = reasons.map(({ text }) => text).join('; ')
+  const sizeText = `The cluster has ${members} ${members === 1 ? 'server' : 'servers'}`
+  const reason = reasons.map(({ text }) => text).join('; ')
   return [
-    `${has} and needs ${needed === members ? 'no more' : needed}${why && `: ${why}`}.`,
+    `${sizeText} and needs ${needed === members ? 'no more' : needed}${reason && `: ${reason}`}.`,
     ...bottlenecks.map(({ text }) => `More servers would not help ${text}.`),
     ...(emptySlots.length > 0 ? [`Waiting for the hook to start ${listOf(emptySlots)}.`] : []),
     ...(draining.length > 0 ? [`Draining ${listOf(draining)}.`] : []),

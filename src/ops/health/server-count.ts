@@ -5,12 +5,12 @@ import type { LargeCluster } from './large-cluster.ts'
 export type ServerCount = { readonly total: number; readonly up: number; readonly down: readonly string[] }
 
 /** Of a large cluster only some servers were asked. The others count as the list of spaces shows them. */
-export function countServers({ asked }: ClusterState, large?: LargeCluster): ServerCount {
-  const examined = new Set(asked.map(({ name }) => name))
+export function countServers({ probes }: ClusterState, largeCluster?: LargeCluster): ServerCount {
+  const examined = new Set(probes.map(({ name }) => name))
   const down = [
-    ...asked.filter((server) => !isUp(server)).map(({ name }) => name),
-    ...(large?.away.filter((name) => !examined.has(name)) ?? []),
+    ...probes.filter((server) => !isUp(server)).map(({ name }) => name),
+    ...(largeCluster?.away.filter((name) => !examined.has(name)) ?? []),
   ]
-  const total = large?.servers ?? asked.length
+  const total = largeCluster?.servers ?? probes.length
   return { total, up: total - down.length, down }
 }

@@ -8,14 +8,14 @@ const DISK_LOW = 0.1
 const DISK_VERY_LOW = 0.02
 const SLOW_SYNC_S = 0.1
 const SLOW_LOOP_S = 0.1
-const FILES_USED = 0.8
+const FILE_DESCRIPTORS_USED = 0.8
 const MIN_FILE_DESCRIPTORS = 4_096
 const CHANGES_PER_HOUR = 20
 const MIN_UPTIME_S = 120
 const MIN_SAMPLES = 100
 const DAY_S = 86_400
 const CERTIFICATE_DAYS = 14
-const CERTIFICATE_PART = 0.25
+const CERTIFICATE_LIFETIME_FRACTION = 0.25
 
 export function examineMetrics(server: string, metrics: Scrape, nowMs: number): Finding[] {
   return [
@@ -42,13 +42,15 @@ function expiringCertificates(server: string, metrics: Scrape): Finding[] {
   return (metrics.get('skein_tls_left_seconds') ?? []).flatMap(({ labels: { of = '' }, value: leftS }) => {
     const lifetimeS = metrics.get('skein_tls_lifetime_seconds')?.find(({ labels }) => labels['of'] === of)?.value
     const [name, fix] = EXPIRING[of] ?? [of, 'Renew it.']
-    if (leftS >= CERTIFICATE_DAYS * DAY_S || leftS / (lifetimeS ?? Infinity) >= CERTIFICATE_PART) return []
+    if (leftS >= CERTIFICATE_DAYS * DAY_S || leftS / (lifetimeS ?? Infinity) >= CERTIFICATE_LIFETIME_FRACTION) return []
     const days = Math.floor(leftS / DAY_S)
-    const when =
+    const expiryText =
       leftS <= 0 ? 'has expired' : days === 0 ? 'expires today' : `expires in ${days} ${days === 1 ? 'day' : 'days'}`
     const severity = leftS <= 0 ? ('error' as const) : ('warning' as const)
     const evidence = [`skein_tls_left_seconds{of="${of}"} ${Math.round(leftS)}`]
-    return [{ code: 'certificate-ends', severity, server, what: `The ${name} of ${server} ${when}.`, evidence, fix }]
+    return [
+      { code: 'certificate-ends', severity, server, what: `The ${name} of ${server} ${expiryText}.`, evidence, fix },
+    ]
   })
 }
 
@@ -97,17 +99,17 @@ function slowness(server: string, metrics: Scrape): Finding[] {
 }
 
 function fileDescriptorsOf(server: string, metrics: Scrape): Finding[] {
-  const open = singleSample(metrics, 'process_open_fds')
-  const most = singleSample(metrics, 'process_max_fds')
-  if (open === undefined || most === undefined) return []
+  const openCount = singleSample(metrics, 'process_open_fds')
+  const maxOpen = singleSample(metrics, 'process_max_fds')
+  if (openCount === undefined || maxOpen === undefined) return []
   const fix = 'Raise its limit: LimitNOFILE=65536 in its unit, or ulimit -n 65536 before it starts.'
-  const evidence = [`${open} of ${most} files and sockets are open`]
-  if (open / most > FILES_USED) {
+  const evidence = [`${openCount} of ${maxOpen} files and sockets are open`]
+  if (openCount / maxOpen > FILE_DESCRIPTORS_USED) {
     const what = `${server} is running out of file descriptors.`
     return [{ code: 'few-files', severity: 'error', server, what, evidence, fix }]
   }
-  if (most >= MIN_FILE_DESCRIPTORS) return []
-  const what = `${server} may open only ${most} files and sockets: each client takes one.`
+  if (maxOpen >= MIN_FILE_DESCRIPTORS) return []
+  const what = `${server} may open only ${maxOpen} files and sockets: each client takes one.`
   return [{ code: 'few-files', severity: 'warning', server, what, evidence, fix }]
 }
 

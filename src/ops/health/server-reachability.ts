@@ -5,19 +5,19 @@ import type { Finding } from './findings.ts'
 import { SLOW_SERVER_ADVICE, slowServersIn } from './slow-servers.ts'
 
 export type Probes = {
-  readonly standing: ClusterState
+  readonly cluster: ClusterState
   /** Endpoints that are unreachable or belong to another cluster. */
-  readonly strangers: readonly ServerProbe[]
+  readonly foreignEndpoints: readonly ServerProbe[]
   readonly commands: Commands
 }
 
 export function examineReachability(probes: Probes): Finding[] {
-  const { standing } = probes
+  const { cluster } = probes
   return [
     ...mismatchedClusters(probes),
     ...absentServers(probes),
-    ...busyServers(standing),
-    ...unreachedServers(standing),
+    ...busyServers(cluster),
+    ...unreachedServers(cluster),
     ...deadEndpoints(probes),
     ...newServers(probes),
     ...startingServers(probes),
@@ -25,19 +25,19 @@ export function examineReachability(probes: Probes): Finding[] {
 }
 
 /** True if no server responds and no local supervisor knows of one. */
-export function isClusterUnreachable({ asked }: ClusterState): boolean {
-  return asked.every(({ status, process }) => status === undefined && process === undefined)
+export function isClusterUnreachable({ probes }: ClusterState): boolean {
+  return probes.every(({ status, process }) => status === undefined && process === undefined)
 }
 
-export function unreachableFinding({ standing: { asked }, commands }: Probes): Finding {
-  const problems = [...new Set(asked.map(({ problem }) => problem ?? 'no answer'))]
-  const busy = slowServersIn({ asked })
+export function unreachableFinding({ cluster: { probes }, commands }: Probes): Finding {
+  const problems = [...new Set(probes.map(({ problem }) => problem ?? 'no answer'))]
+  const busy = slowServersIn({ probes })
   if (busy.length > 0) {
     return {
       code: 'servers-busy',
       severity: 'error',
       what: `${busy.map(({ name, address }) => (name === '?' ? address : name)).join(', ')} did not answer in time.`,
-      evidence: problems.length > 1 ? asked.map(({ address, problem }) => `${address}: ${problem}`) : problems,
+      evidence: problems.length > 1 ? probes.map(({ address, problem }) => `${address}: ${problem}`) : problems,
       fix: SLOW_SERVER_ADVICE,
     }
   }
@@ -45,14 +45,14 @@ export function unreachableFinding({ standing: { asked }, commands }: Probes): F
     code: 'unreachable',
     severity: 'error',
     what: `No server answers ${commands.place}.`,
-    evidence: problems.length > 1 ? asked.map(({ address, problem }) => `${address}: ${problem}`) : problems,
+    evidence: problems.length > 1 ? probes.map(({ address, problem }) => `${address}: ${problem}`) : problems,
     fix: commands.howToReach(problems),
   }
 }
 
-function mismatchedClusters({ standing, strangers }: Probes): Finding[] {
+function mismatchedClusters({ cluster, foreignEndpoints }: Probes): Finding[] {
   const ids = new Map<bigint, string[]>()
-  for (const { address, status } of [...standing.asked, ...strangers]) {
+  for (const { address, status } of [...cluster.probes, ...foreignEndpoints]) {
     const id = status?.header?.clusterId
     if (id !== undefined) ids.set(id, [...(ids.get(id) ?? []), address])
   }
@@ -69,8 +69,8 @@ function mismatchedClusters({ standing, strangers }: Probes): Finding[] {
 }
 
 /** Reports servers that `skein up` is starting now. */
-function startingServers({ standing }: Probes): Finding[] {
-  return standing.asked
+function startingServers({ cluster }: Probes): Finding[] {
+  return cluster.probes
     .filter(({ status, process }) => status === undefined && process === 'starting')
     .map(({ name, problem }) => ({
       code: 'server-starting',
@@ -82,8 +82,8 @@ function startingServers({ standing }: Probes): Finding[] {
     }))
 }
 
-function newServers({ standing, commands }: Probes): Finding[] {
-  return standing.asked
+function newServers({ cluster, commands }: Probes): Finding[] {
+  return cluster.probes
     .filter(({ status, isNew }) => status === undefined && isNew === true)
     .map(({ name, address }) => ({
       code: 'not-started-yet',
@@ -95,10 +95,10 @@ function newServers({ standing, commands }: Probes): Finding[] {
     }))
 }
 
-function absentServers({ standing, commands }: Probes): Finding[] {
-  const busy = slowServersIn(standing)
+function absentServers({ cluster, commands }: Probes): Finding[] {
+  const busy = slowServersIn(cluster)
   // Do not report a replaced member as down: that is harmless. `leaving-members.ts` reports what blocks its removal.
-  const counted = standing.asked.filter(({ leaves }) => leaves !== true)
+  const counted = cluster.probes.filter(({ leaves }) => leaves !== true)
   return counted
     .filter(
       (server) => !isUp(server) && !busy.includes(server) && server.isNew !== true && server.process !== 'starting',
@@ -120,8 +120,8 @@ function absentServers({ standing, commands }: Probes): Finding[] {
 }
 
 /** Reports servers that timed out but are known to be running. */
-function busyServers(standing: ClusterState): Finding[] {
-  return slowServersIn(standing).map(({ name, problem, seenBy }) => ({
+function busyServers(cluster: ClusterState): Finding[] {
+  return slowServersIn(cluster).map(({ name, problem, seenBy }) => ({
     code: 'server-busy',
     severity: 'warning',
     server: name,
@@ -132,8 +132,8 @@ function busyServers(standing: ClusterState): Finding[] {
 }
 
 /** Reports servers that are connected to a peer but that this client cannot reach, so that they cannot be examined. */
-function unreachedServers({ asked }: ClusterState): Finding[] {
-  return asked
+function unreachedServers({ probes }: ClusterState): Finding[] {
+  return probes
     .filter(({ status, seenBy, isSilent }) => status === undefined && seenBy !== undefined && isSilent !== true)
     .map(({ name, address, problem, seenBy }) => ({
       code: 'not-reachable-from-here',
@@ -145,8 +145,8 @@ function unreachedServers({ asked }: ClusterState): Finding[] {
     }))
 }
 
-function deadEndpoints({ strangers }: Probes): Finding[] {
-  return strangers
+function deadEndpoints({ foreignEndpoints }: Probes): Finding[] {
+  return foreignEndpoints
     .filter(({ status }) => status === undefined)
     .map(({ address, problem }) => ({
       code: 'endpoint-unreachable',

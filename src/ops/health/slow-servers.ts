@@ -13,13 +13,13 @@ export function isTimeout(error: unknown): boolean {
  * Returns the servers that timed out but seem to be running. If any other server responds, a connected peer or the
  * local supervisor must confirm that.
  */
-export function slowServersIn({ asked }: Pick<ClusterState, 'asked'>): readonly ServerProbe[] {
-  const doesAnyAnswer = asked.some(({ status }) => status !== undefined)
-  return asked.filter(
+export function slowServersIn({ probes }: Pick<ClusterState, 'probes'>): readonly ServerProbe[] {
+  const hasAnyResponded = probes.some(({ status }) => status !== undefined)
+  return probes.filter(
     ({ status, isSilent, seenBy, process }) =>
       status === undefined &&
       isSilent === true &&
-      (process === 'up' || (process === undefined && (seenBy !== undefined || !doesAnyAnswer))),
+      (process === 'up' || (process === undefined && (seenBy !== undefined || !hasAnyResponded))),
   )
 }
 

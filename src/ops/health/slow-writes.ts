@@ -29,10 +29,10 @@ const BUSY = 0.9
 const LARGE_BYTES = 256 * 1024
 
 type Cause = {
-  readonly of: (at: number) => boolean
+  readonly appliesAt: (step: number) => boolean
   /** The delay that this cause explains in a step. */
   readonly delaysMs?: readonly number[] | undefined
-  readonly say: (steps: readonly number[]) => string
+  readonly describe: (steps: readonly number[]) => string
   readonly fix: string
 }
 
@@ -41,69 +41,79 @@ type Cause = {
  * outage.
  */
 export function slowWritesIn(
-  answers: readonly EventHistoryResponse[],
+  responses: readonly EventHistoryResponse[],
   range: StepRange,
   outages: readonly Span[] = [],
 ): SlowWrites | undefined {
   const { fromMs, stepMs } = range
   const timeOf = (step: number): number => (Math.floor(fromMs / stepMs) + step) * stepMs
-  const isOut = (step: number): boolean =>
-    outages.some((one) => one.fromMs < timeOf(step + 1) && (one.toMs ?? Infinity) + stepMs > timeOf(step))
+  const isInOutage = (step: number): boolean =>
+    outages.some((outage) => outage.fromMs < timeOf(step + 1) && (outage.toMs ?? Infinity) + stepMs > timeOf(step))
 
-  const all = (figure: HistoryMetric, of = answers): readonly number[] =>
-    series(of, range, figure, Infinity).map((value) => value ?? 0)
-  const slow = all('slowWrites').map((count, step) => (isOut(step) ? 0 : count))
-  const [writes, longest, received] = [all('writes'), all('writeLongestMs'), all('inBytes')]
-  const sum = (values: readonly number[]): number => values.reduce((so, one) => so + one, 0)
+  const seriesOf = (metric: HistoryMetric, sources = responses): readonly number[] =>
+    series(sources, range, metric, Infinity).map((value) => value ?? 0)
+  const slow = seriesOf('slowWrites').map((count, step) => (isInOutage(step) ? 0 : count))
+  const [writes, longest, received] = [seriesOf('writes'), seriesOf('writeLongestMs'), seriesOf('inBytes')]
+  const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0)
   if (sum(slow) < Math.max(MIN_SLOW_WRITES, sum(writes) * MIN_SLOW_FRACTION)) return undefined
-  const steps = slow.flatMap((count, at) => (count > 0 ? [at] : []))
-  const most = (values: readonly number[], at: readonly number[]): number =>
-    Math.max(0, ...at.map((i) => values[i] ?? 0))
-  const causes = answers.flatMap((answer): readonly Cause[] => {
-    const { name } = answer
-    const [sync, late, cpu, ran] = (['syncMs', 'lateMs', 'cpuMs', 'ranMs'] as const).map((one) => all(one, [answer]))
-    const isBusy = (at: number): boolean => (cpu?.[at] ?? 0) > BUSY * (ran?.[at] ?? 0) && (ran?.[at] ?? 0) > 0
+  const steps = slow.flatMap((count, step) => (count > 0 ? [step] : []))
+  const maxAt = (values: readonly number[], atSteps: readonly number[]): number =>
+    Math.max(0, ...atSteps.map((i) => values[i] ?? 0))
+  const causes = responses.flatMap((response): readonly Cause[] => {
+    const { name } = response
+    const [sync, loopDelay, cpu, uptime] = (['syncMs', 'lateMs', 'cpuMs', 'ranMs'] as const).map((metric) =>
+      seriesOf(metric, [response]),
+    )
+    const isBusy = (step: number): boolean =>
+      (cpu?.[step] ?? 0) > BUSY * (uptime?.[step] ?? 0) && (uptime?.[step] ?? 0) > 0
     return [
       {
-        of: (at) => (sync?.[at] ?? 0) > SLOW_MS,
+        appliesAt: (step) => (sync?.[step] ?? 0) > SLOW_MS,
         delaysMs: sync,
-        say: (at) => `The disk of ${name} took up to ${formatDuration(most(sync ?? [], at))} to store them.`,
+        describe: (atSteps) =>
+          `The disk of ${name} took up to ${formatDuration(maxAt(sync ?? [], atSteps))} to store them.`,
         fix: `Put the data directory of ${name} on a dedicated SSD.`,
       },
       {
-        of: (at) => (late?.[at] ?? 0) > SLOW_MS && isBusy(at),
-        delaysMs: late,
-        say: (at) => `${name} was busy, and its event loop was up to ${formatDuration(most(late ?? [], at))} late.`,
+        appliesAt: (step) => (loopDelay?.[step] ?? 0) > SLOW_MS && isBusy(step),
+        delaysMs: loopDelay,
+        describe: (atSteps) =>
+          `${name} was busy, and its event loop was up to ${formatDuration(maxAt(loopDelay ?? [], atSteps))} late.`,
         fix: `Spread the load over more servers, or give ${name} a faster CPU.`,
       },
       {
-        of: (at) => (late?.[at] ?? 0) > SLOW_MS && !isBusy(at),
-        delaysMs: late,
-        say: (at) => `${name} stalled for up to ${formatDuration(most(late ?? [], at))}, although it was not busy.`,
+        appliesAt: (step) => (loopDelay?.[step] ?? 0) > SLOW_MS && !isBusy(step),
+        delaysMs: loopDelay,
+        describe: (atSteps) =>
+          `${name} stalled for up to ${formatDuration(maxAt(loopDelay ?? [], atSteps))}, although it was not busy.`,
         fix: `Check what else uses the CPU of ${name}, or pauses its machine.`,
       },
     ]
   })
   causes.push({
-    of: (at) => (writes[at] ?? 0) > 0 && (received[at] ?? 0) / (writes[at] ?? 1) > LARGE_BYTES,
-    say: () => 'The writes were large.',
+    appliesAt: (step) => (writes[step] ?? 0) > 0 && (received[step] ?? 0) / (writes[step] ?? 1) > LARGE_BYTES,
+    describe: () => 'The writes were large.',
     fix: 'Put large values into buckets, and only their names into keys.',
   })
   // Report a cause only if it coincides with at least a third of the time steps that had slow writes.
-  const found = causes
-    .map((cause) => ({ cause, at: steps.filter(cause.of) }))
-    .filter(({ at }) => at.length * 3 >= steps.length)
-    .map(({ cause, at }) => ({ cause, at, delayMs: sum(at.map((step) => cause.delaysMs?.[step] ?? SLOW_MS)) }))
-    .toSorted((one, other) => other.delayMs - one.delayMs)
+  const ranked = causes
+    .map((cause) => ({ cause, at: steps.filter(cause.appliesAt) }))
+    .filter(({ at: step }) => step.length * 3 >= steps.length)
+    .map(({ cause, at: atSteps }) => ({
+      cause,
+      at: atSteps,
+      delayMs: sum(atSteps.map((step) => cause.delaysMs?.[step] ?? SLOW_MS)),
+    }))
+    .toSorted((a, b) => b.delayMs - a.delayMs)
   // The advice is for the cause of the most delay, and for those that come close to it.
-  const worstMs = found[0]?.delayMs ?? 0
-  const fixes = found.filter(({ delayMs }) => delayMs * 2 >= worstMs).map(({ cause }) => cause.fix)
+  const worstMs = ranked[0]?.delayMs ?? 0
+  const fixes = ranked.filter(({ delayMs }) => delayMs * 2 >= worstMs).map(({ cause }) => cause.fix)
   return {
     fromMs: timeOf(steps[0] ?? 0),
     toMs: timeOf((steps.at(-1) ?? 0) + 1),
-    longestMs: most(longest, steps),
+    longestMs: maxAt(longest, steps),
     slow: sum(slow),
-    causes: found.map(({ cause, at }) => cause.say(at)),
+    causes: ranked.map(({ cause, at: step }) => cause.describe(step)),
     fix: fixes.join(' ') || 'Nothing on the servers explains it, so look at the network between them.',
   }
 }
@@ -112,30 +122,30 @@ export function slowWritesIn(
 export function incidentsWithSlowWrites(
   report: IncidentReport,
   { fromMs, toMs }: ClusterHistory,
-  answers: readonly EventHistoryResponse[],
+  responses: readonly EventHistoryResponse[],
   stepMs: number,
 ): readonly Incident[] {
-  const slow = slowWritesIn(answers, { fromMs, toMs: toMs + stepMs, stepMs }, report.outages)
-  if (slow === undefined) return report.told
-  const incident: Incident = { atMs: slow.fromMs, toMs: slow.toMs, text: aboutSlowWrites(slow), isOutage: false }
-  return [...report.told, incident].toSorted((one, other) => other.atMs - one.atMs)
+  const slow = slowWritesIn(responses, { fromMs, toMs: toMs + stepMs, stepMs }, report.outages)
+  if (slow === undefined) return report.incidents
+  const incident: Incident = { atMs: slow.fromMs, toMs: slow.toMs, text: describeSlowWrites(slow), isOutage: false }
+  return [...report.incidents, incident].toSorted((a, b) => b.atMs - a.atMs)
 }
 
 /** Describes slow writes in one line of the incident list. */
-export function aboutSlowWrites({ longestMs, causes }: SlowWrites): string {
+export function describeSlowWrites({ longestMs, causes }: SlowWrites): string {
   return [`Writes took up to ${formatDuration(longestMs)}.`, ...causes.slice(0, 2)].join(' ')
 }
 
 /** Reports slow writes, with all likely causes as evidence. */
 export function examineSlowWrites(
-  answers: readonly EventHistoryResponse[],
+  responses: readonly EventHistoryResponse[],
   range: StepRange,
   outages: readonly Span[],
 ): readonly Finding[] {
-  const found = slowWritesIn(answers, range, outages)
-  if (found === undefined) return []
-  const { longestMs, slow, causes, fix, fromMs } = found
+  const ranked = slowWritesIn(responses, range, outages)
+  if (ranked === undefined) return []
+  const { longestMs, slow, causes, fix, fromMs } = ranked
   const what = `Writes were slow: ${slow} took longer than 128 ms, and one ${formatDuration(longestMs)}.`
-  const evidence = causes.length === 0 ? [`seen by ${formatList(answers.map(({ name }) => name))}`] : causes
+  const evidence = causes.length === 0 ? [`seen by ${formatList(responses.map(({ name }) => name))}`] : causes
   return [{ code: 'slow-writes', severity: 'warning', what, evidence, fix, sinceMs: fromMs }]
 }

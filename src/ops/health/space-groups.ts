@@ -12,23 +12,24 @@ export function groupSpaces(
   spaces: ReadonlyMap<number, HistorySpace>,
 ): ReadonlyMap<SpaceRanges, readonly SpaceGroup[]> {
   const lists = new Set(events.flatMap((event) => ('spaces' in event ? [event.spaces] : [])))
-  const placesOf = new Map<number, number[]>()
-  for (const [place, list] of [...lists].entries())
+  const positionsOf = new Map<number, number[]>()
+  for (const [position, list] of [...lists].entries())
     for (const number of numbersIn(list)) {
-      const places = placesOf.get(number)
-      if (places === undefined) placesOf.set(number, [place])
-      else places.push(place)
+      const positions = positionsOf.get(number)
+      if (positions === undefined) positionsOf.set(number, [position])
+      else positions.push(position)
     }
-  const groups = new Map<string, { readonly places: readonly number[]; readonly numbers: [number, ...number[]] }>()
-  for (const number of [...placesOf.keys()].toSorted((one, other) => one - other)) {
-    const places = placesOf.get(number) ?? []
+  const groups = new Map<string, { readonly positions: readonly number[]; readonly numbers: [number, ...number[]] }>()
+  for (const number of [...positionsOf.keys()].toSorted((a, b) => a - b)) {
+    const positions = positionsOf.get(number) ?? []
     // Group spaces by their replicas' servers too, because the cause of an outage depends on replica placement.
-    const key = `${places.join()} ${spaces.get(number)?.servers.join()}`
+    const key = `${positions.join()} ${spaces.get(number)?.servers.join()}`
     const group = groups.get(key)
-    if (group === undefined) groups.set(key, { places, numbers: [number] })
+    if (group === undefined) groups.set(key, { positions, numbers: [number] })
     else group.numbers.push(number)
   }
-  const found = [...lists].map((list) => [list, [] as SpaceGroup[]] as const)
-  for (const { places, numbers } of groups.values()) for (const place of places) found[place]?.[1].push(numbers)
-  return new Map(found)
+  const groupsByList = [...lists].map((list) => [list, [] as SpaceGroup[]] as const)
+  for (const { positions, numbers } of groups.values())
+    for (const position of positions) groupsByList[position]?.[1].push(numbers)
+  return new Map(groupsByList)
 }

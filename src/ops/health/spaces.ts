@@ -7,13 +7,13 @@ import type { Commands } from './commands.ts'
 /** Maximum number of spaces named in a warning. An error names all. */
 const MAX_EVIDENCE = 5
 
-export function examineSpaces(all: readonly SpaceInfo[], commands: Pick<Commands, 'line'>): readonly Finding[] {
+export function examineSpaces(allSpaces: readonly SpaceInfo[], commands: Pick<Commands, 'line'>): readonly Finding[] {
   // Skip the space `default`: it has a replica on every member, so the cluster-level checks already cover it.
-  const spaces = all.filter(({ name }) => name !== 'default')
+  const spaces = allSpaces.filter(({ name }) => name !== 'default')
   const leaderless = spaces.filter(
     (space) => space.kind !== 'available' && (space.leader === undefined || lacksQuorum(space)),
   )
-  const unstored = spaces.filter((space) => !leaderless.includes(space) && !canStore(space))
+  const withoutStorage = spaces.filter((space) => !leaderless.includes(space) && !canStore(space))
   const moving = spaces.filter((space) => movesOf(space) !== '')
   const missing = spaces.filter((space) => !moving.includes(space) && space.copies.length < space.wanted)
   return [
@@ -23,11 +23,11 @@ export function examineSpaces(all: readonly SpaceInfo[], commands: Pick<Commands
       what: `No server leads ${count(leaderless)}${leaderless.every(lacksQuorum) ? ': too few replicas can be reached for a quorum' : ''}.`,
       fix: `Bring back the servers that have them: ${commands.line('space list')}`,
     }),
-    ...finding(unstored, placesOf, {
+    ...finding(withoutStorage, placesOf, {
       code: 'space-not-stored',
       severity: 'error',
-      what: `Nothing can be written to ${count(unstored)}: too few replicas can persist writes.`,
-      fix: unstored.some(({ copies }) => copies.some(({ isFull }) => isFull))
+      what: `Nothing can be written to ${count(withoutStorage)}: too few replicas can persist writes.`,
+      fix: withoutStorage.some(({ copies }) => copies.some(({ isFull }) => isFull))
         ? 'Free space on the full disks, or make them larger.'
         : `Bring back the servers that have them: ${commands.line('space list')}`,
     }),
@@ -61,21 +61,21 @@ const count = ({ length }: readonly SpaceInfo[]): string => (length === 1 ? 'one
 function finding(
   spaces: readonly SpaceInfo[],
   describe: (space: SpaceInfo) => string,
-  found: Omit<Finding, 'evidence'>,
+  base: Omit<Finding, 'evidence'>,
 ): readonly Finding[] {
   if (spaces.length === 0) return []
-  const named = found.severity === 'error' ? spaces : spaces.slice(0, MAX_EVIDENCE)
-  const more = spaces.length > named.length ? [`and ${spaces.length - named.length} more`] : []
-  return [{ ...found, evidence: [...named.map(describe), ...more] }]
+  const listed = base.severity === 'error' ? spaces : spaces.slice(0, MAX_EVIDENCE)
+  const more = spaces.length > listed.length ? [`and ${spaces.length - listed.length} more`] : []
+  return [{ ...base, evidence: [...listed.map(describe), ...more] }]
 }
 
 /** Whether enough replicas can store a write: a quorum in a strong space, one in an available space. */
 export function canStore({ kind, copies }: SpaceInfo): boolean {
   const complete = copies.filter(({ state }) => state !== 'joining')
   // A strong space with a leader has a reachable quorum, so reachability is checked only for available spaces.
-  const isThere = (copy: (typeof copies)[number]): boolean => kind !== 'available' || copy.isAway !== true
-  const storing = complete.filter((copy) => copy.isFull !== true && isThere(copy)).length
-  return complete.length === 0 || storing >= (kind !== 'available' ? majorityOf(complete.length) : 1)
+  const isReachable = (replica: (typeof copies)[number]): boolean => kind !== 'available' || replica.isAway !== true
+  const writableCount = complete.filter((replica) => replica.isFull !== true && isReachable(replica)).length
+  return complete.length === 0 || writableCount >= (kind !== 'available' ? majorityOf(complete.length) : 1)
 }
 
 const REASONS: Readonly<Record<string, string>> = {
@@ -84,7 +84,7 @@ const REASONS: Readonly<Record<string, string>> = {
   balance: 'rebalancing',
   load: 'a server is overloaded',
   number: 'the replication factor has changed',
-  asked: 'requested by an operator',
+  probes: 'requested by an operator',
   full: 'a disk is full',
   apart: 'two replicas were in one zone or on one machine',
 }
@@ -93,10 +93,10 @@ const REASONS: Readonly<Record<string, string>> = {
 export function movesOf({ copies }: SpaceInfo): string {
   const moving = copies.filter(({ state }) => state !== undefined)
   const namesOf = (state: string): string =>
-    moving.flatMap((copy) => (copy.state === state ? [copy.name] : [])).join(', ')
+    moving.flatMap((replica) => (replica.state === state ? [replica.name] : [])).join(', ')
   const [from, to] = [namesOf('leaving'), namesOf('joining')]
   const reasons = new Set(moving.map(({ reason = '' }) => REASONS[reason] ?? reason))
   if (moving.length === 0) return ''
-  const what = from === '' ? `comes to ${to}` : to === '' ? `leaves ${from}` : `${from} to ${to}`
-  return `${what}: ${[...reasons].join(', ')}`
+  const description = from === '' ? `comes to ${to}` : to === '' ? `leaves ${from}` : `${from} to ${to}`
+  return `${description}: ${[...reasons].join(', ')}`
 }

@@ -12,7 +12,7 @@ const MAX_POINTS = 360
 
 /** Merges one metric across servers, downsampled to `maxPoints`. Null where no server recorded it. */
 export function series(
-  answers: readonly EventHistoryResponse[],
+  responses: readonly EventHistoryResponse[],
   range: StepRange,
   metric: HistoryMetric,
   maxPoints: number = MAX_POINTS,
@@ -20,16 +20,16 @@ export function series(
   const { fromMs, toMs, stepMs } = range
   const first = Math.floor(fromMs / stepMs)
   const steps = Math.max(0, Math.floor(toMs / stepMs) - first)
-  const wide = Math.max(1, Math.ceil(steps / maxPoints))
-  const points = Array.from({ length: Math.ceil(steps / wide) }, (): number | null => null)
+  const stepsPerPoint = Math.max(1, Math.ceil(steps / maxPoints))
+  const points = Array.from({ length: Math.ceil(steps / stepsPerPoint) }, (): number | null => null)
   const aggregation = aggregationOf(metric)
-  for (const answer of answers) {
-    if (answer.stepMs !== stepMs) continue
-    for (const [i, value] of (answer.columns?.[metric] ?? []).entries()) {
-      const at = Math.floor(((answer.from ?? 0) + i - first) / wide)
-      const old = points[at]
-      if (value !== null && old !== undefined)
-        points[at] = old === null ? value : aggregateMetric(aggregation, old, value)
+  for (const response of responses) {
+    if (response.stepMs !== stepMs) continue
+    for (const [i, value] of (response.columns?.[metric] ?? []).entries()) {
+      const index = Math.floor(((response.from ?? 0) + i - first) / stepsPerPoint)
+      const previous = points[index]
+      if (value !== null && previous !== undefined)
+        points[index] = previous === null ? value : aggregateMetric(aggregation, previous, value)
     }
   }
   return points
@@ -40,20 +40,20 @@ export function series(
  * too.
  */
 export function rate(
-  answers: readonly EventHistoryResponse[],
+  responses: readonly EventHistoryResponse[],
   range: StepRange,
   metric: HistoryMetric,
   maxPoints: number = MAX_POINTS,
 ): (number | null)[] {
-  const rates = answers.map((answer) => {
-    const ran = series([answer], range, 'ranMs', maxPoints)
-    return series([answer], range, metric, maxPoints).map((sum, i) =>
-      sum === null || !ran[i] ? null : (sum / ran[i]) * 1_000,
+  const rates = responses.map((response) => {
+    const uptime = series([response], range, 'ranMs', maxPoints)
+    return series([response], range, metric, maxPoints).map((sum, i) =>
+      sum === null || !uptime[i] ? null : (sum / uptime[i]) * 1_000,
     )
   })
   return series([], range, metric, maxPoints).map((_, i) => {
-    const known = rates.flatMap((one) => one[i] ?? [])
-    return known.length === 0 ? null : known.reduce((sum, one) => sum + one, 0)
+    const values = rates.flatMap((rate) => rate[i] ?? [])
+    return values.length === 0 ? null : values.reduce((sum, value) => sum + value, 0)
   })
 }
 
@@ -63,13 +63,13 @@ export function rate(
  * maximum. Null where there were no calls.
  */
 export function latencyQuantiles(
-  answers: readonly EventHistoryResponse[],
+  responses: readonly EventHistoryResponse[],
   range: StepRange,
   kind: LatencyKind,
   maxPoints: number = MAX_POINTS,
 ): (quantile: number) => (number | null)[] {
-  const buckets = latencyBucketsOf(kind).map((bucket) => series(answers, range, bucket, maxPoints))
-  const longest = series(answers, range, `${kind}LongestMs`, maxPoints)
+  const buckets = latencyBucketsOf(kind).map((bucket) => series(responses, range, bucket, maxPoints))
+  const longest = series(responses, range, `${kind}LongestMs`, maxPoints)
   return (quantile) =>
     longest.map((longestMs, point) => {
       const counts = buckets.map((bucket) => bucket[point] ?? 0)

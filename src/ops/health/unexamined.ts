@@ -4,9 +4,9 @@ import type { Finding } from './findings.ts'
 import type { ClusterState } from './cluster-state.ts'
 
 /** Reports servers that answer, but whose metrics could not be read. `scrapes` are in the order of the servers. */
-export function unreadMetrics({ asked }: ClusterState, scrapes: readonly (Scrape | undefined)[]): readonly Finding[] {
-  const silent = asked.filter(({ status }, i) => status !== undefined && scrapes[i] === undefined)
-  return silent.map(({ name, address }) => ({
+export function unreadMetrics({ probes }: ClusterState, scrapes: readonly (Scrape | undefined)[]): readonly Finding[] {
+  const withoutMetrics = probes.filter(({ status }, i) => status !== undefined && scrapes[i] === undefined)
+  return withoutMetrics.map(({ name, address }) => ({
     code: 'metrics-unread',
     severity: 'warning',
     server: name,

@@ -8,14 +8,14 @@ import type { Scrape } from './prometheus.ts'
 type Scrapes = readonly (Scrape | undefined)[]
 
 /** The restore that is running or was interrupted, according to the most up-to-date server. */
-export function unfinishedRestoreIn({ asked }: ClusterState): ClusterRestoreStatus | undefined {
-  const statuses = asked.flatMap(({ status }): readonly StatusResponse[] => (status === undefined ? [] : [status]))
+export function unfinishedRestoreIn({ probes }: ClusterState): ClusterRestoreStatus | undefined {
+  const statuses = probes.flatMap(({ status }): readonly StatusResponse[] => (status === undefined ? [] : [status]))
   const { restore } = statuses.toSorted((a, b) => b.raftAppliedIndex - a.raftAppliedIndex)[0] ?? {}
   return restore !== undefined && restore.done < restore.steps ? restore : undefined
 }
 
-export function examineRestore(standing: ClusterState, scrapes: Scrapes, line: Commands['line']): readonly Finding[] {
-  const restore = unfinishedRestoreIn(standing)
+export function examineRestore(cluster: ClusterState, scrapes: Scrapes, line: Commands['line']): readonly Finding[] {
+  const restore = unfinishedRestoreIn(cluster)
   if (restore === undefined) return restoringSpaces(scrapes, line)
   const { snapshot, done, steps } = restore
   const effect = done === 0 ? 'the space default rejects clients' : 'spaces or objects are missing'

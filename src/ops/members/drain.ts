@@ -33,12 +33,12 @@ export async function drainServer(
   id: bigint,
   { onProgress, onStall }: DrainListeners = {},
 ): Promise<DrainResult> {
-  const isThere = (space: SpaceInfo): boolean =>
+  const isHosted = (space: SpaceInfo): boolean =>
     space.name !== 'default' && space.copies.some(({ memberId }) => memberId === id)
   let { spaces, drained } = await client.spaces.drain(id)
   let reportedCount = -1
   for (let quietMs = 0; ; quietMs += POLL_MS) {
-    const left = spaces.filter(isThere)
+    const left = spaces.filter(isHosted)
     const self = allServersIn(spaces).find(({ memberId }) => memberId === id)
     const isAway = self?.isAway === true
     // A down server keeps its replicas of available spaces until it returns, because it may have unreplicated writes.

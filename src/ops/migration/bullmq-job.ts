@@ -147,18 +147,18 @@ function chosenIdOf(
 
 function retryOptions({ attempts = 1, backoff }: JobOpts, attemptsMade: number, losses: string[]): PushOptions {
   // Give the job at least one attempt: a pending job may have used them all, for example before a manual retry.
-  const left = Math.max(1, Math.ceil(attempts) - attemptsMade)
+  const attemptsLeft = Math.max(1, Math.ceil(attempts) - attemptsMade)
   const { type = 'fixed', delay = 0, jitter = 0 } = typeof backoff === 'number' ? { delay: backoff } : (backoff ?? {})
   const backoffFactor = type === 'exponential' ? 2 : 1
   // Skein restarts the attempt count at 1, so scale the initial backoff by the attempts already made in BullMQ.
   const backoffMs = delay === 0 ? 0 : delay * backoffFactor ** attemptsMade
-  if (left > 1) {
+  if (attemptsLeft > 1) {
     if (type !== 'fixed' && type !== 'exponential') losses.push(`its custom backoff strategy ${JSON.stringify(type)}`)
     else if (jitter > 0) losses.push('the jitter of its backoff')
-    if (backoffMs * backoffFactor ** (left - 2) > MAX_BACKOFF_MS) losses.push('its backoff beyond one day')
+    if (backoffMs * backoffFactor ** (attemptsLeft - 2) > MAX_BACKOFF_MS) losses.push('its backoff beyond one day')
   }
   return {
-    attempts: Math.min(left, Number.MAX_SAFE_INTEGER),
+    attempts: Math.min(attemptsLeft, Number.MAX_SAFE_INTEGER),
     backoffMs: Math.min(backoffMs, MAX_BACKOFF_MS),
     backoffFactor,
   }

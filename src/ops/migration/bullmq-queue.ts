@@ -232,18 +232,22 @@ export class BullmqQueue {
   }
 
   async schedulers(): Promise<readonly BullmqScheduler[]> {
-    const all: BullmqScheduler[] = []
+    const schedulers: BullmqScheduler[] = []
     for (;;) {
-      const page = replyList(await this.#redis.call('ZRANGE', `${this.#base}repeat`, all.length, all.length + PAGE - 1))
+      const page = replyList(
+        await this.#redis.call('ZRANGE', `${this.#base}repeat`, schedulers.length, schedulers.length + PAGE - 1),
+      )
       const keys = page.map((key) => replyText(key) ?? '')
-      all.push(...(await Promise.all(keys.map(async (key) => ({ key, fields: await this.#hash(`repeat:${key}`) })))))
-      if (keys.length < PAGE) return all
+      schedulers.push(
+        ...(await Promise.all(keys.map(async (key) => ({ key, fields: await this.#hash(`repeat:${key}`) })))),
+      )
+      if (keys.length < PAGE) return schedulers
     }
   }
 
   async #hash(name: string): Promise<ReadonlyMap<string, string>> {
     const flat = replyList(await this.#redis.call('HGETALL', this.#base + name))
-    return new Map(pairsOf(flat.map((part) => replyText(part) ?? '')))
+    return new Map(pairsOf(flat.map((item) => replyText(item) ?? '')))
   }
 
   async #exists(...names: readonly string[]): Promise<boolean> {

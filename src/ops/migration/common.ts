@@ -7,7 +7,7 @@ export const MAX_REQUEST_BYTES = 1_572_864
 const MAX_DISPLAYED_BYTES = 4_096
 
 /** `unimplemented`: the item needs a higher cluster feature level. */
-const OF_ONE_ITEM: ReadonlySet<string> = new Set([
+const ITEM_ERROR_CODES: ReadonlySet<string> = new Set([
   'request-too-large',
   'invalid-request',
   'permission-denied',
@@ -16,7 +16,7 @@ const OF_ONE_ITEM: ReadonlySet<string> = new Set([
 
 /** Describes an error with which Skein rejected one key or job. Rethrows errors that would affect every item. */
 export function rejectionOf(error: unknown): string {
-  if (error instanceof SkeinError && OF_ONE_ITEM.has(error.code)) return `Skein rejects it: ${error.message}`
+  if (error instanceof SkeinError && ITEM_ERROR_CODES.has(error.code)) return `Skein rejects it: ${error.message}`
   throw error
 }
 

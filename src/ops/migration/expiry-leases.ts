@@ -33,7 +33,7 @@ export class ExpiryLeases {
     const foreignCount = await (this.#foreignCount ??= this.#countLeases())
     const second = Math.floor(expiresMs / 1_000)
     const candidates = [this.#shared.get(second), this.#shared.get(second + 1)]
-    const shared = candidates.find((one) => one !== undefined && one.endMs >= expiresMs)
+    const shared = candidates.find((candidate) => candidate !== undefined && candidate.endMs >= expiresMs)
     if (shared !== undefined) return shared.id
 
     const nowMs = this.#clock.now().getTime()
@@ -62,6 +62,6 @@ export class ExpiryLeases {
   }
 }
 
-function reject(why: string): never {
-  throw new SkeinError(failure('invalid-request', why))
+function reject(reason: string): never {
+  throw new SkeinError(failure('invalid-request', reason))
 }

@@ -45,15 +45,15 @@ type State = PostgresqlExport & {
  */
 const MAX_ATTEMPTS = 3
 
-export async function exportPostgresql(given: PostgresqlExport): Promise<void> {
-  const { client, sql, clock, schema, prefix, mode, signal, reporter } = given
-  const target = new PostgresqlTable(sql, schema, given.table)
+export async function exportPostgresql(options: PostgresqlExport): Promise<void> {
+  const { client, sql, clock, schema, prefix, mode, signal, reporter } = options
+  const target = new PostgresqlTable(sql, schema, options.table)
   const session = await PostgresqlSession.open(
     sql,
-    { schema, name: given.table, quoted: target.quoted },
+    { schema, name: options.table, quoted: target.quoted },
     mode === 'dry-run',
   )
-  const state: State = { ...given, target, session, keys: client.with({ codec: codecs.bytes, prefix }) }
+  const state: State = { ...options, target, session, keys: client.with({ codec: codecs.bytes, prefix }) }
   if (mode !== 'dry-run') {
     const onWait = (): void => reporter.notice('waiting for another export to this table to exit')
     await session.becomeActive({ clock, signal, onWait })
@@ -66,7 +66,7 @@ export async function exportPostgresql(given: PostgresqlExport): Promise<void> {
         await target.create()
         return synchronize(state, mode === 'follow' && failures === 0)
       })
-      given.onSynced(synced)
+      options.onSynced(synced)
       if (mode !== 'follow') return
       failures = 0
       await follow(state, { origin, revision: synced.revision })
@@ -103,9 +103,9 @@ async function synchronize(
   }
   if (!state.overwrite && checkpoint?.origin !== origin && (await target.fingerprint()).rows > 0) {
     // Parse the checkpoint's origin: cluster id, then space and prefix. Version 0.4.0 stored only the cluster id.
-    const [, cluster, known = source] = /^(\S*)(?: (.*))?$/s.exec(checkpoint?.origin ?? '') ?? []
+    const [, cluster, checkpointSource = source] = /^(\S*)(?: (.*))?$/s.exec(checkpoint?.origin ?? '') ?? []
     if (checkpoint === undefined) refuseTable(state, 'has rows that no export has written')
-    if (known !== source) refuseTable(state, `mirrors another space or prefix, ${known}`)
+    if (checkpointSource !== source) refuseTable(state, `mirrors another space or prefix, ${checkpointSource}`)
     if (cluster !== String(header?.clusterId) && kvs.length === 0)
       refuseTable(state, 'mirrors another cluster, and this one has no key with the prefix')
   }
@@ -125,11 +125,11 @@ async function synchronize(
 async function isOfOtherData(
   { target }: State,
   checkpoint: Checkpoint,
-  now: Checkpoint & { readonly identity: string | undefined },
+  current: Checkpoint & { readonly identity: string | undefined },
 ): Promise<boolean> {
   const identity = await target.identity(checkpoint.origin)
-  if (identity !== undefined && identity !== now.identity) return true
-  return checkpoint.origin.split(' ')[0] !== now.origin.split(' ')[0] || checkpoint.revision > now.revision
+  if (identity !== undefined && identity !== current.identity) return true
+  return checkpoint.origin.split(' ')[0] !== current.origin.split(' ')[0] || checkpoint.revision > current.revision
 }
 
 /** Throws, and so rolls the comparison back, if it has deleted or replaced rows: they may be all that is left. */

@@ -47,19 +47,19 @@ type Found = Extract<RedisValue, { type: 'value' }>
 const SCAN_COUNT = 500
 const CONCURRENCY = 32
 
-export async function importRedis(given: RedisImport): Promise<Readonly<RedisResult>> {
-  const { client, redis, prefix } = given
-  if (!given.singleNode && (await isClusterNode(given))) {
+export async function importRedis(options: RedisImport): Promise<Readonly<RedisResult>> {
+  const { client, redis, prefix } = options
+  if (!options.singleNode && (await isClusterNode(options))) {
     const message = `${redis.address} is a node of a Redis Cluster, and has only some of the keys`
     const hint = 'Import from each primary in turn, with --single-node, while no slots are being migrated.'
     throw new SkeinError({ ...failure('invalid-request', message), hint })
   }
   const state: State = {
-    ...given,
+    ...options,
     keys: client.with({ codec: codecs.bytes }),
     result: { copied: 0, unchanged: 0 },
-    leases: new ExpiryLeases(client, given.clock, given.dryRun),
-    forecast: given.dryRun ? new QuotaForecast(given.freeBytes ?? Number.POSITIVE_INFINITY) : undefined,
+    leases: new ExpiryLeases(client, options.clock, options.dryRun),
+    forecast: options.dryRun ? new QuotaForecast(options.freeBytes ?? Number.POSITIVE_INFINITY) : undefined,
   }
   const pattern = `${prefix.replace(/[*?[\]\\]/g, String.raw`\$&`)}*`
   let cursor = '0'
@@ -73,8 +73,8 @@ export async function importRedis(given: RedisImport): Promise<Readonly<RedisRes
     isEmpty &&= keys.length === 0
     cursor = replyText(next) ?? '0'
   } while (cursor !== '0')
-  if (isEmpty) given.reporter.notice(`${redis.address} has no key with the prefix ${JSON.stringify(prefix)}`)
-  state.forecast?.warnIfTight(given.reporter)
+  if (isEmpty) options.reporter.notice(`${redis.address} has no key with the prefix ${JSON.stringify(prefix)}`)
+  state.forecast?.warnIfTight(options.reporter)
   return state.result
 }
 
@@ -82,7 +82,7 @@ async function isClusterNode({ redis, reporter }: RedisImport): Promise<boolean>
   // Redis ACLs allow HELLO to every user, unlike INFO. Redis 5 has only INFO, and a proxy may have neither.
   const hello = await redis.call('HELLO', 2).catch(ignoreErrorReply)
   if (hello !== undefined) {
-    const words = replyList(hello).map((part) => (part instanceof Uint8Array ? text(part) : ''))
+    const words = replyList(hello).map((item) => (item instanceof Uint8Array ? text(item) : ''))
     return words[words.indexOf('mode') + 1] === 'cluster'
   }
   const info = await redis.call('INFO', 'cluster').catch(ignoreErrorReply)

@@ -93,8 +93,8 @@ export class PostgresqlTable {
     const [row] = await this.#sql.query(`SELECT cluster FROM ${this.#checkpoints} WHERE name = $1`, [
       identityRowOf(this.#name),
     ])
-    const [, identity, of] = /^(\S+) (.*)$/s.exec(String(row?.['cluster'])) ?? []
-    return of === origin ? identity : undefined
+    const [, identity, identityOrigin] = /^(\S+) (.*)$/s.exec(String(row?.['cluster'])) ?? []
+    return identityOrigin === origin ? identity : undefined
   }
 
   async saveIdentity(origin: string, identity: string | undefined): Promise<void> {
@@ -143,16 +143,16 @@ export class PostgresqlTable {
         WHERE (stored.value, stored.revision) IS DISTINCT FROM (excluded.value, excluded.revision) RETURNING 1
       )
       SELECT count(*) FROM written`
-    const columns = (some: readonly Row[]): unknown[] => [
-      some.map(({ key }) => key),
-      some.map(({ json }) => json),
-      some.map(({ revision }) => revision),
+    const columns = (subset: readonly Row[]): unknown[] => [
+      subset.map(({ key }) => key),
+      subset.map(({ json }) => json),
+      subset.map(({ revision }) => revision),
     ]
     let written = 0
     for (const batch of batchesOf(rows, ({ key, json }) => key.length + (json?.length ?? 0)))
       written += await this.#bisect(
         batch,
-        (some) => this.#count(statement, columns(some)),
+        (subset) => this.#count(statement, columns(subset)),
         (row, { message }) => onRejected(row, message),
       )
     return written
@@ -165,7 +165,7 @@ export class PostgresqlTable {
     for (const batch of batchesOf(keys, ({ length }) => length))
       deleted += await this.#bisect(
         batch,
-        (some) => this.#count(statement, [some]),
+        (subset) => this.#count(statement, [subset]),
         // A key that the database's encoding cannot represent has no row to delete.
         (key, { code, message }) => (code.startsWith('22') ? undefined : onKept(key, message)),
       )
@@ -177,10 +177,10 @@ export class PostgresqlTable {
     await this.#sql.query(`ANALYZE pg_temp.${SEEN}`)
     // NOT EXISTS is planned as an anti-join. NOT IN is quadratic once the keys exceed work_mem.
     const unseen = `FROM ${this.#table} AS stored WHERE NOT EXISTS (SELECT FROM pg_temp.${SEEN} AS seen WHERE seen.key = stored.key)`
-    const all = await this.#attempt(() =>
+    const bulkDelete = await this.#attempt(() =>
       this.#count(`WITH gone AS (DELETE ${unseen} RETURNING 1) SELECT count(*) FROM gone`),
     )
-    if (!(all instanceof RemoteError)) return all
+    if (!(bulkDelete instanceof RemoteError)) return bulkDelete
 
     await this.#sql.query(`DECLARE skein_unseen NO SCROLL CURSOR FOR SELECT key ${unseen}`)
     for (let deleted = 0; ;) {
@@ -199,7 +199,7 @@ export class PostgresqlTable {
    */
   async #bisect<T>(
     items: readonly T[],
-    run: (some: readonly T[]) => Promise<number>,
+    run: (subset: readonly T[]) => Promise<number>,
     onRejected: (item: T, error: RemoteError) => void,
   ): Promise<number> {
     const [first] = items

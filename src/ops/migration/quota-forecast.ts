@@ -59,5 +59,7 @@ function sizeOfAll(operations: readonly Operation<unknown>[], overheadBytes: num
 
 function sizeOf(request: Operation<unknown>['request'], overheadBytes: number): number {
   if (request.type === 'put') return overheadBytes + request.put.key.length + request.put.value.length
-  return request.type === 'txn' ? request.txn.success.reduce((sum, one) => sum + sizeOf(one, overheadBytes), 0) : 0
+  return request.type === 'txn'
+    ? request.txn.success.reduce((sum, operation) => sum + sizeOf(operation, overheadBytes), 0)
+    : 0
 }

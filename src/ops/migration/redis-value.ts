@@ -18,7 +18,7 @@ export type RedisValue =
 
 type Reader = {
   readonly read: readonly [command: string, ...args: (string | number)[]]
-  readonly toJson: (strings: readonly string[], parts: readonly Uint8Array[]) => unknown
+  readonly toJson: (strings: readonly string[], elements: readonly Uint8Array[]) => unknown
 }
 
 const READERS: Readonly<Record<RedisType, Reader>> = {
@@ -58,11 +58,11 @@ async function read(redis: RedisConnection, key: Uint8Array, encoding: RedisEnco
   const reader = READERS[type]
   const [command, ...args] = reader.read
   const [reply, ttlMs] = await Promise.all([redis.call(command, key, ...args), redis.call('PTTL', key)])
-  const parts = partsOf(reply)
+  const elements = elementsOf(reply)
   // PTTL is -1 without an expiry, and -2 without a key.
-  if (parts.length === 0 || ttlMs === -2 || ttlMs === 0) return { type: 'gone' }
+  if (elements.length === 0 || ttlMs === -2 || ttlMs === 0) return { type: 'gone' }
   // The key may have grown since it was measured. Scores do not count: JSON may spell them shorter.
-  const sizeBytes = parts.reduce((sum, part, i) => sum + (type === 'zset' && i % 2 === 1 ? 0 : part.length), 0)
+  const sizeBytes = elements.reduce((sum, element, i) => sum + (type === 'zset' && i % 2 === 1 ? 0 : element.length), 0)
   if (sizeBytes > MAX_REQUEST_BYTES) return { type: 'unsupported', reason: tooLarge(`${sizeBytes} bytes`) }
   const isHash = type === 'hash'
   if (
@@ -70,7 +70,7 @@ async function read(redis: RedisConnection, key: Uint8Array, encoding: RedisEnco
     (await hasExpiringField(
       redis,
       key,
-      pairsOf(parts).map(([field]) => field),
+      pairsOf(elements).map(([field]) => field),
     ))
   )
     return {
@@ -78,16 +78,16 @@ async function read(redis: RedisConnection, key: Uint8Array, encoding: RedisEnco
       reason: 'some of its fields have their own TTL, and a Skein value expires as a whole',
     }
 
-  const found = { type: 'value', isHash, ttlMs: ttlMs === -1 ? undefined : Number(ttlMs) } as const
-  if (type === 'string' && encoding === 'raw') return { ...found, bytes: replyBytes(reply) }
-  const strings = parts.map((part) => (encoding === 'base64' ? toBase64(part) : strictText(part)))
-  if (strings.every((one) => one !== undefined))
-    return { ...found, bytes: utf8(JSON.stringify(reader.toJson(strings, parts))) }
+  const base = { type: 'value', isHash, ttlMs: ttlMs === -1 ? undefined : Number(ttlMs) } as const
+  if (type === 'string' && encoding === 'raw') return { ...base, bytes: replyBytes(reply) }
+  const strings = elements.map((element) => (encoding === 'base64' ? toBase64(element) : strictText(element)))
+  if (strings.every((string) => string !== undefined))
+    return { ...base, bytes: utf8(JSON.stringify(reader.toJson(strings, elements))) }
   const remedy = type === 'string' ? '--encoding raw or base64' : '--encoding base64'
   return { type: 'unsupported', reason: `it has bytes that are not UTF-8: use ${remedy}` }
 }
 
-function partsOf(reply: RedisReply): readonly Uint8Array[] {
+function elementsOf(reply: RedisReply): readonly Uint8Array[] {
   if (reply === null) return []
   return reply instanceof Uint8Array ? [reply] : replyList(reply).map(replyBytes)
 }
@@ -96,8 +96,8 @@ function partsOf(reply: RedisReply): readonly Uint8Array[] {
  * Converts a sorted set to JSON. JSON has no infinity, so an infinite score becomes a string, which `Number(score)`
  * also reads.
  */
-function scoredMembers(strings: readonly string[], parts: readonly Uint8Array[]): unknown {
-  return pairsOf(parts).map(([, bytes], i) => {
+function scoredMembers(strings: readonly string[], elements: readonly Uint8Array[]): unknown {
+  return pairsOf(elements).map(([, bytes], i) => {
     const score = Number(text(bytes).replace('inf', 'Infinity'))
     return { member: strings[2 * i], score: Number.isFinite(score) ? score : String(score) }
   })
@@ -110,8 +110,8 @@ async function hasExpiringField(
 ): Promise<boolean> {
   try {
     for (let i = 0; i < fields.length; i += FIELDS_PER_CALL) {
-      const some = fields.slice(i, i + FIELDS_PER_CALL)
-      if (replyList(await redis.call('HPTTL', key, 'FIELDS', some.length, ...some)).some((ttl) => ttl !== -1))
+      const batch = fields.slice(i, i + FIELDS_PER_CALL)
+      if (replyList(await redis.call('HPTTL', key, 'FIELDS', batch.length, ...batch)).some((ttl) => ttl !== -1))
         return true
     }
     return false

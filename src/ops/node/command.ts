@@ -4,8 +4,8 @@ import { quote } from '../../platform/base/index.ts'
 
 export function commandName(): string {
   const { env } = process
-  const given = env['SKEIN_COMMAND']?.trim()
-  if (given !== undefined && given !== '') return given
+  const override = env['SKEIN_COMMAND']?.trim()
+  if (override !== undefined && override !== '') return override
   return env['npm_lifecycle_event'] !== undefined && existsSync('skein') ? './skein' : 'skein'
 }
 

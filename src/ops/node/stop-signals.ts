@@ -5,9 +5,9 @@ const PARENT_CHECK_MS = 200
 
 export interface StopSignals {
   /** Resolves with the reason for the first stop request, such as `SIGINT`. */
-  readonly asked: Promise<string>
+  readonly requested: Promise<string>
   /** Requests a stop without a signal, which resolves `asked` with `why`. */
-  ask(why: string): void
+  request(reason: string): void
   release(): void
 }
 
@@ -21,25 +21,25 @@ export const STOP_SIGNALS: readonly NodeJS.Signals[] = OUTLIVES_TERMINAL
  * every signal, and an orphaned cluster would keep its ports.
  */
 export function listenForStop(): StopSignals {
-  let ask: (why: string) => void = () => undefined
-  const asked = new Promise<string>((resolve) => {
-    ask = resolve
+  let request: (reason: string) => void = () => undefined
+  const requested = new Promise<string>((resolve) => {
+    request = resolve
   })
-  for (const signal of STOP_SIGNALS) process.on(signal, ask)
+  for (const signal of STOP_SIGNALS) process.on(signal, request)
   const parent = process.ppid
   const watch =
     process.env['npm_lifecycle_event'] === undefined
       ? undefined
       : setInterval(() => {
-          if (process.ppid !== parent) ask('the parent exited')
+          if (process.ppid !== parent) request('the parent exited')
         }, PARENT_CHECK_MS)
   watch?.unref()
   return {
-    asked,
-    ask: (why) => ask(why),
+    requested,
+    request: (reason) => request(reason),
     release() {
       clearInterval(watch)
-      for (const signal of STOP_SIGNALS) process.off(signal, ask)
+      for (const signal of STOP_SIGNALS) process.off(signal, request)
     },
   }
 }

@@ -6,10 +6,10 @@ import { refuse } from '../../platform/base/index.ts'
  * Rethrows a file write error as `disk-full`, `not-found`, `invalid-request` or `permission-denied`, naming the path.
  * `then` is appended to the hint for a full disk, to say how to continue.
  */
-export function unwritable(path: string, error: unknown, then = ''): never {
+export function unwritable(path: string, error: unknown, consequence = ''): never {
   const { code, message } = error as NodeJS.ErrnoException
   if (code === 'ENOSPC' || code === 'EDQUOT') {
-    const hint = `Free space there, or name a file on another disk${then}.`
+    const hint = `Free space there, or name a file on another disk${consequence}.`
     refuse('disk-full', `${path} cannot be written: the disk is full`, hint)
   }
   if (code === 'EEXIST' || code === 'ENOTDIR')

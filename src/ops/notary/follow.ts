@@ -54,9 +54,10 @@ export async function oldestRevision(client: Client): Promise<number> {
 export async function follow(options: FollowOptions): Promise<void> {
   const { client, journal, signal } = options
   const { revision: last, note } = journal
-  if (note.ended !== undefined) throw ended(note.ended)
-  const now = await revisionNow(client)
-  if (now < last) return end(journal, `revision ${last} was signed, and now the space has only revision ${now}`)
+  if (note.ended !== undefined) throw treeEndedError(note.ended)
+  const currentRevision = await revisionNow(client)
+  if (currentRevision < last)
+    return endTree(journal, `revision ${last} was signed, and now the space has only revision ${currentRevision}`)
   const watched = client.watch({ prefix: '', startRevision: Math.max(last, note.first), signal })
   const writer = createWriter(options, watched)
   let auditError: unknown
@@ -66,21 +67,24 @@ export async function follow(options: FollowOptions): Promise<void> {
     watched.close()
   })
   try {
-    let isKnown = last === 0
+    let hasCaughtUp = last === 0
     for await (const batch of watched) {
       const observed = leavesOf(batch)
-      const again = isKnown ? 0 : observed.findIndex(({ revision }) => revision !== last)
-      const added = again === -1 ? [] : observed.slice(again)
-      if (!isKnown && !(await isSigned(journal, observed.slice(0, observed.length - added.length))))
-        return await end(journal, `the changes of revision ${last} are not the ones that were signed`)
-      isKnown = true
+      const firstNew = hasCaughtUp ? 0 : observed.findIndex(({ revision }) => revision !== last)
+      const added = firstNew === -1 ? [] : observed.slice(firstNew)
+      if (!hasCaughtUp && !(await isSigned(journal, observed.slice(0, observed.length - added.length))))
+        return await endTree(journal, `the changes of revision ${last} are not the ones that were signed`)
+      hasCaughtUp = true
       await writer.add(added)
     }
   } catch (error) {
     if (writer.failed() !== undefined) throw writer.failed()
     if (signal.aborted) return
     if (error instanceof SkeinError && error.code === 'compacted')
-      return await end(journal, `changes after revision ${journal.revision} were compacted before the notary saw them`)
+      return await endTree(
+        journal,
+        `changes after revision ${journal.revision} were compacted before the notary saw them`,
+      )
     throw error
   } finally {
     watched.close()
@@ -88,7 +92,7 @@ export async function follow(options: FollowOptions): Promise<void> {
   }
   if (writer.failed() !== undefined) throw writer.failed()
   if (signal.aborted || auditError === undefined) return
-  if (auditError instanceof HistoryDiverged) return end(journal, auditError.message)
+  if (auditError instanceof HistoryDiverged) return endTree(journal, auditError.message)
   throw auditError
 }
 
@@ -114,18 +118,18 @@ function leavesOf({ events }: WatchBatch): Leaf[] {
 }
 
 async function isSigned(journal: Journal, observed: readonly Leaf[]): Promise<boolean> {
-  const known: Leaf[] = []
-  for await (const leaf of journal.between(journal.revision, journal.revision)) known.push(leaf)
-  return areEqual(known, observed)
+  const signedLeaves: Leaf[] = []
+  for await (const leaf of journal.between(journal.revision, journal.revision)) signedLeaves.push(leaf)
+  return areEqual(signedLeaves, observed)
 }
 
-async function end(journal: Journal, why: string): Promise<never> {
-  await journal.end(why)
-  throw ended(why)
+async function endTree(journal: Journal, reason: string): Promise<never> {
+  await journal.end(reason)
+  throw treeEndedError(reason)
 }
 
-export function ended(why: string): SkeinError {
-  return new SkeinError(failure('history-changed', `the tree has ended: ${why}`))
+export function treeEndedError(reason: string): SkeinError {
+  return new SkeinError(failure('history-changed', `the tree has ended: ${reason}`))
 }
 
 /** Signs changes in batches (group commit), so a busy space does not wait for an fsync per change. */
@@ -152,9 +156,9 @@ function createWriter(
   const write = async (): Promise<void> => {
     try {
       while (waiting.length > 0 && !signal.aborted) {
-        const some = waiting
+        const batch = waiting
         waiting = []
-        await addAll(some)
+        await addAll(batch)
         onSigned()
       }
     } catch (error) {

@@ -5,7 +5,7 @@
 import { equalBytes } from '../../platform/base/index.ts'
 import { BLOCK_LEAVES, HASH_BYTES } from '../proof/index.ts'
 import type { DiskFile } from '../../platform/world/index.ts'
-import { promised } from './promisify.ts'
+import { promisify } from './promisify.ts'
 
 const REVISION_BYTES = 8
 const LEAF_BYTES = REVISION_BYTES + HASH_BYTES
@@ -29,12 +29,12 @@ export function openLeaves(file: DiskFile): Leaves {
         view.setBigUint64(i * LEAF_BYTES, BigInt(revision))
         bytes.set(hash, i * LEAF_BYTES + REVISION_BYTES)
       })
-      await promised<void>((done) => file.write(size * LEAF_BYTES, [bytes], done))
-      await promised<void>((done) => file.datasync(done))
+      await promisify<void>((done) => file.write(size * LEAF_BYTES, [bytes], done))
+      await promisify<void>((done) => file.datasync(done))
     },
     async block(number) {
       const sizeBytes = BLOCK_LEAVES * LEAF_BYTES
-      const bytes = await promised<Uint8Array>((done) => file.read(number * sizeBytes, sizeBytes, done))
+      const bytes = await promisify<Uint8Array>((done) => file.read(number * sizeBytes, sizeBytes, done))
       const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
       return Array.from({ length: Math.floor(bytes.length / LEAF_BYTES) }, (_, i) => ({
         revision: Number(view.getBigUint64(i * LEAF_BYTES)),
@@ -42,15 +42,15 @@ export function openLeaves(file: DiskFile): Leaves {
         hash: bytes.slice(i * LEAF_BYTES + REVISION_BYTES, (i + 1) * LEAF_BYTES),
       }))
     },
-    close: () => promised<void>((done) => file.close(done)),
+    close: () => promisify<void>((done) => file.close(done)),
   }
 }
 
 /** Whether two lists of Merkle leaves have the same revisions and hashes, in the same order. */
-export function areEqual(some: readonly Leaf[], others: readonly Leaf[]): boolean {
+export function areEqual(expected: readonly Leaf[], others: readonly Leaf[]): boolean {
   return (
-    some.length === others.length &&
-    some.every(({ revision, hash }, i) => {
+    expected.length === others.length &&
+    expected.every(({ revision, hash }, i) => {
       const other = others[i]
       return other !== undefined && other.revision === revision && equalBytes(other.hash, hash)
     })

@@ -167,12 +167,12 @@ test('changes signed during an audit are not reported as differences', async () 
       const journal = await open(world, 'n1', 1)
       await signAll(world, client, journal)
       const busy = {
-        watch: (asked: Parameters<Client['watch']>[0]) => client.watch(asked),
-        async range(asked: Parameters<Client['range']>[0]) {
-          const answer = await client.range(asked)
+        watch: (probes: Parameters<Client['watch']>[0]) => client.watch(probes),
+        async range(probes: Parameters<Client['range']>[0]) {
+          const response = await client.range(probes)
           await fill(client, ['three'])
           await signAll(world, client, journal)
-          return answer
+          return response
         },
       } as Client
       assert.deepEqual(await audit(busy, journal), { from: 1, to: 3, equal: 2, differences: [] })
@@ -193,7 +193,7 @@ test('a different last change, or a compaction past the notary, closes the tree'
         clients.push(client)
       }
       const [first, altered] = clients as [Client, Client]
-      for (const [name, client, why] of [
+      for (const [name, client, reason] of [
         ['n1', altered, /revision 3 are not the ones/],
         ['n2', first, /after revision 3 were compacted/],
       ] as const)
@@ -208,7 +208,7 @@ test('a different last change, or a compaction past the notary, closes the tree'
             await first.compact(5)
             assert.equal(await oldestRevision(first), 5)
           }
-          await assert.rejects(signAll(own, client, journal), why)
+          await assert.rejects(signAll(own, client, journal), reason)
           done.push(name)
         })
       const done: string[] = []

@@ -17,7 +17,7 @@ import {
   signedNote,
 } from '../proof/index.ts'
 import { openLeaves, type Leaf, type Leaves } from './leaves.ts'
-import { ifFound, promised } from './promisify.ts'
+import { ifFound, promisify } from './promisify.ts'
 import { replaceWithin, type Disk, type DiskFile } from '../../platform/world/index.ts'
 
 const MAX_FILE_BYTES = 64 * 1024
@@ -61,13 +61,13 @@ export interface Journal {
   prove(index: number): Promise<string>
   /** Returns an RFC 6962 consistency proof from the earlier tree of `old` leaves to the current one. */
   extend(old: number): Promise<string>
-  end(why: string): Promise<void>
+  end(reason: string): Promise<void>
   close(): Promise<void>
 }
 
 export async function readTreeMetadata(disk: Disk, directory: string): Promise<TreeMetadata | undefined> {
   const path = `${directory}/tree.json`
-  const bytes = await ifFound(promised<Uint8Array>((done) => disk.readWhole(path, MAX_FILE_BYTES, done)))
+  const bytes = await ifFound(promisify<Uint8Array>((done) => disk.readWhole(path, MAX_FILE_BYTES, done)))
   if (bytes === undefined) return undefined
   const note = parsed(bytes)
   if (typeof note?.format !== 'number') return damaged(`${path} is damaged`)
@@ -85,17 +85,17 @@ function parsed(bytes: Uint8Array): { readonly format?: unknown } | null {
 
 async function writeTreeMetadata(disk: Disk, directory: string, note: TreeMetadata): Promise<void> {
   const parts = [utf8(`${JSON.stringify(note, undefined, 2)}\n`)]
-  await promised<void>((done) => replaceWithin(disk, `${directory}/tree.json`, parts, MAX_FILE_BYTES, done))
+  await promisify<void>((done) => replaceWithin(disk, `${directory}/tree.json`, parts, MAX_FILE_BYTES, done))
 }
 
 /** Creates the files of an empty Merkle tree. `tree.json` is written last, so a crash leaves no half-created tree. */
-export async function beginTree(disk: Disk, directory: string, note: TreeMetadata, by: Signer): Promise<void> {
-  const file = await promised<DiskFile>((done) => disk.open(`${directory}/leaves`, { create: true }, done))
-  await promised<void>((done) => file.truncate(0, done))
-  await promised<void>((done) => file.close(done))
-  await promised<void>((done) => disk.syncDirectory(directory, done))
-  const text = signed({ origin: note.origin, size: 0, root: createTree().root() }, by)
-  await promised<void>((done) => replaceWithin(disk, `${directory}/checkpoint`, [utf8(text)], MAX_FILE_BYTES, done))
+export async function beginTree(disk: Disk, directory: string, note: TreeMetadata, signer: Signer): Promise<void> {
+  const file = await promisify<DiskFile>((done) => disk.open(`${directory}/leaves`, { create: true }, done))
+  await promisify<void>((done) => file.truncate(0, done))
+  await promisify<void>((done) => file.close(done))
+  await promisify<void>((done) => disk.syncDirectory(directory, done))
+  const text = signed({ origin: note.origin, size: 0, root: createTree().root() }, signer)
+  await promisify<void>((done) => replaceWithin(disk, `${directory}/checkpoint`, [utf8(text)], MAX_FILE_BYTES, done))
   await writeTreeMetadata(disk, directory, note)
 }
 
@@ -107,25 +107,30 @@ function signed(head: Parameters<typeof checkpointText>[0], { key, sign }: Signe
 /**
  * Opens a stored Merkle tree and checks it against its signed checkpoint. Read-only unless the signer `by` is given.
  */
-export async function openJournal(disk: Disk, directory: string, begun: TreeMetadata, by?: Signer): Promise<Journal> {
+export async function openJournal(
+  disk: Disk,
+  directory: string,
+  initial: TreeMetadata,
+  signer?: Signer,
+): Promise<Journal> {
   const path = `${directory}/checkpoint`
-  let note = begun
-  let checkpoint = strictText(await promised<Uint8Array>((done) => disk.readWhole(path, MAX_FILE_BYTES, done))) ?? ''
+  let note = initial
+  let checkpoint = strictText(await promisify<Uint8Array>((done) => disk.readWhole(path, MAX_FILE_BYTES, done))) ?? ''
   const head = headOf(checkpoint)
   if (head?.origin !== note.origin) return damaged(`${path} is not the checkpoint of ${note.origin}`)
   // Ed25519 is deterministic, so signing the stored checkpoint again verifies both it and that the key belongs to this
   // tree.
-  if (by !== undefined && signed(head, by) !== checkpoint)
+  if (signer !== undefined && signed(head, signer) !== checkpoint)
     return damaged(`${path} was not signed with the key beside it`)
-  const file = await promised<DiskFile>((done) => disk.open(`${directory}/leaves`, { create: false }, done))
+  const file = await promisify<DiskFile>((done) => disk.open(`${directory}/leaves`, { create: false }, done))
   const leaves = openLeaves(file)
   const tree = createTree()
   /** The first revision in each block of leaves: an index for finding a revision by binary search. */
-  const firsts: number[] = []
+  const blockStarts: number[] = []
   let last = 0
   let { size } = head
   const grow = (leaf: Leaf): void => {
-    if (tree.size % BLOCK_LEAVES === 0) firsts.push(leaf.revision)
+    if (tree.size % BLOCK_LEAVES === 0) blockStarts.push(leaf.revision)
     tree.add(leaf.hash)
     last = leaf.revision
   }
@@ -155,15 +160,16 @@ export async function openJournal(disk: Disk, directory: string, begun: TreeMeta
       return failed
     },
     async add(added) {
-      if (by === undefined || failed || note.ended !== undefined) throw new Error(`the tree ${note.origin} cannot grow`)
+      if (signer === undefined || failed || note.ended !== undefined)
+        throw new Error(`the tree ${note.origin} cannot grow`)
       try {
         // On a retry after a failed checkpoint write, the tree already has these leaves: do not append them twice.
         if (tree.size === size) {
           await leaves.write(size, added)
           for (const leaf of added) grow(leaf)
         }
-        const next = signed({ origin: note.origin, size: tree.size, root: tree.root() }, by)
-        await promised<void>((done) => replaceWithin(disk, path, [utf8(next)], MAX_FILE_BYTES, done))
+        const next = signed({ origin: note.origin, size: tree.size, root: tree.root() }, signer)
+        await promisify<void>((done) => replaceWithin(disk, path, [utf8(next)], MAX_FILE_BYTES, done))
         checkpoint = next
       } catch (error) {
         failed = !(error instanceof SkeinError && error.code === 'disk-full')
@@ -173,7 +179,7 @@ export async function openJournal(disk: Disk, directory: string, begun: TreeMeta
       revision = last
     },
     async *between(from, to) {
-      let number = blockBefore(firsts, from)
+      let number = blockBefore(blockStarts, from)
       for (; number * BLOCK_LEAVES < size; number++) {
         const block = await leaves.block(number)
         for (const [i, leaf] of block.entries()) {
@@ -184,37 +190,38 @@ export async function openJournal(disk: Disk, directory: string, begun: TreeMeta
       }
     },
     async prove(number) {
-      const [now, of] = [checkpoint, size]
-      const path = tree.inclusionPath(number, of, await leafReader(leaves, [number, of - 1]))
-      return inclusionText({ number, path, checkpoint: now })
+      const [currentCheckpoint, treeSize] = [checkpoint, size]
+      const path = tree.inclusionPath(number, treeSize, await leafReader(leaves, [number, treeSize - 1]))
+      return inclusionText({ number, path, checkpoint: currentCheckpoint })
     },
     async extend(number) {
-      const [now, of] = [checkpoint, size]
-      const path = number === 0 ? [] : tree.consistencyPath(number, of, await leafReader(leaves, [number - 1, of - 1]))
-      return extensionText({ number, path, checkpoint: now })
+      const [currentCheckpoint, treeSize] = [checkpoint, size]
+      const path =
+        number === 0 ? [] : tree.consistencyPath(number, treeSize, await leafReader(leaves, [number - 1, treeSize - 1]))
+      return extensionText({ number, path, checkpoint: currentCheckpoint })
     },
-    async end(why) {
-      note = { ...note, ended: why }
+    async end(reason) {
+      note = { ...note, ended: reason }
       await writeTreeMetadata(disk, directory, note)
     },
     close: () => leaves.close(),
   }
 }
 
-function damaged(what: string): never {
+function damaged(reason: string): never {
   const hint =
     'Existing proofs stay valid. Restore the directory from a backup of its newest state, or start a new tree in another directory.'
-  throw new SkeinError({ ...failure('data-mismatch', what), hint })
+  throw new SkeinError({ ...failure('data-mismatch', reason), hint })
 }
 
 /**
  * Returns the last block of leaves that starts before `revision`, because that revision's first changes may be in it.
  */
-function blockBefore(firsts: readonly number[], revision: number): number {
-  let [low, high] = [0, firsts.length]
+function blockBefore(blockStarts: readonly number[], revision: number): number {
+  let [low, high] = [0, blockStarts.length]
   while (low < high) {
     const middle = (low + high) >> 1
-    if ((firsts[middle] as number) < revision) low = middle + 1
+    if ((blockStarts[middle] as number) < revision) low = middle + 1
     else high = middle
   }
   return Math.max(low - 1, 0)

@@ -1,8 +1,8 @@
 /** The `proof-invalid` error, and strict base64 decoding. */
 import { failure, fromBase64, SkeinError, toBase64 } from '../../platform/base/index.ts'
 
-export function invalid(why: string): never {
-  throw new SkeinError(failure('proof-invalid', `the proof does not hold: ${why}`))
+export function invalid(reason: string): never {
+  throw new SkeinError(failure('proof-invalid', `the proof does not hold: ${reason}`))
 }
 
 /**

@@ -63,13 +63,13 @@ export function inclusionPath(index: number, size: number, subtrees: Subtrees): 
 }
 
 /** The consistency proof between the trees of `old` and `size` leaves: PROOF in RFC 6962. */
-export function consistencyPath(old: number, size: number, subtrees: Subtrees): Uint8Array[] {
-  if (old === 0 || old === size) return []
+export function consistencyPath(oldSize: number, size: number, subtrees: Subtrees): Uint8Array[] {
+  if (oldSize === 0 || oldSize === size) return []
   const path: Uint8Array[] = []
   let [begin, end] = [0, size]
-  while (end !== old) {
+  while (end !== oldSize) {
     const middle = begin + splitOf(end - begin)
-    if (old <= middle) {
+    if (oldSize <= middle) {
       path.push(rootBetween(middle, end, subtrees))
       end = middle
     } else {
@@ -110,30 +110,30 @@ export function rootByInclusion(
  * the first with `known`, its trusted old root.
  */
 export function rootsByConsistency(
-  known: Uint8Array,
-  old: number,
+  oldRoot: Uint8Array,
+  oldSize: number,
   size: number,
   path: readonly Uint8Array[],
 ): readonly [old: Uint8Array, now: Uint8Array] | undefined {
   const walk = (
-    part: number,
-    whole: number,
+    oldCount: number,
+    newCount: number,
     isFirst: boolean,
     rest: readonly Uint8Array[],
   ): readonly [Uint8Array, Uint8Array] | undefined => {
-    if (part === whole) {
-      const root = isFirst ? known : rest[0]
+    if (oldCount === newCount) {
+      const root = isFirst ? oldRoot : rest[0]
       return root === undefined || rest.length !== (isFirst ? 0 : 1) ? undefined : [root, root]
     }
     const last = rest.at(-1)
     if (last === undefined) return undefined
-    const left = splitOf(whole)
-    if (part <= left) {
-      const inner = walk(part, left, isFirst, rest.slice(0, -1))
+    const left = splitOf(newCount)
+    if (oldCount <= left) {
+      const inner = walk(oldCount, left, isFirst, rest.slice(0, -1))
       return inner && [inner[0], nodeHash(inner[1], last)]
     }
-    const inner = walk(part - left, whole - left, false, rest.slice(0, -1))
+    const inner = walk(oldCount - left, newCount - left, false, rest.slice(0, -1))
     return inner && [nodeHash(last, inner[0]), nodeHash(last, inner[1])]
   }
-  return walk(old, size, true, path)
+  return walk(oldSize, size, true, path)
 }

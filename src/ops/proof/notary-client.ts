@@ -5,7 +5,7 @@ import { invalid } from './invalid.ts'
 import { hashOfChange, type Change } from './leaf.ts'
 import { readKey } from './signed-note.ts'
 import { verifyExtension, verifyProof } from './verify.ts'
-import { ask } from './web.ts'
+import { httpGet } from './web.ts'
 
 /** The options of `openNotary`. */
 export type NotaryOptions = {
@@ -44,22 +44,22 @@ export interface Notary {
 export function openNotary({ url, key }: NotaryOptions): Notary {
   const base = url.replace(/\/+$/, '')
   const keys = [key]
-  const known = keys.map(readKey)
+  const trustedKeys = keys.map(readKey)
   return {
     async prove(change, { signal } = {}) {
       const leaf = toHex(hashOfChange(change))
-      const proof = await answerOf(`${base}/proof?revision=${change.revision}&leaf=${leaf}`, signal)
+      const proof = await fetchText(`${base}/proof?revision=${change.revision}&leaf=${leaf}`, signal)
       await verifyProof(proof, change, keys)
       return proof
     },
     async checkpoint(earlier, { signal } = {}) {
       if (earlier === undefined) {
-        const checkpoint = await answerOf(`${base}/checkpoint`, signal)
-        await readCheckpoint(checkpoint, known)
+        const checkpoint = await fetchText(`${base}/checkpoint`, signal)
+        await readCheckpoint(checkpoint, trustedKeys)
         return checkpoint
       }
-      const { size } = await readCheckpoint(earlier, known)
-      const extension = await answerOf(`${base}/extension?old=${size}`, signal)
+      const { size } = await readCheckpoint(earlier, trustedKeys)
+      const extension = await fetchText(`${base}/extension?old=${size}`, signal)
       await verifyExtension(extension, earlier, keys)
       return extension.slice(extension.indexOf('\n\n') + 2)
     },
@@ -68,16 +68,18 @@ export function openNotary({ url, key }: NotaryOptions): Notary {
 
 const EXACTLY = 'Give key, value and revision exactly as they were written, and ask a notary of this space.'
 
-async function answerOf(url: string, signal: AbortSignal | undefined): Promise<string> {
-  const { status, text } = await ask(url, signal).catch((cause: unknown) => {
+async function fetchText(url: string, signal: AbortSignal | undefined): Promise<string> {
+  const { status, text } = await httpGet(url, signal).catch((cause: unknown) => {
     const code = signal?.aborted === true ? 'cancelled' : 'unreachable'
     throw new SkeinError(failure(code, `the notary at ${new URL(url).host} did not answer`), { cause })
   })
   if (status === 200) return text
-  const why = `the notary says: ${text.trim().slice(0, 300)}`
-  if (status === 404) throw new SkeinError({ ...failure('not-found', why), hint: EXACTLY })
-  if (status === 503) throw new SkeinError(failure('timed-out', why))
+  const reason = `the notary says: ${text.trim().slice(0, 300)}`
+  if (status === 404) throw new SkeinError({ ...failure('not-found', reason), hint: EXACTLY })
+  if (status === 503) throw new SkeinError(failure('timed-out', reason))
   // HTTP 409 means that the notary's tree is now smaller than a checkpoint that it signed earlier, so its log was
   // rolled back.
-  return status === 409 ? invalid(why) : Promise.reject(new SkeinError(failure('protocol-error', `${why} (${status})`)))
+  return status === 409
+    ? invalid(reason)
+    : Promise.reject(new SkeinError(failure('protocol-error', `${reason} (${status})`)))
 }

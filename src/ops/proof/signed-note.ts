@@ -67,7 +67,9 @@ export async function readNote(
     const [, name, encoded = ''] = SIGNATURE.exec(line) ?? []
     const bytes = decodeCanonicalBase64(encoded)
     if (name === undefined || bytes === undefined) return invalid('a line of the signatures is damaged')
-    const key = keys.find((one) => one.name === name && equalBytes(one.id, bytes.subarray(0, ID_BYTES)))
+    const key = keys.find(
+      (candidate) => candidate.name === name && equalBytes(candidate.id, bytes.subarray(0, ID_BYTES)),
+    )
     // Ignore signatures by unknown keys, such as witnesses.
     if (key === undefined) continue
     if (!(await isSigned(key.publicKey, utf8(text), bytes.subarray(ID_BYTES))))

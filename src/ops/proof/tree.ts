@@ -30,7 +30,7 @@ export interface HashTree {
    * Returns the consistency proof between two tree sizes. `leafAt` must cover the blocks that contain leaves `old - 1`
    * and `size - 1`.
    */
-  consistencyPath(old: number, size: number, leafAt: LeafAt): Uint8Array[]
+  consistencyPath(oldSize: number, size: number, leafAt: LeafAt): Uint8Array[]
 }
 
 /** Creates an empty Merkle tree. */
@@ -43,8 +43,8 @@ export function createTree(): HashTree {
   const subtrees = (leafAt: LeafAt): Subtrees => {
     const hashOf: Subtrees = (level, index) => {
       if (level === 0) return leafAt(index)
-      const kept = level % BLOCK_LEVELS === 0 ? blocks[level / BLOCK_LEVELS - 1]?.[index] : undefined
-      return kept ?? nodeHash(hashOf(level - 1, index * 2), hashOf(level - 1, index * 2 + 1))
+      const stored = level % BLOCK_LEVELS === 0 ? blocks[level / BLOCK_LEVELS - 1]?.[index] : undefined
+      return stored ?? nodeHash(hashOf(level - 1, index * 2), hashOf(level - 1, index * 2 + 1))
     }
     return hashOf
   }
@@ -68,6 +68,6 @@ export function createTree(): HashTree {
     },
     root: () => rootOf(size, subtrees(lastLeaf)),
     inclusionPath: (index, size, leafAt) => inclusionPath(index, size, subtrees(leafAt)),
-    consistencyPath: (old, size, leafAt) => consistencyPath(old, size, subtrees(leafAt)),
+    consistencyPath: (oldSize, size, leafAt) => consistencyPath(oldSize, size, subtrees(leafAt)),
   }
 }

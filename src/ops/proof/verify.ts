@@ -33,17 +33,20 @@ export async function verifyExtension(
   earlier: string,
   keys: readonly string[],
 ): Promise<Checkpoint> {
-  const known = keys.map(readKey)
-  const old = await readCheckpoint(earlier, known)
+  const trustedKeys = keys.map(readKey)
+  const oldHead = await readCheckpoint(earlier, trustedKeys)
   const { number, path, checkpoint } = readExtension(extension)
-  const now = await readCheckpoint(checkpoint, known)
-  if (now.origin !== old.origin) return invalid(`it is about ${now.origin} and not about ${old.origin}`)
-  if (number !== old.size) return invalid(`it begins at ${number} changes and not at ${old.size}`)
-  if (now.size < old.size) return invalid(`the tree had ${old.size} changes, and now it has ${now.size}`)
-  if (old.size === 0) return path.length === 0 ? now : invalid('it has too many hashes')
-  const roots = rootsByConsistency(old.root, old.size, now.size, path)
+  const newHead = await readCheckpoint(checkpoint, trustedKeys)
+  if (newHead.origin !== oldHead.origin) return invalid(`it is about ${newHead.origin} and not about ${oldHead.origin}`)
+  if (number !== oldHead.size) return invalid(`it begins at ${number} changes and not at ${oldHead.size}`)
+  if (newHead.size < oldHead.size)
+    return invalid(`the tree had ${oldHead.size} changes, and now it has ${newHead.size}`)
+  if (oldHead.size === 0) return path.length === 0 ? newHead : invalid('it has too many hashes')
+  const roots = rootsByConsistency(oldHead.root, oldHead.size, newHead.size, path)
   if (roots === undefined) return invalid('it has too few or too many hashes')
-  if (!equalBytes(roots[0], old.root) || !equalBytes(roots[1], now.root))
-    return invalid(`the notary has signed two histories: one had the root ${toBase64(old.root)} at ${old.size} changes`)
-  return now
+  if (!equalBytes(roots[0], oldHead.root) || !equalBytes(roots[1], newHead.root))
+    return invalid(
+      `the notary has signed two histories: one had the root ${toBase64(oldHead.root)} at ${oldHead.size} changes`,
+    )
+  return newHead
 }

@@ -9,10 +9,10 @@ export async function isSigned(publicKey: Uint8Array, text: Uint8Array, signatur
   return crypto.subtle.verify('Ed25519', key, new Uint8Array(signature), new Uint8Array(text))
 }
 
-export async function ask(
+export async function httpGet(
   url: string,
   signal: AbortSignal | undefined,
 ): Promise<{ readonly status: number; readonly text: string }> {
-  const answer = await fetch(url, signal === undefined ? {} : { signal })
-  return { status: answer.status, text: await answer.text() }
+  const response = await fetch(url, signal === undefined ? {} : { signal })
+  return { status: response.status, text: await response.text() }
 }

@@ -25,10 +25,10 @@ export function refusalOfContents({ status, hasScalingPolicy, counts }: ClusterC
   return found.length === 0 ? undefined : notEmpty(`it has ${found.join(', ')}`)
 }
 
-export const notEmpty = (why: string): Failure =>
+export const notEmpty = (reason: string): Failure =>
   refusal(
     'already-exists',
-    `the cluster is not empty: ${why}`,
+    `the cluster is not empty: ${reason}`,
     'Nothing was changed. Start new servers with empty data directories, or add to this cluster with --space or --bucket.',
   )
 

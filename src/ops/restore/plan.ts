@@ -198,9 +198,9 @@ const unfinishedUpgrade = ({ commandLine }: SpaceRequest): Obstacle => ({
   hint: `To keep the revisions, upgrade all servers and finish that before the restore: ${commandLine('upgrade finish')}`,
 })
 
-function refusalOfBump({ name, bumpRevision }: SpaceRequest, { why, hint }: Obstacle): SpacePlan | undefined {
+function refusalOfBump({ name, bumpRevision }: SpaceRequest, { why: reason, hint }: Obstacle): SpacePlan | undefined {
   if (bumpRevision === 0) return undefined
-  return refused('usage', `--bump-revision cannot set the revision of ${name}, because ${why}. ${hint}`)
+  return refused('usage', `--bump-revision cannot set the revision of ${name}, because ${reason}. ${hint}`)
 }
 
 const CANNOT_MERGE: Obstacle = {

@@ -117,10 +117,10 @@ clusterTest('a restored space equals its backup despite faults', { server: SERVE
       return send(entry)
     },
     async (entry, send) => {
-      const answer = send(entry)
+      const response = send(entry)
       await simulation.sleep(1)
       for (const { name } of cluster.servers) simulation.resetConnections('operator', name)
-      return answer
+      return response
     },
     async (entry, send) => {
       await send(entry)
@@ -135,13 +135,13 @@ clusterTest('a restored space equals its backup despite faults', { server: SERVE
       return send(entry)
     },
     async (entry, send) => {
-      const answer = send(entry)
+      const response = send(entry)
       await simulation.sleep(1)
       const { leader } = (await clientOf(it).spaces.list()).find(({ name }) => name === 'copy') ?? {}
       const server = cluster.servers.find(({ running }) => running?.memberId === leader)
       server?.crash()
       server?.start()
-      return answer
+      return response
     },
     async (entry, send) => {
       await simulation.sleep(2_000)

@@ -26,17 +26,17 @@ export type WithScratchFile = <T>(parts: AsyncIterable<Uint8Array>, use: UseFile
 
 export function spacesInSnapshot(
   context: BackupContext,
-  { name: snapshot, moment }: ChosenSnapshot,
+  { name: snapshot, manifest }: ChosenSnapshot,
   withScratchFile: WithScratchFile,
 ): SavedSpaces {
-  const names = moment.spaces.map(({ name }) => name)
+  const names = manifest.spaces.map(({ name }) => name)
   return {
     others: () => names.filter((name) => name !== 'default').toSorted(),
     has: (name) => names.includes(name),
     placeOf: () => `the snapshot ${snapshot}`,
     async withFile(name, use, onProgress) {
       const space =
-        moment.spaces.find((one) => one.name === name) ??
+        manifest.spaces.find((one) => one.name === name) ??
         refuse('not-found', `the backup ${snapshot} has no such space`, `It has: ${names.join(', ')}`)
       const download = async function* (): AsyncGenerator<Uint8Array> {
         let doneBytes = 0

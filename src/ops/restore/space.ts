@@ -206,11 +206,11 @@ export function warnOf({ source: { name }, file, output }: SpaceRestore, plan: S
       `warning: whatever the other replicas of ${name} have will be merged with the backup: ${plan.silence}`,
     )
   if (plan.type !== 'values' || plan.obstacle === undefined) return
-  const { why, hint } = plan.obstacle
+  const { why: reason, hint } = plan.obstacle
   output.progress(
     file.kind === 'available'
-      ? `warning: ${name} cannot be merged with its backup, because ${why}. ${hint}`
-      : `warning: ${name} is restored by value, because ${why}. Its revisions and versions start over: fencing tokens fall, and jobs lose their order and attempt counts. It accepts clients during the restore. ${hint}`,
+      ? `warning: ${name} cannot be merged with its backup, because ${reason}. ${hint}`
+      : `warning: ${name} is restored by value, because ${reason}. Its revisions and versions start over: fencing tokens fall, and jobs lose their order and attempt counts. It accepts clients during the restore. ${hint}`,
   )
 }
 

@@ -97,7 +97,7 @@ export async function planSpaces(
 ): Promise<readonly PlannedSpace[]> {
   const planned: PlannedSpace[] = []
   for (const name of names) {
-    const place = restore.saved.placeOf(name)
+    const location = restore.saved.placeOf(name)
     try {
       await withSpace(restore, name, async (one) => {
         const plan = await planOf(one)
@@ -105,7 +105,7 @@ export async function planSpaces(
         const { kind, keys } = one.file
         planned.push({
           name,
-          place,
+          place: location,
           plan,
           kind,
           keys: kind === 'available' ? undefined : keys,
@@ -114,7 +114,7 @@ export async function planSpaces(
       })
     } catch (error) {
       if (!isDamage(error) || restore.isOneOfSeveral !== true) throw error
-      planned.push({ name, place, plan: { type: 'damaged', reason: error } })
+      planned.push({ name, place: location, plan: { type: 'damaged', reason: error } })
     }
   }
   return planned

@@ -33,10 +33,10 @@ import { hasAuthEnabled } from './users.ts'
 export async function inspectCluster({ client, addresses }: Omit<Cluster, 'world'>): Promise<StatusResponse> {
   // A linearizable read, so that at least one of the servers is up to date.
   const spaces = (await client.spaces.list()).filter(({ name }) => name !== 'default')
-  const answers = await Promise.allSettled(addresses.map(async (address) => client.status(address)))
-  const statuses = answers.flatMap((answer) => (answer.status === 'fulfilled' ? [answer.value] : []))
+  const responses = await Promise.allSettled(addresses.map(async (address) => client.status(address)))
+  const statuses = responses.flatMap((response) => (response.status === 'fulfilled' ? [response.value] : []))
   const [status] = statuses.toSorted((a, b) => b.raftAppliedIndex - a.raftAppliedIndex)
-  if (status === undefined) throw answers.find((answer) => answer.status === 'rejected')?.reason
+  if (status === undefined) throw responses.find((response) => response.status === 'rejected')?.reason
   if (statuses.some(({ header }) => header?.clusterId !== status.header?.clusterId))
     refuse('wrong-cluster', 'the endpoints belong to different clusters', 'Name only servers of the new cluster.')
   if (status.restore !== undefined) return status
@@ -173,8 +173,8 @@ export async function restoreWholeCluster(whole: WholeClusterRestore): Promise<r
 
 function applySize({ world, client, output, commandLine }: WholeClusterRestore, { size }: SpaceBackup): Promise<void> {
   const onRestored = (line: string): void => (output.json ? undefined : output.print(line))
-  const onSkipped = (why: string, command: string): void =>
-    output.progress(`warning: ${why}. Set it later: ${commandLine(command)}`)
+  const onSkipped = (reason: string, command: string): void =>
+    output.progress(`warning: ${reason}. Set it later: ${commandLine(command)}`)
   return restoreSize({ world, client, onRestored, onSkipped }, size)
 }
 

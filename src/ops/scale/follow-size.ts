@@ -44,18 +44,18 @@ const resizeOf = ({ policy, wanted }: ScalingStatus, isGrowOnly: boolean): Resiz
 /** Runs the hook at each change of the number and once a minute, until `signal` aborts. */
 export async function followSize(options: FollowOptions): Promise<void> {
   const { world, hook, signal, onError, pollMs = POLL_MS, repeatMs = REPEAT_MS } = options
-  let last = ''
+  let lastResize = ''
   let dueMs = 0
   const read = async (): Promise<Resize | undefined> => {
     const resize = await readSize(options)
-    last = JSON.stringify(resize)
+    lastResize = JSON.stringify(resize)
     return signal.aborted ? undefined : resize
   }
   while (!signal.aborted) {
     try {
-      const seen = await readSize(options)
-      if (seen !== undefined && (JSON.stringify(seen) !== last || world.clock.monotonicMs() >= dueMs)) {
-        last = JSON.stringify(seen)
+      const current = await readSize(options)
+      if (current !== undefined && (JSON.stringify(current) !== lastResize || world.clock.monotonicMs() >= dueMs)) {
+        lastResize = JSON.stringify(current)
         dueMs = world.clock.monotonicMs() + Math.min(repeatMs, RETRY_POLLS * pollMs)
         await hook(read)
         dueMs = world.clock.monotonicMs() + repeatMs
@@ -73,12 +73,14 @@ async function readSize({ client, eachServer, signal }: FollowOptions): Promise<
   try {
     return resizeOf(await client.scaling.status(limits), false)
   } catch (error) {
-    const answers = await Promise.allSettled(
-      eachServer.map(async (one) => one.scaling.status({ ...limits, serializable: true })),
+    const results = await Promise.allSettled(
+      eachServer.map(async (server) => server.scaling.status({ ...limits, serializable: true })),
     )
-    const known = answers.flatMap((one) => (one.status === 'fulfilled' ? (resizeOf(one.value, true) ?? []) : []))
-    if (known.length === 0) throw error
-    return known.reduce((highest, one) => (one.servers > highest.servers ? one : highest))
+    const resizes = results.flatMap((result) =>
+      result.status === 'fulfilled' ? (resizeOf(result.value, true) ?? []) : [],
+    )
+    if (resizes.length === 0) throw error
+    return resizes.reduce((highest, resize) => (resize.servers > highest.servers ? resize : highest))
   }
 }
 
@@ -88,7 +90,7 @@ async function readSize({ client, eachServer, signal }: FollowOptions): Promise<
  */
 export function underLock(
   client: Client,
-  act: (resize: Resize, lost: AbortSignal | undefined) => Promise<void>,
+  action: (resize: Resize, lockLost: AbortSignal | undefined) => Promise<void>,
   ttlSeconds: number = 15,
 ): Hook {
   return async (read) => {
@@ -100,7 +102,7 @@ export function underLock(
     const lock = held === 'unavailable' ? undefined : held
     try {
       const resize = await read()
-      if (resize !== undefined) await act({ ...resize, isGrowOnly: resize.isGrowOnly || !lock }, lock?.signal)
+      if (resize !== undefined) await action({ ...resize, isGrowOnly: resize.isGrowOnly || !lock }, lock?.signal)
     } finally {
       await lock?.release()
     }
@@ -110,12 +112,12 @@ export function underLock(
 async function pause({ clock }: Pick<World, 'clock'>, ms: number, signal: AbortSignal): Promise<void> {
   if (signal.aborted) return
   await new Promise<void>((resolve) => {
-    const end = (): void => {
+    const wake = (): void => {
       timer.cancel()
-      signal.removeEventListener('abort', end)
+      signal.removeEventListener('abort', wake)
       resolve()
     }
-    const timer = clock.setTimer(ms, end)
-    signal.addEventListener('abort', end)
+    const timer = clock.setTimer(ms, wake)
+    signal.addEventListener('abort', wake)
   })
 }

@@ -46,9 +46,9 @@ export async function openAgent(context: AgentContext): Promise<Agent> {
   /** Whether a report that arrived in this visit says that the other site's spool is empty. */
   let isPeerDrained = false
   let errors: readonly string[] = []
-  const onRefused = (name: string, why: string): void => {
+  const onRefused = (name: string, reason: string): void => {
     refusedTotal++
-    log(`refused ${name}: ${why}`)
+    log(`refused ${name}: ${reason}`)
   }
   const replica = connectReplica(context)
   const outbox = await openOutbox(context)
@@ -57,7 +57,7 @@ export async function openAgent(context: AgentContext): Promise<Agent> {
   const writer = createCarrierWriter(context, outbox)
   const loops = createLoops(world)
 
-  const take = async ({ report, payload }: Bundle): Promise<void> => {
+  const receive = async ({ report, payload }: Bundle): Promise<void> => {
     if (payload !== undefined) {
       await inbox.add(payload)
       writer.acknowledge()
@@ -70,7 +70,7 @@ export async function openAgent(context: AgentContext): Promise<Agent> {
     held: inbox.held(),
   })
   const steps: readonly (() => Promise<void>)[] = [
-    () => reader.read(take),
+    () => reader.read(receive),
     () => inbox.importReady(isPeerDrained),
     () => boundSpool(context, outbox),
     () => outbox.catchUp(),
@@ -83,9 +83,9 @@ export async function openAgent(context: AgentContext): Promise<Agent> {
     for (const step of steps)
       if (!loops.isClosed()) await step().catch((error: unknown) => thrown.push(expected(error)))
     if (loops.isClosed()) return thrown
-    const now = Array.from(new Set(thrown.map(messageOf)))
-    for (const line of now) if (!errors.includes(line)) log(line)
-    errors = now
+    const messages = Array.from(new Set(thrown.map(messageOf)))
+    for (const line of messages) if (!errors.includes(line)) log(line)
+    errors = messages
     return thrown
   }
 

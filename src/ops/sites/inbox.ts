@@ -6,7 +6,7 @@ import { refuse, SkeinError } from '../../platform/base/index.ts'
 import { MAX_HELD_RANGES, type HeldRange, type Payload, type VersionVector } from '../../protocol/wire/index.ts'
 import { covers } from '../../replication/crdt/index.ts'
 import { nameOf, type AgentContext } from './context.ts'
-import { completeSnapshots, headerOf, openShelf, type Header } from './records.ts'
+import { completeSnapshots, headerOf, openBundleStore, type Header } from './records.ts'
 import type { ReplicaConnection, ReplicaStream } from './replica-stream.ts'
 
 export interface Inbox {
@@ -24,18 +24,18 @@ export interface Inbox {
 export async function openInbox(
   context: AgentContext,
   replica: ReplicaConnection,
-  onRefused: (name: string, why: string) => void,
+  onRefused: (name: string, reason: string) => void,
 ): Promise<Inbox> {
-  const shelf = openShelf(context, 'in')
-  const waiting = new Map((await shelf.load()).map((header) => [nameOf(header.id), header]))
+  const bundleStore = openBundleStore(context, 'in')
+  const waiting = new Map((await bundleStore.load()).map((header) => [nameOf(header.id), header]))
   const inOrder = (): Header[] => Array.from(waiting.values()).sort((a, b) => a.id.number - b.id.number)
 
   const drop = async (headers: readonly Header[]): Promise<void> => {
     for (const { id } of headers) waiting.delete(nameOf(id))
-    await shelf.delete(headers)
+    await bundleStore.delete(headers)
   }
   const messageOf = async (header: Header): Promise<Uint8Array> => {
-    const payload = await shelf.read(header)
+    const payload = await bundleStore.read(header)
     if (payload !== undefined) return payload.message
     await drop([header])
     return refuse('data-corrupt', 'a bundle in the inbox is damaged', 'The other site will send it again.')
@@ -71,7 +71,7 @@ export async function openInbox(
 
   return {
     async add(payload) {
-      await shelf.write(payload)
+      await bundleStore.write(payload)
       waiting.set(nameOf(payload.id), headerOf(payload))
     },
     async importReady(isDrained) {
@@ -95,9 +95,9 @@ export async function openInbox(
         const range = latest.get(id.incarnation)
         if (range?.last === id.number - 1) range.last++
         else {
-          const begun = { ...id, last: id.number }
-          latest.set(id.incarnation, begun)
-          ranges.push(begun)
+          const newRange = { ...id, last: id.number }
+          latest.set(id.incarnation, newRange)
+          ranges.push(newRange)
         }
       }
       return ranges.slice(0, MAX_HELD_RANGES)

@@ -15,7 +15,15 @@ import { encodeChanges, encodeCrdtMessage } from '../../protocol/wire/index.ts'
 import { covers, newestOf, union } from '../../replication/crdt/index.ts'
 import { createMutex, drawId, nameOf, tuningOf, vectorOf, type AgentContext } from './context.ts'
 import { tickOf } from './file-names.ts'
-import { completeSnapshots, headerOf, openShelf, readLedger, writeLedger, type Header, type Shelf } from './records.ts'
+import {
+  completeSnapshots,
+  headerOf,
+  openBundleStore,
+  readLedger,
+  writeLedger,
+  type Header,
+  type BundleStore,
+} from './records.ts'
 import { connectReplica, type ReplicaStream } from './replica-stream.ts'
 
 const SAVE_EVERY_MS = 1_000
@@ -42,7 +50,7 @@ type OpenDelta = Pick<Header, 'id'> & {
 
 type Spool = {
   readonly context: AgentContext
-  readonly shelf: Shelf
+  readonly bundleStore: BundleStore
   /** The link's durable state: the ticks, which number each site's files, and both sites' last reported vectors. */
   readonly ledger: Writable<Omit<Ledger, 'bundles'>>
   readonly incarnation: bigint
@@ -95,7 +103,7 @@ export async function openOutbox(context: AgentContext): Promise<Outbox> {
     flush: () => exclusive(() => closeDelta(spool)),
     onReport: (report) => exclusive(() => onReport(spool, report)),
     async read(bundle) {
-      const payload = await spool.shelf.read(bundle)
+      const payload = await spool.bundleStore.read(bundle)
       if (payload !== undefined) return payload
       await exclusive(async () => {
         if (!spool.bundles.includes(bundle)) return
@@ -115,10 +123,10 @@ async function loadSpool(context: AgentContext): Promise<Spool> {
   const marker = vectorOf(context.marker)
   const initial: Ledger = { tick: 0, seen: 0, acked: marker, reported: marker, heardMs: 0, bundles: [] }
   const { bundles: savedEntries, ...ledger } = (await readLedger(context)) ?? initial
-  const shelf = openShelf(context, 'out')
-  const headers = await shelf.load()
+  const bundleStore = openBundleStore(context, 'out')
+  const headers = await bundleStore.load()
   const { usable, exported } = findUsableBundles(headers, ledger.acked)
-  await shelf.delete(headers.filter((header) => !usable.has(header)))
+  await bundleStore.delete(headers.filter((header) => !usable.has(header)))
 
   const entries = new Map(savedEntries.map((entry) => [nameOf(entry.id), entry]))
   const nowMs = wallMsOf(context)
@@ -129,7 +137,7 @@ async function loadSpool(context: AgentContext): Promise<Spool> {
   const exclusive = createMutex()
   const spool: Spool = {
     context,
-    shelf,
+    bundleStore,
     ledger,
     incarnation: drawId(context.world),
     saveLedger: () => exclusive(() => writeLedger(context, { ...ledger, bundles: spool.bundles.map(toLedgerEntry) })),
@@ -204,7 +212,13 @@ async function saveDelta(spool: Spool): Promise<void> {
   const { open } = spool
   if (open === undefined || open.isSaved) return
   const { id, base, end, changes } = open
-  await spool.shelf.write({ type: 'delta', id, base, end, message: encodeCrdtMessage({ type: 'changes', changes }) })
+  await spool.bundleStore.write({
+    type: 'delta',
+    id,
+    base,
+    end,
+    message: encodeCrdtMessage({ type: 'changes', changes }),
+  })
   open.isSaved = true
   spool.savedMs = spool.context.world.clock.monotonicMs()
 }
@@ -233,12 +247,12 @@ async function exportSnapshot(
       const id = { incarnation: spool.incarnation, number: ++spool.lastBundleNumber }
       const piece = { type: 'piece', id, end, sequence, isLast, message: encodeCrdtMessage(message) } as const
       pieces.push({ ...headerOf(piece), madeMs, delivery: DUE })
-      await spool.shelf.write(piece)
+      await spool.bundleStore.write(piece)
       if (isLast) break
       stream.send({ type: 'more', stream: message.stream, taken: sequence + 1 })
     }
   } catch (error) {
-    await spool.shelf.delete(pieces)
+    await spool.bundleStore.delete(pieces)
     throw error
   }
   const replaced = removeCovered(spool, end)
@@ -246,7 +260,7 @@ async function exportSnapshot(
   spool.exported = union(spool.exported, end)
   spool.snapshotCount++
   spool.context.log('the log does not reach back to what the other site has: sending a snapshot')
-  await spool.shelf.delete(replaced)
+  await spool.bundleStore.delete(replaced)
 }
 
 function removeCovered(spool: Spool, vector: VersionVector): readonly Spooled[] {
@@ -277,7 +291,7 @@ async function onReport(spool: Spool, report: BundleReport): Promise<void> {
   }
   // The remaining bundles depend on the deleted ones, until the ledger says that the other site has those.
   await spool.saveLedger()
-  return spool.shelf.delete(acknowledged)
+  return spool.bundleStore.delete(acknowledged)
 }
 
 /** An unacknowledged bundle is lost if the other site has read a later file, and does not have it in its inbox. */
@@ -298,5 +312,5 @@ async function restartFrom(spool: Spool, vector: VersionVector): Promise<void> {
   spool.ledger.acked = vector
   spool.exported = vector
   await spool.saveLedger()
-  await spool.shelf.delete(dropped)
+  await spool.bundleStore.delete(dropped)
 }

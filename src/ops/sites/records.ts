@@ -18,7 +18,7 @@ export type Header = { readonly sizeBytes: number } & (
 
 export const headerOf = ({ message, ...header }: Payload): Header => ({ ...header, sizeBytes: message.length })
 
-export interface Shelf {
+export interface BundleStore {
   /** Reads every header, in the order of the bundle numbers, and deletes damaged files. */
   load(): Promise<readonly Header[]>
   read(header: Pick<Header, 'id'>): Promise<Payload | undefined>
@@ -26,9 +26,9 @@ export interface Shelf {
   delete(headers: readonly Pick<Header, 'id'>[]): Promise<void>
 }
 
-export function openShelf(directory: Directory, folder: 'in' | 'out'): Shelf {
+export function openBundleStore(directory: Directory, subdirectory: 'in' | 'out'): BundleStore {
   const { store } = directory
-  const pathOf = ({ id }: Pick<Header, 'id'>): string => `${folder}/${nameOf(id)}`
+  const pathOf = ({ id }: Pick<Header, 'id'>): string => `${subdirectory}/${nameOf(id)}`
   const read = async (path: string): Promise<Payload | undefined> => {
     const bytes = await readChecked(directory, path)
     const payload = bytes && PAYLOAD.decode(bytes)
@@ -36,8 +36,10 @@ export function openShelf(directory: Directory, folder: 'in' | 'out'): Shelf {
   }
   return {
     async load() {
-      await store.removeUnfinished?.((name) => PAYLOAD_NAME.test(name), [folder])
-      const paths = (await store.list(`${folder}/`)).map(({ name }) => name).filter((name) => PAYLOAD_NAME.test(name))
+      await store.removeUnfinished?.((name) => PAYLOAD_NAME.test(name), [subdirectory])
+      const paths = (await store.list(`${subdirectory}/`))
+        .map(({ name }) => name)
+        .filter((name) => PAYLOAD_NAME.test(name))
       const headers: Header[] = []
       for (const path of paths.sort()) {
         const payload = await read(path)
@@ -62,10 +64,10 @@ export function completeSnapshots<T extends Header>(headers: Iterable<T>): reado
   for (const last of pieces.values()) {
     if (last.type !== 'piece' || !last.isLast || last.sequence >= pieces.size) continue
     const first = last.id.number - last.sequence
-    const all = Array.from({ length: last.sequence + 1 }, (_, i) =>
+    const snapshotPieces = Array.from({ length: last.sequence + 1 }, (_, i) =>
       pieces.get(nameOf({ ...last.id, number: first + i })),
     )
-    if (all.every((piece) => piece !== undefined)) complete.push(all)
+    if (snapshotPieces.every((piece) => piece !== undefined)) complete.push(snapshotPieces)
   }
   return complete
 }

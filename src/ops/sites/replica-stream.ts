@@ -54,8 +54,8 @@ export function streamOn(exchange: Exchange, timeoutMs: number): ReplicaStream {
         sent++
       }
       for (;;) {
-        const answer = await expect(['more', 'have'], MERGE_TIMEOUTS * timeoutMs)
-        if (answer.type === 'have') return answer.vector
+        const response = await expect(['more', 'have'], MERGE_TIMEOUTS * timeoutMs)
+        if (response.type === 'have') return response.vector
       }
     },
     close: () => exchange.close(),

@@ -20,7 +20,7 @@ export const NOTARY_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/ops/proof/verify.ts',
-        text: '!equalBytes(roots[0], old.root) || ',
+        text: '!equalBytes(roots[0], oldHead.root) || ',
         replacement: '',
       },
     ],
@@ -38,7 +38,7 @@ export const NOTARY_MUTANTS: readonly Mutant[] = [
         text: 'startRevision: Math.max(last, note.first)',
         replacement: 'startRevision: Math.max(last + 1, note.first)',
       },
-      { file: 'src/ops/notary/follow.ts', text: 'let isKnown = last === 0', replacement: 'let isKnown = true' },
+      { file: 'src/ops/notary/follow.ts', text: 'let hasCaughtUp = last === 0', replacement: 'let hasCaughtUp = true' },
     ],
     test: {
       file: 'src/ops/notary/notary.long.test.ts',
@@ -51,7 +51,7 @@ export const NOTARY_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/ops/notary/leaves.ts',
-        text: 'await promised<void>((done) => file.datasync(done))',
+        text: 'await promisify<void>((done) => file.datasync(done))',
         replacement: '',
       },
     ],

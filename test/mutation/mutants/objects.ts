@@ -330,11 +330,11 @@ export const OBJECT_MUTANTS: readonly Mutant[] = [
     name: 'prune-lists-before-lock',
     bug: 'pruning lists the backups before it has the lock, and deletes the content of one that completes meanwhile',
     edits: [
-      { file: 'src/ops/backup/prune.ts', text: 'const all = await readManifests(context)', replacement: '' },
+      { file: 'src/ops/backup/prune.ts', text: 'const snapshots = await readManifests(context)', replacement: '' },
       {
         file: 'src/ops/backup/prune.ts',
         text: 'const lock = await takeLock(',
-        replacement: 'const all = await readManifests(context); const lock = await takeLock(',
+        replacement: 'const snapshots = await readManifests(context); const lock = await takeLock(',
       },
     ],
     test: {

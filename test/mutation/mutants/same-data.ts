@@ -58,7 +58,7 @@ export const SAME_DATA_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/ops/migration/export-postgresql.ts',
-        text: 'identity !== undefined && identity !== now.identity',
+        text: 'identity !== undefined && identity !== current.identity',
         replacement: 'false',
       },
     ],

@@ -19,8 +19,8 @@ export const SITE_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/ops/sites/records.ts',
-        text: 'if (all.every((piece) => piece !== undefined)) complete.push(all)',
-        replacement: 'complete.push(all.filter((piece) => piece !== undefined))',
+        text: 'if (snapshotPieces.every((piece) => piece !== undefined)) complete.push(snapshotPieces)',
+        replacement: 'complete.push(snapshotPieces.filter((piece) => piece !== undefined))',
       },
       { file: 'src/ops/sites/records.ts', text: ' || last.sequence >= pieces.size', replacement: '' },
     ],

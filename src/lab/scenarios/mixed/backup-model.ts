@@ -2,7 +2,7 @@
 import { codecs, type Client } from '../../../client/index.ts'
 import { isShardedKey, isValuesRecord, MARKER_KEY } from '../../../ops/backup/formats/index.ts'
 import type { BackupContext, Manifest, SaveReport } from '../../../ops/backup/index.ts'
-import { checkedParts, checkTarget, listSnapshots, readSpace } from '../../../ops/backup/index.ts'
+import { verifiedChunks, checkTarget, listSnapshots, readSpace } from '../../../ops/backup/index.ts'
 import { crc32, failure, latin1, SkeinError } from '../../../platform/base/index.ts'
 import { AVAILABLE_WATCH_RESPONSE, VALUE_TYPE, type BackupPair } from '../../../protocol/wire/index.ts'
 import { liveRecordOf } from '../../../storage/mvcc/index.ts'
@@ -52,7 +52,7 @@ export async function savedContents(
     if (live?.type === 'pair')
       contents.set(latin1(live.pair.key), { value: shown(live.pair.value), expires: live.pair.lease !== 0n })
   }
-  const parts = checkedParts(context, readSpace(context, space), { onPairs: (pairs) => pairs.forEach(add) })
+  const parts = verifiedChunks(context, readSpace(context, space), { onPairs: (pairs) => pairs.forEach(add) })
   while ((await parts.next()).done !== true);
   return contents
 }
@@ -156,8 +156,8 @@ export async function completeBackup(
     isAuxiliary: true,
     async run(process) {
       const report = await command.run(process)
-      const lacksObjects = report.lacksFiles !== undefined && report.lacksFiles.code !== 'unimplemented'
-      if (report.moment.staleSpaces === undefined && report.lostChunks === 0 && !lacksObjects) return report
+      const lacksObjects = report.lacksObjects !== undefined && report.lacksObjects.code !== 'unimplemented'
+      if (report.manifest.staleSpaces === undefined && report.lostChunks === 0 && !lacksObjects) return report
       throw new SkeinError(failure('no-leader', `the snapshot ${report.name} is incomplete`))
     },
   })

@@ -31,20 +31,20 @@ export const BACKUP: MixedOperator = {
 
 /** A snapshot has every space, with all writes from before the command, or says that it has not. */
 function omissionsOf(
-  { moment, lacksFiles }: SaveReport,
+  { manifest, lacksObjects }: SaveReport,
   spaces: ReadonlySet<string>,
   revisions: ReadonlyMap<string, number>,
 ): readonly string[] {
   const omitted = [...spaces].flatMap((name) => {
-    if (moment.staleSpaces?.some((stale) => stale.name === name) === true) return []
-    const saved = moment.spaces.find((space) => space.name === name)
+    if (manifest.staleSpaces?.some((stale) => stale.name === name) === true) return []
+    const saved = manifest.spaces.find((space) => space.name === name)
     if (saved === undefined) return [`the space ${name} is missing`]
     const written = revisions.get(name) ?? 0
     return saved.revision >= written
       ? []
       : [`${name} is saved at revision ${saved.revision}, but had ${written} before`]
   })
-  return moment.files === undefined && lacksFiles === undefined ? [...omitted, 'the objects are missing'] : omitted
+  return manifest.files === undefined && lacksObjects === undefined ? [...omitted, 'the objects are missing'] : omitted
 }
 
 const PRUNE_STEPS = 6
@@ -63,7 +63,7 @@ export const PRUNE: MixedOperator = {
       async act() {
         if ((await completeBackup(operator, backups)) === undefined) return
         const listed = await readManifests(context)
-        const times = listed.map(({ moment }) => moment?.beganMs ?? 0)
+        const times = listed.map(({ manifest }) => manifest?.beganMs ?? 0)
         const beforeMs = pick('retention', times) + 1
         // The newest snapshot is complete, so it supersedes all others. One made after a recent one is recent too.
         const firstKept = times.findIndex((ms, i) => ms >= beforeMs || i === times.length - 1)
@@ -92,7 +92,7 @@ export const PRUNE: MixedOperator = {
             if (kept.join() !== left.join()) problems.push(`it reports ${kept.join()} as kept, and left ${left.join()}`)
             if (isFirst && forgotten.join() !== expired.join())
               problems.push(`it reports ${forgotten.join()} as forgotten, not ${expired.join()}`)
-            const used = retained.flatMap(({ moment }) => (moment === undefined ? [] : piecesOf(moment)))
+            const used = retained.flatMap(({ manifest }) => (manifest === undefined ? [] : piecesOf(manifest)))
             const unused = stored().find((name) => name.startsWith('pieces/') && !used.some((id) => name.endsWith(id)))
             if (unused !== undefined) problems.push(`no snapshot needs ${unused}, and it is still there`)
             return [...problems, ...(await harm())]

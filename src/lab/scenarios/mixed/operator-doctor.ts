@@ -57,7 +57,7 @@ async function examine({ world, options }: CommandProcess, addresses: readonly s
     },
   }
   const { findings, live } = await diagnose(examiner, false)
-  return rootCausesOf(findings, live.standing)
+  return rootCausesOf(findings, live.cluster)
 }
 
 /** Runs `skein doctor`, and checks its findings. Resolves with undefined if it fails. */

@@ -163,14 +163,14 @@ async function differences(
   const { insist } = operator
   const problems: string[] = []
   const spaces = await insist(async () => client.spaces.list())
-  for (const { name } of snapshot.moment.spaces) {
+  for (const { name } of snapshot.manifest.spaces) {
     const info = spaces.find((one) => (one.part?.of ?? one.name) === name)
     if (info === undefined) {
       problems.push(`the space ${name} is missing`)
       continue
     }
     const kind = info.kind === 'wide' ? 'sharded' : info.kind
-    const saved = (await savedContents(context, snapshot.moment, name, kind)) ?? new Map()
+    const saved = (await savedContents(context, snapshot.manifest, name, kind)) ?? new Map()
     const found = await onceConverged(operator, kind, async () => {
       const contents = await insist(async () => liveContents(client, name, kind))
       const locks = [...contents.keys()].filter((key) => HOOK_LOCK.test(key))

@@ -96,7 +96,7 @@ async function restoreOnce(operator: OperatorStage, backups: OperatorBackups, jo
   const { client, pick, insist, perform, report, count } = operator
   const { snapshot, source, name } = job
   const { kind } = source
-  const saved = await savedContents(backups.context, snapshot.moment, source.name, kind)
+  const saved = await savedContents(backups.context, snapshot.manifest, source.name, kind)
   if (saved === undefined) return report(`outcome: the snapshot ${snapshot.name} lacks the space ${source.name}`)
   // The backup is the model, so an empty one would equal any empty restore.
   const unsaved = source.name === OWN_SPACE && kind !== 'available' ? KEYS.find((key) => !saved.has(key)) : undefined
@@ -210,7 +210,7 @@ async function historyDifferences(
   { client, insist }: OperatorStage,
   { snapshot, source, name }: Job,
 ): Promise<string[]> {
-  const revision = snapshot.moment.spaces.find((space) => space.name === source.name)?.revision ?? 0
+  const revision = snapshot.manifest.spaces.find((space) => space.name === source.name)?.revision ?? 0
   const read = async (space: Client): Promise<string> =>
     (await insist(async () => space.range({ prefix: '', keysOnly: true, revision }))).kvs
       .map((kv) => `${kv.createRevision} ${kv.modRevision} ${kv.version} ${kv.lease}`)

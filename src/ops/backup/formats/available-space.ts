@@ -92,11 +92,11 @@ export async function restorePermissions(client: Client, name: string, record: U
   const decoded = SPACE_USERS_RESPONSE.decode(record)
   if (!decoded.ok) throw new SkeinError(decoded.error)
   const missingUsers: string[] = []
-  const known = new Set((await usersOf(client, name)).map((user) => user.name))
+  const userNames = new Set((await usersOf(client, name)).map((user) => user.name))
   for (const { name: user, right: number } of decoded.value.users) {
-    const right = permissionFromNumber(number)
-    if (right === undefined || right === 'unknown' || known.has(user)) continue
-    await client.spaces.allow(name, user, right).catch((error: unknown) => {
+    const permission = permissionFromNumber(number)
+    if (permission === undefined || permission === 'unknown' || userNames.has(user)) continue
+    await client.spaces.allow(name, user, permission).catch((error: unknown) => {
       if (!(error instanceof SkeinError) || !error.message.includes('there is no user')) throw error
       missingUsers.push(user)
     })

@@ -20,7 +20,7 @@ export function missingValuesOf(space: AvailableSpace): MissingValues {
     const isWanted = await Promise.all(
       changes.map(async (change) => restored.has(nameOf(change)) || !(await exists(space, change))),
     )
-    const wanted = changes.filter((_, at) => isWanted[at])
+    const wanted = changes.filter((_, index) => isWanted[index])
     for (const change of wanted) restored.add(nameOf(change))
     return wanted.length === 0
       ? undefined
@@ -29,7 +29,7 @@ export function missingValuesOf(space: AvailableSpace): MissingValues {
 }
 
 const nameOf = ({ type, map, name, element }: AvailableChange): string =>
-  [String(type), ...[map, name, element].map((part) => toHex(part))].join('/')
+  [String(type), ...[map, name, element].map((bytes) => toHex(bytes))].join('/')
 
 /** Read with zero staleness, to see writes acknowledged by any replica. */
 const ALL = { atMostStaleMs: 0 } as const

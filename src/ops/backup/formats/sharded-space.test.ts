@@ -17,7 +17,7 @@ test('a space is restorable with any number of shards, split in any order', () =
     assert.deepEqual(kept, kept.toSorted())
     // No restored shard is much larger than the others.
     const places = [-1, ...kept.map((key) => keysOf(count).indexOf(key)), count]
-    const widest = Math.max(...places.slice(1).map((place, at) => place - (places[at] ?? 0)))
+    const widest = Math.max(...places.slice(1).map((location, at) => location - (places[at] ?? 0)))
     assert.ok(widest <= Math.ceil(count / 99) + 1, `${widest} of ${count}`)
   }
 })

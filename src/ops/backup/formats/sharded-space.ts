@@ -42,7 +42,7 @@ export async function* saveShardedSpace(
   checksums: HashFunctions,
   client: Client,
   name: string,
-  parts: readonly SpaceInfo[],
+  shards: readonly SpaceInfo[],
 ): AsyncGenerator<Uint8Array> {
   const encoder = createBackupEncoder(checksums)
   const record = (kind: number, key: Uint8Array, value: Uint8Array): BackupPair => ({
@@ -50,10 +50,10 @@ export async function* saveShardedSpace(
     value,
   })
   const position = { index: 0, term: 0, revision: 0, compactedRevision: -1, level: LEVELS.sharding }
-  yield encoder.header({ clusterId: parts[0]?.clusterId ?? 0n, memberId: 0n, group: GROUP, space: SPACE, ...position })
-  const cuts = parts.flatMap(({ part }) => part?.from ?? [])
-  const made = CREATE_SHARDED_REQUEST.encode({ name, copies: parts[0]?.wanted ?? 0, cuts })
-  yield encoder.block([record(RECORD.parts, EMPTY, made)])
+  yield encoder.header({ clusterId: shards[0]?.clusterId ?? 0n, memberId: 0n, group: GROUP, space: SPACE, ...position })
+  const splitKeys = shards.flatMap(({ part }) => part?.from ?? [])
+  const createRequest = CREATE_SHARDED_REQUEST.encode({ name, copies: shards[0]?.wanted ?? 0, cuts: splitKeys })
+  yield encoder.block([record(RECORD.parts, EMPTY, createRequest)])
   let block: BackupPair[] = []
   let sizeBytes = 0
   for await (const { keyBytes, bytes } of bytesOf(client, name).scan()) {
@@ -67,7 +67,7 @@ export async function* saveShardedSpace(
   if (block.length > 0) yield encoder.block(block)
   const users = await usersOf(client, name)
   if (users.length > 0) yield encoder.block([record(RECORD.users, EMPTY, SPACE_USERS_RESPONSE.encode({ users }))])
-  yield encoder.block([record(RECORD.settings, EMPTY, encodeSpaceSettings(parts.map(settingsOfInfo)))])
+  yield encoder.block([record(RECORD.settings, EMPTY, encodeSpaceSettings(shards.map(settingsOfInfo)))])
   yield encoder.end()
 }
 
@@ -81,9 +81,12 @@ export type SavedShards = { readonly replicas: number; readonly splits: readonly
 
 export function shardsIn({ key, value }: BackupPair): SavedShards | undefined {
   if (key[0] !== RECORD.parts) return undefined
-  const made = CREATE_SHARDED_REQUEST.decode(value)
-  if (!made.ok) throw new SkeinError(made.error)
-  return { replicas: made.value.copies, splits: initialSplitKeys(made.value.cuts).map((split) => split.slice()) }
+  const createRequest = CREATE_SHARDED_REQUEST.decode(value)
+  if (!createRequest.ok) throw new SkeinError(createRequest.error)
+  return {
+    replicas: createRequest.value.copies,
+    splits: initialSplitKeys(createRequest.value.cuts).map((split) => split.slice()),
+  }
 }
 
 /** Restores the missing keys and the permissions among these records. Returns saved users that this cluster lacks. */
@@ -94,25 +97,25 @@ export async function restoreShardedPairs(
 ): Promise<readonly string[]> {
   const space = bytesOf(client, name)
   const txns = groupIntoTxns(pairs.filter(isShardedKey).map(({ key, value }) => ({ key: key.subarray(1), value })))
-  const next = async (): Promise<void> => {
-    for (let one = txns.shift(); one !== undefined; one = txns.shift())
-      await putMissing(space, one, async (operations) =>
+  const worker = async (): Promise<void> => {
+    for (let txn = txns.shift(); txn !== undefined; txn = txns.shift())
+      await putMissing(space, txn, async (operations) =>
         space
           .txn()
           .do(...operations)
           .commit(),
       )
   }
-  await Promise.all(Array.from({ length: MAX_CONCURRENT_TXNS }, next))
+  await Promise.all(Array.from({ length: MAX_CONCURRENT_TXNS }, worker))
   const users = pairs.find(({ key }) => key[0] === RECORD.users)
   return users === undefined ? [] : restorePermissions(client, name, users.value)
 }
 
 /** Sorts a backup's split keys, and drops some evenly if they make more shards than a new space may start with. */
-export function initialSplitKeys(cuts: readonly Uint8Array[]): readonly Uint8Array[] {
-  const most = Math.min(cuts.length, MAX_INITIAL_SHARDS - 1)
-  const place = (at: number): number => Math.floor((at * most) / cuts.length)
-  return cuts.toSorted(compareBytes).filter((_, at) => place(at + 1) > place(at))
+export function initialSplitKeys(splitKeys: readonly Uint8Array[]): readonly Uint8Array[] {
+  const maxSplits = Math.min(splitKeys.length, MAX_INITIAL_SHARDS - 1)
+  const shardAt = (index: number): number => Math.floor((index * maxSplits) / splitKeys.length)
+  return splitKeys.toSorted(compareBytes).filter((_, index) => shardAt(index + 1) > shardAt(index))
 }
 
 /** Groups adjacent pairs with the same partition key into transactions of bounded size. */
@@ -135,7 +138,8 @@ function groupIntoTxns(pairs: readonly BackupPair[]): BackupPair[][] {
 
 /** Groups shards by the name of their sharded space. */
 export function shardedSpacesIn(spaces: readonly SpaceInfo[]): ReadonlyMap<string, readonly SpaceInfo[]> {
-  const found = new Map<string, readonly SpaceInfo[]>()
-  for (const one of spaces) if (one.part !== undefined) found.set(one.part.of, [...(found.get(one.part.of) ?? []), one])
-  return found
+  const shardsBySpace = new Map<string, readonly SpaceInfo[]>()
+  for (const space of spaces)
+    if (space.part !== undefined) shardsBySpace.set(space.part.of, [...(shardsBySpace.get(space.part.of) ?? []), space])
+  return shardsBySpace
 }

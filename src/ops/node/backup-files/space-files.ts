@@ -80,7 +80,7 @@ export function allSpaceFilesIn(path: string): readonly SpaceFile[] {
 /** Returns the backup file of the space `name` if `path` is a directory of backups, and otherwise `path` itself. */
 export function fileOfSpace(path: string, name: string): string {
   if (statSync(path, { throwIfNoEntry: false })?.isDirectory() !== true) return path
-  const names = namesIn(path).filter((one) => isSpaceName(one))
+  const names = namesIn(path).filter((name) => isSpaceName(name))
   if (names.length === 0) return path
   if (!names.includes(name)) refuse('not-found', `${path} has no ${name}${SUFFIX}`, `It has ${names.join(', ')}.`)
   return join(path, `${name}${SUFFIX}`)

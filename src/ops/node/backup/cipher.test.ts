@@ -36,12 +36,12 @@ test('a changed, truncated, extended or reordered file is rejected', () => {
     assert.throws(() => cipher.open('name', small.with(at, (small[at] ?? 0) ^ 1)), DAMAGED, `bit flip at ${at}`)
     assert.throws(() => cipher.open('name', small.subarray(0, at)), DAMAGED, `truncation at ${at}`)
   }
-  const large = cipher.seal('name', randomBytes(2 * SEGMENT))
+  const largeCluster = cipher.seal('name', randomBytes(2 * SEGMENT))
   const [header, first, second, last] = [
-    large.subarray(0, HEADER_BYTES),
-    large.subarray(HEADER_BYTES, HEADER_BYTES + SEALED_SEGMENT),
-    large.subarray(HEADER_BYTES + SEALED_SEGMENT, -16),
-    large.subarray(-16),
+    largeCluster.subarray(0, HEADER_BYTES),
+    largeCluster.subarray(HEADER_BYTES, HEADER_BYTES + SEALED_SEGMENT),
+    largeCluster.subarray(HEADER_BYTES + SEALED_SEGMENT, -16),
+    largeCluster.subarray(-16),
   ]
   assert.equal(cipher.open('name', Buffer.concat([header, first, second, last])).length, 2 * SEGMENT)
   for (const parts of [[first, second], [first, last], [second, first, last], [first, second, last, last], [last]])

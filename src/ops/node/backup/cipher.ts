@@ -24,13 +24,13 @@ const ALGORITHM = 'aes-256-gcm'
 /** Part of the message, because commands that continue after a damaged space print no hint. */
 const LEFT_OVER = '. If an incomplete backup with --force left it behind, name the file instead of its directory'
 
-type Parts = AsyncIterable<Uint8Array>
+type Chunks = AsyncIterable<Uint8Array>
 
 export interface FileCipher extends Cipher {
   /** `label` says where the file belongs, so that it cannot stand in for another. */
-  encrypt(parts: Parts, label: string): Parts
+  encrypt(chunks: Chunks, label: string): Chunks
   /** Throws `backup-damaged`, naming `place`. If `label` is undefined, a file with any label is accepted. */
-  decrypt(parts: Parts, place: string, label: string | undefined): Parts
+  decrypt(chunks: Chunks, location: string, label: string | undefined): Chunks
 }
 
 /** The id of the key with which the file that starts with `head` is encrypted, or undefined if it is not. */
@@ -50,7 +50,7 @@ export function createCipher(key: Uint8Array): FileCipher {
     ofFile: (header) => derive('file', header),
   }
   const digestKey = derive('content id')
-  const whole = (transform: Transform, bytes: Uint8Array): Uint8Array => {
+  const transformAll = (transform: Transform, bytes: Uint8Array): Uint8Array => {
     const joined = Buffer.concat([...transform.push(bytes), transform.end()])
     // Not a Buffer, whose `slice` does not copy.
     return new Uint8Array(joined.buffer, joined.byteOffset, joined.length)
@@ -58,10 +58,10 @@ export function createCipher(key: Uint8Array): FileCipher {
   return {
     keyId: keys.id,
     digest: (bytes) => createHmac('sha256', digestKey).update(bytes).digest('hex'),
-    seal: (name, bytes) => whole(encryptor(keys, name), bytes),
-    open: (name, sealed) => whole(decryptor(keys, name, name), sealed),
-    encrypt: (parts, label) => streamed(encryptor(keys, label), parts),
-    decrypt: (parts, place, label) => streamed(decryptor(keys, place, label, LEFT_OVER), parts),
+    seal: (name, bytes) => transformAll(encryptor(keys, name), bytes),
+    open: (name, sealed) => transformAll(decryptor(keys, name, name), sealed),
+    encrypt: (chunks, label) => streamed(encryptor(keys, label), chunks),
+    decrypt: (chunks, location, label) => streamed(decryptor(keys, location, label, LEFT_OVER), chunks),
     plaintextBytes(sealedBytes) {
       const body = sealedBytes - HEADER_BYTES
       return Math.max(0, body - TAG_BYTES * (Math.floor(body / (SEGMENT_BYTES + TAG_BYTES)) + 1))
@@ -71,8 +71,8 @@ export function createCipher(key: Uint8Array): FileCipher {
 
 type Keys = { readonly id: string; readonly ofFile: (header: Buffer) => Buffer }
 
-async function* streamed(transform: Transform, parts: Parts): AsyncGenerator<Uint8Array> {
-  for await (const bytes of parts) yield* transform.push(bytes)
+async function* streamed(transform: Transform, chunks: Chunks): AsyncGenerator<Uint8Array> {
+  for await (const bytes of chunks) yield* transform.push(bytes)
   yield transform.end()
 }
 
@@ -89,7 +89,7 @@ function encryptor(keys: Keys, label: string): Transform {
   const salt = randomBytes(LABEL_AT - SALT_AT)
   const header = Buffer.concat([MAGIC, Buffer.of(VERSION), Buffer.from(keys.id, 'hex'), salt, hashOf(label)])
   const key = keys.ofFile(header)
-  let rest = Buffer.alloc(0)
+  let buffered = Buffer.alloc(0)
   let segment = 0
   const seal = (plaintext: Buffer, isLast: boolean): Buffer => {
     const start = segment === 0 ? [header] : []
@@ -99,16 +99,20 @@ function encryptor(keys: Keys, label: string): Transform {
   return {
     push(bytes) {
       const sealed: Buffer[] = []
-      for (rest = Buffer.concat([rest, bytes]); rest.length >= SEGMENT_BYTES; rest = rest.subarray(SEGMENT_BYTES))
-        sealed.push(seal(rest.subarray(0, SEGMENT_BYTES), false))
+      for (
+        buffered = Buffer.concat([buffered, bytes]);
+        buffered.length >= SEGMENT_BYTES;
+        buffered = buffered.subarray(SEGMENT_BYTES)
+      )
+        sealed.push(seal(buffered.subarray(0, SEGMENT_BYTES), false))
       return sealed
     },
-    end: () => seal(rest, true),
+    end: () => seal(buffered, true),
   }
 }
 
-function decryptor(keys: Keys, place: string, label: string | undefined, wrongLabelAdvice = ''): Transform {
-  const damaged = (why: string): never => refuse('backup-damaged', `${place} ${why}`)
+function decryptor(keys: Keys, location: string, label: string | undefined, wrongLabelAdvice = ''): Transform {
+  const damaged = (reason: string): never => refuse('backup-damaged', `${location} ${reason}`)
   const keyFrom = (header: Buffer): Buffer => {
     const keyId = keyIdIn(header)
     if (keyId === undefined) damaged('is not encrypted, or its start is damaged')
@@ -120,7 +124,7 @@ function decryptor(keys: Keys, place: string, label: string | undefined, wrongLa
     return keys.ofFile(header)
   }
   let key: Buffer | undefined
-  let rest = Buffer.alloc(0)
+  let buffered = Buffer.alloc(0)
   let segment = 0
   const open = (fileKey: Buffer, sealed: Buffer, isLast: boolean): Buffer => {
     if (sealed.length < TAG_BYTES) damaged('is truncated')
@@ -136,17 +140,17 @@ function decryptor(keys: Keys, place: string, label: string | undefined, wrongLa
   }
   return {
     push(bytes) {
-      rest = Buffer.concat([rest, bytes])
+      buffered = Buffer.concat([buffered, bytes])
       if (key === undefined) {
-        if (rest.length < HEADER_BYTES) return []
-        key = keyFrom(rest.subarray(0, HEADER_BYTES))
-        rest = rest.subarray(HEADER_BYTES)
+        if (buffered.length < HEADER_BYTES) return []
+        key = keyFrom(buffered.subarray(0, HEADER_BYTES))
+        buffered = buffered.subarray(HEADER_BYTES)
       }
       const opened: Buffer[] = []
-      for (const size = SEGMENT_BYTES + TAG_BYTES; rest.length >= size; rest = rest.subarray(size))
-        opened.push(open(key, rest.subarray(0, size), false))
+      for (const size = SEGMENT_BYTES + TAG_BYTES; buffered.length >= size; buffered = buffered.subarray(size))
+        opened.push(open(key, buffered.subarray(0, size), false))
       return opened
     },
-    end: () => open(key ?? keyFrom(rest), rest, true),
+    end: () => open(key ?? keyFrom(buffered), buffered, true),
   }
 }

@@ -15,7 +15,7 @@ const READ_BYTES = 16 * 1024 * 1024
 
 export type DiskSorter = PairSorter & { close(): void }
 
-type Run = { at: number; readonly end: number; bytes: Buffer; from: number }
+type Run = { fileOffset: number; readonly end: number; bytes: Buffer; from: number }
 
 export function createDiskSorter(directory: string, runBytes: number = RUN_BYTES): DiskSorter {
   const path = join(directory, 'sorted')
@@ -29,31 +29,32 @@ export function createDiskSorter(directory: string, runBytes: number = RUN_BYTES
 
   const write = (bytes: Buffer): void => {
     try {
-      for (let at = 0; at < bytes.length;) at += writeSync(file, bytes, at, bytes.length - at, fileBytes + at)
+      for (let offset = 0; offset < bytes.length;)
+        offset += writeSync(file, bytes, offset, bytes.length - offset, fileBytes + offset)
     } catch (error) {
       unwritable(directory, error, ', or set TMPDIR')
     }
     fileBytes += bytes.length
   }
-  const keyEnd = (at: number): number => at + HEAD_BYTES + arena.readUInt32LE(at)
+  const keyEnd = (offset: number): number => offset + HEAD_BYTES + arena.readUInt32LE(offset)
   const order = (a: number, b: number): number =>
     arena.compare(arena, b + HEAD_BYTES, keyEnd(b), a + HEAD_BYTES, keyEnd(a))
 
   const flush = (): void => {
     if (pairs.length === 0) return
     const start = fileBytes
-    let parts: Buffer[] = []
-    let partBytes = 0
-    for (const at of pairs.sort(order)) {
-      const part = arena.subarray(at, keyEnd(at) + arena.readUInt32LE(at + 4))
-      parts.push(part)
-      partBytes += part.length
-      if (partBytes < WRITE_BYTES) continue
-      write(Buffer.concat(parts))
-      parts = []
-      partBytes = 0
+    let chunks: Buffer[] = []
+    let chunkBytes = 0
+    for (const offset of pairs.sort(order)) {
+      const chunk = arena.subarray(offset, keyEnd(offset) + arena.readUInt32LE(offset + 4))
+      chunks.push(chunk)
+      chunkBytes += chunk.length
+      if (chunkBytes < WRITE_BYTES) continue
+      write(Buffer.concat(chunks))
+      chunks = []
+      chunkBytes = 0
     }
-    write(Buffer.concat(parts))
+    write(Buffer.concat(chunks))
     runs.push({ start, end: fileBytes })
     pairs = []
     used = 0
@@ -64,17 +65,17 @@ export function createDiskSorter(directory: string, runBytes: number = RUN_BYTES
    * of old buffers.
    */
   const fill = (run: Run, needed: number, aheadBytes: number): boolean => {
-    const left = run.bytes.length - run.from
-    if (left >= needed) return true
-    const more = Math.min(run.end - run.at, Math.max(needed - left, aheadBytes))
-    if (left + more < needed) return false
-    const bytes = Buffer.allocUnsafeSlow(left + more)
+    const buffered = run.bytes.length - run.from
+    if (buffered >= needed) return true
+    const readBytes = Math.min(run.end - run.fileOffset, Math.max(needed - buffered, aheadBytes))
+    if (buffered + readBytes < needed) return false
+    const bytes = Buffer.allocUnsafeSlow(buffered + readBytes)
     run.bytes.copy(bytes, 0, run.from)
-    for (let at = left; at < bytes.length;) {
-      const length = readSync(file, bytes, at, bytes.length - at, run.at)
+    for (let offset = buffered; offset < bytes.length;) {
+      const length = readSync(file, bytes, offset, bytes.length - offset, run.fileOffset)
       if (length === 0) return false
-      run.at += length
-      at += length
+      run.fileOffset += length
+      offset += length
     }
     run.bytes = bytes
     run.from = 0
@@ -103,29 +104,29 @@ export function createDiskSorter(directory: string, runBytes: number = RUN_BYTES
         fill(run, HEAD_BYTES, aheadBytes) &&
         fill(run, HEAD_BYTES + run.bytes.readUInt32LE(run.from) + run.bytes.readUInt32LE(run.from + 4), aheadBytes)
       /** The sorted runs that still have pairs to merge, in descending order of their next key. */
-      const open: Run[] = []
-      const place = (run: Run): void => {
+      const activeRuns: Run[] = []
+      const insertRun = (run: Run): void => {
         const key = headKey(run)
         let low = 0
-        for (let high = open.length; low < high;) {
+        for (let high = activeRuns.length; low < high;) {
           const middle = (low + high) >>> 1
-          if (Buffer.compare(headKey(open[middle] as Run), key) > 0) low = middle + 1
+          if (Buffer.compare(headKey(activeRuns[middle] as Run), key) > 0) low = middle + 1
           else high = middle
         }
-        open.splice(low, 0, run)
+        activeRuns.splice(low, 0, run)
       }
       for (const { start, end } of runs) {
-        const run: Run = { at: start, end, bytes: Buffer.alloc(0), from: 0 }
-        if (load(run)) place(run)
+        const run: Run = { fileOffset: start, end, bytes: Buffer.alloc(0), from: 0 }
+        if (load(run)) insertRun(run)
       }
-      for (let run = open.pop(); run !== undefined; run = open.pop()) {
+      for (let run = activeRuns.pop(); run !== undefined; run = activeRuns.pop()) {
         const key = headKey(run)
         const valueFrom = run.from + HEAD_BYTES + key.length
         const valueEnd = valueFrom + run.bytes.readUInt32LE(run.from + 4)
         const value = run.bytes.subarray(valueFrom, valueEnd)
         run.from = valueEnd
         yield { key, value }
-        if (load(run)) place(run)
+        if (load(run)) insertRun(run)
       }
     },
     close: () => closeSync(file),

@@ -61,7 +61,7 @@ const CHANGE: MessageCodec<Change> = message(
 )
 
 /** The effect of an entry in etcd's WAL on its database: a write, a lease grant or revocation, or none. */
-type Effect = 'write' | { readonly lease: bigint; readonly isThere: boolean } | undefined
+type Effect = 'write' | { readonly lease: bigint; readonly isGranted: boolean } | undefined
 
 /**
  * Returns the Raft index of the first change in etcd's WAL after `applied` that its database lacks. etcd 3.4 does not
@@ -73,7 +73,7 @@ export function firstMissing(
   hasLease: (id: bigint) => boolean,
 ): number | undefined {
   const later: Effect[] = []
-  for (const name of filesFrom(directory, applied + 1)) {
+  for (const name of segmentsFrom(directory, applied + 1)) {
     for (const { type, data } of recordsIn(readFileSync(join(directory, name)))) {
       if (data === undefined) continue
       if (type === RECORD_TYPE.snapshot) {
@@ -87,13 +87,13 @@ export function firstMissing(
       later.push(entry.type === 0 && entry.data !== undefined ? effectOf(entry.data) : undefined)
     }
   }
-  const leases = new Map<bigint, { readonly index: number; readonly isThere: boolean }>()
-  for (const [at, effect] of later.entries()) {
-    const index = applied + 1 + at
+  const leases = new Map<bigint, { readonly index: number; readonly isGranted: boolean }>()
+  for (const [position, effect] of later.entries()) {
+    const index = applied + 1 + position
     if (effect === 'write') return index
-    if (effect !== undefined) leases.set(effect.lease, { index, isThere: effect.isThere })
+    if (effect !== undefined) leases.set(effect.lease, { index, isGranted: effect.isGranted })
   }
-  for (const [id, { index, isThere }] of leases) if (hasLease(id) !== isThere) return index
+  for (const [id, { index, isGranted: isThere }] of leases) if (hasLease(id) !== isThere) return index
   return undefined
 }
 
@@ -102,15 +102,15 @@ function effectOf(data: Uint8Array): Effect {
   // An entry that is not a v3 request changes no keys: etcd's members publish their names as v2 requests.
   if (change === undefined) return undefined
   const { leaseGrant, leaseRevoke, ...others } = change
-  if (Object.values(others).some((one) => one !== undefined)) return 'write'
+  if (Object.values(others).some((field) => field !== undefined)) return 'write'
   const granted = leaseGrant && valueOf(LEASE_GRANT_REQUEST.decode(leaseGrant))
-  if (granted !== undefined) return { lease: granted.id, isThere: true }
+  if (granted !== undefined) return { lease: granted.id, isGranted: true }
   const revoked = leaseRevoke && valueOf(LEASE_REVOKE_REQUEST.decode(leaseRevoke))
-  return revoked && { lease: revoked.id, isThere: false }
+  return revoked && { lease: revoked.id, isGranted: false }
 }
 
 /** The WAL segments that may hold `index` or later entries. Their names are `SEQUENCE-FIRSTINDEX.wal`. */
-function filesFrom(directory: string, index: number): readonly string[] {
+function segmentsFrom(directory: string, index: number): readonly string[] {
   const names = readdirSync(directory)
     .filter((name) => name.endsWith(SUFFIX))
     .sort()
@@ -120,15 +120,15 @@ function filesFrom(directory: string, index: number): readonly string[] {
 }
 
 function* recordsIn(bytes: Buffer): Generator<WalRecord> {
-  for (let at = 0; at + 8 <= bytes.length;) {
-    const length = bytes.readUIntLE(at, 6)
-    const padding = bytes[at + 7] as number
-    const end = at + 8 + length
+  for (let offset = 0; offset + 8 <= bytes.length;) {
+    const length = bytes.readUIntLE(offset, 6)
+    const padding = bytes[offset + 7] as number
+    const end = offset + 8 + length
     if (length === 0 || end > bytes.length) return
-    const record = valueOf(RECORD.decode(bytes.subarray(at + 8, end)))
+    const record = valueOf(RECORD.decode(bytes.subarray(offset + 8, end)))
     if (record === undefined) return
     yield record
-    at = end + (padding >= 0x80 ? padding & 7 : 0)
+    offset = end + (padding >= 0x80 ? padding & 7 : 0)
   }
 }
 

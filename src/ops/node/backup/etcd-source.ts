@@ -78,15 +78,15 @@ async function convert(file: number, dataDirectory: string | undefined, target: 
   const sorters = { versions: createDiskSorter(directory), attached: createDiskSorter(directory) }
   const output = openSync(target, 'wx', 0o600)
   try {
-    const parts = backupOfEtcd(db, sorters, nodeChecksums)
+    const chunks = backupOfEtcd(db, sorters, nodeChecksums)
     let yieldedAt = performance.now()
-    for (let part = parts.next(); ; part = parts.next()) {
-      if (part.done === true) {
+    for (let chunk = chunks.next(); ; chunk = chunks.next()) {
+      if (chunk.done === true) {
         if (openBolt(source).transaction !== db.transaction)
           damaged('it was written while it was read, so its etcd is running', SAVE_HINT)
-        return { ...part.value, kind: dataDirectory === undefined ? 'snapshot' : 'data directory', sizeBytes: size }
+        return { ...chunk.value, kind: dataDirectory === undefined ? 'snapshot' : 'data directory', sizeBytes: size }
       }
-      write(output, part.value, directory)
+      write(output, chunk.value, directory)
       if (performance.now() - yieldedAt < STEP_MS) continue
       await nextTurn()
       yieldedAt = performance.now()
@@ -100,7 +100,7 @@ async function convert(file: number, dataDirectory: string | undefined, target: 
 
 function write(file: number, bytes: Uint8Array, directory: string): void {
   try {
-    for (let at = 0; at < bytes.length;) at += writeSync(file, bytes, at)
+    for (let offset = 0; offset < bytes.length;) offset += writeSync(file, bytes, offset)
   } catch (error) {
     unwritable(directory, error, ', or set TMPDIR')
   }
@@ -109,8 +109,8 @@ function write(file: number, bytes: Uint8Array, directory: string): void {
 async function checkDigest(source: BoltSource): Promise<void> {
   const { sizeBytes } = source
   const digest = createHash('sha256')
-  for (let at = 0; at < sizeBytes; at += READ_BYTES) {
-    digest.update(source.read(at, Math.min(READ_BYTES, sizeBytes - at)))
+  for (let offset = 0; offset < sizeBytes; offset += READ_BYTES) {
+    digest.update(source.read(offset, Math.min(READ_BYTES, sizeBytes - offset)))
     await nextTurn()
   }
   if (!digest.digest().equals(source.read(sizeBytes, DIGEST_BYTES))) damaged('it was changed: its SHA-256 is wrong')

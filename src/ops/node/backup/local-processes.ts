@@ -36,12 +36,12 @@ export function processesAt(directory: string, typeOf = (path: string): number =
   }
   return {
     self() {
-      const own = scope()
-      return own === undefined ? undefined : `${own}${process.pid}`
+      const ownScope = scope()
+      return ownScope === undefined ? undefined : `${ownScope}${process.pid}`
     },
     hasExited(other) {
-      const [, itsScope, pid] = /^(.+_)([1-9]\d*)$/.exec(other) ?? []
-      if (pid === undefined || itsScope !== scope()) return false
+      const [, otherScope, pid] = /^(.+_)([1-9]\d*)$/.exec(other) ?? []
+      if (pid === undefined || otherScope !== scope()) return false
       try {
         // Signal 0 only tests for the process. EPERM means that it exists.
         process.kill(Number(pid), 0)

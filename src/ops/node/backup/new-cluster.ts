@@ -77,10 +77,10 @@ const belongsToAnotherServer = (error: unknown): boolean =>
 export async function restoreLocalCluster(
   world: World,
   directory: string,
-  wanted: Parameters<typeof openClusterDirectory>[2],
+  settings: Parameters<typeof openClusterDirectory>[2],
   backup: Pick<ServerRestore, 'file' | 'bumpRevision' | 'follows'>,
 ): Promise<LocalCluster> {
-  const local = await openClusterDirectory(world, directory, wanted)
+  const local = await openClusterDirectory(world, directory, settings)
   try {
     if (local.found) rejectCluster(directory)
     const cluster = addressesOf(local).map((_, i) => ({ name: serverName(i), address: serverAddress(local, i) }))

@@ -10,13 +10,13 @@ const UNTRUSTED = /SELF_SIGNED|UNABLE_TO_(?:GET|VERIFY)|CERT_UNTRUSTED/
 
 function connectionError({ host }: URL, { code = '', message }: NodeJS.ErrnoException): SkeinError {
   // Connecting to several addresses fails with an AggregateError, which has a code but no message.
-  const why = failure('unreachable', `the S3 endpoint ${host} does not answer: ${message.trim() || code}`)
+  const reason = failure('unreachable', `the S3 endpoint ${host} does not answer: ${message.trim() || code}`)
   if (UNTRUSTED.test(code) || code.includes('CERT')) {
     const hint = UNTRUSTED.test(code)
       ? 'If it has a private CA, name that CA’s certificate in AWS_CA_BUNDLE.'
       : 'Check the name in the URL, the certificate’s dates, and this machine’s clock.'
     return new SkeinError({
-      ...why,
+      ...reason,
       message: `the certificate of the S3 endpoint ${host} is rejected: ${message}`,
       hint,
     })
@@ -25,12 +25,12 @@ function connectionError({ host }: URL, { code = '', message }: NodeJS.ErrnoExce
     code === 'EPROTO'
       ? 'It may not use TLS: try http:// in its URL.'
       : 'Check that it runs, and its URL in --endpoint-url, AWS_ENDPOINT_URL_S3 or AWS_ENDPOINT_URL.'
-  return new SkeinError({ ...why, hint })
+  return new SkeinError({ ...reason, hint })
 }
 
 export function s3Sender(url: URL, ca: string | undefined, maxBodyBytes: number = Infinity): S3Bucket['send'] {
   const isSecure = url.protocol === 'https:'
-  const ask = isSecure ? httpsRequest : httpRequest
+  const sendRequest = isSecure ? httpsRequest : httpRequest
   const agent = isSecure
     ? new SecureAgent({ keepAlive: true, ...(ca !== undefined && { ca }) })
     : new PlainAgent({ keepAlive: true })
@@ -38,12 +38,12 @@ export function s3Sender(url: URL, ca: string | undefined, maxBodyBytes: number 
     new Promise<S3Response>((resolve, reject) => {
       const fail = (error: Error): void => reject(connectionError(url, error))
       const options = { method, path, headers: Object.fromEntries(fields), agent, timeout: IDLE_TIMEOUT_MS, signal }
-      const request = ask(url, options, (response) => {
-        const parts: Buffer[] = []
+      const request = sendRequest(url, options, (response) => {
+        const chunks: Buffer[] = []
         let sizeBytes = 0
-        response.on('data', (part: Buffer) => {
-          sizeBytes += part.length
-          parts.push(part)
+        response.on('data', (chunk: Buffer) => {
+          sizeBytes += chunk.length
+          chunks.push(chunk)
           if (sizeBytes <= maxBodyBytes) return
           reject(new SkeinError(failure('request-too-large', `${url.host} sends more than ${maxBodyBytes} bytes`)))
           request.destroy()
@@ -52,7 +52,7 @@ export function s3Sender(url: URL, ca: string | undefined, maxBodyBytes: number 
         response.on('end', () => {
           const headers = new Map(Object.entries(response.headers).map(([name, value]) => [name, String(value)]))
           if (response.complete)
-            resolve({ status: response.statusCode ?? 0, body: Buffer.concat(parts), fields: headers })
+            resolve({ status: response.statusCode ?? 0, body: Buffer.concat(chunks), fields: headers })
           else fail(new Error('the response is incomplete'))
         })
       })

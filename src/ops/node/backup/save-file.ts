@@ -5,7 +5,7 @@ import { dirname, join, resolve } from 'node:path'
 import type { BackupSummary } from '../../../cluster/member/index.ts'
 import { refuse, SkeinError } from '../../../platform/base/index.ts'
 import { nodeChecksums } from '../../../platform/world/node/index.ts'
-import { checkedParts, NO_QUORUM_HINT, type SpaceSource } from '../../backup/index.ts'
+import { verifiedChunks, NO_QUORUM_HINT, type SpaceSource } from '../../backup/index.ts'
 import { SUFFIX, summaryOf, writeManifest } from '../backup-files/index.ts'
 import { syncDirectory, temporaryAt, unwritable } from '../index.ts'
 import { decrypted, keysOfDirectory, type FileKey } from './encrypted-files.ts'
@@ -26,10 +26,10 @@ export type VerifiedFile =
 export async function verifyFile(path: string, key: FileKey): Promise<VerifiedFile> {
   const plaintext = decrypted(path, key)
   if (plaintext !== undefined) {
-    const parts = checkedParts({ world: nodeChecksums }, plaintext)
+    const chunks = verifiedChunks({ world: nodeChecksums }, plaintext)
     for (;;) {
-      const part = await parts.next()
-      if (part.done === true) return { type: 'skein', summary: part.value }
+      const chunk = await chunks.next()
+      if (chunk.done === true) return { type: 'skein', summary: chunk.value }
     }
   }
   return withBackup(path, async (file, etcd) =>
@@ -42,25 +42,25 @@ export function rejectExisting(file: string, { replaces }: SaveFileOptions): voi
   refuse('already-exists', `${file} exists already`, 'Choose another name, or replace it with --force.')
 }
 
-const WHY_NOT_ETCD =
+const ETCD_FORMAT_LIMITS =
   'Available and sharded spaces have no revisions: save them without --as. Older servers must be upgraded first: skein upgrade finish'
 
 export async function saveFile(source: SpaceSource, file: string, options: SaveFileOptions): Promise<VerifiedFile> {
-  const least = await source.least()
+  const minRevision = await source.minRevision()
   const path = resolve(file)
   const { path: unfinished, remove } = temporaryAt(`${path}.unfinished`)
   try {
-    const saved = await receiveSince(least, source, async (parts) => {
-      await write(options.cipher?.encrypt(parts, options.label ?? '') ?? parts, path, unfinished)
+    const saved = await receiveSince(minRevision, source, async (chunks) => {
+      await write(options.cipher?.encrypt(chunks, options.label ?? '') ?? chunks, path, unfinished)
       return verifyFile(unfinished, options)
     })
     if (options.isForEtcd && saved.type !== 'etcd')
-      refuse('unimplemented', `${file} was not written, because etcd could not load it`, WHY_NOT_ETCD)
+      refuse('unimplemented', `${file} was not written, because etcd could not load it`, ETCD_FORMAT_LIMITS)
     // The backup lacks committed writes: the server that sent it was partitioned from the quorum.
-    if (saved.summary.revision < least)
+    if (saved.summary.revision < minRevision)
       refuse(
         'no-leader',
-        `the backup ends at revision ${saved.summary.revision}, but revision ${least} was written before it`,
+        `the backup ends at revision ${saved.summary.revision}, but revision ${minRevision} was written before it`,
         NO_QUORUM_HINT,
       )
     // Check again: another program may have created the destination file during the download.
@@ -80,16 +80,16 @@ const UNAVAILABLE: ReadonlySet<string> = new Set(['unreachable', 'no-leader', 'c
  * it is partitioned or its disk is full.
  */
 async function receiveSince(
-  least: number,
+  minRevision: number,
   source: SpaceSource,
-  receive: (parts: AsyncIterable<Uint8Array>) => Promise<VerifiedFile>,
+  receive: (chunks: AsyncIterable<Uint8Array>) => Promise<VerifiedFile>,
 ): Promise<VerifiedFile> {
-  const first = await receive(source.parts())
-  if (first.summary.revision >= least) return first
+  const first = await receive(source.chunks())
+  if (first.summary.revision >= minRevision) return first
   for (const server of await source.servers()) {
     try {
-      const other = await receive(source.parts(server))
-      if (other.summary.revision >= least) return other
+      const other = await receive(source.chunks(server))
+      if (other.summary.revision >= minRevision) return other
     } catch (error) {
       if (!(error instanceof SkeinError) || !UNAVAILABLE.has(error.code)) throw error
     }
@@ -97,19 +97,19 @@ async function receiveSince(
   return first
 }
 
-async function write(parts: AsyncIterable<Uint8Array>, path: string, unfinished: string): Promise<void> {
+async function write(chunks: AsyncIterable<Uint8Array>, path: string, unfinished: string): Promise<void> {
   const file = onDisk(path, () => openSync(unfinished, 'w', 0o600))
   try {
-    for await (const bytes of parts) onDisk(path, () => writeFileSync(file, bytes))
+    for await (const bytes of chunks) onDisk(path, () => writeFileSync(file, bytes))
     onDisk(path, () => fsyncSync(file))
   } finally {
     closeSync(file)
   }
 }
 
-function onDisk<T>(path: string, act: () => T): T {
+function onDisk<T>(path: string, action: () => T): T {
   try {
-    return act()
+    return action()
   } catch (error) {
     return unwritable(path, error)
   }

@@ -28,10 +28,10 @@ export function spacesInFiles(path: string, cipher: FileCipher | undefined): Sav
 }
 
 /** Writes a backup to a private temporary file, because a restore reads it several times. */
-export async function withScratchFile<T>(parts: AsyncIterable<Uint8Array>, use: UseFile<T>): Promise<T> {
+export async function withScratchFile<T>(chunks: AsyncIterable<Uint8Array>, use: UseFile<T>): Promise<T> {
   return withTemporaryDirectory(claimScratchPrefix(), async (directory) => {
     const file = join(directory, `backup${SUFFIX}`)
-    await pipeline(parts, createWriteStream(file, { fd: openSync(file, 'w', 0o600) })).catch((error: unknown) => {
+    await pipeline(chunks, createWriteStream(file, { fd: openSync(file, 'w', 0o600) })).catch((error: unknown) => {
       if ((error as NodeJS.ErrnoException).syscall !== 'write') throw error
       unwritable(file, error, ' by setting TMPDIR')
     })

@@ -5,7 +5,7 @@ import type { Finding, Scrape } from '../../health/index.ts'
 import type { LogLine, ServerLog } from './read-logs.ts'
 
 /** Log events that are harmless when rare, such as a slow fsync, are reported once they occur this many times. */
-const OFTEN = 3
+const FREQUENT_COUNT = 3
 const TERMS_PER_HOUR = 10
 const HOUR_MS = 3_600_000
 
@@ -34,13 +34,13 @@ export function isSupersededByMetrics({ code, peer }: Finding, metrics: Scrape):
 
 const clock = (timeMs: number): string => new Date(timeMs).toISOString().replace('T', ' ').slice(0, 19)
 
-const at = ({ timeMs }: LogLine, what: string): string => `${clock(timeMs)}  ${what}`
+const evidenceLine = ({ timeMs }: LogLine, what: string): string => `${clock(timeMs)}  ${what}`
 const textOf = (line: LogLine, field: string): string => {
   const value = line.fields[field]
   return typeof value === 'string' ? value : ''
 }
 const numberOf = (line: LogLine, field: string): number => Number(line.fields[field] ?? 0)
-const named = ({ lines }: ServerLog, event: string): LogLine[] => lines.filter((line) => line.event === event)
+const linesWithEvent = ({ lines }: ServerLog, event: string): LogLine[] => lines.filter((line) => line.event === event)
 const largest = (lines: readonly LogLine[], field: string): number =>
   lines.reduce((most, line) => Math.max(most, Math.abs(numberOf(line, field))), 0)
 
@@ -56,13 +56,13 @@ function crashesOf(log: ServerLog): Finding[] {
       severity: 'error',
       server,
       what: `${server} did not start.`,
-      evidence: [at(last, textOf(last, 'message'))],
+      evidence: [evidenceLine(last, textOf(last, 'message'))],
       // The hint of the error itself fits its cause, where that of its code may not.
       fix: (textOf(last, 'hint') || hintOf(code)) ?? 'Fix the reported error, and start the server again.',
       endsServer: true,
     })
   }
-  const failures = named(log, 'failed')
+  const failures = linesWithEvent(log, 'failed')
   const failure = failures.at(-1)
   if (failure !== undefined) {
     const isUp = last !== failure
@@ -71,20 +71,20 @@ function crashesOf(log: ServerLog): Finding[] {
       severity: isUp ? 'warning' : 'error',
       server,
       what: `${server} exited after an error${failures.length > 1 ? `, ${failures.length} times` : ''}.`,
-      evidence: [at(failure, `${textOf(failure, 'invariant')}: ${textOf(failure, 'message')}`)],
+      evidence: [evidenceLine(failure, `${textOf(failure, 'invariant')}: ${textOf(failure, 'message')}`)],
       fix: fixOfFailure(failure),
       ...(!isUp && { endsServer: true }),
     })
   }
   const kills = uncleanRestarts(log)
   const killed = kills.at(-1)
-  if (killed !== undefined && kills.length >= OFTEN) {
+  if (killed !== undefined && kills.length >= FREQUENT_COUNT) {
     findings.push({
       code: 'killed',
       severity: 'warning',
       server,
       what: `${server} was killed ${kills.length} times.`,
-      evidence: [at(killed, 'it started, but the previous run logged no shutdown')],
+      evidence: [evidenceLine(killed, 'it started, but the previous run logged no shutdown')],
       fix: 'Find out from the system’s log what kills it. If it ran out of memory (dmesg | grep -i oom), give it more.',
     })
   }
@@ -134,19 +134,19 @@ function rejectedPeersOf(log: ServerLog): Finding[] {
     const message = textOf(line, 'message')
     const subject = /(this server|member \w+ at \S+) has another instance id/.exec(message)?.[1]
     const changed = subject === undefined ? undefined : subject === 'this server' ? log.server : peer || undefined
-    const evidence = [at(line, message)]
+    const evidence = [evidenceLine(line, message)]
     return peerRejection({ server: log.server, peer: peer === '' ? undefined : peer, code, changed, evidence })
   })
 }
 
 function fullDiskOf(log: ServerLog): Finding[] {
   const { server } = log
-  const filled = named(log, 'disk-full').at(-1)
-  const relieved = named(log, 'disk-has-space').at(-1)
+  const filled = linesWithEvent(log, 'disk-full').at(-1)
+  const relieved = linesWithEvent(log, 'disk-has-space').at(-1)
   if (filled === undefined || (relieved !== undefined && relieved.timeMs >= filled.timeMs)) return []
   const { hint: fix } = FAILURES['disk-full']
   const what = `The disk of ${server} is full.`
-  return [{ code: 'disk-full', severity: 'error', server, what, evidence: [at(filled, 'disk-full')], fix }]
+  return [{ code: 'disk-full', severity: 'error', server, what, evidence: [evidenceLine(filled, 'disk-full')], fix }]
 }
 
 function slownessOf(log: ServerLog): Finding[] {
@@ -156,16 +156,16 @@ function slownessOf(log: ServerLog): Finding[] {
 function slowDiskOf(log: ServerLog): Finding[] {
   const { server } = log
   const findings: Finding[] = []
-  const slow = named(log, 'slow-sync')
+  const slow = linesWithEvent(log, 'slow-sync')
   const slowest = slow.at(-1)
-  if (slowest !== undefined && slow.length >= OFTEN) {
+  if (slowest !== undefined && slow.length >= FREQUENT_COUNT) {
     findings.push({
       code: 'slow-disk',
       severity: 'warning',
       server,
       what: `The disk of ${server} is slow: syncs took more than a second.`,
       evidence: [
-        at(slowest, `slow-sync ${seconds(numberOf(slowest, 'tookMs'))}`),
+        evidenceLine(slowest, `slow-sync ${seconds(numberOf(slowest, 'tookMs'))}`),
         `${slow.length} in all, the longest ${seconds(largest(slow, 'tookMs'))}`,
       ],
       fix: 'Put its data directory on a dedicated SSD.',
@@ -177,22 +177,22 @@ function slowDiskOf(log: ServerLog): Finding[] {
 function slowLoopOf(log: ServerLog): Finding[] {
   const { server } = log
   const findings: Finding[] = []
-  const late = named(log, 'loop-delayed')
-  const latest = late.at(-1)
-  if (latest !== undefined && late.length >= OFTEN) {
+  const delays = linesWithEvent(log, 'loop-delayed')
+  const latest = delays.at(-1)
+  if (latest !== undefined && delays.length >= FREQUENT_COUNT) {
     findings.push({
       code: 'slow-loop',
       severity: 'warning',
       server,
       what: `The event loop of ${server} was often blocked.`,
       evidence: [
-        at(latest, `loop-delayed ${seconds(numberOf(latest, 'delayMs'))}`),
-        `${late.length} in all, the longest ${seconds(largest(late, 'delayMs'))}`,
+        evidenceLine(latest, `loop-delayed ${seconds(numberOf(latest, 'delayMs'))}`),
+        `${delays.length} in all, the longest ${seconds(largest(delays, 'delayMs'))}`,
       ],
       fix: 'Give it more CPU, or more memory if it swaps. If an application embeds it, keep long computations out of its thread.',
     })
   }
-  const jumps = named(log, 'clock-jumped')
+  const jumps = linesWithEvent(log, 'clock-jumped')
   const jumped = jumps.at(-1)
   if (jumped !== undefined) {
     findings.push({
@@ -200,19 +200,19 @@ function slowLoopOf(log: ServerLog): Finding[] {
       severity: 'warning',
       server,
       what: `The wall clock of ${server} was set while it ran.`,
-      evidence: [at(jumped, `clock-jumped by ${seconds(numberOf(jumped, 'byMs'))}, ${jumps.length} in all`)],
+      evidence: [evidenceLine(jumped, `clock-jumped by ${seconds(numberOf(jumped, 'byMs'))}, ${jumps.length} in all`)],
       fix: 'Use an NTP client that slews the clock, such as chrony. Certificates and logs depend on the wall clock, but consensus does not.',
     })
   }
-  const failed = named(log, 'snapshot-sent').filter((line) => line.fields['success'] === false)
-  const lost = failed.at(-1)
-  if (lost !== undefined && failed.length >= OFTEN) {
+  const failed = linesWithEvent(log, 'snapshot-sent').filter((line) => line.fields['success'] === false)
+  const lastFailed = failed.at(-1)
+  if (lastFailed !== undefined && failed.length >= FREQUENT_COUNT) {
     findings.push({
       code: 'snapshots-failing',
       severity: 'warning',
       server,
       what: `${server} failed ${failed.length} times to send a snapshot.`,
-      evidence: [at(lost, textOf(lost, 'why'))],
+      evidence: [evidenceLine(lastFailed, textOf(lastFailed, 'why'))],
       fix: 'See the log of the receiving server. Often its disk is full, or the network drops long-lived connections.',
     })
   }
@@ -220,7 +220,7 @@ function slowLoopOf(log: ServerLog): Finding[] {
 }
 
 function electionsOf(log: ServerLog): Finding[] {
-  const changes = named(log, 'raft-change')
+  const changes = linesWithEvent(log, 'raft-change')
   const terms = new Set(changes.map((line) => numberOf(line, 'term')))
   const last = changes.at(-1)
   if (last === undefined || terms.size <= TERMS_PER_HOUR) return []
@@ -231,7 +231,7 @@ function electionsOf(log: ServerLog): Finding[] {
       server: log.server,
       what: 'Leader elections are frequent.',
       evidence: [
-        at(last, `term ${numberOf(last, 'term')}, ${textOf(last, 'leader') || 'no server'} leads`),
+        evidenceLine(last, `term ${numberOf(last, 'term')}, ${textOf(last, 'leader') || 'no server'} leads`),
         `${terms.size} terms within an hour`,
       ],
       fix: 'Look for a slow disk, a busy CPU or an unreliable network. If the servers are far apart, raise --election-timeout-ms.',

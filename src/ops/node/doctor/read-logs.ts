@@ -19,9 +19,9 @@ const SPAN_MS = 24 * 60 * 60 * 1000
 
 /** Reads the log in the directory of a server, or the logs of all servers in the directory of a cluster. */
 export function readLogs(directory: string): readonly ServerLog[] {
-  const own = join(directory, NAME)
-  const paths = existsSync(own)
-    ? [own]
+  const ownLog = join(directory, NAME)
+  const paths = existsSync(ownLog)
+    ? [ownLog]
     : readdirSync(directory, { withFileTypes: true })
         .filter((entry) => entry.isDirectory() && existsSync(join(directory, entry.name, NAME)))
         .map((entry) => join(directory, entry.name, NAME))

@@ -15,14 +15,14 @@ export async function scrape(
   return text === undefined ? undefined : parseMetrics(text)
 }
 
-function fetchText(where: string, tls: TlsOptions | undefined, timeoutMs: number): Promise<string | undefined> {
+function fetchText(url: string, tls: TlsOptions | undefined, timeoutMs: number): Promise<string | undefined> {
   return new Promise((resolve) => {
-    const heard = (response: http.IncomingMessage): void => {
+    const onResponse = (response: http.IncomingMessage): void => {
       let text = ''
       response
         .setEncoding('utf8')
-        .on('data', (part: string) => {
-          text += part
+        .on('data', (chunk: string) => {
+          text += chunk
           if (text.length > MAX_BYTES) response.destroy()
         })
         .on('end', () => resolve(response.statusCode === 200 ? text : undefined))
@@ -31,8 +31,8 @@ function fetchText(where: string, tls: TlsOptions | undefined, timeoutMs: number
     }
     const request =
       tls === undefined
-        ? http.get(`http://${where}`, { agent: false }, heard)
-        : https.get(`https://${where}`, { agent: false, ...secrets(tls) }, heard)
+        ? http.get(`http://${url}`, { agent: false }, onResponse)
+        : https.get(`https://${url}`, { agent: false, ...secrets(tls) }, onResponse)
     request.on('error', () => resolve(undefined))
     // A deadline for the whole response. A socket timeout would restart with each chunk.
     const timer = setTimeout(() => request.destroy(), timeoutMs)

@@ -5,4 +5,4 @@
  */
 export { cutOver } from './cutover.ts'
 export type { Compared } from './cutover.ts'
-export { sidesOf } from './sides.ts'
+export { migrationClustersOf } from './sides.ts'

@@ -2,14 +2,14 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Client } from '../../../client/index.ts'
 import type { World } from '../../../platform/world/index.ts'
-import type { Sides } from '../../follow/index.ts'
+import type { MigrationClusters } from '../../follow/index.ts'
 
-export function sidesOf(
+export function migrationClustersOf(
   { random }: Pick<World, 'random'>,
   etcd: Client,
   skein: Client,
-  onTrouble?: (why: string) => void,
-): Sides {
+  onRetrying?: (reason: string) => void,
+): MigrationClusters {
   const draw = (): bigint => new DataView(random.bytes(8).slice().buffer).getBigUint64(0)
-  return { etcd, skein, draw, pause: async (ms) => pause(ms), ...(onTrouble && { onTrouble }) }
+  return { etcd, skein, draw, pause: async (ms) => pause(ms), ...(onRetrying && { onRetrying }) }
 }

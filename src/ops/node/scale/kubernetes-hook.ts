@@ -50,7 +50,9 @@ async function callScale(target: KubernetesTarget, method: 'GET' | 'PUT', body?:
       .on('error', reject)
       .end(body && JSON.stringify(body))
   })
-  const answer = await text(response)
-  if (response.statusCode === 200) return JSON.parse(answer) as Scale
-  throw new Error(`Kubernetes answered ${response.statusCode} to ${method} ${path}: ${answer.trim().slice(0, 500)}`)
+  const responseText = await text(response)
+  if (response.statusCode === 200) return JSON.parse(responseText) as Scale
+  throw new Error(
+    `Kubernetes answered ${response.statusCode} to ${method} ${path}: ${responseText.trim().slice(0, 500)}`,
+  )
 }

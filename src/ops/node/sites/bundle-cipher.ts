@@ -25,7 +25,7 @@ function derive({ secret, marker }: LinkKey, salt: Uint8Array, ...purpose: reado
 /** Names the link's directory at the carrier, so that links can share one, also after a change of keys. */
 export const linkIdOf = (key: LinkKey): string => derive(key, new Uint8Array(0), 'link').toString('hex', 0, 8)
 
-const refusal = (why: string): Result<never> => err(failure('invalid-request', why))
+const refusal = (reason: string): Result<never> => err(failure('invalid-request', reason))
 
 export function createLinkCipher(link: Link): LinkCipher {
   const { self } = link

@@ -50,10 +50,10 @@ export function readLink(directory: string): Link {
   return link.sites.includes(link.self) ? link : rejectKey(path)
 }
 
-function rejectKey(path: string, why = ''): never {
+function rejectKey(path: string, reason = ''): never {
   return refuse(
     'invalid-request',
-    `${path} is not the key file of a link${why}`,
+    `${path} is not the key file of a link${reason}`,
     'Use the file that skein site invite wrote.',
   )
 }

@@ -12,14 +12,14 @@ export type ChildEvents = {
   /**
    * Called when the child server begins to stop. `why` is the signal's name, or says that its stdin pipe has closed.
    */
-  onStopping(why: unknown): void
+  onStopping(reason: unknown): void
   /** Called with each human-readable line of the server's stderr. */
   onLine(line: string): void
   /** Called when the server exits. `end.error` is the last error that it reported, if any. */
-  onExit(end: ChildEnd): void
+  onExit(end: ChildExit): void
 }
 
-export type ChildEnd = {
+export type ChildExit = {
   readonly code: number | null
   readonly signal: NodeJS.Signals | null
   readonly error: SkeinError | undefined
@@ -43,7 +43,7 @@ export function startChild(script: string, args: readonly string[], events: Chil
   const child = spawn(process.execPath, [script, ...args], { stdio: ['pipe', 'pipe', 'pipe'], env })
   let error: SkeinError | undefined
   let hasEnded = false
-  const end = (code: number | null, signal: NodeJS.Signals | null): void => {
+  const onEnd = (code: number | null, signal: NodeJS.Signals | null): void => {
     if (hasEnded) return
     hasEnded = true
     dismiss()
@@ -55,12 +55,12 @@ export function startChild(script: string, args: readonly string[], events: Chil
     guard?.kill('SIGKILL')
     guard = undefined
   }
-  lines(child.stdout, (line) => {
-    const { event, why } = parse(line) ?? {}
+  forEachLine(child.stdout, (line) => {
+    const { event, why: reason } = parse(line) ?? {}
     if (event === 'serving') events.onServing()
-    else if (event === 'stopping') events.onStopping(why)
+    else if (event === 'stopping') events.onStopping(reason)
   })
-  lines(child.stderr, (line) => {
+  forEachLine(child.stderr, (line) => {
     const reported = errorOf(parse(line)?.['error'])
     if (reported === undefined) events.onLine(line)
     else error = reported
@@ -69,10 +69,10 @@ export function startChild(script: string, args: readonly string[], events: Chil
   child.stdin.on('error', () => undefined)
   child.on('error', (cause) => {
     error = new SkeinError(failure('internal', `a server could not be started: ${cause.message}`))
-    if (child.pid === undefined) end(null, null)
+    if (child.pid === undefined) onEnd(null, null)
   })
   // Wait for the child's `close` event rather than `exit`, which may fire before its last output has been read.
-  child.on('close', end)
+  child.on('close', onEnd)
   return {
     pid: child.pid,
     signal: (signal) => void child.kill(signal),
@@ -97,14 +97,14 @@ function guardPaused(pid: number): ChildProcess {
   return guard
 }
 
-function lines(stream: NonNullable<ChildProcess['stdout']>, take: (line: string) => void): void {
+function forEachLine(stream: NonNullable<ChildProcess['stdout']>, onLine: (line: string) => void): void {
   let pending = ''
   stream.setEncoding('utf8')
   stream.on('error', () => undefined)
   stream.on('data', (text: string) => {
-    const parts = (pending + text).split('\n')
-    pending = (parts.pop() as string).slice(-MAX_LINE_LENGTH)
-    for (const part of parts) if (part !== '') take(part)
+    const segments = (pending + text).split('\n')
+    pending = (segments.pop() as string).slice(-MAX_LINE_LENGTH)
+    for (const segment of segments) if (segment !== '') onLine(segment)
   })
 }
 

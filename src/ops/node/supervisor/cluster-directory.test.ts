@@ -167,12 +167,12 @@ test('the control socket responds, passes errors through, and survives malformed
     return { servers: [{ name: request.command, address: 'a', state: 'up', pid: 1 }] }
   })
   assert.equal(statSync(join(path, 'control.sock')).mode & 0o777, 0o600)
-  const answers = await Promise.all([
+  const responses = await Promise.all([
     sendControlRequest(path, { command: 'list' }),
     sendControlRequest(path, { command: 'restart' }),
   ])
   assert.deepEqual(
-    answers.map((answer) => answer.servers[0]?.name),
+    responses.map((response) => response.servers[0]?.name),
     ['list', 'restart'],
   )
   await assert.rejects(sendControlRequest(path, { command: 'kill', server: 'S1' }), (error) => {

@@ -89,16 +89,16 @@ export function readClusterFile(directory: string): ClusterFile | undefined {
   if (typeof format === 'number' && format > FORMAT) {
     refuse('data-newer', `${path} has format ${format}; this version knows up to ${FORMAT}`)
   }
-  const whole = (value: unknown, max: number): value is number =>
+  const isInRange = (value: unknown, max: number): value is number =>
     typeof value === 'number' && Number.isInteger(value) && value >= 1 && value <= max
-  if (!whole(servers, MAX_SERVERS) || !whole(port, 65_535) || typeof token !== 'string') {
+  if (!isInRange(servers, MAX_SERVERS) || !isInRange(port, 65_535) || typeof token !== 'string') {
     refuse(
       'data-mismatch',
       `${path} lacks servers, port or token, or they are out of range`,
       'Restore it from a backup, or choose another --data.',
     )
   }
-  return { servers, ...(whole(founders, servers) && { founders }), port, token }
+  return { servers, ...(isInRange(founders, servers) && { founders }), port, token }
 }
 
 /**
@@ -108,7 +108,7 @@ export function readClusterFile(directory: string): ClusterFile | undefined {
 export async function openClusterDirectory(
   world: World,
   directory: string,
-  wanted: {
+  requested: {
     readonly servers: number | undefined
     readonly port: number | undefined
     /** The most servers that bootstrap a new cluster. Default: all. */
@@ -118,27 +118,27 @@ export async function openClusterDirectory(
   },
 ): Promise<ClusterDirectory> {
   const { disk } = world
-  const wasThere = existsSync(directory)
+  const existed = existsSync(directory)
   await makeDataDirectory(world, directory)
   const lock = await completed<{ release(): void }>((done) => disk.lock(directory, done))
   try {
     const before = readClusterFile(directory)
     if (before === undefined) rejectForeignFiles(directory)
-    else if (wanted.servers !== undefined && wanted.servers !== before.servers) {
+    else if (requested.servers !== undefined && requested.servers !== before.servers) {
       refuse(
         'data-mismatch',
-        `${directory} holds a cluster of ${before.servers} servers, not of ${wanted.servers}`,
-        `Leave out --servers, or choose another directory: --data ${quote(`${directory.replace(/\/+$/, '')}-${wanted.servers}`)}`,
+        `${directory} holds a cluster of ${before.servers} servers, not of ${requested.servers}`,
+        `Leave out --servers, or choose another directory: --data ${quote(`${directory.replace(/\/+$/, '')}-${requested.servers}`)}`,
       )
     }
-    const cluster = before === undefined ? newCluster(wanted) : { ...before, port: wanted.port ?? before.port }
+    const cluster = before === undefined ? newCluster(requested) : { ...before, port: requested.port ?? before.port }
     const keyFile = join(directory, KEY_FILE)
     let madeKey = false
     const save: ClusterDirectory['save'] = async () => {
       // `disk.replace` writes the cluster key durably, and with mode 0600.
       if (!existsSync(keyFile)) {
         await completed<void>((done) =>
-          disk.replace(keyFile, [utf8(`${toHex(wanted.key ?? randomBytes(32))}\n`)], done),
+          disk.replace(keyFile, [utf8(`${toHex(requested.key ?? randomBytes(32))}\n`)], done),
         )
         madeKey = true
       }
@@ -155,7 +155,7 @@ export async function openClusterDirectory(
     const release = (): void => {
       // Remove a directory that we created before unlocking it, so that no other process creates a cluster in it
       // meanwhile.
-      if (!wasThere) removeIfUnused(directory)
+      if (!existed) removeIfUnused(directory)
       lock.release()
     }
     let founders = cluster.founders ?? cluster.servers
@@ -175,8 +175,8 @@ async function writeClusterFile({ disk }: World, directory: string, cluster: Clu
   await completed<void>((done) => disk.replace(join(directory, FILE), [utf8(json)], done))
 }
 
-function newCluster(wanted: Parameters<typeof openClusterDirectory>[2]): ClusterFile {
-  const { servers = DEFAULT_SERVERS, voters = servers, port = DEFAULT_PORT } = wanted
+function newCluster(requested: Parameters<typeof openClusterDirectory>[2]): ClusterFile {
+  const { servers = DEFAULT_SERVERS, voters = servers, port = DEFAULT_PORT } = requested
   return { servers, ...(voters < servers && { founders: voters }), port, token: toHex(randomBytes(16)) }
 }
 
@@ -193,12 +193,12 @@ function removeIfUnused(directory: string): void {
 }
 
 export async function makeDataDirectory(world: World, path: string): Promise<void> {
-  const made = await new Promise<Result<void>>((told) => {
-    world.disk.makeDirectory(path, told)
+  const created = await new Promise<Result<void>>((resolve) => {
+    world.disk.makeDirectory(path, resolve)
   })
-  if (made.ok) return
-  const { code, message } = made.error
-  if (code === 'unsupported-platform') throw new SkeinError(made.error)
+  if (created.ok) return
+  const { code, message } = created.error
+  if (code === 'unsupported-platform') throw new SkeinError(created.error)
   refuse(
     code === 'disk-failed' ? 'permission-denied' : code,
     `the data directory ${path} cannot be created: ${message}`,
@@ -207,14 +207,14 @@ export async function makeDataDirectory(world: World, path: string): Promise<voi
 }
 
 export function rejectForeignFiles(directory: string): void {
-  const strangers = readdirSync(directory).filter(
+  const foreignFiles = readdirSync(directory).filter(
     (name) => !OWN_NAMES.includes(name) && !isLockFile(name) && !name.includes('.unfinished'),
   )
-  const [first] = strangers
+  const [first] = foreignFiles
   if (first === undefined) return
   refuse(
     'data-mismatch',
-    `${directory} is not empty, and has no cluster: it has ${first}${strangers.length > 1 ? ` and ${strangers.length - 1} more` : ''}`,
+    `${directory} is not empty, and has no cluster: it has ${first}${foreignFiles.length > 1 ? ` and ${foreignFiles.length - 1} more` : ''}`,
     'Choose a new directory with --data.',
   )
 }

@@ -13,7 +13,7 @@ import type { ServerView } from './supervisor.ts'
 export type ControlCommand = 'kill' | 'pause' | 'resume' | 'restart' | 'list'
 export type ControlRequest = { readonly command: ControlCommand; readonly server?: string }
 /** The supervisor's response to a control request: the state of all its server processes afterwards. */
-export type ControlAnswer = { readonly servers: readonly ServerView[] }
+export type ControlResponse = { readonly servers: readonly ServerView[] }
 
 const SOCKET = 'control.sock'
 /** The longest Unix socket path that is portable: some systems allow only 104 bytes, including the terminating NUL. */
@@ -35,15 +35,15 @@ export interface Control {
  */
 export async function openControl(
   directory: string,
-  handle: (request: ControlRequest) => Promise<ControlAnswer>,
+  handle: (request: ControlRequest) => Promise<ControlResponse>,
 ): Promise<Control> {
   const path = join(directory, SOCKET)
   rmSync(path, { force: true })
   const server = createServer((socket) => {
     socket.on('error', () => socket.destroy())
     eachLine(socket, (line) => {
-      answerTo(line, handle)
-        .then((answer) => void socket.write(`${JSON.stringify(answer)}\n`))
+      respondTo(line, handle)
+        .then((response) => void socket.write(`${JSON.stringify(response)}\n`))
         .catch(() => socket.destroy())
     })
   })
@@ -51,10 +51,10 @@ export async function openControl(
   await withShortPath(directory, (short) => {
     const mask = process.umask(0o177)
     try {
-      return new Promise<void>((opened, failed) => {
-        server.once('error', failed)
+      return new Promise<void>((resolve, reject) => {
+        server.once('error', reject)
         // `listen` creates the socket file synchronously, so the umask applies to it.
-        server.listen(short, opened)
+        server.listen(short, resolve)
       })
     } finally {
       process.umask(mask)
@@ -68,9 +68,9 @@ export async function openControl(
   }
 }
 
-async function answerTo(
+async function respondTo(
   line: string,
-  handle: (request: ControlRequest) => Promise<ControlAnswer>,
+  handle: (request: ControlRequest) => Promise<ControlResponse>,
 ): Promise<Record<string, unknown>> {
   try {
     return { ok: true, ...(await handle(JSON.parse(line) as ControlRequest)) }
@@ -84,7 +84,7 @@ async function answerTo(
  * Sends a request to the `skein up` of `directory`. Throws `unreachable` if none is running, or the error that it
  * responds with.
  */
-export async function sendControlRequest(directory: string, request: ControlRequest): Promise<ControlAnswer> {
+export async function sendControlRequest(directory: string, request: ControlRequest): Promise<ControlResponse> {
   const line = await withShortPath(directory, (short) => exchange(short, `${JSON.stringify(request)}\n`)).catch(
     (error: NodeJS.ErrnoException) => {
       if (error.code === 'EACCES' || error.code === 'EPERM') {
@@ -103,41 +103,46 @@ export async function sendControlRequest(directory: string, request: ControlRequ
       return refuse('connection-lost', `the supervisor of ${directory} gave no answer: ${error.message}`)
     },
   )
-  const answer = JSON.parse(line) as ControlAnswer & { ok: boolean; code: FailureCode; message: string; hint?: string }
-  if (answer.ok) return answer
-  const code = Object.hasOwn(FAILURES, answer.code) ? answer.code : 'internal'
-  const base = failure(code, answer.message)
-  throw new SkeinError({ ...base, hint: answer.hint ?? base.hint })
+  const response = JSON.parse(line) as ControlResponse & {
+    ok: boolean
+    code: FailureCode
+    message: string
+    hint?: string
+  }
+  if (response.ok) return response
+  const code = Object.hasOwn(FAILURES, response.code) ? response.code : 'internal'
+  const base = failure(code, response.message)
+  throw new SkeinError({ ...base, hint: response.hint ?? base.hint })
 }
 
 function exchange(path: string, line: string): Promise<string> {
-  return new Promise((answered, failed) => {
+  return new Promise((resolve, reject) => {
     const socket = createConnection(path)
     const timer = setTimeout(
       () => socket.destroy(new Error(`none within ${RESPONSE_TIMEOUT_MS} ms`)),
       RESPONSE_TIMEOUT_MS,
     )
-    socket.on('error', failed)
+    socket.on('error', reject)
     socket.on('close', () => {
       clearTimeout(timer)
-      failed(new Error('it closed the connection'))
+      reject(new Error('it closed the connection'))
     })
-    eachLine(socket, (answer) => {
-      answered(answer)
+    eachLine(socket, (response) => {
+      resolve(response)
       socket.destroy()
     })
     socket.write(line)
   })
 }
 
-function eachLine(socket: NodeJS.ReadableStream & { destroy(): void }, take: (line: string) => void): void {
+function eachLine(socket: NodeJS.ReadableStream & { destroy(): void }, onLine: (line: string) => void): void {
   let pending = ''
   socket.setEncoding('utf8')
   socket.on('data', (text: string) => {
     const lines = (pending + text).split('\n')
     pending = lines.pop() as string
     if (pending.length > MAX_LINE_BYTES) return socket.destroy()
-    for (const line of lines) take(line)
+    for (const line of lines) onLine(line)
     return undefined
   })
 }

@@ -19,6 +19,6 @@ export {
 } from './cluster-directory.ts'
 export type { ClusterDirectory } from './cluster-directory.ts'
 export { openControl, sendControlRequest } from './control-socket.ts'
-export type { Control, ControlAnswer, ControlCommand, ControlRequest } from './control-socket.ts'
+export type { Control, ControlResponse, ControlCommand, ControlRequest } from './control-socket.ts'
 export { createSupervisor } from './supervisor.ts'
 export type { NotStarted, ServerView, Supervisor } from './supervisor.ts'

@@ -1,7 +1,7 @@
 /** The process lifecycle of one server under `skein up`. */
 import { failure, SkeinError } from '../../../platform/base/index.ts'
 import type { ServerState } from '../../health/index.ts'
-import { startChild, type Child, type ChildEnd } from './child.ts'
+import { startChild, type Child, type ChildExit } from './child.ts'
 
 const START_MS = 60_000
 
@@ -17,7 +17,7 @@ export type Supervised = {
   /** Callbacks for when the server's process is ready for clients, or has exited before that. */
   serving: ((error: SkeinError | undefined) => void)[]
   /** Callbacks for when the server's process exits. */
-  gone: (() => void)[]
+  exitListeners: (() => void)[]
   /** A promise chain that runs this server's kill, pause, resume and restart commands one at a time. */
   queue: Promise<unknown>
 }
@@ -26,9 +26,9 @@ export type SupervisedEvents = {
   /** The server wrote a human-readable line to stderr. */
   onLine(line: string): void
   /** The server received a stop signal that the supervisor did not send. */
-  onStopAsked(why: unknown): void
+  onStopRequested(reason: unknown): void
   /** The server exited unexpectedly after it was ready. */
-  onDown(how: string, end: ChildEnd): void
+  onDown(reason: string, exit: ChildExit): void
 }
 
 export function supervised(
@@ -43,7 +43,7 @@ export function supervised(
     child: undefined,
     ordered: false,
     serving: [],
-    gone: [],
+    exitListeners: [],
     queue: Promise.resolve(),
   }
 }
@@ -67,35 +67,35 @@ export async function startServer(slot: Supervised, script: string, events: Supe
         if (slot.state === 'starting') slot.state = 'up'
         for (const notify of slot.serving.splice(0)) notify(undefined)
       },
-      onStopping(why) {
+      onStopping(reason) {
         if (slot.ordered) return
         slot.ordered = true
         slot.state = 'stopping'
-        events.onStopAsked(why)
+        events.onStopRequested(reason)
       },
       onLine: (line) => events.onLine(line),
-      onExit: (end) => ended(slot, end, events),
+      onExit: (exit) => onExited(slot, exit, events),
     })
   })
 }
 
-function ended(slot: Supervised, end: ChildEnd, events: SupervisedEvents): void {
+function onExited(slot: Supervised, exit: ChildExit, events: SupervisedEvents): void {
   const isExpected = slot.ordered || slot.serving.length > 0
   slot.state = 'down'
   slot.child = undefined
-  const { error, signal, code } = end
-  const how = error?.message ?? (signal === null ? `it exited with code ${code}` : `it was terminated by ${signal}`)
+  const { error, signal, code } = exit
+  const reason = error?.message ?? (signal === null ? `it exited with code ${code}` : `it was terminated by ${signal}`)
   for (const notify of slot.serving.splice(0))
-    notify(error ?? new SkeinError(failure('internal', `${slot.name} did not come up: ${how}`)))
-  for (const notify of slot.gone.splice(0)) notify()
-  if (!isExpected) events.onDown(how, end)
+    notify(error ?? new SkeinError(failure('internal', `${slot.name} did not come up: ${reason}`)))
+  for (const notify of slot.exitListeners.splice(0)) notify()
+  if (!isExpected) events.onDown(reason, exit)
 }
 
 /** Signals the process and waits for it to exit. Sends SIGKILL after `limitMs`. */
 export async function stopServer(slot: Supervised, signal: NodeJS.Signals, limitMs: number): Promise<void> {
   const { child } = slot
   if (child === undefined) return
-  const gone = new Promise<void>((resolve) => void slot.gone.push(resolve))
+  const exited = new Promise<void>((resolve) => void slot.exitListeners.push(resolve))
   const isPaused = slot.state === 'paused'
   slot.ordered = true
   slot.state = 'stopping'
@@ -103,6 +103,6 @@ export async function stopServer(slot: Supervised, signal: NodeJS.Signals, limit
   // A process paused by SIGSTOP handles SIGTERM only after SIGCONT.
   if (isPaused) child.resume()
   const timer = setTimeout(() => child.signal('SIGKILL'), limitMs)
-  await gone
+  await exited
   clearTimeout(timer)
 }

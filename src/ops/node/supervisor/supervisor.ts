@@ -25,7 +25,7 @@ type ServerOptions = {
   readonly name: string
   readonly address: string
   /** Extra command-line options for this server only, as `--name=value`. */
-  readonly more?: readonly string[]
+  readonly extraArgs?: readonly string[]
 }
 
 export type SupervisorOptions = {
@@ -43,11 +43,11 @@ export type SupervisorOptions = {
   readonly token: string
   readonly logLevel: string
   /** Extra command-line options for all servers, as `--name=value`. */
-  readonly more: readonly string[]
+  readonly extraArgs: readonly string[]
   /** Called when a server exits unexpectedly. `isRemoved` means that it is no longer a member, and cannot restart. */
-  onDown(name: string, how: string, isRemoved: boolean): void
+  onDown(name: string, reason: string, isRemoved: boolean): void
   /** Called when one server receives a stop signal, which is taken as a request to stop the whole cluster. */
-  onStopAsked(name: string, why: unknown): void
+  onStopRequested(name: string, reason: unknown): void
   /** Called with each human-readable line of a server's stderr. */
   onLine(line: string): void
 }
@@ -79,7 +79,7 @@ const ELECTION_TIMEOUT_MS = 500
  */
 const STOP_MS = 1_800
 /** Data servers start in batches: dozens of starting processes would starve the voters of CPU time. */
-const JOINING_AT_ONCE = 5
+const JOIN_CONCURRENCY = 5
 
 export function createSupervisor(options: SupervisorOptions): Supervisor {
   const { script, directory } = options
@@ -95,20 +95,20 @@ export function createSupervisor(options: SupervisorOptions): Supervisor {
     vacant.delete(slot)
     await startServer(slot, script, {
       onLine: (line) => options.onLine(line),
-      onStopAsked: (why) => options.onStopAsked(slot.name, why),
-      onDown(how, { code, signal }) {
+      onStopRequested: (reason) => options.onStopRequested(slot.name, reason),
+      onDown(reason, { code, signal }) {
         if (stopping !== undefined) return
         // A server that exited on SIGTERM or SIGINT without reporting it first still counts as a request to stop the
         // whole cluster.
-        if (code === 0 || signal === 'SIGTERM' || signal === 'SIGINT') options.onStopAsked(slot.name, signal)
+        if (code === 0 || signal === 'SIGTERM' || signal === 'SIGINT') options.onStopRequested(slot.name, signal)
         else if (code === EXIT_REMOVED && slot.args.includes('--rejoin')) vacant.add(slot)
-        else options.onDown(slot.name, how, code === EXIT_REMOVED)
+        else options.onDown(slot.name, reason, code === EXIT_REMOVED)
       },
     })
   }
 
-  const startSome = async (some: readonly Supervised[]): Promise<NotStarted[]> => {
-    const ends = some.map(async (slot) =>
+  const startBatch = async (batch: readonly Supervised[]): Promise<NotStarted[]> => {
+    const attempts = batch.map(async (slot) =>
       start(slot).then(
         () => [],
         (error: unknown): NotStarted[] => {
@@ -117,13 +117,13 @@ export function createSupervisor(options: SupervisorOptions): Supervisor {
         },
       ),
     )
-    return (await Promise.all(ends)).flat()
+    return (await Promise.all(attempts)).flat()
   }
 
-  const startInBatches = async (some: readonly Supervised[]): Promise<NotStarted[]> => {
+  const startInBatches = async (batch: readonly Supervised[]): Promise<NotStarted[]> => {
     const missing: NotStarted[] = []
-    for (let at = 0; at < some.length; at += JOINING_AT_ONCE)
-      missing.push(...(await startSome(some.slice(at, at + JOINING_AT_ONCE))))
+    for (let offset = 0; offset < batch.length; offset += JOIN_CONCURRENCY)
+      missing.push(...(await startBatch(batch.slice(offset, offset + JOIN_CONCURRENCY))))
     return missing
   }
 
@@ -133,20 +133,20 @@ export function createSupervisor(options: SupervisorOptions): Supervisor {
     return found ?? refuse('invalid-request', `there is no server ${JSON.stringify(name)}`, `Name one of ${names}.`)
   }
 
-  const inTurn = (name: string, act: (slot: Supervised) => Promise<void>): Promise<void> => {
+  const enqueue = (name: string, action: (slot: Supervised) => Promise<void>): Promise<void> => {
     const slot = find(name)
     const done = slot.queue.then(async () => {
       if (stopping !== undefined) refuse('stopping', 'the cluster is being stopped')
-      await act(slot)
+      await action(slot)
     })
     slot.queue = done.catch(() => undefined)
     return done
   }
 
-  const alreadySo = ({ name }: Supervised, what: string, next: string, command: string): never =>
+  const refuseAlready = ({ name }: Supervised, stateText: string, next: string, command: string): never =>
     refuse(
       'invalid-request',
-      `${name} ${what}`,
+      `${name} ${stateText}`,
       `Nothing to do. ${next}: ${commandLine(`${command} ${name}`, directory)}`,
     )
 
@@ -159,12 +159,12 @@ export function createSupervisor(options: SupervisorOptions): Supervisor {
       return slots.map(({ name, address, state, child }) => ({ name, address, state, pid: child?.pid }))
     },
     async startAll() {
-      return [...(await startSome(slots.slice(0, founders))), ...(await startInBatches(slots.slice(founders)))]
+      return [...(await startBatch(slots.slice(0, founders))), ...(await startInBatches(slots.slice(founders)))]
     },
     async resize(servers) {
       const surplus = slots.slice(servers.length)
       await Promise.all(
-        surplus.map(async ({ name }) => inTurn(name, async (slot) => stopServer(slot, 'SIGTERM', STOP_MS))),
+        surplus.map(async ({ name }) => enqueue(name, async (slot) => stopServer(slot, 'SIGTERM', STOP_MS))),
       )
       for (const slot of slots.splice(servers.length)) vacant.delete(slot)
       founders = Math.min(founders, servers.length)
@@ -176,26 +176,26 @@ export function createSupervisor(options: SupervisorOptions): Supervisor {
       return startInBatches(slots.filter((slot) => vacant.has(slot) && slot.child === undefined))
     },
     kill: async (name) =>
-      inTurn(name, async (slot) => {
+      enqueue(name, async (slot) => {
         needsProcess(slot)
         await stopServer(slot, 'SIGKILL', STOP_MS)
       }),
     pause: async (name) =>
-      inTurn(name, async (slot) => {
+      enqueue(name, async (slot) => {
         const child = needsProcess(slot)
-        if (slot.state === 'paused') alreadySo(slot, 'is already paused', 'Resume it with', 'resume')
+        if (slot.state === 'paused') refuseAlready(slot, 'is already paused', 'Resume it with', 'resume')
         child.pause()
         slot.state = 'paused'
       }),
     resume: async (name) =>
-      inTurn(name, async (slot) => {
+      enqueue(name, async (slot) => {
         const child = needsProcess(slot)
-        if (slot.state !== 'paused') alreadySo(slot, 'is not paused', 'Pause it with', 'pause')
+        if (slot.state !== 'paused') refuseAlready(slot, 'is not paused', 'Pause it with', 'pause')
         child.resume()
         slot.state = 'up'
       }),
     restart: async (name) =>
-      inTurn(name, async (slot) => {
+      enqueue(name, async (slot) => {
         await stopServer(slot, 'SIGTERM', STOP_MS)
         await start(slot)
       }),
@@ -206,25 +206,25 @@ export function createSupervisor(options: SupervisorOptions): Supervisor {
   }
 }
 
-function argsOf(options: SupervisorOptions, { name, address, more: own = [] }: ServerOptions): string[] {
-  const { servers, directory, keyFile, token, logLevel, more } = options
+function argsOf(options: SupervisorOptions, { name, address, extraArgs: serverArgs = [] }: ServerOptions): string[] {
+  const { servers, directory, keyFile, token, logLevel, extraArgs } = options
   const founders = servers.slice(0, options.founders)
   const isFounder = founders.some((server) => server.name === name)
-  const others = options.join ?? (isFounder ? undefined : founders.map((server) => server.address))
+  const joinAddresses = options.join ?? (isFounder ? undefined : founders.map((server) => server.address))
   const cluster = founders.map((server) => `${server.name}=${server.address}`).join(',')
-  const named = {
+  const optionValues = {
     name,
     data: join(directory, name),
     listen: address,
-    ...(others === undefined ? { cluster } : { join: others.join(',') }),
+    ...(joinAddresses === undefined ? { cluster } : { join: joinAddresses.join(',') }),
     // `--join` counts only at the first start, so after a change of ports a data server would find no founder.
-    ...(!isFounder && !own.some((word) => word.startsWith('--dial=')) && { dial: cluster }),
+    ...(!isFounder && !serverArgs.some((word) => word.startsWith('--dial=')) && { dial: cluster }),
     'cluster-key-file': keyFile,
     'cluster-token': token,
     'log-level': logLevel,
     'election-timeout-ms': String(ELECTION_TIMEOUT_MS),
   }
-  const words = Object.entries(named).map(([option, value]) => `--${option}=${value}`)
+  const words = Object.entries(optionValues).map(([option, value]) => `--${option}=${value}`)
   const rejoin = options.rejoins === true && !isFounder ? ['--rejoin'] : []
-  return ['server', ...words, ...more, ...own, ...rejoin, '--supervised', '--json']
+  return ['server', ...words, ...extraArgs, ...serverArgs, ...rejoin, '--supervised', '--json']
 }
